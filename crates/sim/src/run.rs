@@ -137,7 +137,7 @@ fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, Str
     let asked = schedule.clients.iter().flat_map(|client| &client.operations);
     if let Some(operation) = asked.into_iter().find(|operation| operation.member.index() >= members)
     {
-        return Err(format!("operation '{operation}' asks a member that there is not"));
+        return Err(format!("operation '{operation}' names a member that does not exist"));
     }
     let mut nodes = vec![NodeConfig::with_disk(); members];
     for (node, clock) in nodes.iter_mut().zip(&schedule.clocks) {
@@ -160,7 +160,7 @@ fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, Str
 /// Why a run ended early.
 pub(super) type Stopped = Stop<Violation>;
 /// The result of a phase: a description of what was missing at its deadline, if anything.
-type Waited = Result<Option<String>, Stopped>;
+type PhaseResult = Result<Option<String>, Stopped>;
 
 /// Runs the world up to a time, with the faults that begin until then.
 fn run_with_faults(

@@ -121,7 +121,7 @@ pub struct Seen<'a> {
 /// Judges a group of nodes, step by step.
 #[derive(Debug)]
 pub struct Consensus {
-    nodes: Vec<Known>,
+    nodes: Vec<ShadowNode>,
     /// The log that was ever committed, by any node.
     committed: Vec<Slot>,
     judge: Judge,
@@ -129,7 +129,7 @@ pub struct Consensus {
 
 /// The checker's copy of a node's state and log.
 #[derive(Clone, Debug, Default)]
-struct Known {
+struct ShadowNode {
     /// Its state after its latest step; `None` while it is down.
     state: Option<State>,
     /// The log in memory, including the entries that the node has compacted away.
@@ -141,7 +141,7 @@ impl Consensus {
     /// A checker for the nodes `0..nodes`, none of which has started.
     pub fn new(nodes: usize) -> Consensus {
         Consensus {
-            nodes: vec![Known::default(); nodes],
+            nodes: vec![ShadowNode::default(); nodes],
             committed: Vec::new(),
             judge: Judge::new(nodes),
         }
@@ -216,7 +216,7 @@ impl Consensus {
     }
 }
 
-impl Known {
+impl ShadowNode {
     /// Applies a change to the copy of the log. Returns the index of the last unchanged entry.
     fn follow(
         &mut self,

@@ -72,10 +72,10 @@ impl Members {
 
     /// The nodes in ascending order.
     pub(crate) fn nodes(self) -> impl Iterator<Item = usize> {
-        self.0.into_iter().enumerate().flat_map(|(place, word)| {
+        self.0.into_iter().enumerate().flat_map(|(position, word)| {
             let left = |word: u64| (word > 0).then_some(word);
             let words = successors(left(word), move |word| left(word & (word - 1)));
-            words.map(move |word| 64 * place + word.trailing_zeros() as usize)
+            words.map(move |word| 64 * position + word.trailing_zeros() as usize)
         })
     }
 

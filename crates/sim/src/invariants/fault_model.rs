@@ -3,12 +3,13 @@
 //! Faults of the network, of clocks and of processes, losses of power and failed disk operations
 //! strike whenever the schedule says. Three kinds are limited here, since no protocol survives them
 //! in every state: damage to durable data, the replacement of a disk, and members that stay down.
-//! Damage beyond these limits strikes copies of disks instead (`recovery_drills`, `sole_member_repairs`,
-//! `refuses_lost_disk`). [`exposed`](crate::nodes::exposed) finds the bytes of a file that may rot.
+//! Damage beyond these limits strikes copies of disks instead (`recovery_drills`,
+//! `sole_member_repairs`, `refuses_lost_disk`). [`exposed`](crate::nodes::exposed) finds the bytes
+//! of a file that may rot.
 
 use quorate_raft::{Configuration, LogIndex, Role};
 
-use super::shadow::{FOUNDING, InForce, ShadowCluster, last_of};
+use super::shadow::{FOUNDING_INDEX, GroupInForce, ShadowCluster, last_of};
 use crate::consensus::Slot;
 use crate::consensus::quorum::{Group, Members};
 use crate::engine::{Fault, Nanos, NodeId};
@@ -124,8 +125,8 @@ impl ShadowCluster {
             |end: &usize| log.get(*end).is_none_or(|next| next.group != log[end - 1].group);
         (1..=log.len()).filter(is_last).any(|end| {
             let last = last_of(&log[..end]);
-            let InForce { since, group } = *self.groups.get(log[end - 1].group);
-            let since = since.max(FOUNDING);
+            let GroupInForce { since, group } = *self.groups.get(log[end - 1].group);
+            let since = since.max(FOUNDING_INDEX);
             let forgetful: Members =
                 (0..self.members.len()).filter(|other| self.forgotten[*other] >= since).collect();
             let forgetful = forgetful.with(member);

@@ -64,7 +64,8 @@ macro_rules! invariants {
     };
 }
 
-// The first violation names the failure, so the general `follows_specification` follows the special ones.
+// The first violation names the failure, so the general `follows_specification` follows the special
+// ones.
 invariants! { |schedule, members|
     halt_reasons => halt_reasons::check;
     message_term_is_durable => message_term_is_durable::check;
@@ -118,7 +119,7 @@ pub(crate) struct Invariants {
 
 /// The part of a [`Context`] that the run supplies.
 #[derive(Clone, Copy)]
-pub(crate) struct Observed<'a> {
+pub(crate) struct Observation<'a> {
     pub(crate) step: &'a Step,
     pub(crate) cluster: &'a dyn ClusterView,
     pub(crate) history: &'a [quorate_history::Event],
@@ -134,7 +135,7 @@ impl Invariants {
     }
 
     /// Follows a step of any node in the shadow, and judges it.
-    pub(crate) fn observe(&mut self, seen: Observed<'_>) -> Checked {
+    pub(crate) fn observe(&mut self, seen: Observation<'_>) -> Checked {
         let member = seen.step.node.index();
         let event = match (seen.step.cause, seen.cluster.node(seen.step.node)) {
             (_, node) if member >= self.shadow.members.len() => node.map(Event::ClientStep),
@@ -157,16 +158,16 @@ impl Invariants {
         event.map_or(Ok(()), |event| self.on(event, seen))
     }
 
-    pub(crate) fn on(&self, event: Event<'_>, seen: Observed<'_>) -> Checked {
+    pub(crate) fn on(&self, event: Event<'_>, seen: Observation<'_>) -> Checked {
         self.all.borrow_mut().on(event, &self.context(seen))
     }
 
-    fn context<'a>(&'a self, seen: Observed<'a>) -> Context<'a> {
-        let Observed { step, cluster, history } = seen;
+    fn context<'a>(&'a self, seen: Observation<'a>) -> Context<'a> {
+        let Observation { step, cluster, history } = seen;
         Context { step, schedule: &self.schedule, shadow: &self.shadow, cluster, history }
     }
 
-    fn observe_member(&mut self, seen: Observed<'_>, node: &MemberNode) -> Checked {
+    fn observe_member(&mut self, seen: Observation<'_>, node: &MemberNode) -> Checked {
         let step = seen.step;
         let (member, disk) = (step.node.index(), seen.cluster.disk(step.node));
         match step.cause {

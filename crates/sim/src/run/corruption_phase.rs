@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use quorate_member::PeerMessage;
 
-use super::Waited;
+use super::PhaseResult;
 use super::deadline::Deadline;
 use super::liveness::{leader, running};
 use super::system::Cluster;
@@ -18,7 +18,7 @@ use crate::schedule::{Key, Schedule};
 /// A cap on the time in which writes are altered, since `live_within` may be hours.
 const MAX_ALTERING_TIME: Nanos = Nanos::from_secs(30);
 
-pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> Waited {
+pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResult {
     let Some(node) = schedule.phases.altered.and_then(|first| follower(world, first)) else {
         return Ok(None);
     };

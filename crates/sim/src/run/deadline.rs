@@ -1,6 +1,6 @@
 //! The deadline of a phase, and the one loop that waits for it.
 
-use super::Waited;
+use super::PhaseResult;
 use super::system::Cluster;
 use crate::engine::{Nanos, World, WorldTime};
 use crate::exceptions::Exception;
@@ -44,7 +44,7 @@ impl Deadline {
         mut self,
         world: &mut World<Cluster>,
         mut missing: impl FnMut(&mut World<Cluster>, &mut Deadline) -> Option<String>,
-    ) -> Waited {
+    ) -> PhaseResult {
         let backlog = |world: &World<Cluster>| world.system().planned_changes(&world.view()).len();
         let (mut left, mut counted) = (backlog(world), Vec::new());
         loop {

@@ -12,7 +12,7 @@ use serde_json::json;
 use super::deadline::Deadline;
 use super::slow_clients::SlowClients;
 use super::system::Cluster;
-use super::{Waited, quiet_phases};
+use super::{PhaseResult, quiet_phases};
 use crate::engine::{Nanos, NodeId, World};
 use crate::exceptions::Exception;
 use crate::nodes::settings::attributes;
@@ -28,7 +28,7 @@ const MIN_AFTER_RETURN: Nanos = Nanos::from_millis(300);
 const MAX_FOLLOWER_LAG: Nanos = Nanos::from_secs(1);
 
 /// Heals the cluster, and waits until it has recovered.
-pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> Waited {
+pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResult {
     let planned = world.system().planned_changes(&world.view());
     let absent = world.system().shadow().absent(&schedule.phases, planned);
     if absent.len() < schedule.phases.absent.len() {
@@ -79,7 +79,7 @@ fn heal(world: &mut World<Cluster>, absent: &[NodeId]) {
 }
 
 /// Waits until members serve their probers, lockers hold their locks, and watchers are up to date.
-fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Waited {
+fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> PhaseResult {
     let newest = Revision(world.system().counts.newest_after_heal);
     let (mut slow, mut applied) = (SlowClients::default(), None);
     deadline.wait(world, |world, deadline| {

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use quorate_member::Member;
 use quorate_mvcc::{LeaseId, Revision};
 
-use super::Waited;
+use super::PhaseResult;
 use super::deadline::{Deadline, Progress};
 use super::liveness::{leader, missing_at_members, running};
 use super::slow_clients::SlowClients;
@@ -37,7 +37,7 @@ const MAX_CHECKPOINT_LAG: u64 = 3;
 const REST_PERIOD: Nanos = Nanos::from_millis(500);
 
 /// Waits until the cluster is at rest, lets the schedule's last faults strike, and waits again.
-pub(super) fn come_to_rest(world: &mut World<Cluster>, schedule: &Schedule) -> Waited {
+pub(super) fn come_to_rest(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResult {
     if let Some(missing) = wait_until_at_rest(world, schedule, Phase::Quiet)? {
         return Ok(Some(missing));
     }
@@ -63,7 +63,11 @@ pub(super) fn come_to_rest(world: &mut World<Cluster>, schedule: &Schedule) -> W
     Ok(missing.map(|missing| format!("after {} at rest, {missing}", struck.join(" and "))))
 }
 
-fn wait_until_at_rest(world: &mut World<Cluster>, schedule: &Schedule, phase: Phase) -> Waited {
+fn wait_until_at_rest(
+    world: &mut World<Cluster>,
+    schedule: &Schedule,
+    phase: Phase,
+) -> PhaseResult {
     world.system_mut().enter(phase);
     let (within, newest) = (schedule.phases.live_within, Revision(world.system().counts.newest));
     // A locker waits for a dead holder's lease, and then leaves a lease of its own to expire. No
@@ -97,7 +101,7 @@ fn wait_until_at_rest(world: &mut World<Cluster>, schedule: &Schedule, phase: Ph
                 let grows = now < log.advanced_at(last, now) + REST_PERIOD;
                 grows.then(|| format!("the log still grows: its last entry is {last}"))
             })
-            .or_else(|| space_kept_in_vain(world, schedule))?;
+            .or_else(|| leaked_space(world, schedule))?;
         instruct_probers(world);
         Some(missing)
     })?;
@@ -173,7 +177,7 @@ fn pending_work(world: &World<Cluster>, newest: Revision, within: Nanos) -> Opti
             _ => None,
         })
     });
-    let busy = busy.or_else(|| unknown_time_left(leader?));
+    let busy = busy.or_else(|| stale_checkpoint(leader?));
     busy.or_else(|| {
         let mut leases = leader?.store().leases().after(None);
         let (id, lease) = leases.find(|(_, lease)| is_awaited(lease.ttl.0, within))?;
@@ -186,7 +190,7 @@ fn pending_work(world: &World<Cluster>, newest: Revision, within: Nanos) -> Opti
 }
 
 /// Names a lease whose checkpoint is stale, so that each new leader would extend it.
-fn unknown_time_left(leader: &Member) -> Option<String> {
+fn stale_checkpoint(leader: &Member) -> Option<String> {
     leader.store().leases().after(None).find_map(|(id, lease)| {
         let (left, known) = (leader.lease_time_left(id)?.0, lease.remaining.unwrap_or(lease.ttl).0);
         (known > left + MAX_CHECKPOINT_LAG).then(|| {
@@ -229,10 +233,10 @@ fn pending_work_of(node: NodeId, state: &MemberNode) -> Option<String> {
         .then(|| format!("{node} refuses writes for lack of space, and raises no alarm"))
 }
 
-fn space_kept_in_vain(world: &World<Cluster>, schedule: &Schedule) -> Option<String> {
+fn leaked_space(world: &World<Cluster>, schedule: &Schedule) -> Option<String> {
     let wal_segment_bytes = schedule.cluster.wal_segment_bytes;
     members(world).find_map(|(node, member)| {
-        let kept = frees_space::kept_in_vain(member, world.view().disk(node)?, wal_segment_bytes)?;
+        let kept = frees_space::leaked_space(member, world.view().disk(node)?, wal_segment_bytes)?;
         Some(format!("{node} keeps {kept}"))
     })
 }

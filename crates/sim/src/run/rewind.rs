@@ -18,12 +18,12 @@ const MAX_ITEMS: usize = 40;
 
 /// A request for the state of the members after a step, and the answer.
 #[derive(Debug)]
-pub(super) struct Rewound {
+pub(super) struct RewindRequest {
     step: u64,
     found: Option<Value>,
 }
 
-impl Rewound {
+impl RewindRequest {
     /// Records the members' state once the step is reached.
     pub(super) fn look(&mut self, step: &Step, view: &View<'_, Cluster>) {
         if self.found.is_none() && step.index >= self.step {
@@ -46,7 +46,7 @@ impl Rewound {
 /// If the schedule does not describe a world.
 pub fn rewind(schedule: &Arc<Schedule>, step: u64) -> Result<Option<Value>, String> {
     let mut world = super::build(schedule, step.saturating_add(1))?;
-    world.system_mut().rewound = Some(Rewound { step, found: None });
+    world.system_mut().rewound = Some(RewindRequest { step, found: None });
     // The run's failure, if any, is of no interest here.
     super::run_phases(&mut world, schedule);
     Ok(world.into_system().rewound.and_then(|rewound| rewound.found))

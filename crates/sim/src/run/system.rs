@@ -13,13 +13,13 @@ use serde_json::{Map, Value};
 
 use super::Stopped;
 use super::corruption_phase;
-use super::rewind::Rewound;
+use super::rewind::RewindRequest;
 use crate::consensus::Violation;
 use crate::engine::{
     Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, Stop, System, TimerId, View, World,
     WorldTime,
 };
-use crate::invariants::{Event, Invariants, Observed, ShadowCluster};
+use crate::invariants::{Event, Invariants, Observation, ShadowCluster};
 use crate::nodes::descriptions::{self, MemberState};
 use crate::nodes::{
     ClientContext, ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message,
@@ -30,7 +30,7 @@ use crate::phase::Phase;
 use crate::schedule::{PlannedChange, Schedule};
 
 /// The client id under which the history lists automatic compactions.
-const MEMBERS_THEMSELVES: u64 = 1_000_000;
+const AUTO_COMPACTION_CLIENT: u64 = 1_000_000;
 
 pub(crate) struct Cluster {
     phase: Phase,
@@ -60,7 +60,7 @@ pub(crate) struct Cluster {
     /// The keys of lockers that died as holders.
     left_behind: BTreeSet<Bytes>,
     /// The request for the members' state after a step, if the run is repeated for that.
-    pub(super) rewound: Option<Rewound>,
+    pub(super) rewound: Option<RewindRequest>,
     /// The member whose entries are altered, in [`Phase::Corruption`].
     pub(super) altered: Option<NodeId>,
     /// The history that was recorded before that phase.
@@ -157,7 +157,7 @@ impl Cluster {
     pub(super) fn check(world: &World<Cluster>, event: Event<'_>) -> Result<(), Stopped> {
         let (system, step) = (world.system(), world.last_step().expect("members have started"));
         let history = system.recorder.events();
-        let seen = Observed { step: &step, cluster: &world.view(), history };
+        let seen = Observation { step: &step, cluster: &world.view(), history };
         system.invariants.on(event, seen).map_err(|violation| Stop::Violation { step, violation })
     }
 
@@ -186,7 +186,7 @@ impl Cluster {
             return;
         }
         self.compacted = revision;
-        let (at, nobody) = (quorate_history::Time(at.as_nanos()), ClientId(MEMBERS_THEMSELVES));
+        let (at, nobody) = (quorate_history::Time(at.as_nanos()), ClientId(AUTO_COMPACTION_CLIENT));
         let compaction = EtcdOp::Compact { at: quorate_history::Revision(revision.0 as u64) };
         let operation = self.recorder.invoke(at, nobody, compaction);
         self.recorder.info(at, operation, "members compact by themselves");
@@ -330,7 +330,7 @@ impl System for Cluster {
             return Ok(());
         }
         let history = self.recorder.events();
-        let seen = Observed { step, cluster: view, history };
+        let seen = Observation { step, cluster: view, history };
         if let Some(reason) = self.refusals.get(&step.node) {
             self.invariants.on(Event::Refused(reason), seen)?;
         }

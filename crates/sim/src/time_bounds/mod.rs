@@ -35,7 +35,7 @@ pub(crate) struct Monitor {
     watches: watches::Watches,
     /// The timer with which the step began.
     timer: Option<Timer>,
-    last_upkeep: Instant,
+    last_maintenance: Instant,
     /// When damage, a long write or an incoming snapshot last blocked the store.
     blocked_at: Instant,
     is_blocked: bool,
@@ -55,7 +55,7 @@ impl Monitor {
             expiry: expiry::Expiry::default(),
             watches: watches::Watches::default(),
             timer: None,
-            last_upkeep: Instant::default(),
+            last_maintenance: Instant::default(),
             blocked_at: Instant::default(),
             is_blocked: false,
             fetched: 0,
@@ -127,7 +127,7 @@ impl Monitor {
         if std::mem::replace(&mut self.is_blocked, is_blocked) || is_blocked {
             self.blocked_at = clock.now;
         }
-        clock.check_not_late(Promise::Upkeep, self.last_upkeep);
+        clock.check_not_late(Promise::Maintenance, self.last_maintenance);
         self.elections.check(member, timer, clock, messages);
         self.replication.check(member, timer, self.blocked_at, clock, messages);
         self.expiry.note_step(member, clock.now);
@@ -156,7 +156,7 @@ impl Monitor {
         self.requests.check(member, timer, self.blocked_at, &self.elections, clock);
         self.expiry.check(member, clock);
         if timer == Timer::Upkeep {
-            self.last_upkeep = clock.now;
+            self.last_maintenance = clock.now;
             if !self.messages.is_writing {
                 self.replication.check_snapshots(member, self.is_blocked, clock);
             }

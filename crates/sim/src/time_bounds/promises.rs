@@ -42,7 +42,7 @@ pub(super) enum Promise {
     Compact,
     DeliverEvents,
     NotifyProgress,
-    Upkeep,
+    Maintenance,
 }
 
 /// The earliest and the latest time for an action, in nanoseconds.
@@ -95,7 +95,7 @@ impl Promise {
             Self::DeliverEvents => (0, 2 * upkeep, "advance a watch that is behind"),
             // An event suppresses the next notification.
             Self::NotifyProgress => (progress, 2 * progress + 3 * upkeep, "notify an idle watch"),
-            Self::Upkeep => (0, upkeep, "run its periodic tasks"),
+            Self::Maintenance => (0, upkeep, "run its periodic tasks"),
         };
         Bounds { min, max, action }
     }

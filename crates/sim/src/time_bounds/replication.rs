@@ -135,7 +135,7 @@ impl Replication {
         let view = member.view();
         for peer in view.progress {
             let limits = &clock.settings.config.raft;
-            let has_room = match &peer.state {
+            let fits_window = match &peer.state {
                 ProgressState::Probe { waiting } => !waiting,
                 ProgressState::Replicate { inflight } => {
                     inflight.len() < limits.max_inflight_messages
@@ -147,7 +147,7 @@ impl Replication {
                     false
                 }
             };
-            if has_room && peer.next <= view.log.last_index() {
+            if fits_window && peer.next <= view.log.last_index() {
                 clock.report(Promise::Replicate, "late");
             }
         }

@@ -4,7 +4,7 @@
 use quorate_raft::LogIndex;
 
 use crate::exceptions::Exception;
-use crate::invariants::shadow::{Change, FOUNDING, Recovered, ShadowCluster};
+use crate::invariants::shadow::{Change, FOUNDING_INDEX, Recovered, ShadowCluster};
 use crate::invariants::{Checked, ensure};
 
 pub(crate) const NAME: &str = "AcknowledgedIsDurable";
@@ -15,7 +15,7 @@ pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     check_doubt(shadow, change.member, change.after.abstains)?;
     for answer in &change.activity.answers {
         // No response depends on the founding entry.
-        if answer.applied <= FOUNDING {
+        if answer.applied <= FOUNDING_INDEX {
             continue;
         }
         let (group, copies) = shadow.vouched_for(change, answer.applied);

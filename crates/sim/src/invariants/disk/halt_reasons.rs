@@ -10,7 +10,7 @@ use crate::invariants::{Checked, ensure};
 
 pub(crate) const NAME: &str = "StopsForItsDisk";
 pub(crate) const STATEMENT: &str = "a member stops only because its disk failed or is damaged, \
-    never because it asked for what cannot be done";
+    never because it issued an invalid disk operation";
 
 pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let halted = change.activity.halted.as_ref();

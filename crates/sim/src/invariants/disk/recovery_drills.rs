@@ -16,15 +16,15 @@ use crate::invariants::{Checked, Violation, check_recovery, ensure};
 use crate::nodes::{exposed, is_set_aside};
 
 /// A drill follows the rare event within this many disk batches.
-const WITHIN_BATCHES: u64 = 6;
+const MAX_DELAY_BATCHES: u64 = 6;
 /// The chance of a drill after a common event: a snapshot or a membership change.
-const AFTER_USUAL: u32 = 20_000;
-const STARTS: usize = 3;
-const ROTS: u32 = 700_000;
+const COMMON_EVENT_PPM: u32 = 20_000;
+const STARTS_PER_DRILL: usize = 3;
+const ROT_PPM: u32 = 700_000;
 const FILES: [FileKind; 4] = [FileKind::Log, FileKind::Log, FileKind::LogEnd, FileKind::Snapshot];
 /// The chance that a start is interrupted, and the disk operations that it may complete first.
-const INTERRUPTED: u32 = 300_000;
-const WITHIN_OPERATIONS: u64 = 10;
+const INTERRUPTION_PPM: u32 = 300_000;
+const MAX_START_OPERATIONS: u64 = 10;
 
 /// Schedules the drills of a run.
 #[derive(Debug)]
@@ -52,8 +52,11 @@ impl Drills {
         }
         let is_usual =
             change.after.snapshot > change.before.snapshot || change.group != change.group_before;
-        if change.truncated() || change.restored() || is_usual && self.stream.chance(AFTER_USUAL) {
-            due.get_or_insert_with(|| self.stream.below(WITHIN_BATCHES));
+        if change.truncated()
+            || change.restored()
+            || is_usual && self.stream.chance(COMMON_EVENT_PPM)
+        {
+            due.get_or_insert_with(|| self.stream.below(MAX_DELAY_BATCHES));
         }
         false
     }
@@ -75,12 +78,12 @@ impl Drills {
         disk.disarm();
         disk.set_full(false);
         let (member, stream) = (node.index(), &mut self.stream);
-        let mut drill = Drill { shadow, member, config, disk, stream, story: Vec::new() };
+        let mut drill = Drill { shadow, member, config, disk, stream, events: Vec::new() };
         let held = drill.run().map_err(|Violation { invariant, message }| {
-            let story = drill.story.join(", ");
+            let events = drill.events.join(", ");
             Violation {
                 invariant,
-                message: format!("{message} (in a drill on a copy of its disk: {story})"),
+                message: format!("{message} (in a drill on a copy of its disk: {events})"),
             }
         });
         shadow.members[member] = replica;
@@ -95,21 +98,21 @@ struct Drill<'a> {
     disk: MemDisk,
     stream: &'a mut Stream,
     /// The drill's events so far, for the report.
-    story: Vec<String>,
+    events: Vec<String>,
 }
 
 impl Drill<'_> {
     fn run(&mut self) -> Checked {
-        for _ in 0..STARTS {
+        for _ in 0..STARTS_PER_DRILL {
             self.lose_power();
             // A copy needs no repair, so the limits of the fault model do not apply.
-            if self.stream.chance(ROTS) && !self.shadow.members[self.member].durable.is_empty() {
+            if self.stream.chance(ROT_PPM) && !self.shadow.members[self.member].durable.is_empty() {
                 self.rot();
             }
-            if self.stream.chance(INTERRUPTED) {
+            if self.stream.chance(INTERRUPTION_PPM) {
                 self.interrupt_a_start();
             }
-            self.story.push("it starts".to_owned());
+            self.events.push("it starts".to_owned());
             match Member::start(self.config.clone(), &mut self.disk, Time(0)) {
                 Ok((member, _)) => self.judge(&member)?,
                 Err(error) => {
@@ -128,7 +131,7 @@ impl Drill<'_> {
 
     fn lose_power(&mut self) {
         self.disk.power_loss(|_| self.stream.chance(500_000));
-        self.story.push("the power fails".to_owned());
+        self.events.push("the power fails".to_owned());
     }
 
     /// Flips two bits, since checksums correct a single one. Prefers the newest bytes, which the
@@ -147,16 +150,17 @@ impl Drill<'_> {
         self.disk.flip_bit(file, bit);
         self.disk.flip_bit(file, bit + 1);
         self.shadow.damage(self.member, files);
-        self.story.push(format!("byte {byte} of {file} rots"));
+        self.events.push(format!("byte {byte} of {file} rots"));
     }
 
     fn interrupt_a_start(&mut self) {
-        let (after, spared) = (self.stream.below(WITHIN_OPERATIONS) as u32, self.stream.next_u64());
+        let (after, spared) =
+            (self.stream.below(MAX_START_OPERATIONS) as u32, self.stream.next_u64());
         self.disk.arm(DiskFailure::Operation { after, spared });
         // Only the next start is judged.
         let _ = Member::start(self.config.clone(), &mut self.disk, Time(0));
         self.disk.disarm();
-        self.story.push(format!("a start ends after {after} changes of the disk"));
+        self.events.push(format!("a start ends after {after} changes of the disk"));
         self.lose_power();
     }
 

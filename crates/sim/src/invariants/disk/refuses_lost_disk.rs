@@ -18,7 +18,7 @@ pub(crate) const STATEMENT: &str =
     "a member that has run before refuses an empty disk, and another member's";
 
 /// The share of runs that make the check.
-const SHARE_OF_RUNS: u32 = 250_000;
+const RUN_SHARE_PPM: u32 = 250_000;
 /// The check runs within `2^MAX_BATCHES_EXPONENT` disk batches.
 const MAX_BATCHES_EXPONENT: u64 = 10;
 
@@ -92,7 +92,7 @@ impl LostDisk {
     pub(crate) fn new(seed: NoiseSeed) -> LostDisk {
         let mut stream = Stream::new(seed, "lost-disk", 0, 0);
         let within = 2 << stream.below(MAX_BATCHES_EXPONENT);
-        let batches_left = stream.chance(SHARE_OF_RUNS).then(|| stream.below(within));
+        let batches_left = stream.chance(RUN_SHARE_PPM).then(|| stream.below(within));
         LostDisk { batches_left, stream }
     }
 }

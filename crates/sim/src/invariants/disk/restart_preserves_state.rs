@@ -11,7 +11,7 @@ use quorate_mvcc::{SegmentUse, Store};
 use quorate_raft::{LogIndex, NodeId as RaftId, ProtocolView, Term};
 use quorate_vfs::MemDisk;
 
-use super::scrubber_finds_rot::{self, Alone};
+use super::scrubber_finds_rot::{self, IsolatedMember};
 use super::sole_member_repairs::{self, Original};
 use crate::engine::{FileKind, NodeId};
 use crate::invariants::shadow::StoreState;
@@ -20,21 +20,21 @@ use crate::invariants::{Checked, Context, Violation, ensure};
 use crate::nodes::{MemberNode, settings, to_time};
 
 pub(crate) const NAME: &str = "ComesBack";
-pub(crate) const STATEMENT: &str = "a member that is at rest would be after a restart what it \
-    is now, and keeps no file that it would remove then";
+pub(crate) const STATEMENT: &str =
+    "a restart would neither change the state of a member at rest nor remove any of its files";
 
 /// Starts a copy of each member whose disk is sound. One of the copies also has to find rot.
 pub(crate) fn check_all(run: &Context<'_>, stores_agree: &StoresAgree) -> Checked {
     let sound = run.shadow.members_where(|replica| replica.damage.is_none());
     let searching = run.step.index % sound.nodes().count().max(1) as u64;
-    (0..).zip(sound.nodes()).try_for_each(|(place, member)| {
-        let chance = (place == searching).then_some(run.step.index);
-        check(run, NodeId(member as u32), stores_agree, chance)
+    (0..).zip(sound.nodes()).try_for_each(|(position, member)| {
+        let rot_seed = (position == searching).then_some(run.step.index);
+        check(run, NodeId(member as u32), stores_agree, rot_seed)
     })
 }
 
 /// With a `rot_seed`, the copy's disk is damaged afterwards.
-fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, chance: Option<u64>) -> Checked {
+fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, rot_seed: Option<u64>) -> Checked {
     let Some(MemberNode { member: running, .. }) = run.cluster.member(node) else { return Ok(()) };
     let (schedule, sound) = (run.schedule, run.cluster.disk(node));
     // The run does not wait for the disk of a removed member, which may be writing a new term.
@@ -44,7 +44,7 @@ fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, chance: Option<u
     let mut disk = sound.clone();
     let before = files(&disk);
     let config = settings::config(schedule, node, false, 1 << 32);
-    let config = Config { scrub_bytes: scrubber_finds_rot::AT_ONCE, ..config };
+    let config = Config { scrub_bytes: scrubber_finds_rot::WHOLE_FILE_BYTES, ..config };
     let now = to_time(run.cluster.local_time(node));
     let started = Member::start(config.clone(), &mut disk, now);
     let (mut again, _) = started.map_err(|error| Violation {
@@ -53,8 +53,8 @@ fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, chance: Option<u
     })?;
     let mut batches = Vec::new();
     scrubber_finds_rot::carry_out(&mut again, &mut disk, &mut batches);
-    let before = Known { files: before, ..Known::of(&running.view()) };
-    let after = Known { files: files(&disk), ..Known::of(&again.view()) };
+    let before = DurableState { files: before, ..DurableState::of(&running.view()) };
+    let after = DurableState { files: files(&disk), ..DurableState::of(&again.view()) };
     // A single voter elects itself at once.
     compare(node, &before, &after, running.view().configuration.voters == [running.view().id])?;
     check_space(node, running.store(), again.store())?;
@@ -62,16 +62,16 @@ fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, chance: Option<u
     ensure(stores.allows(again.applied(), &store, again.cluster_state()), NAME, || {
         format!("{node} holds another state at {} after a restart", again.applied())
     })?;
-    let Some(chance) = chance else { return Ok(()) };
+    let Some(rot_seed) = rot_seed else { return Ok(()) };
     let steps = scrubber_finds_rot::steps(&disk);
-    let alone = Alone { member: &mut again, disk: &mut disk, now };
-    scrubber_finds_rot::check(node, alone, batches, steps, chance)?;
+    let alone = IsolatedMember { member: &mut again, disk: &mut disk, now };
+    scrubber_finds_rot::check(node, alone, batches, steps, rot_seed)?;
     if schedule.cluster.member_nodes() > 1 {
         return Ok(());
     }
     let (config, exceptions) = (&config, &run.shadow.exceptions);
     let original = Original { node, member: running, disk: sound, config, now, exceptions };
-    sole_member_repairs::check(original, chance)
+    sole_member_repairs::check(original, rot_seed)
 }
 
 /// The running store counts no more live bytes than a restarted one, or it would leak space. Merged
@@ -97,16 +97,16 @@ fn check_space(node: NodeId, now: &Store, then: &Store) -> Checked {
 
 /// The state that a restart must preserve.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Known {
+pub(crate) struct DurableState {
     pub(crate) ballot: (Term, Option<RaftId>),
     /// The last entry's index and term.
     pub(crate) last: (LogIndex, Term),
     pub(crate) files: BTreeSet<String>,
 }
 
-impl Known {
-    fn of(state: &ProtocolView<'_>) -> Known {
-        Known {
+impl DurableState {
+    fn of(state: &ProtocolView<'_>) -> DurableState {
+        DurableState {
             ballot: (state.term, state.vote),
             last: (state.log.last_index(), state.log.last_term()),
             files: BTreeSet::new(),
@@ -115,7 +115,12 @@ impl Known {
 }
 
 /// Compares the state `now` of a member with its state `then`, after a restart.
-pub(crate) fn compare(node: NodeId, now: &Known, then: &Known, is_alone: bool) -> Checked {
+pub(crate) fn compare(
+    node: NodeId,
+    now: &DurableState,
+    then: &DurableState,
+    is_alone: bool,
+) -> Checked {
     ensure(is_alone || now.ballot == then.ballot, NAME, || {
         let [now, then] = [now.ballot, then.ballot];
         format!("{node} has the term and vote {now:?}, and {then:?} after a restart")

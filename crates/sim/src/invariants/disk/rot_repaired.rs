@@ -15,7 +15,7 @@ use crate::nodes::{directory, harmful_rot, rot_to_repair};
 
 pub(crate) const NAME: &str = "RotRepaired";
 pub(crate) const STATEMENT: &str =
-    "nothing is left of rot on the disk of a member that has looked for it since";
+    "no bit rot remains on a disk that its member has scrubbed since";
 
 /// Checks at the end of a run that no rot is left in any file.
 pub(crate) fn check(
@@ -41,7 +41,7 @@ pub(crate) fn check_log(member: usize, disk: &MemDisk) -> Checked {
 fn refuse(member: usize, left: Option<(&DiskPath, u64)>) -> Checked {
     ensure(left.is_none(), NAME, || {
         let (file, byte) = left.expect("one was found");
-        format!("n{member} takes its disk for sound, and byte {byte} of {file} has rotted")
+        format!("n{member} considers its disk repaired, but byte {byte} of {file} has rotted")
     })
 }
 

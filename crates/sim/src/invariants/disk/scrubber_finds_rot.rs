@@ -16,9 +16,9 @@ pub(crate) const STATEMENT: &str =
     "a member's next search finds whatever has rotted in its log or its snapshots' files";
 
 /// A read size that covers any file in one step.
-pub(crate) const AT_ONCE: usize = 1 << 30;
+pub(crate) const WHOLE_FILE_BYTES: usize = 1 << 30;
 /// More steps than any simulated compaction takes.
-const MOST_COMPACTION_STEPS: usize = 10_000;
+const MAX_COMPACTION_STEPS: usize = 10_000;
 /// The time between two steps of the scrubber.
 const STEP_NS: u64 = 200_000_000;
 
@@ -41,13 +41,13 @@ pub(crate) fn carry_out(member: &mut Member, disk: &mut MemDisk, begun: &mut Vec
 
 /// A member without peers or clients, on a disk that completes operations at once.
 #[derive(Debug)]
-pub(crate) struct Alone<'a> {
+pub(crate) struct IsolatedMember<'a> {
     pub(crate) member: &'a mut Member,
     pub(crate) disk: &'a mut MemDisk,
     pub(crate) now: Time,
 }
 
-impl Alone<'_> {
+impl IsolatedMember<'_> {
     /// Executes and completes the member's disk batches. Returns whether a compaction has more to
     /// do.
     pub(crate) fn complete_operations(&mut self, mut batches: Vec<BatchId>) -> bool {
@@ -65,9 +65,9 @@ impl Alone<'_> {
     }
 
     /// Runs one step of maintenance, and finishes merges, whose output is scrubbed only then.
-    pub(crate) fn look_after_disk(&mut self) {
+    pub(crate) fn run_maintenance(&mut self) {
         self.member.handle(self.now, Input::Timer(Timer::Upkeep), self.disk);
-        for _ in 0..MOST_COMPACTION_STEPS {
+        for _ in 0..MAX_COMPACTION_STEPS {
             if !self.complete_operations(Vec::new()) {
                 break;
             }
@@ -75,10 +75,10 @@ impl Alone<'_> {
         }
     }
 
-    fn search(&mut self, steps: usize) {
+    fn scrub(&mut self, steps: usize) {
         for _ in 0..steps {
             self.now.0 += STEP_NS;
-            self.look_after_disk();
+            self.run_maintenance();
         }
     }
 
@@ -99,17 +99,17 @@ pub(crate) fn steps(disk: &MemDisk) -> usize {
 /// completion the member has not seen.
 pub(crate) fn check(
     node: NodeId,
-    mut alone: Alone<'_>,
+    mut alone: IsolatedMember<'_>,
     begun: Vec<BatchId>,
     steps: usize,
-    chance: u64,
+    seed: u64,
 ) -> Checked {
     alone.complete_operations(begun);
     // One scrub, and the start of the next.
-    alone.search(steps / 2);
+    alone.scrub(steps / 2);
     // Make all writes durable, so that the bit flips in the files' current contents.
     alone.disk.power_loss(|_| true);
-    let mut stream = Stream::new(NoiseSeed(chance), "finds-rot", u64::from(node.0), 0);
+    let mut stream = Stream::new(NoiseSeed(seed), "finds-rot", u64::from(node.0), 0);
     // The store is left out: it holds dead bytes, which the scrubber need not read.
     let mut parts = exposed(alone.disk, FileKind::Log);
     parts.extend(exposed(alone.disk, FileKind::Snapshot));
@@ -123,14 +123,14 @@ pub(crate) fn check(
     if !alone.disk.flip_bit(&file, byte * 8 + stream.below(8)) {
         return Ok(());
     }
-    let is_noticed = |alone: &Alone<'_>| {
+    let is_noticed = |alone: &IsolatedMember<'_>| {
         harmful_rot(alone.disk).next().is_none() || alone.damage_found() != before
     };
     for _ in 0..steps {
         if is_noticed(&alone) {
             break;
         }
-        alone.search(1);
+        alone.scrub(1);
     }
     ensure(is_noticed(&alone), NAME, || {
         format!(
@@ -147,15 +147,15 @@ mod tests {
     #[test]
     fn finds_rot_reports_only_a_scrubber_that_misses_the_rot() {
         let mut reports = 0;
-        for chance in 0..40 {
-            let search = |steps: fn(&MemDisk) -> usize| {
+        for seed in 0..40 {
+            let scrub = |steps: fn(&MemDisk) -> usize| {
                 let (mut member, mut disk, _) = lone_member();
                 let steps = steps(&disk);
-                let alone = Alone { member: &mut member, disk: &mut disk, now: Time(0) };
-                check(NodeId(0), alone, Vec::new(), steps, chance)
+                let alone = IsolatedMember { member: &mut member, disk: &mut disk, now: Time(0) };
+                check(NodeId(0), alone, Vec::new(), steps, seed)
             };
-            assert_eq!(search(steps), Ok(()), "{chance}");
-            let idle = search(|_| 0);
+            assert_eq!(scrub(steps), Ok(()), "{seed}");
+            let idle = scrub(|_| 0);
             if idle.is_err() {
                 reports += 1;
                 assert_reports(idle, NAME, "and did not find that byte");

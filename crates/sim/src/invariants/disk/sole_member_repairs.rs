@@ -14,7 +14,7 @@ use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 use quorate_wal::inspect::{self, Segment, What};
 
 use super::recovery_drills::near_the_end;
-use super::scrubber_finds_rot::{self, Alone};
+use super::scrubber_finds_rot::{self, IsolatedMember};
 use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
 use crate::exceptions::{Exception, Exceptions};
 use crate::invariants::{Checked, ensure};
@@ -36,12 +36,12 @@ const FILES: [FileKind; 8] = [
     FileKind::Store,
     FileKind::Store,
 ];
-const HALF: u32 = 500_000;
+const HALF_PPM: u32 = 500_000;
 /// A member that finds damage may halt, so that its next start skips a snapshot. The last start
 /// shows that the repairs are durable.
-const LIVES: usize = 3;
+const STARTS_PER_COPY: usize = 3;
 /// The longest data in which a checksum can locate a flipped bit.
-const LONGEST_CORRECTED: u64 = 4 << 10;
+const MAX_CORRECTABLE_BYTES: u64 = 4 << 10;
 
 /// A member at rest, and its sound disk.
 #[derive(Clone, Copy)]
@@ -75,7 +75,7 @@ pub(crate) fn check(original: Original<'_>, chance: u64) -> Checked {
             format!(
                 "in a copy of {}, {}, and it {}",
                 original.node,
-                rot.story(),
+                rot.describe(),
                 wrong.unwrap_or_default()
             )
         })?;
@@ -104,7 +104,7 @@ struct Rot {
 }
 
 impl Rot {
-    fn story(&self) -> String {
+    fn describe(&self) -> String {
         let what = if self.is_double { "two bits" } else { "a bit" };
         let when = if self.while_running { "while it ran" } else { "before it started" };
         format!("{what} of byte {} of {} flipped {when}", self.byte, self.file)
@@ -121,16 +121,16 @@ impl DamagedCopy<'_> {
     /// Damages the disk and starts from it several times. Returns the final store's hash.
     fn live(&mut self, stream: &mut Stream) -> Result<Result<KvHash, String>, RecoveryError> {
         let Original { config, now, member: original, .. } = self.original;
-        let while_running = stream.chance(HALF);
+        let while_running = stream.chance(HALF_PPM);
         if !while_running {
             self.damage(stream, false);
         }
         let mut life = 1;
         loop {
             let (mut member, _) = Member::start(config.clone(), &mut self.disk, now)?;
-            Alone { member: &mut member, disk: &mut self.disk, now }
+            IsolatedMember { member: &mut member, disk: &mut self.disk, now }
                 .complete_operations(Vec::new());
-            if life == LIVES {
+            if life == STARTS_PER_COPY {
                 let hash =
                     member.store().reader(&self.disk).hash_kv(Some(original.store().revision()));
                 return Ok(hash.map_err(|error| error.to_string()));
@@ -141,8 +141,8 @@ impl DamagedCopy<'_> {
             }
             let steps = scrubber_finds_rot::steps(&self.disk);
             // Time stands still, so that no lease expires and no automatic compaction is due.
-            let mut alone = Alone { member: &mut member, disk: &mut self.disk, now };
-            (0..steps).for_each(|_| alone.look_after_disk());
+            let mut alone = IsolatedMember { member: &mut member, disk: &mut self.disk, now };
+            (0..steps).for_each(|_| alone.run_maintenance());
             life += 1;
         }
     }
@@ -152,7 +152,7 @@ impl DamagedCopy<'_> {
     fn damage(&mut self, stream: &mut Stream, while_running: bool) {
         let files = *stream.pick(&FILES);
         let mut parts = exposed(&self.disk, files);
-        let is_double = files == FileKind::Store && stream.chance(HALF);
+        let is_double = files == FileKind::Store && stream.chance(HALF_PPM);
         parts.retain(|part| !is_double || part.file.name().ends_with(".data"));
         if parts.is_empty() {
             return;
@@ -160,7 +160,7 @@ impl DamagedCopy<'_> {
         let Exposed { file, bytes } =
             parts.swap_remove(near_the_end(stream, parts.len() as u64) as usize);
         let byte = bytes.start + near_the_end(stream, bytes.end - bytes.start);
-        let is_in_long_batch = self.batch_bytes(&file, byte) > LONGEST_CORRECTED;
+        let is_in_long_batch = self.batch_bytes(&file, byte) > MAX_CORRECTABLE_BYTES;
         let bit = byte * 8 + stream.below(7);
         self.disk.flip_bit(&file, bit);
         if is_double {
@@ -203,7 +203,7 @@ impl DamagedCopy<'_> {
             return rot.is_double && change.revision < store.compact_revision();
         };
         let is_corrected =
-            !rot.is_double && (change.key.len() + value.len()) as u64 <= LONGEST_CORRECTED / 2;
+            !rot.is_double && (change.key.len() + value.len()) as u64 <= MAX_CORRECTABLE_BYTES / 2;
         // The keys file is enough to rebuild a record with an empty value.
         !is_corrected && !value.is_empty() && !self.log_has(&change.key, value)
     }
@@ -212,8 +212,10 @@ impl DamagedCopy<'_> {
     fn log_has(&self, key: &Bytes, value: Bytes) -> bool {
         let put = PutRequest { key: key.clone(), value, ..PutRequest::default() }.encode_to_vec();
         self.log_segments().iter().any(|segment| {
-            let bytes =
-                self.disk.read(&segment.file, 0, scrubber_finds_rot::AT_ONCE).unwrap_or_default();
+            let bytes = self
+                .disk
+                .read(&segment.file, 0, scrubber_finds_rot::WHOLE_FILE_BYTES)
+                .unwrap_or_default();
             bytes.windows(put.len()).any(|window| window == put)
         })
     }
@@ -235,7 +237,7 @@ mod tests {
     #[test]
     fn a_copy_has_to_end_with_the_store_of_the_original() {
         let (mut member, mut disk, config) = lone_member();
-        Alone { member: &mut member, disk: &mut disk, now: Time(0) }.look_after_disk();
+        IsolatedMember { member: &mut member, disk: &mut disk, now: Time(0) }.run_maintenance();
         let original = Original {
             node: NodeId(0),
             member: &member,

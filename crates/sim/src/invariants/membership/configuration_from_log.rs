@@ -43,7 +43,7 @@ fn compare(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let (claimed, in_force) = (Group::of(change.configuration), shadow.groups.get(change.group));
     ensure(claimed == in_force.group, NAME, || {
         format!(
-            "n{} goes by the group {claimed}, but its log says {} since entry {}",
+            "n{} uses the group {claimed}, but its log says {} since entry {}",
             change.member, in_force.group, in_force.since
         )
     })

@@ -12,7 +12,7 @@ pub(crate) const STATEMENT: &str =
 
 /// Members promote a learner at nine tenths of the log. Here a little less is enough, since this
 /// check looks at the disk later than the leader did.
-const LEAST_TENTHS: u64 = 8;
+const MIN_LOG_TENTHS: u64 = 8;
 
 pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     // A new leader's log may hold changes that earlier leaders made.
@@ -28,7 +28,7 @@ pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         let held = learner.durable.len() as u64;
         let has_lost = learner.durable_hard.term > change.after.term || learner.doubtful.0 > 0;
         let excused = || shadow.exceptions.allow(Exception::LearnerLostEntries, has_lost);
-        ensure(held * 10 >= last * LEAST_TENTHS || excused(), NAME, || {
+        ensure(held * 10 >= last * MIN_LOG_TENTHS || excused(), NAME, || {
             format!(
                 "n{} gives n{member} a vote, which has {held} of its {last} entries",
                 change.member

@@ -1,7 +1,7 @@
 //! Invariant 14: Committed entries are on the disks of a quorum of the group in force; the leader's
 //! own copy counts only if synced.
 
-use crate::invariants::shadow::{Change, FOUNDING, ShadowCluster};
+use crate::invariants::shadow::{Change, FOUNDING_INDEX, ShadowCluster};
 use crate::invariants::{Checked, ensure};
 
 pub(crate) const NAME: &str = "CommittedIsDurable";
@@ -10,7 +10,7 @@ pub(crate) const STATEMENT: &str =
 
 pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let commit = change.after.commit;
-    if !change.commit_advanced() || commit <= FOUNDING {
+    if !change.commit_advanced() || commit <= FOUNDING_INDEX {
         return Ok(());
     }
     // An entry that is missing even in the member's own log counts as being on no disk.

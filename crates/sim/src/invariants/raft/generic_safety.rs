@@ -1,7 +1,7 @@
 //! Runs the invariants that hold for [any Raft](crate::consensus) on quorate's members.
 
 use crate::consensus::{Judge, log_matching, monotonic_term_and_vote};
-use crate::invariants::shadow::{Change, InForce, ShadowCluster};
+use crate::invariants::shadow::{Change, GroupInForce, ShadowCluster};
 use crate::invariants::{Checked, Context, Event, Invariant, ensure};
 
 impl Invariant for Judge {
@@ -31,7 +31,7 @@ impl Invariant for Judge {
 
 /// A member whose disk was replaced has forgotten its votes, so it may not belong to the group.
 pub(crate) fn check_replacement(shadow: &ShadowCluster, member: usize) -> Checked {
-    let InForce { since, group } = shadow.groups.get(shadow.committed_group());
+    let GroupInForce { since, group } = shadow.groups.get(shadow.committed_group());
     ensure(!group.contains(member), monotonic_term_and_vote::NAME, || {
         format!(
             "n{member} gets an empty disk, with which it forgets its votes, though it belongs to \

@@ -13,8 +13,9 @@ pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     ensure(sent <= durable, NAME, || {
         format!("n{} sent a message of term {sent}, but {durable} is on its disk", change.member)
     })?;
-    let told = change.activity.answers.iter().map(|answer| answer.term).max().unwrap_or_default();
-    ensure(told <= durable, NAME, || {
-        format!("n{} told a client of term {told}, but {durable} is on its disk", change.member)
+    let answered =
+        change.activity.answers.iter().map(|answer| answer.term).max().unwrap_or_default();
+    ensure(answered <= durable, NAME, || {
+        format!("n{} told a client of term {answered}, but {durable} is on its disk", change.member)
     })
 }

@@ -2,7 +2,7 @@
 //! with that entry. So no candidate without the entry wins an election.
 
 use crate::consensus::slot_at;
-use crate::invariants::shadow::{Change, FOUNDING, ShadowCluster};
+use crate::invariants::shadow::{Change, FOUNDING_INDEX, ShadowCluster};
 use crate::invariants::{Checked, Context, Event, Invariant, ensure};
 
 pub(crate) const NAME: &str = "QuorumLog";
@@ -34,7 +34,7 @@ pub(crate) fn check(shadow: &ShadowCluster, member: usize) -> Checked {
     let replica = &shadow.members[member];
     let commit = replica.state.commit;
     // All founders have the same first entry, but not all of them have started yet.
-    if commit <= FOUNDING {
+    if commit <= FOUNDING_INDEX {
         return Ok(());
     }
     let slot = slot_at(&replica.log, commit);

@@ -12,14 +12,14 @@ use crate::schedule::MessageKind;
 
 pub(crate) const NAME: &str = "FreshIds";
 pub(crate) const STATEMENT: &str =
-    "a restarted member asks nothing under a number that it has used before";
+    "a restarted member reuses no id of an earlier request to a peer";
 
 /// The ids that each member has used for each kind of request. They count up between restarts.
 #[derive(Debug, Default)]
-pub(crate) struct FreshIds(BTreeMap<(usize, MessageKind), Used>);
+pub(crate) struct FreshIds(BTreeMap<(usize, MessageKind), UsedIds>);
 
 #[derive(Debug, Default)]
-struct Used {
+struct UsedIds {
     earlier: Vec<RangeInclusive<u64>>,
     now: Option<RangeInclusive<u64>>,
 }
@@ -34,7 +34,7 @@ impl Invariant for FreshIds {
             }
         }
         for &(kind, id) in &change.activity.peer_requests {
-            let Used { earlier, now } = self.0.entry((member, kind)).or_default();
+            let UsedIds { earlier, now } = self.0.entry((member, kind)).or_default();
             ensure(!earlier.iter().any(|ids| ids.contains(&id)), NAME, || {
                 format!(
                     "n{member} sends a {} with the number {id}, as it did before a restart",

@@ -15,7 +15,7 @@ use crate::nodes::Confirmation;
 
 pub(crate) const NAME: &str = "ReadsConfirmed";
 pub(crate) const STATEMENT: &str = "a leader gives a read index only when a quorum has \
-    confirmed its leadership since the question came";
+    confirmed its leadership since the request arrived";
 
 /// The rounds of heartbeats of each member's last term as a leader.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ struct Rounds {
     /// The last round that each member has answered.
     answered: BTreeMap<usize, u64>,
     /// The ReadIndex requests, each with the last round that was sent before it arrived.
-    asked: BTreeMap<(usize, ReadId), u64>,
+    requests: BTreeMap<(usize, ReadId), u64>,
 }
 
 impl ReadsConfirmed {
@@ -68,17 +68,17 @@ impl ReadsConfirmed {
                 }
                 // The network may duplicate a request. Its first arrival counts.
                 Confirmation::ReadIndex(id) => {
-                    rounds.asked.entry((peer, id)).or_insert(rounds.sent);
+                    rounds.requests.entry((peer, id)).or_insert(rounds.sent);
                 }
                 Confirmation::ReadIndexReply(id) => {
-                    let Some(before) = rounds.asked.get(&(peer, id)) else { continue };
+                    let Some(before) = rounds.requests.get(&(peer, id)) else { continue };
                     let later = rounds.answered.iter().filter(|(_, round)| *round > before);
                     let confirmed =
                         later.map(|(member, _)| *member).collect::<Members>().with(leader);
                     ensure(groups.iter().any(|group| group.has_quorum(confirmed)), NAME, || {
                         format!(
                             "n{leader} gives n{peer} a read index, though only [{confirmed}] have confirmed \
-                             its leadership since the question came"
+                             its leadership since the request arrived"
                         )
                     })?;
                 }

@@ -7,7 +7,7 @@ use quorate_member::{Error, LeaseResponse, Member, MembersRequest, Request, Resp
 use quorate_mvcc::{Error as StoreError, KvHash};
 use quorate_raft::{LogIndex, NodeId};
 
-use super::log_entries::{Logged, becomes};
+use super::log_entries::{ClientEntry, becomes};
 use super::state_comparison::expect;
 use super::{AsDocumented, Verdict};
 use crate::consensus::GroupId;
@@ -20,12 +20,12 @@ use crate::nodes::{Call, Reply};
 /// No run has a backlog of this size, so a higher limit cannot justify a refusal.
 const MAX_BACKLOG_BYTES: u64 = 64 << 20;
 /// A report truncates a request or a response to this many characters.
-const MAX_SHOWN: usize = 1_500;
+const MAX_REPORT_CHARS: usize = 1_500;
 
 pub(super) type Answer<'a> = Result<&'a ResponseBody, Error>;
 
 /// The member that answers, after its step.
-pub(super) struct Answering<'a> {
+pub(super) struct Responder<'a> {
     pub(super) member: usize,
     pub(super) applied: LogIndex,
     pub(super) now: u64,
@@ -37,15 +37,15 @@ pub(super) struct Answering<'a> {
     pub(super) shadow: &'a ShadowCluster,
 }
 
-impl<'a> Answering<'a> {
+impl<'a> Responder<'a> {
     pub(super) fn of(
         change: &Change<'a>,
         member: &Member,
         reply: &Reply,
         shadow: &'a ShadowCluster,
-    ) -> Answering<'a> {
+    ) -> Responder<'a> {
         let arrived = change.activity.call.as_ref();
-        Answering {
+        Responder {
             member: change.member,
             applied: change.after.applied,
             now: change.activity.now,
@@ -67,7 +67,7 @@ pub(super) fn window(first: LogIndex, last: LogIndex) -> impl Iterator<Item = Lo
 }
 
 impl AsDocumented {
-    pub(super) fn check_reply(&mut self, reply: &Reply, by: &Answering<'_>) -> Verdict {
+    pub(super) fn check_reply(&mut self, reply: &Reply, by: &Responder<'_>) -> Verdict {
         let call = &*reply.call;
         let answer = reply.result.as_ref().map(|it| &it.body).map_err(|error| *error);
         match &reply.result {
@@ -104,7 +104,7 @@ impl AsDocumented {
         expect(format_args!("for {user:?} the authorization"), call.authorized, expected)
     }
 
-    fn is_right(&mut self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> bool {
+    fn is_right(&mut self, call: &Call, answer: Answer<'_>, by: &Responder<'_>) -> bool {
         let is_right = if let Err(refusal) = self.check_arrival(call, by) {
             answer == Err(refusal)
         } else if call.route == Route::Log && self.take_entry(call, answer, by) {
@@ -126,7 +126,7 @@ impl AsDocumented {
     }
 
     /// The refusals that are certain when a request arrives.
-    fn check_arrival(&self, call: &Call, by: &Answering<'_>) -> Result<(), Error> {
+    fn check_arrival(&self, call: &Call, by: &Responder<'_>) -> Result<(), Error> {
         validate(&call.request)?;
         if call.waiting >= self.members[by.member].config.max_waiting_requests {
             return Err(Error::TooManyRequests);
@@ -139,10 +139,10 @@ impl AsDocumented {
     }
 
     /// Whether the answer is that of a new entry with the client's request and user.
-    fn take_entry(&mut self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> bool {
+    fn take_entry(&mut self, call: &Call, answer: Answer<'_>, by: &Responder<'_>) -> bool {
         let record = &self.members[by.member];
         let proposed = record.as_proposed(&call.request);
-        let has_sender = |entry: &Logged| {
+        let has_sender = |entry: &ClientEntry| {
             let mut states = window(call.applied.max(self.token_entry(call)), entry.index).skip(1);
             let identify = |at| self.model.identify(at, call.credential.as_deref());
             Kind::of(&entry.request) == Kind::Authenticate
@@ -168,7 +168,7 @@ impl AsDocumented {
         self.model.admit(at, user.as_ref(), &call.request)
     }
 
-    fn is_read(&mut self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> bool {
+    fn is_read(&mut self, call: &Call, answer: Answer<'_>, by: &Responder<'_>) -> bool {
         let kind = Kind::of(&call.request);
         let is_gone = answer == Err(Error::Store(StoreError::LeaseNotFound));
         let is_judged_early = kind == Kind::LeaseKeepAlive
@@ -194,16 +194,16 @@ impl AsDocumented {
     }
 
     /// The hash function is unspecified, but two histories must hash alike only if they are equal.
-    fn note_hash(&mut self, told: &KvHash, by: &Answering<'_>) -> bool {
-        let history = (told.compact_revision, told.hash_revision);
-        self.hashes.entry(history).or_insert(told.hash);
+    fn note_hash(&mut self, actual: &KvHash, by: &Responder<'_>) -> bool {
+        let history = (actual.compact_revision, actual.hash_revision);
+        self.hashes.entry(history).or_insert(actual.hash);
         let mut comparable = self.hashes.iter().filter(|(other, _)| other.0 == history.0);
-        told.revision <= self.model.state(by.applied).revision
-            && comparable.all(|(other, hash)| (*other == history) == (*hash == told.hash))
+        actual.revision <= self.model.state(by.applied).revision
+            && comparable.all(|(other, hash)| (*other == history) == (*hash == actual.hash))
     }
 
     /// Whether the member's own condition explains a refusal.
-    fn has_cause(&self, refusal: Error, call: &Call, by: &Answering<'_>) -> bool {
+    fn has_cause(&self, refusal: Error, call: &Call, by: &Responder<'_>) -> bool {
         let (config, kind) = (&self.members[by.member].config, Kind::of(&call.request));
         let needs_leader = !matches!(call.route, Route::Linearizable | Route::Serializable);
         let is_late = by.now - call.time >= config.request_timeout_ns;
@@ -243,7 +243,7 @@ impl AsDocumented {
 
     /// A token may be void, expired or forgotten. A member waits for one that it does not know yet,
     /// unless the request is a read that came while authentication was off.
-    fn may_refuse_token(&self, call: &Call, by: &Answering<'_>) -> bool {
+    fn may_refuse_token(&self, call: &Call, by: &Responder<'_>) -> bool {
         let Some(token) = &call.credential else { return false };
         let is_on = |at| self.model.state(at).auth.enabled;
         let waits = is_on(call.applied) || matches!(call.route, Route::Log | Route::Consensus);
@@ -255,13 +255,13 @@ impl AsDocumented {
         })
     }
 
-    fn describe(&self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> String {
+    fn describe(&self, call: &Call, answer: Answer<'_>, by: &Responder<'_>) -> String {
         let record = &self.members[by.member];
         let proposed = record.as_proposed(&call.request);
         let entry = record.logged.iter().find(|entry| becomes(&proposed, &entry.request));
         let expected = match (self.check_arrival(call, by), entry) {
             (Err(refusal), _) => format!("{refusal:?}"),
-            (_, Some(Logged { index, sender, outcome, .. })) => {
+            (_, Some(ClientEntry { index, sender, outcome, .. })) => {
                 format!("for entry {index} from {sender:?} {outcome:?}")
             }
             _ if call.route == Route::Log => "no such entry, and no cause for a refusal".to_owned(),
@@ -275,8 +275,8 @@ impl AsDocumented {
         };
         let (answer, request) = (format!("{answer:?}"), format!("{:?}", call.request));
         format!(
-            "gives a wrong answer to {:?} at entry {}: {answer:.MAX_SHOWN$}; the model has \
-             {expected:.MAX_SHOWN$}; the request was {request:.MAX_SHOWN$} with the token {:?}",
+            "gives a wrong answer to {:?} at entry {}: {answer:.MAX_REPORT_CHARS$}; the model has \
+             {expected:.MAX_REPORT_CHARS$}; the request was {request:.MAX_REPORT_CHARS$} with the token {:?}",
             Kind::of(&call.request),
             by.applied,
             call.credential
@@ -296,15 +296,15 @@ pub(super) fn is_refusal(answer: Answer<'_>, refusal: Error) -> bool {
 /// Whether an answer equals the model's, but for the fields that the log does not determine.
 pub(super) fn agrees(answer: Answer<'_>, expected: &Outcome) -> bool {
     use ResponseBody::{Hash, HashKv, Lease, Members};
-    let (Ok(told), Ok(expected)) = (answer, expected) else {
+    let (Ok(actual), Ok(expected)) = (answer, expected) else {
         return answer.err() == expected.as_ref().err().copied();
     };
-    match (told, expected) {
+    match (actual, expected) {
         (Hash { revision, .. }, _) => *expected == Hash { revision: *revision, hash: 0 },
         // The header has the revision at which the hash was finished.
-        (HashKv(told), HashKv(begun)) => {
-            told.revision >= begun.revision
-                && *begun == KvHash { revision: begun.revision, hash: 0, ..*told }
+        (HashKv(actual), HashKv(begun)) => {
+            actual.revision >= begun.revision
+                && *begun == KvHash { revision: begun.revision, hash: 0, ..*actual }
         }
         // The configuration in force may not be committed yet.
         (Members { revision, members, .. }, Members { revision: at, members: known, .. }) => {
@@ -316,6 +316,6 @@ pub(super) fn agrees(answer: Answer<'_>, expected: &Outcome) -> bool {
                 LeaseResponse::TimeToLive { revision, id, granted, remaining: granted, keys };
             remaining <= granted && *expected == Lease(whole)
         }
-        _ => told == expected,
+        _ => actual == expected,
     }
 }

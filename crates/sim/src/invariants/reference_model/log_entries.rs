@@ -27,7 +27,7 @@ use crate::nodes::Call;
 
 /// A client's entry, and its outcome in the model.
 #[derive(Debug)]
-pub(super) struct Logged {
+pub(super) struct ClientEntry {
     pub(super) index: LogIndex,
     pub(super) sender: Option<Identity>,
     pub(super) request: Request,
@@ -94,7 +94,7 @@ impl AsDocumented {
             }
         }
         if !is_own {
-            requester.logged.push(Logged { index, sender, request, outcome });
+            requester.logged.push(ClientEntry { index, sender, request, outcome });
         }
         Ok(())
     }
@@ -112,8 +112,8 @@ impl MemberRecord {
         let Request::Lease(LeaseRequest::Grant { id, ttl }) = *request else {
             return Cow::Borrowed(request);
         };
-        let least = Ttl((self.config.election_timeout_ns * 3 / 2).div_ceil(1_000_000_000));
-        Cow::Owned(Request::Lease(LeaseRequest::Grant { id, ttl: ttl.max(least) }))
+        let min_ttl = Ttl((self.config.election_timeout_ns * 3 / 2).div_ceil(1_000_000_000));
+        Cow::Owned(Request::Lease(LeaseRequest::Grant { id, ttl: ttl.max(min_ttl) }))
     }
 
     /// Removes a matching write from `proposed`. Returns whether there was one.

@@ -4,13 +4,13 @@ use quorate_member::{Error, MembersRequest, Request, ResponseBody};
 use quorate_raft::{Change as MemberChange, ChangeError, LogIndex, Transition};
 
 use super::AsDocumented;
-use super::answers::{Answer, Answering, agrees, is_refusal, window};
+use super::answers::{Answer, Responder, agrees, is_refusal, window};
 use crate::consensus::quorum::Group;
 use crate::exceptions::Exception;
 use crate::nodes::Call;
 
 impl AsDocumented {
-    pub(super) fn is_decided(&self, call: &Call, answer: Answer<'_>, by: &Answering<'_>) -> bool {
+    pub(super) fn is_decided(&self, call: &Call, answer: Answer<'_>, by: &Responder<'_>) -> bool {
         let mut states = window(call.applied.max(self.token_entry(call)), by.applied);
         let mut admissions = states.clone().map(|at| self.admit(call, at));
         if admissions.clone().any(|it| it.is_err_and(|refusal| is_refusal(answer, refusal))) {
@@ -78,7 +78,7 @@ impl AsDocumented {
 }
 
 /// Whether a group that the leader may have had explains the refusal of a change.
-fn may_refuse(request: &Request, refusal: Error, by: &Answering<'_>) -> bool {
+fn may_refuse(request: &Request, refusal: Error, by: &Responder<'_>) -> bool {
     let changes = match *request {
         Request::ChangeMembers(ref change) => change.changes.clone(),
         Request::Members(MembersRequest::Add { id, is_learner: true, .. }) => {
@@ -97,7 +97,7 @@ fn may_refuse(request: &Request, refusal: Error, by: &Answering<'_>) -> bool {
     }
 }
 
-fn explains(group: Group, changes: &[MemberChange], refusal: Error, by: &Answering<'_>) -> bool {
+fn explains(group: Group, changes: &[MemberChange], refusal: Error, by: &Responder<'_>) -> bool {
     let trust_leader = || by.shadow.exceptions.allow(Exception::ChangeRefused, true);
     let adds_voter = |change: &MemberChange| matches!(change, MemberChange::AddVoter(_));
     let is_in_force = |change: &MemberChange| match *change {

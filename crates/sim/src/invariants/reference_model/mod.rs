@@ -35,8 +35,8 @@ use crate::engine::NodeId;
 use crate::model::Model;
 use crate::nodes::settings;
 use crate::schedule::Schedule;
-use answers::Answering;
-use log_entries::Logged;
+use answers::Responder;
+use log_entries::ClientEntry;
 use token_lifetimes::TokenLifetimes;
 
 pub(super) const NAME: &str = "AsDocumented";
@@ -52,7 +52,7 @@ pub(super) struct AsDocumented {
     members: Vec<MemberRecord>,
     /// The hash that members have returned for each compacted revision and revision.
     hashes: BTreeMap<(Revision, Revision), u64>,
-    compared: state_comparison::Compared,
+    compared: state_comparison::ComparedState,
     no_early_expiry: NoEarlyExpiry,
     watch_prefix: WatchPrefix,
 }
@@ -64,7 +64,7 @@ struct MemberRecord {
     /// The writes of its clients that were not refused and have no entry yet.
     proposed: Vec<Request>,
     /// The entries of its clients that it has not applied yet.
-    logged: Vec<Logged>,
+    logged: Vec<ClientEntry>,
     tokens: TokenLifetimes,
     /// The auth token of each watch stream.
     streams: BTreeMap<StreamId, String>,
@@ -107,7 +107,7 @@ impl AsDocumented {
             model: Model::new(),
             members: (0..schedule.cluster.member_nodes()).map(record).collect(),
             hashes: BTreeMap::new(),
-            compared: state_comparison::Compared::default(),
+            compared: state_comparison::ComparedState::default(),
             no_early_expiry: NoEarlyExpiry::new(unnoticed_jumps(schedule)),
             watch_prefix: WatchPrefix::default(),
         }
@@ -139,7 +139,7 @@ impl AsDocumented {
             self.compare_keys(member, disk, true)?;
         }
         for reply in &activity.replies {
-            self.check_reply(reply, &Answering::of(change, member, reply, run.shadow))?;
+            self.check_reply(reply, &Responder::of(change, member, reply, run.shadow))?;
         }
         if has_applied || !activity.watch_requests.is_empty() {
             self.members[change.member].logged.retain(|entry| entry.index > applied);

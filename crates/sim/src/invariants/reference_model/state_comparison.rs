@@ -17,7 +17,7 @@ use crate::invariants::{Change, every_key};
 
 /// How far the full comparison has come.
 #[derive(Debug, Default)]
-pub(super) struct Compared {
+pub(super) struct ComparedState {
     /// The last index compared. `StoresAgree` covers the members that apply it later.
     index: LogIndex,
     /// Whether a lease entry has been applied since, successfully or not.
@@ -115,16 +115,16 @@ impl AsDocumented {
         let (auth, revision) = (&model.state(at).auth, model.state(at).revision);
         let identity = |user: &str| Identity { user: user.to_owned(), revision: auth.revision() };
         let users = || auth.users.keys().cloned();
-        let questions = [AuthRequest::Status, AuthRequest::UserList, AuthRequest::RoleList]
+        let queries = [AuthRequest::Status, AuthRequest::UserList, AuthRequest::RoleList]
             .into_iter()
             .chain(users().map(|name| AuthRequest::UserGet { name }))
             .chain(users().filter(|_| auth.enabled).map(|name| AuthRequest::Password { name }))
             .chain(auth.roles.keys().cloned().map(|name| AuthRequest::RoleGet { name }));
-        for question in questions {
-            let found = store.read(Some(&identity("root")), &question).map_err(Error::Auth);
+        for query in queries {
+            let found = store.read(Some(&identity("root")), &query).map_err(Error::Auth);
             let found = found.map(|response| ResponseBody::Auth { revision, response });
-            let question = Request::Auth(question);
-            expect(format_args!("for {question:?}"), found, model.answer(at, &question))?;
+            let query = Request::Auth(query);
+            expect(format_args!("for {query:?}"), found, model.answer(at, &query))?;
         }
         for (token, (_, login)) in model.tokens.iter().filter(|(_, (made, _))| *made <= at) {
             let found = store.honours(&login.user, login.revision);

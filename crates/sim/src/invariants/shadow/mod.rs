@@ -29,18 +29,18 @@ pub(crate) use disk_damage::Damage;
 
 /// The index of the entry with the initial configuration. Each founder writes it locally, and it is
 /// committed by definition.
-pub(crate) const FOUNDING: LogIndex = LogIndex(1);
+pub(crate) const FOUNDING_INDEX: LogIndex = LogIndex(1);
 
 /// A group, and the index of the entry that put it in force.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct InForce {
+pub(crate) struct GroupInForce {
     pub(crate) since: LogIndex,
     pub(crate) group: Group,
 }
 
 /// Every group that was ever in force at any member.
 #[derive(Debug)]
-pub(crate) struct Groups(Vec<InForce>);
+pub(crate) struct Groups(Vec<GroupInForce>);
 
 /// The simulator's own copy of a member's log, in memory and on disk.
 #[derive(Clone, Debug)]
@@ -55,7 +55,7 @@ pub(crate) struct ShadowMember {
     /// The state in memory; the last known one while the member is down.
     pub(crate) state: State,
     /// The batch that the disk has not completed.
-    flight: Option<Flight>,
+    pending_batch: Option<PendingBatch>,
     /// The position of the first entry that changed since the last batch was submitted.
     unsubmitted: Option<usize>,
     pub(crate) damage: Option<Damage>,
@@ -101,7 +101,7 @@ pub(crate) struct StoreState {
 
 /// The changes that a batch will put on the disk.
 #[derive(Clone, Debug)]
-struct Flight {
+struct PendingBatch {
     token: u64,
     /// Position of the first entry that it replaces, and the entries from there on.
     entries: Option<(usize, Vec<Slot>)>,
@@ -249,8 +249,8 @@ impl Change<'_> {
 
     /// Whether the step changed no protocol state and sent no vote. Most steps are quiet.
     pub(crate) fn is_quiet(&self) -> bool {
-        let told = !self.activity.granted.is_empty();
-        self.before == self.after && self.first_changed.is_none() && !told
+        let has_voted = !self.activity.granted.is_empty();
+        self.before == self.after && self.first_changed.is_none() && !has_voted
     }
 
     pub(crate) fn commit_advanced(&self) -> bool {
@@ -276,10 +276,10 @@ impl Change<'_> {
 
 impl Groups {
     fn new() -> Groups {
-        Groups(vec![InForce { since: LogIndex::ZERO, group: Group::default() }])
+        Groups(vec![GroupInForce { since: LogIndex::ZERO, group: Group::default() }])
     }
 
-    pub(crate) fn get(&self, id: GroupId) -> &InForce {
+    pub(crate) fn get(&self, id: GroupId) -> &GroupInForce {
         &self.0[id.0 as usize]
     }
 
@@ -289,7 +289,7 @@ impl Groups {
     }
 
     pub(crate) fn enter(&mut self, since: LogIndex, group: Group) -> GroupId {
-        let entry = InForce { since, group };
+        let entry = GroupInForce { since, group };
         // There are few groups, and lookups are usually for a recent one.
         let known = self.0.iter().rposition(|known| *known == entry);
         let position = known.unwrap_or_else(|| {
@@ -309,7 +309,7 @@ impl ShadowMember {
             durable: Vec::new(),
             durable_hard: HardState::default(),
             state: State::BLANK,
-            flight: None,
+            pending_batch: None,
             unsubmitted: None,
             damage: None,
             was_damaged: false,
@@ -356,7 +356,7 @@ impl ShadowMember {
 
     /// Whether the disk has a batch that it has not completed.
     pub(crate) fn is_writing(&self) -> bool {
-        self.flight.is_some()
+        self.pending_batch.is_some()
     }
 
     /// Whether the member takes no part in elections, now or when it starts again.
@@ -377,7 +377,7 @@ impl ShadowMember {
     pub(crate) fn submitted(&mut self, token: u64) {
         let State { term, vote, commit, .. } = self.state;
         let first = self.unsubmitted.take();
-        self.flight = Some(Flight {
+        self.pending_batch = Some(PendingBatch {
             token,
             entries: first.map(|first| (first, self.log[first..].to_vec())),
             hard: HardState { term, vote, commit },
@@ -498,7 +498,8 @@ impl ShadowCluster {
     /// The number of durable entries that the pending batch does not overwrite.
     pub(crate) fn untouched(&self, member: usize) -> usize {
         let replica = &self.members[member];
-        let replaced = replica.flight.as_ref().and_then(|flight| flight.entries.as_ref());
+        let replaced =
+            replica.pending_batch.as_ref().and_then(|pending_batch| pending_batch.entries.as_ref());
         replaced.map_or(replica.durable.len(), |(first, _)| replica.durable.len().min(*first))
     }
 
@@ -523,7 +524,7 @@ impl ShadowCluster {
             replica.unsubmitted = (common < log.len()).then_some(common);
         }
         replica.running = true;
-        replica.flight = None;
+        replica.pending_batch = None;
         replica.state = State {
             term: hard.term,
             vote: hard.vote,
@@ -538,20 +539,20 @@ impl ShadowCluster {
     /// Notes a completed batch. `clean` means that the log's files hold nothing unsynced.
     pub(crate) fn completed(&mut self, member: usize, token: u64, clean: bool) {
         let replica = &mut self.members[member];
-        let flight = replica.flight.take().expect("what completes was submitted");
-        assert_eq!(flight.token, token, "one batch is under way at a time");
+        let pending_batch = replica.pending_batch.take().expect("what completes was submitted");
+        assert_eq!(pending_batch.token, token, "one batch is under way at a time");
         if !clean {
             // These entries become durable with the later batch that syncs them.
-            if let Some((first, _)) = flight.entries {
+            if let Some((first, _)) = pending_batch.entries {
                 replica.changed_after(first);
             }
             return;
         }
-        if let Some((first, entries)) = flight.entries {
+        if let Some((first, entries)) = pending_batch.entries {
             replica.durable.truncate(first);
             replica.durable.extend(entries);
         }
-        replica.durable_hard = flight.hard;
+        replica.durable_hard = pending_batch.hard;
     }
 
     /// Brings a member's shadow up to date, and says what changed.

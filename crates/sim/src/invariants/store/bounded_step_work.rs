@@ -28,7 +28,7 @@ const RECORD_WORK: u64 = 2_048;
 const CHUNK_WORK: u64 = 8_192;
 /// The work for each byte of a hash's or a compaction's budget. The smallest records cost half of
 /// this, and after a merge a hash scans as many again to find its position.
-const UPKEEP_BYTE_WORK: u64 = 32;
+const MAINTENANCE_BYTE_WORK: u64 = 32;
 
 #[derive(Debug)]
 pub(crate) struct BoundedSteps {
@@ -85,7 +85,7 @@ impl BoundedSteps {
     ) -> Checked {
         let Some(limit) = self.limit else { return Ok(()) };
         let upkeep = match timer {
-            Some(Timer::Compaction | Timer::Upkeep) => self.upkeep_bytes * UPKEEP_BYTE_WORK,
+            Some(Timer::Compaction | Timer::Upkeep) => self.upkeep_bytes * MAINTENANCE_BYTE_WORK,
             _ => 0,
         };
         let record = RECORD_WORK + 2 * self.largest;

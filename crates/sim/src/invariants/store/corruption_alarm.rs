@@ -1,7 +1,8 @@
 //! CorruptionNoticed: members compare hashes of their stores, and raise an alarm for one that
 //! differs.
 //!
-//! No member differs in a correct run, so the last phase alters one on purpose (`run/corruption_phase.rs`).
+//! No member differs in a correct run, so the last phase alters one on purpose
+//! (`run/corruption_phase.rs`).
 
 use quorate_member::{Alarm, AlarmKind};
 use quorate_raft::LogIndex;

@@ -25,7 +25,7 @@ const NEW_FILES: u64 = 2;
 const READ_BYTES: usize = 1 << 20;
 
 /// Describes space that the member has failed to free, if there is any.
-pub(crate) fn kept_in_vain(
+pub(crate) fn leaked_space(
     member: &Member,
     disk: &MemDisk,
     wal_segment_bytes: u64,

@@ -12,16 +12,16 @@ use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure};
 
 pub(crate) const NAME: &str = "KeepsHistory";
 pub(crate) const STATEMENT: &str =
-    "members compact unasked only what is older than the history that they are to keep";
+    "automatic compaction removes only revisions older than the retention period";
 
 #[derive(Debug)]
 pub(crate) struct KeepsHistory {
     /// The shortest retention period, in world time.
-    kept: Nanos,
+    retention: Nanos,
     /// The time at which each revision first existed at any member.
-    made: Vec<WorldTime>,
+    created_at: Vec<WorldTime>,
     /// The revisions at which clients have requested a compaction.
-    asked: BTreeSet<Revision>,
+    requested: BTreeSet<Revision>,
     /// The latest compaction at any member.
     compacted: Revision,
 }
@@ -34,16 +34,16 @@ impl Invariant for KeepsHistory {
 }
 
 impl KeepsHistory {
-    pub(crate) fn new(kept: Nanos) -> KeepsHistory {
-        let (made, asked) = (vec![WorldTime::ZERO; 2], BTreeSet::new());
-        KeepsHistory { kept, made, asked, compacted: Revision(0) }
+    pub(crate) fn new(retention: Nanos) -> KeepsHistory {
+        let (created_at, requested) = (vec![WorldTime::ZERO; 2], BTreeSet::new());
+        KeepsHistory { retention, created_at, requested, compacted: Revision(0) }
     }
 
     pub(crate) fn check(&mut self, now: WorldTime, change: &Change<'_>) -> Checked {
-        self.asked.extend(change.activity.compact_request);
+        self.requested.extend(change.activity.compact_request);
         let newest = change.store.revision.0 as usize;
-        if newest >= self.made.len() {
-            self.made.resize(newest + 1, now);
+        if newest >= self.created_at.len() {
+            self.created_at.resize(newest + 1, now);
         }
         let compacted = change.store.compacted;
         if compacted <= self.compacted {
@@ -51,9 +51,9 @@ impl KeepsHistory {
         }
         self.compacted = compacted;
         // The previous revision was current until this one was written.
-        let since = self.made[compacted.0 as usize];
-        let is_old = now.since(since) >= self.kept;
-        let is_asked = self.asked.contains(&compacted);
+        let since = self.created_at[compacted.0 as usize];
+        let is_old = now.since(since) >= self.retention;
+        let is_asked = self.requested.contains(&compacted);
         ensure(is_old || is_asked, NAME, || {
             format!(
                 "n{} has compacted up to revision {compacted}, which is from {since}, and nobody asked \

@@ -17,7 +17,7 @@ pub(crate) const STATEMENT: &str =
     "at one member neither revision nor term ever goes back; what it applied is on its disk";
 
 #[derive(Clone, Copy, Debug)]
-struct Answered {
+struct HighWaterMarks {
     term: Term,
     revision: i64,
     /// The store's revision and compacted revision; reset at a restart.
@@ -27,11 +27,12 @@ struct Answered {
 /// The highest revision and term in each member's responses.
 #[derive(Debug)]
 pub(crate) struct RevisionMonotonic {
-    told: Vec<Answered>,
+    highest: Vec<HighWaterMarks>,
 }
 
 const NEW_STORE: (Revision, Revision) = (Revision::INITIAL, Revision::NEVER_COMPACTED);
-const NOTHING: Answered = Answered { term: Term(0), revision: 0, store: NEW_STORE };
+const INITIAL_MARKS: HighWaterMarks =
+    HighWaterMarks { term: Term(0), revision: 0, store: NEW_STORE };
 
 impl Invariant for RevisionMonotonic {
     #[inline]
@@ -40,40 +41,43 @@ impl Invariant for RevisionMonotonic {
         ensure(replica.holds_durably(applied, slot_at(&replica.log, applied)), NAME, || {
             format!("n{} has applied entry {applied}, which is not on its disk", change.member)
         })?;
-        let told = &mut self.told[change.member];
+        let highest = &mut self.highest[change.member];
         if change.booted {
-            told.store = NEW_STORE;
+            highest.store = NEW_STORE;
         }
         for revision in &change.activity.scans_begun {
-            ensure(revision.0 >= told.revision, NAME, || {
+            ensure(revision.0 >= highest.revision, NAME, || {
                 format!(
                     "n{} began to read at revision {revision}, after it answered with revision {}",
-                    change.member, told.revision
+                    change.member, highest.revision
                 )
             })?;
         }
         for answer in &change.activity.answers {
-            let goes_on =
-                answer.term >= told.term && (answer.ends_scan || answer.revision >= told.revision);
+            let goes_on = answer.term >= highest.term
+                && (answer.ends_scan || answer.revision >= highest.revision);
             ensure(goes_on, NAME, || {
                 format!(
                     "n{} answered with revision {} and term {}, after revision {} and term {}",
-                    change.member, answer.revision, answer.term, told.revision, told.term
+                    change.member, answer.revision, answer.term, highest.revision, highest.term
                 )
             })?;
-            (told.term, told.revision) = (answer.term, answer.revision.max(told.revision));
+            (highest.term, highest.revision) = (answer.term, answer.revision.max(highest.revision));
         }
         let now = (change.store.revision, change.store.compacted);
-        ensure(now.0 >= told.store.0 && now.1 >= told.store.1, NAME, || {
-            format!("n{}'s store went from revision {} to {}", change.member, told.store.0, now.0)
+        ensure(now.0 >= highest.store.0 && now.1 >= highest.store.1, NAME, || {
+            format!(
+                "n{}'s store went from revision {} to {}",
+                change.member, highest.store.0, now.0
+            )
         })?;
-        told.store = now;
+        highest.store = now;
         Ok(())
     }
 
     fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
         if let Event::Replaced = event {
-            self.told[run.member()] = NOTHING;
+            self.highest[run.member()] = INITIAL_MARKS;
         }
         Ok(())
     }
@@ -81,6 +85,6 @@ impl Invariant for RevisionMonotonic {
 
 impl RevisionMonotonic {
     pub(crate) fn new(members: usize) -> RevisionMonotonic {
-        RevisionMonotonic { told: vec![NOTHING; members] }
+        RevisionMonotonic { highest: vec![INITIAL_MARKS; members] }
     }
 }

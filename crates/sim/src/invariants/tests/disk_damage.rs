@@ -72,7 +72,7 @@ fn a_damaged_member_keeps_its_term_and_its_vote() {
 fn doubtful_entries_count_as_durable_until_the_member_votes_again() {
     let mut shadow = shadow(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
     let commits = |shadow: &ShadowCluster| {
-        committed_is_durable::check(&Made::committing(shadow, 0, 3).change(), shadow)
+        committed_is_durable::check(&FakeStep::committing(shadow, 0, 3).change(), shadow)
     };
     damaged(&mut shadow);
     assert_eq!(commits(&shadow), Ok(()));
@@ -143,7 +143,7 @@ fn no_disjoint_quorums_does_not_count_a_voter_that_abstains() {
 fn monotonic_match_lets_a_match_go_back_only_for_entries_that_the_follower_has_lost() {
     let mut shadow = shadow(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
     let leads = |shadow: &ShadowCluster, invariant: &mut MonotonicMatch, matched: u64| {
-        let mut made = Made::into_role(shadow, 0, Role::Leader, 1);
+        let mut made = FakeStep::into_role(shadow, 0, Role::Leader, 1);
         let mut progress = Progress::new(raft_id(1), LogIndex(3));
         progress.matched = LogIndex(matched);
         made.progress.push(progress);

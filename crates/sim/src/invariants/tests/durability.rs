@@ -4,13 +4,13 @@ use quorate_raft::{LogIndex, Progress, Role, Term};
 
 use super::*;
 use crate::invariants::disk::acknowledged_is_durable;
-use crate::invariants::disk::restart_preserves_state::{self, Known};
+use crate::invariants::disk::restart_preserves_state::{self, DurableState};
 use crate::invariants::raft::monotonic_match_index::{self, MonotonicMatch};
 use crate::invariants::raft::{committed_is_durable, quorum_has_committed};
 
 /// A step of n0, which leads a term and takes n1 to hold its log up to `matched`.
-fn leads(shadow: &ShadowCluster, term: u64, matched: u64, next: u64) -> Made {
-    let mut made = Made::into_role(shadow, 0, Role::Leader, term);
+fn leads(shadow: &ShadowCluster, term: u64, matched: u64, next: u64) -> FakeStep {
+    let mut made = FakeStep::into_role(shadow, 0, Role::Leader, term);
     let mut progress = Progress::new(raft_id(1), LogIndex(next - 1));
     progress.matched = LogIndex(matched);
     made.progress.push(progress);
@@ -57,7 +57,7 @@ fn monotonic_match_reports_a_follower_that_acknowledges_entries_that_are_not_dur
     let mut shadow = shadow(&[&[2, 2], &[], &[]]);
     shadow.members[0].durable.pop();
     let accepts = |term, matched| {
-        let mut made = Made::idle(&shadow, 0);
+        let mut made = FakeStep::idle(&shadow, 0);
         made.activity.accepted.push((Term(term), LogIndex(matched)));
         MonotonicMatch::new(3).check(&made.change(), &shadow)
     };
@@ -97,7 +97,7 @@ fn quorum_log_reports_a_quorum_that_could_elect_a_leader_without_a_committed_ent
 fn committed_is_durable_reports_a_commit_that_a_majority_has_not_synced() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1]]);
     let commits = |shadow: &ShadowCluster, commit| {
-        committed_is_durable::check(&Made::committing(shadow, 0, commit).change(), shadow)
+        committed_is_durable::check(&FakeStep::committing(shadow, 0, commit).change(), shadow)
     };
     assert_eq!(commits(&shadow, 2), Ok(()));
     shadow.members[0].durable.pop();
@@ -112,7 +112,7 @@ fn committed_is_durable_reports_a_commit_that_a_majority_has_not_synced() {
 fn acknowledged_is_durable_reports_an_answer_from_an_entry_that_no_majority_has_synced() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1]]);
     let answers = |shadow: &ShadowCluster, applied| {
-        let mut made = Made::idle(shadow, 0);
+        let mut made = FakeStep::idle(shadow, 0);
         made.activity.answers.push(answer(RequestKind::Write, 1, 5, applied));
         acknowledged_is_durable::check(&made.change(), shadow)
     };
@@ -199,28 +199,29 @@ fn rewrite(shadow: &mut ShadowCluster, kept: usize, terms: &[u64]) {
 
 #[test]
 fn comes_back_reports_state_that_a_restart_would_change() {
-    let now = Known {
+    let now = DurableState {
         ballot: (Term(3), Some(raft_id(1))),
         last: (LogIndex(7), Term(3)),
         files: ["member/store/2".to_owned()].into(),
     };
-    let compare =
-        |then: &Known, is_alone| restart_preserves_state::compare(NodeId(0), &now, then, is_alone);
+    let compare = |then: &DurableState, is_alone| {
+        restart_preserves_state::compare(NodeId(0), &now, then, is_alone)
+    };
     assert_eq!(compare(&now, false), Ok(()));
-    let elected = Known { ballot: (Term(4), Some(raft_id(0))), ..now.clone() };
+    let elected = DurableState { ballot: (Term(4), Some(raft_id(0))), ..now.clone() };
     assert_eq!(compare(&elected, true), Ok(()), "a single voter elects itself");
     assert_reports(
         compare(&elected, false),
         restart_preserves_state::NAME,
         "has the term and vote",
     );
-    let longer = Known { last: (LogIndex(8), Term(3)), ..now.clone() };
+    let longer = DurableState { last: (LogIndex(8), Term(3)), ..now.clone() };
     assert_reports(
         compare(&longer, false),
         restart_preserves_state::NAME,
         "the log of n0 ends with",
     );
-    let tidier = Known { files: Default::default(), ..now.clone() };
+    let tidier = DurableState { files: Default::default(), ..now.clone() };
     assert_reports(
         compare(&tidier, false),
         restart_preserves_state::NAME,

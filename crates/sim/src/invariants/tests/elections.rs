@@ -15,7 +15,7 @@ fn more_up_to_date_reports_a_vote_for_a_candidate_that_lacks_a_committed_entry()
         shadow.members[candidate].state.term = Term(2);
     }
     let votes = |candidate| {
-        let mut made = Made::committing(&shadow, 0, 2);
+        let mut made = FakeStep::committing(&shadow, 0, 2);
         made.after.term = Term(2);
         made.after.vote = Some(raft_id(candidate));
         made
@@ -39,7 +39,7 @@ fn more_up_to_date_reports_a_vote_for_a_candidate_that_lacks_a_committed_entry()
 #[test]
 fn message_term_reports_a_message_or_answer_whose_term_is_not_durable() {
     let shadow = shadow(&[&[2], &[2], &[2]]);
-    let mut sends = Made::idle(&shadow, 0);
+    let mut sends = FakeStep::idle(&shadow, 0);
     sends.activity.sent_term = Term(2);
     assert_eq!(message_term_is_durable::check(&sends.change(), &shadow), Ok(()));
     sends.activity.sent_term = Term(3);
@@ -49,7 +49,7 @@ fn message_term_reports_a_message_or_answer_whose_term_is_not_durable() {
         message_term_is_durable::NAME,
         "a message of term 3, but 2 is on its disk",
     );
-    let mut answers = Made::idle(&shadow, 0);
+    let mut answers = FakeStep::idle(&shadow, 0);
     answers.activity.answers.push(answer(RequestKind::Write, 2, 5, 1));
     assert_eq!(message_term_is_durable::check(&answers.change(), &shadow), Ok(()));
     answers.activity.answers.push(answer(RequestKind::SerializableRead, 3, 5, 1));
@@ -63,7 +63,7 @@ fn candidate_term_not_in_log_reports_an_entry_of_a_term_whose_election_is_open()
     let candidate = raft_id(1);
     shadow.members[1].state.role = Role::Candidate;
     (shadow.members[1].state.term, shadow.members[1].state.vote) = (Term(3), Some(candidate));
-    let has_entry = Made { first_changed: Some(LogIndex(1)), ..Made::idle(&shadow, 0) };
+    let has_entry = FakeStep { first_changed: Some(LogIndex(1)), ..FakeStep::idle(&shadow, 0) };
     let open = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
     assert_reports(open, candidate_term_not_in_log::NAME, "in which [n0 n1 n2] may still elect n1");
     // The other two have voted for the leader that wrote the entry.
@@ -89,7 +89,7 @@ fn candidate_term_not_in_log_accounts_for_members_with_another_group() {
     for (member, term) in [(0, 1), (2, 1), (0, 3)] {
         change_group(&mut shadow, member, term, &voters(&[0]));
     }
-    let has_entry = Made { first_changed: Some(LogIndex(1)), ..Made::idle(&shadow, 0) };
+    let has_entry = FakeStep { first_changed: Some(LogIndex(1)), ..FakeStep::idle(&shadow, 0) };
     let decided = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
     assert_eq!(decided, Ok(()), "n2 knows more than the candidate");
     shadow.members[2].log.truncate(1);

@@ -10,7 +10,7 @@ fn only_old_history_is_compacted_unasked() {
     let compacts = |asked: Option<i64>, at_ms: u64| {
         let mut invariant = KeepsHistory::new(Nanos::from_millis(500));
         let mut step = |at_ms, revision, compacted, asked: Option<i64>| {
-            let mut made = Made::idle(&shadow, 0);
+            let mut made = FakeStep::idle(&shadow, 0);
             made.store.revision = Revision(revision);
             made.store.compacted = Revision(compacted);
             made.activity.compact_request = asked.map(Revision);

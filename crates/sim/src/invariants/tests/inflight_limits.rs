@@ -21,8 +21,8 @@ fn limits() -> LimitsPlan {
 }
 
 /// A step in which n0 leads on, and sends n1 messages of so many entries and bytes.
-fn sends(shadow: &ShadowCluster, messages: &[(usize, u64)]) -> Made {
-    let mut made = Made::into_role(shadow, 0, Role::Leader, 1);
+fn sends(shadow: &ShadowCluster, messages: &[(usize, u64)]) -> FakeStep {
+    let mut made = FakeStep::into_role(shadow, 0, Role::Leader, 1);
     (made.before.role, made.before.term) = (made.after.role, made.after.term);
     let sent_appends =
         messages.iter().map(|&(entries, bytes)| SentAppend { to: 1, entries, bytes });

@@ -20,7 +20,7 @@ fn configuration_from_log_reports_a_group_that_is_not_in_the_log() {
     let mut shadow = shadow(&[&[1, 1], &[1], &[1]]);
     let mut invariant = ConfigurationFromLog::new(3);
     let mut goes_by = |shadow: &ShadowCluster, nodes: &[u32]| {
-        let mut made = Made::idle(shadow, 0);
+        let mut made = FakeStep::idle(shadow, 0);
         made.configuration = voters(nodes);
         invariant.check(&made.change(), shadow)
     };
@@ -38,8 +38,8 @@ fn configuration_from_log_reports_a_group_that_is_not_in_the_log() {
 }
 
 /// n0, which leads term 2 and has `commit` committed, changes the group.
-fn changes(shadow: &mut ShadowCluster, commit: u64, to: &Configuration) -> Made {
-    let mut made = Made::committing(shadow, 0, commit);
+fn changes(shadow: &mut ShadowCluster, commit: u64, to: &Configuration) -> FakeStep {
+    let mut made = FakeStep::committing(shadow, 0, commit);
     (made.after.role, made.after.term) = (Role::Leader, Term(2));
     made.before.last_index = LogIndex(shadow.members[0].log.len() as u64);
     change_group(shadow, 0, 2, to);
@@ -99,7 +99,7 @@ fn promoted_in_step_reports_a_vote_for_a_learner_that_lacks_much_of_the_log() {
     let mut promotes = changes(&mut shadow, 10, &voters(&[0, 1, 2, 3]));
     (promotes.before.role, promotes.group_before) = (Role::Leader, before);
     let check =
-        |made: &Made, shadow: &ShadowCluster| learner_promotion::check(&made.change(), shadow);
+        |made: &FakeStep, shadow: &ShadowCluster| learner_promotion::check(&made.change(), shadow);
     let early = check(&promotes, &shadow);
     assert_reports(early, learner_promotion::NAME, "n0 gives n3 a vote, which has 7 of its 10");
     shadow.members[3].durable = log(&[2; 8]);
@@ -144,7 +144,7 @@ fn committed_is_durable_goes_by_the_group_before_a_change() {
     shadow.members[0].durable = committed.clone();
     shadow.members[1].durable = committed;
     change_group(&mut shadow, 0, 2, &joint(&[0, 3, 4], &[0, 1, 2]));
-    let mut commits = Made::committing(&shadow, 0, 2);
+    let mut commits = FakeStep::committing(&shadow, 0, 2);
     let late = committed_is_durable::check(&commits.change(), &shadow);
     assert_reports(late, committed_is_durable::NAME, "no quorum of n0 n3 n4 | n0 n1 n2");
     commits.group_before = before;
@@ -157,7 +157,7 @@ fn a_joint_group_needs_a_majority_of_both_halves() {
     shadow.members[0].log.pop();
     change_group(&mut shadow, 0, 2, &joint(&[0, 1], &[0, 2, 3]));
     let commits = |shadow: &ShadowCluster| {
-        committed_is_durable::check(&Made::committing(shadow, 0, 2).change(), shadow)
+        committed_is_durable::check(&FakeStep::committing(shadow, 0, 2).change(), shadow)
     };
     assert_reports(commits(&shadow), committed_is_durable::NAME, "no quorum of n0 n1 | n0 n2 n3");
     let first = shadow.members[0].log.clone();
@@ -171,7 +171,7 @@ fn a_joint_group_needs_a_majority_of_both_halves() {
 fn committed_is_durable_goes_by_the_group_that_committed_the_entry() {
     let mut shadow = shadow(&[&[1, 2], &[1, 2], &[1], &[1], &[1]]);
     let commits = |shadow: &ShadowCluster, member| {
-        committed_is_durable::check(&Made::committing(shadow, member, 2).change(), shadow)
+        committed_is_durable::check(&FakeStep::committing(shadow, member, 2).change(), shadow)
     };
     assert_reports(commits(&shadow, 1), committed_is_durable::NAME, "[n0 n1], no quorum");
     // n0 was the first to know the entry committed, when it went by a smaller group that n1 has not
@@ -246,7 +246,7 @@ fn monotonic_match_begins_anew_when_a_member_is_added_again() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     let mut invariant = MonotonicMatch::new(3);
     let leads = |shadow: &ShadowCluster, peers: &[(u32, u64)]| {
-        let mut made = Made::into_role(shadow, 0, Role::Leader, 1);
+        let mut made = FakeStep::into_role(shadow, 0, Role::Leader, 1);
         made.progress = peers
             .iter()
             .map(|&(peer, matched)| {

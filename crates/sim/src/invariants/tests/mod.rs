@@ -21,7 +21,7 @@ use quorate_raft::{
 };
 
 pub(super) use self::sole_member::lone_member;
-use super::shadow::{Change, FOUNDING, Recovered, ShadowCluster, State, StoreState};
+use super::shadow::{Change, FOUNDING_INDEX, Recovered, ShadowCluster, State, StoreState};
 use super::{Invariant, Violation, statement};
 use crate::consensus::quorum::Group;
 use crate::consensus::{GroupId, Slot};
@@ -66,7 +66,7 @@ fn change_group(shadow: &mut ShadowCluster, member: usize, term: u64, to: &Confi
 fn shadow(logs: &[&[u64]]) -> ShadowCluster {
     let mut shadow = ShadowCluster::new(logs.len());
     let all: Vec<u32> = (0..logs.len() as u32).collect();
-    let founders = shadow.groups.enter(FOUNDING, Group::of(&voters(&all)));
+    let founders = shadow.groups.enter(FOUNDING_INDEX, Group::of(&voters(&all)));
     assert_eq!(founders, FOUNDERS);
     for (replica, terms) in shadow.members.iter_mut().zip(logs) {
         replica.running = true;
@@ -80,7 +80,7 @@ fn shadow(logs: &[&[u64]]) -> ShadowCluster {
 }
 
 /// A step of one member.
-struct Made {
+struct FakeStep {
     member: usize,
     before: State,
     after: State,
@@ -96,13 +96,13 @@ struct Made {
     booted: bool,
 }
 
-impl Made {
+impl FakeStep {
     /// A step in which nothing happened to a member.
-    fn idle(shadow: &ShadowCluster, member: usize) -> Made {
+    fn idle(shadow: &ShadowCluster, member: usize) -> FakeStep {
         let state = shadow.members[member].state;
-        // The member goes by the group that its log says, as long as that is the founders' group.
+        // The member uses the group that its log says, as long as that is the founders' group.
         let all: Vec<u32> = (0..shadow.members.len() as u32).collect();
-        Made {
+        FakeStep {
             member,
             before: state,
             after: state,
@@ -124,15 +124,15 @@ impl Made {
     }
 
     /// A step that ends with the member in a role of a term.
-    fn into_role(shadow: &ShadowCluster, member: usize, role: Role, term: u64) -> Made {
-        let mut made = Made::idle(shadow, member);
+    fn into_role(shadow: &ShadowCluster, member: usize, role: Role, term: u64) -> FakeStep {
+        let mut made = FakeStep::idle(shadow, member);
         (made.after.role, made.after.term) = (role, Term(term));
         made
     }
 
     /// A step that ends with the log committed up to `commit`.
-    fn committing(shadow: &ShadowCluster, member: usize, commit: u64) -> Made {
-        let mut made = Made::idle(shadow, member);
+    fn committing(shadow: &ShadowCluster, member: usize, commit: u64) -> FakeStep {
+        let mut made = FakeStep::idle(shadow, member);
         made.after.commit = LogIndex(commit);
         made
     }

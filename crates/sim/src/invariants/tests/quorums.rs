@@ -2,14 +2,14 @@
 
 use quorate_raft::{ReadId, Role, Term};
 
-use super::{Made, assert_reports, shadow, voters};
+use super::{FakeStep, assert_reports, shadow, voters};
 use crate::consensus::quorum::{Group, Members};
 use crate::invariants::membership::removal_keeps_quorum;
 use crate::invariants::reads::read_index_confirmed::{self, ReadsConfirmed};
 use crate::nodes::Confirmation::{Heartbeat, HeartbeatReply, ReadIndex, ReadIndexReply};
 
-fn leader() -> Made {
-    let mut made = Made::into_role(&shadow(&[&[2], &[2], &[2]]), 0, Role::Leader, 2);
+fn leader() -> FakeStep {
+    let mut made = FakeStep::into_role(&shadow(&[&[2], &[2], &[2]]), 0, Role::Leader, 2);
     made.before = made.after;
     made
 }

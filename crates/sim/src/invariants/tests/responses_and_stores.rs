@@ -21,7 +21,7 @@ use crate::{Seed, generate};
 fn read_safety_reports_a_linearizable_read_that_misses_an_acknowledged_write() {
     let shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
     let reads = |kind, applied, acknowledged| {
-        let mut made = Made::idle(&shadow, 0);
+        let mut made = FakeStep::idle(&shadow, 0);
         let answered = answer(kind, 1, 5, applied);
         made.activity.answers.push(Answer { acknowledged: LogIndex(acknowledged), ..answered });
         no_stale_reads::check(&made.change(), &shadow)
@@ -37,7 +37,7 @@ fn stores_agree_reports_two_stores_after_the_same_entries() {
     let shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     let mut invariant = StoresAgree::default();
     let mut applies = |member, applied, digest| {
-        let mut made = Made::idle(&shadow, member);
+        let mut made = FakeStep::idle(&shadow, member);
         (made.after.applied, made.store.digest) = (LogIndex(applied), digest);
         invariant.check(&made.change(), &shadow)
     };
@@ -75,7 +75,7 @@ fn revision_monotonic_reports_answers_that_go_back_even_over_a_restart() {
     let shadow = shadow(&[&[1], &[1], &[1]]);
     let mut invariant = RevisionMonotonic::new(3);
     let mut answers = |member, term, revision, booted| {
-        let mut made = Made::idle(&shadow, member);
+        let mut made = FakeStep::idle(&shadow, member);
         made.booted = booted;
         let told = answer(RequestKind::SerializableRead, term, revision, 1);
         made.activity.answers.push(told);
@@ -95,7 +95,7 @@ fn revision_monotonic_reports_a_store_that_goes_back_within_a_life() {
     let shadow = shadow(&[&[1], &[1], &[1]]);
     let mut invariant = RevisionMonotonic::new(3);
     let mut holds = |revision, compacted, booted| {
-        let mut made = Made::idle(&shadow, 0);
+        let mut made = FakeStep::idle(&shadow, 0);
         (made.store.revision, made.booted) = (Revision(revision), booted);
         made.store.compacted = Revision(compacted);
         invariant.check(&made.change(), &shadow)
@@ -111,7 +111,7 @@ fn revision_monotonic_reports_an_applied_entry_that_is_not_durable() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     shadow.members[0].durable.pop();
     let applies = |applied| {
-        let mut made = Made::idle(&shadow, 0);
+        let mut made = FakeStep::idle(&shadow, 0);
         made.after.applied = LogIndex(applied);
         RevisionMonotonic::new(3).check(&made.change(), &shadow)
     };
@@ -126,7 +126,7 @@ fn the_shadow_records_the_commits_and_answers_of_a_step() {
         Seed(1),
     )));
     invariants.shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
-    let mut made = Made::committing(&invariants.shadow, 0, 2);
+    let mut made = FakeStep::committing(&invariants.shadow, 0, 2);
     made.after.term = Term(1);
     made.activity.answers.push(answer(RequestKind::Write, 1, 3, 2));
     assert_eq!(invariants.all.get_mut().check(&made.change(), &invariants.shadow), Ok(()));
@@ -141,7 +141,7 @@ fn the_shadow_records_the_commits_and_answers_of_a_step() {
 fn fresh_ids_reports_a_number_of_an_earlier_life_of_the_same_member() {
     let (shadow, mut ids) = (shadow(&[&[1], &[1]]), FreshIds::default());
     let mut ask = |member, booted, id| {
-        let mut made = Made { booted, ..Made::idle(&shadow, member) };
+        let mut made = FakeStep { booted, ..FakeStep::idle(&shadow, member) };
         made.activity.peer_requests.push((MessageKind::ReadIndex, id));
         ids.check(&made.change(), &shadow)
     };

@@ -18,7 +18,7 @@ fn snapshot_consistent_reports_a_snapshot_that_differs_from_the_committed_log() 
     let mut shadow = shadow(&[&[1, 1, 2], &[1], &[1]]);
     shadow.committed = log(&[1, 1, 2]);
     let takes = |snapshot: Snapshot| {
-        let mut made = Made::idle(&shadow, 0);
+        let mut made = FakeStep::idle(&shadow, 0);
         made.snapshot = snapshot;
         snapshot_consistent::check(&made.change(), &shadow)
     };
@@ -78,7 +78,7 @@ fn snapshot_consistent_reports_a_restored_store_that_differs_from_others() {
 #[test]
 fn a_step_restores_a_store_if_the_log_does_not_explain_its_applied_index() {
     let shadow = shadow(&[&[1, 1, 1], &[1], &[1]]);
-    let mut made = Made::idle(&shadow, 0);
+    let mut made = FakeStep::idle(&shadow, 0);
     (made.before.applied, made.after.applied) = (LogIndex(1), LogIndex(3));
     assert!(!made.change().restored(), "it applied the entries themselves");
     made.after.base = LogIndex(1);
@@ -98,7 +98,7 @@ fn a_step_restores_a_store_if_the_log_does_not_explain_its_applied_index() {
 fn lease_exclusion_reports_a_leader_while_the_lease_of_another_is_valid() {
     let shadow = shadow(&[&[2], &[2], &[2]]);
     let wins = |term, lease: Option<(usize, u64)>| {
-        let made = Made::into_role(&shadow, 1, Role::Leader, term);
+        let made = FakeStep::into_role(&shadow, 1, Role::Leader, term);
         let lease_of = |member| lease.filter(|held| held.0 == member).map(|held| Term(held.1));
         LeaseExclusion::default().check(&made.change(), 3, lease_of)
     };
@@ -113,9 +113,9 @@ fn lease_exclusion_reports_a_leader_while_the_lease_of_another_is_valid() {
 fn lease_exclusion_reports_a_lease_that_begins_after_another_leads() {
     let shadow = shadow(&[&[2], &[2], &[2]]);
     let mut invariant = LeaseExclusion::default();
-    let won = Made::into_role(&shadow, 1, Role::Leader, 3);
+    let won = FakeStep::into_role(&shadow, 1, Role::Leader, 3);
     assert_eq!(invariant.check(&won.change(), 3, |_| None), Ok(()));
-    let mut deposed = Made::into_role(&shadow, 0, Role::Leader, 2);
+    let mut deposed = FakeStep::into_role(&shadow, 0, Role::Leader, 2);
     deposed.before.role = Role::Leader;
     assert_eq!(invariant.check(&deposed.change(), 3, |_| None), Ok(()), "it does not know yet");
     let renewed = invariant.check(&deposed.change(), 3, |_| Some(Term(2)));

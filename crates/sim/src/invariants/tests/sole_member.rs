@@ -7,7 +7,7 @@ use quorate_vfs::MemDisk;
 
 use crate::Seed;
 use crate::engine::NodeId;
-use crate::invariants::disk::scrubber_finds_rot::{AT_ONCE, Alone};
+use crate::invariants::disk::scrubber_finds_rot::{IsolatedMember, WHOLE_FILE_BYTES};
 use crate::nodes::settings;
 use crate::scenario::Scenario;
 
@@ -20,7 +20,7 @@ pub(in crate::invariants) fn lone_member() -> (Member, MemDisk, Config) {
     let config = |founds| settings::config(&schedule, NodeId(0), founds, 1 << 32);
     let mut disk = MemDisk::new();
     let (mut member, _) = Member::start(config(true), &mut disk, Time(0)).expect("it founds");
-    let mut alone = Alone { member: &mut member, disk: &mut disk, now: Time(0) };
+    let mut alone = IsolatedMember { member: &mut member, disk: &mut disk, now: Time(0) };
     alone.complete_operations(Vec::new());
     for number in 0..100 {
         let put = PutRequest {
@@ -33,7 +33,7 @@ pub(in crate::invariants) fn lone_member() -> (Member, MemDisk, Config) {
         alone.member.handle(alone.now, input, alone.disk);
         alone.complete_operations(Vec::new());
     }
-    let config = Config { scrub_bytes: AT_ONCE, ..config(false) };
+    let config = Config { scrub_bytes: WHOLE_FILE_BYTES, ..config(false) };
     let (member, _) = Member::start(config.clone(), &mut disk, Time(0)).expect("it starts again");
     (member, disk, config)
 }

@@ -20,17 +20,17 @@ pub(super) const NAME: &str = "WatchPrefix";
 pub(super) const STATEMENT: &str =
     "each watcher was told exactly the changes that it asked for, in order, up to where it is";
 
-type Name = (usize, StreamId, WatchId);
+type WatchKey = (usize, StreamId, WatchId);
 
 #[derive(Debug, Default)]
 pub(crate) struct WatchPrefix {
     /// Each stream's create requests that have no response yet.
-    asked: BTreeMap<(usize, StreamId), VecDeque<WatchRequest>>,
-    watches: BTreeMap<Name, Watched>,
+    requested: BTreeMap<(usize, StreamId), VecDeque<WatchRequest>>,
+    watches: BTreeMap<WatchKey, WatchState>,
 }
 
 #[derive(Debug)]
-struct Watched {
+struct WatchState {
     request: WatchRequest,
     /// The watch was sent all events before this revision.
     next: Revision,
@@ -41,19 +41,19 @@ struct Watched {
 impl WatchPrefix {
     pub(super) fn check(&mut self, step: &MemberStep<'_>, model: &Model) -> Checked {
         let MemberStep { change, node, .. } = *step;
-        let (member, truth) = (change.member, &model.events);
+        let (member, all_events) = (change.member, &model.events);
         if change.booted {
-            self.asked.retain(|(of, _), _| *of != member);
+            self.requested.retain(|(of, _), _| *of != member);
             self.watches.retain(|(of, ..), _| *of != member);
         }
         let activity = &node.activity;
         for (stream, request) in &activity.watch_requests {
             match request {
                 StreamRequest::Create(watch) => {
-                    self.asked.entry((member, *stream)).or_default().push_back(watch.clone());
+                    self.requested.entry((member, *stream)).or_default().push_back(watch.clone());
                 }
                 StreamRequest::Close => {
-                    self.asked.remove(&(member, *stream));
+                    self.requested.remove(&(member, *stream));
                     self.watches.retain(|(of, at, _), _| (*of, at) != (member, stream));
                 }
                 _ => {}
@@ -61,15 +61,19 @@ impl WatchPrefix {
         }
         if activity.watch_responses.is_empty() {
             let may_advance = change.after.applied != change.before.applied;
-            return if may_advance { self.check_positions(member, node, truth) } else { Ok(()) };
+            return if may_advance {
+                self.check_positions(member, node, all_events)
+            } else {
+                Ok(())
+            };
         }
         // A step may apply several compactions, and answer between them.
         let applied = change.before.applied.0..=change.after.applied.0;
         let compacted: Vec<_> = applied.map(|at| model.state(LogIndex(at)).compacted).collect();
         for (stream, response) in &activity.watch_responses {
-            self.check_response(member, *stream, response, truth, &compacted)?;
+            self.check_response(member, *stream, response, all_events, &compacted)?;
         }
-        self.check_positions(member, node, truth)
+        self.check_positions(member, node, all_events)
     }
 
     fn check_response(
@@ -77,14 +81,14 @@ impl WatchPrefix {
         member: usize,
         stream: StreamId,
         response: &WatchResponse,
-        truth: &[Event],
+        all_events: &[Event],
         compacted: &[Revision],
     ) -> Checked {
         if response.news == WatchNews::Created {
-            let asked = self.asked.get_mut(&(member, stream)).and_then(VecDeque::pop_front);
-            let request = asked.expect("a watch is confirmed that was asked for");
+            let requested = self.requested.get_mut(&(member, stream)).and_then(VecDeque::pop_front);
+            let request = requested.expect("a watch is confirmed that was asked for");
             let next = request.start.unwrap_or(response.revision.next());
-            let watched = Watched { request, next, part: Vec::new() };
+            let watched = WatchState { request, next, part: Vec::new() };
             self.watches.insert((member, stream, response.watch), watched);
             return Ok(());
         }
@@ -97,12 +101,12 @@ impl WatchPrefix {
         let names = (member, stream, names.0)..=(member, stream, names.1);
         for ((_, _, watch), watched) in self.watches.range_mut(names.clone()) {
             let who = || format!("n{member} told watch {} of stream {}", watch.0, stream.0);
-            watched.take_response(response, truth, compacted, &who)?;
+            watched.take_response(response, all_events, compacted, &who)?;
         }
         if matches!(response.news, WatchNews::Canceled(_)) {
             if response.watch == WatchId::ALL {
                 // The member refused the watch.
-                self.asked.get_mut(&(member, stream)).and_then(VecDeque::pop_front);
+                self.requested.get_mut(&(member, stream)).and_then(VecDeque::pop_front);
             }
             self.watches.remove(&(member, stream, response.watch));
         }
@@ -110,18 +114,23 @@ impl WatchPrefix {
     }
 
     /// No watch's position is past an event that it was not sent.
-    fn check_positions(&mut self, member: usize, node: &MemberNode, truth: &[Event]) -> Checked {
+    fn check_positions(
+        &mut self,
+        member: usize,
+        node: &MemberNode,
+        all_events: &[Event],
+    ) -> Checked {
         let all =
             (member, StreamId(0), WatchId(i64::MIN))..(member + 1, StreamId(0), WatchId(i64::MIN));
         for ((_, stream, watch), watched) in self.watches.range_mut(all) {
             let position = node.member.watches().position(*stream, *watch);
             let Some(position) = position else { continue };
             let through = Revision(position.0 - 1);
-            let missing = watched.expected(truth, through).next().is_some();
+            let missing = watched.expected(all_events, through).next().is_some();
             ensure(!missing, NAME, || {
                 format!(
-                    "n{member} takes watch {} of stream {} to be at revision {position}, but all that \
-                     it was told is before revision {}, and there is more that it wants to know",
+                    "n{member} takes watch {} of stream {} to be at revision {position}, but has sent only the events before \
+                     revision {}, and more of them match",
                     watch.0, stream.0, watched.next
                 )
             })?;
@@ -131,7 +140,7 @@ impl WatchPrefix {
     }
 }
 
-impl Watched {
+impl WatchState {
     fn wants(&self, event: &Event) -> bool {
         let WatchRequest { key, range_end, no_put, no_delete, .. } = &self.request;
         contains((key, range_end), &event.kv.key)
@@ -141,18 +150,19 @@ impl Watched {
     /// The events up to a revision that the watch has yet to receive.
     fn expected<'a>(
         &self,
-        truth: &'a [Event],
+        all_events: &'a [Event],
         through: Revision,
     ) -> impl Iterator<Item = &'a Event> {
-        let untold = &truth[truth.partition_point(|event| event.kv.mod_revision < self.next)..];
-        let due = untold.iter().take_while(move |event| event.kv.mod_revision <= through);
+        let unsent =
+            &all_events[all_events.partition_point(|event| event.kv.mod_revision < self.next)..];
+        let due = unsent.iter().take_while(move |event| event.kv.mod_revision <= through);
         due.filter(|event| self.wants(event))
     }
 
     fn take_response(
         &mut self,
         response: &WatchResponse,
-        truth: &[Event],
+        all_events: &[Event],
         compacted: &[Revision],
         who: &dyn Fn() -> String,
     ) -> Checked {
@@ -163,8 +173,8 @@ impl Watched {
                 if *is_fragment {
                     return Ok(());
                 }
-                let told = std::mem::take(&mut self.part);
-                let revisions: Vec<_> = told.iter().map(|event| event.kv.mod_revision.0).collect();
+                let sent = std::mem::take(&mut self.part);
+                let revisions: Vec<_> = sent.iter().map(|event| event.kv.mod_revision.0).collect();
                 let last = Revision(revisions.last().copied().unwrap_or_default());
                 ensure(revisions.is_sorted() && last >= self.next, NAME, || {
                     format!(
@@ -173,17 +183,17 @@ impl Watched {
                         self.next
                     )
                 })?;
-                let mut expected: Vec<_> = self.expected(truth, last).cloned().collect();
+                let mut expected: Vec<_> = self.expected(all_events, last).cloned().collect();
                 let keeps = self.request.prev_kv;
-                for (told, expected) in told.iter().zip(&mut expected) {
+                for (sent, expected) in sent.iter().zip(&mut expected) {
                     let may_lack =
-                        Some(&told.kv.mod_revision) <= compacted.last() && told.prev_kv.is_none();
+                        Some(&sent.kv.mod_revision) <= compacted.last() && sent.prev_kv.is_none();
                     if !keeps || may_lack {
                         expected.prev_kv = None;
                     }
                 }
-                ensure(told == expected, NAME, || {
-                    format!("{} of {}, not of {}", who(), list(&told), list(&expected))
+                ensure(sent == expected, NAME, || {
+                    format!("{} of {}, not of {}", who(), list(&sent), list(&expected))
                 })?;
                 self.next = last.next();
             }
@@ -194,7 +204,7 @@ impl Watched {
                     let start = early.unwrap_or_default();
                     format!("{} that it is at revision {through}, and asked from {start} on", who())
                 })?;
-                let left: Vec<_> = self.expected(truth, through).cloned().collect();
+                let left: Vec<_> = self.expected(all_events, through).cloned().collect();
                 ensure(left.is_empty(), NAME, || {
                     let left = list(&left);
                     format!(
@@ -252,7 +262,7 @@ mod tests {
     }
 
     /// Revisions 2 to 5: a, then a and b at once, then c, then a.
-    fn truth() -> Vec<Event> {
+    fn all_events() -> Vec<Event> {
         let revisions = [
             vec![put(2, "a", 0)],
             vec![put(3, "a", 2), put(3, "b", 0)],
@@ -277,10 +287,10 @@ mod tests {
             prev_kv: true,
             ..WatchRequest::default()
         };
-        watches.asked.entry((0, STREAM)).or_default().push_back(request);
+        watches.requested.entry((0, STREAM)).or_default().push_back(request);
         for news in [WatchNews::Created].into_iter().chain(news) {
             let response = WatchResponse { watch: WatchId(1), revision: Revision(5), news };
-            let heard = watches.check_response(0, STREAM, &response, &truth(), &[Revision(2)]);
+            let heard = watches.check_response(0, STREAM, &response, &all_events(), &[Revision(2)]);
             heard.map_err(|violation| violation.message)?;
         }
         Ok(())

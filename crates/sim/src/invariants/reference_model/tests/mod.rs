@@ -67,7 +67,7 @@ impl AsDocumented {
         let group =
             shadow.groups.enter(LogIndex(1), Group { voters, learners, ..Group::default() });
         let result = outcome.map(|body| Response { member: RaftId(1), term: Term(1), body });
-        let by = Answering {
+        let by = Responder {
             shadow: &shadow,
             member: 0,
             applied: self.model.last_index(),
@@ -188,9 +188,9 @@ proptest! {
             if let AuthRequest::Authenticate { checked, .. } = &mut request {
                 *checked = revision;
             }
-            let told = store.apply(by.as_ref(), &request, index).map_err(Error::Auth);
-            let told = told.map(|response| ResponseBody::Auth { revision: Revision(1), response });
-            prop_assert_eq!(told, check.model.apply(by.as_ref(), &Request::Auth(request)));
+            let actual = store.apply(by.as_ref(), &request, index).map_err(Error::Auth);
+            let actual = actual.map(|response| ResponseBody::Auth { revision: Revision(1), response });
+            prop_assert_eq!(actual, check.model.apply(by.as_ref(), &Request::Auth(request)));
             prop_assert_eq!(check.compare_auth(LogIndex(index), &store), Ok(()));
         }
     }

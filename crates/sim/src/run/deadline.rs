@@ -1,18 +1,15 @@
 //! The deadline of a phase, and the one loop that waits for it.
 
-use super::Waited;
+use super::PhaseResult;
 use super::system::Cluster;
 use crate::engine::{Nanos, World, WorldTime};
 use crate::exceptions::Exception;
-use crate::nodes::settings;
 
 const POLL_INTERVAL: Nanos = Nanos::from_millis(50);
-/// A hash takes a step every 20 ms. It may wait behind another one, and a compaction restarts it.
-const MAX_HASH_STEP_TIME: Nanos = Nanos::from_millis(80);
 
 pub(super) struct Deadline {
     /// The time that the schedule allows.
-    planned: WorldTime,
+    pub(super) planned: WorldTime,
     /// The latest time that an exception allows.
     extension: Option<(WorldTime, Exception)>,
     /// The time that the cluster has after each of the operator's changes.
@@ -20,7 +17,7 @@ pub(super) struct Deadline {
 }
 
 impl Deadline {
-    /// The schedule's bound from now on, and the time that the phase's own timers take.
+    /// A deadline `bound` from now, plus the time that the phase's own `timers` take.
     pub(super) fn new(world: &World<Cluster>, bound: Nanos, timers: Nanos) -> Deadline {
         let after_change = Nanos::from_nanos(bound.as_nanos() / 2) + timers;
         Deadline { planned: world.now() + bound + timers, extension: None, after_change }
@@ -41,24 +38,19 @@ impl Deadline {
         }
     }
 
-    /// Runs the world until nothing is `missing`, or the time is over. An extension is counted once,
-    /// and only if the phase would have failed without it.
+    /// Runs the world until nothing is `missing`, or the time is over. An extension is counted
+    /// once, and only if the phase would have failed without it.
     pub(super) fn wait(
         mut self,
         world: &mut World<Cluster>,
         mut missing: impl FnMut(&mut World<Cluster>, &mut Deadline) -> Option<String>,
-    ) -> Waited {
+    ) -> PhaseResult {
         let backlog = |world: &World<Cluster>| world.system().planned_changes(&world.view()).len();
         let (mut left, mut counted) = (backlog(world), Vec::new());
         loop {
             let now = world.now();
             if std::mem::replace(&mut left, backlog(world)) > left {
                 self.extend(Exception::OperatorBacklog, now + self.after_change);
-            }
-            if self.has_passed(now)
-                && let Some(time) = hash_time(world)
-            {
-                self.extend(Exception::SlowHash, self.planned + time);
             }
             let missing = missing(world, &mut self);
             if missing.is_none() || now >= self.end() {
@@ -75,21 +67,7 @@ impl Deadline {
     }
 }
 
-/// How long a hash of the largest store may take, if the operator waits for one.
-fn hash_time(world: &World<Cluster>) -> Option<Nanos> {
-    world.system().operator_in(&world.view()).filter(|operator| operator.wants_hash())?;
-    let steps = world.view().running().filter_map(|(id, node)| {
-        let bytes = node.as_member()?.member.store().taken_bytes();
-        Some(
-            bytes
-                / settings::config(&world.system().schedule, id, false, 0).upkeep_bytes.max(1)
-                    as u64,
-        )
-    });
-    Some(MAX_HASH_STEP_TIME * steps.max()?)
-}
-
-/// The highest value that a number has had, and when it got there.
+/// The highest value of a measure of progress, and when it was reached.
 #[derive(Default)]
 pub(super) struct Progress<T>(Option<(T, WorldTime)>);
 

@@ -1,17 +1,18 @@
 //! The check Liveness: the faults are over, and the cluster has to recover within a bound.
 //!
-//! In some runs a few members stay down at first. The others, who are a quorum, have to elect a leader,
-//! commit, serve every kind of request and finish changes of the membership without them. Then the absent
-//! members return, and within the same bound all members have to recover.
+//! In some runs a few members stay down at first. The others, who are a quorum, have to elect a
+//! leader, commit, serve every kind of request and finish changes of the membership without them.
+//! Then the absent members return, and within the same bound all members have to recover.
 
 use quorate_member::{Attributes, Member};
 use quorate_mvcc::Revision;
 use quorate_raft::{LogIndex, NodeId as RaftId, Role};
 use serde_json::json;
 
-use super::deadline::{Deadline, Progress};
+use super::deadline::Deadline;
+use super::slow_clients::SlowClients;
 use super::system::Cluster;
-use super::{Waited, quiet};
+use super::{PhaseResult, quiet_phases};
 use crate::engine::{Nanos, NodeId, World};
 use crate::exceptions::Exception;
 use crate::nodes::settings::attributes;
@@ -19,17 +20,15 @@ use crate::nodes::{ClusterNode, to_node};
 use crate::phase::Phase;
 use crate::schedule::Schedule;
 
-/// How long [`Phase::Recovery`] lasts at least, so that the schedule's clients go on in it.
+/// The minimum length of [`Phase::Recovery`], so that the schedule's clients work in it.
 const MIN_RECOVERY: Nanos = Nanos::from_millis(1_500);
-/// How long it goes on at least when absent members have returned.
+/// The minimum time that the phase continues after absent members have returned.
 const MIN_AFTER_RETURN: Nanos = Nanos::from_millis(300);
 /// How long a member may take to apply what its leader has applied, while clients go on writing.
 const MAX_FOLLOWER_LAG: Nanos = Nanos::from_secs(1);
-/// The time within which a watcher that lacks something is told more.
-const MAX_WATCHER_STALL: Nanos = Nanos::from_secs(1);
 
 /// Heals the cluster, and waits until it has recovered.
-pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> Waited {
+pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResult {
     let planned = world.system().planned_changes(&world.view());
     let absent = world.system().shadow().absent(&schedule.phases, planned);
     if absent.len() < schedule.phases.absent.len() {
@@ -39,7 +38,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> Waited {
     absent.iter().try_for_each(|node| world.keep_down(*node))?;
     heal(world, &absent);
     if schedule.phases.quiet
-        && let Some(missing) = quiet::come_to_rest(world, schedule)?
+        && let Some(missing) = quiet_phases::come_to_rest(world, schedule)?
     {
         return Ok(Some(format!("and without a write, {missing}")));
     }
@@ -79,17 +78,18 @@ fn heal(world: &mut World<Cluster>, absent: &[NodeId]) {
     world.system_mut().record_fault(now, event);
 }
 
-/// Members have to serve their probers, lockers to hold their names, and watchers to get their events.
-fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Waited {
+/// Waits until members serve their probers, lockers hold their locks, and watchers are up to date.
+fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> PhaseResult {
     let newest = Revision(world.system().counts.newest_after_heal);
-    let (mut watchers, mut applied) = (Progress::default(), None);
+    let (mut slow, mut applied) = (SlowClients::default(), None);
     deadline.wait(world, |world, deadline| {
+        slow.wait_for_hash(world, deadline);
         let unserved = missing_at_members(world, Some(LogIndex::ZERO));
         if let Some(missing) = unserved.or_else(|| missing_at_lockers(world)) {
             return Some(missing);
         }
         if let Some(missing) = missing_at_watchers(world) {
-            wait_for_watchers(world, newest, &mut watchers, deadline);
+            slow.wait_for_watchers(world, newest, deadline);
             return Some(missing);
         }
         if applied.is_none() && world.now() >= deadline.end() {
@@ -98,23 +98,6 @@ fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Waite
         }
         missing_at_members(world, applied)
     })
-}
-
-/// Extends a deadline that has passed, for as long as watchers come closer to a revision.
-pub(super) fn wait_for_watchers(
-    world: &World<Cluster>,
-    through: Revision,
-    progress: &mut Progress<i64>,
-    deadline: &mut Deadline,
-) {
-    let positions = world.view().running().filter_map(|(_, node)| match node {
-        ClusterNode::Watcher(watcher) => Some(watcher.position(through)),
-        _ => None,
-    });
-    if deadline.has_passed(world.now()) && !world.system().schedule.watchers.is_empty() {
-        let advanced = progress.advanced_at(positions.sum(), world.now());
-        deadline.extend(Exception::SlowWatcher, advanced + MAX_WATCHER_STALL);
-    }
 }
 
 fn missing_at_lockers(world: &World<Cluster>) -> Option<String> {
@@ -137,15 +120,15 @@ pub(super) fn running(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &
     world.view().running().filter_map(|(id, node)| Some((id, &node.as_member()?.member)))
 }
 
-/// The member that leads. Of several leaders only the one of the last term may still commit.
+/// The leader with the highest term, which alone can still commit.
 pub(super) fn leader(world: &World<Cluster>) -> Option<&Member> {
     let leaders = running(world).map(|it| it.1).filter(|it| it.view().role == Role::Leader);
     leaders.max_by_key(|member| member.view().term)
 }
 
-/// Says what the members lack to have recovered, if anything. The operator has to be done. Each member that then
-/// belongs to the cluster, except for the absent, has to be up, to have answered everything, and to have
-/// applied as much as its leader, or all up to `applied`.
+/// Describes why the members have not recovered, if so. The operator must be done. Each member that
+/// is not absent must run, have served its prober, and have reached `applied`, or else its leader's
+/// applied index.
 pub(super) fn missing_at_members(
     world: &World<Cluster>,
     applied: Option<LogIndex>,
@@ -176,7 +159,6 @@ pub(super) fn missing_at_members(
     })
 }
 
-/// Says what a member lacks to be as far as its leader, or as `applied`, if anything.
 fn missing_at_member(
     system: &Cluster,
     node: NodeId,
@@ -200,8 +182,7 @@ fn missing_at_member(
     None
 }
 
-/// Whether a member's list of members has what a member publishes about itself. The administrator may change
-/// where the others reach it.
+/// Whether the member list of `at` has a member's attributes. The operator may change peer URLs.
 fn is_listed(at: &Member, id: RaftId, own: &Attributes) -> bool {
     at.cluster_state().members().any(|listed| {
         let Attributes { name, client_urls, version, .. } = &listed.attributes;

@@ -1,4 +1,4 @@
-//! Shows the state of a run's members after any of its steps. For that the run is repeated up to the step.
+//! Replays a run up to a step, and describes the members' state there.
 
 use std::sync::Arc;
 
@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::system::Cluster;
 use crate::engine::{FileKind, NodeId, Step, View};
-use crate::invariants::every_key;
-use crate::nodes::{ClusterNode, MemberNode, directory, to_node};
+use crate::invariants::{every_key, files};
+use crate::nodes::{ClusterNode, MemberNode, to_node};
 use crate::schedule::Schedule;
 
 /// How many items of each list are shown: the last entries of a log, the first keys of a store.
@@ -18,13 +18,13 @@ const MAX_ITEMS: usize = 40;
 
 /// A request for the state of the members after a step, and the answer.
 #[derive(Debug)]
-pub(super) struct Rewound {
+pub(super) struct RewindRequest {
     step: u64,
     found: Option<Value>,
 }
 
-impl Rewound {
-    /// Records the members' state, if the step has come.
+impl RewindRequest {
+    /// Records the members' state once the step is reached.
     pub(super) fn look(&mut self, step: &Step, view: &View<'_, Cluster>) {
         if self.found.is_none() && step.index >= self.step {
             let nodes =
@@ -39,27 +39,28 @@ impl Rewound {
     }
 }
 
-/// Lives through a schedule up to a step, and describes each member as it is then: its place in the protocol,
-/// its log, the followers that it leads, its store, leases and watches, and its files with the number of
-/// bytes that are not synced. `None` if the run has fewer steps.
+/// Runs a schedule up to a step, and describes each member: its Raft state, log, followers, store,
+/// leases and watches, and its files with their unsynced bytes. `None` if the run has fewer steps.
 ///
 /// # Errors
 /// If the schedule does not describe a world.
 pub fn rewind(schedule: &Arc<Schedule>, step: u64) -> Result<Option<Value>, String> {
     let mut world = super::build(schedule, step.saturating_add(1))?;
-    world.system_mut().rewound = Some(Rewound { step, found: None });
-    // The caller knows how the whole run ends.
+    world.system_mut().rewound = Some(RewindRequest { step, found: None });
+    // The run's failure, if any, is of no interest here.
     super::run_phases(&mut world, schedule);
     Ok(world.into_system().rewound.and_then(|rewound| rewound.found))
 }
 
-/// Describes a member; `None` behind the last one.
+/// Describes a member; `None` if the node is no member.
 fn describe(node: NodeId, view: &View<'_, Cluster>) -> Option<Value> {
     let disk = view.disk(node)?;
     let kinds = [FileKind::Log, FileKind::Snapshot, FileKind::Store];
-    let files = kinds.into_iter().flat_map(|kind| disk.list(&directory(kind)).unwrap_or_default());
-    let file = |file: DiskPath| json!({ "file": file.as_str(), "bytes": disk.len(&file).unwrap_or(0), "unsynced": disk.dirty_bytes(&file) });
-    let files: Vec<Value> = files.map(file).collect();
+    let file = |file: DiskPath| {
+        let (bytes, unsynced) = (disk.len(&file).unwrap_or(0), disk.dirty_bytes(&file));
+        json!({ "file": file.as_str(), "bytes": bytes, "unsynced": unsynced })
+    };
+    let files: Vec<Value> = files(disk, &kinds).map(file).collect();
     let member = view.node(node).and_then(ClusterNode::as_member).map(|it| alive(it, disk));
     Some(json!({ "name": node.to_string(), "running": member, "files": files }))
 }

@@ -1,14 +1,14 @@
 //! Checks that a member acts neither too early nor too late, also while faults run.
 //!
-//! A monitor sees one member's inputs and outputs for one life. It notes since when the conditions of
-//! each of the [`promises`] have held, and the [`clock`] compares that with the promise's bounds. All
-//! promises are local: they count from what has reached the member, so that lost messages, partitions
-//! and split votes need no allowance, and no bound depends on chance.
+//! A monitor sees one member's inputs and outputs from its start to its crash. It notes since when
+//! the conditions of each of the [`promises`] have held, and the [`clock`] compares that with the
+//! promise's bounds. All promises count from what has reached the member, so lost messages,
+//! partitions and split votes need no allowance, and no bound depends on chance.
 
 mod clock;
 mod elections;
+mod expected_messages;
 mod expiry;
-mod messages;
 mod promises;
 mod replication;
 mod requests;
@@ -27,7 +27,7 @@ pub(crate) use self::promises::Settings;
 #[derive(Debug)]
 pub(crate) struct Monitor {
     clock: Clock,
-    messages: messages::Messages,
+    messages: expected_messages::Messages,
     elections: elections::Elections,
     replication: replication::Replication,
     requests: requests::Requests,
@@ -35,7 +35,7 @@ pub(crate) struct Monitor {
     watches: watches::Watches,
     /// The timer with which the step began.
     timer: Option<Timer>,
-    last_upkeep: Instant,
+    last_maintenance: Instant,
     /// When damage, a long write or an incoming snapshot last blocked the store.
     blocked_at: Instant,
     is_blocked: bool,
@@ -48,14 +48,14 @@ impl Monitor {
     pub(crate) fn new(settings: Settings, now: Time) -> Monitor {
         Monitor {
             clock: Clock::new(settings, now),
-            messages: messages::Messages::default(),
+            messages: expected_messages::Messages::default(),
             elections: elections::Elections::default(),
             replication: replication::Replication::default(),
             requests: requests::Requests::default(),
             expiry: expiry::Expiry::default(),
             watches: watches::Watches::default(),
             timer: None,
-            last_upkeep: Instant::default(),
+            last_maintenance: Instant::default(),
             blocked_at: Instant::default(),
             is_blocked: false,
             fetched: 0,
@@ -68,15 +68,21 @@ impl Monitor {
         self.clock.violation.as_deref()
     }
 
-    /// The followers that a leader may still take for alive.
+    /// The followers that a leader may still consider alive.
     pub(crate) fn heard(&self) -> impl Iterator<Item = NodeId> {
         self.elections.heard(&self.clock)
+    }
+
+    /// The steps of background work that the member has taken while a client waited for a hash.
+    pub(crate) fn hash_steps(&self) -> u64 {
+        self.requests.hash_steps
     }
 
     /// Notes an input before the member handles it.
     pub(crate) fn note_input(&mut self, reading: Time, input: &Input, member: &Member) {
         self.timer = if let Input::Timer(timer) = input { Some(*timer) } else { None };
         self.clock.advance(reading, self.timer);
+        self.messages.is_writing &= !matches!(input, Input::Disk { .. });
         let now = self.clock.now;
         if let Input::Peer(PeerMessage::Raft { message, .. }) = input {
             self.elections.note_message(message, member, &self.clock, &mut self.messages);
@@ -102,7 +108,8 @@ impl Monitor {
                 self.watches.note_response(*stream, result.as_ref().ok(), &mut self.clock);
             }
             Output::Halt(_) => self.has_halted = true,
-            Output::SetTimer(_) | Output::Disk { .. } => {}
+            Output::Disk { .. } => self.messages.is_writing = true,
+            Output::SetTimer(_) => {}
         }
     }
 
@@ -120,17 +127,19 @@ impl Monitor {
         if std::mem::replace(&mut self.is_blocked, is_blocked) || is_blocked {
             self.blocked_at = clock.now;
         }
-        clock.check_not_late(Promise::Upkeep, self.last_upkeep);
+        clock.check_not_late(Promise::Maintenance, self.last_maintenance);
         self.elections.check(member, timer, clock, messages);
         self.replication.check(member, timer, self.blocked_at, clock, messages);
         self.expiry.note_step(member, clock.now);
-        messages.check(member, clock);
+        messages.check(clock);
         if let Some(timer @ (Timer::Heartbeat | Timer::Housekeeping | Timer::Upkeep)) = timer {
             self.check_periodically(member, timer);
         }
-        // A single member that has lost a record ignores all inputs while it writes that down.
-        let may_halt =
-            is_damaged && member.is_writing() && member.view().configuration.members().len() <= 1;
+        // A sole member that has lost a record ignores all inputs while it records the loss on
+        // disk.
+        let may_halt = is_damaged
+            && self.messages.is_writing
+            && member.view().configuration.members().len() <= 1;
         if self.has_halted || may_halt {
             self.clock.violation = None;
         }
@@ -147,8 +156,10 @@ impl Monitor {
         self.requests.check(member, timer, self.blocked_at, &self.elections, clock);
         self.expiry.check(member, clock);
         if timer == Timer::Upkeep {
-            self.last_upkeep = clock.now;
-            self.replication.check_snapshots(member, self.is_blocked, clock);
+            self.last_maintenance = clock.now;
+            if !self.messages.is_writing {
+                self.replication.check_snapshots(member, self.is_blocked, clock);
+            }
             self.watches.check(member, self.blocked_at, clock);
         }
     }

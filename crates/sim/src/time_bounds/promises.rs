@@ -36,13 +36,13 @@ pub(super) enum Promise {
     RetryWrite,
     ExpireLease(Ttl),
     ExpireRenewedLease(Ttl),
-    /// With the number of leases up to this one, in the order of their ids.
+    /// Holds the lease's rank in the order of ids.
     AdoptLease(usize),
     RetryExpiry,
     Compact,
     DeliverEvents,
     NotifyProgress,
-    Upkeep,
+    Maintenance,
 }
 
 /// The earliest and the latest time for an action, in nanoseconds.
@@ -53,7 +53,7 @@ pub(super) struct Bounds {
 }
 
 impl Promise {
-    // Callers name one promise, so that only its row is left of the table.
+    // Callers pass a constant, so inlining reduces the table to one row.
     #[inline(always)]
     pub(super) fn bounds(self, settings: &Settings) -> Bounds {
         let Settings { ref config, heartbeat, housekeeping, upkeep, work_pause } = *settings;
@@ -95,7 +95,7 @@ impl Promise {
             Self::DeliverEvents => (0, 2 * upkeep, "advance a watch that is behind"),
             // An event suppresses the next notification.
             Self::NotifyProgress => (progress, 2 * progress + 3 * upkeep, "notify an idle watch"),
-            Self::Upkeep => (0, upkeep, "run its periodic tasks"),
+            Self::Maintenance => (0, upkeep, "run its periodic tasks"),
         };
         Bounds { min, max, action }
     }

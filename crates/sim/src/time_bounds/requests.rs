@@ -1,4 +1,4 @@
-//! Promises about clients' requests: they time out on time, and a lost message does not cause that.
+//! Promises about clients' requests: they time out on time, and are retried after a lost message.
 
 use quorate_member::{
     Error, Input, LeaseMessage, LeaseRequest, Member, PeerMessage, Request, RequestToken, Timer,
@@ -18,13 +18,15 @@ pub(super) struct Requests {
     read_index: LogIndex,
     /// The last term in which the member forwarded a write.
     forwarded: Term,
+    open_hashes: Vec<RequestToken>,
+    pub(super) hash_steps: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Kind {
-    /// It needs an answer of the leader.
+    /// The request needs a response from the leader.
     Read,
-    /// It went to the leader of this term.
+    /// The request went to the leader of this term.
     Write(Term),
     Other,
 }
@@ -34,8 +36,8 @@ impl Requests {
         match input {
             Input::Request { token, request, credential } => {
                 let kind = match request {
-                    // A hash takes as long as the store is large.
-                    Request::Hash | Request::HashKv(_) => return,
+                    // A hash has no timeout, since its duration grows with the store.
+                    Request::Hash | Request::HashKv(_) => return self.open_hashes.push(*token),
                     Request::Range(_)
                     | Request::Lease(
                         LeaseRequest::KeepAlive(_) | LeaseRequest::TimeToLive { .. },
@@ -48,6 +50,7 @@ impl Requests {
                 };
                 self.open.push((*token, now, kind));
             }
+            Input::Timer(Timer::Compaction) if !self.open_hashes.is_empty() => self.hash_steps += 1,
             Input::Peer(
                 PeerMessage::Raft {
                     message: Message { body: Body::ReadIndexReply { index, .. }, .. },
@@ -74,6 +77,7 @@ impl Requests {
         error: Option<&Error>,
         clock: &mut Clock,
     ) {
+        self.open_hashes.retain(|token| *token != to);
         let Some(position) = self.open.iter().position(|(token, ..)| *token == to) else { return };
         let (_, since, _) = self.open.swap_remove(position);
         clock.check_not_late(Promise::TimeOut, since);

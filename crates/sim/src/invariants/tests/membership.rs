@@ -2,14 +2,13 @@
 
 use quorate_raft::{LogIndex, Progress, Role, Term};
 
-use super::super::configuration_from_log::{self, ConfigurationFromLog};
-use super::super::monotonic_match::MonotonicMatch;
-use super::super::no_disjoint_quorums;
-use super::super::{
-    any_raft, committed_is_durable, monotonic_term_and_vote, one_pending_configuration,
-    promoted_in_step,
-};
 use super::*;
+use crate::invariants::membership::configuration_from_log::{self, ConfigurationFromLog};
+use crate::invariants::membership::no_disjoint_quorums;
+use crate::invariants::membership::{learner_promotion, one_pending_configuration};
+use crate::invariants::monotonic_term_and_vote;
+use crate::invariants::raft::monotonic_match_index::MonotonicMatch;
+use crate::invariants::raft::{committed_is_durable, generic_safety};
 
 /// A joint group, in which two majorities have to agree.
 fn joint(incoming: &[u32], outgoing: &[u32]) -> Configuration {
@@ -21,7 +20,7 @@ fn configuration_from_log_reports_a_group_that_is_not_in_the_log() {
     let mut shadow = shadow(&[&[1, 1], &[1], &[1]]);
     let mut invariant = ConfigurationFromLog::new(3);
     let mut goes_by = |shadow: &ShadowCluster, nodes: &[u32]| {
-        let mut made = Made::idle(shadow, 0);
+        let mut made = FakeStep::idle(shadow, 0);
         made.configuration = voters(nodes);
         invariant.check(&made.change(), shadow)
     };
@@ -39,8 +38,8 @@ fn configuration_from_log_reports_a_group_that_is_not_in_the_log() {
 }
 
 /// n0, which leads term 2 and has `commit` committed, changes the group.
-fn changes(shadow: &mut ShadowCluster, commit: u64, to: &Configuration) -> Made {
-    let mut made = Made::committing(shadow, 0, commit);
+fn changes(shadow: &mut ShadowCluster, commit: u64, to: &Configuration) -> FakeStep {
+    let mut made = FakeStep::committing(shadow, 0, commit);
     (made.after.role, made.after.term) = (Role::Leader, Term(2));
     made.before.last_index = LogIndex(shadow.members[0].log.len() as u64);
     change_group(shadow, 0, 2, to);
@@ -100,9 +99,9 @@ fn promoted_in_step_reports_a_vote_for_a_learner_that_lacks_much_of_the_log() {
     let mut promotes = changes(&mut shadow, 10, &voters(&[0, 1, 2, 3]));
     (promotes.before.role, promotes.group_before) = (Role::Leader, before);
     let check =
-        |made: &Made, shadow: &ShadowCluster| promoted_in_step::check(&made.change(), shadow);
+        |made: &FakeStep, shadow: &ShadowCluster| learner_promotion::check(&made.change(), shadow);
     let early = check(&promotes, &shadow);
-    assert_reports(early, promoted_in_step::NAME, "n0 gives n3 a vote, which has 7 of its 10");
+    assert_reports(early, learner_promotion::NAME, "n0 gives n3 a vote, which has 7 of its 10");
     shadow.members[3].durable = log(&[2; 8]);
     assert_eq!(check(&promotes, &shadow), Ok(()), "that is most of it");
     shadow.members[3].durable.clear();
@@ -145,7 +144,7 @@ fn committed_is_durable_goes_by_the_group_before_a_change() {
     shadow.members[0].durable = committed.clone();
     shadow.members[1].durable = committed;
     change_group(&mut shadow, 0, 2, &joint(&[0, 3, 4], &[0, 1, 2]));
-    let mut commits = Made::committing(&shadow, 0, 2);
+    let mut commits = FakeStep::committing(&shadow, 0, 2);
     let late = committed_is_durable::check(&commits.change(), &shadow);
     assert_reports(late, committed_is_durable::NAME, "no quorum of n0 n3 n4 | n0 n1 n2");
     commits.group_before = before;
@@ -158,7 +157,7 @@ fn a_joint_group_needs_a_majority_of_both_halves() {
     shadow.members[0].log.pop();
     change_group(&mut shadow, 0, 2, &joint(&[0, 1], &[0, 2, 3]));
     let commits = |shadow: &ShadowCluster| {
-        committed_is_durable::check(&Made::committing(shadow, 0, 2).change(), shadow)
+        committed_is_durable::check(&FakeStep::committing(shadow, 0, 2).change(), shadow)
     };
     assert_reports(commits(&shadow), committed_is_durable::NAME, "no quorum of n0 n1 | n0 n2 n3");
     let first = shadow.members[0].log.clone();
@@ -172,11 +171,11 @@ fn a_joint_group_needs_a_majority_of_both_halves() {
 fn committed_is_durable_goes_by_the_group_that_committed_the_entry() {
     let mut shadow = shadow(&[&[1, 2], &[1, 2], &[1], &[1], &[1]]);
     let commits = |shadow: &ShadowCluster, member| {
-        committed_is_durable::check(&Made::committing(shadow, member, 2).change(), shadow)
+        committed_is_durable::check(&FakeStep::committing(shadow, member, 2).change(), shadow)
     };
     assert_reports(commits(&shadow, 1), committed_is_durable::NAME, "[n0 n1], no quorum");
-    // n0 was the first to know the entry committed, when it went by a smaller group that n1 has not heard
-    // of.
+    // n0 was the first to know the entry committed, when it went by a smaller group that n1 has not
+    // heard of.
     shadow.committed = log(&[1, 2]);
     shadow.committed_by = shadow.groups.enter(LogIndex(3), Group::of(&voters(&[0, 1, 2])));
     assert_eq!(commits(&shadow, 1), Ok(()));
@@ -233,12 +232,12 @@ fn a_disk_is_not_replaced_while_a_leader_counts_on_its_entries() {
 fn monotonic_term_and_vote_reports_an_empty_disk_at_a_member_of_the_group() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     shadow.committed = shadow.members[0].log.clone();
-    let member = any_raft::check_replacement(&shadow, 2);
+    let member = generic_safety::check_replacement(&shadow, 2);
     assert_reports(member, monotonic_term_and_vote::NAME, "n2 gets an empty disk");
     change_group(&mut shadow, 0, 1, &voters(&[0, 1]));
     shadow.committed = shadow.members[0].log.clone();
-    assert_eq!(any_raft::check_replacement(&shadow, 2), Ok(()), "it was removed");
-    let removed = any_raft::check_replacement(&shadow, 1);
+    assert_eq!(generic_safety::check_replacement(&shadow, 2), Ok(()), "it was removed");
+    let removed = generic_safety::check_replacement(&shadow, 1);
     assert_reports(removed, monotonic_term_and_vote::NAME, "the group n0 n1 of entry 3");
 }
 
@@ -247,7 +246,7 @@ fn monotonic_match_begins_anew_when_a_member_is_added_again() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     let mut invariant = MonotonicMatch::new(3);
     let leads = |shadow: &ShadowCluster, peers: &[(u32, u64)]| {
-        let mut made = Made::into_role(shadow, 0, Role::Leader, 1);
+        let mut made = FakeStep::into_role(shadow, 0, Role::Leader, 1);
         made.progress = peers
             .iter()
             .map(|&(peer, matched)| {
@@ -268,7 +267,7 @@ fn monotonic_match_begins_anew_when_a_member_is_added_again() {
     assert_eq!(anew, Ok(()), "its match went back, as its disk did");
     let with_both = leads(&shadow, &[(1, 2), (2, 2)]);
     let kept = invariant.check(&with_both.change(), &shadow);
-    let name = super::super::monotonic_match::NAME;
+    let name = super::super::monotonic_match_index::NAME;
     assert_reports(kept, name, "counts on n2 up to 2, which is not on its disk");
     assert_eq!(invariant.check(&with_both.change(), &shadow), Ok(()), "it was reported");
     invariant.forget(2);

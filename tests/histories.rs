@@ -110,8 +110,8 @@ fn a_valid_history_with_one_value_changed_is_invalid_and_the_message_says_where(
     assert!(changed > 0, "no valid etcd history was found");
 }
 
-/// The history with the outcome of every operation but these unknown, and with what no other watch
-/// was told.
+/// The history in which all other operations have an unknown outcome, and no other watch has
+/// responses.
 fn with_answers_of(history: &History, kept: &[OperationId]) -> History {
     let (header, mut events) = history.clone().into_parts();
     events.retain(|event| match &event.kind {

@@ -1,5 +1,5 @@
-//! The format as others see it: what is written is read again, and what cannot be is refused
-//! with the line, what is wrong and what to do.
+//! Tests the history format: the reader accepts what the writer writes, and refuses invalid input
+//! with the line, the problem and a remedy.
 
 use proptest::collection::vec;
 use proptest::option;
@@ -221,7 +221,7 @@ fn op(model: Model) -> BoxedStrategy<Op> {
     }
 }
 
-/// Answers any operation, from a pool of parts: what they say does not matter here.
+/// A pool of parts from which to answer any operation. Their content does not matter here.
 #[derive(Clone, Debug)]
 struct Parts {
     value: Option<Value>,
@@ -348,7 +348,7 @@ impl Parts {
     }
 }
 
-/// A recorded history: whatever the clients do, in a form that can stand.
+/// Records an arbitrary well-formed history.
 fn history() -> impl Strategy<Value = History> {
     let model = prop::sample::select(&[Model::Register, Model::Kv, Model::Etcd]);
     model.prop_flat_map(|model| {
@@ -388,7 +388,7 @@ fn history() -> impl Strategy<Value = History> {
     })
 }
 
-/// Whether an answer has its header at most: then the thorough way looks whether its fields are misspelt.
+/// Whether an answer has at most a header. The general parser then looks for misspelt fields.
 fn says_nothing(line: &str) -> bool {
     let event: serde_json::Value = serde_json::from_str(line).expect("it is JSON");
     let header = ["revision", "member", "term"];

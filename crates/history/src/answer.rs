@@ -1,5 +1,5 @@
-//! Answers of the model `etcd`. A field that is `None` was not observed, which is not the same as
-//! a `null` that was.
+//! Responses of the model `etcd`. A field that is `None` was not observed, which differs from an
+//! observed `null`.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,12 +14,12 @@ where
     T::deserialize(deserializer).map(Some)
 }
 
-/// A key as a store shows it.
+/// A key with its value and metadata, as the store returned it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct KeyValue {
     /// The key.
     pub key: Data,
-    /// The value; empty where only keys were asked for.
+    /// The value; empty for `keys_only`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<Data>,
     /// The revision that created the key's current generation.
@@ -39,45 +39,45 @@ pub struct KeyValue {
 /// An `ok` of the model `etcd`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct EtcdResult {
-    /// The header's revision: the store's when it answered.
+    /// The revision in the response header.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revision: Option<Revision>,
     /// The member that answered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub member: Option<MemberId>,
-    /// The Raft term in which it answered.
+    /// That member's Raft term.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub term: Option<Term>,
-    /// What was answered.
+    /// The body of the response.
     #[serde(flatten)]
     pub response: EtcdResponse,
 }
 
-/// What an operation, or one operation within a transaction, answered.
+/// The response to an operation, also within a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum EtcdResponse {
-    /// To a put.
+    /// The response to a put.
     Put(PutResponse),
-    /// To a range.
+    /// The response to a range.
     Range(RangeResponse),
-    /// To a delete_range.
+    /// The response to a delete_range.
     DeleteRange(DeleteRangeResponse),
-    /// To a transaction.
+    /// The response to a transaction.
     Txn(TxnResponse),
-    /// To a grant, a keep-alive or a question about a lease.
+    /// The response to a lease grant, keep-alive or time-to-live request.
     Lease(LeaseResponse),
-    /// To a lock.
+    /// The response to a lock.
     Lock(LockResponse),
-    /// To what only says that it is done: a compaction, a lease's end, a closed watch, a lock that
-    /// was given up, who may do what.
+    /// A response without data: to a compaction, an alarm, a revocation, a closed watch, an unlock,
+    /// a login or an auth change.
     Done {},
 }
 
 /// The answer to a put.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct PutResponse {
-    /// What the key was before; `Some(None)` where it did not exist.
+    /// The key's previous state; `Some(None)` if it did not exist.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prev_kv: Option<Option<KeyValue>>,
 }
@@ -85,10 +85,10 @@ pub struct PutResponse {
 /// The answer to a range.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct RangeResponse {
-    /// The keys, in the order that was asked for.
+    /// The keys, in the requested order.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kvs: Option<Vec<KeyValue>>,
-    /// How many keys the range holds, whatever limit or filter was asked for.
+    /// The number of keys in the range, regardless of limit and filters.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub count: Option<u64>,
     /// Whether the limit cut keys off.
@@ -102,7 +102,7 @@ pub struct DeleteRangeResponse {
     /// How many keys were deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deleted: Option<u64>,
-    /// What the deleted keys were before.
+    /// The previous states of the deleted keys.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prev_kvs: Option<Vec<KeyValue>>,
 }
@@ -129,10 +129,10 @@ pub struct LeaseResponse {
     pub ttl: Option<i64>,
 }
 
-/// The answer to a lock: from now on it is held.
+/// The answer to a lock: the client holds the lock from now on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct LockResponse {
-    /// The key that stands for it, until it is deleted.
+    /// The ownership key. The client holds the lock until this key is deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<Data>,
 }
@@ -143,14 +143,14 @@ pub struct WatchResponse {
     /// The header's revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<Revision>,
-    /// What happened, in order of revision.
+    /// The events, in order of revision.
     #[serde(default)]
     pub events: Vec<WatchEvent>,
-    /// Whether this only says how far the stream is.
+    /// Whether this is a progress notification.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub progress: bool,
-    /// Set where the watch was cancelled since it started below the compaction: the lowest
-    /// revision that can still be watched.
+    /// Set if the watch was canceled because its start was compacted: the lowest revision that can
+    /// still be watched.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compact_revision: Option<Revision>,
     /// Whether the rest of these events follows in another response.
@@ -172,8 +172,8 @@ pub struct WatchEvent {
 }
 
 impl WatchEvent {
-    /// Whether `prev_kv` has nothing but the key. That says that the key existed, which a watch can tell without
-    /// asking for previous values.
+    /// Whether `prev_kv` has only the key. That means that the key existed, which a watch can know
+    /// without requesting previous values.
     #[must_use]
     pub const fn only_says_key_existed(&self) -> bool {
         matches!(&self.prev_kv, Some(Some(before)) if is_bare(before))
@@ -184,9 +184,9 @@ impl WatchEvent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum WatchEventKind {
-    /// It was written.
+    /// The key was written.
     Put,
-    /// It was deleted.
+    /// The key was deleted.
     Delete,
 }
 

@@ -1,73 +1,73 @@
-//! Changes of who may do what, as etcd's Auth service makes them.
+//! The operations of etcd's Auth service that change users, roles and permissions.
 
 use serde::{Deserialize, Serialize};
 
 use crate::Data;
 
-/// What a permission allows.
+/// The type of a permission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Allows {
-    /// To see keys.
+    /// Read access.
     Read,
-    /// To change keys.
+    /// Write access.
     Write,
-    /// Both.
+    /// Read and write access.
     ReadWrite,
 }
 
-/// A change of users, roles and permissions, or of whether anybody is asked for them.
+/// A change of users, roles or permissions, or of whether authentication is enabled.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(tag = "change", rename_all = "snake_case", deny_unknown_fields)]
 pub enum AuthChange {
-    /// From now on everybody has to say who they are.
+    /// Enables authentication.
     Enable,
-    /// From now on everybody may do everything.
+    /// Disables authentication: every client may do everything.
     Disable,
-    /// A new user, without roles.
+    /// Adds a user without roles.
     UserAdd {
-        /// Their name.
+        /// The user's name.
         name: String,
     },
-    /// A user is gone, and their roles with them.
+    /// Deletes a user and their role grants.
     UserDelete {
-        /// Whose name.
+        /// The user's name.
         name: String,
     },
-    /// A user has another password.
+    /// Changes a user's password.
     UserChangePassword {
-        /// Whose name.
+        /// The user's name.
         name: String,
     },
-    /// A user has a role more. The role `root` allows everything.
+    /// Grants a role to a user. The role `root` allows everything.
     UserGrantRole {
-        /// Whose name.
+        /// The user's name.
         name: String,
         /// The role's name.
         role: String,
     },
-    /// A user has a role less.
+    /// Revokes a role from a user.
     UserRevokeRole {
-        /// Whose name.
+        /// The user's name.
         name: String,
         /// The role's name.
         role: String,
     },
-    /// A new role, without permissions.
+    /// Adds a role without permissions.
     RoleAdd {
-        /// Its name.
+        /// The role's name.
         role: String,
     },
-    /// A role is gone, for all who had it.
+    /// Deletes a role, and revokes it from all users.
     RoleDelete {
-        /// Its name.
+        /// The role's name.
         role: String,
     },
-    /// A role allows something with just these keys, whatever it allowed with them before.
+    /// Grants a permission to a role, replacing any permission for exactly this range.
     RoleGrantPermission {
-        /// Its name.
+        /// The role's name.
         role: String,
-        /// What it allows.
+        /// The type of the permission.
         allows: Allows,
         /// The first key.
         key: Data,
@@ -75,9 +75,9 @@ pub enum AuthChange {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         range_end: Option<Data>,
     },
-    /// A role no longer allows anything by its permission for just these keys.
+    /// Revokes a role's permission for exactly this range.
     RoleRevokePermission {
-        /// Its name.
+        /// The role's name.
         role: String,
         /// The first key.
         key: Data,

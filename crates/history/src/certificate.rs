@@ -1,4 +1,4 @@
-//! Why a history has its verdict, in a form that others can check.
+//! Certificates: the evidence for a verdict, in a form that a verifier can check.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,30 +8,30 @@ use crate::{LeaseId, OperationId};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "verdict", rename_all = "snake_case")]
 pub enum Certificate {
-    /// The history is valid, since it may have happened in this order. Keys of the models `register`
-    /// and `kv` are independent: each has an order of its own, and these stand one after another.
+    /// The history is valid, and this is a linearization. In the models `register` and `kv` keys
+    /// are independent, so the list has one key's order after another.
     Valid {
-        /// Everything that took effect. An operation of unknown outcome is among it only where
-        /// something shows its effect.
+        /// Everything that took effect. An operation of unknown outcome is listed only if its
+        /// effect was observed.
         order: Vec<Effect>,
     },
-    /// The history is invalid, since these answers contradict each other, whatever became of all
+    /// The history is invalid: these answers contradict each other, whatever the outcome of all
     /// other operations.
     Invalid {
-        /// Whose answers.
+        /// The operations with the contradictory answers.
         operations: Vec<OperationId>,
     },
 }
 
-/// Something that took effect.
+/// An entry of a linearization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum Effect {
     /// An operation.
     Operation(OperationId),
-    /// The end of a lease whose time was over, by nobody's request.
+    /// The expiry of a lease.
     Expiry {
-        /// Which lease.
+        /// The lease.
         expired: LeaseId,
     },
 }

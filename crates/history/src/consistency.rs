@@ -1,5 +1,5 @@
-//! The consistency levels that a history can be judged by, with Elle's names. `docs/checking/transactions.md` defines
-//! them; the checker and the verifier each implement them.
+//! The consistency levels that a history can be judged by, with Elle's names.
+//! `docs/checking/transactions.md` defines them; the checker and the verifier each implement them.
 
 use std::fmt;
 use std::str::FromStr;
@@ -17,7 +17,7 @@ pub enum Isolation {
     ReadCommitted,
     /// A transaction sees all writes of another, or none.
     ReadAtomic,
-    /// A transaction that sees another also sees all that this one saw.
+    /// A transaction that sees another also sees everything that the other one saw.
     Causal,
     /// A transaction reads one snapshot, and concurrent transactions write different keys.
     Snapshot,
@@ -28,11 +28,11 @@ pub enum Isolation {
 /// Which transactions have to take effect before another, whatever they read and write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Precedence {
-    /// None.
+    /// No constraint.
     Unordered,
-    /// Those that the same client has completed.
+    /// The transactions that the same client has completed.
     Session,
-    /// Those that completed before it was invoked.
+    /// The transactions that completed before the other one was invoked.
     RealTime,
 }
 
@@ -96,7 +96,8 @@ impl Consistency {
         level("strict-serializable", Serializable, RealTime),
     ];
 
-    /// Adya's repeatable read differs from serializability only in predicates, which histories do not have.
+    /// Adya's repeatable read differs from serializability only in predicates, which histories do
+    /// not have.
     const SYNONYMS: &[Self] = &[
         level("repeatable-read", Serializable, Unordered),
         level("strong-session-repeatable-read", Serializable, Session),

@@ -1,5 +1,5 @@
-//! Bytes as a history writes them: a JSON string where they are UTF-8, else `{"b64":"…"}`; and the
-//! values of a register, which may also be numbers, booleans or null.
+//! Keys and values. A history writes bytes as a JSON string if they are UTF-8, and otherwise as
+//! `{"b64":"…"}`. A register may also hold a number, a boolean or null.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -15,12 +15,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::ids::as_whole;
 
-/// A key or a value: bytes that are cheap to clone. Most of a history is keys and values, and most of
-/// them are short: those take no memory of their own.
+/// A key or a value: bytes that are cheap to clone. Most of a history is short keys and values, so
+/// those are stored inline, without an allocation.
 #[derive(Clone)]
 pub struct Data(Bytes);
 
-/// The longest that need no more room than a pointer to others does, with its length.
+/// The longest inline data for which `Data` is no larger than its `Arc<[u8]>` variant needs.
 const SHORT: usize = 22;
 const _: () = assert!(size_of::<Data>() == 24);
 
@@ -31,10 +31,10 @@ enum Bytes {
 }
 
 impl Data {
-    /// A few bytes: 22 at most.
+    /// Stores up to 22 bytes inline.
     ///
     /// # Panics
-    /// If there are more.
+    /// If `bytes` is longer.
     #[must_use]
     pub const fn short(bytes: &[u8]) -> Self {
         let mut short = [0; SHORT];
@@ -68,8 +68,8 @@ impl Default for Data {
     }
 }
 
-/// The same bytes are always held in the same way, and short ones are padded with zeros, so that these are
-/// in order as three numbers are.
+/// Inline bytes as three big-endian words. Equal data has one representation, and inline bytes are
+/// padded with zeros, so the words compare as the bytes do.
 #[inline]
 const fn numbers(bytes: &[u8; SHORT]) -> [u64; 3] {
     let [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v] = *bytes;
@@ -118,7 +118,7 @@ impl Hash for Data {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match &self.0 {
             Bytes::Short { len, bytes } => {
-                // The length finds room where there are no bytes.
+                // The length goes into the padding.
                 let [first, second, third] = numbers(bytes);
                 if *len < 8 {
                     state.write_u64(first | u64::from(*len));
@@ -198,10 +198,10 @@ impl<'de> Deserialize<'de> for Data {
 /// The value of a register.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Value {
-    /// What every register holds before its first write.
+    /// The value of every register before its first write.
     #[default]
     Null,
-    /// A truth value.
+    /// A boolean.
     Bool(bool),
     /// A whole number.
     Integer(i64),
@@ -210,8 +210,8 @@ pub enum Value {
 }
 
 impl Value {
-    /// The number after an addition. What holds no number counts as 0, and after the largest number
-    /// comes the smallest, as in most stores.
+    /// Adds `more`. A value that is not a number counts as 0, and the sum wraps around, as in most
+    /// stores.
     #[must_use]
     pub const fn plus(&self, more: i64) -> Self {
         match self {

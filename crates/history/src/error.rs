@@ -1,4 +1,4 @@
-//! What can be wrong with a history, and what to do about it.
+//! The errors of reading a history, each with its remedy.
 
 use crate::{ClientId, Model, OperationId, Time};
 
@@ -11,60 +11,60 @@ pub enum ReadError {
     Io {
         /// The line that was being read, counted from 1.
         line: u64,
-        /// What the system said.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// A line says something that a history cannot say.
+    /// A line is invalid.
     #[error("line {line}{}: {problem}", column.map(|column| format!(", column {column}")).unwrap_or_default())]
     Line {
         /// The line, counted from 1.
         line: u64,
-        /// The byte in the line, counted from 1, where the line's syntax is what is wrong.
+        /// For a syntax error, the byte in the line, counted from 1.
         column: Option<usize>,
         /// What is wrong.
         problem: Problem,
     },
 }
 
-/// What is wrong with a line, or with an event where it stands.
+/// What is wrong with a line, or with an event at its position in the history.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Problem {
     /// There is no header.
     #[error("the input is empty: a history starts with a header line, {EXAMPLE_HEADER}")]
     Empty,
-    /// The first line is no header of a history.
+    /// The first line is not a history header.
     #[error("this is no history: the first line must be a header like {EXAMPLE_HEADER}")]
     NoHeader,
-    /// The text is in none of the formats that are known here.
+    /// The input is in no known format.
     #[error(
         "this is no history that is known here: it has neither a header like {EXAMPLE_HEADER}, nor \
          lines like 'jepsen.util - 0 :invoke :read nil' (Jepsen's log), nor maps like \
          {{:process 0, :type :invoke, :f :read, :value nil}} (Jepsen's history.edn, Porcupine's kv)"
     )]
     UnknownFormat,
-    /// What a history in another format says is wrong, or cannot be said in our models.
+    /// A history in another tool's format is invalid, or none of our models can express it.
     #[error("{message}")]
     Foreign {
         /// What is wrong.
         message: String,
     },
-    /// The history is of a version that is not known here.
+    /// The header has an unknown version.
     #[error("history version {found} is not known, only version 1: read it with a newer quorate")]
     UnknownVersion {
         /// The version in the header.
         found: u64,
     },
-    /// The header names a model that is not known here.
+    /// The header names an unknown model.
     #[error("model {found:?} is not known: use \"register\", \"kv\" or \"etcd\"")]
     UnknownModel {
         /// The model in the header.
         found: String,
     },
-    /// The line is no JSON, or misses a field, or has a field of another type.
+    /// The line is not JSON, lacks a field, or has a field of the wrong type.
     #[error("{message}")]
     Json {
-        /// What the parser says.
+        /// The parser's message.
         message: String,
     },
     /// The bytes are not UTF-8, as JSON must be.
@@ -73,7 +73,7 @@ pub enum Problem {
     /// The file ends within a line.
     #[error("the file ends in the middle of this line: copy it again, or remove the line")]
     Truncated,
-    /// The event is of a type that is not known here.
+    /// The event has an unknown type.
     #[error(
         "event type {found:?} is not known: use \"invoke\", \"ok\", \"fail\", \"info\", \
          \"watch\", \"fault\" or \"note\""
@@ -82,12 +82,12 @@ pub enum Problem {
         /// The type in the line.
         found: String,
     },
-    /// A field that the event's type needs is not there.
+    /// The event lacks a field that its type needs.
     #[error("an event of type {kind:?} needs the field {field:?}")]
     MissingField {
         /// The event's type.
         kind: &'static str,
-        /// What is missing.
+        /// The missing field.
         field: &'static str,
     },
     /// The operation does not belong to the header's model.
@@ -95,10 +95,10 @@ pub enum Problem {
     Operation {
         /// The header's model.
         model: Model,
-        /// What the parser says.
+        /// The parser's message.
         message: String,
     },
-    /// The operation has a field that is not known here, which may change what it asks.
+    /// The operation has an unknown field, which may change its meaning.
     #[error(
         "the operation has a field {found:?}, which is not known here: did you mean {nearest:?}?"
     )]
@@ -143,10 +143,10 @@ pub enum Problem {
         client: ClientId,
         /// The new operation.
         id: OperationId,
-        /// The one that is open.
+        /// The client's open operation.
         open: OperationId,
     },
-    /// A completion of what is not open.
+    /// A completion has no open invocation.
     #[error(
         "client {client} has no open operation {id}: each completion needs an \"invoke\" of the \
          same client and id before it, and may come once"
@@ -157,7 +157,7 @@ pub enum Problem {
         /// The operation.
         id: OperationId,
     },
-    /// A watch response to what is no watch.
+    /// A watch response belongs to an operation that is not a watch.
     #[error("operation {id} is no watch, so it cannot have events of type \"watch\"")]
     NotAWatch {
         /// The operation.

@@ -1,5 +1,5 @@
-//! Operations of the model `etcd`, in the shape of etcd's own requests. They are only described
-//! here: what a store should answer is the checker's business.
+//! Operations of the model `etcd`, in the shape of etcd's own requests. The checker defines their
+//! semantics.
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ const fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 
-/// What a client asks of an etcd store.
+/// A request to an etcd store.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "snake_case", remote = "Self", deny_unknown_fields)]
 pub enum EtcdOp {
@@ -30,71 +30,71 @@ pub enum EtcdOp {
     DeleteRange(DeleteRange),
     /// Several operations as one, chosen by comparisons.
     Txn(Txn),
-    /// Gives up the history before a revision.
+    /// Discards the history before a revision.
     Compact {
         /// The lowest revision that can still be read afterwards.
         at: Revision,
     },
-    /// Lists, raises or ends alarms. No key changes by that.
+    /// Lists, raises or disarms alarms. It changes no key.
     Alarm {
-        /// What is done.
+        /// The action.
         action: AlarmAction,
-        /// Whose alarm; absent for those of all members.
+        /// The alarm's member; absent for all members.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         member: Option<MemberId>,
-        /// Which kind; absent for all.
+        /// The kind of alarm; absent for all kinds.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         alarm: Option<AlarmKind>,
     },
-    /// Opens a lease.
+    /// Grants a lease.
     LeaseGrant {
-        /// The wished id; 0 lets the server choose.
+        /// The requested id; 0 lets the server choose.
         #[serde(default)]
         id: LeaseId,
         /// Time to live, in seconds.
         ttl: i64,
     },
-    /// Ends a lease, which deletes the keys attached to it.
+    /// Revokes a lease, which deletes the keys attached to it.
     LeaseRevoke {
-        /// Which lease.
+        /// The lease.
         id: LeaseId,
     },
-    /// Renews a lease for its granted time.
+    /// Renews a lease for its granted TTL.
     LeaseKeepAlive {
-        /// Which lease.
+        /// The lease.
         id: LeaseId,
     },
-    /// Asks how long a lease still lives.
+    /// Queries a lease's remaining TTL.
     LeaseTimeToLive {
-        /// Which lease.
+        /// The lease.
         id: LeaseId,
     },
     /// Opens a watch: a stream of responses that carry the operation's id.
     Watch(Watch),
-    /// Comes to hold a name, by a lock or by an election. Its requests are operations of their own,
-    /// by other clients.
+    /// Acquires a lock, or wins an election. The underlying requests are separate operations, under
+    /// other client ids.
     Lock {
-        /// The name.
+        /// The name of the lock or election.
         name: Data,
-        /// The lease that it is held with.
+        /// The holder's lease.
         lease: LeaseId,
     },
-    /// Gives up what it holds.
+    /// Releases a lock, or resigns.
     Unlock {
-        /// The key that the lock was answered with.
+        /// The ownership key that the lock returned.
         key: Data,
     },
-    /// Logs in. Once that is answered, what the client asks for is asked by this user.
+    /// Logs in. After the answer, the client's requests run as this user.
     Authenticate {
-        /// Whose name.
+        /// The user's name.
         name: String,
     },
-    /// Changes who may do what.
+    /// Changes users, roles or permissions.
     Auth(AuthChange),
 }
 
 impl EtcdOp {
-    /// The name that stands in `f`.
+    /// The value of the field `f`.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
@@ -123,8 +123,7 @@ impl Serialize for EtcdOp {
     }
 }
 
-/// What is asked mostly comes first. Then the rest needs not be kept until that is known, which takes
-/// much longer.
+/// The tag `f` usually comes first. Then the other fields need no buffering, which is much slower.
 impl<'de> Deserialize<'de> for EtcdOp {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_map(OpVisitor)
@@ -163,25 +162,25 @@ impl<'de> Visitor<'de> for OpVisitor {
     }
 }
 
-/// What is done about alarms.
+/// The action of an alarm request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AlarmAction {
-    /// They are listed.
+    /// Lists the alarms.
     Get,
-    /// One is raised.
+    /// Raises an alarm.
     Activate,
-    /// One is ended.
+    /// Disarms an alarm.
     Deactivate,
 }
 
-/// What can be wrong with a member.
+/// The kind of an alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AlarmKind {
-    /// It has no space left for writes.
+    /// The member has no space left for writes.
     Nospace,
-    /// Its state differs from the others'.
+    /// The member's state differs from the others'.
     Corrupt,
 }
 
@@ -189,7 +188,7 @@ pub enum AlarmKind {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Put {
-    /// Which key.
+    /// The key.
     pub key: Data,
     /// Its new value.
     #[serde(default)]
@@ -197,7 +196,7 @@ pub struct Put {
     /// The lease that the key is attached to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<LeaseId>,
-    /// Whether the answer shall hold what the key was before.
+    /// Whether to return the key's previous state.
     #[serde(default, skip_serializing_if = "is_false")]
     pub prev_kv: bool,
     /// Whether the value stays as it is.
@@ -214,20 +213,20 @@ pub struct Put {
 pub struct Range {
     /// The first key.
     pub key: Data,
-    /// The key after the last: absent or empty means `key` alone, the byte 0 alone means to the
-    /// end of all keys.
+    /// The exclusive end of the range. Absent or empty means `key` alone, and a single zero byte
+    /// means all keys from `key` on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub range_end: Option<Data>,
     /// The revision to read; absent or 0 means the current one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Revision>,
-    /// At most so many keys are answered; 0 means all.
+    /// The maximum number of keys to return; 0 means all.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub limit: u64,
-    /// Whether some committed prefix is good enough.
+    /// Whether the read may be stale: it may see any committed prefix of the log.
     #[serde(default, skip_serializing_if = "is_false")]
     pub serializable: bool,
-    /// Whether only the number of keys is asked for.
+    /// Whether to return only the number of keys.
     #[serde(default, skip_serializing_if = "is_false")]
     pub count_only: bool,
     /// Whether values are left out.
@@ -254,9 +253,9 @@ pub struct Range {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sort {
-    /// What is compared.
+    /// The field to sort by.
     pub target: SortTarget,
-    /// In which direction.
+    /// The direction.
     pub order: SortOrder,
 }
 
@@ -280,7 +279,7 @@ pub enum SortTarget {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SortOrder {
-    /// Not said, which etcd takes for ascending.
+    /// Unspecified, which etcd treats as ascending.
     None,
     /// Smallest first.
     Ascend,
@@ -297,7 +296,7 @@ pub struct DeleteRange {
     /// The key after the last, as in [`Range::range_end`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub range_end: Option<Data>,
-    /// Whether the answer shall hold what was deleted.
+    /// Whether to return the deleted keys.
     #[serde(default, skip_serializing_if = "is_false")]
     pub prev_kv: bool,
 }
@@ -306,7 +305,7 @@ pub struct DeleteRange {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Txn {
-    /// All must hold for `then` to be taken; none always holds.
+    /// `then` runs if all of these hold, or if there are none.
     #[serde(default)]
     pub compare: Vec<Compare>,
     /// Carried out if all comparisons hold. Put, range, delete_range or txn.
@@ -329,12 +328,13 @@ pub struct Compare {
     pub range_end: Option<Data>,
     /// How the key's side (left) must relate to the target's value (right).
     pub op: Relation,
-    /// What is compared, and with what.
+    /// The field of the key to compare, and the operand.
     #[serde(flatten)]
     pub target: CompareTarget,
 }
 
-/// A comparison as it is written. With its target flattened into it, any field would do.
+/// A comparison as the file has it. [`Compare`] flattens its target, so serde could not refuse
+/// unknown fields there.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct CompareFields {
@@ -388,7 +388,7 @@ pub enum Relation {
     Greater,
 }
 
-/// What of a key is compared, and with what.
+/// The field of the key to compare, and the operand.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(tag = "target", content = "value", rename_all = "snake_case")]
 pub enum CompareTarget {
@@ -404,7 +404,7 @@ pub enum CompareTarget {
     Lease(LeaseId),
 }
 
-/// A watch's opening.
+/// A request to create a watch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Watch {
@@ -413,10 +413,10 @@ pub struct Watch {
     /// The key after the last, as in [`Range::range_end`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub range_end: Option<Data>,
-    /// The first revision of interest; absent or 0 means whatever comes after the opening.
+    /// The first revision to report; absent or 0 means all changes after the watch's creation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start: Option<Revision>,
-    /// Whether events shall hold what the key was before.
+    /// Whether events include the key's previous state.
     #[serde(default, skip_serializing_if = "is_false")]
     pub prev_kv: bool,
     /// Whether the server shall send progress notifications.

@@ -1,6 +1,6 @@
-//! A history in memory: its header and its events. It is only made by the recorder and the reader
-//! (or through the same checks), so whoever holds one knows that operations are well formed: a
-//! client has one open at a time, a completion follows its invocation, time never goes back.
+//! A history in memory: its header and its events. Every constructor checks that the operations are
+//! well formed: a client has one open at a time, a completion follows its invocation, and time
+//! never goes back.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -28,7 +28,7 @@ pub enum Model {
 }
 
 impl Model {
-    /// The name that stands in the header.
+    /// The name in the header.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -54,15 +54,15 @@ pub struct Header {
     pub source: Map<String, Json>,
 }
 
-/// What a client asked.
+/// An operation of any model.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(untagged)]
 pub enum Op {
-    /// Of a register.
+    /// An operation of the model `register`.
     Register(RegisterOp),
-    /// Of a kv store.
+    /// An operation of the model `kv`.
     Kv(KvOp),
-    /// Of an etcd store.
+    /// An operation of the model `etcd`.
     Etcd(EtcdOp),
 }
 
@@ -96,15 +96,15 @@ impl From<EtcdOp> for Op {
     }
 }
 
-/// What a store answered.
+/// The result of an operation of any model.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum OpResult {
-    /// A register.
+    /// A result of the model `register`.
     Register(RegisterResult),
-    /// A kv store.
+    /// A result of the model `kv`.
     Kv(KvResult),
-    /// An etcd store.
+    /// A result of the model `etcd`.
     Etcd(EtcdResult),
 }
 
@@ -129,25 +129,25 @@ impl From<EtcdResult> for OpResult {
 /// One line of a history after the header.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Event {
-    /// When it happened. Events with equal times are concurrent.
+    /// The event's time. Events with equal times are concurrent.
     pub time: Time,
     /// What happened.
     pub kind: EventKind,
 }
 
-/// What happened.
+/// The content of an event.
 #[derive(Clone, Debug, PartialEq)]
 pub enum EventKind {
-    /// Something of an operation.
+    /// An invocation, a completion or a watch response.
     Operation {
-        /// Whose operation.
+        /// The operation's client.
         client: ClientId,
-        /// Which operation.
+        /// The operation's id.
         id: OperationId,
-        /// What of it.
+        /// The step that the operation takes.
         step: Step,
     },
-    /// A fault that took effect: for people and the viewer, no checker reads it.
+    /// A fault that took effect. It is for people and the viewer; no checker reads it.
     Fault(Json),
     /// A remark for people.
     Note(String),
@@ -156,28 +156,28 @@ pub enum EventKind {
 /// A step in an operation's life.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// The client asked.
+    /// The client sent the request.
     Invoke(Op),
     /// The store answered.
     Ok(OpResult),
-    /// The operation certainly had no effect. The text is the store's, word for word.
+    /// The operation certainly had no effect. Holds the store's error, verbatim.
     Fail(Cow<'static, str>),
-    /// The outcome is unknown: it may take effect at any later time, or never.
+    /// The outcome is unknown: the operation may take effect at any later time, or never.
     Info(Cow<'static, str>),
-    /// A watch's stream brought a response; the operation stays open.
+    /// A watch received a response; the operation stays open.
     Watch(WatchResponse),
 }
 
-/// Where an event stands in the file that it was read from.
+/// The location of an event in the file that it was read from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Place {
-    /// Its line, counted from 1.
+    /// The line, counted from 1.
     pub line: u32,
-    /// The number that the file gives it, as Jepsen's `:index`.
+    /// The event's number in the file, such as Jepsen's `:index`.
     pub index: Option<u32>,
-    /// Whether the file says when it happened. Otherwise its time only says in which order.
+    /// Whether the file gives the event's time. Otherwise [`Event::time`] gives only the order.
     pub is_timed: bool,
-    /// Whether it says a part of the same event of the file as the one before.
+    /// Whether this event and the previous one come from the same event of the file.
     pub is_more: bool,
 }
 
@@ -187,11 +187,12 @@ pub struct History {
     header: Header,
     events: Vec<Event>,
     operations: usize,
-    /// Of each event, if the history was read; of those that were put in later, the default.
+    /// One location for each event, or none if the history was not read from a file. Events that
+    /// were inserted later have the default location.
     places: Vec<Place>,
 }
 
-/// Where it was read from makes no difference.
+/// Ignores the events' locations.
 impl PartialEq for History {
     fn eq(&self, other: &Self) -> bool {
         (&self.header, &self.events) == (&other.header, &other.events)
@@ -199,10 +200,10 @@ impl PartialEq for History {
 }
 
 impl History {
-    /// A history from its parts.
+    /// Builds a history from its parts.
     ///
     /// # Errors
-    /// The index of the first event that cannot stand where it stands, and why.
+    /// The index of the first event that makes the history ill formed, and the reason.
     pub fn new(header: Header, events: Vec<Event>) -> Result<Self, (usize, Problem)> {
         let mut sequence = Sequence::new(header.model);
         for (index, event) in events.iter().enumerate() {
@@ -221,19 +222,19 @@ impl History {
         Self { header, events, operations, places: Vec::new() }
     }
 
-    /// The same, read from these places: one for each event, or none.
+    /// Sets the locations: one for each event, or none.
     pub(crate) fn with_places(mut self, places: Vec<Place>) -> Self {
         self.places = places;
         self
     }
 
-    /// Where an event, by its number, stands in the file that the history was read from.
+    /// The location in the file of the event with this index.
     #[must_use]
     pub fn place(&self, event: usize) -> Option<Place> {
         self.places.get(event).copied().filter(|place| place.line > 0)
     }
 
-    /// How many events of the file that the history was read from are told as a whole by the first `events`.
+    /// How many of the file's events the first `events` events cover completely.
     #[must_use]
     pub fn in_file(&self, events: usize) -> usize {
         let is_none = |place: &&Place| place.line == 0 || place.is_more;
@@ -241,7 +242,7 @@ impl History {
         events - self.places.iter().take(events).filter(is_none).count() - usize::from(is_cut)
     }
 
-    /// How many operations were put before those of the file, so that registers start with something.
+    /// How many operations were inserted before the file's, to give registers an initial value.
     #[must_use]
     pub fn operations_before(&self) -> usize {
         self.places.iter().take_while(|place| place.line == 0).count() / 2
@@ -271,10 +272,10 @@ impl History {
         self.operations
     }
 
-    /// The history as it was after so many events.
+    /// The prefix with the first `events` events.
     ///
     /// # Panics
-    /// If it has fewer.
+    /// If the history has fewer events.
     #[must_use]
     pub fn beginning(&self, events: usize) -> Self {
         let events = self.events[..events].to_vec();
@@ -286,7 +287,7 @@ impl History {
         Self { header: self.header.clone(), events, operations, places }
     }
 
-    /// Whether it is known where the events that were read stand.
+    /// Whether the events have locations in a file.
     #[must_use]
     pub const fn has_places(&self) -> bool {
         !self.places.is_empty()

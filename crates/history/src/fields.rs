@@ -1,4 +1,5 @@
-//! The fields of an answer as they are written. Only the operation that it answers says what they mean.
+//! The untyped fields of a result, and their conversion to a typed result. Their meaning depends on
+//! the operation.
 
 use serde::Deserialize;
 
@@ -9,7 +10,7 @@ use crate::{
     RegisterResult, Revision, Term, Txn, TxnResponse, Value,
 };
 
-/// The answer to an operation, of which only the operation says what its fields mean.
+/// Interprets `fields` as the result of `op`.
 pub(crate) fn answer(fields: ResultFields, op: &Op) -> Result<OpResult, &'static str> {
     Ok(match op {
         Op::Register(RegisterOp::Read { .. }) => {
@@ -71,7 +72,7 @@ fn text(value: Value) -> Option<Data> {
     }
 }
 
-/// Every field that any result may have, before the operation says which of them count.
+/// The union of the fields of all results.
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct ResultFields {
     #[serde(default, deserialize_with = "observed")]
@@ -94,7 +95,7 @@ pub(crate) struct ResultFields {
 }
 
 impl ResultFields {
-    /// The answer to `op`. Fails where the operation does not say what the fields mean.
+    /// Interprets the fields as the response to `op`. Fails if a transaction's branch is unknown.
     fn into_response(self, op: &EtcdOp) -> Result<EtcdResponse, &'static str> {
         Ok(match op {
             EtcdOp::Put(_) => self.into_put(),
@@ -155,8 +156,8 @@ impl ResultFields {
         Ok(EtcdResponse::Txn(TxnResponse { succeeded, responses }))
     }
 
-    /// A response beyond the branch's last operation: a store's mistake, which the checker shall
-    /// see and not the reader, so that its shape is taken from its fields.
+    /// Guesses, from its fields, the type of a response beyond the branch's last operation. Such a
+    /// response is a bug of the store, which the checker has to report, not the reader.
     fn into_guess(self) -> EtcdResponse {
         if self.kvs.is_some() || self.count.is_some() {
             self.into_range()

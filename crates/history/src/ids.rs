@@ -1,5 +1,4 @@
-//! The numbers of a history, each with a type of its own. They carry no behaviour: what a revision
-//! or a lease *means* is the checker's business.
+//! Newtypes for the ids and numbers of a history. The checker defines their meaning.
 
 use std::fmt;
 
@@ -8,7 +7,7 @@ use std::marker::PhantomData;
 use serde::de::{Error, Unexpected, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// Reads a whole number, also where a table or a script has put `.0` behind it.
+/// Reads an integer, even if a spreadsheet or a script has appended `.0`.
 pub(crate) fn whole<'de, D, T>(deserializer: D) -> Result<T, D::Error>
 where
     D: Deserializer<'de>,
@@ -42,7 +41,7 @@ impl<T: TryFrom<u64> + TryFrom<i64>> Visitor<'_> for Whole<T> {
     }
 }
 
-/// The whole number that a decimal one is, if it can be no other.
+/// Converts a float without a fraction to an integer, if it is small enough to be exact.
 pub(crate) fn as_whole(number: f64) -> Option<i64> {
     const MOST: f64 = (1_u64 << 53) as f64;
     (number.fract() == 0.0 && number.abs() <= MOST).then_some(number as i64)
@@ -82,11 +81,11 @@ number! {
     Time(u64)
 }
 number! {
-    /// A client: whoever issues operations one after another. It has at most one open.
+    /// A client. It issues operations one after another, and has at most one open.
     ClientId(u64)
 }
 number! {
-    /// An operation: its invocation and its completion share it, nothing else does.
+    /// An operation's unique id, which its invocation and its completion share.
     OperationId(u64)
 }
 number! {

@@ -5,31 +5,31 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::Data;
 
-/// What a client asks of the store. Every key starts as the empty text.
+/// An operation of the model `kv`. Every key starts as the empty text.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "snake_case", deny_unknown_fields)]
 pub enum KvOp {
     /// Reads the text.
     Get {
-        /// Which key.
+        /// The key.
         key: Data,
     },
     /// Replaces the text.
     Put {
-        /// Which key.
+        /// The key.
         key: Data,
         /// The new text.
         value: Data,
     },
     /// Adds to the end of the text.
     Append {
-        /// Which key.
+        /// The key.
         key: Data,
-        /// What is added.
+        /// The text to append.
         value: Data,
     },
-    /// Several of these, one after the other at one moment. With transactions in a history all of its keys
-    /// change together.
+    /// Runs several operations atomically, in order. In a history with transactions the keys are
+    /// not independent.
     Txn {
         /// The operations, of which none is a transaction.
         #[serde(deserialize_with = "simple")]
@@ -49,7 +49,7 @@ fn simple<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<KvOp>, D::Er
 static ALL: Data = Data::short(b"");
 
 impl KvOp {
-    /// The key that this operation is about; the empty one of a transaction, which may be about all.
+    /// The operation's key; the empty key for a transaction, which may touch any key.
     #[must_use]
     pub const fn key(&self) -> &Data {
         match self {
@@ -59,21 +59,21 @@ impl KvOp {
     }
 }
 
-/// What the store answered.
+/// The result of a [`KvOp`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum KvResult {
-    /// To a get.
+    /// The result of a get.
     Get {
         /// The text; `None` where it was not observed.
         #[serde(skip_serializing_if = "Option::is_none")]
         value: Option<Data>,
     },
-    /// To a put.
+    /// The result of a put.
     Put {},
-    /// To an append.
+    /// The result of an append.
     Append {},
-    /// To a transaction.
+    /// The result of a transaction.
     Txn {
         /// One answer for each operation; `None` where they were not observed.
         #[serde(skip_serializing_if = "Option::is_none")]

@@ -1,9 +1,14 @@
-//! What clients saw: the history format, its recorder, reader and writer, and the import of histories
-//! in others' formats.
+//! What clients saw: the history format, its recorder, reader and writer, and the import of
+//! histories in others' formats.
 //!
 //! The format (JSON Lines, version 1) is a contract: a header, then one event a line. This crate
-//! owns its shape and what makes a sequence of events a history. It never judges whether a store
-//! should have answered so: that is the checker's business, and this crate knows of no store.
+//! owns its shape, and the rules for a well-formed history. It knows no store, and leaves verdicts
+//! to the checker.
+//!
+//! `event` has [`History`], `models` the operations and results of each [`Model`], and
+//! `well_formed` the rules. Histories come from `recorder`, `reader` and `import`, and `writer`
+//! writes them. `consistency`, `workload` and `certificate` have the types that the checker and the
+//! verifier share. [`units`] parses and formats durations and sizes for all crates.
 
 mod answer;
 mod auth;

@@ -1,9 +1,8 @@
-//! Histories whose lines do not stand in order, or whose times are no whole numbers: as several writers leave
-//! them, or a program that takes its times as floats. The reader refuses them; this module puts the lines in
-//! order, so that it can read them.
+//! Sorts the lines of a history by time and makes their times integers, so that the reader accepts
+//! them. Several writers leave lines out of order, and some programs write times as floats.
 //!
-//! That takes the whole text. So only smaller files are put in order, and large ones, which are judged while
-//! they are read, have to be sorted.
+//! Sorting needs the whole file in memory, so it applies only to small files. Large ones are judged
+//! while they are read, and have to be sorted already.
 
 use std::cmp::Ordering;
 use std::io::{self, BufRead, Read};
@@ -11,10 +10,10 @@ use std::io::{self, BufRead, Read};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-/// Texts of so many bytes and more are not kept.
+/// Files of this size or more are not sorted.
 const MOST_BYTES: usize = 16 << 20;
 
-/// Passes an input on, and keeps its text in case it has to be put in order.
+/// Passes an input through, and keeps a copy in case it has to be sorted.
 pub(crate) struct Kept<R> {
     input: R,
     /// `None` once the text is too long.
@@ -58,14 +57,14 @@ impl<R: BufRead> BufRead for Kept<R> {
     }
 }
 
-/// A text whose lines were put in order, with whole numbers as times.
+/// A history whose lines are sorted, with integer times.
 pub(crate) struct Ordered {
     pub(crate) text: Vec<u8>,
-    /// The number in the file of each line.
+    /// The original number of each line.
     pub(crate) lines: Vec<u64>,
     /// The first line in the file whose time is before that of an earlier line.
     pub(crate) first_late: Option<u64>,
-    /// The first line in the file whose time is no whole number.
+    /// The first line in the file whose time has a fraction.
     pub(crate) first_fraction: Option<u64>,
 }
 
@@ -96,13 +95,13 @@ struct Timed<'a> {
 struct Line<'a> {
     number: u64,
     text: &'a str,
-    /// The place of the time in the text.
+    /// The byte range of the time in `text`.
     time: Option<(usize, usize)>,
     moment: Moment,
 }
 
-/// Puts the events of a text in order, and rounds their times down, though never so that one event after the
-/// other becomes concurrent with it. `None` if they are in order already, or a line cannot be read.
+/// Sorts the events and rounds their times down, but keeps distinct times distinct. `None` if there
+/// is nothing to change, or a line cannot be parsed.
 pub(crate) fn put_in_order(text: &[u8]) -> Option<Ordered> {
     let mut lines: Vec<Line<'_>> = Vec::new();
     let (mut header, mut latest) = (None, Moment(0, 0.0));
@@ -116,7 +115,7 @@ pub(crate) fn put_in_order(text: &[u8]) -> Option<Ordered> {
             continue;
         }
         let raw = serde_json::from_str::<Timed<'_>>(text).ok()?.time.map(RawValue::get);
-        // A remark without a time stands where it stands.
+        // A note or a fault without a time stays after the previous line.
         let before = lines.last().map_or(latest, |line| line.moment);
         let moment = raw.map_or(Some(before), Moment::of)?;
         if moment.order(&latest).is_lt() && raw.is_some() {

@@ -1,5 +1,5 @@
-//! The quick way to read an event: in one pass, where its fields stand in the order in which they are
-//! written. Unusual lines are left to the thorough way, which also says what is wrong with them.
+//! The reader's fast path: parses an event in one pass, if its fields are in the writer's order. It
+//! leaves unusual lines to the general parser, which also reports errors.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use crate::sequence::Sequence;
 use crate::unread::is_observed;
 use crate::{ClientId, Event, EventKind, Model, Op, OpResult, OperationId, Step, Time};
 
-/// The event of a line, unless it is unusual.
+/// Parses a line; `None` if it needs the general parser.
 pub(crate) fn parse(line: &str, model: Model, sequence: &Sequence) -> Option<Event> {
     let mut deserializer = serde_json::Deserializer::from_str(line);
     let event = Line { model, sequence }.deserialize(&mut deserializer).ok()?;
@@ -38,7 +38,7 @@ enum Field {
     Other,
 }
 
-/// Types of events that have to do with an operation.
+/// The types of an operation's events.
 #[derive(Clone, Copy, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Kind {
@@ -113,7 +113,7 @@ impl<'de> Visitor<'de> for Line<'_> {
     }
 }
 
-/// What an operation was answered.
+/// Deserializes the result of this operation.
 struct Answer<'s>(&'s Op);
 
 impl<'de> DeserializeSeed<'de> for Answer<'_> {
@@ -122,7 +122,7 @@ impl<'de> DeserializeSeed<'de> for Answer<'_> {
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<OpResult, D::Error> {
         let answer = answer(ResultFields::deserialize(deserializer)?, self.0);
         let answer = answer.map_err(D::Error::custom)?;
-        // It may have been written under another name.
+        // An empty result may have misspelt fields.
         if is_observed(&answer, self.0) { Ok(answer) } else { Err(D::Error::custom("unread")) }
     }
 }

@@ -1,6 +1,6 @@
-//! Reads a history line by line. Unknown fields are passed over, since the format may grow; but not in
-//! requests, whose meaning they may change. All else that does not fit is refused with its line and a
-//! remedy.
+//! Reads a history line by line. The reader skips unknown fields, since the format may grow, except
+//! in requests, whose meaning they may change. It refuses all other invalid input, with the line
+//! and a remedy.
 
 use std::borrow::Cow;
 use std::io::BufRead;
@@ -22,8 +22,8 @@ use crate::{
     RegisterOp, Remarks, Step, Time, Version,
 };
 
-/// The events of a history, read one by one. Its memory grows with the longest line and the
-/// number of clients, not with the file. After an error nothing more comes.
+/// Iterates over the events of a history, and ends after an error. Its memory grows with the
+/// longest line and the number of clients, not with the file.
 #[derive(Debug)]
 pub struct Reader<R> {
     lines: Lines<R>,
@@ -111,12 +111,12 @@ impl History {
     /// Reads a whole history.
     ///
     /// # Errors
-    /// The first thing that is wrong, with its line.
+    /// The first error in the input, with its line.
     pub fn read(input: impl BufRead) -> Result<Self, ReadError> {
         Self::read_noting(input, &mut Remarks::default())
     }
 
-    /// The same, with remarks.
+    /// Like [`History::read`], and fills `remarks`.
     pub(crate) fn read_noting(
         input: impl BufRead,
         remarks: &mut Remarks,
@@ -142,7 +142,7 @@ impl History {
         })
     }
 
-    /// Reads events that stand in order. `line_of` names their lines in the file.
+    /// Reads sorted events. `line_of` maps a line of `input` to its line in the file.
     fn read_in_order(
         input: impl BufRead,
         remarks: &mut Remarks,
@@ -161,7 +161,7 @@ impl History {
     }
 }
 
-/// A problem and, where it is one of syntax, the byte of the line, counted from 1.
+/// A problem in a line; for a syntax error with the byte in the line, counted from 1.
 pub(crate) struct Fault {
     problem: Problem,
     column: Option<usize>,
@@ -205,8 +205,8 @@ impl<R: BufRead> Lines<R> {
         })
     }
 
-    /// The fault with its line. A last line that broke off is told from a wrong one by its
-    /// missing line break.
+    /// Adds the line number to an error. Incomplete JSON without a line break means a truncated
+    /// file.
     fn error(&self, fault: Fault) -> ReadError {
         let broke_off = self.buffer.last() != Some(&b'\n')
             && self.line > 1
@@ -279,8 +279,7 @@ struct EventLine<'a> {
     note: Option<String>,
 }
 
-/// The event of each line as the quick way of reading has it, and as the thorough one does, for the test
-/// that they agree.
+/// Parses each line by the fast path and by the general parser, for the test that they agree.
 #[doc(hidden)]
 #[must_use]
 pub fn in_both_ways(lines: &str, model: Model) -> Vec<(Option<Event>, Option<Event>)> {
@@ -303,7 +302,7 @@ fn parse_event(line: &str, model: Model, sequence: &Sequence) -> Result<Event, F
         "note" => EventKind::Note(need("note", "note", fields.note)?),
         _ => return parse_operation(line, fields, model, sequence),
     };
-    // People add remarks by hand: one without a time stands where it stands.
+    // Users add notes without a time, which get the previous event's.
     let time = fields.time.unwrap_or_else(|| sequence.previous());
     Ok(Event { time, kind })
 }
@@ -332,7 +331,7 @@ fn parse_operation(
         "invoke" => Step::Invoke(parse_op(line, need(kind, "op", fields.op)?.get(), model)?),
         "ok" => {
             let raw = need(kind, "result", fields.result)?;
-            // Without its invocation the result has no meaning; the order is at fault.
+            // A result cannot be parsed without its invocation, so report the missing invocation.
             let Some(op) = sequence.open(client, id) else {
                 return Err(Problem::NotOpen { client, id }.into());
             };
@@ -369,14 +368,14 @@ fn parse_op(line: &str, raw: &str, model: Model) -> Result<Op, Fault> {
     })
 }
 
-/// What the parser says of a field that it does not know, with the nearest of those that it expects.
+/// Recognizes serde's message for an unknown field, and finds the nearest expected name.
 fn unknown_field(message: &str) -> Option<Problem> {
     let (found, expected) = message.strip_prefix("unknown field `")?.split_once('`')?;
     let nearest = nearest(found, expected.split('`').skip(1).step_by(2))?.to_owned();
     Some(Problem::UnknownField { found: found.to_owned(), nearest })
 }
 
-/// Refuses an answer that was not read though it says something.
+/// Refuses a result whose data was skipped because its fields are misspelt.
 fn expect_read(line: &str, event: &Event, sequence: &Sequence) -> Result<(), Fault> {
     let EventKind::Operation { client, id, step } = &event.kind else { return Ok(()) };
     let is_answer = matches!(step, Step::Ok(_) | Step::Watch(_));

@@ -12,15 +12,14 @@ use crate::{
     Time, WatchResponse,
 };
 
-/// A history in the making.
+/// Builds a history event by event.
 ///
-/// Its callers are our own drivers, so that an event which cannot stand where it stands is a
-/// mistake of theirs and panics.
+/// Its callers are our own drivers, so an ill-formed event is a bug, and panics.
 #[derive(Clone, Debug)]
 pub struct Recorder {
     header: Header,
     events: Vec<Event>,
-    /// Whose operation an id is, and where it was invoked.
+    /// The client and the invocation's index in `events`, for each operation id.
     invocations: Vec<(ClientId, usize)>,
     open: BTreeMap<ClientId, OperationId>,
 }
@@ -37,7 +36,7 @@ impl Recorder {
         }
     }
 
-    /// The client asks for something. Returns the operation's id: ids count up from 1.
+    /// Records an invocation, and returns the operation's id. Ids count up from 1.
     ///
     /// # Panics
     /// If time goes back, the client has an operation open, or the operation is of another model.

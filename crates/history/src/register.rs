@@ -5,36 +5,36 @@ use serde::{Deserialize, Serialize};
 use crate::ids::whole;
 use crate::{Data, Value};
 
-/// What a client asks of a register. Every key starts as [`Value::Null`].
+/// An operation on a register. Every key starts as [`Value::Null`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "snake_case", deny_unknown_fields)]
 pub enum RegisterOp {
     /// Reads the value.
     Read {
-        /// Which register.
+        /// The register.
         key: Data,
     },
     /// Replaces the value.
     Write {
-        /// Which register.
+        /// The register.
         key: Data,
-        /// What it holds from now on.
+        /// The new value.
         value: Value,
     },
     /// Replaces the value if it is `old`.
     Cas {
-        /// Which register.
+        /// The register.
         key: Data,
-        /// What it must hold.
+        /// The expected value.
         old: Value,
-        /// What it then holds.
+        /// The new value.
         new: Value,
     },
-    /// Adds to the number that it holds, as [`Value::plus`] does.
+    /// Adds to the register's number, as [`Value::plus`] does.
     Add {
-        /// Which register.
+        /// The register.
         key: Data,
-        /// How much is added; less than 0 takes away.
+        /// The increment, which may be negative.
         #[serde(deserialize_with = "whole")]
         value: i64,
     },
@@ -53,27 +53,27 @@ impl RegisterOp {
     }
 }
 
-/// What a register answered.
+/// The result of a [`RegisterOp`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum RegisterResult {
-    /// To a read.
+    /// The result of a read.
     Read {
         /// The value; `None` where it was not observed.
         #[serde(skip_serializing_if = "Option::is_none")]
         value: Option<Value>,
     },
-    /// To a write.
+    /// The result of a write.
     Write {},
-    /// To a compare-and-set.
+    /// The result of a compare-and-set.
     Cas {
         /// Whether the compare held and the value was replaced; `None` where it was not observed.
         #[serde(skip_serializing_if = "Option::is_none")]
         succeeded: Option<bool>,
     },
-    /// To an addition.
+    /// The result of an addition.
     Add {
-        /// What the register holds after it; `None` where it was not observed.
+        /// The sum; `None` where it was not observed.
         #[serde(skip_serializing_if = "Option::is_none")]
         value: Option<i64>,
     },

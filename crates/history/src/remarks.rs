@@ -1,5 +1,5 @@
-//! The parts of a file that no verdict covers: unknown fields, lines that could not be read, answers of
-//! which nothing was observed. A caller can show them beside the verdict.
+//! The parts of a file that no verdict covers: unknown fields, lines that could not be read,
+//! answers of which nothing was observed. A caller can show them beside the verdict.
 
 use std::collections::BTreeMap;
 
@@ -10,45 +10,45 @@ use crate::sequence::Sequence;
 use crate::unread::{asks_something, is_observed, shows_state};
 use crate::{History, Op, OpResult, Value};
 
-/// Of so many different fields the names are kept.
+/// The maximum number of entries in [`Remarks::unknown_fields`].
 const MOST_NAMES: usize = 16;
 
-/// Remarks about a file: the parts that were passed over, and how much was observed.
+/// Remarks about a file: the parts that the reader skipped, and how much was observed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Remarks {
-    /// Fields that are not known here, each with its first line. They are not judged.
+    /// The unknown fields, each with its first line. They are not judged.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unknown_fields: BTreeMap<String, u64>,
-    /// The value with which registers were taken to start, since all reads before the first write answered
-    /// it.
+    /// The inferred initial value of registers: all reads before the first write returned it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub initial: Option<Value>,
-    /// The value with which they would have to start for the first reads to be right, though nothing else
-    /// speaks for it.
+    /// An initial value that would explain the first reads, but has too little evidence to be
+    /// assumed.
     #[serde(skip)]
     pub doubtful_initial: Option<Value>,
-    /// Lines of a log that look like operations and cannot be read.
+    /// The number of lines of a log that look like operations and cannot be parsed.
     #[serde(skip_serializing_if = "is_none")]
     pub unread_lines: u64,
-    /// The first of them.
+    /// The first of those lines.
     #[serde(skip)]
     pub first_unread: Option<u64>,
-    /// The first line whose event happened before that of an earlier line: the events were sorted by time.
+    /// The first line whose event happened before that of an earlier line: the events were sorted
+    /// by time.
     #[serde(skip)]
     pub first_late: Option<u64>,
-    /// The first line whose time is no whole number.
+    /// The first line whose time has a fraction.
     #[serde(skip)]
     pub first_fraction: Option<u64>,
-    /// How many answers there are to operations that are answered something.
+    /// The number of answers to operations that return data.
     #[serde(skip)]
     pub answers: u64,
-    /// Of how many of them nothing was observed.
+    /// The number of those answers without any observed field.
     #[serde(skip_serializing_if = "is_none")]
     pub unobserved: u64,
-    /// Whether the caller chose another workload than the one that the file shows.
+    /// Whether the caller chose a workload other than the detected one.
     #[serde(skip)]
     pub is_reinterpreted: bool,
-    /// Whether any answer says something.
+    /// Whether any answer has an observed field.
     #[serde(skip)]
     is_anything_observed: bool,
 }
@@ -59,13 +59,13 @@ const fn is_none(number: &u64) -> bool {
 }
 
 impl Remarks {
-    /// Whether most of what the verdict is about was not observed.
+    /// Whether more than half of the answers have no observed field.
     #[must_use]
     pub const fn is_mostly_unobserved(&self) -> bool {
         2 * self.unobserved > self.answers
     }
 
-    /// Whether there are answers, and none of them says anything. Then there is nothing to judge.
+    /// Whether there are answers, and none has an observed field. Then there is nothing to judge.
     #[must_use]
     pub const fn is_blind(&self) -> bool {
         self.answers > 0 && !self.is_anything_observed
@@ -88,8 +88,7 @@ impl Remarks {
         }
     }
 
-    /// Looks at an event that comes next, and at the line that says it. False if it has fields that are not
-    /// known.
+    /// Notes the next event, whose line is `text`. Returns false if the line has unknown fields.
     pub(crate) fn add(
         &mut self,
         event: &Event,
@@ -105,7 +104,7 @@ impl Remarks {
             }
             EventKind::Operation { step: Step::Watch(_), .. } => self.is_anything_observed = true,
             EventKind::Operation { .. } => {}
-            // They may say anything.
+            // Faults and notes are free-form.
             EventKind::Fault(_) | EventKind::Note(_) => return true,
         }
         let mut is_all_known = true;
@@ -118,7 +117,7 @@ impl Remarks {
         is_all_known
     }
 
-    /// Counts what was observed of a whole history.
+    /// Counts the observed and unobserved answers of a whole history.
     pub fn count_all(&mut self, history: &History) {
         let mut open = BTreeMap::new();
         for event in history.events() {
@@ -153,7 +152,7 @@ fn names(line: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Whether a field of this name means something to any operation or answer of any model.
+/// Whether any operation or result of any model has a field of this name.
 fn is_known(name: &str) -> bool {
     matches!(
         name,

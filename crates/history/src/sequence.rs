@@ -1,13 +1,12 @@
-//! The rules that make events a history: which may stand after which. The reader and
-//! [`crate::History::new`] ask it about every event; memory grows with the number of clients, not of
-//! events.
+//! Checks that events form a well-formed history. The reader and [`crate::History::new`] pass every
+//! event through it. Its memory grows with the number of clients, not of events.
 
 use std::collections::BTreeMap;
 
 use crate::error::Problem;
 use crate::{ClientId, EtcdOp, Event, EventKind, Model, Op, OpResult, OperationId, Step, Time};
 
-/// The events so far, as far as the next one depends on them.
+/// The state that is needed to validate the next event.
 #[derive(Debug)]
 pub(crate) struct Sequence {
     model: Model,
@@ -38,12 +37,12 @@ impl Sequence {
         self.previous
     }
 
-    /// What the client's open operation asked, if its id is this one.
+    /// The client's open operation, if it has this id.
     pub(crate) fn open(&self, client: ClientId, id: OperationId) -> Option<&Op> {
         self.open.get(&client).and_then(|(open, op)| (*open == id).then_some(op))
     }
 
-    /// Takes the next event, or says why it cannot stand here.
+    /// Accepts the next event, or returns why it would make the history ill formed.
     pub(crate) fn accept(&mut self, event: &Event) -> Result<(), Problem> {
         if event.time < self.previous {
             return Err(Problem::TimeBackwards { time: event.time, previous: self.previous });
@@ -146,12 +145,12 @@ pub(crate) const fn answers(result: &OpResult, op: &Op) -> bool {
     }
 }
 
-/// A set of ids, kept as disjoint ranges: ids mostly count up, so that it stays small.
+/// A set of ids as disjoint ranges. Ids mostly count up, so the set stays small.
 #[derive(Debug)]
 struct IdRanges(BTreeMap<u64, u64>);
 
 impl IdRanges {
-    /// Adds an id; false if it was there.
+    /// Adds an id; false if it was present already.
     fn insert(&mut self, id: u64) -> bool {
         let before = self.0.range(..=id).next_back().map(|(&a, &b)| (a, b));
         if before.is_some_and(|(_, last)| id <= last) {

@@ -1,4 +1,4 @@
-//! The known name that a misspelt one may stand for.
+//! Suggests a known name for a misspelt one.
 
 /// The name that `text` is most likely a misspelling of, if one is close enough.
 #[must_use]

@@ -1,7 +1,7 @@
-//! Registers that do not start as null.
+//! Initial values of registers other than null.
 //!
-//! Our models know no other start, and need none: a register that starts with a value is one to which that
-//! value was written before anybody else did anything.
+//! Our models start every register as null. Another initial value becomes a write that precedes all
+//! other operations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,24 +12,24 @@ use crate::{
     Place, RegisterOp, RegisterResult, Step, Time, Value,
 };
 
-/// Where the header's source says that such writes come first.
+/// The field of the header's source that holds the initial value, if such writes were inserted.
 const START: &str = "registers_start_with";
 
-/// What registers seem to start with, and how sure that is.
+/// The initial value that a history suggests, and how certain it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ShownStart {
-    /// Some operation adds to them: then they are counters.
+    /// Some operation adds to a register, so the registers are counters and start at 0.
     Counter,
-    /// All reads before the first write agree on it, and it is never written.
+    /// All reads before the first write return this value, and no client writes it.
     Agreed(Value),
-    /// The same, but it is written later, or only a single client saw it. That may just as well be a wrong
-    /// answer, so it is no start unless the caller says so.
+    /// The first reads agree, but the value is written later, or only one client saw it. It may be
+    /// a wrong answer, so it counts only if the caller sets it.
     Doubtful(Value),
 }
 
 impl History {
-    /// Whether `starting_with` can say what they start with: registers, also those that transactions of
-    /// Jepsen's change together, which are texts here.
+    /// Whether [`History::starting_with`] applies: the model is `register`, or the history has
+    /// Jepsen's transactions on registers, in the model `kv`.
     #[must_use]
     pub fn has_registers(&self) -> bool {
         let format = self.header().source.get("format").and_then(|format| format.as_str());
@@ -39,8 +39,8 @@ impl History {
                 && self.events().iter().filter_map(invoked).all(is_of_registers)
     }
 
-    /// How many operations at the beginning only give registers their initial value. They precede all others
-    /// at every consistency level, and `convert` keeps them.
+    /// How many operations at the beginning only give registers their initial value. They precede
+    /// all others at every consistency level, and `convert` keeps them.
     #[must_use]
     pub fn initial_writes(&self) -> usize {
         if !self.header().source.contains_key(START) {
@@ -50,8 +50,8 @@ impl History {
         if self.model() == Model::Register { all_keys.collect::<BTreeSet<_>>().len() } else { 1 }
     }
 
-    /// The same history of registers that all start with a value: it is written to each before anything
-    /// else. It takes the place of another start that was chosen so.
+    /// Gives all registers an initial value, by writes before all other operations. It replaces the
+    /// writes of an earlier call.
     #[must_use]
     pub fn starting_with(self, value: &Value) -> Self {
         let keys: BTreeSet<Data> =
@@ -74,9 +74,9 @@ impl History {
         history.with_places(places)
     }
 
-    /// The value with which all registers seem to start: the answer of every read that was over before any
-    /// write of its register was, if it is the same everywhere, had not begun to be written, and is not
-    /// null.
+    /// Infers the initial value from the reads that completed before any write of their register
+    /// did. They all have to return the same non-null value; reads of a concurrent write do not
+    /// count.
     pub(crate) fn shown_start(&self) -> Option<ShownStart> {
         let asked = || self.events().iter().filter_map(invoked);
         if self.model() == Model::Register
@@ -98,7 +98,8 @@ impl History {
         })
     }
 
-    /// The value on which all reads before the first writes agree, unless it is null, and how many clients saw it.
+    /// The value on which all reads before the first writes agree, unless it is null, and how many
+    /// clients saw it.
     fn read_at_first(&self) -> Option<(Value, usize)> {
         let (mut begun, mut written) = (BTreeMap::<_, Vec<Value>>::new(), BTreeSet::new());
         let mut open: BTreeMap<OperationId, &Op> = BTreeMap::new();
@@ -154,7 +155,7 @@ fn keys(op: &Op) -> Vec<&Data> {
     }
 }
 
-/// What an operation may write, and where.
+/// The keys and values that an operation may write.
 fn writes<'o>(op: &'o Op) -> Vec<(&'o Data, Value)> {
     match op {
         Op::Register(
@@ -173,7 +174,7 @@ fn writes<'o>(op: &'o Op) -> Vec<(&'o Data, Value)> {
     }
 }
 
-/// What an operation was shown, and where.
+/// The keys and values that an operation read.
 fn reads<'o>(op: &'o Op, answer: &OpResult) -> Vec<(&'o Data, Value)> {
     match (op, answer) {
         (
@@ -205,7 +206,7 @@ fn register_of(text: &Data) -> Value {
     }
 }
 
-/// The other way round. Keywords stand for themselves, and other texts in quotation marks.
+/// The inverse of [`register_of`]. Keywords stay as they are, and other strings get quotes.
 fn text_of(value: &Value) -> Data {
     match value {
         Value::Null => Data::default(),
@@ -225,7 +226,7 @@ fn write_all(keys: BTreeSet<Data>, value: &Value) -> (Op, OpResult) {
     (KvOp::Txn { ops }.into(), KvResult::Txn { responses }.into())
 }
 
-/// Puts answered operations before all others. They have no place in the file.
+/// Inserts completed operations before all others, with the default location.
 fn put_before(events: &mut Vec<Event>, places: &mut Vec<Place>, first: Vec<(Op, OpResult)>) {
     let operations = |event: &Event| match &event.kind {
         EventKind::Operation { client, id, .. } => Some((client.0, id.0)),
@@ -233,7 +234,7 @@ fn put_before(events: &mut Vec<Event>, places: &mut Vec<Place>, first: Vec<(Op, 
     };
     let highest = events.iter().filter_map(operations);
     let (client, id) = highest.fold((0, 0), |(a, b), (c, d)| (a.max(c), b.max(d)));
-    // What is at the same time is concurrent.
+    // Equal times are concurrent, so the new operations need an earlier time.
     let start = events.first().map_or(1, |event| event.time.0);
     if start == 0 {
         events.iter_mut().for_each(|event| event.time.0 += 1);

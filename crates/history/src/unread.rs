@@ -1,7 +1,7 @@
-//! Answers without a field that is known: their fields are misspelt, or belong to another operation.
+//! Detects results whose fields are misspelt, or belong to another operation.
 //!
-//! Fields that are not known are passed over, since newer writers may add some. But an answer without a
-//! known field proves nothing, and a verdict would claim to cover it.
+//! The reader skips unknown fields, since newer writers may add some. But a result without a known
+//! field proves nothing, and a verdict would claim to cover it.
 
 use serde_json::Value as Json;
 
@@ -42,12 +42,12 @@ const fn fields_of_etcd(op: &EtcdOp) -> &'static [&'static str] {
     }
 }
 
-/// Whether the answer to an operation shows the state of the store. That to an addition need not.
+/// Whether the operation has to return some state of the store. An addition need not.
 pub(crate) fn asks_something(op: &Op) -> bool {
     !fields_of(op).is_empty() && !matches!(op, Op::Register(RegisterOp::Add { .. }))
 }
 
-/// Whether anything was read of an answer that may say something.
+/// Whether the result has an observed field, or needs none.
 pub(crate) fn is_observed(given: &OpResult, op: &Op) -> bool {
     if fields_of(op).is_empty() {
         return true;
@@ -63,8 +63,8 @@ pub(crate) fn shows_state(given: &OpResult, op: &Op) -> bool {
     !fields_of(op).is_empty() && is_observed(given, op)
 }
 
-/// Whether nothing was read of a part of an answer that may say something: of an operation in a transaction,
-/// or of a key. Mostly it says nothing.
+/// Whether a part of a result, such as a key or a response in a transaction, has no observed field.
+/// Usually the file has none either, but a field may be misspelt.
 pub(crate) fn may_be_misread(event: &Event, sequence: &Sequence) -> bool {
     let EventKind::Operation { client, id, step } = &event.kind else { return false };
     match step {
@@ -115,8 +115,7 @@ fn taken(txn: &Txn, succeeded: Option<bool>) -> &[EtcdOp] {
 
 const HEADER: [&str; 3] = ["revision", "member", "term"];
 
-/// Says what is wrong with an answer of which something was not read: a part that has fields, and none that is
-/// answered there; or a field that is misspelt.
+/// Describes a misspelt field of a result, or a part of it that has only unexpected fields.
 pub(crate) fn find(result: &str, op: &Op) -> Option<String> {
     let found: Json = serde_json::from_str(result).ok()?;
     match op {
@@ -133,7 +132,7 @@ pub(crate) fn find(result: &str, op: &Op) -> Option<String> {
     }
 }
 
-/// The same of what a watch was told.
+/// Like [`find`], for a watch response.
 pub(crate) fn find_told(result: &str) -> Option<String> {
     let found: Json = serde_json::from_str(result).ok()?;
     let known = ["events", "progress", "compact_revision", "fragment"];
@@ -166,7 +165,7 @@ fn find_in_key(found: &Json) -> Option<String> {
     find_in(found, &["value", "create", "mod", "version", "lease"], &["key"])
 }
 
-/// `known`: the fields that this object may have; `besides`: fields that show nothing by themselves.
+/// Checks one object. `known` are its data fields; `besides` are valid too, but show no state.
 fn find_in(found: &Json, known: &[&str], besides: &[&str]) -> Option<String> {
     let found = found.as_object()?;
     let is_silent = !known.iter().any(|name| found.contains_key(*name));

@@ -10,12 +10,13 @@ pub(crate) const WORKLOAD: &str = "workload";
 const CONSISTENCY: &str = "consistency";
 /// The field of the source that lists what an import had to leave out.
 pub(crate) const NOT_JUDGED: &str = "not_judged";
-/// The entry of that list for a file of completions alone.
+/// The entry of that list for a file without invocations. Converted histories store this exact
+/// string, and [`Header::has_real_time`] looks for it, so it is part of the format.
 pub(crate) const NO_REAL_TIME: &str = "real-time order (the file has no invocations)";
-/// The field of the source that says that nothing was observed of a queue.
+/// The field of the source that marks a queue without a successful dequeue.
 pub(crate) const NEVER_DEQUEUED: &str = "never_dequeued";
 
-/// What the clients of a test did, and so which rules their answers have to keep.
+/// The workload of a test, which decides the rules for its answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum WorkloadKind {
@@ -29,7 +30,8 @@ pub enum WorkloadKind {
     ListAppend,
     /// Transactions that write and read registers.
     RwRegister,
-    /// Writes of one key each, and reads of groups of keys, which have to agree on the order of the writes.
+    /// Writes of one key each, and reads of groups of keys, which have to agree on the order of the
+    /// writes.
     LongFork,
     /// Linearizable sets.
     Set,
@@ -43,7 +45,7 @@ pub enum WorkloadKind {
     FifoQueue,
     /// Transfers between accounts: the total never changes, and no balance is negative.
     Bank,
-    /// The same, but balances may be negative.
+    /// Like `Bank`, but balances may be negative.
     BankAllowNegative,
     /// A generator that never hands out an id twice.
     UniqueIds,
@@ -68,7 +70,7 @@ impl WorkloadKind {
         Self::UniqueIds,
     ];
 
-    /// The name that stands in the header.
+    /// The name in the header.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -109,7 +111,7 @@ impl Header {
         self.source.get(CONSISTENCY)?.as_str()?.parse().ok()
     }
 
-    /// Names the level at which the history is judged unless another is asked for.
+    /// Sets the level at which the history is judged by default.
     pub fn set_consistency(&mut self, level: Consistency) {
         self.source.insert(CONSISTENCY.to_owned(), level.name().into());
     }
@@ -120,8 +122,8 @@ impl Header {
         WorkloadKind::named(self.source.get(WORKLOAD)?.as_str()?)
     }
 
-    /// The workload of a history that was imported from Jepsen, if it has rules of its own. The model `kv` then only
-    /// carries the operations, and what that model says of them means nothing.
+    /// The workload of a history that was imported from Jepsen, if it has rules of its own. The
+    /// model `kv` then only encodes the operations, and its semantics do not apply.
     #[must_use]
     pub fn own_rules(&self) -> Option<WorkloadKind> {
         use WorkloadKind::{
@@ -162,7 +164,7 @@ impl Header {
         of_workload.iter().copied().chain(of_file).collect()
     }
 
-    /// False if the times of events say nothing, so that only sessions order operations.
+    /// False if the events' times are meaningless, so that only sessions order operations.
     #[must_use]
     pub fn has_real_time(&self) -> bool {
         !self.not_judged().contains(&NO_REAL_TIME)
@@ -174,7 +176,8 @@ impl Header {
         self.source.contains_key(NEVER_DEQUEUED)
     }
 
-    /// The source is free in form, so somebody's own history may call its workload `bank` and mean nothing by it.
+    /// The workload, only for imports from Jepsen: `source` is free-form, so another history may
+    /// name a workload `bank` without meaning Jepsen's.
     fn imported_workload(&self) -> Option<WorkloadKind> {
         let format = self.source.get("format")?.as_str()?;
         self.workload().filter(|_| format.starts_with("jepsen"))
@@ -182,7 +185,7 @@ impl Header {
 }
 
 impl History {
-    /// The same operations as those of another workload, if both write them in the same way.
+    /// Relabels the history with another workload; `None` unless both encode operations alike.
     #[must_use]
     pub fn judged_as(mut self, workload: WorkloadKind) -> Option<Self> {
         use WorkloadKind::{Bank, BankAllowNegative, LongFork, RwRegister, Set, SetFinal, SetFull};

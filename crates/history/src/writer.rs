@@ -47,7 +47,7 @@ impl History {
     /// Writes the whole history. `out` should be buffered: every line is written by itself.
     ///
     /// # Errors
-    /// What `out` says.
+    /// If writing to `out` fails.
     pub fn write(&self, out: &mut impl Write) -> io::Result<()> {
         write_header(out, self.header())?;
         for event in self.events() {
@@ -60,7 +60,7 @@ impl History {
 /// Writes a history's first line.
 ///
 /// # Errors
-/// What `out` says.
+/// If writing to `out` fails.
 pub fn write_header(out: &mut impl Write, header: &Header) -> io::Result<()> {
     let line = HeaderLine {
         format: "quorate-history",
@@ -74,7 +74,7 @@ pub fn write_header(out: &mut impl Write, header: &Header) -> io::Result<()> {
 /// Writes one event as a line.
 ///
 /// # Errors
-/// What `out` says.
+/// If writing to `out` fails.
 pub fn write_event(out: &mut impl Write, event: &Event) -> io::Result<()> {
     let (operation, kind, body) = match &event.kind {
         EventKind::Fault(fault) => (None, "fault", Body::Fault(fault)),

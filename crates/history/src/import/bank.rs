@@ -1,5 +1,6 @@
-//! Jepsen's bank tests. A `:transfer` appends `2 from a to b` to the key `transfer`, and a `:read` gets `a=3 b=7` from
-//! the key `read`. The workload's own rules judge them, not those of texts.
+//! Jepsen's bank tests. A `:transfer` appends `2 from a to b` to the key `transfer`, and a `:read`
+//! gets `a=3 b=7` from the key `read`. The workload's own rules judge them, not those of the model
+//! `kv`.
 
 use super::Fault;
 use super::edn::{Form, Kind};
@@ -19,7 +20,7 @@ impl Bank {
     }
 }
 
-/// JSON has to quote an account where it is the key of a map, and not in a transfer.
+/// An account's name without quotes: JSON quotes it as the key of a map, but not in a transfer.
 fn account(form: Form<'_>) -> String {
     element(form).trim_matches('"').to_owned()
 }

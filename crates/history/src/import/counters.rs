@@ -10,7 +10,7 @@ use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const COUNTER: Data = Data::short(b"counter");
 
-/// What changes a counter. Of these, sets know `:add` alone.
+/// The functions that change a counter. Sets have `:add` too, but none of the others.
 pub(super) const CHANGES: [&str; 7] =
     ["add", "increment", "inc", "decrement", "dec", "subtract", "sub"];
 
@@ -20,7 +20,8 @@ pub(super) struct Counters {
 }
 
 impl Counters {
-    /// Whether these are counters and not sets: what is read is a number, or the same is added again.
+    /// Whether the events use counters rather than sets: a read returns a number, a function other
+    /// than `:add` changes them, or the same value is added twice.
     pub(super) fn are_in(events: &[Event<'_>]) -> bool {
         let this = Self::of(events);
         let mut added = BTreeSet::new();
@@ -47,7 +48,7 @@ impl Counters {
         Self { is_keyed: is_keyed && changes.all(|event| event.value.pair().is_some()) }
     }
 
-    /// Which counter a value is about, and what it says of it.
+    /// Splits an event's value into the counter's key and the argument.
     fn place<'a>(&self, value: Form<'a>) -> (Data, Form<'a>) {
         match value.pair().filter(|_| self.is_keyed) {
             Some((name, value)) => (key(name), value),
@@ -82,7 +83,7 @@ impl Workload for Counters {
 
     fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
         if let Op::Register(RegisterOp::Add { .. }) = asked {
-            // Some tests repeat what was added, others tell the sum, and none says which.
+            // Some tests return the increment and others the sum, and the file does not say which.
             return Ok(RegisterResult::Add { value: None }.into());
         }
         let read = self.place(event.value).1;

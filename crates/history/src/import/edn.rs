@@ -1,26 +1,26 @@
-//! Reads EDN, the notation of Clojure's data, in which Jepsen and Porcupine's test data are written; and
-//! JSON, which is nearly the same: it has strings for keywords, and colons where EDN has blanks.
+//! Parses EDN, Clojure's data notation, which Jepsen and Porcupine's test data use. It also parses
+//! JSON, which has strings for keywords, and colons where EDN has blanks.
 //!
-//! A form is a checked piece of the text, and knows where it stands, so that an error can name the place. It
-//! allocates nothing: the items of a collection are parsed when somebody asks for them.
+//! A [`Form`] is a validated slice of the input with its offset, for error messages. It allocates
+//! nothing: the items of a collection are parsed on demand.
 
 use std::borrow::Cow;
 
 use super::Fault;
 use crate::ids::as_whole;
 
-/// Deeper than any history: a deeper text would only exhaust the stack.
+/// No history nests deeper, and unlimited nesting would overflow the stack.
 const MAX_DEPTH: usize = 100;
 
-/// A value, and where it stands.
+/// A value in the input.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Form<'a> {
-    /// Its first byte in the text.
+    /// The byte offset in the input.
     pub(super) at: usize,
-    /// How it is written.
+    /// The source text.
     pub(super) text: &'a str,
     pub(super) kind: Kind,
-    /// So many bytes of `text` are a tag, as `#uuid`.
+    /// The length of the tag, such as `#uuid`, at the start of `text`.
     tag_bytes: u32,
     is_json: bool,
 }
@@ -50,7 +50,7 @@ impl<'a> Form<'a> {
         self.text[..self.tag_bytes as usize].trim_end()
     }
 
-    /// The text behind the tag.
+    /// The text after the tag.
     #[inline]
     pub(super) fn body(self) -> &'a str {
         &self.text[self.tag_bytes as usize..]
@@ -85,12 +85,12 @@ impl<'a> Form<'a> {
         std::iter::from_fn(move || items.next().zip(items.next()))
     }
 
-    /// What a map holds under a keyword.
+    /// Looks up a keyword in a map.
     pub(super) fn get(self, name: &str) -> Option<Self> {
         self.entries().find(|(key, _)| key.word() == Some(name)).map(|(_, value)| value)
     }
 
-    /// The forms of a vector or a list that has just `N`.
+    /// The items of a vector or a list of length `N`.
     #[inline]
     pub(super) fn tuple<const N: usize>(self) -> Option<[Self; N]> {
         let (mut items, mut tuple) = (self.items(), [self; N]);
@@ -115,7 +115,7 @@ impl<'a> Form<'a> {
         }
     }
 
-    /// What a string says.
+    /// The content of a string, unescaped.
     pub(super) fn string(self) -> Option<Cow<'a, str>> {
         let written = self.word().filter(|_| self.kind == Kind::Text)?;
         match written.contains('\\') {
@@ -126,14 +126,14 @@ impl<'a> Form<'a> {
 
     pub(super) fn integer(self) -> Option<i64> {
         let body = self.body();
-        // An `N` makes a number of any size.
+        // The suffix `N` marks a big integer.
         let digits = body.strip_suffix('N').unwrap_or(body);
-        // A table or a script may have put `.0` behind a whole number.
+        // A spreadsheet or a script may have appended `.0` to an integer.
         let decimal = || body.parse().ok().filter(|_| self.is_json).and_then(as_whole);
         digits.parse().ok().or_else(decimal)
     }
 
-    /// Whether this is a keyword or a natural number in its only usual spelling.
+    /// Whether this is a keyword, or a natural number in its canonical spelling.
     #[inline]
     pub(super) fn is_canonical(self) -> bool {
         match self.text.as_bytes() {
@@ -152,15 +152,15 @@ impl<'a> Form<'a> {
         matches!(self.kind, Kind::Nil | Kind::Sequence | Kind::Set)
     }
 
-    /// What it says is wrong.
+    /// An error at this form.
     pub(super) fn fault(self, message: impl Into<String>) -> Fault {
         Fault::new(self.at, message)
     }
 }
 
-/// The bytes at which a token ends, or may end: white space beyond ASCII takes a closer look.
+/// The bytes that end a token, and all non-ASCII bytes, which may start white space.
 const ENDS_TOKEN: [bool; 256] = table(b" \t\n\x0b\x0c\r()[]{}\",;");
-/// The bytes that may open or close something, or hide a bracket.
+/// The bytes that may open or close a form, or hide a bracket.
 const IS_SYNTAX: [bool; 256] = table(b"()[]{}\";#\\");
 
 /// Marks `bytes`, and all bytes beyond ASCII.
@@ -174,14 +174,14 @@ const fn table(bytes: &[u8]) -> [bool; 256] {
     table
 }
 
-/// The forms of a text one by one. Where all of it is a single vector or list, those in it.
+/// Iterates over the top-level forms. If the whole input is one vector or list, over its items.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Forms<'a> {
     text: &'a str,
     at: usize,
-    /// The bracket around all, and the one that ends it.
+    /// The offset of the outermost opening bracket, and the bracket that closes it.
     around: Option<(usize, u8)>,
-    /// Nothing more comes after a fault.
+    /// The iteration ends after an error.
     has_failed: bool,
     is_json: bool,
 }
@@ -191,7 +191,7 @@ impl<'a> Forms<'a> {
         Self::within(Self::from(text, 0))
     }
 
-    /// The same of JSON.
+    /// Like [`Forms::of`], for JSON.
     pub(super) fn of_json(text: &'a str) -> Self {
         Self::within(Self { is_json: true, ..Self::from(text, 0) })
     }
@@ -205,12 +205,13 @@ impl<'a> Forms<'a> {
         forms
     }
 
-    /// The forms from a byte on, whatever is around them.
+    /// The forms from offset `at` on, without entering an outer vector.
     pub(super) const fn from(text: &'a str, at: usize) -> Self {
         Self { text, at, around: None, has_failed: false, is_json: false }
     }
 
-    /// The next form. If it is a map, `entry` gets its keys and values, which saves a second pass over it.
+    /// The next form. If it is a map, `entry` gets its keys and values, which saves a second pass
+    /// over it.
     pub(super) fn next_with(
         &mut self,
         mut entry: impl FnMut(Form<'a>, Form<'a>),
@@ -280,7 +281,7 @@ impl<'a> Forms<'a> {
         Form { at, text: &self.text[at..self.at], kind, tag_bytes: 0, is_json: self.is_json }
     }
 
-    /// The next form, where a `#` is next.
+    /// Parses a form that starts with `#`.
     #[cold]
     fn dispatch(&mut self, depth: usize) -> Result<Option<Form<'a>>, Fault> {
         self.check_depth(depth)?;
@@ -298,7 +299,8 @@ impl<'a> Forms<'a> {
             Some(b'{') => self.list(b'}', depth).map(|()| Kind::Set)?,
             Some(b'"') => self.quoted().map(|_| Kind::Other)?,
             _ => {
-                // A tag says what type a value has in Clojure: an operation is a map for us.
+                // A tag names a Clojure type. The form keeps the kind of the tagged value, so a
+                // record is a map.
                 self.skip_token();
                 let tagged = self.needed(at, depth)?;
                 let tag_bytes = u32::try_from(self.at - at - tagged.body().len())
@@ -309,7 +311,7 @@ impl<'a> Forms<'a> {
         Ok(Some(self.since(at, kind)))
     }
 
-    /// The form that has to follow what began at `from`.
+    /// Parses the form that has to follow the tag or `#_` at `from`.
     fn needed(&mut self, from: usize, depth: usize) -> Result<Form<'a>, Fault> {
         let form = self.form(depth + 1)?;
         form.ok_or_else(|| Fault::new(from, "a value has to follow this"))
@@ -323,8 +325,8 @@ impl<'a> Forms<'a> {
         Ok(())
     }
 
-    /// Passes what is in brackets, of which the first is next. No plain token can be wrong, so it tells tokens
-    /// apart only from where it meets something else.
+    /// Skips a collection, from its opening bracket on. Plain tokens are always valid, so it
+    /// tokenizes only after it meets other syntax.
     fn list(&mut self, end: u8, depth: usize) -> Result<(), Fault> {
         self.check_depth(depth)?;
         let open = self.at;
@@ -382,7 +384,7 @@ impl<'a> Forms<'a> {
         Ok(())
     }
 
-    /// Passes two quotation marks and what is between them. Returns whether that has an escape.
+    /// Skips a quoted string, and returns whether it contains an escape.
     #[inline]
     fn quoted(&mut self) -> Result<bool, Fault> {
         let (mut at, mut has_escape) = (self.at + 1, false);
@@ -423,7 +425,7 @@ impl<'a> Forms<'a> {
         {}
     }
 
-    /// Commas are blank, and so is what follows a semicolon in its line.
+    /// Skips white space, commas, and comments from `;` to the end of the line.
     #[inline(always)]
     fn skip_blank(&mut self) {
         while let Some(byte) = self.peek() {
@@ -445,7 +447,7 @@ impl<'a> Forms<'a> {
         self.peek()
     }
 
-    /// Passes the next character if it fits, and says whether it did.
+    /// Skips the next character if it `fits`, and returns whether it did.
     #[cold]
     fn skip_char(&mut self, fits: fn(char) -> bool) -> bool {
         let next = self.text[self.at..].chars().next().filter(|next| fits(*next));
@@ -510,7 +512,7 @@ fn unescape(written: &str, start: usize) -> Result<String, Fault> {
                 let unit = |text: &str| u16::from_str_radix(text.get(..4)?, 16).ok();
                 let first = unit(after.as_str()).ok_or_else(wrong)?;
                 after = after.as_str()[4..].chars();
-                // What is beyond 16 bits is written as a pair.
+                // A character beyond 16 bits is a surrogate pair.
                 let second = after.as_str().strip_prefix("\\u").and_then(unit);
                 let second = second.filter(|it| (0xdc00..0xe000).contains(it));
                 match char::decode_utf16([first].into_iter().chain(second)).next() {

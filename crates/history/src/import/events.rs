@@ -1,6 +1,5 @@
-//! What processes did, one event after another: the form that the histories of Jepsen and of
-//! Porcupine have in common. It pairs completions with invocations; what an operation means is its
-//! workload's business.
+//! The events that the histories of Jepsen and Porcupine have in common. This module pairs
+//! completions with invocations; a [`Workload`] translates the operations.
 
 use std::borrow::Cow;
 use std::collections::btree_map::Entry;
@@ -15,12 +14,12 @@ use crate::{
     ClientId, History, Model, Op, OpResult, OperationId, Place, Recorder, Time, WorkloadKind,
 };
 
-/// What an event says of its operation.
+/// The `:type` of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Type {
     Invoke,
     Ok,
-    /// It certainly had no effect.
+    /// The operation certainly had no effect.
     Fail,
     /// The outcome is unknown.
     Info,
@@ -30,25 +29,25 @@ pub(super) enum Type {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Event<'a> {
     pub(super) at: usize,
-    /// How it is written.
+    /// The source text.
     pub(super) text: &'a str,
-    /// Whose it is; `None` for the nemesis, which brings the faults about.
+    /// The client's process; `None` for the nemesis.
     pub(super) process: Option<u64>,
     /// Events without a `:process` count as those of process 0.
     pub(super) names_process: bool,
     pub(super) kind: Type,
-    /// Which function of the workload.
+    /// The workload's function, such as `read`.
     pub(super) f: &'a str,
     pub(super) value: Form<'a>,
-    /// Porcupine's histories have it beside the value.
+    /// Only Porcupine's histories have a `:key` beside the value.
     pub(super) key: Option<Form<'a>>,
     pub(super) time: Option<u64>,
     pub(super) index: Option<u32>,
-    /// Why it failed, or why its outcome is unknown.
+    /// Why the operation failed, or why its outcome is unknown.
     pub(super) error: Option<&'a str>,
 }
 
-/// The events that a text of maps says.
+/// Parses each map as an event.
 pub(super) fn events_of(mut forms: Forms<'_>) -> impl Iterator<Item = Result<Event<'_>, Fault>> {
     std::iter::from_fn(move || {
         let mut fields = Fields::default();
@@ -57,12 +56,12 @@ pub(super) fn events_of(mut forms: Forms<'_>) -> impl Iterator<Item = Result<Eve
     })
 }
 
-/// The events that are not the nemesis'.
+/// The clients' events, without those of the nemesis.
 pub(super) fn of_clients<'e, 'a>(events: &'e [Event<'a>]) -> impl Iterator<Item = &'e Event<'a>> {
     events.iter().filter(|event| event.process.is_some())
 }
 
-/// The entries of an event's map that mean something here.
+/// The entries of an event's map that the import uses.
 #[derive(Default)]
 pub(super) struct Fields<'a> {
     pub(super) process: Option<Form<'a>>,
@@ -127,7 +126,7 @@ impl<'a> Event<'a> {
         Ok(())
     }
 
-    /// The event that is written as `text` from the byte `at` on.
+    /// Builds the event whose source is `text`, at offset `at`.
     pub(super) fn new(at: usize, text: &'a str, fields: &Fields<'a>) -> Result<Self, Fault> {
         let missing = |name: &str| Fault::new(at, format!("this operation has no :{name}"));
         let kind = fields.kind.ok_or_else(|| missing("type"))?;
@@ -162,7 +161,7 @@ impl<'a> Event<'a> {
         })
     }
 
-    /// That this function is none of the workload's.
+    /// The error for a function that the workload does not have.
     pub(super) fn unknown_function(&self, known: &str) -> Fault {
         let what = format!("this is read as a history of {known}, and :{} is none of them", self.f);
         Fault::new(self.at, what)
@@ -179,7 +178,7 @@ fn process(form: Form<'_>) -> Result<Option<u64>, Fault> {
 }
 
 fn time(form: Form<'_>) -> Result<Option<u64>, Fault> {
-    // Tables and scripts may have written it with a fraction.
+    // Spreadsheets and scripts may write the time with a fraction.
     let fraction = || form.text.parse::<f64>().ok().filter(|time| *time >= 0.0);
     match form.integer().or_else(|| Some(fraction()? as i64)) {
         Some(time @ 0..) => Ok(Some(time as u64)),
@@ -189,24 +188,24 @@ fn time(form: Form<'_>) -> Result<Option<u64>, Fault> {
     }
 }
 
-/// What the operations of a kind of test are in one of our models.
+/// Translates the operations of one kind of test into one of our models.
 pub(super) trait Workload {
     const MODEL: Model;
 
-    /// What an invocation asks.
+    /// Translates an invocation.
     fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault>;
 
-    /// What an `:ok` answers.
+    /// Translates an `:ok`.
     fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault>;
 
-    /// What a `:fail` answers, where it is an answer and not an error.
+    /// Translates a `:fail` that is a result rather than an error, such as a failed compare.
     fn refuse(&self, _asked: &Op, _event: &Event<'_>) -> Option<OpResult> {
         None
     }
 }
 
-/// Puts events in the order in which they happened: by their index, where each has one; by time, where they
-/// cannot have happened in the order of the file; else they stay.
+/// Sorts events by `:index`, if all have one. Otherwise it sorts them by time, but only if the
+/// file's order is impossible.
 pub(super) fn sort(events: &mut [Event<'_>]) {
     if events.iter().all(|event| event.index.is_some()) {
         events.sort_by_key(|event| event.index);
@@ -215,7 +214,7 @@ pub(super) fn sort(events: &mut [Event<'_>]) {
     }
 }
 
-/// Whether each process has one operation at a time, and completes no other.
+/// Whether each process alternates between invocations and completions.
 fn is_paired(events: &[Event<'_>]) -> bool {
     let mut open = BTreeSet::new();
     let mut of_clients = events.iter().filter_map(|event| Some((event.process?, event.kind)));
@@ -226,10 +225,10 @@ fn is_paired(events: &[Event<'_>]) -> bool {
     )
 }
 
-/// Finds the lines of events.
+/// Maps offsets to line numbers.
 struct Lines {
     breaks: Vec<usize>,
-    /// How many of them come before the last event.
+    /// The number of line breaks before the previous event.
     before: usize,
 }
 
@@ -241,7 +240,7 @@ impl Lines {
     fn line(&mut self, at: usize) -> u64 {
         self.before = match self.breaks[self.before..] {
             [end, next_end, ..] if end < at && at <= next_end => self.before + 1,
-            // Sorted events may stand anywhere.
+            // After sorting, the next event may be anywhere in the file.
             _ => self.breaks.partition_point(|end| *end < at),
         };
         1 + self.before as u64
@@ -249,11 +248,11 @@ impl Lines {
 }
 
 impl Import<'_> {
-    /// Makes a history of the events of the text, whose header gives `name` as its workload.
+    /// Builds a history from events in real-time order, with `name` as the header's workload.
     ///
-    /// Their order is the order in which they happened. So each gets a time of its own: the one that it
-    /// says, or its line, but always one after its predecessor's. Those that one event of the text became are
-    /// at the same time. Without real time all are at the same time, and so all are concurrent.
+    /// Times increase strictly: an event gets its `:time`, or else its line number, but at least
+    /// its predecessor's time plus one. Events that come from one event of the file share a time.
+    /// Without real time all events share one time, and so are concurrent.
     pub(super) fn record<'a, W: Workload>(
         &self,
         name: Option<WorkloadKind>,

@@ -1,6 +1,7 @@
-//! Jepsen's tests of queues, where the order counts. An `:enqueue` appends its element to the key `enqueue`; a
-//! `:dequeue` and a `:drain` get theirs from the keys `dequeue` and `drain`. The name of an independent queue follows
-//! in the key, behind a space. The workload's own rules judge them, not those of texts.
+//! Jepsen's tests of FIFO queues. An `:enqueue` appends its element to the key `enqueue`; a
+//! `:dequeue` and a `:drain` get theirs from the keys `dequeue` and `drain`. The name of an
+//! independent queue follows in the key, after a space. The workload's own rules judge them, not
+//! those of the model `kv`.
 
 use super::Fault;
 use super::edn::Form;

@@ -1,7 +1,7 @@
-//! Jepsen's `history.edn`: a map for each event, one after another or in one vector. The same in JSON, as
-//! elle-cli takes it.
+//! Jepsen's `history.edn`: a map for each event, one after another or in one vector. Also its JSON
+//! form, which elle-cli reads.
 //!
-//! Elle does without `:f`, `:process` and invocations, and so does this module.
+//! As in Elle, `:f`, `:process` and invocations are optional.
 
 use super::edn::Forms;
 use super::events::{Event, Type, events_of, of_clients, sort};
@@ -10,7 +10,7 @@ use super::{Fault, Import, workloads};
 use crate::History;
 use crate::workload::NO_REAL_TIME;
 
-/// So many events at the beginning of a file decide whether it is streamed.
+/// The number of events at the start of a file that decide whether it is streamed.
 const HEAD_EVENTS: usize = 256;
 
 pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History, Fault> {
@@ -32,8 +32,8 @@ pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History,
     workloads::read(events, false, import)
 }
 
-/// Reads transactions without holding their events, which is how large histories are read. It gives up on a file
-/// that is out of order or has any fault: the caller then sorts it, or reports the fault.
+/// Reads transactions without collecting their events first, for large histories. Returns `None`
+/// for a file that is out of order or invalid: the caller then sorts it, or reports the error.
 fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
     let head: Vec<Event<'_>> = events_of(forms).take(HEAD_EVENTS).collect::<Result<_, _>>().ok()?;
     let workload = transactions::workload_by_writes(&head)?;
@@ -57,7 +57,7 @@ fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
 fn with_invocations(completions: Vec<Event<'_>>) -> Vec<Event<'_>> {
     let mut events = Vec::with_capacity(2 * completions.len());
     for (number, mut event) in (0..).zip(completions) {
-        // Nothing says that two such operations belong to one session.
+        // Operations without a `:process` need not share a session, so each gets its own.
         if !event.names_process {
             event.process = Some(number);
         }

@@ -1,8 +1,8 @@
 //! The log that Jepsen writes while it runs, as its tests of etcd left it: a line for each event,
 //! between those of other loggers.
 //!
-//! `INFO  jepsen.util - 3 :invoke :cas [0 2]`, with tabs between the four; or only these four, as in the
-//! `history.txt` of a test.
+//! `INFO  jepsen.util - 3 :invoke :cas [0 2]`, with tabs between the four; or only these four, as
+//! in the `history.txt` of a test.
 
 use super::edn::{Form, Forms, Kind};
 use super::events::{Event, Fields, Type};
@@ -37,22 +37,22 @@ pub(super) fn read(import: &mut Import<'_>, remarks: &mut Remarks) -> Result<His
              process, a type, a function and a value, as in 'jepsen.util - 0 :invoke :read nil'",
         ));
     }
-    // These tests say `:fail` when the compare did not hold, and `:info` when they do not know.
+    // These tests log `:fail` for a failed compare, and `:info` for an unknown outcome.
     workloads::read(events, true, import)
 }
 
-/// Whether a line is one of a `history.txt`, which has the events and nothing else.
+/// Whether a line is an event and nothing else, as in `history.txt`.
 pub(super) fn is_event(line: &str) -> bool {
     begin(line).is_some_and(|start| line[..start].trim().is_empty())
 }
 
-/// Whether a line has what tells an event: a type, and the keyword of a function behind it.
+/// Whether a line has an event type that a keyword follows.
 fn looks_like_event(line: &str) -> bool {
     let mut words = line.split_ascii_whitespace();
     words.any(|word| TYPES.contains(&word)) && words.next().is_some_and(|f| f.starts_with(':'))
 }
 
-/// Where the event of a line begins: with its process, which a type follows.
+/// The offset of the event in a line: that of the process before the type.
 fn begin(line: &str) -> Option<usize> {
     let places = TYPES.iter().filter_map(|name| {
         let (before, after) = line.split_once(name)?;
@@ -66,11 +66,11 @@ fn begin(line: &str) -> Option<usize> {
     (is_process && !process.is_empty()).then_some(start)
 }
 
-/// The event of a line, if it is one.
+/// Parses the event in a line, if there is one.
 fn event<'a>(text: &'a str, start: usize, line: &str) -> Option<Result<Event<'a>, Fault>> {
     let at = match line.split_once(MARK) {
         Some((before, message)) => {
-            // Behind ` - ` or `: `; some print a number in brackets first.
+            // The event follows ` - ` or `: `; some logs print a number in brackets first.
             let message_at = before.len() + MARK.len();
             let rest = message.trim_start_matches([' ', '-', ':']);
             let is_one = rest.starts_with(|first: char| first.is_ascii_digit());
@@ -83,7 +83,7 @@ fn event<'a>(text: &'a str, start: usize, line: &str) -> Option<Result<Event<'a>
     Some(fields(&text[..end], start + at))
 }
 
-/// The event that is written from `at` to the end of the text.
+/// Parses the event from `at` to the end of `text`.
 fn fields(text: &str, at: usize) -> Result<Event<'_>, Fault> {
     let fields: Vec<Form<'_>> = Forms::from(text, at).collect::<Result<_, _>>()?;
     let [process, kind, f, value, rest @ ..] = &fields[..] else {

@@ -1,8 +1,8 @@
-//! Histories in the formats of other tools, translated into one of our models.
+//! Imports histories from the formats of other tools into one of our models.
 //!
-//! A format has a file here, which knows how it is written; a workload of Jepsen's has one, which knows
-//! what its operations mean. Events that fit none of our models are refused, never left out or bent: a
-//! verdict has to be about what happened.
+//! Each format has a module that parses it, and each Jepsen workload has one in `workloads` that
+//! translates its operations. An event that fits no model is refused, never dropped or altered: a
+//! verdict has to cover what happened.
 
 mod bank;
 mod counters;
@@ -39,13 +39,13 @@ use crate::start::ShownStart;
 use crate::workload::NOT_JUDGED;
 use crate::{History, Remarks, Value, WorkloadKind};
 
-/// So much of a file's beginning is looked at to find out its format.
+/// The length of the prefix from which a file's format is detected.
 const LOOKED_AT_BYTES: u64 = 64 << 10;
 
 /// A format in which histories are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileFormat {
-    /// Our own: JSON Lines behind a header.
+    /// Our own: a header, then JSON Lines.
     Quorate,
     /// The log that Jepsen writes while it runs, or its `history.txt`.
     JepsenLog,
@@ -55,12 +55,12 @@ pub enum FileFormat {
     JepsenJson,
     /// The `kv` histories among Porcupine's test data.
     PorcupineKv,
-    /// What etcd's robustness tests leave behind: a folder with one of each client in it.
+    /// A report of etcd's robustness tests: a folder with a subfolder for each client.
     EtcdReport,
 }
 
 impl FileFormat {
-    /// The name that stands in the header of what was imported.
+    /// The name in the header of an imported history.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -73,7 +73,7 @@ impl FileFormat {
         }
     }
 
-    /// The format of a text, by how it begins.
+    /// Detects the format from the start of a file.
     fn of(start: &str) -> Option<Self> {
         let text = start.trim_start();
         let first_line = text.lines().next().unwrap_or("");
@@ -101,7 +101,7 @@ impl FileFormat {
         (text.starts_with('{') && is_report).then_some(Self::EtcdReport)
     }
 
-    /// What the header of an import says of where it is from.
+    /// The header's `source` for an import of the file `name`.
     fn source(self, name: &str) -> Map<String, Json> {
         let mut source = Map::new();
         source.insert("file".to_owned(), json!(name));
@@ -111,12 +111,12 @@ impl FileFormat {
 }
 
 impl History {
-    /// Reads a whole history in `format`, or in the one that its content shows. What is not in our
-    /// own format names `name` as its source, and its registers start with what everybody
-    /// reads before the first write, where nobody ever writes that.
+    /// Reads a whole history in `format`, or else in the detected format. An imported history gets
+    /// `name` as its source. Its registers start with the value that all reads before the first
+    /// write return, if no client ever writes that value.
     ///
     /// # Errors
-    /// The first thing that is wrong, or that no model of ours can say, with its place.
+    /// The first input that is invalid or that no model can express, with its location.
     pub fn read_any(
         input: impl BufRead,
         format: Option<FileFormat>,
@@ -125,7 +125,7 @@ impl History {
         Self::read_any_noting(input, format, name, &mut Remarks::default())
     }
 
-    /// The same, with what was read past.
+    /// Like [`History::read_any`], and notes in `remarks` what it skipped.
     ///
     /// # Errors
     /// Those of [`History::read_any`].
@@ -138,7 +138,8 @@ impl History {
         Self::read_as(input, format, None, name, remarks)
     }
 
-    /// The same, as a history of `workload`. Without one, the operations show the workload.
+    /// Like [`History::read_any_noting`], for `workload`. `None` detects the workload from the
+    /// operations.
     ///
     /// # Errors
     /// Those of [`History::read_any`], also if the operations are not the workload's.
@@ -152,7 +153,7 @@ impl History {
         let unreadable = |source| ReadError::Io { line: 1, source };
         let mut bytes = Vec::new();
         input.by_ref().take(LOOKED_AT_BYTES).read_to_end(&mut bytes).map_err(unreadable)?;
-        // A file of one line whose lines end as they did on the first Macs.
+        // The lines may end with a carriage return alone, as on classic Mac OS.
         if !bytes.contains(&b'\n') && bytes.contains(&b'\r') {
             input.read_to_end(&mut bytes).map_err(unreadable)?;
             if !bytes.contains(&b'\n') {
@@ -202,17 +203,18 @@ impl History {
         as_chosen(import.with_start(history, remarks), workload, remarks)
     }
 
-    /// Reads a report of etcd's robustness tests: the files `operations.json` and `watch.json` of
-    /// all its clients. `name` is the report's.
+    /// Reads the report `name` of etcd's robustness tests: the files `operations.json` and
+    /// `watch.json` of all its clients.
     ///
     /// # Errors
-    /// The first thing that is wrong, or that our model cannot say, with its file and place.
+    /// The first input that is invalid or that the model cannot express, with its file and
+    /// location.
     pub fn read_report(files: &[ReportFile], name: &str) -> Result<Self, ReportError> {
         report::read(files, FileFormat::EtcdReport.source(name))
     }
 }
 
-/// Makes sure that a history is judged as one of the workload that the caller chose.
+/// Applies the workload that the caller chose, and fails if the history does not fit it.
 fn as_chosen(
     history: History,
     workload: Option<WorkloadKind>,
@@ -229,17 +231,17 @@ fn as_chosen(
     })
 }
 
-/// A text that is being imported, and what is known of it.
+/// The input and the state of an import.
 struct Import<'a> {
     text: &'a str,
     source: Map<String, Json>,
     /// The workload that the caller chose.
     workload: Option<WorkloadKind>,
-    /// Whether the events show another one.
+    /// Whether the detected workload differs from the chosen one.
     is_reinterpreted: bool,
-    /// Whether the text says when operations began.
+    /// Whether the file has invocations, and so a real-time order.
     has_real_time: bool,
-    /// Whether the workload rules out any other initial value, as Elle's do.
+    /// Whether the workload allows only nil as the initial value, as Elle's do.
     starts_as_nil: bool,
 }
 
@@ -269,12 +271,12 @@ impl Import<'_> {
     }
 }
 
-/// What is wrong with a text, and where.
+/// An error at an offset of the input.
 #[derive(Debug)]
 struct Fault {
-    /// The byte of the text.
+    /// The byte offset in the input.
     at: usize,
-    /// It is boxed, so that the results of the parser stay small.
+    /// Boxed, so that the parser's results stay small.
     problem: Box<Problem>,
 }
 
@@ -284,7 +286,7 @@ impl Fault {
         Self { at, problem: Box::new(Problem::Foreign { message: message.into() }) }
     }
 
-    /// Counts lines and columns.
+    /// Converts the offset to a line and a column.
     fn locate(self, text: &[u8]) -> ReadError {
         let before = &text[..self.at];
         let start = before.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);

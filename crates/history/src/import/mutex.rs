@@ -1,5 +1,5 @@
-//! Jepsen's tests of locks (`:acquire` and `:release`), as a register that holds something while it is
-//! locked. An acquire found it free, and a release found it locked, by any process.
+//! Jepsen's tests of locks, as a register that is non-null while it is locked. An `:acquire` is a
+//! compare-and-set from free to locked, and a `:release`, by any process, the reverse.
 
 use super::Fault;
 use super::events::{Event, Workload};

@@ -1,5 +1,5 @@
-//! The `kv` histories among Porcupine's test data: clients of a store of texts, who put, append and
-//! get. They look like Jepsen's, with the key beside the value.
+//! The `kv` histories among Porcupine's test data: puts, appends and gets of strings. They look
+//! like Jepsen's, with the key beside the value.
 
 use super::edn::{Form, Forms};
 use super::events::{Event, Workload, events_of};

@@ -1,12 +1,12 @@
-//! Jepsen's tests of queues (`:enqueue`, `:dequeue`, `:drain`), as a register for each element: it holds
-//! null until the element is there, then `queued`, then `taken`. So each element is taken once at most, and
-//! only after somebody had begun to add it. In which order elements are taken is not judged: most queues of
-//! several clients promise none.
+//! Jepsen's tests of queues (`:enqueue`, `:dequeue`, `:drain`), as a register for each element: it
+//! holds null, then `queued`, then `taken`. So each element is taken at most once, and only after
+//! its enqueue was invoked. The order of dequeues is not judged: most concurrent queues promise
+//! none.
 //!
-//! A drain takes elements until there are none. So an element that was there before, and that nobody had begun
-//! to take by its end, is lost; unless it is one that a dequeue of unknown outcome took. Such a dequeue took one
-//! element at most, and a drain of unknown outcome any number. A dequeue that answers nil is a drain that
-//! found nothing.
+//! A drain takes elements until the queue is empty. So an element is lost if it was enqueued before
+//! a drain and its dequeue was not invoked by the drain's end, unless an operation of unknown
+//! outcome took it. Such a dequeue took at most one element, and such a drain any number. A dequeue
+//! that returns nil is a drain that found nothing.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -20,10 +20,10 @@ use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 const QUEUED: Data = Data::short(b"queued");
 const TAKEN: Data = Data::short(b"taken");
 
-/// What a drain says of an element that it did not find.
+/// The function of a synthetic event: a drain did not find this element.
 const MISSED: &str = "missed";
 
-/// What became of an element that was enqueued.
+/// An enqueued element, with the indexes of its events.
 struct Element<'a> {
     name: Form<'a>,
     /// The invocation of its enqueue.
@@ -34,7 +34,7 @@ struct Element<'a> {
     taken: Option<usize>,
 }
 
-/// An operation that takes elements, by its first event and, if there is one, its last.
+/// A dequeue or a drain, with the indexes of its invocation and its completion, if any.
 struct Taker {
     process: u64,
     from: usize,
@@ -44,16 +44,16 @@ struct Taker {
 /// A drain that was answered, or a dequeue that found the queue empty.
 struct Drain {
     from: usize,
-    /// It finds the queue empty only after it has got all its elements, and so after this event.
+    /// The drain had all its elements only after this event, so it found the queue empty later.
     has_all: usize,
     to: usize,
 }
 
-/// Names with each event the one element that it is about. What took none becomes a note.
+/// Splits events so that each concerns one element. A dequeue that took none becomes a note.
 pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault> {
     let mut added: BTreeMap<Cow<'_, str>, Element<'_>> = BTreeMap::new();
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
-    // By place, what stands there instead.
+    // The replacements for the event at each index.
     let mut instead: BTreeMap<usize, Vec<Event<'_>>> = BTreeMap::new();
     let (mut drains, mut unknown) = (Vec::new(), Vec::new());
     for (at, event) in events.iter().enumerate() {
@@ -126,20 +126,20 @@ fn replaced<'a>(
     let events = events.into_iter().enumerate();
     let events = events.flat_map(|(at, event)| match instead.remove(&at) {
         None => vec![event],
-        // For people.
+        // An event without a process becomes a note.
         Some(none) if none.is_empty() => vec![Event { process: None, ..event }],
         Some(parts) => parts,
     });
     events.collect()
 }
 
-/// Who takes one of several elements that a process takes at once: a client has one operation at a time. The
-/// lower half says whose it is.
+/// A synthetic process for each element that `process` takes at once, since a client has one
+/// operation at a time. The low 32 bits keep the real process.
 const fn nth(process: u64, number: usize) -> u64 {
     process.wrapping_add((number as u64) << 32)
 }
 
-/// The elements that the end of a dequeue or a drain names.
+/// The elements that a dequeue or a drain returned.
 pub(super) fn taken<'a>(event: &Event<'a>) -> Result<Vec<Form<'a>>, Fault> {
     match (event.kind, event.f, event.value.kind) {
         (Type::Ok, _, Kind::Nil) => Ok(Vec::new()),
@@ -152,10 +152,11 @@ pub(super) fn taken<'a>(event: &Event<'a>) -> Result<Vec<Form<'a>>, Fault> {
     }
 }
 
-/// For each drain, the events between which it found the queue empty.
+/// For each drain, the span of events in which it found the queue empty.
 ///
-/// Several elements in turn may keep the queue from being empty, and a register knows of one only. The span of such a
-/// drain begins where only the last of them is left to miss. All other drains keep their own span.
+/// Several elements in turn may keep the queue non-empty, but each register models only one. The
+/// span of such a drain starts where only the last of those elements is left to miss. All other
+/// drains keep their own span.
 fn when_empty<'e>(
     events: &[Event<'_>],
     elements: impl Iterator<Item = &'e Element<'e>>,
@@ -166,7 +167,8 @@ fn when_empty<'e>(
     stays.sort_unstable();
     let mut takers: Vec<usize> = unknown.iter().map(|taker| taker.from).collect();
     takers.sort_unstable_by_key(|from| std::cmp::Reverse(*from));
-    // For each number of acknowledged elements, until when one of them is certainly there.
+    // `latest[n]`: the event until which one of the first n acknowledged elements is certainly
+    // queued.
     let mut latest = vec![0];
     for (_, taken) in &stays {
         let taker =
@@ -186,12 +188,12 @@ fn when_empty<'e>(
     drains.into_iter().map(span).collect()
 }
 
-/// The elements that a drain should have found and did not, each with the first such drain and, where there is
-/// one, a dequeue of unknown outcome that may have taken it before.
+/// The elements that a drain should have found and did not. Each comes with the first such drain
+/// and, if there is one, a dequeue of unknown outcome that may have taken it earlier.
 ///
-/// Each of those takes one element at most. The sooner an element was missed, the fewer of them can have taken
-/// it, and those can have taken all that were missed later as well. So whoever gives each element in turn any
-/// that is left explains as many as can be explained.
+/// Each such dequeue takes at most one element. A dequeue that can explain one missed element can
+/// also explain all that were missed later. So a greedy assignment, in the order of the misses,
+/// explains as many as possible.
 fn missed<'a>(
     events: &[Event<'_>],
     elements: impl Iterator<Item = Element<'a>>,
@@ -201,7 +203,7 @@ fn missed<'a>(
     let (mut dequeues, unknown): (Vec<Taker>, Vec<Taker>) =
         unknown.into_iter().partition(|taker| events[taker.from].f == "dequeue");
     let unknown_drain = unknown.iter().map(|drain| drain.from).min().unwrap_or(usize::MAX);
-    // Behind each place among them, in order of their beginnings, the one that ended first.
+    // Sort by start, then let `drains[i]` be the drain in `drains[i..]` that ended first.
     drains.sort_unstable();
     for at in (1..drains.len()).rev() {
         if drains[at].1 < drains[at - 1].1 {
@@ -225,7 +227,7 @@ fn missed<'a>(
     explained.collect()
 }
 
-/// An operation on one element, in the time of another one.
+/// Adds an operation on one element that spans the events `from` to `to`.
 fn take<'a>(
     instead: &mut BTreeMap<usize, Vec<Event<'a>>>,
     events: &[Event<'a>],

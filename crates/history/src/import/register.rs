@@ -1,7 +1,8 @@
 //! Jepsen's tests of registers: reads, writes, and compare-and-sets (`:cas`) of one or of many.
 //!
-//! Tests of one register write `v`, those of many `[key v]`, and those of etcd `[key [version v]]`. Since `v` may
-//! be a pair itself, the invocations of the whole history decide which of these it is.
+//! Tests of one register write `v`, those of many `[key v]`, and those of etcd `[key [version v]]`.
+//! Since `v` may be a pair itself, the invocations of the whole history decide which of these it
+//! is.
 
 use super::Fault;
 use super::edn::{Form, Kind};
@@ -9,13 +10,14 @@ use super::events::{Event, Type, Workload, of_clients};
 use super::values::{canonical, key, scalar};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
-/// The key of a register that is the only one.
+/// The key of the register in a test with only one.
 const ONLY: Data = Data::short(b"register");
 
-/// Turns forms into values of the model `register`. A value for which the model has no type becomes its text.
+/// Turns forms into values of the model `register`. A value for which the model has no type becomes
+/// its text.
 #[derive(Default)]
 pub(super) struct Values {
-    /// Beside such values strings keep their quotation marks, so that `"1.5"` is not `1.5`.
+    /// If any value becomes its text, strings keep their quotes, so that `"1.5"` is not `1.5`.
     quotes_strings: bool,
 }
 
@@ -46,8 +48,9 @@ impl Register {
             let is_answer = |event: &Event<'_>| event.kind == Type::Ok && event.f == "read";
             of_clients(events).filter(move |event| event.kind == Type::Invoke || is_answer(event))
         };
-        // Most invocations decide, so that a damaged one is refused and does not change the meaning of the
-        // others. Reads tell best: they have no value that could be a pair.
+        // The majority of invocations decides, so that a malformed one is refused and does not
+        // change the meaning of the others. Reads are the best evidence: they have no value that
+        // could be a pair.
         let has_reads = invocations().any(|event| event.f == "read");
         let deciding = || invocations().filter(|event| event.f == "read" || !has_reads);
         let keyed = deciding().filter(|event| unwrapped(event.f, event.value).is_some()).count();
@@ -67,7 +70,7 @@ impl Register {
         Self { values: Values::among(values.flatten()), ..shape }
     }
 
-    /// Which register an event is about, and what it says of it.
+    /// Splits an event's value into the register's key and the argument.
     fn place<'a>(&self, event: &Event<'a>) -> Result<(Data, Form<'a>), Fault> {
         if !self.is_keyed {
             return Ok((ONLY, event.value));
@@ -94,7 +97,7 @@ fn unwrapped<'a>(f: &str, form: Form<'a>) -> Option<(Form<'a>, Form<'a>)> {
     form.pair().filter(|(_, argument)| f != "cas" || argument.pair().is_some())
 }
 
-/// What stands where `[key [version v]]` has the version.
+/// The version, if the event's value is read as `[key [version v]]`.
 fn version<'a>(event: &Event<'a>) -> Option<Form<'a>> {
     Some(unwrapped(event.f, event.value.pair()?.1)?.0)
 }

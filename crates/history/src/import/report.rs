@@ -1,13 +1,13 @@
-//! Reports of etcd's robustness tests: a folder for each client, in which its requests
-//! (`operations.json`) and its watches (`watch.json`) are, one JSON object after another.
+//! Reports of etcd's robustness tests: a folder for each client, with its requests
+//! (`operations.json`) and its watches (`watch.json`) as sequences of JSON objects.
 //!
-//! Not all is in them. Values of 20 bytes or more are there as hashes, which stand for them here as
-//! well. When a watch was asked for is not: it may have been at any time. A lease's time to live is
-//! not either: it is the one that etcd's tests ask for. Defragmentations are left out, since they
-//! change nothing that a client sees.
+//! A report lacks some facts. It has only hashes of values of 20 bytes or more, and the history
+//! keeps these hashes. It lacks the time of a watch's creation, so that may be any time. It lacks a
+//! lease's TTL, so the import assumes the one that etcd's tests request. The import drops
+//! defragmentations, since they change nothing that a client sees.
 //!
-//! Of a put, a watch event says only whether it created the key. If it did not, the event gets a `prev_kv` that has
-//! nothing but the key, which says that the key existed.
+//! A watch event for a put says only whether it created the key. If it did not, the event gets a
+//! `prev_kv` with only the key, which means that the key existed.
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -27,7 +27,7 @@ use crate::{
 pub struct ReportFile {
     /// Its path in the report, as in `client-3/operations.json`.
     pub name: String,
-    /// What it holds.
+    /// The file's content.
     pub text: String,
 }
 
@@ -41,13 +41,13 @@ pub struct ReportError {
     pub error: ReadError,
 }
 
-/// What leases are granted for in etcd's tests.
+/// The TTL of leases in etcd's tests.
 const LEASE_SECONDS: i64 = 7200;
 
-/// Values from this size on are there as hashes.
+/// A report has only the hashes of values of this size or more.
 const HASHED_FROM_BYTES: usize = 20;
 
-/// Errors with which etcd refuses a request. After all others it may have been carried out.
+/// Errors with which etcd refuses a request. After any other error the outcome is unknown.
 const REFUSALS: [&str; 3] = [
     "required revision has been compacted",
     "required revision is a future revision",
@@ -73,23 +73,23 @@ fn error(file: &ReportFile, fault: Fault) -> ReportError {
     ReportError { file: file.name.clone(), error: fault.locate(file.text.as_bytes()) }
 }
 
-/// All that happened, in the order of the files.
+/// All operations and their steps, in the order of the files.
 #[derive(Default)]
 struct Report {
     operations: Vec<Operation>,
     moments: Vec<Moment>,
 }
 
-/// Where an operation is told of.
+/// An operation's file, offset and client.
 struct Operation {
     file: usize,
     at: usize,
-    /// Whose request it is; a watch has a client of its own, since a client may have many.
+    /// `None` for a watch, which gets a client of its own, since one client may have many watches.
     client: Option<u64>,
 }
 
 struct Moment {
-    /// Before all others if nobody knows.
+    /// `None` if unknown, which sorts first.
     time: Option<u64>,
     operation: usize,
     step: Step,
@@ -101,7 +101,7 @@ impl Report {
         self.add(time, Step::Invoke(op.into()));
     }
 
-    /// Adds a moment of the newest operation.
+    /// Adds a step to the newest operation.
     fn add(&mut self, time: Option<u64>, step: Step) {
         let operation = self.operations.len() - 1;
         self.moments.push(Moment { time, operation, step });
@@ -128,8 +128,9 @@ impl Report {
             let (at, WatchOperation { request, responses }) = watch?;
             let responses = responses.unwrap_or_default();
             self.add_watch(file, at, &request, &responses)?;
-            // An event has one `prev_kv`, which cannot say both that the key existed and that its previous value was
-            // withheld. A second watch, which did not ask for previous values, says the former.
+            // An event has one `prev_kv`, which cannot say both that the key existed and that its
+            // previous value was withheld. A second watch, which did not ask for previous values,
+            // says the former.
             let mut changes = responses.iter().flat_map(|told| told.events.iter().flatten());
             if request.with_prev_kv
                 && changes.any(|change| change.is_update() && change.prev_value.is_none())
@@ -160,9 +161,9 @@ impl Report {
     }
 
     /// # Errors
-    /// The file in which something cannot stand, and what.
+    /// If the history is ill formed: the index of the file, and the error.
     fn into_history(mut self, source: Map<String, Json>) -> Result<History, (usize, Fault)> {
-        // What happened at one time to one client stays in its order.
+        // The sort is stable, so a client's steps with equal times keep their order.
         self.moments.sort_by_key(|moment| moment.time);
         let beginning = self.moments.iter().find_map(|moment| moment.time).unwrap_or(0);
         let clients = self.operations.iter().filter_map(|operation| operation.client);
@@ -191,7 +192,7 @@ impl Report {
     }
 }
 
-/// The JSON objects of a text, each with its place.
+/// Parses a sequence of JSON objects, each with its offset.
 fn objects<T: DeserializeOwned>(text: &str) -> impl Iterator<Item = Result<(usize, T), Fault>> {
     let mut objects = Deserializer::from_str(text).into_iter::<T>();
     std::iter::from_fn(move || {
@@ -313,7 +314,7 @@ struct Output {
     range: Option<OperationResult>,
     txn: Option<TxnOutput>,
     revision: i64,
-    /// A refusal.
+    /// The error with which etcd refused the request.
     client_error: String,
     /// The client saw no answer, and the test found the request in a log.
     persisted: bool,
@@ -327,7 +328,7 @@ struct TxnOutput {
     results: Option<Vec<OperationResult>>,
 }
 
-/// What any operation answers, of which only some counts.
+/// The union of the fields of all results.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 struct OperationResult {
@@ -350,7 +351,7 @@ struct Kv {
 struct ValueRevision {
     value: ValueOrHash,
     mod_revision: u64,
-    /// Older reports do not have it.
+    /// Older reports have no version.
     version: u64,
 }
 
@@ -395,13 +396,13 @@ struct Change {
     prev_value: Option<ValueRevision>,
 }
 
-/// etcd takes a number below 1 for none, and its tests write -1 where they do not look at one.
+/// etcd treats a number below 1 as absent, and its tests write -1 for a number that they ignore.
 fn if_positive<T: From<u64>>(number: impl TryInto<u64>) -> Option<T> {
     number.try_into().ok().filter(|number| *number != 0).map(T::from)
 }
 
 impl Input {
-    /// What was asked; `None` for what changes nothing that a client sees.
+    /// Translates the request; `None` if it changes nothing that a client sees.
     fn op(&self, output: &Output) -> Result<Option<EtcdOp>, String> {
         let missing = || format!("a request of type {:?} without what was asked", self.kind);
         Ok(Some(match self.kind.as_str() {
@@ -416,7 +417,7 @@ impl Input {
                 EtcdOp::LeaseRevoke { id }
             }
             "compact" => {
-                // A compaction at a negative revision removes nothing, whatever it is answered.
+                // A compaction at a negative revision removes nothing, whatever its response.
                 let Ok(at) = self.compact.as_ref().ok_or_else(missing)?.revision.try_into() else {
                     return Ok(None);
                 };
@@ -442,8 +443,8 @@ impl RangeOptions {
 }
 
 impl TxnInput {
-    /// Puts and deletes are written as transactions of nothing else: they become what they were,
-    /// unless they were answered like a transaction that took its other branch.
+    /// A report wraps each put and delete in a transaction. This unwraps it, unless the response
+    /// looks like that of a transaction that took its other branch.
     fn op(&self, output: &Output) -> Result<EtcdOp, String> {
         let ops = |operations: &Option<Vec<TxnOperation>>| -> Result<Vec<EtcdOp>, String> {
             operations.iter().flatten().map(TxnOperation::op).collect()
@@ -495,8 +496,7 @@ impl TxnOperation {
 }
 
 impl ValueOrHash {
-    /// The value, or what stands for it. A put may say the value itself where a range shows the
-    /// hash.
+    /// The value, or its hash if it is long. A put may have the value where a range has the hash.
     fn data(&self) -> Data {
         let hash = match self.value.len() {
             HASHED_FROM_BYTES.. => fnv1a(self.value.as_bytes()),
@@ -507,14 +507,14 @@ impl ValueOrHash {
     }
 }
 
-/// The hash of Fowler, Noll and Vo in its variant 1a, with 32 bits.
+/// The 32-bit FNV-1a hash.
 fn fnv1a(bytes: &[u8]) -> u32 {
     let add = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
     bytes.iter().fold(0x811c_9dc5, add)
 }
 
 impl Output {
-    /// What became of the request.
+    /// Translates the request's outcome.
     fn step(self, op: &EtcdOp) -> Result<Step, String> {
         if !self.client_error.is_empty() {
             return Ok(Step::Fail(self.client_error.into()));
@@ -545,7 +545,7 @@ impl Output {
     }
 }
 
-/// What an error says of a request, or of a watch.
+/// Classifies the error of a request or a watch as `fail` or `info`.
 fn failure(error: String) -> Step {
     match REFUSALS.iter().any(|refusal| error.contains(refusal)) {
         true => Step::Fail(error.into()),
@@ -603,7 +603,7 @@ impl WatchRequest {
         let mut key = Data::from(self.key.as_str());
         let mut range_end = None;
         if self.with_prefix {
-            // The next key that does not begin so; the byte 0 stands for the end of all keys.
+            // The first key after the prefix; a zero byte means the end of all keys.
             let mut end = key.to_vec();
             while end.pop_if(|last| *last == u8::MAX).is_some() {}
             match end.last_mut() {

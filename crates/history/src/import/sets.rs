@@ -1,11 +1,10 @@
-//! Jepsen's tests that add elements to a set (`:add`) and read it (`:read`), as one text to which
-//! elements are appended.
+//! Jepsen's tests that add elements to a set (`:add`) and read it (`:read`), as appends to one text
+//! of the model `kv`.
 //!
-//! A set has no order, and a text has one. But a set that only grows had one: the elements of a
-//! smaller read were there before those that only a larger one has. Elements between two reads may
-//! have come in any order that real time allows, and that of their invocations always is such a
-//! one: if they could have taken effect at some moments, then also each at the earliest moment that
-//! it had. So the text has an explanation if, and only if, the set has one.
+//! A text needs an order, and a grow-only set implies one: the elements of a smaller read precede
+//! those that only a larger read has. Elements between two reads may have any order that real time
+//! allows. The order of their invocations always qualifies, since each add can move to its earliest
+//! possible moment. So the text is linearizable if, and only if, the set is.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -19,14 +18,14 @@ use crate::{Data, KvOp, KvResult, Model, Op, OpResult};
 const SET: Data = Data::short(b"set");
 
 pub(super) struct Sets<'a> {
-    /// For each element of each set its place in the order, if the sets are to be linearizable.
+    /// The rank of each element of each set. Empty unless the sets are judged as linearizable.
     places: BTreeMap<Data, BTreeMap<Cow<'a, str>, Place>>,
     lists: ListWriter,
     /// Values are `[key element]` and `[key #{…}]`, as Jepsen's independent keys are written.
     is_keyed: bool,
 }
 
-/// The size of the smallest read with an element, then when it was added.
+/// Orders elements by the size of the smallest read that has them, then by their invocation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     read: usize,
@@ -46,7 +45,7 @@ impl<'a> Sets<'a> {
     pub(super) fn of(events: &[Event<'a>]) -> Self {
         let mut reads = events.iter().filter(is_read).filter(|event| !event.value.is_nil());
         let mut adds = events.iter().filter(is_add);
-        // Elements may be pairs themselves, and two of them a set.
+        // An element may itself be a pair, and a set of two elements looks like one.
         let names = |key: Form<'_>| !matches!(key.kind, Kind::Set | Kind::Sequence);
         let is_keyed = adds.all(|event| event.value.pair().is_some_and(|(key, _)| names(key)))
             && reads.all(|event| {
@@ -79,7 +78,7 @@ impl<'a> Sets<'a> {
         Ok(self)
     }
 
-    /// Which set a value is about, and what it says of it.
+    /// Splits an event's value into the set's key and the argument.
     fn place<'f>(&self, value: Form<'f>) -> (Data, Form<'f>) {
         match value.pair().filter(|_| self.is_keyed) {
             Some((name, value)) => (key(name), value),

@@ -1,5 +1,5 @@
-//! What imports make of texts, and what they say of those that they refuse. Verdicts on whole
-//! foreign histories are in the checker's tests.
+//! Tests the results and the errors of imports. Verdicts on whole foreign histories are in the
+//! checker's tests.
 
 use proptest::prelude::*;
 
@@ -110,7 +110,7 @@ fn a_set_is_written_in_an_order_that_its_reads_agree_with() {
     assert!(text.contains(r#""result":{"value":"3 1 2 "}"#), "{text}");
 }
 
-/// What the operations of an import ask and are answered, in their order.
+/// The operations of an import with their results, in order.
 fn said(text: &str) -> Vec<String> {
     let history = read(None, text).unwrap_or_else(|error| panic!("{text}: {error}"));
     let lines = lines(&history);

@@ -1,5 +1,6 @@
-//! Transactions of Elle's and Knossos' tests: appends to lists, and reads and writes of registers. Each key is a
-//! text here: a list with a space behind each element, or the value of a register in EDN. `nil` is the empty text.
+//! Transactions of Elle's and Knossos' tests: appends to lists, and reads and writes of registers.
+//! Each key holds a text of the model `kv`: a list with a space after each element, or a register's
+//! value in EDN. `nil` is the empty text.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +36,7 @@ fn all_micro_ops<'a>(events: &[Event<'a>]) -> impl Iterator<Item = MicroOp<'a>> 
     of_clients(events).flat_map(|event| event.value.items()).filter_map(MicroOp::of)
 }
 
-/// The workload that the writes of transactions show, if there are any.
+/// Detects the workload from the transactions' writes, if there are any.
 pub(super) fn workload_by_writes(events: &[Event<'_>]) -> Option<WorkloadKind> {
     let has = |f| all_micro_ops(events).any(|op| op.f == f);
     if has(Function::Append) {
@@ -44,7 +45,7 @@ pub(super) fn workload_by_writes(events: &[Event<'_>]) -> Option<WorkloadKind> {
     has(Function::Write).then_some(WorkloadKind::RwRegister)
 }
 
-/// The workload that transactions show.
+/// Detects the workload of transactions.
 pub(super) fn workload(events: &[Event<'_>]) -> WorkloadKind {
     workload_by_writes(events).unwrap_or_else(|| {
         match all_micro_ops(events).all(|op| matches!(op.value.kind, Kind::Nil | Kind::Sequence)) {
@@ -54,8 +55,8 @@ pub(super) fn workload(events: &[Event<'_>]) -> WorkloadKind {
     })
 }
 
-/// Whether these are the transactions of Jepsen's test for long forks: a `:write` writes one key for the first time,
-/// and a `:read` only reads.
+/// Whether these are the transactions of Jepsen's test for long forks: a `:write` writes one key
+/// for the first time, and a `:read` only reads.
 pub(super) fn are_long_fork(events: &[Event<'_>]) -> bool {
     let mut written = BTreeSet::new();
     workload(events) == WorkloadKind::RwRegister
@@ -78,7 +79,8 @@ pub(super) fn are_joint(events: &[Event<'_>]) -> bool {
     invocations.any(|event| event.value.tuple::<1>().is_none())
 }
 
-/// Whether these are transactions of Elle, which writes `:r` and `:w` where Knossos writes `:read` and `:write`.
+/// Whether these are transactions of Elle, which writes `:r` and `:w` where Knossos writes `:read`
+/// and `:write`.
 pub(super) fn are_of_elle(events: &[Event<'_>]) -> bool {
     let first = of_clients(events).find_map(|event| event.value.items().next());
     first.and_then(Form::tuple).is_some_and(|[f, _, _]| matches!(f.word(), Some("r" | "w")))
@@ -87,10 +89,10 @@ pub(super) fn are_of_elle(events: &[Event<'_>]) -> bool {
 /// Transactions in the model `kv`.
 pub(super) struct Transactions {
     workload: WorkloadKind,
-    /// Otherwise each has one operation, and becomes that operation.
+    /// If false, each transaction has one operation, and becomes that operation.
     are_joint: bool,
     lists: ListWriter,
-    /// The operations are gathered here, so that each transaction gets a vector without spare capacity.
+    /// A scratch buffer, so that each transaction gets a vector without spare capacity.
     ops: Vec<KvOp>,
 }
 
@@ -99,7 +101,7 @@ impl Transactions {
         Self { workload, are_joint, lists: ListWriter::default(), ops: Vec::new() }
     }
 
-    /// What a key holds, as text.
+    /// Converts a key's value to a text.
     fn text_of(&mut self, value: Form<'_>) -> Data {
         match (value.kind, self.workload) {
             (Kind::Nil, _) => Data::default(),

@@ -1,5 +1,5 @@
-//! Jepsen's tests of generators of ids. A `:generate` gets its id from the key `generate`. The workload's own rules
-//! judge the ids, not those of texts.
+//! Jepsen's tests of id generators. A `:generate` gets its id from the key `generate`. The
+//! workload's own rules judge the ids, not those of the model `kv`.
 
 use super::Fault;
 use super::events::{Event, Workload};

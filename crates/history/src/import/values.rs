@@ -1,17 +1,17 @@
-//! Values as our models hold them. Equal values get the same text, however the file writes them: the order in a
-//! map or a set, blanks, escapes and the spelling of a number make no difference.
+//! Values as our models hold them. Equal values get the same text, however the file writes them:
+//! the order in a map or a set, blanks, escapes and the spelling of a number make no difference.
 
 use std::borrow::Cow;
 
 use super::edn::{Form, Kind};
 use crate::{Data, Value};
 
-/// The one text of a value, in EDN.
+/// The canonical EDN of a value.
 pub(super) fn canonical(form: Form<'_>) -> Cow<'_, str> {
     if form.is_canonical() { form.text.into() } else { rewritten(form, " ").into() }
 }
 
-/// The same without a space, since a space ends an element of a list.
+/// Like [`canonical`], but without spaces, since a space ends an element of a list.
 pub(super) fn element(form: Form<'_>) -> Cow<'_, str> {
     if form.is_canonical() {
         return form.text.into();
@@ -43,7 +43,8 @@ fn rewritten(form: Form<'_>, blank: &str) -> String {
     }
 }
 
-/// A number that is no `i64`. Whole numbers and exact decimals (`1.5M`) keep all their digits.
+/// Normalizes a number that is not an `i64`. Integers and exact decimals (`1.5M`) keep all their
+/// digits.
 fn number(written: &str) -> String {
     let written = written.trim_start_matches('+');
     match (written.parse::<f64>(), written.strip_suffix('M')) {
@@ -56,7 +57,7 @@ fn number(written: &str) -> String {
     }
 }
 
-/// A key. A string stands for itself, without quotation marks.
+/// Converts a form to a key. A string loses its quotes.
 pub(super) fn key(form: Form<'_>) -> Data {
     form.string().unwrap_or_else(|| canonical(form)).as_ref().into()
 }
@@ -71,7 +72,8 @@ pub(super) fn scalar(form: Form<'_>) -> Option<Value> {
     }
 }
 
-/// Writes lists as texts in which each element ends with a space. It keeps its buffer from list to list.
+/// Writes lists as texts in which each element ends with a space. It keeps its buffer from list to
+/// list.
 #[derive(Default)]
 pub(super) struct ListWriter(Vec<u8>);
 
@@ -85,13 +87,13 @@ impl ListWriter {
         self.0[..].into()
     }
 
-    /// The items of a collection. `nil` has none.
+    /// Writes the items of a collection. `nil` has none.
     pub(super) fn of_items(&mut self, list: Form<'_>) -> Data {
         if self.copy_numbers(list.inside()) { self.0[..].into() } else { self.of(list.items()) }
     }
 
-    /// Copies a list of plain natural numbers, of which most of a large history consists, without parsing it.
-    /// Returns false for any other list.
+    /// Copies a list of plain natural numbers, of which most of a large history consists, without
+    /// parsing it. Returns false for any other list.
     fn copy_numbers(&mut self, written: &str) -> bool {
         self.0.clear();
         self.0.resize(written.len() + 1, b' ');

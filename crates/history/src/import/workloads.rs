@@ -1,4 +1,5 @@
-//! What a test was about: its history shows that by its functions, and by what was read.
+//! Jepsen's workloads, one in each submodule. This module detects a history's workload from its
+//! functions and read values, and picks the translation.
 
 use super::bank::Bank;
 use super::counters::{self, Counters};
@@ -14,9 +15,9 @@ use super::{Fault, Import, queues};
 use crate::workload::NEVER_DEQUEUED;
 use crate::{History, WorkloadKind};
 
-/// The workload that events show. Where several fit, it is the usual one.
+/// Detects the workload. If several fit, it returns the most common one.
 pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
-    // Nearly everything can be read.
+    // Nearly every workload has `:read`, so another function decides.
     match of_clients(events).map(|event| event.f).find(|f| *f != "read") {
         Some("txn") => transactions::workload(events),
         Some(f) if counters::CHANGES.contains(&f) && Counters::are_in(events) => {
@@ -39,7 +40,8 @@ pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
     }
 }
 
-/// Makes a history of events. `fails_when_lost`: what a `:fail` of a compare-and-set says.
+/// Builds a history from events. With `fail_is_mismatch`, a `:fail` of a compare-and-set means that
+/// the compare did not hold.
 pub(super) fn read(
     events: Vec<Event<'_>>,
     fails_when_lost: bool,
@@ -78,13 +80,14 @@ pub(super) fn read(
             if register.has_versions {
                 import.leave_out("versions");
             }
-            // The model says all that there is to say of plain registers.
+            // The model `register` describes plain registers fully, so the header needs no
+            // workload.
             import.record(None, register, all)
         }
     }
 }
 
-/// Notes what the operations of the imported history will not show.
+/// Notes in the header the facts about dequeues that the import loses.
 fn note_gaps_of_queue(events: &[Event<'_>], import: &mut Import<'_>) {
     let has_dequeue =
         |kind| of_clients(events).any(|event| event.f != "enqueue" && event.kind == kind);

@@ -1,4 +1,5 @@
-//! One client: a requester and its watchers, and what they share.
+//! The state that clients share, the state that one client's tasks share, and their choice of
+//! member.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -15,11 +16,12 @@ use crate::observed::Observed;
 use crate::operations::Names;
 use crate::settings::Workload;
 
-/// The mean wait after a first error. It doubles with each further one, this many times.
+/// The mean wait after a first error. Further errors double it, up to `MAX_BACKOFF_DOUBLINGS`
+/// times.
 const BACKOFF: Duration = Duration::from_millis(25);
 const MAX_BACKOFF_DOUBLINGS: u32 = 3;
 
-/// What the clients of a process share.
+/// The state that the clients of a process share.
 pub(crate) struct Run {
     pub(crate) workload: Workload,
     pub(crate) mixture: Arc<Mixture>,
@@ -30,9 +32,9 @@ pub(crate) struct Run {
     pub(crate) first_revision: u64,
     /// How often the process was started before, so that its values differ from the earlier ones.
     pub(crate) start: u32,
-    /// The clients' leases count up from here.
+    /// The first lease id of the process.
     pub(crate) first_lease: i64,
-    /// True once the clients are to end their usual work.
+    /// True once the clients have to start the final round.
     pub(crate) is_finishing: watch::Sender<bool>,
     /// No client compacts beyond this revision.
     pub(crate) max_compaction: AtomicU64,
@@ -41,11 +43,11 @@ pub(crate) struct Run {
     last_status: Mutex<Vec<String>>,
 }
 
-/// Takes what the final round waits for.
+/// Receives the status messages of the final round.
 pub(crate) type StatusSink = Box<dyn Fn(&str) + Send + Sync>;
 
 impl Run {
-    /// The first run against an empty store.
+    /// The state for a first start against an empty store.
     pub(crate) fn new(
         workload: Workload,
         cluster: Arc<Cluster>,
@@ -68,7 +70,7 @@ impl Run {
         }
     }
 
-    /// Passes on what a member has not done, unless that was the last thing said of it.
+    /// Reports a member's status, unless it repeats the previous one.
     pub(crate) fn report(&self, member: usize, status: String) {
         let mut last = self.last_status.lock().expect("nobody panics while holding it");
         if last[member] != status {
@@ -78,7 +80,7 @@ impl Run {
     }
 }
 
-/// What the tasks of one client share.
+/// The state that the tasks of one client share.
 pub(crate) struct Client {
     pub(crate) run: Arc<Run>,
     pub(crate) number: u32,
@@ -114,7 +116,7 @@ impl Client {
     }
 }
 
-/// The member that a task asks, and how long it waits after errors.
+/// The member that a task sends to, and its backoff after errors.
 pub(crate) struct Route {
     pub(crate) member: usize,
     members: usize,
@@ -128,7 +130,7 @@ impl Route {
         Self { member: member % members, members, is_sticky, errors_in_a_row: 0 }
     }
 
-    /// Chooses any member, unless the task stays with one.
+    /// Switches to a random member, unless the route is sticky.
     pub(crate) fn wander(&mut self, rng: &mut Rng) {
         let member = rng.random_range(0..self.members);
         if !self.is_sticky {
@@ -145,7 +147,7 @@ impl Route {
         self.errors_in_a_row = 0;
     }
 
-    /// Goes on to the next member, unless the task stays with one. Returns the time to wait.
+    /// Switches to the next member, unless the route is sticky. Returns the time to wait.
     pub(crate) fn back_off(&mut self, rng: &mut Rng) -> Duration {
         if !self.is_sticky {
             self.member = (self.member + 1) % self.members;

@@ -1,7 +1,7 @@
 //! Connections to the members: dialling, logging in, and the timeout of calls.
 //!
-//! Nothing here sends a request twice or dials in the background, so a request that fails before it is
-//! sent certainly had no effect.
+//! Nothing here sends a request twice or dials in the background, so a request that fails before it
+//! is sent certainly had no effect.
 
 use std::io;
 use std::net::ToSocketAddrs as _;
@@ -29,12 +29,12 @@ pub(crate) struct Call {
     pub(crate) message: Vec<u8>,
 }
 
-/// What all connections of a process to a cluster have in common.
+/// The settings and tokens that all connections of a process share.
 pub(crate) struct Cluster {
     pub(crate) access: Access,
     tls: Option<TlsConnector>,
-    /// The token that each member gave, since a login costs a member the hash of a password. It is empty
-    /// if authentication is not enabled.
+    /// Each member's token, cached because a login costs a password hash. A token is empty if
+    /// authentication is not enabled.
     tokens: Mutex<Vec<Option<String>>>,
 }
 
@@ -88,7 +88,8 @@ impl Cluster {
 pub(crate) struct Connections {
     cluster: Arc<Cluster>,
     open: Vec<Option<Connection>>,
-    /// Whether a member without a leader is to refuse requests at once (etcd's `WithRequireLeader`).
+    /// Whether a member without a leader is to refuse requests at once (etcd's
+    /// `WithRequireLeader`).
     pub(crate) requires_leader: bool,
     /// How many bytes a member may send on a stream before the client has read them.
     pub(crate) window_bytes: u32,
@@ -123,7 +124,8 @@ impl Connections {
         stream.map_err(Failure::before_sending)
     }
 
-    /// Draws the consequences of a failure: the next request dials, or logs in, anew.
+    /// Drops the connection or the token after a failure, so that the next request dials or logs in
+    /// again.
     pub(crate) fn recover(&mut self, member: usize, failure: &Failure) {
         match failure.kind {
             FailureKind::Disconnected => self.open[member] = None,

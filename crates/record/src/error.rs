@@ -23,7 +23,7 @@ pub enum Error {
     Denied {
         /// The endpoint that refused.
         endpoint: String,
-        /// The store's words.
+        /// The store's error message.
         message: String,
     },
     /// The endpoints belong to several clusters.
@@ -34,7 +34,7 @@ pub enum Error {
         /// An endpoint of another.
         other: String,
     },
-    /// The system refuses what the clients' event loop needs.
+    /// The clients' event loop cannot be created.
     #[error("cannot start the clients: {0}")]
     System(#[from] io::Error),
 }

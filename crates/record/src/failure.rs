@@ -1,10 +1,10 @@
-//! Why a request has no answer, and whether it may have had an effect.
+//! Classifies failed requests by whether they may have had an effect.
 
 use std::error::Error;
 
 use tonic::{Code, Status};
 
-/// What the store says when it has looked at a request and at its own state, and has changed nothing.
+/// The errors with which the store rejects a request, without changing anything.
 const REFUSALS: [&str; 9] = [
     "etcdserver: mvcc: required revision has been compacted",
     "etcdserver: mvcc: required revision is a future revision",
@@ -17,8 +17,8 @@ const REFUSALS: [&str; 9] = [
     "etcdserver: authentication is not enabled",
 ];
 
-/// What a member says instead of proposing a request. "database space exceeded" is not among them: etcd
-/// carries out the write that passes the quota, and answers it with that error.
+/// The errors that a member returns before it proposes a request. "database space exceeded" is not
+/// among them: etcd applies the write that exceeds the quota, and answers it with that error.
 const NOT_PROPOSED: [&str; 6] = [
     "etcdserver: no leader",
     "etcdserver: too many requests",
@@ -28,7 +28,7 @@ const NOT_PROPOSED: [&str; 6] = [
     "grpc: received message larger than max",
 ];
 
-/// What a member says to a client that may not do this, or has to log in again.
+/// The errors for a client that lacks a permission, or has to log in again.
 const DENIALS: [&str; 5] = [
     "etcdserver: invalid auth token",
     "etcdserver: revision of auth store is old",
@@ -41,7 +41,7 @@ const DENIALS: [&str; 5] = [
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
     pub(crate) kind: FailureKind,
-    /// The store's own words, if it said any.
+    /// The error message; verbatim, if it comes from the store.
     pub(crate) message: String,
 }
 
@@ -50,7 +50,7 @@ pub(crate) struct Failure {
 pub(crate) enum FailureKind {
     /// The store works, and refused the request.
     Refused,
-    /// The user may not do it.
+    /// The user lacks the permission, or has to log in again.
     Denied,
     /// The request was not sent, or the member did not propose it.
     Unavailable,
@@ -65,7 +65,7 @@ impl Failure {
         Self { kind: FailureKind::Disconnected, message: message.into() }
     }
 
-    /// The same failure, before the request was sent.
+    /// Reclassifies a failure that happened before the request was sent.
     pub(crate) fn before_sending(self) -> Self {
         match self.kind {
             FailureKind::Denied => self,
@@ -80,7 +80,7 @@ impl Failure {
         matches!(self.kind, FailureKind::Undecided | FailureKind::Disconnected)
     }
 
-    /// A failure of the connection, in the words of its innermost cause.
+    /// A connection failure, with the message of its innermost cause.
     pub(crate) fn of_transport(mut error: &dyn Error) -> Self {
         while let Some(source) = error.source() {
             error = source;

@@ -1,6 +1,7 @@
 //! gRPC calls on one HTTP/2 connection.
 //!
-//! This uses h2 without hyper, which would send a request's headers and its message by a system call each.
+//! This uses h2 without hyper, which would send a request's headers and its message by a system
+//! call each.
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use h2::client::{Builder, ResponseFuture, SendRequest};
@@ -67,7 +68,7 @@ pub(crate) struct Stream {
 }
 
 impl Stream {
-    /// Queues a message. Whoever receives learns of a stream that has ended.
+    /// Queues a message. If the stream has ended, the next `receive` reports that.
     pub(crate) fn send(&mut self, message: &[u8], is_last: bool) {
         let mut framed = BytesMut::with_capacity(PREFIX_BYTES + message.len());
         framed.put_u8(0);
@@ -89,7 +90,7 @@ impl Stream {
         Ok(answer)
     }
 
-    /// `None` after the status OK.
+    /// The next message; `None` after the status OK.
     async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
         let responses = match &mut self.responses {
             Some(responses) => responses,

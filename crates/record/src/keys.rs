@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 /// A first key, and the key after the last; `None` for one key.
 pub(crate) type KeyRange = (Data, Option<Data>);
 
-/// The keys `k0`, `k1`, … behind a prefix. Their numbers have one width, so they sort as numbers do.
+/// The keys `k0`, `k1`, … under a prefix. Their numbers are zero-padded, so they sort numerically.
 #[derive(Debug)]
 pub(crate) struct Keys {
     prefix: String,
@@ -56,7 +56,7 @@ impl Keys {
         }
     }
 
-    /// One key, or in one of `one_in` cases a range.
+    /// Draws a range with probability 1/`one_in`, and otherwise a single key.
     pub(crate) fn any_key_or_range(&self, rng: &mut ChaCha8Rng, one_in: u32) -> KeyRange {
         if rng.random_ratio(1, one_in) { self.any_range(rng) } else { (self.any(rng), None) }
     }

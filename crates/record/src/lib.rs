@@ -1,14 +1,15 @@
-//! Clients of etcd's API over gRPC. They draw their operations from a seed, and record what they saw as a
-//! history of the model `etcd`. They judge nothing: that is the checker's business.
+//! Clients of etcd's API over gRPC. They draw their operations from a seed, and record what they
+//! saw as a history of the model `etcd`. They leave verdicts to the checker.
 //!
-//! [`run_client`] is one client in a process of its own, for a supervisor that collects the events of
-//! several. [`Recorder`] runs all clients in one process, against a cluster that others may use too. All
-//! clients of a process share one thread.
+//! [`run_client`] is one client in a process of its own, for a supervisor that collects the events
+//! of several. [`Recorder`] runs all clients in one process, against a cluster that others may use
+//! too (`setup_and_cleanup`, `prefix_projection`). All clients of a process share one thread.
 //!
-//! The seed gives the run's `mixture`. Each `client` has a `requester`, which sends the `operations` that
-//! it draws one after the other, and some `watcher`s, each with a stream of watches. They reach members
-//! through `connections`; `wire` translates between the history's types and etcd's messages, and `failure`
-//! says whether a request without an answer may have had an effect.
+//! The seed gives the run's `operation_mix`. Each `client` has a `requester`, which sends the
+//! requests of its `generator` one at a time, and some `watcher`s, each with a stream of watches.
+//! They reach members through `connections`, and record to the `event_log`. `wire` translates
+//! between the history's types and etcd's messages, and `failure` decides whether a failed request
+//! may have had an effect.
 
 mod client;
 mod connections;

@@ -1,7 +1,7 @@
-//! What all clients of a run have in common, drawn from the seed alone.
+//! The mix of operations and the other parameters that all clients of a run draw from the seed.
 //!
-//! Each run leaves out a random part of the kinds of operations, and weighs the others differently: a bug
-//! that one kind triggers is often hidden by another (Groce and others, 'Swarm testing', 2012).
+//! Each run leaves out random kinds of operations, and weighs the others differently: a bug that
+//! one kind triggers is often hidden by another (Groce and others, 'Swarm testing', 2012).
 
 use std::time::Duration;
 
@@ -20,12 +20,12 @@ pub(crate) fn rng(seed: u64, stream: u64) -> Rng {
     rng
 }
 
-/// One of some values, each as likely as the others.
+/// Picks a value uniformly.
 pub(crate) fn choose<T: Copy>(rng: &mut Rng, values: &[T]) -> T {
     values[rng.random_range(0..values.len())]
 }
 
-/// A time between zero and twice the mean.
+/// Draws a time between zero and twice the mean.
 pub(crate) fn around(rng: &mut Rng, mean: Duration) -> Duration {
     mean.saturating_mul(rng.random_range(0..=200)) / 100
 }
@@ -63,7 +63,8 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// Whether it never makes a revision, nor proposes anything that the checker would have to place.
+    /// Whether this kind never creates a revision, nor proposes anything that the checker has to
+    /// order.
     pub(crate) const fn only_reads(self) -> bool {
         matches!(
             self,
@@ -79,7 +80,7 @@ impl Kind {
     }
 }
 
-/// Each kind with its usual weight, and the features that it needs.
+/// Each kind with its base weight, and the features that it needs.
 const KINDS: [(Kind, u32, &[Feature]); 20] = [
     (Kind::Put, 200, &[]),
     (Kind::Get, 100, &[]),
@@ -103,8 +104,8 @@ const KINDS: [(Kind, u32, &[Feature]); 20] = [
     (Kind::Defragment, 1, &[Feature::Defragmentation]),
 ];
 
-/// The least usual weight where the clients have the whole store and disturb nobody. A simulated run has only
-/// some hundred requests, and its faults would hardly ever meet a rarer kind.
+/// The minimum base weight if the clients have the store to themselves. A simulated run has only a
+/// few hundred requests, and its faults would hardly ever meet a rarer kind.
 const MIN_UNSHARED_WEIGHT: u32 = 10;
 
 /// Each feature, and the percentage of runs that have it.
@@ -122,36 +123,37 @@ const FEATURES: [(Feature, u32); 11] = [
     (Feature::Defragmentation, 35),
 ];
 
-/// The choices of a run.
+/// The parameters of a run.
 #[derive(Debug)]
 pub(crate) struct Mixture {
     features: Vec<Feature>,
     /// The kinds that the run has, with their weights.
     pub(crate) weights: Vec<(Kind, u32)>,
     pub(crate) keys: Keys,
-    /// The percentage of values that are padded, and the most bytes of padding.
+    /// The percentage of values that are padded, with up to `max_padding_bytes`.
     pub(crate) padded_percent: u32,
     pub(crate) max_padding_bytes: usize,
-    /// Compactions, old reads and watches mostly go back at most so many revisions.
+    /// The usual limit on how far compactions, old reads and watches go back.
     pub(crate) max_revisions_back: u64,
     /// The percentage of clients that stay with one member, whatever happens.
     pub(crate) sticky_percent: u32,
-    /// The percentage of requests before which any other client changes the member.
+    /// The percentage of requests before which a client that is not sticky picks a member anew.
     pub(crate) move_percent: u32,
     pub(crate) think: Duration,
-    /// After so many requests of a thousand a client sends many without thinking, or pauses.
+    /// The chance per request, in thousandths, of a burst without think time, and of a pause.
     pub(crate) bursts_permille: u32,
     pub(crate) pauses_permille: u32,
-    /// All clients stop writing for a part of each period: the period, and that part.
+    /// A period, and the time at its end during which no client writes.
     quiet: Option<(Duration, Duration)>,
     /// The percentage of streams of watches whose reader stalls.
     pub(crate) slow_percent: u32,
-    /// The mean time between two things that a watcher does.
+    /// The mean time between two actions of a watcher.
     pub(crate) watcher_think: Duration,
 }
 
 impl Mixture {
-    /// Takes the same draws whatever the workload leaves out, so that leaving out changes nothing else.
+    /// Draws the parameters. The draws do not depend on `workload.without`, so leaving a feature
+    /// out changes nothing else.
     pub(crate) fn draw(workload: &Workload) -> Self {
         let rng = &mut rng(workload.seed, 0);
         let features = FEATURES.into_iter().filter(|(_, percent)| rng.random_ratio(*percent, 100));
@@ -196,7 +198,7 @@ impl Mixture {
         self.features.contains(&feature)
     }
 
-    /// Whether nobody writes at this time since the start. Faults then meet a store at rest.
+    /// Whether writes pause at this time since the start, so that faults also meet an idle store.
     pub(crate) fn is_quiet(&self, elapsed: Duration) -> bool {
         self.quiet.is_some_and(|(period, part)| {
             elapsed.as_nanos() % period.as_nanos() >= (period - part).as_nanos()

@@ -30,7 +30,8 @@ impl Observed {
         self.keys.get(key)
     }
 
-    /// A revision to read or watch from: mostly a recent one, else one at the compaction, or a future one.
+    /// A revision to read or watch from: mostly a recent one, else one at the compaction, or a
+    /// future one.
     pub(crate) fn any_revision(&self, rng: &mut Rng, max_back: u64) -> Revision {
         let revision = match rng.random_range(0..12) {
             0 | 1 => self.compacted,

@@ -22,7 +22,7 @@ const MAX_TXN_DEPTH: u32 = 2;
 /// Well below etcd's limit of 128 operations.
 const MAX_PUTS_PER_TXN: usize = 64;
 
-/// What a client does next.
+/// A client's next action.
 #[derive(Debug)]
 pub(crate) enum Action {
     Request(EtcdOp),
@@ -31,10 +31,10 @@ pub(crate) enum Action {
     Defragment,
 }
 
-/// What makes a client's values and leases differ from those of all others.
+/// The parameters that make a client's values and lease ids unique.
 #[derive(Clone, Debug)]
 pub(crate) struct Names {
-    /// Digits and dots.
+    /// Consists of digits and dots.
     pub(crate) value_prefix: String,
     /// The id of the client's first lease, and the distance to its next.
     pub(crate) first_lease: i64,
@@ -89,7 +89,8 @@ impl Generator {
         vec![EtcdOp::Put(self.put(self.mixture.keys.key(0)))]
     }
 
-    /// Follows the client's leases. It keeps using some that are gone, which the store has to refuse.
+    /// Tracks the client's leases. The client keeps using some that are gone, which the store has
+    /// to refuse.
     pub(crate) fn note_outcome(&mut self, op: &EtcdOp, outcome: Result<&EtcdResponse, &str>) {
         let is_gone = match outcome {
             Ok(EtcdResponse::Lease(lease)) => lease.ttl.is_some_and(|ttl| ttl <= 0),
@@ -165,7 +166,7 @@ impl Generator {
         })
     }
 
-    /// True in one of so many cases, if the run has the feature.
+    /// True with probability 1/`one_in`, if the run has the feature.
     fn sometimes(&mut self, feature: Feature, one_in: u32) -> bool {
         self.rng.random_ratio(1, one_in) && self.mixture.has(feature)
     }
@@ -254,7 +255,8 @@ impl Generator {
     fn put_many(&mut self) -> Txn {
         let count = self.mixture.keys.count;
         let first = self.rng.random_range(0..count);
-        // With one put more than there are keys, a key is written twice, which the store has to refuse.
+        // With one put more than there are keys, a key is written twice, which the store has to
+        // refuse.
         let most = if self.rng.random_ratio(1, 20) { count + 1 } else { count };
         let puts = self.rng.random_range(2..=8).min(most);
         let put = |index| self.put_in_txn(self.mixture.keys.key((first + index) % count));
@@ -276,8 +278,8 @@ impl Generator {
         Range { at: self.sometimes(Feature::OldRevisions, 8).then_some(at), ..self.read(seen) }
     }
 
-    /// Each write takes its keys from the front of `unwritten`, since etcd refuses a transaction that may
-    /// write a key twice.
+    /// Each write takes its keys from the front of `unwritten`, since etcd refuses a transaction
+    /// that may write a key twice.
     fn any_txn(&mut self, seen: &Observed, unwritten: &mut ops::Range<u32>, depth: u32) -> Txn {
         let mut of_else = unwritten.clone();
         let then = self.branch(seen, unwritten, depth, 1);

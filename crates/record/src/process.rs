@@ -16,7 +16,7 @@ use crate::requester::{Recovery, Requester};
 use crate::settings::{Access, Feature, Workload};
 use crate::watcher::{self, Watcher};
 
-/// Which of a workload's clients a process is.
+/// The identity and options of a client process.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct ClientProcess {
@@ -28,16 +28,17 @@ pub struct ClientProcess {
     pub quorum_only: bool,
 }
 
-/// Runs one client of a store that was empty, and that only the workload's clients use.
+/// Runs one client against a store that started empty, and that only the workload's clients use.
 ///
-/// `event` gets an invocation before the request is sent, and a completion after the answer has arrived.
-/// The numbers of clients and operations are the process's own. A defragmentation is a note.
+/// `event` gets an invocation before the request is sent, and a completion after the answer has
+/// arrived. Client and operation ids are local to the process. A defragmentation is a note.
 ///
-/// After the line `finish` on standard input, or at its end, the client reads all keys at each endpoint,
-/// writes them, lets its watches catch up, and returns. It tries for ever; `status` gets what it waits for.
+/// After the line `finish` on standard input, or at its end, the client runs the final round: it
+/// reads all keys at each endpoint, writes them, lets its watches catch up, and returns. It retries
+/// for ever, and reports to `status` what it waits for.
 ///
 /// # Errors
-/// If a certificate cannot be used, or the system refuses an event loop.
+/// If a certificate cannot be used, or the event loop cannot be created.
 pub fn run_client(
     access: Access,
     workload: Workload,

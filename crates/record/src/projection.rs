@@ -1,10 +1,12 @@
-//! Turns the history of some keys of a shared store into the history of a store that has only these keys.
+//! Turns the history of some keys of a shared store into the history of a store that has only these
+//! keys.
 //!
-//! The checker's store starts empty at revision 1, and some operation of the history has to make each
-//! further revision. So the revisions that changed our keys become 2, 3, …, and every other revision stands
-//! for the last of ours before it. That keeps the order of all revisions, and the state of our keys at each.
-//! Only a watch of all our keys shows which revisions are ours, since leases end and unanswered writes take
-//! effect unseen; the caller has to cut the history where that watch ends.
+//! The checker's store starts empty at revision 1, and some operation of the history has to make
+//! each further revision. So the revisions that changed our keys become 2, 3, …, and every other
+//! revision stands for the last of ours before it. That keeps the order of all revisions, and the
+//! state of our keys at each. Only a watch of all our keys shows which revisions are ours, since
+//! leases end and unanswered writes take effect unseen; the caller has to cut the history where
+//! that watch ends.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,11 +15,11 @@ use quorate_history::{
     Step,
 };
 
-/// The checker judges errors with these words.
+/// The checker judges errors that contain these strings.
 const COMPACTED: &str = "required revision has been compacted";
 const FUTURE: &str = "required revision is a future revision";
 
-/// Our part of a store.
+/// The keys under our prefix, and their revisions.
 pub(crate) struct Projection<'a> {
     prefix: &'a str,
     /// The revisions of the cluster that changed our keys, in order.
@@ -25,8 +27,8 @@ pub(crate) struct Projection<'a> {
 }
 
 impl<'a> Projection<'a> {
-    /// Every revision that some answer or event shows as a change counts, so that the checker still sees
-    /// a change which the watch of all keys has missed.
+    /// Collects every revision that an answer or an event shows as a change, so that the checker
+    /// still sees a change that the watch of all keys has missed.
     pub(crate) fn of(events: &mut [Event], prefix: &'a str) -> Self {
         let mut own = BTreeSet::new();
         for step in events.iter_mut().filter_map(step_of) {
@@ -77,7 +79,7 @@ impl<'a> Projection<'a> {
         excuse_repeated_compactions(events);
     }
 
-    /// A revision that was refused as a future one has to stay above all that the store had.
+    /// Projects a request. A revision that was refused as a future one has to stay in the future.
     fn request(&self, op: &mut EtcdOp, is_future: bool) {
         let asked = |at| if is_future { self.at_or_after(at) } else { self.at_or_before(at) };
         match op {
@@ -94,7 +96,8 @@ impl<'a> Projection<'a> {
             EtcdOp::Txn(txn) => {
                 for compare in &mut txn.compare {
                     self.strip(&mut compare.key, &mut compare.range_end);
-                    // Clients compare only with 0 and with revisions of their keys, which map exactly.
+                    // Clients compare only with 0 and with revisions of their keys, which map
+                    // exactly.
                     if let CompareTarget::Create(it) | CompareTarget::Mod(it) = &mut compare.target
                     {
                         *it = self.at_or_before(*it);
@@ -112,7 +115,7 @@ impl<'a> Projection<'a> {
         }
     }
 
-    /// A key from outside the prefix, which only a wrong answer has, must not pass for one of ours.
+    /// Removes the prefix. A key outside it, which only a wrong answer has, must not pass for ours.
     fn strip(&self, key: &mut Data, range_end: &mut Option<Data>) {
         for key in range_end.iter_mut().chain([key]) {
             *key = match key.strip_prefix(self.prefix.as_bytes()) {
@@ -122,7 +125,8 @@ impl<'a> Projection<'a> {
         }
     }
 
-    /// The last revision of the history at or before one of the cluster. 0 means none, and stays.
+    /// Maps a cluster revision to the last history revision at or before it. 0 means none, and
+    /// stays 0.
     fn at_or_before(&self, revision: Revision) -> Revision {
         let own = self.revisions.partition_point(|own| *own <= revision.0) as u64;
         Revision(if revision.0 == 0 { 0 } else { 1 + own })
@@ -152,9 +156,10 @@ pub(crate) fn shown_revision(event: &Event) -> u64 {
     revision.unwrap_or_default().0
 }
 
-/// Takes back what another client's compaction may explain, since the checker knows of none: canceled
-/// watches, refusals, and events without a previous value. `is_uncompacted`: nobody has compacted beyond
-/// `first`, the revision before the run, which is the oldest that a request names.
+/// Removes the observations that a foreign compaction may explain, since the checker sees no such
+/// compaction: canceled watches, refusals, and events without a previous value. `is_uncompacted`
+/// means that `first`, the revision before the run and the oldest that a request names, is still
+/// readable.
 pub(crate) fn excuse_compactions(events: &mut Vec<Event>, first: u64, is_uncompacted: bool) {
     events.retain_mut(|event| match step_of(event) {
         Some(Step::Fail(error)) if !is_uncompacted && error.contains(COMPACTED) => {
@@ -172,7 +177,8 @@ pub(crate) fn excuse_compactions(events: &mut Vec<Event>, first: u64, is_uncompa
     });
 }
 
-/// Compactions at two revisions of the cluster may be at one of the history, where only one can succeed.
+/// Two compactions may map to one revision of the history, where only one can succeed. The later
+/// one gets an unknown outcome.
 fn excuse_repeated_compactions(events: &mut [Event]) {
     let (mut asked, mut done) = (BTreeMap::new(), BTreeSet::new());
     for event in events {

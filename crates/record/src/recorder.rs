@@ -1,4 +1,5 @@
-//! All clients of a workload in one process, in real time, against a cluster that others may use too.
+//! All clients of a workload in one process, in real time, against a cluster that others may use
+//! too.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, mpsc};
@@ -21,9 +22,9 @@ use crate::settings::{Access, Workload};
 use crate::tenancy;
 use crate::watcher::{self, Watcher};
 
-/// How often the recorder looks whether it is to stop.
+/// How often the recorder checks the stop flag.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The final round may take so many timeouts, and one more for each endpoint.
+/// The final round's time limit, in request timeouts. Each endpoint adds one more.
 const FINAL_ROUND_TIMEOUTS: u32 = 10;
 
 /// Clients that have reached a cluster, and have changed nothing yet.
@@ -37,26 +38,27 @@ pub struct Recorder {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Recording {
-    /// As of a store that has only the clients' keys. Its header has the cluster's own revisions.
+    /// The history, projected onto the clients' keys. Its header has the cluster's own revisions.
     pub history: History,
     /// How many requests were answered before the final round.
     pub answered: usize,
     /// Whether the cluster answered the final round in time.
     pub has_recovered: bool,
-    /// How many events the history leaves out at its end, since the watch of all keys did not get there.
+    /// How many events the history leaves out at its end, since the watch of all keys did not get
+    /// there.
     pub omitted_events: usize,
     /// Why keys or leases may be left in the cluster.
     pub cleanup_error: Option<String>,
 }
 
 impl Recorder {
-    /// Makes sure that the cluster answers, and that the clients may read and write their keys. These lie
-    /// under the workload's prefix and a name made of `nonce`, which no earlier recording may have used.
-    /// `status` gets the endpoints that do not answer, now and in the final round.
+    /// Makes sure that the cluster answers, and that the clients may read and write their keys.
+    /// These lie under the workload's prefix and a name made of `nonce`, which no earlier recording
+    /// may have used. `status` gets the endpoints that do not answer, now and in the final round.
     ///
     /// # Errors
-    /// If a certificate cannot be used, no endpoint answers, the user is refused, or the endpoints belong
-    /// to several clusters.
+    /// If a certificate cannot be used, no endpoint answers, the user is refused, or the endpoints
+    /// belong to several clusters.
     pub fn connect(
         access: Access,
         mut workload: Workload,
@@ -75,19 +77,19 @@ impl Recorder {
         });
         let mut run = Run::new(workload, cluster, log, Box::new(status));
         (run.first_revision, run.max_compaction) = (first_revision, first_revision.into());
-        // Readers of JSON hold 53 bits.
+        // Many JSON readers keep only 53 bits of an integer.
         run.first_lease = (nonce >> 12) as i64 + 1;
         Ok(Self { runtime, run: Arc::new(run), events })
     }
 
-    /// What all of the clients' keys begin with.
+    /// The prefix of all the clients' keys.
     #[must_use]
     pub fn prefix(&self) -> &str {
         &self.run.workload.prefix
     }
 
-    /// Runs the clients for `duration` or until `stop` is set, then their final round. Then it removes
-    /// their keys and leases.
+    /// Runs the clients for `duration` or until `stop` is set, then their final round. Then it
+    /// removes their keys and leases.
     #[must_use]
     pub fn record(self, duration: Duration, stop: &AtomicBool) -> Recording {
         self.runtime.block_on(self.work(duration, stop))
@@ -117,7 +119,8 @@ impl Recorder {
             while let Some(ended) = tasks.join_next().await {
                 ended.expect("no client panics");
             }
-            // No answer so far has shown the revision of this write, so the audit then covers them all.
+            // This write's revision is above all in earlier answers, so a watch that reaches it
+            // covers them all.
             Requester::new(&auditor).put_last().await
         };
         let last_revision = timeout(limit, final_round).await.ok();
@@ -160,7 +163,7 @@ impl Recorder {
     }
 }
 
-/// A watch that the client has closed is `ok` without any answer of a member.
+/// Counts the members' answers. A watch that the client closed is `ok` without one.
 fn count_answers(events: &[Event]) -> usize {
     let is_answer = |event: &&Event| match &event.kind {
         EventKind::Operation { step: Step::Ok(OpResult::Etcd(result)), .. } => {

@@ -18,15 +18,15 @@ use crate::wire;
 
 const MAX_BURST_REQUESTS: u32 = 40;
 const MEAN_PAUSE: Duration = Duration::from_secs(1);
-/// A client that has had an error reads until a quorum answers, but for one request in so many. Writes
-/// would mostly end with an unknown outcome, and each of those costs the checker.
+/// After an error a client only reads until a quorum answers, except for one request in this many.
+/// Writes would mostly have an unknown outcome, and each of those slows the checker.
 const WRITES_ANYWAY_ONE_IN: u32 = 6;
 
 /// Which endpoints have to answer in the final round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Recovery {
     Every,
-    /// Each is asked, and one has to answer.
+    /// The client tries each endpoint, and one has to answer.
     Any,
 }
 
@@ -36,12 +36,12 @@ pub(crate) struct Requester {
     rng: Rng,
     connections: Connections,
     route: Route,
-    /// The client's number in the history. Serializable reads at each member have another one, since no
-    /// store promises that they follow what the client saw elsewhere.
+    /// The client's ids in the history. Serializable reads get a separate id for each member, since
+    /// they need not reflect what the client saw elsewhere.
     sessions: BTreeMap<Option<usize>, ClientId>,
     /// Whether no quorum has answered since the last error.
     suspects_outage: bool,
-    /// The requests that are left of a burst.
+    /// The number of requests left in the current burst.
     burst: u32,
 }
 
@@ -64,8 +64,8 @@ impl Requester {
         }
     }
 
-    /// Sends requests until the run is finishing, and then the final round, however long that takes: it
-    /// reads all keys at the endpoints, and writes them all.
+    /// Sends requests until the run is finishing, and then the final round, however long that
+    /// takes: it reads all keys at the endpoints, and writes them all.
     pub(crate) async fn run(mut self, recovery: Recovery) {
         self.work().await;
         self.read_everywhere(recovery).await;
@@ -196,7 +196,7 @@ impl Requester {
                 let run = &self.client.run;
                 run.log.note(format!("defragmenting {}", run.cluster.access.endpoints[member]));
                 match self.connections.call(member, wire::defragment()).await {
-                    // It takes the role root.
+                    // Defragmentation needs the role `root`.
                     Err(failure) if failure.kind == FailureKind::Denied => Ok(()),
                     outcome => outcome.map(drop),
                 }
@@ -250,7 +250,7 @@ impl Requester {
     }
 }
 
-/// Whether the operation has no effect, whatever becomes of it.
+/// Whether the operation is read-only, so that it has no effect whatever its outcome.
 fn is_read(op: &EtcdOp) -> bool {
     match op {
         EtcdOp::Range(_) | EtcdOp::LeaseTimeToLive { .. } => true,

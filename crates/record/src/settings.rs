@@ -1,4 +1,4 @@
-//! What the caller chooses: how to reach a cluster, and the bounds of the workload.
+//! The caller's settings: how to reach a cluster, and the bounds of the workload.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ pub struct Access {
     pub endpoints: Vec<Endpoint>,
     /// A client gives up on a request, and on its connection, after this time.
     pub timeout: Duration,
-    /// The authorities that sign the members' certificates, in place of the system's.
+    /// The CA certificates that verify the members, instead of the system's.
     pub cacert: Option<PathBuf>,
     /// The files of the clients' certificate and of its key.
     pub identity: Option<(PathBuf, PathBuf)>,
@@ -120,7 +120,8 @@ impl fmt::Display for Endpoint {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Workload {
-    /// Decides the mixture of operations, and with a client's number its operations.
+    /// Decides the mix of operations and, together with a client's number, that client's
+    /// operations.
     pub seed: u64,
     /// How many clients there are; at least one.
     pub clients: u32,
@@ -128,11 +129,11 @@ pub struct Workload {
     pub think: Duration,
     /// How many keys there are, at least one; the seed chooses if it is `None`.
     pub keys: Option<u32>,
-    /// Every key begins with it.
+    /// The prefix of all keys.
     pub prefix: String,
-    /// What the clients use whatever the seed, unless they leave it out.
+    /// Features that the clients use for every seed, unless `without` lists them.
     pub with: Vec<Feature>,
-    /// What the clients leave out, whatever the seed.
+    /// Features that the clients never use.
     pub without: Vec<Feature>,
 }
 
@@ -166,11 +167,11 @@ pub enum Feature {
     Leases,
     /// Renewals of leases.
     KeepAlive,
-    /// Questions for the time that a lease has left.
+    /// Queries of a lease's remaining TTL.
     TimeToLive,
     /// Watches.
     Watches,
-    /// Watches without a first revision.
+    /// Watches without a start revision.
     WatchesFromNow,
     /// Requests for a progress notification.
     ProgressRequests,

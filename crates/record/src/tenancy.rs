@@ -1,5 +1,5 @@
-//! What a recording asks of a shared cluster outside its history: before it, whether the clients can work
-//! there; after it, whether somebody has compacted, and the removal of all that the clients left.
+//! The requests of a recording that are not in its history. Before the run they check access to the
+//! cluster. After it they detect compactions, and remove the clients' keys and leases.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,16 +17,16 @@ use crate::failure::{Failure, FailureKind};
 use crate::keys::Keys;
 use crate::wire;
 
-/// So many times each member is asked before a request is given up.
+/// How often to try a request at each member before giving up.
 const ROUNDS: usize = 2;
 
-/// Asks each endpoint, and returns the store's revision. `status` is told of those that do not answer.
+/// Probes each endpoint, and returns the store's revision. Reports silent endpoints to `status`.
 pub(crate) async fn admit(
     cluster: &Arc<Cluster>,
     keys: &Keys,
     status: &dyn Fn(&str),
 ) -> Result<u64, Error> {
-    // It needs a quorum and the permission to read and write all keys, and changes nothing.
+    // The probe needs a quorum and the permission to read and write all keys, and changes nothing.
     let (key, range_end) = keys.all();
     let target = CompareTarget::Version(Version(0));
     let probe = EtcdOp::Txn(Txn {
@@ -66,7 +66,7 @@ pub(crate) async fn is_readable(cluster: &Arc<Cluster>, keys: &Keys, revision: u
     AnyMember::new(cluster).request(&read).await.is_ok()
 }
 
-/// Deletes the keys, and revokes every lease that the events ask for.
+/// Deletes the keys, and revokes every lease whose grant was invoked.
 pub(crate) async fn clean_up(
     cluster: &Arc<Cluster>,
     keys: &Keys,

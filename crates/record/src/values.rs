@@ -1,8 +1,8 @@
 //! Large values, and their short form in a history.
 //!
-//! A history has `3.0.17+4096` for the value that begins so and goes on with 4,096 bytes which follow from
-//! that beginning. Short forms compare and sort as the values do. A value that differs in any byte is
-//! recorded as it is, so the short form hides nothing from the checker.
+//! A history has `3.0.17+4096` for the value with that prefix and 4,096 more bytes derived from it.
+//! Short forms compare and sort as the values do. A value that differs in any byte is recorded in
+//! full, so the short form hides nothing from the checker.
 
 use bytes::Bytes;
 use quorate_history::Data;
@@ -10,7 +10,7 @@ use quorate_history::Data;
 /// No client pads a value with more bytes.
 pub(crate) const MAX_PADDING_BYTES: usize = 65_536;
 
-/// The short form of a value with a name of its own, which consists of digits and dots.
+/// The short form of a value. `name` is unique, and consists of digits and dots.
 pub(crate) fn short_form(name: &str, padding_bytes: usize) -> Data {
     if padding_bytes == 0 { name.into() } else { format!("{name}+{padding_bytes}").into() }
 }
@@ -29,7 +29,7 @@ pub(crate) fn expand(short: &[u8]) -> Bytes {
     value.into()
 }
 
-/// A value as the history has it.
+/// The inverse of [`expand`]. A value with wrong or missing padding stays distinguishable.
 pub(crate) fn abbreviate(value: &[u8]) -> Data {
     let short = value.split(|&byte| byte == b':').next().unwrap_or_default();
     if expand(short) == value {

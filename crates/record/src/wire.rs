@@ -1,5 +1,5 @@
-//! Translates operations of a history into etcd's requests, and etcd's responses into results. A field
-//! that some release of etcd does not fill reliably is left unobserved.
+//! Translates operations of a history into etcd's requests, and etcd's responses into results. A
+//! field that some release of etcd does not fill reliably is left unobserved.
 
 use bytes::Bytes;
 use prost::{DecodeError, Message};
@@ -19,7 +19,8 @@ use quorate_proto::mvccpb;
 use crate::connections::Call;
 use crate::values;
 
-/// The call for an operation. `is_physical`: a compaction is answered once its keys have left the disk.
+/// The call for an operation. `is_physical`: a compaction is answered once its keys have left the
+/// disk.
 pub(crate) fn call(op: &EtcdOp, is_physical: bool) -> Call {
     let (method, message) = match op {
         EtcdOp::Put(put) => ("/etcdserverpb.KV/Put", put_request(put).encode_to_vec()),
@@ -177,7 +178,7 @@ fn signed(revision: Option<Revision>) -> i64 {
     revision.unwrap_or_default().0 as i64
 }
 
-/// The result that an encoded answer to an operation gives.
+/// Decodes the response to `op`.
 pub(crate) fn result(op: &EtcdOp, answer: Bytes) -> Result<EtcdResult, DecodeError> {
     let lease =
         |id, ttl| EtcdResponse::Lease(LeaseResponse { id: Some(LeaseId(id)), ttl: Some(ttl) });
@@ -269,7 +270,7 @@ fn txn_response(op: Option<&EtcdOp>, txn: &pb::TxnResponse) -> EtcdResponse {
 pub(crate) fn watch_response(response: &pb::WatchResponse) -> WatchResponse {
     let positive = |number: i64| (number > 0).then(|| revision(number));
     WatchResponse {
-        // etcd's header has none when a compaction cancels the watch.
+        // etcd's header has no revision when a compaction cancels the watch.
         revision: response.header.and_then(|header| positive(header.revision)),
         events: response.events.iter().map(event).collect(),
         progress: response.events.is_empty() && !response.created && !response.canceled,

@@ -1,5 +1,5 @@
-//! The tasks of a client that watch. Each keeps one stream with some watches, changes them now and then,
-//! and resumes them after a break where they were, as etcd's own client does.
+//! A client's watcher tasks. Each keeps one stream with some watches, changes them now and then,
+//! and resumes them after a disconnect, as etcd's own client does.
 
 mod stream;
 
@@ -29,7 +29,7 @@ const MAX_WATCHES_PER_STREAM: usize = 6;
 const MEAN_STALL: Duration = Duration::from_secs(2);
 /// The flow-control window of a slow reader, so that the member has to hold events back soon.
 const SLOW_WINDOW_BYTES: u32 = 4_096;
-/// After the final write, watches have so many timeouts to catch up with it.
+/// The time for watches to catch up with the final write, in request timeouts.
 const CATCH_UP_TIMEOUTS: u32 = 5;
 
 /// Starts the watchers that the seed gives a client. They end after its final write.
@@ -46,10 +46,11 @@ pub(crate) struct Watcher {
     connections: Connections,
     route: Route,
     stream: WatchStream,
-    /// Whether it changes its watches and its member of its own accord.
+    /// Whether the watcher changes its watches and its member at random.
     is_varied: bool,
     is_slow: bool,
-    /// Whether it reads the whole history again after a break, which shows what a recovery has kept of it.
+    /// Whether the watcher rereads all revisions after a disconnect, to see what a recovery has
+    /// kept.
     rewinds: bool,
     limits_compactions: bool,
     final_revision: watch::Receiver<Option<u64>>,
@@ -58,8 +59,8 @@ pub(crate) struct Watcher {
 }
 
 impl Watcher {
-    /// One watch of all keys from the beginning of the run, at any member that has a leader. It shows what
-    /// each write of unknown outcome did, which spares the checker a search.
+    /// One watch of all keys from the beginning of the run, at any member that has a leader. It
+    /// shows what each write of unknown outcome did, which spares the checker a search.
     pub(crate) fn of_all_keys(client: &Arc<Client>) -> Self {
         let mut watcher = Self::new(client, client.rng(u8::MAX), false);
         let (key, range_end) = client.run.mixture.keys.all();
@@ -69,7 +70,7 @@ impl Watcher {
         watcher
     }
 
-    /// No client compacts what this watcher has not received.
+    /// Keeps the clients from compacting revisions that this watcher has not received.
     pub(crate) fn limiting_compactions(self) -> Self {
         Self { limits_compactions: true, ..self }
     }
@@ -114,8 +115,8 @@ impl Watcher {
         }
     }
 
-    /// Watches until each watch has caught up with the client's final write, or the time for that is over.
-    /// Returns the revision up to which its watches have received everything.
+    /// Watches until each watch has caught up with the client's final write, or the time for that
+    /// is over. Returns the revision up to which its watches have received everything.
     pub(crate) async fn run(mut self) -> u64 {
         while !self.is_done() {
             let member = self.route.member;
@@ -191,8 +192,8 @@ impl Watcher {
         Ok(())
     }
 
-    /// Tells a silent connection from a store in which nothing happens. etcd closes connections that ping
-    /// often, and a member that is cut off from the others still answers this read.
+    /// Distinguishes a dead connection from an idle store, by a serializable read. etcd closes
+    /// connections that ping often, and a partitioned member still answers this read.
     async fn probe(&mut self, member: usize) -> Result<(), Failure> {
         let key = self.client.run.mixture.keys.key(0);
         let count = Range { key, serializable: true, count_only: true, ..Range::default() };
@@ -205,7 +206,7 @@ impl Watcher {
         Instant::now() + if self.is_varied { wait } else { run.cluster.access.timeout }
     }
 
-    /// Changes something. Returns false if the watcher has left the stream.
+    /// Takes a random action. Returns false if the watcher has left the stream.
     async fn act(&mut self) -> bool {
         let run = Arc::clone(&self.client.run);
         if !self.is_varied || *run.is_finishing.borrow() {

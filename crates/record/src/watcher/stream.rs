@@ -1,5 +1,5 @@
-//! The watches of one stream: which response belongs to which, and where each resumes. In the history a
-//! watch is one operation from its creation to its end, and a resumed one is another.
+//! Routes the responses of one stream to its watches, and tracks where each watch resumes. In the
+//! history a watch is one operation from its creation to its end, and a resumed watch is another.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ const ALL_WATCHES: i64 = -1;
 pub(super) struct WatchStream {
     client: Arc<Client>,
     watches: Vec<Subscription>,
-    /// Numbers in the history that no watch uses.
+    /// Client ids of the history that are free for new watches.
     idle_clients: Vec<ClientId>,
     is_open: bool,
     /// Encoded requests that are still to be sent.
@@ -41,7 +41,7 @@ struct Subscription {
     /// Its `start` is the first revision that the watch has not received.
     watch: Watch,
     invocation: Option<Invocation>,
-    /// The member's id for it, and the member's revision when it created it.
+    /// The watch id, and the member's revision when it created the watch.
     created: Option<(i64, Option<Revision>)>,
     /// How many progress requests the stream had carried before this watch.
     earlier_progress_requests: u64,
@@ -104,8 +104,8 @@ impl WatchStream {
         }
     }
 
-    /// Ends a watch that was confirmed. Like etcd's client, it ignores the responses that are under way:
-    /// etcd sends them without the watch's options.
+    /// Ends a watch that was confirmed. Like etcd's client, it ignores the responses that are under
+    /// way: etcd sends them without the watch's options.
     pub(super) fn cancel(&mut self, index: usize) {
         let Some((watch_id, _)) = self.watches[index].created else { return };
         self.send(RequestUnion::CancelRequest(WatchCancelRequest { watch_id }));
@@ -118,7 +118,7 @@ impl WatchStream {
         self.send(RequestUnion::ProgressRequest(WatchProgressRequest {}));
     }
 
-    /// Leaves the stream of the client's own accord.
+    /// Closes the stream, which completes its watches with `ok`.
     pub(super) fn close(&mut self) {
         self.end(&closed());
     }
@@ -128,7 +128,7 @@ impl WatchStream {
         self.end(&step(failure.message.clone().into()));
     }
 
-    /// Lets the first watch of the next stream begin at this revision, or at the compaction behind it.
+    /// Lets the first watch of the next stream start at `start`, or at a later compaction.
     pub(super) fn rewind(&mut self, start: Revision) {
         self.watches[0].watch.start = Some(start);
     }
@@ -153,7 +153,7 @@ impl WatchStream {
         };
         let Some(index) = index else { return Ok(()) };
         if message.canceled && response.compact_revision.is_none() {
-            // Mostly the token has expired.
+            // The usual cause is an expired token.
             let message = format!("the member canceled a watch: {}", message.cancel_reason);
             return Err(Failure { kind: FailureKind::Denied, message });
         }
@@ -172,8 +172,8 @@ impl WatchStream {
         Ok(())
     }
 
-    /// The answer to a progress request may pass the confirmation of a later watch, for which it does not
-    /// speak. Members drop requests, so the n-th answer is to the n-th request or a later one.
+    /// A progress response may arrive after the confirmation of a later watch that it does not
+    /// cover. Members drop requests, so the n-th response answers the n-th request or a later one.
     fn receive_progress(&mut self, response: &WatchResponse) {
         self.progress_answers += 1;
         for index in 0..self.len() {

@@ -1,5 +1,5 @@
-//! Passes the commit to the binary that is built: that in the variable `QUORATE_COMMIT`, or the one in
-//! git's files. Without either, reports say 'unknown'.
+//! Embeds the commit in the binary: the value of `QUORATE_COMMIT`, or else git's `HEAD`. Without
+//! either, reports say 'unknown'.
 #![expect(clippy::disallowed_methods, reason = "a build script works on files and the environment")]
 
 use std::env;
@@ -45,7 +45,7 @@ fn packed(git: &Path, name: &str) -> Option<String> {
     commit.map(str::to_owned)
 }
 
-/// A file's text; a change of it builds anew.
+/// Reads a file, and makes cargo rerun this script when the file changes.
 fn read(path: &Path) -> Option<String> {
     let text = fs::read_to_string(path).ok()?;
     println!("cargo::rerun-if-changed={}", path.display());

@@ -24,8 +24,7 @@ use tokio::task::JoinSet;
 const VALUE_BYTES: usize = 256;
 /// The number of concurrent puts.
 const TOGETHER: usize = 64;
-/// It has no common divisor with any sensible number of keys, so every key comes once, out of
-/// order.
+/// Coprime to any sensible number of keys, so every key comes once, out of order.
 const STRIDE: u64 = 618_033_989;
 
 struct Server {
@@ -34,7 +33,7 @@ struct Server {
 }
 
 impl Server {
-    /// Starts one at ports that are free, and waits until it serves.
+    /// Starts a server on free ports, and waits until it serves.
     async fn start(folder: &TempDir) -> Server {
         let mut process = Command::new(env!("CARGO_BIN_EXE_quorate"))
             .args(["serve", "--format", "json"])

@@ -58,7 +58,7 @@ impl Cli {
     }
 }
 
-/// What every command understands.
+/// The options that every command takes.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct GlobalArgs {
     /// When to use colors; auto: on a terminal, unless NO_COLOR is set
@@ -101,7 +101,7 @@ pub(crate) enum Command {
     Serve(Box<ServeArgs>),
     /// Create a data directory from a snapshot of etcd or quorate
     Restore(RestoreArgs),
-    /// Create a data directory from that of a stopped etcd
+    /// Create a data directory from the data directory of a stopped etcd
     Migrate(MigrateArgs),
     /// Show or verify a member's store, without changing it
     Store(StoreArgs),
@@ -109,7 +109,7 @@ pub(crate) enum Command {
     Wal(WalArgs),
     /// Print a completion script for a shell
     Completions(CompletionsArgs),
-    /// Be one client of etcd's API for a supervisor: print events, until the line 'finish' is read
+    /// Run one etcd client for a supervisor: print its events until the line 'finish' is read
     #[command(hide = true)]
     EtcdClient(Box<EtcdClientArgs>),
     /// Write the manual pages that packages contain

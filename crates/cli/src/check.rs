@@ -39,7 +39,8 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct CheckArgs {
-    /// Histories of quorate, Jepsen or Porcupine, folders with reports of etcd's robustness tests, or
+    /// Histories of quorate, Jepsen or Porcupine, folders with reports of etcd's robustness tests,
+    /// or
     /// - for standard input
     #[arg(required = true, value_name = "FILE")]
     pub(crate) files: Vec<PathBuf>,
@@ -157,7 +158,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
 
 impl CheckArgs {
     fn judge<'a>(&self, clock: &'a dyn Fn() -> Duration, output: &Output) -> Judge<'a> {
-        // A number stays a number; anything that is not JSON is a text.
+        // Anything that is not JSON is a string.
         let value = |text: &str| serde_json::from_str(text).unwrap_or(Value::Data(text.into()));
         Judge::new()
             .format(self.from.map(FileFormat::from))
@@ -173,8 +174,9 @@ impl CheckArgs {
     }
 }
 
-/// Judges and reports one history as `quorate check` does without options, for a command that already
-/// listens for ^C. If there is a `doubt`, a valid history is reported as unknown for that reason.
+/// Judges and reports one history as `quorate check` does without options, for a command that
+/// already listens for ^C. If there is a `doubt`, a valid history is reported as unknown for that
+/// reason.
 pub(crate) fn check_alone(
     file: &Path,
     doubt: Option<String>,
@@ -203,14 +205,14 @@ fn report(file: &Path, judgement: &Judgement, took: Duration, output: &Output) {
     }
 }
 
-/// The line of `--format json` for a file that is no history.
+/// The line of `--format json` for a file that could not be judged.
 #[derive(Serialize)]
 struct BadLine<'a> {
     file: String,
     error: &'a str,
 }
 
-/// One line of `--format json`, as `docs/formats.md` has it.
+/// One line of `--format json` (`docs/formats.md`).
 #[derive(Serialize)]
 struct CheckLine<'a> {
     file: String,
@@ -219,7 +221,7 @@ struct CheckLine<'a> {
     duration_ns: u64,
 }
 
-/// Nanoseconds of a measured duration; 584 years are not measured here.
+/// Saturates at 584 years.
 fn nanos(took: Duration) -> Nanos {
     Nanos(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX))
 }

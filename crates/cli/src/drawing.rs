@@ -1,5 +1,5 @@
-//! Draws a history as a page or in another form, with the trace of the simulated run that lies beside
-//! it. This module reads the files; the crate `page` draws.
+//! Renders a history, with the trace in its directory, as a page, a Perfetto trace or a diagram.
+//! This module reads and writes the files; the crate `page` draws.
 #![expect(clippy::disallowed_methods, reason = "it reads the files of a run, and writes a page")]
 
 use std::fs;
@@ -20,7 +20,7 @@ use crate::output::Output;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Kind {
-    /// A page to look at
+    /// An HTML page
     Page,
     /// A trace for ui.perfetto.dev
     Perfetto,
@@ -28,8 +28,7 @@ pub(crate) enum Kind {
     Mermaid,
 }
 
-/// Writes the page of a history, with the checker's finding, and with the trace of the run that
-/// lies beside it.
+/// Writes the page of a history, with the checker's finding and the trace in the same directory.
 pub(crate) fn draw(
     file: &Path,
     format: Option<FormatName>,
@@ -91,7 +90,7 @@ pub(crate) fn write(file: &Path, out: &Path, content: &[u8], output: &Output) ->
 /// The files of a simulated run beside its history.
 #[derive(Default)]
 pub(crate) struct Run {
-    /// Its scenario and seed, if it has a repro file.
+    /// The run's scenario and seed, if it has a repro file.
     pub(crate) title: Option<String>,
     /// The name of the violated invariant or guarantee, and what was seen instead.
     violated: Option<(String, String)>,

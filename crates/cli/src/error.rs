@@ -30,7 +30,7 @@ impl Error {
         Self { what: what.into(), excerpt: None, remedy: None, others: Vec::new() }
     }
 
-    /// A message of the libraries, which say what to do after the last semicolon of the first line.
+    /// Splits a library's message, whose remedy follows the last semicolon of the first line.
     pub(crate) fn of_sentence(message: &str) -> Self {
         let (sentence, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
         match sentence.rsplit_once("; ") {
@@ -111,7 +111,7 @@ impl From<RecordError> for Error {
     }
 }
 
-/// A line of a file, and the place in it.
+/// A line of a file, with the column of an error.
 #[derive(Debug)]
 pub(crate) struct Excerpt {
     line: usize,
@@ -120,8 +120,8 @@ pub(crate) struct Excerpt {
 }
 
 impl Excerpt {
-    /// The line as it stands in the file now; `None` if the file does not exist (the program has
-    /// scenarios of its own) or has no such line.
+    /// Reads the line from the file; `None` if there is no such line, or no file, as for a built-in
+    /// scenario.
     fn of(place: &Place) -> Option<Self> {
         let file = BufReader::new(File::open(Path::new(&place.file)).ok()?);
         let text: Result<String, IoError> = file.lines().nth(place.line.checked_sub(1)?)?;
@@ -133,7 +133,7 @@ impl fmt::Display for Excerpt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let number = self.line.to_string();
         writeln!(f, "  {number} | {}", self.text)?;
-        // A tab stays a tab, so that the mark stands below the right character.
+        // Keep tabs, so that the caret lines up with its character.
         let before = self.text.chars().take(self.column.saturating_sub(1));
         let before: String = before.map(|c| if c == '\t' { c } else { ' ' }).collect();
         write!(f, "  {:width$} | {before}^", "", width = number.len())

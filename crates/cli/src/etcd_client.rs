@@ -1,5 +1,4 @@
-//! `quorate etcd-client`: one client of etcd's API, which prints its events for a supervisor. Also the
-//! options that it shares with `quorate record`.
+//! `quorate etcd-client`: one client of etcd's API, which prints its events for a supervisor.
 
 use std::io::{self, Write as _};
 use std::num::NonZeroU32;
@@ -20,7 +19,7 @@ use crate::units::{parse_count, parse_duration, parse_number, parse_seed};
 /// Every client lists all keys, and writes them all at the end.
 const MAX_KEYS: i64 = 10_000;
 
-/// How clients reach a cluster, with etcdctl's names.
+/// The options for connecting to a cluster, with etcdctl's names.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Cluster")]
 pub(crate) struct AccessArgs {
@@ -30,7 +29,7 @@ pub(crate) struct AccessArgs {
     /// Give up on a request, and on its connection, after this time
     #[arg(long, value_name = "DURATION", default_value = "2s", value_parser = parse_duration)]
     timeout: Duration,
-    /// The authorities that sign the members' certificates [default: the system's]
+    /// The CA certificates that verify the members [default: the system's]
     #[arg(long, value_name = "FILE")]
     cacert: Option<PathBuf>,
     /// The clients' certificate
@@ -73,7 +72,7 @@ impl AccessArgs {
     }
 }
 
-/// The bounds of what clients do.
+/// The options that bound the clients' workload.
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Workload")]
 pub(crate) struct WorkloadArgs {
@@ -83,7 +82,7 @@ pub(crate) struct WorkloadArgs {
     /// How many keys there are [default: the seed chooses, up to 40]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=MAX_KEYS))]
     keys: Option<u32>,
-    /// Leave these out whatever the seed, separated by commas
+    /// Never use these features, separated by commas
     #[arg(long, value_name = "FEATURES", value_delimiter = ',')]
     #[arg(value_parser = PossibleValuesParser::new(Feature::names()).try_map(|it| it.parse::<Feature>()))]
     without: Vec<Feature>,
@@ -113,7 +112,7 @@ pub(crate) struct EtcdClientArgs {
     /// How often this client was started before
     #[arg(long, value_name = "R", default_value = "0", value_parser = parse_number::<u32>)]
     start: u32,
-    /// Every key begins with this
+    /// The prefix of all keys
     #[arg(long, value_name = "P", default_value = "")]
     prefix: String,
     /// The same as --without compaction
@@ -142,7 +141,8 @@ pub(crate) fn run(args: &EtcdClientArgs) -> Result<Exit, Error> {
     Ok(Exit::Well)
 }
 
-/// Prints an event without its time, by one write. The client must not go on unrecorded.
+/// Prints an event without its time, in one write. Exits if the write fails, since the client must
+/// not continue unrecorded.
 fn print_event(kind: EventKind) {
     let mut line = Vec::new();
     write_event(&mut line, &Event { time: Time(0), kind }).expect("memory takes all");

@@ -16,15 +16,15 @@ use meaning::Meaning::{
     Switch,
 };
 
-/// Under this name the program behaves like `etcd`: it is a server without any command.
+/// If the program is called by this name, it runs `serve` and takes no subcommand.
 const SECOND_NAME: &str = "etcd";
 
-/// Whose habits a command line follows, where the two differ.
+/// The conventions of a command line, where quorate's and etcd's differ.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Dialect {
-    /// A repeated list of URLs adds to the first.
+    /// A repeated `--…-urls` flag extends the earlier list.
     Quorate,
-    /// It replaces the first: deployers override a default that way.
+    /// A repeated flag replaces the earlier one: deployers override a default that way.
     Etcd,
 }
 
@@ -36,8 +36,8 @@ pub(crate) struct ServeCommand {
     pub(crate) warnings: Vec<String>,
 }
 
-/// Reads the whole command line. For a server it reads flags from all the places from which etcd
-/// does; it leaves any other command as it is.
+/// Reads the whole command line. For `serve` it also reads the environment and the config file, as
+/// etcd does. Other commands pass unchanged.
 pub(crate) fn read_all(
     line: Vec<OsString>,
     environment: impl IntoIterator<Item = (OsString, OsString)>,
@@ -79,7 +79,7 @@ pub(crate) fn version(line: &[OsString]) -> Option<String> {
     })
 }
 
-/// The position of the command, behind the options that every command takes.
+/// The index of the subcommand, after the global options.
 fn command(line: &[OsString]) -> Option<usize> {
     let mut at = 1;
     loop {
@@ -107,7 +107,7 @@ fn read(
         };
         let value = value.map_or_else(|| value_of(&name, &mut words), Ok)?;
         match given.get_mut(&name) {
-            // Who types this means "never", which cannot be: the grammar refuses it.
+            // A user who types 0 means "never", which is not supported: let clap refuse it.
             _ if name == "snapshot-count" && value == "0" && dialect == Dialect::Quorate => {
                 asked.set(&name, value)
             }
@@ -149,7 +149,7 @@ fn read(
         use_etcds_default_directory(&mut given);
     }
     for (name, value) in &given {
-        // Of a flag's old and its new name, the new one counts.
+        // A flag's new name overrides its old one.
         if name.strip_prefix("experimental-").is_none_or(|new| !given.contains_key(new)) {
             asked.add(name, value)?;
         }
@@ -157,8 +157,8 @@ fn read(
     Ok(asked)
 }
 
-/// etcd and etcdutl keep their data in `NAME.etcd` by default. A member that started beside that
-/// directory with an empty one of its own would seem to have lost them.
+/// etcd and etcdutl keep their data in `NAME.etcd` by default. A member that ignored that directory
+/// and started empty would seem to have lost the data.
 fn use_etcds_default_directory(given: &mut BTreeMap<String, OsString>) {
     let name = given.get("name").map_or("default".into(), |name| name.to_string_lossy());
     let (ours, etcds) = (format!("{name}.quorate"), format!("{name}.etcd"));
@@ -167,8 +167,8 @@ fn use_etcds_default_directory(given: &mut BTreeMap<String, OsString>) {
     }
 }
 
-/// The value of a flag that has no `=`. The next word is never taken if it is a flag: that one would
-/// be lost, and with it perhaps a restriction.
+/// Takes the value of a flag without `=` from the next word, unless that word is a flag: swallowing
+/// a flag could drop a security restriction.
 fn value_of(
     name: &str,
     words: &mut Peekable<impl Iterator<Item = OsString>>,
@@ -192,7 +192,7 @@ fn is_known(name: &str) -> bool {
     name == "config-file" || Meaning::of(name).is_some()
 }
 
-/// A flag with one hyphen or two, and its value if it brings one.
+/// Splits `-name[=value]` or `--name[=value]`.
 fn split(word: &OsStr) -> Option<(String, Option<OsString>)> {
     let flag = word.as_bytes().strip_prefix(b"-")?;
     let flag = flag.strip_prefix(b"-").unwrap_or(flag);
@@ -205,12 +205,12 @@ impl ServeCommand {
     fn add(&mut self, name: &str, given: &OsStr) -> Result<(), Error> {
         let meaning = Meaning::of(name).expect("only known ones are kept");
         let ours = name.strip_prefix("experimental-").unwrap_or(name);
-        // Only a file's path may be something else than text; the grammar refuses the rest.
+        // Only paths may be invalid UTF-8; clap refuses other such values.
         let value = given.to_string_lossy();
         let is_set = meaning.is_switch() && is_on(&format!("--{name}"), &value)?;
         let is_zero = value.starts_with('0') && !value.contains(|c| ('1'..='9').contains(&c));
         match meaning {
-            // A missing setting has its default.
+            // An empty value means the default.
             _ if value.is_empty() => {}
             OursUnlessZero if is_zero => {}
             Ours if name == "auth-token" => self.add_auth_token(&value),
@@ -237,7 +237,7 @@ impl ServeCommand {
         Ok(())
     }
 
-    /// etcd passes over options of a token that it does not know.
+    /// Drops unknown options of `--auth-token` with a warning, since etcd ignores them.
     fn add_auth_token(&mut self, value: &str) {
         let is_known = |part: &&str| {
             let key = part.split_once('=').map(|(key, _)| key);

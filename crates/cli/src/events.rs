@@ -1,5 +1,5 @@
-//! Logs the events of a running server: a line on standard error for each, with its time. It also owns the
-//! form of a line in JSON, which is etcd's.
+//! The server's log: one timestamped line on standard error for each event, as text or in etcd's
+//! JSON format.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::ffi::OsString;
@@ -19,7 +19,7 @@ use tracing_subscriber::layer::{Layer as _, SubscriberExt as _};
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-/// The least important level that is logged, in etcd's words.
+/// The lowest level that is logged, with etcd's names.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum LogLevel {
     Debug,
@@ -38,8 +38,8 @@ pub(crate) enum LogFormat {
 }
 
 impl LogFormat {
-    /// The format that a command line names last. It is needed before the line is parsed, since the line's own
-    /// mistakes go into the log.
+    /// Finds the last `--log-format` before the command line is parsed, since usage errors go to
+    /// the log too.
     pub(crate) fn named_in(line: &[OsString]) -> Option<LogFormat> {
         line.iter().enumerate().rev().find_map(|(at, word)| {
             let flag = word.to_str()?.strip_prefix('-')?.trim_start_matches('-');
@@ -52,7 +52,7 @@ impl LogFormat {
     }
 }
 
-/// Starts to log the events of our own crates; those of libraries are left out.
+/// Starts to log the events of quorate's own crates, and not those of its dependencies.
 pub(crate) fn show(level: LogLevel, format: LogFormat) {
     let level = match level {
         LogLevel::Debug => LevelFilter::DEBUG,
@@ -101,7 +101,8 @@ impl JsonLine {
     fn new(level: &str, file: &str, line: u32) -> JsonLine {
         let mut time = String::new();
         SystemTime.format_time(&mut Writer::new(&mut time)).expect("a string takes it");
-        // The crate's folder and the path below its `src`, without the path of the machine that built it.
+        // The crate's folder and the path below its `src`, without the path of the machine that
+        // built it.
         let caller = match file.rsplit_once("/src/") {
             Some((folder, path)) => format!("{}/{path}", folder.rsplit('/').next().unwrap_or("")),
             None => file.to_owned(),
@@ -114,7 +115,7 @@ impl JsonLine {
         self.0.push((if name == "message" { "msg" } else { name }, value.into()));
     }
 
-    /// Writes it in one piece, so that no other thread's line gets into it.
+    /// Writes the line in one call, so that the lines of threads do not interleave.
     pub(crate) fn write(&self) {
         // If standard error is gone, there is nowhere left to report that.
         let _ = io::stderr().write_all(format!("{self}\n").as_bytes());

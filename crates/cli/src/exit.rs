@@ -16,15 +16,15 @@ pub(crate) enum Exit {
     Violation = 1,
     /// Bad usage, bad input, or an internal error.
     Bad = 2,
-    /// Not decided: a limit was reached, or somebody pressed ^C.
+    /// Undecided: a limit was reached, or the user pressed ^C.
     Undecided = 3,
     /// Nothing wrong was answered, but the cluster did not recover in time.
     Liveness = 4,
 }
 
 impl Exit {
-    /// Combines two outcomes. Bad input weighs most, since nothing is known about it; then come the
-    /// certain outcomes.
+    /// Returns the more severe outcome. An error ranks first, since it leaves the result unknown;
+    /// then come the violations.
     pub(crate) fn and(self, other: Self) -> Self {
         const BY_WEIGHT: [Exit; 4] = [Exit::Bad, Exit::Violation, Exit::Liveness, Exit::Undecided];
         let either = |exit: &Exit| self == *exit || other == *exit;
@@ -35,7 +35,7 @@ impl Exit {
     pub(crate) fn of_campaign(report: &Report) -> Self {
         let kinds = report.failures.iter().map(|finding| Exit::from(finding.kind));
         let failed = kinds.fold(Exit::Well, Exit::and);
-        // The user asked for a number of seeds, or for marks to be reached, and has no answer yet.
+        // The requested seeds or marks are incomplete, so the campaign has no verdict yet.
         let unfinished = matches!(report.ended, Ended::Stopped | Ended::InPart);
         let open = unfinished || !report.shortcomings().is_empty();
         failed.and(if open { Exit::Undecided } else { Exit::Well })

@@ -1,5 +1,5 @@
-//! `quorate generate`: histories that are valid by construction, to measure and to try checkers
-//! with. This module writes them; the checker's crate decides their contents.
+//! `quorate generate`: writes histories that are valid by construction, for benchmarks and tests of
+//! checkers. The crate `checker` generates their events.
 #![expect(clippy::disallowed_types, reason = "it writes a file")]
 
 use std::fs::File;
@@ -17,7 +17,7 @@ use crate::exit::Exit;
 use crate::output::Output;
 use crate::units::{parse_count, parse_number, parse_ppm, parse_seed, plural};
 
-/// Standard output is written in pieces of this many bytes.
+/// The size of a write to standard output.
 const PIECE_BYTES: usize = 1 << 16;
 
 const EXAMPLES: &str = "\
@@ -50,7 +50,7 @@ pub(crate) struct GenerateArgs {
     /// How many clients there are
     #[arg(long, value_name = "N", default_value = "10", value_parser = parse_count::<NonZeroU64>)]
     clients: NonZeroU64,
-    /// How many keys there are; of transactions, how many are in use at a time
+    /// How many keys there are; for transactions, how many are in use at a time
     #[arg(long, value_name = "N", default_value = "10", value_parser = parse_count::<NonZeroU64>)]
     keys: NonZeroU64,
     /// The share of operations with an unknown outcome; half of them take effect
@@ -65,7 +65,7 @@ pub(crate) struct GenerateArgs {
     /// How many further clients watch for changes (etcd stores only)
     #[arg(long, value_name = "N", default_value = "0", value_parser = parse_number::<u64>)]
     watches: u64,
-    /// The level that the store keeps (transactions only) [default: strict-serializable]
+    /// The level that the store guarantees (transactions only) [default: strict-serializable]
     #[arg(long, value_name = "LEVEL")]
     consistency: Option<Consistency>,
     /// The seed of all random choices, decimal or 0x…
@@ -131,7 +131,7 @@ fn write(header: &Header, events: Generated, mut out: impl Write) -> io::Result<
     out.flush()
 }
 
-/// Ends early if the reader goes away.
+/// Writes the history to standard output, and stops early if the pipe closes.
 fn print(header: &Header, events: Generated, output: &Output) {
     let mut piece = Vec::with_capacity(2 * PIECE_BYTES);
     write_header(&mut piece, header).expect("memory takes all");

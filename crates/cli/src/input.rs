@@ -24,7 +24,7 @@ impl From<ModelName> for Model {
     }
 }
 
-/// What `--model` names when histories are judged.
+/// The value of `check --model`: a model or a workload.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ModelChoice {
     pub(crate) model: Option<Model>,
@@ -51,8 +51,8 @@ pub(crate) fn workload_parser() -> impl TypedValueParser<Value = WorkloadKind> {
         .map(|name| workload_named(&name).expect("it is one of the names"))
 }
 
-/// To Jepsen and elle-cli, `set` is the check of the final read. A linearizable set needs no name, since sets are judged
-/// so by default.
+/// To Jepsen and elle-cli, `set` is the check of the final read. A linearizable set needs no name,
+/// since sets are judged so by default.
 fn workload_names() -> impl Iterator<Item = PossibleValue> {
     WorkloadKind::ALL.iter().filter_map(|workload| match workload {
         WorkloadKind::Set => None,

@@ -17,8 +17,8 @@ use crate::error::Error;
 /// The exit code that a shell reports for a program killed by ^C.
 const KILLED_BY_INTERRUPT: i32 = 130;
 
-/// A second signal within this time belongs to the first: `timeout -s INT` sends one to the process
-/// and one to its group.
+/// Signals within this time count as one: `timeout -s INT` sends one to the process and one to its
+/// group.
 const SAME_WISH: Duration = Duration::from_millis(500);
 
 /// A flag that ^C raises.

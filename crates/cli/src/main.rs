@@ -1,8 +1,12 @@
 //! The one binary, `quorate`: the command line over the simulator, the checker, the models and the
-//! server.
+//! server. It owns everything that they must not touch: files, the clock, the terminal, the exit
+//! code.
 //!
-//! It owns everything that they must not touch: files, the clock, the terminal, the exit code. Each
-//! command has a module; all of them print through [`output`].
+//! [`args`] lists the subcommands, and each has a module in [`commands`]. The other modules are
+//! shared, and import no command: [`output`], [`logging`] and [`progress`] print; [`error`],
+//! [`exit`] and [`interrupt`] end a command; [`units`] and [`history_args`] parse arguments;
+//! [`campaign`] serves `sim` and `run`; [`render`] serves `check` and `view`; [`build_info`]
+//! identifies the binary.
 
 mod args;
 mod campaign;
@@ -37,7 +41,8 @@ mod units;
 mod view;
 mod wal;
 
-/// The allocators of musl and glibc cost a busy server, and the simulator, a tenth of their time or more.
+/// The allocators of musl and glibc cost a busy server, and the simulator, a tenth of their time or
+/// more.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -55,7 +60,8 @@ use events::LogFormat;
 use exit::Exit;
 use output::{ColorWhen, Format, Output};
 
-/// `xtask pgo` builds a program for campaigns. Its server and models would be slow, and take long to link.
+/// `xtask pgo` builds a binary for campaigns only: the server and the models would be slow in it,
+/// and take long to link.
 const IS_FOR_CAMPAIGNS: bool = option_env!("QUORATE_FOR_CAMPAIGNS").is_some();
 
 fn main() -> ExitCode {
@@ -88,7 +94,7 @@ fn main() -> ExitCode {
     for warning in warnings {
         output.warning(warning);
     }
-    // A panic here is a bug of ours; it has an exit code of its own (`docs/formats.md`).
+    // A panic is an internal error, and gets that exit code (`docs/formats.md`).
     let outcome = panic::catch_unwind(AssertUnwindSafe(|| run(&cli.command, &output)));
     let exit = match outcome {
         Ok(Ok(exit)) => exit,
@@ -111,8 +117,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// Parses the command line, and returns it with its warnings. clap itself prints the help and the mistakes,
-/// and ends the process, unless a mistake has to be logged as JSON.
+/// Parses the command line, and returns it with its warnings. clap prints help and usage errors
+/// itself and exits, unless an error has to be logged as JSON.
 fn parse(
     grammar: clap::Command,
     asked: ServeCommand,
@@ -169,7 +175,7 @@ fn completions(args: &CompletionsArgs, output: &Output) -> Exit {
     Exit::Well
 }
 
-/// Turns `quorate help sim` into `quorate sim --help`, as the line reads elsewhere.
+/// Turns `quorate help sim` into `quorate sim --help`.
 fn with_help_flag(mut line: Vec<OsString>) -> Vec<OsString> {
     if line.get(1).is_some_and(|word| word == "help") {
         line.remove(1);

@@ -79,7 +79,8 @@ pub(crate) struct ModelArgs {
     /// to 900 in the shipped core [default: 10000000; no limit for walks]
     #[arg(long, value_name = "N", requires = "name", value_parser = parse_count::<NonZeroU64>)]
     pub(crate) states: Option<NonZeroU64>,
-    /// Threads to search with; only with one is every counterexample a shortest one [default: 1]
+    /// Threads to search with; only a single thread guarantees shortest counterexamples [default:
+    /// 1]
     #[arg(long, value_name = "J", requires = "name", value_parser = parse_count::<NonZeroUsize>)]
     pub(crate) jobs: Option<NonZeroUsize>,
     /// Write the counterexample, if there is one, to this file; 'quorate replay' follows it again
@@ -96,7 +97,7 @@ pub(crate) struct ModelArgs {
     pub(crate) explore: Option<SocketAddr>,
 }
 
-/// Lists, searches or serves.
+/// Lists the models, searches one, or serves the Explorer.
 pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
     let Some(name) = &args.name else {
         list(output);
@@ -124,7 +125,7 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
         stop: None,
     };
     if let Some(address) = args.explore {
-        // The system chooses a port in the place of 0, and the message has to name it.
+        // For port 0 the system picks a port, and the message has to name it.
         let bound = TcpListener::bind(address).and_then(|listener| listener.local_addr());
         let address = bound.unwrap_or(address);
         output.message(format_args!("exploring {name} at http://{address}; ^C ends it"));
@@ -162,7 +163,7 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
     Ok(Exit::from(report.outcome()))
 }
 
-/// The models crate's messages say what to do.
+/// The messages of the crate `models` include their remedy.
 fn refused(error: quorate_models::Error) -> Error {
     Error::new(error.to_string())
 }
@@ -198,7 +199,7 @@ fn names(model: &ModelInfo) -> Vec<&'static str> {
 struct ModelLine {
     model: &'static str,
     summary: &'static str,
-    /// By parameter.
+    /// The bounds of each parameter.
     #[serde(flatten)]
     sizes: BTreeMap<String, BoundsLine>,
     mistakes: Vec<&'static str>,
@@ -229,7 +230,7 @@ impl ModelLine {
 #[derive(Serialize)]
 struct ReportLine<'a> {
     model: &'static str,
-    /// By parameter.
+    /// The value of each parameter.
     #[serde(flatten)]
     sizes: BTreeMap<String, u8>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -250,7 +251,7 @@ struct PropertyLine<'a> {
     name: &'static str,
     expectation: &'static str,
     verdict: &'static str,
-    /// The way from an initial state to the violation, or to the example.
+    /// The path from an initial state to the violation, or to the example.
     #[serde(skip_serializing_if = "Option::is_none")]
     path: Option<Vec<&'a String>>,
 }

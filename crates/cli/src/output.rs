@@ -1,6 +1,5 @@
-//! The only way out for everything that the command line prints: data to standard output,
-//! everything else to standard error. It owns the colors, and handles a reader that goes away; it
-//! never decides what is printed.
+//! Prints for all commands: data to standard output, everything else to standard error. This module
+//! owns the colors and handles a closed pipe.
 
 use std::env;
 use std::fmt;
@@ -58,7 +57,7 @@ impl Output {
         }
     }
 
-    /// The same for a server, whose standard error is its log.
+    /// Sets the format of standard error, which is a server's log.
     pub(crate) fn with_log_format(self, log_format: LogFormat) -> Self {
         Self { log_format, ..self }
     }
@@ -110,7 +109,7 @@ impl Output {
         }
     }
 
-    /// Whether the reader of the data is gone: work that is only for the reader may stop.
+    /// Whether standard output is a closed pipe, so that work for it may stop.
     pub(crate) fn reader_gone(&self) -> bool {
         self.reader_gone.load(Relaxed)
     }
@@ -159,10 +158,10 @@ impl Output {
         error.others.iter().for_each(|other| self.error(other));
     }
 
-    /// Ends the output, and reports whether all data was written.
+    /// Reports whether all data was written.
     ///
     /// # Errors
-    /// The first error, unless the reader went away: that is the reader's choice.
+    /// The first write error other than a closed pipe.
     pub(crate) fn close(&self) -> Result<(), Error> {
         match self.failed.lock().expect("nobody panics while holding it").take() {
             None => Ok(()),

@@ -2,7 +2,7 @@
 
 use quorate_sim::repro::Program;
 
-/// The name and version of this binary, for files and reports.
+/// The version and commit of this binary, for files and reports.
 pub(crate) fn current() -> Program {
     match option_env!("QUORATE_COMMIT") {
         Some(commit) => Program { commit: commit.to_owned(), ..Program::default() },

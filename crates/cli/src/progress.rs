@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-/// The bar is drawn at most this often a second.
+/// The maximum refresh rate of the bar.
 const DRAWS_PER_SECOND: u8 = 10;
 
-/// Without a terminal, a line is written each time this much time has passed.
+/// The time between two progress lines without a terminal.
 const LINE_EACH: Duration = Duration::from_secs(30);
 
 /// A bar, or a spinner where the amount of work is not known, on standard error.
@@ -49,7 +49,7 @@ impl Progress {
             let of_all = self.bar.length().map(|all| format!(" ({} %)", 100 * done / all.max(1)));
             let (seconds, message) = (elapsed.as_secs(), self.bar.message());
             let line = format!("after {seconds} s: {message}{}", of_all.unwrap_or_default());
-            // An error is ignored: a reader that is gone misses nothing.
+            // Progress is optional, so a write error does not matter.
             let _ = writeln!(io::stderr(), "{line}");
         }
     }

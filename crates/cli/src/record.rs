@@ -42,7 +42,7 @@ pub(crate) struct RecordArgs {
     /// Chooses the mixture of operations, decimal or 0x… [default: a fresh one]
     #[arg(long, value_name = "S", value_parser = parse_seed)]
     seed: Option<Seed>,
-    /// The clients' keys lie under this and a fresh name
+    /// The prefix of the clients' keys; a fresh name is appended to it
     #[arg(long, value_name = "P", default_value = "quorate-record/")]
     prefix: String,
     /// Let the clients compact, which discards the old revisions of all keys of the cluster
@@ -93,7 +93,7 @@ pub(crate) fn run(args: &RecordArgs, output: &Output) -> Result<Exit, Error> {
 
     let (doubt, has_recovered) = (doubt(&recording), recording.has_recovered);
     drop(recording);
-    // A first ^C has ended the recording, which is judged all the same.
+    // The first ^C only ends the recording; the check still runs.
     let (interrupt, exit) = match interrupt.is_raised() {
         true => (Interrupt::default(), Exit::Undecided),
         false => (interrupt, Exit::Well),
@@ -119,7 +119,7 @@ fn create(out: Option<&Path>, nonce: u64) -> Result<(PathBuf, File), Error> {
     }
 }
 
-/// Why a history without a wrong answer is no pass.
+/// The reason why the recording is inconclusive even if no answer is wrong.
 fn doubt(recording: &Recording) -> Option<String> {
     if !recording.has_recovered {
         Some("no answer was wrong, but the cluster did not answer the final round".to_owned())

@@ -1,5 +1,5 @@
-//! `quorate replay` and `quorate shrink`: run one schedule again, as it is or ever smaller. The
-//! engine carries out and judges the runs.
+//! `quorate replay` runs one schedule again, and `quorate shrink` minimizes it. The engine carries
+//! out and judges the runs.
 
 use std::io;
 use std::num::NonZeroU32;
@@ -73,8 +73,8 @@ pub(crate) struct ShrinkArgs {
     pub(crate) out: PathBuf,
 }
 
-/// Calls a generic function with the kind of subject that `$name` is of: a repro file, a run's folder,
-/// or what a command takes for a subject. Another kind is another arm here.
+/// Calls a generic function with the subject type of `$name`, which is a repro file, a run's
+/// folder, a scenario or a cluster file. A new subject type needs an arm here.
 macro_rules! with_subject {
     ($name:expr, $function:ident $arguments:tt) => {
         match subject_of($name).as_str() {
@@ -93,7 +93,7 @@ fn subject_of(name: &str) -> String {
     Head::read(&repro_file(name)).map_or_else(other, |head| head.subject)
 }
 
-/// A run's folder stands for the schedule in it.
+/// Resolves a run's folder to its `repro.toml`; other paths stay as they are.
 pub(crate) fn repro_file(name: &str) -> PathBuf {
     Some(Path::new(name).join("repro.toml")).filter(|file| file.is_file()).unwrap_or(name.into())
 }
@@ -248,7 +248,7 @@ fn in_words(again: &Again<'_>, paint: Paint) -> String {
     text
 }
 
-/// Finds a smaller schedule that fails in the same way, and writes it down.
+/// Finds a smaller schedule that fails in the same way, and writes its files.
 pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
     let name = args.repro.display().to_string();
     if TrailFile::read(&name)?.is_some() {

@@ -85,8 +85,8 @@ struct ReadingArgs {
     /// --bump-revision
     #[arg(long)]
     mark_compacted: bool,
-    /// Take a snapshot whose checksum is missing or wrong, such as a copy of etcd's member/snap/db.
-    /// A data directory has no such checksum
+    /// Accept a snapshot whose checksum is missing or wrong, such as a copy of etcd's
+    /// member/snap/db. A data directory has no such checksum
     #[arg(long)]
     skip_hash_check: bool,
 }

@@ -1,4 +1,4 @@
-//! `quorate run`: campaigns of unchanged programs, and `quorate replay --until`.
+//! `quorate run`: campaigns of unchanged programs.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -73,7 +73,7 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     let clusters = args.clusters.iter().map(|file| Cluster::find(file));
     let mut clusters = clusters.collect::<Result<Vec<_>, _>>()?;
     for (name, value) in &args.set {
-        // A campaign that is resumed names no files.
+        // `--resume` names no cluster files.
         if !clusters.is_empty() && !clusters.iter_mut().any(|cluster| cluster.set(name, value)) {
             return Err(Error::with_remedy(
                 format!("there is no placeholder '{name}' to set in {}", args.clusters.join(", ")),
@@ -91,12 +91,12 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     campaign::run(args.clusters.clone(), &find, &args.campaign, output)
 }
 
-/// Whether a file has the table that tells a cluster from a scenario.
+/// Whether a file is a cluster file rather than a scenario.
 pub(crate) fn is_cluster_file(name: &str) -> bool {
     files::read(Path::new(name)).is_ok_and(|text| Cluster::is_meant_by(&text))
 }
 
-/// Stops a run at a time, and leaves what the nodes have then.
+/// Stops a run at `time`, and writes each node's files and core dumps.
 pub(crate) fn replay_until(
     args: &ReplayArgs,
     time: Duration,
@@ -136,7 +136,7 @@ pub(crate) fn replay_until(
     Ok(Exit::Well)
 }
 
-/// A path as one word for a shell.
+/// Quotes a path for a shell, if necessary.
 fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
     let is_plain = text.chars().all(|it| it.is_alphanumeric() || "/._-+".contains(it));

@@ -35,10 +35,10 @@ Examples:
     --listen-client-urls http://127.0.0.1:2379 \\
     --listen-peer-urls http://127.0.0.1:2380";
 
-/// etcd's default, which the flag's 0 stands for.
+/// etcd's default, for `--quota-backend-bytes 0`.
 const DEFAULT_QUOTA_BYTES: u64 = 2 << 30;
 
-/// The options that decide which member of which cluster this is, before it ever runs.
+/// The options that fix a member's identity and cluster before its first start.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FoundingArgs {
     /// This member's name, as in --initial-cluster
@@ -47,11 +47,11 @@ pub(crate) struct FoundingArgs {
     /// The member's data directory [default: NAME.quorate]
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// All members that found the cluster, the same list for each of them [default: this member
-    /// alone]. Like the other --initial flags, it has no meaning once the member has data
+    /// The founding members, the same list for each of them [default: this member alone]. Like the
+    /// other --initial flags, it is ignored once the member has data
     #[arg(long, value_name = "NAME=URL,…", value_parser = parse::<InitialCluster>)]
     initial_cluster: Option<InitialCluster>,
-    /// A token that tells apart clusters with the same addresses; the same for all members
+    /// A token that distinguishes clusters with the same addresses; the same for all members
     #[arg(long, value_name = "TOKEN", default_value = "etcd-cluster")]
     initial_cluster_token: String,
     /// The URLs at which other members reach this one, comma-separated [default: --listen-peer-urls
@@ -78,7 +78,7 @@ impl FoundingArgs {
         say("initial-advertise-peer-urls", list(&self.initial_advertise_peer_urls), "");
         let own = self.initial_cluster.as_ref().and_then(|cluster| cluster.urls_of(&self.name));
         let own = own.unwrap_or(&self.initial_advertise_peer_urls);
-        // A member cannot listen at a host's name.
+        // A listen URL needs an IP address, not a host name.
         if own.iter().all(|url| url.ip().is_some()) {
             say("listen-peer-urls", list(own), "");
         }
@@ -132,17 +132,17 @@ pub(crate) struct ServeArgs {
     /// Take a snapshot, which shortens the log, after this many writes
     #[arg(long, value_name = "N", default_value = "10000", value_parser = parse_count::<NonZeroU64>)]
     snapshot_count: NonZeroU64,
-    /// How much the store may take, on disk and in memory together, before the member refuses
-    /// writes and raises an alarm [0: 2 GiB; below 0: no limit]
+    /// The store's quota, for disk and memory together; beyond it the member refuses writes and
+    /// raises an alarm [0: 2 GiB; below 0: no limit]
     #[arg(long, value_name = "BYTES", default_value = "0", allow_negative_numbers = true,
           value_parser = parse_quota)]
     quota_backend_bytes: i64,
-    /// How large the answer to one request may be, at least 2 MiB; a client that asks for more is told
-    /// to ask for fewer keys at once [default: 256 MiB for writes, no limit for reads]
+    /// The maximum size of one response, at least 2 MiB; a request for more is refused [default:
+    /// 256 MiB for writes, no limit for reads]
     #[arg(long, value_name = "BYTES", value_parser = parse_answer_bytes)]
     max_answer_bytes: Option<u64>,
-    /// How much memory the large answers to all reads may take together, at least 2 MiB; they are
-    /// streamed, so each may be larger
+    /// The memory budget of all large read responses together, at least 2 MiB; they are streamed,
+    /// so each may be larger
     #[arg(long, value_name = "BYTES", default_value = "268435456", value_parser = parse_answer_bytes)]
     list_memory_bytes: u64,
     /// Compact automatically, and keep this much history: a number of hours (24), a duration (30m),
@@ -174,7 +174,7 @@ pub(crate) struct ServeArgs {
     /// How often members compare their data
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = parse_duration)]
     compact_hash_check_time: Duration,
-    /// How many entries of the log to keep behind a snapshot, for members that lag a little
+    /// How many log entries to keep before a snapshot's index, for members that lag a little
     /// [default: half of --snapshot-count]
     #[arg(long, value_name = "N", value_parser = parse_number::<u64>)]
     snapshot_catchup_entries: Option<u64>,
@@ -187,7 +187,7 @@ pub(crate) struct ServeArgs {
     /// The cost of the hashes of new passwords, from 4 to 31
     #[arg(long, value_name = "N", default_value = "10", value_parser = parse_number::<u32>)]
     bcrypt_cost: u32,
-    /// Refuse a change of the members that may leave the cluster without a quorum
+    /// Refuse a membership change that may leave the cluster without a quorum
     #[arg(long, value_name = "BOOL", default_value = "true", action = ArgAction::Set)]
     strict_reconfig_check: bool,
     /// Make this member the only one of its cluster, after a majority is lost for good
@@ -236,7 +236,7 @@ pub(crate) fn run(args: &ServeArgs, output: &Output) -> Result<Exit, Error> {
     }
 }
 
-/// Reads the store's quota: 0 stands for the default, and a number below for no limit.
+/// Parses the store's quota: 0 means the default, and a negative number no limit.
 fn parse_quota(text: &str) -> Result<i64, String> {
     text.parse()
         .or_else(|_| parse_bytes(text).map(|bytes| i64::try_from(bytes).unwrap_or(i64::MAX)))
@@ -248,7 +248,7 @@ fn parse_answer_bytes(text: &str) -> Result<u64, String> {
     if bytes < LEAST { Err("give at least 2MiB".to_owned()) } else { Ok(bytes) }
 }
 
-/// Reads a value. An invalid one is refused with a remedy.
+/// Parses a value, and appends the remedy to the error message.
 fn parse<T: FromStr<Err = OptionsError>>(text: &str) -> Result<T, String> {
     text.parse().map_err(|error: OptionsError| match error.remedy() {
         Some(remedy) => format!("{error}; {remedy}"),
@@ -264,7 +264,7 @@ fn retention(args: &ServeArgs) -> Result<Option<Retention>, Error> {
         return Ok(None);
     }
     let hours = hours.map(|hours: u32| Duration::from_secs(u64::from(hours) * 3_600));
-    // etcd starts with a duration in the place of a number of revisions, and counts its nanoseconds.
+    // etcd accepts a duration in revision mode, and takes its nanoseconds as the count.
     let nanoseconds = || {
         let count = u64::try_from(parse_duration(length).ok()?.as_nanos()).ok()?;
         tracing::warn!(
@@ -370,7 +370,7 @@ fn to_options(args: &ServeArgs) -> Result<Options, Error> {
     Ok(options)
 }
 
-/// Options for other commands that found a member; the rest has its defaults.
+/// The server's options for `restore` and `migrate`: `founding`, and defaults for the rest.
 pub(crate) fn founding_options(founding: &FoundingArgs) -> Result<Options, Error> {
     let usual = ServeArgs::augment_args(Command::new("serve")).get_matches_from(["serve"]);
     let usual = ServeArgs::from_arg_matches(&usual).expect("what is needed has a default");

@@ -28,8 +28,8 @@ pub(crate) struct SimArgs {
 }
 
 impl Subject for Scenario {
-    /// A campaign of this size has to reach every mark, and all shipped scenarios together take a few
-    /// minutes.
+    /// A campaign of this size has to reach every mark, and all shipped scenarios together take a
+    /// few minutes.
     const DEFAULT_SEEDS: u64 = 200;
 
     fn find(name: &str) -> Result<Scenario, Error> {

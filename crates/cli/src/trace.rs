@@ -60,9 +60,9 @@ pub(crate) fn run(args: &TraceArgs, output: &Output) -> Exit {
     exit
 }
 
-/// No simulated log is longer; a file with a larger number would only fill the memory.
+/// No simulated log is longer, and a larger index in a file would exhaust memory.
 const LONGEST_LOG: u64 = 1 << 24;
-/// The same limit for servers.
+/// No simulated cluster is larger, and a larger id in a file would exhaust memory.
 const MOST_SERVERS: ServerId = 1 << 10;
 
 struct Found {
@@ -111,7 +111,8 @@ fn step_through(file: &Path) -> Result<Found, Error> {
         let after = shown(&line).map_err(|error| bad(at + 1, error.to_string()))?;
         let after = after.map(|(after, group, since)| {
             let before = groups.insert(id, group.clone());
-            // An uncommitted change of the configuration comes after the committed one.
+            // While a configuration change is uncommitted, the previous configuration is the
+            // committed one.
             let decided = before.filter(|_| since > after.commit).unwrap_or(group);
             (after, decided)
         });
@@ -167,8 +168,8 @@ fn to_event(kind: &Kind) -> Event {
     }
 }
 
-/// The state of a member on this line, with its configuration and the entry from which that is
-/// in force. Clients have other states.
+/// The member's state on this line, its configuration, and the index of that configuration's entry.
+/// `None` for a line without a member's state, such as a client's.
 fn shown(line: &TraceEvent) -> Result<Option<(Shown, Voters, u64)>, serde_json::Error> {
     let Some(state) = line.state.as_ref().filter(|state| state.get("last_index").is_some()) else {
         return Ok(None);
@@ -196,8 +197,8 @@ fn shown(line: &TraceEvent) -> Result<Option<(Shown, Voters, u64)>, serde_json::
     Ok(Some((shown, voters(&state.configuration), state.configuration_index)))
 }
 
-/// `1 2 4 | 1 2 3 + 5`: the voters, in a joint group those of the old one after them, then learners. Nodes
-/// are counted from 0, members from 1.
+/// Parses `1 2 4 | 1 2 3 + 5`: the voters, the outgoing voters of a joint configuration, and the
+/// learners. Node ids start at 0, member ids at 1.
 fn voters(text: &str) -> Voters {
     let voters = text.split(" + ").next().unwrap_or_default();
     let voters = voters.split(" then ").next().unwrap_or_default();
@@ -213,7 +214,7 @@ fn voters(text: &str) -> Voters {
     }
 }
 
-/// A message between members; other messages have no term.
+/// Parses a Raft message; `None` for other messages, which have no term.
 fn to_message(described: &Value) -> Option<Message> {
     let (term, message) = (described["term"].as_u64()?, described.get("raft")?);
     let number = |of: &Value, name: &str| of.get(name).and_then(Value::as_u64).unwrap_or_default();

@@ -17,7 +17,7 @@ use crate::output::{Output, Paint};
 /// The version of the file format. A change of meaning raises it.
 const FORMAT: u32 = 1;
 
-/// A way through a model to a violation.
+/// A path through a model to a violation.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TrailFile {
@@ -28,7 +28,7 @@ pub(crate) struct TrailFile {
     /// The property that is violated after the last step.
     violation: String,
     steps: Vec<String>,
-    /// By parameter.
+    /// The value of each parameter.
     sizes: BTreeMap<String, u8>,
 }
 
@@ -53,7 +53,7 @@ impl TrailFile {
         fs::write(file, text).map_err(|error| Error::unwritable(file, &error))
     }
 
-    /// Reads a file; `None` if it is no counterexample of a model.
+    /// Reads a file; `None` if it is not a model's counterexample.
     pub(crate) fn read(name: &str) -> Result<Option<Self>, Error> {
         // A schedule of the simulator has neither of these fields.
         let is_ours = |text: &String| {
@@ -71,7 +71,7 @@ impl TrailFile {
         Ok(Some(trail))
     }
 
-    /// Follows the way again, and reports whether it still leads to the violation.
+    /// Replays the steps, and reports whether they still lead to the violation.
     pub(crate) fn replay(&self, name: &str, output: &Output) -> Result<Exit, Error> {
         let size = |(name, size): (&String, &u8)| {
             let parameter = Parameter::ALL.into_iter().find(|known| known.to_string() == *name);
@@ -152,7 +152,7 @@ struct ReplayLine<'a> {
     taken: usize,
 }
 
-/// A way through a model, a line each step.
+/// Formats a path through a model, one line per step.
 pub(crate) fn in_words(trail: &Trail) -> String {
     let [start, end] = [&trail.start, &trail.end].map(|state| format!("       {state}\n"));
     start + &numbered(&trail.steps) + &end

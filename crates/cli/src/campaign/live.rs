@@ -1,5 +1,5 @@
-//! Follows a campaign while it runs: it reports failures as soon as they are found, and saves the
-//! progress from time to time. It runs and judges nothing.
+//! Observes a running campaign: reports each failure as soon as it is found, and saves the progress
+//! periodically.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -20,7 +20,7 @@ use crate::program;
 use crate::progress::Progress;
 use crate::units::{count, plural};
 
-/// A campaign saves its progress each time this time has passed, and when it ends.
+/// A campaign saves its progress at this interval, and when it ends.
 const WRITTEN_EACH_NS: u64 = 10_000_000_000;
 
 /// A campaign that begins or resumes.
@@ -29,15 +29,15 @@ pub(crate) struct Campaign<S> {
     pub(crate) options: CampaignOptions<S>,
     /// The results so far.
     pub(crate) report: Report,
-    /// The directory of its files.
+    /// The output directory.
     pub(crate) out: PathBuf,
-    /// The file with its progress, if there is one yet.
+    /// The `campaign.json` with the saved progress, once it exists.
     pub(crate) file: Option<PathBuf>,
-    /// Whether it saves its progress before its first run too.
+    /// Whether to save the progress before the first run too.
     pub(crate) saved_at_once: bool,
 }
 
-/// Follows a campaign.
+/// Prints and saves the progress of a running campaign.
 pub(crate) struct Live<'a, S> {
     campaign: &'a Campaign<S>,
     interrupt: &'a Interrupt,
@@ -45,14 +45,14 @@ pub(crate) struct Live<'a, S> {
     progress: Progress,
     /// The number of scenarios that were reported as done.
     done: usize,
-    /// The scenarios that were reported to go on for a missing mark.
+    /// The scenarios whose extra seeds have been announced.
     announced: BTreeSet<usize>,
     /// The campaign's own file, once it has one.
     file: Option<PathBuf>,
-    /// The campaign's time when it was saved last.
+    /// The campaign's wall time at the last save.
     written_at_ns: u64,
     has_reported_error: bool,
-    /// The outcome of all writes so far.
+    /// [`Exit::Error`] once a failure's files or the final results could not be written.
     exit: Exit,
 }
 
@@ -76,7 +76,7 @@ impl<'a, S: Subject> Live<'a, S> {
         }
     }
 
-    /// Called before the first run. A shard saves its file at once, so that it can be resumed and
+    /// Runs before the first seed. A shard saves its file at once, so that it can be resumed and
     /// merged even if it is killed.
     pub(crate) fn begin(&mut self, report: &Report) {
         if self.file.is_none()
@@ -87,7 +87,7 @@ impl<'a, S: Subject> Live<'a, S> {
         }
     }
 
-    /// Records a run.
+    /// Handles a finished run.
     pub(crate) fn follow(&mut self, report: &mut Report, failed: Option<Failed<S::Schedule>>) {
         match failed {
             None => {}
@@ -166,8 +166,7 @@ impl<'a, S: Subject> Live<'a, S> {
         self.progress.update(seeds, message + doing);
     }
 
-    /// Shrinks a failure, writes it down and reports it. If it cannot be written, it is reported
-    /// all the same.
+    /// Shrinks a failure, writes its files and reports it, even if the files cannot be written.
     fn report_failure(&mut self, report: &mut Report, found: &Found<S::Schedule>) {
         let place = report.failures.len().to_string();
         let doing = if self.campaign.plan.shrink { "shrinking" } else { "writing" };
@@ -175,7 +174,8 @@ impl<'a, S: Subject> Live<'a, S> {
         let mut subjects = self.campaign.options.batches.iter().map(|batch| &batch.scenario);
         let subject = subjects.find(|subject| subject.name() == found.schedule.origin().0);
         let mut limits = subject.map(|subject| subject.limits().shrink).unwrap_or_default();
-        // After an interrupt the user waits for the end, so the schedule is written without shrinking.
+        // After an interrupt the user waits for the end, so the schedule is written without
+        // shrinking.
         if !self.campaign.plan.shrink || self.interrupt.is_raised() {
             limits.reruns = 1;
         }
@@ -202,7 +202,7 @@ impl<'a, S: Subject> Live<'a, S> {
         }
     }
 
-    /// Reports once that nothing can be written.
+    /// Reports the first write error, and ignores later ones.
     fn report_write_error(&mut self, error: &io::Error) {
         if !mem::replace(&mut self.has_reported_error, true) {
             let what = format!("cannot write below {}: {error}", self.campaign.out.display());
@@ -211,8 +211,8 @@ impl<'a, S: Subject> Live<'a, S> {
         }
     }
 
-    /// Whether there is something to save. A single seed that passes has nothing to resume or to show,
-    /// and its file would take the place of the last campaign's.
+    /// Whether there is something to save. A single seed that passes has nothing to resume or to
+    /// show, and its file would hide the last campaign's.
     fn has_results(&self, report: &Report) -> bool {
         self.file.is_some() || self.campaign.plan.seeds != Some(1) || !report.failures.is_empty()
     }
@@ -230,7 +230,7 @@ impl<'a, S: Subject> Live<'a, S> {
         Ok(())
     }
 
-    /// Ends the campaign, and returns the outcome of all writes.
+    /// Saves the results and says how to resume. Returns [`Exit::Error`] if files were not written.
     pub(crate) fn finish(mut self, report: &Report) -> Exit {
         if self.has_results(report)
             && let Err(error) = self.write(report)
@@ -255,7 +255,7 @@ impl<'a, S: Subject> Live<'a, S> {
     }
 }
 
-/// A failure's report, easy to find in a long output. `place` is its number among all failures.
+/// Formats a failure's report so that it stands out in a long output.
 pub(crate) fn report_in_words(report: &impl Display, place: &str, output: &Output) -> String {
     let (text, paint) = (report.to_string(), output.paint());
     let (first, rest) = text.split_once('\n').unwrap_or((&text, ""));

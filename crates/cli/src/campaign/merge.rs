@@ -1,4 +1,4 @@
-//! `--merge`: the sum of several campaigns, which the engine adds up.
+//! `--merge`: reads several campaigns, lets the engine merge them, and prints the result.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::Output;
 
-/// Sums up the campaigns at these paths.
+/// Merges the campaigns at these paths.
 pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
     let (mut files, mut records) = (Vec::new(), Vec::new());
     for path in paths {
@@ -60,7 +60,7 @@ pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
     Ok(Exit::of_campaign(&report))
 }
 
-/// Lists the values that campaigns have, unless all have the same.
+/// Lists the campaigns' distinct values, if there is more than one.
 fn differences(records: &[Record], value: impl Fn(&Record) -> String) -> Option<String> {
     let values: BTreeSet<String> = records.iter().map(value).collect();
     (values.len() > 1).then(|| Vec::from_iter(values).join(", "))

@@ -1,5 +1,5 @@
-//! Begins campaigns and resumes them, for any kind of [`Subject`]. The engine carries out and judges
-//! the runs.
+//! Begins campaigns and resumes them, for any kind of [`Subject`]. The engine carries out and
+//! judges the runs.
 
 mod live;
 mod merge;
@@ -31,26 +31,28 @@ use crate::units::{parse_count, parse_duration, parse_seed, plural};
 /// A campaign ends after this many different failures if no number is given.
 const DEFAULT_MAX_FAILURES: NonZeroUsize = NonZeroUsize::new(10).expect("it is not zero");
 
-/// What a command runs campaigns of. The command's name is [`Schedule::SUBJECT`].
+/// The subject of a command's campaigns: a scenario or a cluster. The command's name is
+/// [`Schedule::SUBJECT`].
 pub(crate) trait Subject: campaign::Subject + Sized + 'static {
-    /// The number of seeds of each when neither a number nor a time is given.
+    /// The number of seeds for each subject without `--seeds` and `--for`.
     const DEFAULT_SEEDS: u64;
 
-    /// The subject that a name or a file on the command line stands for.
+    /// Resolves a name or a path from the command line.
     fn find(name: &str) -> Result<Self, Error>;
 
-    /// The same subject in a campaign that writes to this folder.
+    /// Passes the campaign's output directory to the subject.
     fn writing_to(self, _out: &Path) -> Self {
         self
     }
 }
 
-/// The options of a campaign. The command names its subjects by an argument with the id `scenarios`.
+/// The options of a campaign. The command names its subjects by an argument with the id
+/// `scenarios`.
 #[derive(Debug, Args)]
 pub(crate) struct CampaignArgs {
     /// How many seeds of each scenario to run [default: 200; with --for, no limit]
     ///
-    /// With 200 or more, a scenario that misses a mark which it has to reach goes on until it reaches
+    /// With 200 or more, a scenario that misses a required mark runs extra seeds until it reaches
     /// the mark, up to 2,000 seeds.
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU64>)]
     pub(crate) seeds: Option<NonZeroU64>,
@@ -98,7 +100,7 @@ pub(crate) struct CampaignArgs {
         conflicts_with_all = ["scenarios", "seeds", "from", "seed", "shard", "out"]
     )]
     pub(crate) resume: Option<PathBuf>,
-    /// Run nothing, and sum up the campaigns in these directories, such as all shards of one
+    /// Run nothing, and merge the results in these directories, such as the shards of a campaign
     #[arg(
         long,
         value_name = "DIR",
@@ -114,7 +116,7 @@ pub(crate) struct CampaignArgs {
 /// Turns a name on the command line into a subject, as [`Subject::find`] does.
 type Finder<'a, S> = &'a dyn Fn(&str) -> Result<S, Error>;
 
-/// Runs a campaign and reports on it, or merges some.
+/// Runs a campaign and prints its summary, or merges campaigns.
 pub(crate) fn run<S: Subject>(
     names: Vec<String>,
     find: Finder<'_, S>,
@@ -188,7 +190,7 @@ fn begin<S: Subject>(
         options,
         out: args.out.clone(),
         file: None,
-        // A shard is there to be merged with others.
+        // `--merge` needs a file from every shard.
         saved_at_once: args.shard.is_some(),
     })
 }
@@ -267,9 +269,9 @@ fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// A seed that was not used before. The hasher's keys are random.
+/// Draws a random seed, by way of the hasher's random keys.
 fn fresh_seed() -> Seed {
-    // Short enough to be read out, and far from the largest number.
+    // 48 bits are short to type, and leave many seeds before `u64::MAX`.
     Seed(RandomState::new().hash_one("quorate") >> 16)
 }
 

@@ -1,4 +1,4 @@
-//! The results of a campaign, in words and numbers for people. It counts nothing itself.
+//! Prints the summary of a campaign, as text or JSON.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -8,8 +8,8 @@ use quorate_sim::campaign::{Ended, Finding, Report, ScenarioReport, Shard, Tally
 use crate::output::{Output, Paint};
 use crate::units::{Nanos, count, plural};
 
-/// Prints, for programs, the runs that failed earlier or on other machines; people find them in the
-/// summary.
+/// Prints a JSON line for each run that failed earlier or on another machine. The text summary
+/// lists these runs anyway.
 pub(crate) fn failed_runs(report: &Report, output: &Output) {
     if output.is_json() {
         for (finding, scenario, seed) in report.failed_runs() {
@@ -55,7 +55,7 @@ fn in_words(report: &Report, paint: Paint) -> String {
     text
 }
 
-/// One row for each scenario, and one for their sum.
+/// Writes a table with one row for each scenario, and one for their sum.
 fn scenarios(text: &mut String, report: &Report, total: &Tally, paint: Paint) {
     let row = |name: &str, runs: &Tally, failed: usize| {
         let numbers = [runs.seeds, runs.operations, runs.events, runs.empty_runs(), failed as u64];
@@ -104,7 +104,7 @@ fn counts(numbers: &BTreeMap<String, u64>) -> Vec<(String, String)> {
     numbers.iter().map(|(name, number)| (name.clone(), count(*number))).collect()
 }
 
-/// A title, and names with their numbers in two columns; nothing without entries.
+/// Writes a title and its entries in two columns, or nothing if there are no entries.
 fn section(text: &mut String, title: &str, entries: &[(String, String)]) {
     if entries.is_empty() {
         return;
@@ -125,7 +125,7 @@ fn section(text: &mut String, title: &str, entries: &[(String, String)]) {
     }
 }
 
-/// Each failure with its number of runs, and the command that replays it.
+/// Lists each failure with its number of runs, and the command that replays it.
 fn failures(text: &mut String, report: &Report, paint: Paint) {
     if report.failures.is_empty() {
         return;
@@ -171,7 +171,7 @@ fn pace(text: &mut String, report: &Report, total: &Tally) {
     );
 }
 
-/// The quotient, or 0 if nothing was measured.
+/// Divides by a time; 0 if the time is zero.
 fn per(number: u128, nanos: u128) -> u64 {
     number.checked_div(nanos).map_or(0, |quotient| u64::try_from(quotient).unwrap_or(u64::MAX))
 }

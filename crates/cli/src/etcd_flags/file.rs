@@ -1,6 +1,6 @@
-//! Reads etcd's file of settings as leniently as etcd does.
+//! Reads etcd's YAML config file as leniently as etcd does.
 //!
-//! Its keys are the flags' names, with those about certificates and sockets in sections of their own.
+//! Its keys are the flags' names. Those for certificates and sockets have sections of their own.
 #![expect(clippy::disallowed_methods, reason = "etcd has a file of settings")]
 
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ const DURATIONS: &[&str] = &[
     "-keepalive-min-time",
 ];
 
-/// The sections, and the beginning of the flags that their keys stand for.
+/// Each section, and the prefix that turns its keys into flags.
 const SECTIONS: &[(&str, &str)] = &[
     ("client-transport-security", ""),
     ("peer-transport-security", "peer-"),
@@ -29,7 +29,7 @@ const SECTIONS: &[(&str, &str)] = &[
     ("discovery-config", "discovery-"),
 ];
 
-/// Keys, behind the prefix of their section, whose flags have other names.
+/// The keys, with their section's prefix, whose flags have another name.
 const RENAMED: &[(&str, &str)] = &[
     ("allowed-cn", "client-cert-allowed-cn"),
     ("allowed-hostname", "client-cert-allowed-hostname"),
@@ -43,7 +43,7 @@ const RENAMED: &[(&str, &str)] = &[
 #[derive(Debug, Default)]
 pub(super) struct FileSettings {
     pub(super) given: BTreeMap<String, String>,
-    /// etcd passes over keys that it does not know. Here each has a warning.
+    /// One warning for each unknown key, which etcd would ignore.
     pub(super) warnings: Vec<String>,
 }
 
@@ -65,7 +65,7 @@ pub(super) fn read(file: &Path) -> Result<FileSettings, Error> {
 
 impl FileSettings {
     fn add_all(&mut self, prefix: &str, mut keys: Map<String, Value>) -> Result<(), String> {
-        // YAML's merge key: what it brings in counts less than the mapping's own keys.
+        // YAML's merge key comes first, so that the mapping's own keys override it.
         if let Some(Value::Object(merged)) = keys.remove("<<") {
             self.add_all(prefix, merged)?;
         }
@@ -79,7 +79,7 @@ impl FileSettings {
                 (None, value) => self.add(prefix, &key, &value)?,
             }
         }
-        // A section's keys count more than the same flags outside of it, which etcd does not read.
+        // A section's keys override the same flags at the top level, which etcd does not read.
         sections.into_iter().try_for_each(|(prefix, keys)| self.add_all(prefix, keys))
     }
 
@@ -102,7 +102,7 @@ impl FileSettings {
     }
 }
 
-/// The value as its flag takes it.
+/// Converts a YAML value to the value of a flag.
 fn in_words(name: &str, meaning: Meaning, value: &Value) -> Option<String> {
     Some(match value {
         Value::Bool(is_set) => is_set.to_string(),

@@ -1,25 +1,25 @@
-//! What each of etcd's flags means here. Flags that `quorate serve` has are passed on. A flag
-//! without an effect is accepted, with a warning unless it asks for what is the case anyway. A flag
-//! without which the member would not do its job is refused.
+//! The table of etcd's flags, and how `quorate serve` handles each. It passes on the flags that it
+//! supports. It ignores a flag without an effect, with a warning unless the value matches quorate's
+//! behaviour. It refuses a flag that it cannot safely ignore.
 
 /// How a flag of etcd's is handled.
 #[derive(Clone, Copy)]
 pub(super) enum Meaning {
     /// `quorate serve` has the flag, and it takes a value.
     Ours,
-    /// The same for a flag whose zero stands for its default.
+    /// Like `Supported`, but zero means the default.
     OursUnlessZero,
     /// `quorate serve` has the flag as a switch: `true` sets it.
     Switch,
-    /// The same for a switch that is on unless it is set to `false`.
+    /// Like `Switch`, but on unless it is set to `false`.
     DefaultSwitch,
-    /// The flag has no effect, for the reason given; no value, or one of these, causes no warning.
+    /// The flag has no effect. Holds the values that need no warning, and the reason.
     Idle(&'static [&'static str], &'static str),
-    /// The same for a switch.
+    /// Like `Ignored`, for a switch.
     IdleSwitch(&'static str, &'static str),
-    /// The flag is refused for the reason given, unless it has no value or one of these.
+    /// The flag is refused. Holds the values that are accepted anyway, and the reason.
     Refused(&'static [&'static str], &'static str),
-    /// A flag without an effect, for the reason given, that may or may not have a value.
+    /// The flag has no effect, and its value is optional. Holds the reason.
     Obsolete(&'static str),
     /// A list of experimental features, each on or off.
     FeatureGates,
@@ -213,7 +213,7 @@ impl Meaning {
         let known = FLAGS.iter().find(|(known, _)| *known == name).map(|(_, meaning)| *meaning);
         let ignored = IGNORED_BY_ETCD.contains(&name).then_some(Obsolete("etcd ignores it too"));
         let experimental = || {
-            // Some have become regular flags, named without this prefix.
+            // Some experimental flags have become regular ones, without this prefix.
             let rest = name.strip_prefix("experimental-")?;
             Some(Meaning::of(rest).unwrap_or(Obsolete(NO_EXPERIMENTS)))
         };

@@ -20,19 +20,20 @@ pub(super) struct ConnectionArgs {
     /// Serve the JSON gateway under /v3/
     #[arg(long, value_name = "BOOL", default_value = "true", action = ArgAction::Set)]
     enable_grpc_gateway: bool,
-    /// The hosts that a request of plain HTTP without TLS may name, comma-separated [default: any]
+    /// The allowed Host headers of HTTP requests without TLS, comma-separated [default: any]
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
     host_whitelist: Vec<String>,
-    /// The origins whose pages may use the JSON gateway from a browser, comma-separated [default: any]
+    /// The origins whose pages may use the JSON gateway from a browser, comma-separated [default:
+    /// any]
     #[arg(long, value_name = "ORIGIN", value_delimiter = ',')]
     cors: Vec<String>,
     /// How many connections clients may have; fewer if the process may not open that many files
     #[arg(long, value_name = "N", default_value = "65536", value_parser = parse_count::<NonZeroU32>)]
     max_client_connections: NonZeroU32,
-    /// How many calls one connection of a client may have under way
+    /// How many concurrent calls one client connection may have
     #[arg(long, value_name = "N", default_value = "65536", value_parser = parse_count::<NonZeroU32>)]
     max_concurrent_streams: NonZeroU32,
-    /// Ping a client that has been silent for this long; close its connection if it is of HTTP/1.1
+    /// Ping a client that has been idle for this long; close an idle HTTP/1.1 connection
     #[arg(long, value_name = "DURATION", default_value = "2h", value_parser = parse_duration)]
     grpc_keepalive_interval: Duration,
     /// Close a connection that does not answer a ping within this time
@@ -41,8 +42,8 @@ pub(super) struct ConnectionArgs {
     /// Let other sockets listen at the same ports (SO_REUSEPORT)
     #[arg(long)]
     socket_reuse_port: bool,
-    /// Dial other members from the first address in --initial-advertise-peer-urls that is not of
-    /// loopback, as etcd's feature gate SetMemberLocalAddr does
+    /// Dial other members from the first non-loopback address in --initial-advertise-peer-urls, as
+    /// etcd's feature gate SetMemberLocalAddr does
     #[arg(long)]
     set_member_local_addr: bool,
 }
@@ -50,15 +51,14 @@ pub(super) struct ConnectionArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "TLS")]
 pub(super) struct TlsArgs {
-    /// The certificate for https URLs of --listen-client-urls, in PEM; it may be renewed while the member
-    /// runs
+    /// The certificate for https URLs of --listen-client-urls, in PEM; it may be renewed while the
+    /// member runs
     #[arg(long, value_name = "FILE")]
     cert_file: Option<PathBuf>,
     /// The private key of --cert-file
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// The authorities for clients: each client has to show a certificate that one of them has
-    /// signed
+    /// The CA certificates for clients: each client needs a certificate that one of them has signed
     #[arg(long, value_name = "FILE")]
     trusted_ca_file: Option<PathBuf>,
     /// Require certificates from clients, and log a gRPC client without a token in as the user of
@@ -69,29 +69,29 @@ pub(super) struct TlsArgs {
     /// runs
     #[arg(long, value_name = "FILE")]
     client_crl_file: Option<PathBuf>,
-    /// The common names of which a client's certificate needs one, comma-separated
+    /// The allowed common names of client certificates, comma-separated
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     client_cert_allowed_cn: Vec<String>,
-    /// The hosts of which a client's certificate has to be valid for one, comma-separated
+    /// The allowed host names of client certificates, comma-separated
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
     client_cert_allowed_hostname: Vec<String>,
     /// Make a certificate for https URLs of --listen-client-urls at each start
     #[arg(long)]
     auto_tls: bool,
-    /// The certificate for https URLs of --listen-peer-urls, which the member also shows when it dials
-    /// other members
+    /// The certificate for https URLs of --listen-peer-urls, which the member also presents when it
+    /// dials other members
     #[arg(long, value_name = "FILE")]
     peer_cert_file: Option<PathBuf>,
     /// The private key of --peer-cert-file
     #[arg(long, value_name = "FILE")]
     peer_key_file: Option<PathBuf>,
-    /// Another certificate to show when the member dials other members
+    /// Another certificate to present when the member dials other members
     #[arg(long, value_name = "FILE")]
     peer_client_cert_file: Option<PathBuf>,
     /// The private key of --peer-client-cert-file
     #[arg(long, value_name = "FILE")]
     peer_client_key_file: Option<PathBuf>,
-    /// The authorities for members: each has to show a certificate that one of them has signed
+    /// The CA certificates for members: each needs a certificate that one of them has signed
     /// [default: the system's, for members that this one dials]
     #[arg(long, value_name = "FILE")]
     peer_trusted_ca_file: Option<PathBuf>,
@@ -101,10 +101,10 @@ pub(super) struct TlsArgs {
     /// A list of revoked certificates of members, like --client-crl-file
     #[arg(long, value_name = "FILE")]
     peer_crl_file: Option<PathBuf>,
-    /// The common names of which a member's certificate needs one, comma-separated
+    /// The allowed common names of peer certificates, comma-separated
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     peer_cert_allowed_cn: Vec<String>,
-    /// The hosts of which a member's certificate has to be valid for one, comma-separated
+    /// The allowed host names of peer certificates, comma-separated
     #[arg(long, value_name = "HOST", value_delimiter = ',')]
     peer_cert_allowed_hostname: Vec<String>,
     /// Let a member connect from an address that its certificate does not name
@@ -114,7 +114,8 @@ pub(super) struct TlsArgs {
     /// other members are not verified
     #[arg(long)]
     peer_auto_tls: bool,
-    /// The cipher suites for TLS 1.2, comma-separated [default: those with ECDHE and GCM or ChaCha20]
+    /// The cipher suites for TLS 1.2, comma-separated [default: those with ECDHE and GCM or
+    /// ChaCha20]
     #[arg(long, value_name = "SUITE", value_delimiter = ',')]
     cipher_suites: Vec<String>,
     /// The oldest version of TLS
@@ -143,7 +144,7 @@ impl From<Version> for TlsVersion {
 }
 
 impl ConnectionArgs {
-    /// `peer_urls` are those at which the others reach this member.
+    /// Copies the flags to `settings`. `peer_urls` are this member's advertised peer URLs.
     pub(super) fn apply(&self, settings: &mut Settings, peer_urls: &[Url]) {
         settings.listen_client_http_urls.clone_from(&self.listen_client_http_urls);
         settings.enable_grpc_gateway = self.enable_grpc_gateway;
@@ -182,7 +183,7 @@ impl TlsArgs {
         }
     }
 
-    /// Sets what [`Tls`] has no field for.
+    /// Copies the flags for which [`Tls`] has no field to `settings`.
     pub(super) fn apply(&self, settings: &mut Settings) {
         let clients = &mut settings.client_certificates;
         clients.client_cert_auth = self.client_cert_auth;

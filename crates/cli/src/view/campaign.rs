@@ -13,7 +13,7 @@ const STYLE: &str = ":root{color-scheme:light dark}body{font:14px/1.5 system-ui,
     table{display:block;overflow-x:auto}td.n{text-align:right;font-variant-numeric:tabular-nums}.bar{background:#0072b2;height:.7rem;min-width:1px}\
     article{border-left:4px solid #d55e00;padding-left:.8rem;margin:.8rem 0}.never{color:#d55e00}h2{margin-top:1.6rem}";
 
-/// `from` is the directory of the page, from which links to failures start.
+/// Renders the page. Links to failures are relative to `from`, the page's directory.
 pub(super) fn page(record: &Record, from: &Path) -> String {
     let report = &record.report;
     let total = report.total();
@@ -154,8 +154,8 @@ fn pace(text: &mut String, pace: &[(u64, u64)]) {
     *text += "\"/></svg>";
 }
 
-/// Draws the most frequent first, each with a bar that grows by the logarithm of the number: small
-/// numbers matter as much as large ones.
+/// Draws a bar chart, largest count first. The scale is logarithmic, since small counts matter as
+/// much as large ones.
 fn bars(text: &mut String, counts: &std::collections::BTreeMap<String, u64>) {
     let mut sorted: Vec<_> = counts.iter().collect();
     sorted.sort_by_key(|(_, number)| std::cmp::Reverse(**number));

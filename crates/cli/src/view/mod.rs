@@ -1,5 +1,5 @@
-//! `quorate view`: draws a history or a simulated run as a page that opens from disk, or serves a run
-//! to step through.
+//! `quorate view`: draws a history or a simulated run as a page that opens from disk, or serves a
+//! run to step through.
 
 mod campaign;
 mod travel;
@@ -67,7 +67,8 @@ fn folder_of(named: &Path) -> &Path {
     folder.unwrap_or(named)
 }
 
-/// Says what a folder lacks, and names a run in it if there is one.
+/// The error for a folder without a run or a campaign. It suggests a history below, if there is
+/// one.
 fn nothing_to_show(folder: &Path) -> Error {
     let campaign = format!("quorate sim --out {}", folder.display());
     if !folder.exists() {

@@ -20,7 +20,7 @@ use crate::exit::Exit;
 use crate::output::Output;
 use crate::units::plural;
 
-/// The answer to a request: a page or JSON, or what is wrong with the request.
+/// A content type and a body, or the text of an error.
 type Answer = Result<(&'static str, Vec<u8>), String>;
 
 struct Ran {
@@ -94,7 +94,7 @@ fn answer(request: &Request, schedule: &Arc<Schedule>, runs: &mut BTreeMap<Strin
     }
 }
 
-/// Runs the schedule with some faults off, and others at another time.
+/// Runs the schedule with the faults that the query disables or moves, and caches the run.
 fn variant<'r>(
     asked: &BTreeMap<&str, &str>,
     schedule: &Arc<Schedule>,
@@ -147,8 +147,8 @@ fn page(ran: &Ran) -> std::io::Result<Vec<u8>> {
     Ok(page)
 }
 
-/// The requested step, by its time or as the next one of a kind before or after another; and what
-/// was found there.
+/// Finds the step that the query names: by time, or as the next or previous step of a kind. Returns
+/// it with a description.
 fn step(
     asked: &BTreeMap<&str, &str>,
     trace: &[TraceEvent],
@@ -174,7 +174,7 @@ fn step(
     next.ok_or_else(|| format!("there is no {side} {to}"))
 }
 
-/// The steps after which things of a kind first appear, and what they are.
+/// The steps with an election, a commit or a fault, depending on `kind`, each with a description.
 fn moments(kind: &str, trace: &[TraceEvent]) -> Vec<(u64, Option<String>)> {
     let (mut found, mut struck, mut committed) = (Vec::new(), Vec::new(), 0);
     let mut leads = BTreeMap::new();

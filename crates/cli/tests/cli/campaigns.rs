@@ -98,7 +98,7 @@ fn a_shard_that_is_killed_can_be_merged_and_resumed_however_young_it_is() {
     child.kill().expect("it runs");
     child.wait().expect("it has ended");
     let merged = place.run(&["sim", "--merge", "out"]);
-    // The record may be older than the failure that was told, or know of it.
+    // The saved campaign may or may not include the reported failure.
     assert!(matches!(merged.code, 1 | 3), "{merged:?}");
     assert!(merged.stdout.contains("until it was stopped\n"), "{merged:?}");
     let resumed = place.run(&["sim", "--resume", "--for", "1s"]).expect_code(1);

@@ -273,7 +273,8 @@ fn a_folder_and_a_missing_file_are_refused_with_a_hint() {
     let run_folder = run(["check", &text(dir.path())]).expect_code(2);
     assert!(run_folder.stderr.contains("is a folder"), "{}", run_folder.stderr);
     assert!(run_folder.stderr.contains("no history in it"), "{}", run_folder.stderr);
-    // Jepsen's folder of a test has its history among other files, and its store a link to the last one.
+    // Jepsen's folder of a test has its history among other files, and its store a link to the last
+    // one.
     std::fs::create_dir(dir.path().join("latest")).expect("there is room for a folder");
     write(dir.path(), "latest/history.edn", "");
     let store = run(["check", &text(dir.path())]).expect_code(2).stderr;

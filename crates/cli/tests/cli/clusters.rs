@@ -1,5 +1,5 @@
-//! Tests the examples for clusters: it runs their jobs in the environment that a cluster gives
-//! them.
+//! Runs the Slurm and Kubernetes jobs of `examples/campaigns` in the environment that those
+//! schedulers give them.
 
 use std::env;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Tests `quorate serve` with what deployers write, and under the limits of their machines.
+//! Tests `quorate serve` with the flags of real deployments, and under resource limits.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -128,7 +128,7 @@ fn more_connections_than_files_do_not_end_the_member_which_raises_its_limit_if_i
 fn the_ports_for_peers_and_metrics_refuse_beyond_limits_of_their_own() {
     let folder = TempDir::new().expect("a folder");
     let serving = limited(&folder, "ulimit -n 200");
-    // Sends the first words, and waits for those of the member, which may close at once.
+    // Sends the first bytes, and waits for the member's reply. The member may close at once.
     let open = |field, first: &[u8]| {
         let (mut socket, mut answer) = (connect(&first_url(&serving, field)), [0; 12]);
         let _ = socket.write_all(first).and_then(|()| socket.read_exact(&mut answer));
@@ -139,7 +139,7 @@ fn the_ports_for_peers_and_metrics_refuse_beyond_limits_of_their_own() {
     for field in ["peer_urls", "metrics_urls"] {
         let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
         held.extend((0..10).map(|_| open(field, preface).0));
-        // While the member is refusing one of those, it closes further connections without a word.
+        // While the member is refusing one connection, it closes further ones without a reply.
         #[expect(clippy::disallowed_methods, reason = "a test that waits for a process")]
         let is_refused = (0..400).any(|_| {
             std::thread::sleep(std::time::Duration::from_millis(50));

@@ -17,7 +17,8 @@ fn without_head(shown: &str) -> String {
     shown.split_once('\n').expect("there is more than one line").1.to_owned()
 }
 
-/// A history of the model, in which each operation is written in two events: time, client and the rest.
+/// A history of the model, in which each operation is written in two events: time, client and the
+/// rest.
 fn history(model: &str, events: &[(u64, u64, Value)]) -> String {
     let header = json!({"format": "quorate-history", "version": 1, "model": model, "source": {}});
     let mut lines = vec![header.to_string()];

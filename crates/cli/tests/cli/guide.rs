@@ -1,4 +1,5 @@
-//! Runs the commands of the operator's guide as they stand in `docs/operating`, page after page in one shell.
+//! Runs the commands of the operator's guide as they stand in `docs/operating`, page after page in
+//! one shell.
 //!
 //! With `QUORATE_RELEASED`, the cluster is founded by that program, and upgraded to this one.
 #![expect(
@@ -24,8 +25,8 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 const TOOLS: [&str; 4] = ["bash", "curl", "etcdctl", "openssl"];
 const GUIDE_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The pages in the order of the guide. Behind each stand the test's own commands, which check what the page has
-/// done, and bring about what the next one is for.
+/// The pages in the order of the guide. Each has the test's own commands, which check the page's
+/// effect and prepare the next page.
 const PAGES: [(&str, &str); 7] = [
     (
         "cluster.md",
@@ -105,8 +106,8 @@ fn commands(page: &str) -> String {
     commands
 }
 
-/// Ports that are free at all the guide's addresses. They are below those that the system gives to connections,
-/// which could take one while its member is down.
+/// Ports that are free at all the guide's addresses. They are below those that the system gives to
+/// connections, which could take one while its member is down.
 fn free_ports() -> impl Iterator<Item = String> {
     let is_free = |port: &u16| {
         (1..=4).all(|host| TcpListener::bind((format!("127.0.0.{host}"), *port)).is_ok())
@@ -120,7 +121,7 @@ fn run(script: &str, folder: &Path) -> Option<ExitStatus> {
     let output = File::create(folder.join("guide.log")).expect("the folder can be written");
     let path = env::var_os("PATH").unwrap_or_default();
     let path = env::join_paths([folder.join("bin")].into_iter().chain(env::split_paths(&path)));
-    // No setting of the caller's for etcd, etcdctl, curl or a proxy may count.
+    // The caller's settings for etcd, etcdctl, curl or a proxy must not reach the script.
     let mut shell = Command::new("bash")
         .arg("guide.sh")
         .current_dir(folder)

@@ -130,12 +130,12 @@ impl ClientProcess {
         BufReader::new(self.0.stdout.take().expect("it was piped")).lines()
     }
 
-    /// Its input stays open, so that only the word can end it.
+    /// Standard input stays open, so that only the line `finish` can end the client.
     fn finish(&mut self) {
         self.0.stdin.as_mut().expect("it was piped").write_all(b"finish\n").expect("it reads");
     }
 
-    /// Lets it print so many events and its final round, and returns them all.
+    /// Waits for a number of events and then for the final round, and returns all events.
     fn events(mut self, before_finish: usize) -> Vec<Value> {
         let mut events = self.lines().map(|line| {
             serde_json::from_str(&line.expect("a line of JSON")).expect("a line of JSON")
@@ -155,7 +155,7 @@ impl Drop for ClientProcess {
     }
 }
 
-/// An address of the loopback at which nobody listens, while the socket exists.
+/// A loopback address without a listener, for as long as the socket exists.
 fn closed_port() -> (tokio::net::TcpSocket, String) {
     let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, 1], 0).into()).expect("a free port");

@@ -1,8 +1,8 @@
 //! A data directory of a released version opens whole.
 //!
-//! `written-by-93cae02` has the files of that commit's `quorate serve --snapshot-count 10`, each compressed. A
-//! client put 25 values to four keys, deleted two and compacted at revision 10; then the server was killed. The
-//! expected answers are those that it gave.
+//! `written-by-93cae02` has the files of that commit's `quorate serve --snapshot-count 10`, each
+//! compressed. A client put 25 values to four keys, deleted two and compacted at revision 10; then
+//! the server was killed. The expected answers are those that it gave.
 
 use std::path::Path;
 

@@ -15,7 +15,8 @@ use tempfile::TempDir;
 
 use crate::common::{Run, finish, quorate, write};
 
-/// A node that overwrites its file without a sync, and ends if the file is gone when it starts again.
+/// A node that overwrites its file without a sync, and ends if the file is gone when it starts
+/// again.
 const FORGETFUL: &str = r#"
 length = "1s"
 [nodes]

@@ -232,7 +232,7 @@ pub(crate) fn kv_client(url: &str) -> KvClient<Channel> {
     KvClient::new(client::connect(url, Duration::from_secs(20)).expect("the URL is fine"))
 }
 
-/// The life of a member in which a thousand bytes are written to the same key ten times.
+/// Starts a member, writes a thousand bytes to one key ten times, and stops it.
 fn write_and_stop(data_dir: &Path) {
     let serving = with_snapshots(data_dir);
     let ready: Value = serde_json::from_str(&serving.ready).expect("a line of JSON");
@@ -284,7 +284,7 @@ fn a_member_restarts_if_its_open_store_is_beyond_repair() {
     assert_eq!((revision, value), (11, vec![b'v'; 1000]), "nothing is lost");
 }
 
-/// Revision and value of what [`write_and_stop`] writes, at a server that has said this.
+/// Reads the revision and value of [`write_and_stop`]'s key from the server with this ready line.
 fn read_key(ready: &str) -> (i64, Vec<u8>) {
     let ready: Value = serde_json::from_str(ready).expect("a line of JSON");
     let url = ready["client_urls"][0].as_str().expect("a URL").to_owned();
@@ -344,7 +344,7 @@ fn flip_at_end(file: &Path) {
     }
 }
 
-/// Changes a bit of the first place where a file has these bytes.
+/// Flips a bit in the first occurrence of these bytes in a file.
 #[expect(clippy::disallowed_methods, reason = "a test that damages files")]
 fn flip(file: &Path, what: &[u8]) {
     let mut bytes = std::fs::read(file).expect("it is there");

@@ -25,11 +25,11 @@ use tonic::{Code, Status};
 
 use crate::record::{Outcome, Record};
 
-/// Few keys, so that clients meet.
+/// Few keys, so that clients contend.
 const KEYS: u64 = 5;
 /// The client gives up on an answer after this time.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// Between a refusal and the next attempt.
+/// The wait between a refusal and the next attempt.
 const BACKOFF: Duration = Duration::from_millis(20);
 /// After a write with an unknown outcome, a client sends this many reads before its next write.
 /// Nobody could tell the order of many writes that took effect unseen.
@@ -44,13 +44,13 @@ pub(crate) struct Client {
     id: ClientId,
     chance: ChaCha8Rng,
     urls: Vec<String>,
-    /// The member that is asked.
+    /// The member that gets the requests.
     member: usize,
     connection: Option<KvClient<Channel>>,
     record: Arc<Record>,
     /// The number of values written, so that each value is different.
     values: u64,
-    /// The number of operations for which it still only reads.
+    /// The number of reads before the client writes again.
     wary: u32,
     /// The revision of the last answer.
     revision: i64,
@@ -395,7 +395,7 @@ async fn carry_out_txn(client: &mut KvClient<Channel>, txn: TxnRequest) -> Resul
     });
     let mut answer = Answer::new(answered.header.as_ref(), response);
     if answered.succeeded {
-        // What it read is of this very revision.
+        // The transaction read at this very revision.
         seen.clear();
     }
     answer.seen = seen;

@@ -1,8 +1,8 @@
 //! Kills servers with -9 under load, on a real disk, and judges the clients' history.
 //!
 //! The servers are the real binary, the clients the crate `etcd-client`, the judge `quorate check`.
-//! `QUORATE_KILLS` sets how often servers are killed, `QUORATE_SEED` what clients ask and when
-//! that happens (as far as real time lets it). `QUORATE_RELEASED` names the program from which a cluster
+//! `QUORATE_KILLS` sets how often servers are killed, `QUORATE_SEED` what clients ask and when that
+//! happens (as far as real time lets it). `QUORATE_RELEASED` names the program from which a cluster
 //! is upgraded; without it the upgrade is a rolling restart of this one.
 #![expect(
     clippy::disallowed_methods,
@@ -47,11 +47,11 @@ const PATIENCE_A_KILL: Duration = Duration::from_secs(20);
 /// The faults that strike the servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Befalls {
-    /// They are killed, and start again.
+    /// Servers are killed, and start again.
     Kills,
-    /// One after the other is removed for good and another one let in, with kills between.
+    /// One member after the other is replaced by a new one, with kills in between.
     Changes,
-    /// One after the other begins to run this program: the first as a new member, the others after SIGTERM.
+    /// One member after the other is upgraded: the first as a new member, the others after SIGTERM.
     Upgrade,
 }
 

@@ -30,7 +30,7 @@ struct Member {
     client_url: String,
     peer_url: String,
     cluster: String,
-    /// It has joined the cluster later.
+    /// Whether the member joined an existing cluster.
     joins: bool,
     process: Option<Child>,
 }
@@ -82,7 +82,8 @@ impl Group {
         }
     }
 
-    /// Removes a member from the cluster, and lets another one in at its address, with an empty disk.
+    /// Removes a member from the cluster, and lets another one in at its address, with an empty
+    /// disk.
     pub(crate) async fn replace(&mut self, member: usize) {
         let others = (0..self.0.len()).filter(|other| *other != member);
         let other = others.map(|other| &self.0[other].client_url).next().expect("it is not alone");

@@ -1,6 +1,8 @@
-//! Quantities as people write them: `150ms`, `1.5%`, `64KiB`, and ranges like `100ms..2s`.
+//! The quantities of scenarios and cluster files: `150ms`, `1.5%`, `64KiB`, and ranges like
+//! `100ms..2s`.
 //!
-//! No floating point takes part: a quantity that is no whole number of the smallest unit is refused.
+//! [`quorate_history::units`] parses the values. This module refuses those that would need
+//! rounding.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -9,12 +11,12 @@ use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Visitor};
 
 use crate::{Nanos, Stream};
 
-/// A share in parts per million, between none and all.
+/// A share in parts per million, from 0 to 1,000,000.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ppm(pub u32);
 
 impl Ppm {
-    /// The whole.
+    /// 100 %.
     pub const ALL: Ppm = Ppm(1_000_000);
 
     /// This share of a number, rounded down.
@@ -27,23 +29,23 @@ impl Ppm {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Bytes(pub u64);
 
-/// A measured quantity, which is drawn between a least and a most.
+/// A quantity that can be parsed, and drawn from a range.
 pub trait Quantity: Copy + Ord {
-    /// The kind of quantity, and how to write it.
+    /// The kind of quantity and its syntax, for error messages.
     const HOW: &'static str;
 
-    /// The quantity that a text names, if it names one.
+    /// Parses a quantity; `None` if the text is invalid.
     fn read(text: &str) -> Option<Self>;
 
-    /// A drawn value is a multiple of this, where the least value allows it.
+    /// A drawn value is rounded down to a multiple of this, but not below the range's minimum.
     const GRAIN: u64 = 1;
 
-    /// A TOML number without a unit.
+    /// Converts a TOML number; `None` if the quantity needs a unit.
     fn from_number(_number: u64) -> Option<Self> {
         None
     }
 
-    /// The number of its smallest units.
+    /// The value in the smallest unit.
     fn as_u64(self) -> u64;
 
     /// The inverse of [`Quantity::as_u64`], for numbers between those of two existing values.
@@ -170,9 +172,9 @@ fn amount(text: &str, units: &[(&str, u64)]) -> Option<u64> {
     total.is_multiple_of(scale).then(|| total / scale)
 }
 
-/// A quantity that is drawn anew for each use, from the least to the most, both included.
+/// An inclusive range, from which each use draws a new value.
 ///
-/// Written as one value, or as `LEAST..MOST`.
+/// Written as one value, or as `MIN..MAX`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Within<T> {
     /// The smallest value.
@@ -182,7 +184,7 @@ pub struct Within<T> {
 }
 
 impl<T: Quantity> Within<T> {
-    /// Always this value.
+    /// The range with only this value.
     pub const fn exactly(value: T) -> Within<T> {
         Within { least: value, most: value }
     }
@@ -192,7 +194,7 @@ impl<T: Quantity> Within<T> {
         Within { least, most }
     }
 
-    /// Takes one draw, whatever the bounds.
+    /// Draws a value uniformly. Takes one draw from the stream, whatever the bounds.
     pub fn draw(self, stream: &mut Stream) -> T {
         let (least, most) = (self.least.as_u64(), self.most.as_u64());
         let drawn = least + stream.below((most - least).saturating_add(1));
@@ -226,7 +228,7 @@ impl<T: Quantity> Within<T> {
 }
 
 impl Within<Nanos> {
-    /// This part of both bounds, in whole microseconds.
+    /// Scales both bounds by `part`, rounded down to microseconds.
     #[must_use]
     pub fn scaled(self, part: Ppm) -> Within<Nanos> {
         let scaled = |time: Nanos| Nanos::from_micros(part.of(time.as_nanos()) / 1_000);

@@ -1,9 +1,8 @@
 //! World time, local time and durations, as types that cannot be mixed up.
 //!
-//! Everything is an integer number of nanoseconds: a run must give the same result on every
-//! machine, so no floating point takes part. [`WorldTime`] is the simulator's own time and known to
-//! no process inside the world; [`LocalTime`] is what one node's clock shows, which is all that a
-//! process ever sees. Converting between them is the business of a clock, never of arithmetic.
+//! All are integer nanoseconds, since a run must give the same result on every machine.
+//! [`WorldTime`] is the simulator's own time, which no simulated process sees. [`LocalTime`] is the
+//! reading of one node's clock. Only a clock converts between them.
 
 use std::fmt;
 use std::ops::{Add, AddAssign, Mul};
@@ -18,7 +17,7 @@ use serde::{Deserialize, Serialize};
 pub struct Nanos(u64);
 
 impl Nanos {
-    /// No time at all.
+    /// The zero duration.
     pub const ZERO: Nanos = Nanos(0);
 
     /// A duration of `n` nanoseconds.
@@ -51,7 +50,7 @@ impl Nanos {
         self.0 / 1_000_000
     }
 
-    /// The sum, or the longest duration there is where it would not fit.
+    /// The sum, saturating at the longest duration.
     pub const fn saturating_add(self, other: Nanos) -> Nanos {
         Nanos(self.0.saturating_add(other.0))
     }

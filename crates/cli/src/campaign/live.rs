@@ -52,7 +52,7 @@ pub(crate) struct Live<'a, S> {
     /// The campaign's wall time at the last save.
     written_at_ns: u64,
     has_reported_error: bool,
-    /// [`Exit::Error`] once a failure's files or the final results could not be written.
+    /// [`Exit::Bad`] once a failure's files or the final results could not be written.
     exit: Exit,
 }
 
@@ -230,7 +230,7 @@ impl<'a, S: Subject> Live<'a, S> {
         Ok(())
     }
 
-    /// Saves the results and says how to resume. Returns [`Exit::Error`] if files were not written.
+    /// Saves the results and says how to resume. Returns [`Exit::Bad`] if files were not written.
     pub(crate) fn finish(mut self, report: &Report) -> Exit {
         if self.has_results(report)
             && let Err(error) = self.write(report)

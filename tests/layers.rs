@@ -21,7 +21,11 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("member", &["proto", "raft", "vfs", "wal", "mvcc", "auth"]),
     ("spec", &[]),
     ("models", &["raft", "spec"]),
-    ("server", &["auth", "backup", "disk", "member", "mvcc", "proto", "raft", "vfs", "wal"]),
+    // The server uses only `history::units`.
+    (
+        "server",
+        &["auth", "backup", "disk", "history", "member", "mvcc", "proto", "raft", "vfs", "wal"],
+    ),
     ("page", &["history"]),
     ("record", &["history", "proto"]),
     ("embed", &["disk", "server"]),

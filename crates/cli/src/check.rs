@@ -23,7 +23,7 @@ use crate::input::{self, FormatName, ModelChoice};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::progress::Progress;
-use crate::units::{Nanos, parse_bytes, parse_duration, plural};
+use crate::units::{RoundedNanos, parse_bytes, parse_duration, plural};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -119,7 +119,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
         });
         progress.aside(|| match &judged {
             Ok(judgement) => {
-                report(file, judgement, clock(), output);
+                report(file, judgement, clock().into(), output);
                 if let Some(page) = &args.page
                     && matches!(judgement.verdict(), Verdict::Invalid(_))
                     && !std::mem::replace(&mut is_drawn, true)
@@ -188,19 +188,19 @@ pub(crate) fn check_alone(
     if let Some(reason) = doubt {
         judgement.doubt(reason);
     }
-    report(file, &judgement, start.elapsed(), output);
+    report(file, &judgement, start.elapsed().into(), output);
     let mut tally = Tally::default();
     tally.add(&Ok(judgement));
     Ok(tally.exit())
 }
 
-fn report(file: &Path, judgement: &Judgement, took: Duration, output: &Output) {
+fn report(file: &Path, judgement: &Judgement, took: RoundedNanos, output: &Output) {
     judgement.notes().iter().for_each(|note| output.message(note));
     if output.is_json() {
-        let (file, duration_ns) = (file.display().to_string(), nanos(took).0);
+        let (file, duration_ns) = (file.display().to_string(), took.0);
         output.json(&CheckLine { file, judgement, duration_ns });
     } else {
-        let heading = judgement.heading(output.paint(), Some(&nanos(took)));
+        let heading = judgement.heading(output.paint(), Some(&took));
         output.data(heading + &judgement.details(output.paint()));
     }
 }
@@ -219,11 +219,6 @@ struct CheckLine<'a> {
     #[serde(flatten)]
     judgement: &'a Judgement,
     duration_ns: u64,
-}
-
-/// Saturates at 584 years.
-fn nanos(took: Duration) -> Nanos {
-    Nanos(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX))
 }
 
 /// The number of files for each verdict.

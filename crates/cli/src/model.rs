@@ -28,7 +28,8 @@ use crate::output::{Output, Paint};
 use crate::progress::Progress;
 use crate::trail::{self, TrailFile, name_of};
 use crate::units::{
-    Nanos, count, parse_address, parse_count, parse_duration, parse_number, parse_seed, plural,
+    RoundedNanos, count, parse_address, parse_count, parse_duration, parse_number, parse_seed,
+    plural,
 };
 
 /// More states do not fit in the memory of many machines.
@@ -142,7 +143,7 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
     progress.update(0, format!("{doing} {name}"));
     let report = search(name, &options).map_err(refused)?;
     drop(progress);
-    let took = Nanos(u64::try_from(start.elapsed().as_nanos()).unwrap_or(u64::MAX));
+    let took = RoundedNanos::from(start.elapsed());
     if output.is_json() {
         output.json(&ReportLine::new(&report, took));
     } else {
@@ -257,7 +258,7 @@ struct PropertyLine<'a> {
 }
 
 impl<'a> ReportLine<'a> {
-    fn new(report: &'a Report, took: Nanos) -> Self {
+    fn new(report: &'a Report, took: RoundedNanos) -> Self {
         let property = |property: &'a PropertyReport| PropertyLine {
             name: property.name,
             expectation: expectation(property),
@@ -306,7 +307,7 @@ fn path(property: &PropertyReport) -> Option<Vec<&String>> {
     }
 }
 
-fn in_words(report: &Report, took: Nanos, paint: Paint) -> String {
+fn in_words(report: &Report, took: RoundedNanos, paint: Paint) -> String {
     let size = |(parameter, size): (&Parameter, &u8)| match (parameter, size) {
         (Parameter::Crashes, 1) => "1 crash".to_owned(),
         (Parameter::Elections, 1) => "1 election".to_owned(),

@@ -25,7 +25,7 @@ use crate::output::{Output, Paint};
 use crate::program;
 use crate::progress::Progress;
 use crate::trail::TrailFile;
-use crate::units::{Nanos, parse_count, parse_duration, parse_seed, plural};
+use crate::units::{RoundedNanos, parse_count, parse_duration, parse_seed, plural};
 
 const REPLAY_EXAMPLES: &str = "\
 Examples:
@@ -215,7 +215,7 @@ fn in_words(again: &Again<'_>, paint: Paint) -> String {
     let mut text = format!(
         "scenario {scenario}, seed {seed}: {} in {} of simulated time\n",
         plural(outcome.events, "event"),
-        Nanos(outcome.lived.as_nanos()),
+        RoundedNanos(outcome.lived.as_nanos()),
     );
     match &outcome.failure {
         Some(failure) => {

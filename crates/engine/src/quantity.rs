@@ -1,12 +1,12 @@
 //! The quantities of scenarios and cluster files: `150ms`, `1.5%`, `64KiB`, and ranges like
 //! `100ms..2s`.
 //!
-//! [`quorate_history::units`] parses the values. This module refuses those that would need
-//! rounding.
+//! [`quorate_history::units`] parses the values, with its strict syntax.
 
 use std::fmt;
 use std::marker::PhantomData;
 
+use quorate_history::units::{self, Syntax};
 use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Visitor};
 
 use crate::{Nanos, Stream};
@@ -59,29 +59,8 @@ impl Quantity for Nanos {
     const GRAIN: u64 = 1_000;
 
     fn read(text: &str) -> Option<Nanos> {
-        const UNITS: [(&str, u64); 9] = [
-            ("ns", 1),
-            ("us", 1_000),
-            ("µs", 1_000),
-            ("ms", 1_000_000),
-            ("s", 1_000_000_000),
-            ("min", 60_000_000_000),
-            ("m", 60_000_000_000),
-            ("h", 3_600_000_000_000),
-            ("d", 86_400_000_000_000),
-        ];
-        // The parts of `1h30m` add up.
-        let (mut rest, mut total) = (text.trim(), 0_u64);
-        loop {
-            let unit = rest.find(char::is_alphabetic)?;
-            let next = rest[unit..].find(|letter: char| letter.is_ascii_digit());
-            let (part, after) = rest.split_at(next.map_or(rest.len(), |next| unit + next));
-            total = total.checked_add(amount(part, &UNITS)?)?;
-            if after.is_empty() {
-                return Some(Nanos::from_nanos(total));
-            }
-            rest = after;
-        }
+        let duration = units::parse_duration(text, Syntax::Strict)?;
+        duration.as_nanos().try_into().ok().map(Nanos::from_nanos)
     }
 
     fn as_u64(self) -> u64 {
@@ -97,8 +76,7 @@ impl Quantity for Ppm {
     const HOW: &'static str = "a share in % or ppm, at most 100%, like 1.5% or 200ppm";
 
     fn read(text: &str) -> Option<Ppm> {
-        let ppm = amount(text, &[("%", 10_000), ("ppm", 1)])?;
-        u32::try_from(ppm).ok().filter(|ppm| *ppm <= 1_000_000).map(Ppm)
+        units::parse_ppm(text, Syntax::Strict).map(Ppm)
     }
 
     fn as_u64(self) -> u64 {
@@ -114,16 +92,7 @@ impl Quantity for Bytes {
     const HOW: &'static str = "a size in B, KiB or MiB, like 64KiB";
 
     fn read(text: &str) -> Option<Bytes> {
-        const UNITS: [(&str, u64); 7] = [
-            ("KiB", 1 << 10),
-            ("MiB", 1 << 20),
-            ("GiB", 1 << 30),
-            ("KB", 1_000),
-            ("MB", 1_000_000),
-            ("GB", 1_000_000_000),
-            ("B", 1),
-        ];
-        amount(text, &UNITS).map(Bytes)
+        units::parse_bytes(text, Syntax::Strict).map(Bytes)
     }
 
     fn as_u64(self) -> u64 {
@@ -139,7 +108,7 @@ impl Quantity for u32 {
     const HOW: &'static str = "a whole number, like 5";
 
     fn read(text: &str) -> Option<u32> {
-        amount(text, &[("", 1)]).and_then(|number| u32::try_from(number).ok())
+        units::parse_count(text).and_then(Self::from_number)
     }
 
     fn from_number(number: u64) -> Option<u32> {
@@ -153,23 +122,6 @@ impl Quantity for u32 {
     fn from_u64(number: u64) -> u32 {
         number as u32
     }
-}
-
-/// A decimal number and a unit, as a number of the smallest unit.
-fn amount(text: &str, units: &[(&str, u64)]) -> Option<u64> {
-    let text = text.trim();
-    let (digits, unit) =
-        units.iter().find_map(|(name, unit)| Some((text.strip_suffix(name)?.trim_end(), unit)))?;
-    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
-    let only_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    if whole.is_empty() || !only_digits(whole) || !only_digits(fraction) || digits.ends_with('.') {
-        return None;
-    }
-    let scale = 10_u64.checked_pow(fraction.len() as u32)?;
-    let fraction = if fraction.is_empty() { 0 } else { fraction.parse::<u64>().ok()? };
-    let whole = whole.parse::<u64>().ok()?.checked_mul(scale)?.checked_add(fraction)?;
-    let total = whole.checked_mul(*unit)?;
-    total.is_multiple_of(scale).then(|| total / scale)
 }
 
 /// An inclusive range, from which each use draws a new value.
@@ -242,7 +194,7 @@ impl<T: Quantity> Visitor<'_> for TextOrNumber<T> {
     type Value = Within<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, or a range LEAST..MOST as a string", T::HOW)
+        write!(f, "{}, or a range MIN..MAX as a string", T::HOW)
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Within<T>, E> {
@@ -390,6 +342,7 @@ mod tests {
                 time == 1_500 || time.is_multiple_of(1_000) && (1_500..=1_000_000).contains(&time)
             );
         }
+        assert!(Within::<Nanos>::read("100ms...2s").is_err());
         assert!(Within::<u32>::read("5..3").unwrap_err().contains("is empty; "));
         assert!(Within::<Nanos>::read("1s..2").unwrap_err().contains("'2' is not what"));
     }

@@ -7,6 +7,7 @@
 use std::fmt;
 use std::ops::{Add, AddAssign, Mul};
 
+use quorate_history::units::{ExactNanos, TimeUnit};
 use serde::{Deserialize, Serialize};
 
 /// A length of time in nanoseconds.
@@ -85,7 +86,7 @@ impl Mul<u64> for Nanos {
 
 impl fmt::Display for Nanos {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_human(f, self.0)
+        write!(f, "{}", ExactNanos(self.0))
     }
 }
 
@@ -119,7 +120,7 @@ impl SignedNanos {
 impl fmt::Display for SignedNanos {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.0 < 0 { "-" } else { "+" })?;
-        write_human(f, self.0.unsigned_abs())
+        write!(f, "{}", ExactNanos(self.0.unsigned_abs()))
     }
 }
 
@@ -174,16 +175,10 @@ impl Add<Nanos> for WorldTime {
 }
 
 impl fmt::Display for WorldTime {
-    /// Seconds with as many decimals as are needed, at least three: `2.350 s`.
+    /// Exact seconds, with three, six or nine decimals: `2.350 s`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (seconds, nanos) = (self.0 / 1_000_000_000, self.0 % 1_000_000_000);
-        if nanos.is_multiple_of(1_000_000) {
-            write!(f, "{seconds}.{:03} s", nanos / 1_000_000)
-        } else if nanos.is_multiple_of(1_000) {
-            write!(f, "{seconds}.{:06} s", nanos / 1_000)
-        } else {
-            write!(f, "{seconds}.{nanos:09} s")
-        }
+        let decimals = TimeUnit::SECONDS.exact_decimals(self.0).max(1).next_multiple_of(3);
+        f.write_str(&TimeUnit::SECONDS.format(self.0, decimals))
     }
 }
 
@@ -234,25 +229,6 @@ impl Add<Nanos> for LocalTime {
     fn add(self, after: Nanos) -> LocalTime {
         LocalTime(self.0 + after.0)
     }
-}
-
-/// Writes a duration exactly, in the largest unit of which it is at least one.
-fn write_human(f: &mut fmt::Formatter<'_>, nanos: u64) -> fmt::Result {
-    const UNITS: [(u64, &str); 4] =
-        [(1_000_000_000, "s"), (1_000_000, "ms"), (1_000, "µs"), (1, "ns")];
-    for (unit, name) in UNITS {
-        if nanos < unit {
-            continue;
-        }
-        let (whole, rest) = (nanos / unit, nanos % unit);
-        if rest == 0 {
-            return write!(f, "{whole} {name}");
-        }
-        let width = unit.ilog10() as usize;
-        let decimals = format!("{rest:0width$}");
-        return write!(f, "{whole}.{} {name}", decimals.trim_end_matches('0'));
-    }
-    write!(f, "0 ns")
 }
 
 #[cfg(test)]

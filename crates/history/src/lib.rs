@@ -31,6 +31,7 @@ mod remarks;
 mod sequence;
 mod spelling;
 mod start;
+pub mod units;
 mod unread;
 mod workload;
 mod writer;

@@ -4,6 +4,7 @@ use std::fmt::{self, Display};
 
 use quorate_checker::isolation::IsolationReport;
 use quorate_checker::{Guarantee, Verdict};
+use quorate_history::units::ExactNanos;
 use quorate_history::{Effect, EventKind, History, Model, OperationId, Place, Remarks, Time};
 use quorate_page::Finding;
 use serde::Serialize;
@@ -15,7 +16,7 @@ use crate::explain::Explanation;
 use crate::guarantees;
 use crate::notes::notes;
 use crate::proof::Proof;
-use crate::text::{Exactly, Paint, plural, sentence};
+use crate::text::{Paint, plural, sentence};
 
 /// The result for one history. It displays as the report of `quorate check`, and serializes as the
 /// fields of its JSON.
@@ -250,7 +251,7 @@ impl ValidUntil {
         let events = plural(self.events as u64, "event");
         let time = match self.place {
             Some(Place { is_timed: false, .. }) => String::new(),
-            _ => format!(", at {}", Exactly(self.time.0)),
+            _ => format!(", at {}", ExactNanos(self.time.0)),
         };
         match self.place {
             Some(Place { line, .. }) => format!("{events}, before line {line}{time}"),

@@ -66,22 +66,6 @@ pub fn plural(number: u64, noun: &str) -> String {
     format!("{} {noun}{ending}", count(number))
 }
 
-/// A time in nanoseconds, in the largest unit that shows it exactly without additional digits.
-pub(crate) struct Exactly(pub(crate) u64);
-
-impl fmt::Display for Exactly {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (unit, name, digits) = match self.0 {
-            1_000_000_000.. => (1_000_000_000, "s", 9),
-            1_000_000.. => (1_000_000, "ms", 6),
-            1_000.. => (1_000, "µs", 3),
-            _ => (1, "ns", 0),
-        };
-        let text = format!("{}.{:0digits$}", self.0 / unit, self.0 % unit);
-        write!(f, "{} {name}", text.trim_end_matches('0').trim_end_matches('.'))
-    }
-}
-
 /// Makes a sentence, with a capital letter and a full stop.
 pub(crate) fn sentence(prefix: &str, text: &str) -> String {
     let mut letters = text.chars();
@@ -122,18 +106,5 @@ mod tests {
         }
         assert_eq!(plural(1, "operation"), "1 operation");
         assert_eq!(plural(2_000, "file"), "2,000 files");
-    }
-
-    #[test]
-    fn moments_are_shown_with_every_digit_that_they_have() {
-        for (nanos, text) in [
-            (0, "0 ns"),
-            (70, "70 ns"),
-            (210_000, "210 µs"),
-            (12_304_050_000, "12.30405 s"),
-            (4_000_000_010, "4.00000001 s"),
-        ] {
-            assert_eq!(Exactly(nanos).to_string(), text);
-        }
     }
 }

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_history::units::TimeUnit;
 use quorate_history::{EventKind, History, Op, OperationId, Place, Step};
 use quorate_page::Wording;
 use serde::Serialize;
@@ -191,25 +192,16 @@ fn span(from: Option<u32>, to: Option<u32>) -> String {
 fn times(rows: &[Row]) -> Vec<String> {
     let times: BTreeSet<u64> =
         rows.iter().filter(|row| !row.is_start).map(|row| row.invoked).collect();
-    let (unit, name, digits) = match times.last().copied().unwrap_or(0) {
-        1_000_000_000.. => (1_000_000_000, "s", 9),
-        1_000_000.. => (1_000_000, "ms", 6),
-        1_000.. => (1_000, "µs", 3),
-        _ => (1, "ns", 0),
-    };
-    let format_time = |time: u64, decimals: usize| {
-        let part = format!("{:0digits$}", time % unit);
-        let point = if decimals > 0 { "." } else { "" };
-        format!("{}{point}{} {name}", time / unit, &part[..decimals])
-    };
+    let unit = TimeUnit::fitting(times.last().copied().unwrap_or(0));
+    let digits = unit.max_decimals();
     let decimals = (0..=digits).step_by(3).find(|&decimals| {
         let distinct: BTreeSet<String> =
-            times.iter().map(|time| format_time(*time, decimals)).collect();
+            times.iter().map(|time| unit.format(*time, decimals)).collect();
         distinct.len() == times.len()
     });
     let decimals = decimals.unwrap_or(digits);
     let format_time =
-        |row: &Row| if row.is_start { String::new() } else { format_time(row.invoked, decimals) };
+        |row: &Row| if row.is_start { String::new() } else { unit.format(row.invoked, decimals) };
     rows.iter().map(format_time).collect()
 }
 

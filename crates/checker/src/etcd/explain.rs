@@ -4,6 +4,7 @@
 
 use std::fmt::Write;
 
+use quorate_history::units::ExactNanos;
 use quorate_history::{
     Compare, CompareTarget, Data, EtcdOp, KeyValue, LeaseId, OperationId, Relation, Watch,
 };
@@ -78,9 +79,9 @@ pub(super) fn violation(finding: &Finding<'_>) -> Violation {
                 "{} was answered at {}, while {} had the name: nobody was asked to delete its key, and its \
                  lease was not over, before {}",
                 name(later),
-                moment(*answered_at),
+                ExactNanos(*answered_at),
                 name(earlier),
-                moment(*until)
+                ExactNanos(*until)
             );
             about(Guarantee::Exclusion, message, [later.id, earlier.id])
         }
@@ -510,8 +511,8 @@ fn of_lease(id: OperationId, lease: LeaseId, fault: LeaseFault) -> Violation {
             format!(
                 "was told at {} that lease {lease} is gone, which nobody had revoked and which was to live \
                  until {} at least",
-                moment(told_at),
-                moment(lives_until)
+                ExactNanos(told_at),
+                ExactNanos(lives_until)
             )
         }
     };
@@ -528,11 +529,11 @@ fn of_lease_end(end: &LeaseEnd<'_>) -> Violation {
                 "lease {lease} ended early: {attached} was gone when {} was answered at {}, but nobody had \
                  revoked the lease, which was to live until {} at least",
                 name(seen),
-                moment(*seen_at),
-                moment(*lives_until)
+                ExactNanos(*seen_at),
+                ExactNanos(*lives_until)
             );
             if let Some((id, at)) = renewed {
-                let _ = write!(message, ": operation {id} had renewed it at {}", moment(*at));
+                let _ = write!(message, ": operation {id} had renewed it at {}", ExactNanos(*at));
             } else if let Some(id) = granted {
                 let _ = write!(message, ": operation {id} had granted it");
             }
@@ -578,18 +579,6 @@ pub(super) fn with_suspects(violation: Violation, suspects: &[Named<'_>]) -> Vio
         told.join(", or without that of ")
     );
     about(guarantee, message, operations.into_iter().chain(suspects.iter().map(|it| it.id)))
-}
-
-/// A time of so many nanoseconds, exactly, in the largest unit that it fills.
-fn moment(time: u64) -> String {
-    let (unit, name, digits) = match time {
-        1_000_000_000.. => (1_000_000_000, "s", 9),
-        1_000_000.. => (1_000_000, "ms", 6),
-        1_000.. => (1_000, "µs", 3),
-        _ => return format!("{time} ns"),
-    };
-    let text = format!("{}.{:0digits$}", time / unit, time % unit);
-    format!("{} {name}", text.trim_end_matches('0').trim_end_matches('.'))
 }
 
 fn of_compactions(fault: &CompactionFault<'_>) -> Violation {

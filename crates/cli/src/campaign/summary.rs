@@ -6,7 +6,7 @@ use std::fmt::Write;
 use quorate_sim::campaign::{Ended, Finding, Report, ScenarioReport, Shard, Tally};
 
 use crate::output::{Output, Paint};
-use crate::units::{Nanos, count, plural};
+use crate::units::{RoundedNanos, count, plural};
 
 /// Prints a JSON line for each run that failed earlier or on another machine. The text summary
 /// lists these runs anyway.
@@ -154,9 +154,9 @@ fn pace(text: &mut String, report: &Report, total: &Tally) {
     let _ = writeln!(
         text,
         "\n{} simulated in {} ({} of processor time): {times} real time",
-        Nanos(virtual_ns),
-        Nanos(wall),
-        Nanos(cpu),
+        RoundedNanos(virtual_ns),
+        RoundedNanos(wall),
+        RoundedNanos(cpu),
     );
     let each_second = |number: u64| per(u128::from(number) * 1_000_000_000, cpu.into());
     let schedules = match each_second(total.seeds) {

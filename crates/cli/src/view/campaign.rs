@@ -6,7 +6,7 @@ use std::path::Path;
 
 use quorate_sim::campaign::{Finding, Record, Tally};
 
-use crate::units::{Nanos, count, plural};
+use crate::units::{RoundedNanos, count, plural};
 
 const STYLE: &str = ":root{color-scheme:light dark}body{font:14px/1.5 system-ui,sans-serif;max-width:70rem;margin:1rem auto;\
     padding:0 1rem}table{border-collapse:collapse;margin:.3rem 0 1rem}td,th{padding:.1rem .8rem .1rem 0;text-align:left}\
@@ -28,9 +28,9 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
         plural(total.seeds, "schedule"),
         report.from,
         escaped(&record.program.to_string()),
-        Nanos(u64::try_from(total.virtual_ns).unwrap_or(u64::MAX)),
-        Nanos(report.wall_ns),
-        Nanos(total.cpu_ns),
+        RoundedNanos(u64::try_from(total.virtual_ns).unwrap_or(u64::MAX)),
+        RoundedNanos(report.wall_ns),
+        RoundedNanos(total.cpu_ns),
     );
     report.failures.iter().for_each(|finding| failure(&mut text, finding, from));
 
@@ -140,7 +140,7 @@ fn pace(text: &mut String, pace: &[(u64, u64)]) {
          <svg viewBox=\"0 0 600 80\" width=\"100%\" height=\"80\" preserveAspectRatio=\"none\" role=img \
          aria-label=\"Schedules a second\"><polyline fill=none stroke=#0072b2 stroke-width=2 \
          vector-effect=non-scaling-stroke points=\"",
-        Nanos((ends * 1e9) as u64),
+        RoundedNanos((ends * 1e9) as u64),
         most.1,
     );
     for (at, speed) in speeds {

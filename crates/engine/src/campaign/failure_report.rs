@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use quorate_history::units::TimeUnit;
 use serde_json::{Value, json};
 
 use super::{Artifacts, Failure, FailureKind, Program, Schedule};
@@ -88,8 +89,7 @@ pub struct Happening {
 
 impl fmt::Display for Happening {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let micros = self.at.as_nanos() / 1_000;
-        write!(f, "{:>3}.{:06} s  {}", micros / 1_000_000, micros % 1_000_000, self.text)
+        write!(f, "{:>12}  {}", TimeUnit::SECONDS.format(self.at.as_nanos(), 6), self.text)
     }
 }
 

@@ -8,6 +8,8 @@ mod weights;
 
 use std::fmt;
 
+use quorate_history::units::TimeUnit;
+
 use self::links::Links;
 use self::sentence::Sentence;
 pub use self::sentence::message_in_words;
@@ -38,8 +40,7 @@ pub struct ExplainedStep {
 impl fmt::Display for Explanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.steps.iter().try_for_each(|ExplainedStep { time, text, .. }| {
-            let micros = time / 1_000;
-            writeln!(f, "  {:>3}.{:06} s  {text}", micros / 1_000_000, micros % 1_000_000)
+            writeln!(f, "  {:>12}  {text}", TimeUnit::SECONDS.format(*time, 6))
         })
     }
 }

@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use quorate_history::units::{Syntax, parse_duration};
+
 /// The kind of tokens that clients get when they log in.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum LoginTokens {
@@ -64,27 +66,9 @@ impl FromStr for LoginTokens {
 
 /// Reads a duration as Go writes it: `90s`, `1h30m`, `1.5h`.
 fn duration(text: &str) -> Result<Duration, String> {
-    let is_of_number = |c: char| c.is_ascii_digit() || c == '.';
-    let read = || {
-        let (mut rest, mut sum) = (text, Duration::ZERO);
-        while !rest.is_empty() {
-            let (number, after) = rest.split_at(rest.find(|c| !is_of_number(c))?);
-            let (unit, after) = after.split_at(after.find(is_of_number).unwrap_or(after.len()));
-            let seconds = match unit {
-                "ns" => 1e-9,
-                "us" | "µs" => 1e-6,
-                "ms" => 1e-3,
-                "s" => 1.0,
-                "m" => 60.0,
-                "h" => 3_600.0,
-                _ => return None,
-            };
-            let part = Duration::try_from_secs_f64(number.parse::<f64>().ok()? * seconds).ok()?;
-            (rest, sum) = (after, sum.checked_add(part)?);
-        }
-        Some(sum).filter(|sum| !sum.is_zero())
-    };
-    read().ok_or_else(|| format!("'{text}' is no time; write 90s, 10m or 1h30m"))
+    parse_duration(text, Syntax::Lenient)
+        .filter(|ttl| !ttl.is_zero())
+        .ok_or_else(|| format!("'{text}' is no time; write 90s, 10m or 1h30m"))
 }
 
 #[cfg(test)]
@@ -100,10 +84,12 @@ mod tests {
             ("1h0m5s", 3_605),
             ("1.5h", 5_400),
             ("2000ms", 2),
+            (".5h", 1_800),
+            ("1d", 86_400),
         ] {
             assert_eq!(duration(text), Ok(Duration::from_secs(seconds)), "{text}");
         }
-        for text in ["", "0s", "5", "m", "1h30", "1d", "-5s", "5µ", "99999999999999999999s"] {
+        for text in ["", "0s", "5", "m", "1h30", "1w", "-5s", "5µ", "99999999999999999999s"] {
             assert!(duration(text).is_err(), "{text}");
         }
     }

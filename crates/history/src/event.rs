@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 use crate::error::Problem;
-use crate::sequence::Sequence;
+use crate::well_formed::Sequence;
 use crate::{
     ClientId, EtcdOp, EtcdResult, KvOp, KvResult, OperationId, RegisterOp, RegisterResult, Time,
     WatchResponse,

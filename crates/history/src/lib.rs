@@ -10,55 +10,46 @@
 //! writes them. `consistency`, `workload` and `certificate` have the types that the checker and the
 //! verifier share. [`units`] parses and formats durations and sizes for all crates.
 
-mod answer;
-mod auth;
 mod certificate;
 mod consistency;
 mod data;
 mod error;
-mod etcd;
 mod event;
-mod fields;
 mod ids;
 mod import;
-mod kv;
-mod order;
-mod quick;
+mod initial_values;
+mod models;
 mod reader;
 mod recorder;
-mod register;
-mod remarks;
-mod sequence;
 mod spelling;
-mod start;
 pub mod units;
-mod unread;
+mod well_formed;
 mod workload;
 mod writer;
 
-pub use answer::{
-    DeleteRangeResponse, EtcdResponse, EtcdResult, KeyValue, LeaseResponse, LockResponse,
-    PutResponse, RangeResponse, TxnResponse, WatchEvent, WatchEventKind, WatchResponse,
-};
-pub use auth::{Allows, AuthChange};
 pub use certificate::{Certificate, Effect};
 pub use consistency::{Consistency, Isolation, Precedence};
 pub use data::{Data, Value};
 pub use error::{Problem, ReadError};
-pub use etcd::{
-    AlarmAction, AlarmKind, Compare, CompareTarget, DeleteRange, EtcdOp, Put, Range, Relation,
-    Sort, SortOrder, SortTarget, Txn, Watch, WatchFilter,
-};
 pub use event::{Event, EventKind, Header, History, Model, Op, OpResult, Place, Step};
 pub use ids::{ClientId, LeaseId, MemberId, OperationId, Revision, Term, Time, Version};
 pub use import::{FileFormat, ReportError, ReportFile};
-pub use kv::{KvOp, KvResult};
+pub use models::etcd_auth::{Allows, AuthChange};
+pub use models::etcd_requests::{
+    AlarmAction, AlarmKind, Compare, CompareTarget, DeleteRange, EtcdOp, Put, Range, Relation,
+    Sort, SortOrder, SortTarget, Txn, Watch, WatchFilter,
+};
+pub use models::etcd_responses::{
+    DeleteRangeResponse, EtcdResponse, EtcdResult, KeyValue, LeaseResponse, LockResponse,
+    PutResponse, RangeResponse, TxnResponse, WatchEvent, WatchEventKind, WatchResponse,
+};
+pub use models::kv::{KvOp, KvResult};
+pub use models::register::{RegisterOp, RegisterResult};
 pub use reader::Reader;
 #[doc(hidden)]
 pub use reader::in_both_ways;
+pub use reader::remarks::Remarks;
 pub use recorder::Recorder;
-pub use register::{RegisterOp, RegisterResult};
-pub use remarks::Remarks;
 #[doc(hidden)]
 pub use spelling::closest;
 pub use workload::WorkloadKind;

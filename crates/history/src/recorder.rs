@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value as Json};
 
-use crate::sequence::answers;
+use crate::well_formed::answers;
 use crate::{
     ClientId, EtcdOp, Event, EventKind, Header, History, Model, Op, OpResult, OperationId, Step,
     Time, WatchResponse,

@@ -5,7 +5,7 @@
 
 use super::edn::Forms;
 use super::events::{Event, Type, events_of, of_clients, sort};
-use super::transactions::{self, Transactions};
+use super::workloads::transactions::{self, Transactions};
 use super::{Fault, Import, workloads};
 use crate::History;
 use crate::workload::NO_REAL_TIME;

@@ -1,8 +1,8 @@
 //! The parts of a transaction, as Elle and Knossos write them.
 
 use super::Fault;
+use super::canonical_values::key;
 use super::edn::{Form, Kind};
-use super::values::key;
 use crate::Data;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -4,23 +4,14 @@
 //! translates its operations. An event that fits no model is refused, never dropped or altered: a
 //! verdict has to cover what happened.
 
-mod bank;
-mod counters;
+mod canonical_values;
 mod edn;
+mod etcd_report;
 mod events;
-mod fifo_queues;
 mod jepsen_edn;
 mod jepsen_log;
 mod micro_ops;
-mod mutex;
 mod porcupine;
-mod queues;
-mod register;
-mod report;
-mod sets;
-mod transactions;
-mod unique_ids;
-mod values;
 mod workloads;
 
 #[cfg(test)]
@@ -30,12 +21,12 @@ use std::io::{BufRead, Read};
 
 use serde_json::{Map, Value as Json, json};
 
-pub use report::{ReportError, ReportFile};
+pub use etcd_report::{ReportError, ReportFile};
 
 use edn::Forms;
 
 use crate::error::{Problem, ReadError};
-use crate::start::ShownStart;
+use crate::initial_values::ShownStart;
 use crate::workload::NOT_JUDGED;
 use crate::{History, Remarks, Value, WorkloadKind};
 
@@ -210,7 +201,7 @@ impl History {
     /// The first input that is invalid or that the model cannot express, with its file and
     /// location.
     pub fn read_report(files: &[ReportFile], name: &str) -> Result<Self, ReportError> {
-        report::read(files, FileFormat::EtcdReport.source(name))
+        etcd_report::read(files, FileFormat::EtcdReport.source(name))
     }
 }
 

@@ -1,9 +1,9 @@
 //! The `kv` histories among Porcupine's test data: puts, appends and gets of strings. They look
 //! like Jepsen's, with the key beside the value.
 
+use super::canonical_values::key;
 use super::edn::{Form, Forms};
 use super::events::{Event, Workload, events_of};
-use super::values::key;
 use super::{Fault, Import};
 use crate::{Data, History, KvOp, KvResult, Model, Op, OpResult};
 

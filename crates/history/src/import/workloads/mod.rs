@@ -1,17 +1,27 @@
 //! Jepsen's workloads, one in each submodule. This module detects a history's workload from its
 //! functions and read values, and picks the translation.
 
-use super::bank::Bank;
-use super::counters::{self, Counters};
+mod bank;
+mod counters;
+mod fifo_queues;
+mod mutex;
+mod queues;
+mod register;
+mod sets;
+pub(super) mod transactions;
+mod unique_ids;
+
+use self::bank::Bank;
+use self::counters::Counters;
+use self::fifo_queues::FifoQueues;
+use self::mutex::Mutex;
+use self::register::Register;
+use self::sets::Sets;
+use self::transactions::{SingleRegisters, Transactions};
+use self::unique_ids::UniqueIds;
 use super::events::{Event, Type, of_clients};
-use super::fifo_queues::FifoQueues;
 use super::micro_ops::is_transaction;
-use super::mutex::Mutex;
-use super::register::Register;
-use super::sets::Sets;
-use super::transactions::{self, SingleRegisters, Transactions};
-use super::unique_ids::UniqueIds;
-use super::{Fault, Import, queues};
+use super::{Fault, Import};
 use crate::workload::NEVER_DEQUEUED;
 use crate::{History, WorkloadKind};
 

@@ -6,9 +6,9 @@ use std::fmt;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, Visitor};
 
-use crate::fields::{ResultFields, answer};
-use crate::sequence::Sequence;
-use crate::unread::is_observed;
+use super::misspelt_fields::is_observed;
+use super::result_fields::{ResultFields, answer};
+use crate::well_formed::Sequence;
 use crate::{ClientId, Event, EventKind, Model, Op, OpResult, OperationId, Step, Time};
 
 /// Parses a line; `None` if it needs the general parser.

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::misspelt_fields::{asks_something, is_observed, shows_state};
 use crate::event::{Event, EventKind, Step};
-use crate::sequence::Sequence;
-use crate::unread::{asks_something, is_observed, shows_state};
+use crate::well_formed::Sequence;
 use crate::{History, Op, OpResult, Value};
 
 /// The maximum number of entries in [`Remarks::unknown_fields`].

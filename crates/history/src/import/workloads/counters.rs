@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::Fault;
-use super::edn::{Form, Kind};
-use super::events::{Event, Type, Workload};
-use super::values::key;
+use crate::import::Fault;
+use crate::import::canonical_values::key;
+use crate::import::edn::{Form, Kind};
+use crate::import::events::{Event, Type, Workload};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const COUNTER: Data = Data::short(b"counter");

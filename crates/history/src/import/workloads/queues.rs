@@ -11,10 +11,10 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use super::Fault;
-use super::edn::{Form, Kind};
-use super::events::{Event, Type, Workload};
-use super::values::{canonical, key};
+use crate::import::Fault;
+use crate::import::canonical_values::{canonical, key};
+use crate::import::edn::{Form, Kind};
+use crate::import::events::{Event, Type, Workload};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const QUEUED: Data = Data::short(b"queued");

@@ -9,10 +9,10 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use super::Fault;
-use super::edn::{Form, Kind};
-use super::events::{Event, Type, Workload};
-use super::values::{ListWriter, element, key};
+use crate::import::Fault;
+use crate::import::canonical_values::{ListWriter, element, key};
+use crate::import::edn::{Form, Kind};
+use crate::import::events::{Event, Type, Workload};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult};
 
 const SET: Data = Data::short(b"set");

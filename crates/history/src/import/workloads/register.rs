@@ -4,10 +4,10 @@
 //! Since `v` may be a pair itself, the invocations of the whole history decide which of these it
 //! is.
 
-use super::Fault;
-use super::edn::{Form, Kind};
-use super::events::{Event, Type, Workload, of_clients};
-use super::values::{canonical, key, scalar};
+use crate::import::Fault;
+use crate::import::canonical_values::{canonical, key, scalar};
+use crate::import::edn::{Form, Kind};
+use crate::import::events::{Event, Type, Workload, of_clients};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 /// The key of the register in a test with only one.

@@ -5,10 +5,10 @@
 
 use serde_json::Value as Json;
 
-use crate::answer::is_bare;
-use crate::fields::{ResultFields, answer};
-use crate::sequence::Sequence;
+use super::result_fields::{ResultFields, answer};
+use crate::models::etcd_responses::is_bare;
 use crate::spelling::{closest, nearest};
+use crate::well_formed::Sequence;
 use crate::{
     DeleteRangeResponse, EtcdOp, EtcdResponse, Event, EventKind, KvOp, KvResult, Op, OpResult,
     RangeResponse, RegisterOp, Step, Txn, TxnResponse,

@@ -1,9 +1,9 @@
 //! Jepsen's tests of id generators. A `:generate` gets its id from the key `generate`. The
 //! workload's own rules judge the ids, not those of the model `kv`.
 
-use super::Fault;
-use super::events::{Event, Workload};
-use super::values::ListWriter;
+use crate::import::Fault;
+use crate::import::canonical_values::ListWriter;
+use crate::import::events::{Event, Workload};
 use crate::{KvOp, KvResult, Model, Op, OpResult};
 
 #[derive(Default)]

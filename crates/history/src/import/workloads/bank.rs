@@ -2,10 +2,10 @@
 //! gets `a=3 b=7` from the key `read`. The workload's own rules judge them, not those of the model
 //! `kv`.
 
-use super::Fault;
-use super::edn::{Form, Kind};
-use super::events::{Event, Type, Workload, of_clients};
-use super::values::element;
+use crate::import::Fault;
+use crate::import::canonical_values::element;
+use crate::import::edn::{Form, Kind};
+use crate::import::events::{Event, Type, Workload, of_clients};
 use crate::{KvOp, KvResult, Model, Op, OpResult};
 
 pub(super) struct Bank;

@@ -3,11 +3,11 @@
 //! independent queue follows in the key, after a space. The workload's own rules judge them, not
 //! those of the model `kv`.
 
-use super::Fault;
-use super::edn::Form;
-use super::events::{Event, Type, Workload, of_clients};
 use super::queues::taken;
-use super::values::{ListWriter, canonical};
+use crate::import::Fault;
+use crate::import::canonical_values::{ListWriter, canonical};
+use crate::import::edn::Form;
+use crate::import::events::{Event, Type, Workload, of_clients};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult};
 
 pub(super) struct FifoQueues {

@@ -4,12 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use super::Fault;
-use super::edn::{Form, Kind};
-use super::events::{Event, Type, Workload, of_clients};
-use super::micro_ops::{Function, MicroOp, is_transaction};
 use super::register::Values;
-use super::values::{ListWriter, canonical, key};
+use crate::import::Fault;
+use crate::import::canonical_values::{ListWriter, canonical, key};
+use crate::import::edn::{Form, Kind};
+use crate::import::events::{Event, Type, Workload, of_clients};
+use crate::import::micro_ops::{Function, MicroOp, is_transaction};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult, RegisterOp, RegisterResult, WorkloadKind};
 
 fn micro_ops<'a>(
@@ -37,7 +37,7 @@ fn all_micro_ops<'a>(events: &[Event<'a>]) -> impl Iterator<Item = MicroOp<'a>> 
 }
 
 /// Detects the workload from the transactions' writes, if there are any.
-pub(super) fn workload_by_writes(events: &[Event<'_>]) -> Option<WorkloadKind> {
+pub(in crate::import) fn workload_by_writes(events: &[Event<'_>]) -> Option<WorkloadKind> {
     let has = |f| all_micro_ops(events).any(|op| op.f == f);
     if has(Function::Append) {
         return Some(WorkloadKind::ListAppend);
@@ -74,20 +74,20 @@ pub(super) fn are_long_fork(events: &[Event<'_>]) -> bool {
 }
 
 /// Whether some transaction has several operations, or none.
-pub(super) fn are_joint(events: &[Event<'_>]) -> bool {
+pub(in crate::import) fn are_joint(events: &[Event<'_>]) -> bool {
     let mut invocations = of_clients(events).filter(|event| event.kind == Type::Invoke);
     invocations.any(|event| event.value.tuple::<1>().is_none())
 }
 
 /// Whether these are transactions of Elle, which writes `:r` and `:w` where Knossos writes `:read`
 /// and `:write`.
-pub(super) fn are_of_elle(events: &[Event<'_>]) -> bool {
+pub(in crate::import) fn are_of_elle(events: &[Event<'_>]) -> bool {
     let first = of_clients(events).find_map(|event| event.value.items().next());
     first.and_then(Form::tuple).is_some_and(|[f, _, _]| matches!(f.word(), Some("r" | "w")))
 }
 
 /// Transactions in the model `kv`.
-pub(super) struct Transactions {
+pub(in crate::import) struct Transactions {
     workload: WorkloadKind,
     /// If false, each transaction has one operation, and becomes that operation.
     are_joint: bool,
@@ -97,7 +97,7 @@ pub(super) struct Transactions {
 }
 
 impl Transactions {
-    pub(super) fn new(workload: WorkloadKind, are_joint: bool) -> Self {
+    pub(in crate::import) fn new(workload: WorkloadKind, are_joint: bool) -> Self {
         Self { workload, are_joint, lists: ListWriter::default(), ops: Vec::new() }
     }
 

@@ -1,9 +1,9 @@
 //! Jepsen's tests of locks, as a register that is non-null while it is locked. An `:acquire` is a
 //! compare-and-set from free to locked, and a `:release`, by any process, the reverse.
 
-use super::Fault;
-use super::events::{Event, Workload};
-use super::values::key;
+use crate::import::Fault;
+use crate::import::canonical_values::key;
+use crate::import::events::{Event, Workload};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const LOCK: Data = Data::short(b"lock");

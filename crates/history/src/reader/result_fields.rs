@@ -3,7 +3,7 @@
 
 use serde::Deserialize;
 
-use crate::answer::observed;
+use crate::models::etcd_responses::observed;
 use crate::{
     Data, DeleteRangeResponse, EtcdOp, EtcdResponse, EtcdResult, KeyValue, KvOp, KvResult, LeaseId,
     LeaseResponse, LockResponse, MemberId, Op, OpResult, PutResponse, RangeResponse, RegisterOp,

@@ -2,6 +2,12 @@
 //! in requests, whose meaning they may change. It refuses all other invalid input, with the line
 //! and a remedy.
 
+mod fast_path;
+mod misspelt_fields;
+pub(crate) mod remarks;
+mod result_fields;
+mod sort_by_time;
+
 use std::borrow::Cow;
 use std::io::BufRead;
 
@@ -10,13 +16,12 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value as Json};
 
+use self::misspelt_fields::is_observed;
+use self::result_fields::{ResultFields, answer};
+use self::sort_by_time::{Kept, put_in_order};
 use crate::error::{Problem, ReadError};
-use crate::fields::{ResultFields, answer};
-use crate::order::{Kept, put_in_order};
-use crate::quick;
-use crate::sequence::Sequence;
 use crate::spelling::nearest;
-use crate::unread::{self, is_observed};
+use crate::well_formed::Sequence;
 use crate::{
     ClientId, Event, EventKind, Header, History, KvOp, Model, Op, OpResult, OperationId, Place,
     RegisterOp, Remarks, Step, Time, Version,
@@ -77,11 +82,11 @@ impl<R: BufRead> Reader<R> {
             .lines
             .text()
             .and_then(|text| {
-                let quick = quick::parse(text, self.header.model, &self.sequence);
+                let quick = fast_path::parse(text, self.header.model, &self.sequence);
                 let event = quick
                     .map_or_else(|| parse_event(text, self.header.model, &self.sequence), Ok)?;
                 let is_known = self.remarks.add(&event, &self.sequence, text, self.lines.line);
-                if !is_known || unread::may_be_misread(&event, &self.sequence) {
+                if !is_known || misspelt_fields::may_be_misread(&event, &self.sequence) {
                     expect_read(text, &event, &self.sequence)?;
                 }
                 Ok(event)
@@ -285,7 +290,7 @@ struct EventLine<'a> {
 pub fn in_both_ways(lines: &str, model: Model) -> Vec<(Option<Event>, Option<Event>)> {
     let mut sequence = Sequence::new(model);
     let read = lines.lines().map(|line| {
-        let quick = quick::parse(line, model, &sequence);
+        let quick = fast_path::parse(line, model, &sequence);
         let thorough = parse_event(line, model, &sequence).ok();
         if let Some(event) = &thorough {
             let _ = sequence.accept(event);
@@ -382,8 +387,8 @@ fn expect_read(line: &str, event: &Event, sequence: &Sequence) -> Result<(), Fau
     let fields: EventLine<'_> = if is_answer { parse(line, line)? } else { return Ok(()) };
     let Some((raw, op)) = fields.result.zip(sequence.open(*client, *id)) else { return Ok(()) };
     let misread = match step {
-        Step::Watch(_) => unread::find_told(raw.get()),
-        _ => unread::find(raw.get(), op),
+        Step::Watch(_) => misspelt_fields::find_told(raw.get()),
+        _ => misspelt_fields::find(raw.get(), op),
     };
     misread.map_or(Ok(()), |message| Err(Problem::Result { id: *id, message }.into()))
 }
@@ -395,6 +400,6 @@ fn parse_result(line: &str, raw: &str, id: OperationId, op: &Op) -> Result<OpRes
         problem => Fault { problem, ..fault },
     })?;
     let answer = answer(fields, op).map_err(misfit)?;
-    let misspelt = if is_observed(&answer, op) { None } else { unread::find(raw, op) };
+    let misspelt = if is_observed(&answer, op) { None } else { misspelt_fields::find(raw, op) };
     misspelt.map_or(Ok(answer), |message| Err(misfit(&message).into()))
 }

@@ -10,10 +10,10 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::connections::Cluster;
-use crate::log::Log;
-use crate::mixture::{self, Mixture, Rng, around};
-use crate::observed::Observed;
-use crate::operations::Names;
+use crate::event_log::Log;
+use crate::generator::Names;
+use crate::observed_state::Observed;
+use crate::operation_mix::{self, Mixture, Rng, around};
 use crate::settings::Workload;
 
 /// The mean wait after a first error. Further errors double it, up to `MAX_BACKOFF_DOUBLINGS`
@@ -103,7 +103,7 @@ impl Client {
     /// The random numbers for one purpose of this client.
     pub(crate) fn rng(&self, purpose: u8) -> Rng {
         let stream = (u64::from(self.number) + 1) << 8 | u64::from(purpose);
-        mixture::rng(self.run.workload.seed, stream)
+        operation_mix::rng(self.run.workload.seed, stream)
     }
 
     pub(crate) fn names(&self) -> Names {

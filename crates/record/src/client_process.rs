@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use crate::client::{Client, Run};
 use crate::connections::Cluster;
 use crate::error::Error;
-use crate::log::Log;
+use crate::event_log::Log;
 use crate::requester::{Recovery, Requester};
 use crate::settings::{Access, Feature, Workload};
 use crate::watcher::{self, Watcher};

@@ -9,10 +9,10 @@ use quorate_history::{
 };
 use rand::RngExt as _;
 
-use crate::mixture::{Kind, Mixture, Rng, choose};
-use crate::observed::Observed;
+use crate::observed_state::Observed;
+use crate::operation_mix::{Kind, Mixture, Rng, choose};
+use crate::padded_values;
 use crate::settings::Feature;
-use crate::values;
 
 /// A client forgets its oldest lease beyond this number, which then expires with its keys.
 const MAX_LEASES: usize = 3;
@@ -177,7 +177,10 @@ impl Generator {
 
     fn value_of(&mut self, padding_bytes: usize) -> Data {
         self.values += 1;
-        values::short_form(&format!("{}.{}", self.names.value_prefix, self.values), padding_bytes)
+        padded_values::short_form(
+            &format!("{}.{}", self.names.value_prefix, self.values),
+            padding_bytes,
+        )
     }
 
     fn put(&mut self, key: Data) -> Put {

@@ -12,27 +12,27 @@
 //! may have had an effect.
 
 mod client;
+mod client_process;
 mod connections;
 mod error;
+mod event_log;
 mod failure;
+mod generator;
 mod grpc;
 mod keys;
-mod log;
-mod mixture;
-mod observed;
-mod operations;
-mod process;
-mod projection;
+mod observed_state;
+mod operation_mix;
+mod padded_values;
+mod prefix_projection;
 mod recorder;
 mod requester;
 mod settings;
-mod tenancy;
+mod setup_and_cleanup;
 mod tls;
-mod values;
 mod watcher;
 mod wire;
 
+pub use client_process::{ClientProcess, run_client};
 pub use error::Error;
-pub use process::{ClientProcess, run_client};
 pub use recorder::{Recorder, Recording};
 pub use settings::{Access, Endpoint, Feature, User, Workload};

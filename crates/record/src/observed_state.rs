@@ -8,7 +8,7 @@ use quorate_history::{
 };
 use rand::RngExt as _;
 
-use crate::mixture::Rng;
+use crate::operation_mix::Rng;
 
 /// One client's picture of the store.
 #[derive(Debug)]

@@ -14,12 +14,12 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::client::{Client, Run};
 use crate::connections::Cluster;
 use crate::error::Error;
-use crate::log::Log;
-use crate::mixture::Mixture;
-use crate::projection::{Projection, excuse_compactions, shown_revision};
+use crate::event_log::Log;
+use crate::operation_mix::Mixture;
+use crate::prefix_projection::{Projection, excuse_compactions, shown_revision};
 use crate::requester::{Recovery, Requester};
 use crate::settings::{Access, Workload};
-use crate::tenancy;
+use crate::setup_and_cleanup;
 use crate::watcher::{self, Watcher};
 
 /// How often the recorder checks the stop flag.
@@ -69,7 +69,8 @@ impl Recorder {
         workload.prefix += &format!("{:012x}/", nonce >> 16);
         let cluster = Cluster::new(access)?;
         let keys = Mixture::draw(&workload).keys;
-        let first_revision = runtime.block_on(tenancy::admit(&cluster, &keys, &status))?;
+        let first_revision =
+            runtime.block_on(setup_and_cleanup::admit(&cluster, &keys, &status))?;
         let (sender, events) = mpsc::channel();
         let began = Instant::now();
         let log = Log::new(move |kind| {
@@ -130,8 +131,9 @@ impl Recorder {
         events.extend(self.events.try_iter());
 
         let (cluster, keys) = (&run.cluster, &run.mixture.keys);
-        let cleanup = tenancy::clean_up(cluster, keys, &events).await;
-        let is_uncompacted = tenancy::is_readable(cluster, keys, run.first_revision).await;
+        let cleanup = setup_and_cleanup::clean_up(cluster, keys, &events).await;
+        let is_uncompacted =
+            setup_and_cleanup::is_readable(cluster, keys, run.first_revision).await;
         let recorded = events.len();
         if last_revision.is_none_or(|last| audited < last) {
             events.truncate(events.iter().take_while(|it| shown_revision(it) <= audited).count());

@@ -12,8 +12,8 @@ use tokio::time::{sleep, timeout};
 use crate::client::{Client, Route};
 use crate::connections::Connections;
 use crate::failure::{Failure, FailureKind};
-use crate::mixture::{Kind, Rng, around};
-use crate::operations::{Action, Generator};
+use crate::generator::{Action, Generator};
+use crate::operation_mix::{Kind, Rng, around};
 use crate::wire;
 
 const MAX_BURST_REQUESTS: u32 = 40;

@@ -17,7 +17,7 @@ use quorate_proto::etcdserverpb::{self as pb, range_request};
 use quorate_proto::mvccpb;
 
 use crate::connections::Call;
-use crate::values;
+use crate::padded_values;
 
 /// The call for an operation. `is_physical`: a compaction is answered once its keys have left the
 /// disk.
@@ -79,7 +79,7 @@ pub(crate) fn watch_request(watch: &Watch) -> pb::WatchCreateRequest {
 fn put_request(put: &Put) -> pb::PutRequest {
     pb::PutRequest {
         key: bytes(&put.key),
-        value: values::expand(&put.value),
+        value: padded_values::expand(&put.value),
         lease: put.lease.unwrap_or_default().0,
         prev_kv: put.prev_kv,
         ignore_value: put.ignore_value,
@@ -154,7 +154,7 @@ fn comparison(compare: &Compare) -> pb::Compare {
         CompareTarget::Version(it) => (Target::Version, TargetUnion::Version(it.0 as i64)),
         CompareTarget::Create(it) => (Target::Create, TargetUnion::CreateRevision(it.0 as i64)),
         CompareTarget::Mod(it) => (Target::Mod, TargetUnion::ModRevision(it.0 as i64)),
-        CompareTarget::Value(it) => (Target::Value, TargetUnion::Value(values::expand(it))),
+        CompareTarget::Value(it) => (Target::Value, TargetUnion::Value(padded_values::expand(it))),
         CompareTarget::Lease(it) => (Target::Lease, TargetUnion::Lease(it.0)),
     };
     pb::Compare {
@@ -294,7 +294,7 @@ fn event(event: &mvccpb::Event) -> WatchEvent {
 fn key_value(kv: &mvccpb::KeyValue) -> KeyValue {
     KeyValue {
         key: Data::from(&kv.key[..]),
-        value: Some(values::abbreviate(&kv.value)),
+        value: Some(padded_values::abbreviate(&kv.value)),
         create: Some(revision(kv.create_revision)),
         modified: Some(revision(kv.mod_revision)),
         version: Some(Version(kv.version as u64)),

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::client::{Client, Route};
 use crate::connections::Connections;
 use crate::failure::Failure;
-use crate::mixture::{Rng, around, choose};
+use crate::operation_mix::{Rng, around, choose};
 use crate::settings::Feature;
 use crate::wire;
 use stream::WatchStream;

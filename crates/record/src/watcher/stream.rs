@@ -12,8 +12,8 @@ use quorate_proto::etcdserverpb::watch_request::RequestUnion;
 use quorate_proto::etcdserverpb::{self as pb, WatchCancelRequest, WatchProgressRequest};
 
 use crate::client::Client;
+use crate::event_log::Invocation;
 use crate::failure::{Failure, FailureKind};
-use crate::log::Invocation;
 use crate::wire;
 
 /// The id in the answer to a progress request, which is for all watches of the stream.

@@ -6,23 +6,23 @@ use std::path::PathBuf;
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 
-use crate::certificate::VerifyArgs;
-use crate::check::CheckArgs;
-use crate::convert::ConvertArgs;
-use crate::etcd_client::EtcdClientArgs;
-use crate::generate::GenerateArgs;
-use crate::model::ModelArgs;
+use crate::commands::check::CheckArgs;
+use crate::commands::convert::ConvertArgs;
+use crate::commands::generate::GenerateArgs;
+use crate::commands::model::ModelArgs;
+use crate::commands::record::RecordArgs;
+use crate::commands::record::etcd_client::EtcdClientArgs;
+use crate::commands::replay::{ReplayArgs, ShrinkArgs};
+use crate::commands::restore::{MigrateArgs, RestoreArgs};
+use crate::commands::run::RunArgs;
+use crate::commands::serve::ServeArgs;
+use crate::commands::sim::SimArgs;
+use crate::commands::store::StoreArgs;
+use crate::commands::trace::TraceArgs;
+use crate::commands::verify::VerifyArgs;
+use crate::commands::view::ViewArgs;
+use crate::commands::wal::WalArgs;
 use crate::output::{ColorWhen, Format};
-use crate::record::RecordArgs;
-use crate::replay::{ReplayArgs, ShrinkArgs};
-use crate::restore::{MigrateArgs, RestoreArgs};
-use crate::run::RunArgs;
-use crate::serve::ServeArgs;
-use crate::sim::SimArgs;
-use crate::store::StoreArgs;
-use crate::trace::TraceArgs;
-use crate::view::ViewArgs;
-use crate::wal::WalArgs;
 
 const EXIT_CODES: &str = "\
 Exit codes:

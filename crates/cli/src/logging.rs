@@ -195,14 +195,14 @@ mod tests {
             panic!("two\n{}", "lines".to_owned());
         }
         let again = Command::new(env::current_exe().expect("the test is a program"))
-            .args(["events::tests::a_panic", "--nocapture"])
+            .args(["logging::tests::a_panic", "--nocapture"])
             .envs([(TO_PANIC, "1"), ("RUST_BACKTRACE", "1")])
             .output();
         let said = String::from_utf8(again.expect("it starts").stderr).expect("it is UTF-8");
         assert_eq!(said.lines().count(), 1, "{said}");
         let line: Value = serde_json::from_str(&said).expect(&said);
         assert_eq!((&line["level"], &line["msg"]), (&json!("panic"), &json!("two\nlines")));
-        assert!(line["caller"].to_string().starts_with("\"cli/events.rs:"), "{line}");
+        assert!(line["caller"].to_string().starts_with("\"cli/logging.rs:"), "{line}");
         assert!(line["stacktrace"].is_string());
     }
 }

@@ -9,37 +9,20 @@
 //! identifies the binary.
 
 mod args;
+mod build_info;
 mod campaign;
-mod certificate;
-mod check;
-mod convert;
-mod drawing;
+mod commands;
 mod error;
-mod etcd_client;
-mod etcd_flags;
-mod events;
 mod exit;
-mod generate;
 mod group;
-mod input;
+mod history_args;
 mod interrupt;
-mod model;
+mod logging;
 mod output;
 mod place;
-mod program;
 mod progress;
-mod record;
-mod replay;
-mod restore;
-mod run;
-mod serve;
-mod sim;
-mod store;
-mod trace;
-mod trail;
+mod render;
 mod units;
-mod view;
-mod wal;
 
 /// The allocators of musl and glibc cost a busy server, and the simulator, a tenth of their time or
 /// more.
@@ -54,10 +37,15 @@ use std::process::ExitCode;
 use clap::{ColorChoice, CommandFactory, FromArgMatches, ValueEnum as _};
 
 use args::{Cli, Command, CompletionsArgs};
+use commands::record::etcd_client;
+use commands::serve::etcd_flags::{self, ServeCommand};
+use commands::{
+    check, convert, generate, model, record, replay, restore, run, serve, sim, store, trace,
+    verify, view, wal,
+};
 use error::Error;
-use etcd_flags::ServeCommand;
-use events::LogFormat;
 use exit::Exit;
+use logging::LogFormat;
 use output::{ColorWhen, Format, Output};
 
 /// `xtask pgo` builds a binary for campaigns only: the server and the models would be slow in it,
@@ -81,7 +69,7 @@ fn main() -> ExitCode {
     let log_format = log_format.unwrap_or(LogFormat::Console);
     let output = Output::new(Format::default(), ColorWhen::default()).with_log_format(log_format);
     if output.logs_json() {
-        events::log_panics_in_json();
+        logging::log_panics_in_json();
     }
     let (cli, warnings) = match asked.and_then(|asked| parse(grammar, asked, &output)) {
         Ok(parsed) => parsed,
@@ -149,7 +137,7 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
         Command::Check(args) => check::run(args, output),
         Command::Record(args) => record::run(args, output),
         Command::View(args) => view::run(args, output),
-        Command::Verify(args) => certificate::run(args, output),
+        Command::Verify(args) => verify::run(args, output),
         Command::Convert(args) => convert::run(args, output),
         Command::Generate(args) => generate::run(args, output),
         Command::Model(args) => model::run(args, output),

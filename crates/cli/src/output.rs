@@ -13,7 +13,7 @@ pub(crate) use quorate_judge::text::Paint;
 use serde::Serialize;
 
 use crate::error::Error;
-use crate::events::{JsonLine, LogFormat};
+use crate::logging::{JsonLine, LogFormat};
 
 /// When to use colors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]

@@ -15,7 +15,7 @@ use quorate_sim::engine::campaign::repro::Head;
 use serde_json::json;
 
 use crate::error::Error;
-use crate::input::{self, FormatName};
+use crate::history_args::{self, FormatName};
 use crate::output::Output;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -49,7 +49,7 @@ pub(crate) fn draw_as(
     out: &Path,
     output: &Output,
 ) -> Result<(), Error> {
-    if input::is_same(file, out) {
+    if history_args::is_same(file, out) {
         let what = format!("{} is both to be read and to be written", name_of(file));
         return Err(Error::with_remedy(what, "name another file for the page"));
     }

@@ -1,8 +1,8 @@
 //! Begins campaigns and resumes them, for any kind of [`Subject`]. The engine carries out and
 //! judges the runs.
 
-mod live;
 mod merge;
+mod observer;
 mod summary;
 
 use std::collections::BTreeSet;
@@ -19,13 +19,13 @@ use quorate_sim::engine::campaign::{
     self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Shard, ShardError,
 };
 
-pub(crate) use self::live::report_in_words;
-use self::live::{Campaign, Live};
+pub(crate) use self::observer::report_in_words;
+use self::observer::{Campaign, Live};
+use crate::build_info;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt::Interrupt;
 use crate::output::Output;
-use crate::program;
 use crate::units::{parse_count, parse_duration, parse_seed, plural};
 
 /// A campaign ends after this many different failures if no number is given.
@@ -208,10 +208,10 @@ fn resume<S: Subject>(
         return Err(Error::with_remedy(what, "resume it with that command"));
     }
     let Record { program: theirs, mut plan, report, .. } = record;
-    if theirs != program::current() {
+    if theirs != build_info::current() {
         let what = format!(
             "{name}: the campaign is one of quorate at commit {theirs}, this is {}",
-            program::current()
+            build_info::current()
         );
         let remedy = "go on with that program, or begin anew: runs of two programs prove nothing \
                       together";

@@ -12,11 +12,11 @@ use quorate_sim::engine::campaign::{
     investigate,
 };
 
+use crate::build_info;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt::Interrupt;
 use crate::output::Output;
-use crate::program;
 use crate::progress::Progress;
 use crate::units::{count, plural};
 
@@ -180,7 +180,7 @@ impl<'a, S: Subject> Live<'a, S> {
             limits.reruns = 1;
         }
         let (out, output) = (&self.campaign.out, self.output);
-        let written = investigate(found, out, limits, &program::current());
+        let written = investigate(found, out, limits, &build_info::current());
         let finding = report.failures.last_mut().expect("it was just found");
         if let Ok(written) = &written {
             // The report shows the shrunk failure, as the files do.
@@ -221,7 +221,7 @@ impl<'a, S: Subject> Live<'a, S> {
     fn write(&mut self, report: &Report) -> io::Result<()> {
         self.written_at_ns = report.wall_ns;
         let Campaign { plan, out, .. } = self.campaign;
-        let record = Record::new(program::current(), plan.clone(), report.clone());
+        let record = Record::new(build_info::current(), plan.clone(), report.clone());
         let record = record.of_subject(S::Schedule::SUBJECT);
         match &self.file {
             Some(file) => record.write(file)?,

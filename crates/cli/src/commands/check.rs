@@ -15,14 +15,14 @@ use quorate_judge::input::name_of;
 use quorate_judge::{Consistency, Judge, Judgement, Verdict};
 use serde::Serialize;
 
-use crate::certificate::Certificates;
-use crate::drawing;
+use crate::commands::verify::Certificates;
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input::{self, FormatName, ModelChoice};
+use crate::history_args::{self, FormatName, ModelChoice};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::progress::Progress;
+use crate::render;
 use crate::units::{RoundedNanos, parse_bytes, parse_duration, plural};
 
 const EXAMPLES: &str = "\
@@ -96,7 +96,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
     let progress = Progress::new((args.files.len() > 1).then_some(args.files.len() as u64));
     let mut tally = Tally::default();
     if let Some(written) = &args.certificate
-        && let Some(read) = args.files.iter().find(|file| input::is_same(file, written))
+        && let Some(read) = args.files.iter().find(|file| history_args::is_same(file, written))
     {
         let what = format!("{} is both to be read and to be written", name_of(read));
         return Err(Error::with_remedy(what, "name another file behind --certificate"));
@@ -124,7 +124,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
                     && matches!(judgement.verdict(), Verdict::Invalid(_))
                     && !std::mem::replace(&mut is_drawn, true)
                 {
-                    drawn = drawing::draw(file, args.from, judgement, page, output);
+                    drawn = render::draw(file, args.from, judgement, page, output);
                 }
                 if certificates.is_some() && judgement.proof().is_none() {
                     output.message(format_args!("{}: no certificate: the verdict is unknown, or beyond the verifier (docs/limits.md)", name_of(file)));

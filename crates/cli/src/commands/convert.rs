@@ -11,7 +11,7 @@ use quorate_judge::input;
 
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input::{FormatName, workload_parser};
+use crate::history_args::{FormatName, workload_parser};
 use crate::output::Output;
 use crate::units::plural;
 

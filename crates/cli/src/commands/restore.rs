@@ -13,10 +13,10 @@ use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use serde_json::json;
 
+use crate::commands::serve::{FoundingArgs, founding_options};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::Output;
-use crate::serve::{FoundingArgs, founding_options};
 use crate::units::{count, parse_number, plural};
 
 const RESTORE_EXAMPLES: &str = "\

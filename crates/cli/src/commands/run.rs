@@ -1,20 +1,15 @@
 //! `quorate run`: campaigns of unchanged programs.
 
-use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::path::Path;
 
 use clap::Args;
-use quorate_run::{Cluster, Plan};
-use quorate_sim::engine::campaign::{self as engine, Subject as _, repro};
-use quorate_sim::engine::{WorldTime, files};
-use serde_json::json;
+use quorate_run::Cluster;
+use quorate_sim::engine::files;
 
 use crate::campaign::{self, CampaignArgs, Subject};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::Output;
-use crate::program;
-use crate::replay::{ReplayArgs, repro_file};
 
 const EXAMPLES: &str = "\
 A cluster file says how nodes and clients start (docs/testing/any-program.md has all fields):
@@ -94,51 +89,4 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
 /// Whether a file is a cluster file rather than a scenario.
 pub(crate) fn is_cluster_file(name: &str) -> bool {
     files::read(Path::new(name)).is_ok_and(|text| Cluster::is_meant_by(&text))
-}
-
-/// Stops a run at `time`, and writes each node's files and core dumps.
-pub(crate) fn replay_until(
-    args: &ReplayArgs,
-    time: Duration,
-    output: &Output,
-) -> Result<Exit, Error> {
-    let plan = match args.seed {
-        Some(seed) => Cluster::find(&args.what)?.schedule(seed),
-        None => repro::read::<Plan>(&repro_file(&args.what))?.0,
-    };
-    let folder = args.out.clone().unwrap_or_else(|| PathBuf::from("out/stopped"));
-    if folder.join("n0").exists() {
-        let what = format!("{} has the nodes of another run", folder.display());
-        return Err(Error::with_remedy(what, "remove it, or name another folder with --out"));
-    }
-    let time = WorldTime::from_nanos(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
-    let (outcome, cores) =
-        plan.run_until(time, &folder).map_err(|reason| Error::of_sentence(&reason))?;
-    engine::write(&folder, &plan, &outcome, &program::current())
-        .map_err(|error| Error::unwritable(&folder, &error))?;
-    let stopped = WorldTime::ZERO + outcome.lived;
-    if output.is_json() {
-        let cores: Vec<_> = cores
-            .iter()
-            .map(|(program, core)| json!({ "program": program, "core": core }))
-            .collect();
-        output.json(&json!({ "virtual_ns": stopped, "folder": folder, "cores": cores }));
-        return Ok(Exit::Well);
-    }
-    let how = if stopped < time { "the run has ended" } else { "stopped" };
-    output.data(format_args!(
-        "{how} at {stopped}; each node's files are in {}",
-        folder.join("NAME/data").display()
-    ));
-    for (program, core) in cores {
-        output.data(format_args!("  gdb {} {}", quoted(&program), quoted(&core)));
-    }
-    Ok(Exit::Well)
-}
-
-/// Quotes a path for a shell, if necessary.
-fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    let is_plain = text.chars().all(|it| it.is_alphanumeric() || "/._-+".contains(it));
-    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }

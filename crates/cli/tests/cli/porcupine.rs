@@ -3,8 +3,8 @@
 //! data's folder in `QUORATE_PORCUPINE_DATA`.
 #![expect(clippy::disallowed_methods, reason = "the environment names the folder of the data")]
 
+use crate::check_explanations::expect_small_drawings;
 use crate::common::{run, run_with_input};
-use crate::explain::expect_small_drawings;
 
 /// The numbers of the Jepsen logs that Porcupine finds linearizable.
 const VALID_LOGS: [u32; 23] =

@@ -23,7 +23,7 @@ use tokio::time::sleep;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-use crate::record::{Outcome, Record};
+use crate::recorder::{Outcome, Record};
 
 /// Few keys, so that clients contend.
 const KEYS: u64 = 5;

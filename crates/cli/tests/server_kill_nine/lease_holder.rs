@@ -14,7 +14,7 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use crate::client::{Answer, from_put, is_definite};
-use crate::record::{Outcome, Record};
+use crate::recorder::{Outcome, Record};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// Far longer than a test: no lease ends by itself.

@@ -12,9 +12,9 @@
 )]
 
 mod client;
-mod holder;
-mod member;
-mod record;
+mod lease_holder;
+mod processes;
+mod recorder;
 mod watcher;
 
 use std::env;
@@ -29,8 +29,8 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use client::Client;
-use member::Group;
-use record::Record;
+use processes::Group;
+use recorder::Record;
 
 /// How often servers are killed, unless `QUORATE_KILLS` says it.
 const KILLS: u32 = 4;
@@ -125,7 +125,7 @@ async fn campaign(
         let watches = watcher::run(number, group.client_urls(), Arc::clone(&record));
         clients.push(tokio::spawn(watches));
     }
-    let holds = holder::run(OTHERS + WATCHERS, group.client_urls(), Arc::clone(&record));
+    let holds = lease_holder::run(OTHERS + WATCHERS, group.client_urls(), Arc::clone(&record));
     clients.push(tokio::spawn(holds));
     let mut chance = ChaCha8Rng::seed_from_u64(seed);
     for number in 0..kills as usize {

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 
 use crate::client::{key_value, revision};
-use crate::record::{Outcome, Record};
+use crate::recorder::{Outcome, Record};
 
 /// How long a member may take to confirm a watch.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -6,6 +6,8 @@
     reason = "it limits and measures how long a search takes"
 )]
 
+pub(crate) mod counterexample;
+
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
 use std::num::{NonZeroU64, NonZeroUsize};
@@ -21,12 +23,12 @@ use quorate_models::{
 use quorate_sim::Seed;
 use serde::Serialize;
 
+use self::counterexample::{TrailFile, name_of};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt::Interrupt;
 use crate::output::{Output, Paint};
 use crate::progress::Progress;
-use crate::trail::{self, TrailFile, name_of};
 use crate::units::{
     RoundedNanos, count, parse_address, parse_count, parse_duration, parse_number, parse_seed,
     plural,
@@ -329,7 +331,7 @@ fn in_words(report: &Report, took: RoundedNanos, paint: Paint) -> String {
     for property in &report.properties {
         if let Verdict::Violated { counterexample } = &property.verdict {
             text += &format!("\n{} is violated:\n", paint.bold_red(property.name));
-            text += &trail::in_words(counterexample);
+            text += &counterexample::in_words(counterexample);
         }
     }
     let steps = count(report.depth.saturating_sub(1));

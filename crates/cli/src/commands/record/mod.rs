@@ -1,6 +1,9 @@
 //! `quorate record`: runs clients against a running cluster, writes their history, and checks it.
 #![expect(clippy::disallowed_methods, clippy::disallowed_types, reason = "it writes a file")]
 
+mod client_args;
+pub(crate) mod etcd_client;
+
 use std::fs::{self, File};
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::{BufWriter, Write as _};
@@ -11,9 +14,10 @@ use clap::Args;
 use quorate_record::{Feature, Recorder, Recording};
 use quorate_sim::Seed;
 
-use crate::check::check_alone;
+use self::client_args::{AccessArgs, WorkloadArgs};
+use self::etcd_client::print_status;
+use crate::commands::check::check_alone;
 use crate::error::Error;
-use crate::etcd_client::{AccessArgs, WorkloadArgs, print_status};
 use crate::exit::Exit;
 use crate::interrupt::Interrupt;
 use crate::output::Output;

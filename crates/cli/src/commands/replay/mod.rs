@@ -1,6 +1,8 @@
 //! `quorate replay` runs one schedule again, and `quorate shrink` minimizes it. The engine carries
 //! out and judges the runs.
 
+mod until;
+
 use std::io;
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
@@ -18,13 +20,14 @@ use quorate_sim::scenario::Scenario;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
+use crate::build_info;
 use crate::campaign::{Subject, report_in_words};
+use crate::commands::model::counterexample::TrailFile;
+use crate::commands::run::is_cluster_file;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::{Output, Paint};
-use crate::program;
 use crate::progress::Progress;
-use crate::trail::TrailFile;
 use crate::units::{RoundedNanos, parse_count, parse_duration, parse_seed, plural};
 
 const REPLAY_EXAMPLES: &str = "\
@@ -89,12 +92,12 @@ macro_rules! with_subject {
 }
 
 fn subject_of(name: &str) -> String {
-    let other = || if crate::run::is_cluster_file(name) { "run" } else { "sim" }.to_owned();
+    let other = || if is_cluster_file(name) { "run" } else { "sim" }.to_owned();
     Head::read(&repro_file(name)).map_or_else(other, |head| head.subject)
 }
 
 /// Resolves a run's folder to its `repro.toml`; other paths stay as they are.
-pub(crate) fn repro_file(name: &str) -> PathBuf {
+fn repro_file(name: &str) -> PathBuf {
     Some(Path::new(name).join("repro.toml")).filter(|file| file.is_file()).unwrap_or(name.into())
 }
 
@@ -111,9 +114,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     }
     match args.until {
         None => with_subject!(&args.what, replay(args, output)),
-        Some(time) if subject_of(&args.what) == "run" => {
-            crate::run::replay_until(args, time, output)
-        }
+        Some(time) if subject_of(&args.what) == "run" => until::run(args, time, output),
         Some(_) => Err(Error::with_remedy(
             format!("{} is no run of 'quorate run', and --until is for those", args.what),
             "step through a run of the simulator with 'quorate view --serve'",
@@ -131,7 +132,10 @@ fn replay<S: Subject<Schedule: DeserializeOwned>>(
         Some(seed) => {
             let schedule = Arc::new(S::find(name)?.schedule(seed));
             let first = run_schedule(&schedule, name, false)?;
-            (schedule, Expected::new(first.failure.as_ref(), first.trace_hash, &program::current()))
+            (
+                schedule,
+                Expected::new(first.failure.as_ref(), first.trace_hash, &build_info::current()),
+            )
         }
         None => match repro::read(&repro_file(name)) {
             Ok((schedule, expected)) => (Arc::new(schedule), expected),
@@ -146,7 +150,7 @@ fn replay<S: Subject<Schedule: DeserializeOwned>>(
     };
     let outcome = run_schedule(&schedule, name, args.out.is_some())?;
     if let Some(out) = &args.out {
-        campaign::write(out, &*schedule, &outcome, &program::current())
+        campaign::write(out, &*schedule, &outcome, &build_info::current())
             .map_err(|error| cannot_write(out, &error))?;
     }
     let again = Again {
@@ -241,7 +245,7 @@ fn in_words(again: &Again<'_>, paint: Paint) -> String {
         true => format!("trace    {same}: {hash}\n"),
         false => format!("trace    {other}: {hash}, it was {}\n", expected.trace_hash),
     };
-    let (was, is) = (&expected.commit, &program::current().commit);
+    let (was, is) = (&expected.commit, &build_info::current().commit);
     if !(*same_violation && *same_trace) && was != is {
         text += &format!("commit   {is}, it was {was}\n");
     }
@@ -280,7 +284,7 @@ fn shrink_file<S: Subject<Schedule: DeserializeOwned>>(
     progress.update(0, format!("shrinking {name}"));
     let limits = ShrinkLimits { reruns: args.reruns.get(), steps: u64::MAX, time: args.time_limit };
     let written =
-        investigate(&Found::new(schedule, failure), &args.out, limits, &program::current());
+        investigate(&Found::new(schedule, failure), &args.out, limits, &build_info::current());
     drop(progress);
     let report = written.map_err(|error| cannot_write(&args.out, &error))?;
     if output.is_json() {

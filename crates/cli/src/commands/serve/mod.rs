@@ -1,7 +1,8 @@
 //! `quorate serve`: runs one member of a cluster as a process. This module owns the flags, which
 //! are etcd's, and the messages; the server owns everything else.
 
-mod network;
+pub(crate) mod etcd_flags;
+mod network_flags;
 
 use std::collections::BTreeSet;
 use std::num::{NonZeroU32, NonZeroU64};
@@ -16,10 +17,10 @@ use quorate_server::{
 };
 use serde_json::json;
 
-use self::network::{ConnectionArgs, TlsArgs};
+use self::network_flags::{ConnectionArgs, TlsArgs};
 use crate::error::Error;
-use crate::events::{self, LogFormat, LogLevel};
 use crate::exit::Exit;
+use crate::logging::{self, LogFormat, LogLevel};
 use crate::output::Output;
 use crate::units::{parse_bytes, parse_count, parse_duration, parse_number};
 
@@ -216,11 +217,11 @@ enum State {
 
 /// Serves until the process gets a signal to stop.
 pub(crate) fn run(args: &ServeArgs, output: &Output) -> Result<Exit, Error> {
-    events::show(args.log_level, args.log_format);
+    logging::show(args.log_level, args.log_format);
     let settings = to_settings(args)?;
     let started = |about: &About| {
         // Clients see only the version of etcd's API, so the log has to say which release runs.
-        let program = crate::program::current();
+        let program = crate::build_info::current();
         tracing::info!("starts member {:x} ({}), release {program}", about.member_id, about.name);
         warn(about, output);
     };

@@ -70,7 +70,7 @@ fn answer(request: &Request, schedule: &Arc<Schedule>, runs: &mut BTreeMap<Strin
         query.split('&').filter_map(|part| part.split_once('=')).collect();
     let in_json = |value: &Value| Ok(("application/json", value.to_string().into_bytes()));
     match path {
-        "/" => return Ok(("text/html; charset=utf-8", include_bytes!("travel.html").to_vec())),
+        "/" => return Ok(("text/html; charset=utf-8", include_bytes!("debugger.html").to_vec())),
         "/faults" => {
             let fault = |fault: &quorate_sim::engine::ScheduledFault| json!({ "text": fault.fault.to_string(), "at": fault.at.as_nanos() });
             return in_json(&schedule.faults.iter().map(fault).collect());

@@ -1,8 +1,8 @@
 //! `quorate view`: draws a history or a simulated run as a page that opens from disk, or serves a
 //! run to step through.
 
-mod campaign;
-mod travel;
+mod campaign_page;
+mod debugger;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -12,12 +12,12 @@ use quorate_history::WorkloadKind;
 use quorate_judge::{Consistency, Judge, input};
 use quorate_sim::campaign::Record;
 
-use crate::drawing::{Kind, Run, draw_as, write};
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::input::{FormatName, workload_parser};
+use crate::history_args::{FormatName, workload_parser};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
+use crate::render::{Kind, Run, draw_as, write};
 use crate::units::parse_address;
 
 const EXAMPLES: &str = "\
@@ -87,7 +87,7 @@ fn nothing_to_show(folder: &Path) -> Error {
 pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
     let run = folder_of(&args.run);
     if let Some(address) = args.serve {
-        return travel::serve(run, address, output);
+        return debugger::serve(run, address, output);
     }
     let usual = match args.kind {
         Kind::Page => "page.html",
@@ -102,7 +102,7 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
     {
         let record = Record::read(&file).map_err(|error| Error::new(error.to_string()))?;
         let from = out.parent().unwrap_or(Path::new(""));
-        write(&file, out, campaign::page(&record, from).as_bytes(), output)?;
+        write(&file, out, campaign_page::page(&record, from).as_bytes(), output)?;
         return Ok(Exit::Well);
     }
     let is_bare = run.is_dir() && !history.is_file() && !input::is_report(run);

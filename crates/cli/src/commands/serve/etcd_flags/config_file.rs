@@ -9,7 +9,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::meaning::{self, Meaning};
+use super::table::{self, Meaning};
 use crate::error::Error;
 
 /// A number for a flag with one of these endings is a duration in nanoseconds.
@@ -88,7 +88,7 @@ impl FileSettings {
         let renamed = RENAMED.iter().find(|(written, _)| *written == name);
         let name = renamed.map_or(name, |(_, flag)| (*flag).to_owned());
         let Some(meaning) = Meaning::of(&name) else {
-            let hint = meaning::closest(&name).map_or(String::new(), |close| {
+            let hint = table::closest(&name).map_or(String::new(), |close| {
                 format!("; did you mean '{}'?", close.strip_prefix(prefix).unwrap_or(close))
             });
             self.warnings.push(format!("there is no setting '{key}'{hint}"));

@@ -1,8 +1,8 @@
 //! Reads etcd's flags from the command line, from environment variables like `ETCD_NAME`, and from
 //! etcd's YAML file, and turns them into arguments of `quorate serve`.
 
-mod file;
-mod meaning;
+mod config_file;
+mod table;
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -11,7 +11,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use crate::error::Error;
-use meaning::Meaning::{
+use table::Meaning::{
     self, DefaultSwitch, FeatureGates, Idle, IdleSwitch, Obsolete, Ours, OursUnlessZero, Refused,
     Switch,
 };
@@ -124,7 +124,7 @@ fn read(
         let Some(written) = name.strip_prefix("ETCD_") else { continue };
         let flag = written.to_ascii_lowercase().replace('_', "-");
         if !is_known(&flag) {
-            let hint = meaning::closest(&flag).map_or(String::new(), |close| {
+            let hint = table::closest(&flag).map_or(String::new(), |close| {
                 let close = close.to_ascii_uppercase().replace('-', "_");
                 format!("; did you mean ETCD_{close}?")
             });
@@ -141,7 +141,7 @@ fn read(
                 .warnings
                 .push(format!("--config-file says it all: {} count for nothing", others.join(" ")));
         }
-        let settings = file::read(Path::new(&file))?;
+        let settings = config_file::read(Path::new(&file))?;
         asked.warnings.extend(settings.warnings);
         given = settings.given.into_iter().map(|(name, value)| (name, value.into())).collect();
     }
@@ -257,10 +257,7 @@ impl ServeCommand {
             match (gate.trim(), is_on(gate.trim(), value.trim())?) {
                 ("SetMemberLocalAddr", true) => self.turn_on("set-member-local-addr"),
                 (gate, true) => {
-                    self.ignore(
-                        &format!("the feature gate {gate}"),
-                        meaning::of_feature_gate(gate),
-                    );
+                    self.ignore(&format!("the feature gate {gate}"), table::of_feature_gate(gate));
                 }
                 (_, false) => {}
             }

@@ -75,7 +75,7 @@ fn discovery_and_proxies_are_refused_and_defaults_cause_no_warning() {
 
 #[test]
 fn no_flag_swallows_the_next() {
-    let flags = meaning::FLAGS.iter().map(|(name, _)| *name);
+    let flags = table::FLAGS.iter().map(|(name, _)| *name);
     for name in flags.chain(["config-file", "experimental-anything", "force"]) {
         for next in ["--peer-auto-tls", "-peer-auto-tls"] {
             match read(command(&format!("--{name} {next}")), []) {
@@ -96,7 +96,7 @@ fn the_table_and_the_grammar_have_the_same_flags() {
     let in_grammar: BTreeMap<&str, bool> = flags
         .filter_map(|flag| Some((flag.get_long()?, flag.get_action().takes_values())))
         .collect();
-    let in_table = meaning::FLAGS.iter().filter_map(|(name, meaning)| match meaning {
+    let in_table = table::FLAGS.iter().filter_map(|(name, meaning)| match meaning {
         Ours | OursUnlessZero | DefaultSwitch => Some((*name, true)),
         Switch => Some((*name, false)),
         _ => None,
@@ -182,7 +182,7 @@ fn a_misspelt_setting_is_answered_with_the_right_one() {
         let asked = read_file(text).expect("it is a warning, since etcd starts with it");
         assert!(matches!(&asked.warnings[..], [it] if it.ends_with(ending)), "{asked:?}");
     }
-    let error = file::read(Path::new("/no/such/file.yaml")).expect_err("it is missing");
+    let error = config_file::read(Path::new("/no/such/file.yaml")).expect_err("it is missing");
     assert_eq!(error.what, "there is no file /no/such/file.yaml");
 }
 

@@ -46,7 +46,7 @@ fn every_history_has_the_verdict_of_its_folder() {
 }
 
 /// A key that an operation answered.
-struct Shown {
+struct ReturnedKey {
     operation: OperationId,
     key: Data,
     revision: u64,
@@ -62,7 +62,7 @@ fn first_key(response: &mut EtcdResponse) -> Option<&mut KeyValue> {
 }
 
 /// Changes the value of the last key that the history shows.
-fn change_one_value(history: History) -> Option<(History, Shown)> {
+fn change_one_value(history: History) -> Option<(History, ReturnedKey)> {
     let (header, mut events) = history.into_parts();
     let shown = events.iter_mut().rev().find_map(|event: &mut Event| {
         let EventKind::Operation { id, step, .. } = &mut event.kind else { return None };
@@ -75,7 +75,7 @@ fn change_one_value(history: History) -> Option<(History, Shown)> {
             _ => return None,
         };
         kv.value = Some("changed".into());
-        Some(Shown { operation: *id, key: kv.key.clone(), revision: kv.modified?.0 })
+        Some(ReturnedKey { operation: *id, key: kv.key.clone(), revision: kv.modified?.0 })
     })?;
     let history = History::new(header, events).expect("only an answer was changed");
     Some((history, shown))

@@ -398,7 +398,7 @@ fn says_nothing(line: &str) -> bool {
 
 fn written(history: &History) -> String {
     let mut out = Vec::new();
-    history.write(&mut out).expect("memory takes all");
+    history.write(&mut out).expect("writing to a Vec cannot fail");
     String::from_utf8(out).expect("JSON is UTF-8")
 }
 
@@ -525,8 +525,8 @@ fn unreadable_input_is_refused_with_its_line_and_a_remedy() {
         r#"{"time":5,"client":0,"id":1,"type":"invoke","op":{"f":"read","key":"x"}}"#;
     let cases: &[(&[&str], &str)] = &[
         (&[""], "line 1: the input is empty"),
-        (&["garbage"], "line 1, column 1: this is no history"),
-        (&[r#"{"seed":1}"#], "line 1: this is no history"),
+        (&["garbage"], "line 1, column 1: this is not a history"),
+        (&[r#"{"seed":1}"#], "line 1: this is not a history"),
         (
             &[r#"{"format":"quorate-history","version":7,"model":"etcd"}"#],
             "line 1: history version 7 is not known, only version 1",
@@ -557,11 +557,11 @@ fn unreadable_input_is_refused_with_its_line_and_a_remedy() {
                 REGISTER,
                 r#"{"time":5,"client":0,"id":1,"type":"invoke","op":{"f":"get","key":"x"}}"#,
             ],
-            "line 2, column 59: the operation is none of model register: unknown variant `get`",
+            "line 2, column 59: the operation is invalid in model register: unknown variant `get`",
         ),
         (
             &[ETCD, r#"{"time":5,"client":0,"id":1,"type":"invoke","op":{"f":"range","key":5}}"#],
-            "the operation is none of model etcd: expected a string or",
+            "the operation is invalid in model etcd: expected a string or",
         ),
         (
             &[
@@ -593,7 +593,7 @@ fn unreadable_input_is_refused_with_its_line_and_a_remedy() {
         ),
         (
             &[REGISTER, READ, r#"{"time":6,"client":0,"id":1,"type":"watch","result":{}}"#],
-            "line 3: operation 1 is no watch",
+            "line 3: operation 1 is not a watch",
         ),
         (
             &[REGISTER, READ, r#"{"time":6,"client":0,"id":1,"type":"ok","result":{"value":[1]}}"#],

@@ -182,7 +182,7 @@ impl FromStr for Consistency {
                     strict-serializable, sequential or linearizable"
                     .to_owned(),
             };
-            format!("{text:?} is no consistency level: {remedy}")
+            format!("{text:?} is not a consistency level: {remedy}")
         })
     }
 }

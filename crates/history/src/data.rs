@@ -21,12 +21,12 @@ use crate::ids::as_whole;
 pub struct Data(Bytes);
 
 /// The longest inline data for which `Data` is no larger than its `Arc<[u8]>` variant needs.
-const SHORT: usize = 22;
+const MAX_INLINE_BYTES: usize = 22;
 const _: () = assert!(size_of::<Data>() == 24);
 
 #[derive(Clone)]
 enum Bytes {
-    Short { len: u8, bytes: [u8; SHORT] },
+    Short { len: u8, bytes: [u8; MAX_INLINE_BYTES] },
     Long(Arc<[u8]>),
 }
 
@@ -37,7 +37,7 @@ impl Data {
     /// If `bytes` is longer.
     #[must_use]
     pub const fn short(bytes: &[u8]) -> Self {
-        let mut short = [0; SHORT];
+        let mut short = [0; MAX_INLINE_BYTES];
         let (short_bytes, _) = short.split_at_mut(bytes.len());
         short_bytes.copy_from_slice(bytes);
         Self(Bytes::Short { len: bytes.len() as u8, bytes: short })
@@ -71,7 +71,7 @@ impl Default for Data {
 /// Inline bytes as three big-endian words. Equal data has one representation, and inline bytes are
 /// padded with zeros, so the words compare as the bytes do.
 #[inline]
-const fn numbers(bytes: &[u8; SHORT]) -> [u64; 3] {
+const fn numbers(bytes: &[u8; MAX_INLINE_BYTES]) -> [u64; 3] {
     let [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t, u, v] = *bytes;
     [
         u64::from_be_bytes([a, b, c, d, e, f, g, h]),
@@ -135,7 +135,11 @@ impl Hash for Data {
 
 impl From<&[u8]> for Data {
     fn from(bytes: &[u8]) -> Self {
-        if bytes.len() <= SHORT { Self::short(bytes) } else { Self(Bytes::Long(bytes.into())) }
+        if bytes.len() <= MAX_INLINE_BYTES {
+            Self::short(bytes)
+        } else {
+            Self(Bytes::Long(bytes.into()))
+        }
     }
 }
 

@@ -34,11 +34,11 @@ pub enum Problem {
     #[error("the input is empty: a history starts with a header line, {EXAMPLE_HEADER}")]
     Empty,
     /// The first line is not a history header.
-    #[error("this is no history: the first line must be a header like {EXAMPLE_HEADER}")]
+    #[error("this is not a history: the first line must be a header like {EXAMPLE_HEADER}")]
     NoHeader,
     /// The input is in no known format.
     #[error(
-        "this is no history that is known here: it has neither a header like {EXAMPLE_HEADER}, nor \
+        "the history's format is unknown: it has neither a header like {EXAMPLE_HEADER}, nor \
          lines like 'jepsen.util - 0 :invoke :read nil' (Jepsen's log), nor maps like \
          {{:process 0, :type :invoke, :f :read, :value nil}} (Jepsen's history.edn, Porcupine's kv)"
     )]
@@ -91,7 +91,7 @@ pub enum Problem {
         field: &'static str,
     },
     /// The operation does not belong to the header's model.
-    #[error("the operation is none of model {model}: {message}")]
+    #[error("the operation is invalid in model {model}: {message}")]
     Operation {
         /// The header's model.
         model: Model,
@@ -158,7 +158,7 @@ pub enum Problem {
         id: OperationId,
     },
     /// A watch response belongs to an operation that is not a watch.
-    #[error("operation {id} is no watch, so it cannot have events of type \"watch\"")]
+    #[error("operation {id} is not a watch, so it cannot have events of type \"watch\"")]
     NotAWatch {
         /// The operation.
         id: OperationId,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
 
 use crate::error::Problem;
-use crate::well_formed::Sequence;
+use crate::well_formed::Validator;
 use crate::{
     ClientId, EtcdOp, EtcdResult, KvOp, KvResult, OperationId, RegisterOp, RegisterResult, Time,
     WatchResponse,
@@ -170,7 +170,7 @@ pub enum Step {
 
 /// The location of an event in the file that it was read from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Place {
+pub struct EventLocation {
     /// The line, counted from 1.
     pub line: u32,
     /// The event's number in the file, such as Jepsen's `:index`.
@@ -189,7 +189,7 @@ pub struct History {
     operations: usize,
     /// One location for each event, or none if the history was not read from a file. Events that
     /// were inserted later have the default location.
-    places: Vec<Place>,
+    locations: Vec<EventLocation>,
 }
 
 /// Ignores the events' locations.
@@ -205,47 +205,47 @@ impl History {
     /// # Errors
     /// The index of the first event that makes the history ill formed, and the reason.
     pub fn new(header: Header, events: Vec<Event>) -> Result<Self, (usize, Problem)> {
-        let mut sequence = Sequence::new(header.model);
+        let mut validator = Validator::new(header.model);
         for (index, event) in events.iter().enumerate() {
-            sequence.accept(event).map_err(|problem| (index, problem))?;
+            validator.accept(event).map_err(|problem| (index, problem))?;
         }
-        let operations = sequence.operations();
+        let operations = validator.operations();
         Ok(Self::from_checked(header, events, operations))
     }
 
-    /// A history whose events were each accepted by a [`Sequence`] (or recorded).
+    /// A history whose events were each accepted by a [`Validator`] (or recorded).
     pub(crate) const fn from_checked(
         header: Header,
         events: Vec<Event>,
         operations: usize,
     ) -> Self {
-        Self { header, events, operations, places: Vec::new() }
+        Self { header, events, operations, locations: Vec::new() }
     }
 
     /// Sets the locations: one for each event, or none.
-    pub(crate) fn with_places(mut self, places: Vec<Place>) -> Self {
-        self.places = places;
+    pub(crate) fn with_locations(mut self, locations: Vec<EventLocation>) -> Self {
+        self.locations = locations;
         self
     }
 
     /// The location in the file of the event with this index.
     #[must_use]
-    pub fn place(&self, event: usize) -> Option<Place> {
-        self.places.get(event).copied().filter(|place| place.line > 0)
+    pub fn location(&self, event: usize) -> Option<EventLocation> {
+        self.locations.get(event).copied().filter(|location| location.line > 0)
     }
 
     /// How many of the file's events the first `events` events cover completely.
     #[must_use]
     pub fn in_file(&self, events: usize) -> usize {
-        let is_none = |place: &&Place| place.line == 0 || place.is_more;
-        let is_cut = self.places.get(events).is_some_and(|place| place.is_more);
-        events - self.places.iter().take(events).filter(is_none).count() - usize::from(is_cut)
+        let is_none = |location: &&EventLocation| location.line == 0 || location.is_more;
+        let is_cut = self.locations.get(events).is_some_and(|location| location.is_more);
+        events - self.locations.iter().take(events).filter(is_none).count() - usize::from(is_cut)
     }
 
     /// How many operations were inserted before the file's, to give registers an initial value.
     #[must_use]
     pub fn operations_before(&self) -> usize {
-        self.places.iter().take_while(|place| place.line == 0).count() / 2
+        self.locations.iter().take_while(|location| location.line == 0).count() / 2
     }
 
     /// The first line.
@@ -283,22 +283,22 @@ impl History {
             matches!(event.kind, EventKind::Operation { step: Step::Invoke(_), .. })
         };
         let operations = events.iter().filter(is_invocation).count();
-        let places = self.places.iter().take(events.len()).copied().collect();
-        Self { header: self.header.clone(), events, operations, places }
+        let locations = self.locations.iter().take(events.len()).copied().collect();
+        Self { header: self.header.clone(), events, operations, locations }
     }
 
     /// Whether the events have locations in a file.
     #[must_use]
-    pub const fn has_places(&self) -> bool {
-        !self.places.is_empty()
+    pub const fn has_locations(&self) -> bool {
+        !self.locations.is_empty()
     }
 
     pub(crate) const fn source_mut(&mut self) -> &mut Map<String, Json> {
         &mut self.header.source
     }
 
-    pub(crate) fn places(&self) -> &[Place] {
-        &self.places
+    pub(crate) fn locations(&self) -> &[EventLocation] {
+        &self.locations
     }
 
     /// The parts, to build another history from.

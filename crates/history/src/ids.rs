@@ -43,8 +43,8 @@ impl<T: TryFrom<u64> + TryFrom<i64>> Visitor<'_> for Whole<T> {
 
 /// Converts a float without a fraction to an integer, if it is small enough to be exact.
 pub(crate) fn as_whole(number: f64) -> Option<i64> {
-    const MOST: f64 = (1_u64 << 53) as f64;
-    (number.fract() == 0.0 && number.abs() <= MOST).then_some(number as i64)
+    const MAX_EXACT_FLOAT: f64 = (1_u64 << 53) as f64;
+    (number.fract() == 0.0 && number.abs() <= MAX_EXACT_FLOAT).then_some(number as i64)
 }
 
 macro_rules! number {

@@ -8,16 +8,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 
 use crate::{
-    ClientId, Data, Event, EventKind, History, KvOp, KvResult, Model, Op, OpResult, OperationId,
-    Place, RegisterOp, RegisterResult, Step, Time, Value,
+    ClientId, Data, Event, EventKind, EventLocation, History, KvOp, KvResult, Model, Op, OpResult,
+    OperationId, RegisterOp, RegisterResult, Step, Time, Value,
 };
 
 /// The field of the header's source that holds the initial value, if such writes were inserted.
-const START: &str = "registers_start_with";
+const INITIAL_VALUE_FIELD: &str = "registers_start_with";
 
 /// The initial value that a history suggests, and how certain it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ShownStart {
+pub(crate) enum InferredInitial {
     /// Some operation adds to a register, so the registers are counters and start at 0.
     Counter,
     /// All reads before the first write return this value, and no client writes it.
@@ -43,7 +43,7 @@ impl History {
     /// all others at every consistency level, and `convert` keeps them.
     #[must_use]
     pub fn initial_writes(&self) -> usize {
-        if !self.header().source.contains_key(START) {
+        if !self.header().source.contains_key(INITIAL_VALUE_FIELD) {
             return 0;
         }
         let all_keys = self.events().iter().filter_map(invoked).flat_map(keys);
@@ -56,33 +56,33 @@ impl History {
     pub fn starting_with(self, value: &Value) -> Self {
         let keys: BTreeSet<Data> =
             self.events().iter().filter_map(invoked).flat_map(keys).cloned().collect();
-        let mut places = self.places().to_vec();
+        let mut locations = self.locations().to_vec();
         let (mut header, mut events) = self.into_parts();
         let writes = match header.model {
             Model::Register => keys.into_iter().map(|key| write(key, value)).collect(),
             _ => vec![write_all(keys, value)],
         };
-        if header.source.remove(START).is_some() {
+        if header.source.remove(INITIAL_VALUE_FIELD).is_some() {
             events.drain(..(2 * writes.len()).min(events.len()));
-            places.drain(..(2 * writes.len()).min(places.len()));
+            locations.drain(..(2 * writes.len()).min(locations.len()));
         }
         if *value != Value::Null {
-            header.source.insert(START.to_owned(), json!(value));
-            put_before(&mut events, &mut places, writes);
+            header.source.insert(INITIAL_VALUE_FIELD.to_owned(), json!(value));
+            put_before(&mut events, &mut locations, writes);
         }
         let history = Self::new(header, events).expect("whole operations come before all others");
-        history.with_places(places)
+        history.with_locations(locations)
     }
 
     /// Infers the initial value from the reads that completed before any write of their register
     /// did. They all have to return the same non-null value; reads of a concurrent write do not
     /// count.
-    pub(crate) fn shown_start(&self) -> Option<ShownStart> {
+    pub(crate) fn infer_initial(&self) -> Option<InferredInitial> {
         let asked = || self.events().iter().filter_map(invoked);
         if self.model() == Model::Register
             && asked().any(|op| matches!(op, Op::Register(RegisterOp::Add { .. })))
         {
-            return Some(ShownStart::Counter);
+            return Some(InferredInitial::Counter);
         }
         if !self.has_registers() {
             return None;
@@ -92,9 +92,9 @@ impl History {
         // Most stores answer 0 before the first write.
         let is_seen = clients > 1 || value == Value::Integer(0);
         Some(if is_written || !is_seen {
-            ShownStart::Doubtful(value)
+            InferredInitial::Doubtful(value)
         } else {
-            ShownStart::Agreed(value)
+            InferredInitial::Agreed(value)
         })
     }
 
@@ -227,7 +227,11 @@ fn write_all(keys: BTreeSet<Data>, value: &Value) -> (Op, OpResult) {
 }
 
 /// Inserts completed operations before all others, with the default location.
-fn put_before(events: &mut Vec<Event>, places: &mut Vec<Place>, first: Vec<(Op, OpResult)>) {
+fn put_before(
+    events: &mut Vec<Event>,
+    locations: &mut Vec<EventLocation>,
+    first: Vec<(Op, OpResult)>,
+) {
     let operations = |event: &Event| match &event.kind {
         EventKind::Operation { client, id, .. } => Some((client.0, id.0)),
         _ => None,
@@ -248,8 +252,8 @@ fn put_before(events: &mut Vec<Event>, places: &mut Vec<Place>, first: Vec<(Op, 
     });
     let before = events.len();
     events.splice(0..0, first);
-    if !places.is_empty() {
-        places.splice(0..0, vec![Place::default(); events.len() - before]);
+    if !locations.is_empty() {
+        locations.splice(0..0, vec![EventLocation::default(); events.len() - before]);
     }
 }
 
@@ -276,22 +280,30 @@ mod tests {
     fn a_start_is_the_value_on_which_all_reads_before_the_first_write_agree() {
         let shown = |reads: &[(u64, i64)]| {
             let reads: Vec<_> = reads.iter().map(|(client, it)| (*client, (*it).into())).collect();
-            history(&reads, 5).shown_start()
+            history(&reads, 5).infer_initial()
         };
-        assert_eq!(shown(&[(1, 7), (2, 7)]), Some(ShownStart::Agreed(7.into())));
+        assert_eq!(shown(&[(1, 7), (2, 7)]), Some(InferredInitial::Agreed(7.into())));
         assert_eq!(shown(&[(1, 7), (2, 8)]), None);
-        assert_eq!(shown(&[(1, 7), (1, 7)]), Some(ShownStart::Doubtful(7.into())), "one client");
-        assert_eq!(shown(&[(1, 0)]), Some(ShownStart::Agreed(0.into())), "nearly all start so");
-        let later = Some(ShownStart::Doubtful(5.into()));
+        assert_eq!(
+            shown(&[(1, 7), (1, 7)]),
+            Some(InferredInitial::Doubtful(7.into())),
+            "one client"
+        );
+        assert_eq!(
+            shown(&[(1, 0)]),
+            Some(InferredInitial::Agreed(0.into())),
+            "nearly all start so"
+        );
+        let later = Some(InferredInitial::Doubtful(5.into()));
         assert_eq!(shown(&[(1, 5), (2, 5)]), later, "it is written only later");
-        assert_eq!(history(&[(1, Value::Null), (2, Value::Null)], 5).shown_start(), None);
+        assert_eq!(history(&[(1, Value::Null), (2, Value::Null)], 5).infer_initial(), None);
     }
 
     #[test]
     fn a_start_is_written_before_all_else_and_null_takes_it_away() {
         let plain = history(&[(1, 0.into())], 5);
         let started = plain.clone().starting_with(&0.into());
-        assert_eq!((started.operations(), started.shown_start()), (3, None));
+        assert_eq!((started.operations(), started.infer_initial()), (3, None));
         assert!(started.events()[1].time < started.events()[2].time);
         assert_eq!(started.starting_with(&Value::Null), plain);
     }

@@ -13,6 +13,7 @@
 mod certificate;
 mod consistency;
 mod data;
+mod deprecated;
 mod error;
 mod event;
 mod ids;
@@ -30,8 +31,10 @@ mod writer;
 pub use certificate::{Certificate, Effect};
 pub use consistency::{Consistency, Isolation, Precedence};
 pub use data::{Data, Value};
+#[expect(deprecated, reason = "released names stay available")]
+pub use deprecated::Place;
 pub use error::{Problem, ReadError};
-pub use event::{Event, EventKind, Header, History, Model, Op, OpResult, Place, Step};
+pub use event::{Event, EventKind, EventLocation, Header, History, Model, Op, OpResult, Step};
 pub use ids::{ClientId, LeaseId, MemberId, OperationId, Revision, Term, Time, Version};
 pub use import::{FileFormat, ReportError, ReportFile};
 pub use models::etcd_auth::{Allows, AuthChange};

@@ -88,7 +88,7 @@ impl Recorder {
     /// If time goes back, or the operation is not an open watch.
     pub fn watch(&mut self, time: Time, id: OperationId, response: WatchResponse) {
         let is_watch = matches!(self.invoked(id), Op::Etcd(EtcdOp::Watch(_)));
-        assert!(is_watch, "operation {id} is no watch");
+        assert!(is_watch, "operation {id} is not a watch");
         let client = self.client(id);
         assert_eq!(self.open.get(&client), Some(&id), "operation {id} is open");
         self.push_step(time, client, id, Step::Watch(response));
@@ -142,7 +142,7 @@ impl Recorder {
         let (_, at) = self.invocations[self.position(id)];
         match &self.events[at].kind {
             EventKind::Operation { step: Step::Invoke(op), .. } => op,
-            other => unreachable!("an invocation stands where it was put, not {other:?}"),
+            other => unreachable!("expected an invocation, found {other:?}"),
         }
     }
 

@@ -26,11 +26,11 @@ fn edit_distance(one: &str, other: &str) -> usize {
         let mut next = vec![i + 1];
         for (j, b) in other.iter().enumerate() {
             let replaced = row[j] + usize::from(a != *b);
-            let mut least = replaced.min(row[j + 1] + 1).min(next[j] + 1);
+            let mut distance = replaced.min(row[j + 1] + 1).min(next[j] + 1);
             if i > 0 && j > 0 && a == other[j - 1] && above.1 == *b {
-                least = least.min(above.0[j - 1] + 1);
+                distance = distance.min(above.0[j - 1] + 1);
             }
-            next.push(least);
+            next.push(distance);
         }
         above = (std::mem::replace(&mut row, next), a);
     }

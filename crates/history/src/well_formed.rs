@@ -8,7 +8,7 @@ use crate::{ClientId, EtcdOp, Event, EventKind, Model, Op, OpResult, OperationId
 
 /// The state that is needed to validate the next event.
 #[derive(Debug)]
-pub(crate) struct Sequence {
+pub(crate) struct Validator {
     model: Model,
     previous: Time,
     open: BTreeMap<ClientId, (OperationId, Op)>,
@@ -16,7 +16,7 @@ pub(crate) struct Sequence {
     operations: usize,
 }
 
-impl Sequence {
+impl Validator {
     pub(crate) const fn new(model: Model) -> Self {
         Self {
             model,

@@ -6,7 +6,7 @@
 
 use std::borrow::Cow;
 
-use super::Fault;
+use super::ImportError;
 use crate::ids::as_whole;
 
 /// No history nests deeper, and unlimited nesting would overflow the stack.
@@ -153,8 +153,8 @@ impl<'a> Form<'a> {
     }
 
     /// An error at this form.
-    pub(super) fn fault(self, message: impl Into<String>) -> Fault {
-        Fault::new(self.at, message)
+    pub(super) fn error(self, message: impl Into<String>) -> ImportError {
+        ImportError::new(self.at, message)
     }
 }
 
@@ -215,7 +215,7 @@ impl<'a> Forms<'a> {
     pub(super) fn next_with(
         &mut self,
         mut entry: impl FnMut(Form<'a>, Form<'a>),
-    ) -> Option<Result<Form<'a>, Fault>> {
+    ) -> Option<Result<Form<'a>, ImportError>> {
         if self.has_failed {
             return None;
         }
@@ -231,7 +231,7 @@ impl<'a> Forms<'a> {
         Some(form)
     }
 
-    fn advance(&mut self) -> Result<Option<Form<'a>>, Fault> {
+    fn advance(&mut self) -> Result<Option<Form<'a>>, ImportError> {
         if let Some(form) = self.form(0)? {
             return Ok(Some(form));
         }
@@ -242,7 +242,7 @@ impl<'a> Forms<'a> {
                 self.skip_blank();
                 match self.peek() {
                     None => Ok(None),
-                    Some(_) => Err(Fault::new(
+                    Some(_) => Err(ImportError::new(
                         self.at,
                         "something follows the end of the history: it has to be one vector, or one \
                          operation after another",
@@ -256,7 +256,7 @@ impl<'a> Forms<'a> {
 
     /// The next form, or `None` before a closing bracket and at the end.
     #[inline(always)]
-    fn form(&mut self, depth: usize) -> Result<Option<Form<'a>>, Fault> {
+    fn form(&mut self, depth: usize) -> Result<Option<Form<'a>>, ImportError> {
         self.skip_blank();
         let at = self.at;
         let kind = match self.peek() {
@@ -283,7 +283,7 @@ impl<'a> Forms<'a> {
 
     /// Parses a form that starts with `#`.
     #[cold]
-    fn dispatch(&mut self, depth: usize) -> Result<Option<Form<'a>>, Fault> {
+    fn dispatch(&mut self, depth: usize) -> Result<Option<Form<'a>>, ImportError> {
         self.check_depth(depth)?;
         let at = self.at;
         if self.follows("#_") {
@@ -304,7 +304,7 @@ impl<'a> Forms<'a> {
                 self.skip_token();
                 let tagged = self.needed(at, depth)?;
                 let tag_bytes = u32::try_from(self.at - at - tagged.body().len())
-                    .map_err(|_| Fault::new(at, "this tag is too long"))?;
+                    .map_err(|_| ImportError::new(at, "this tag is too long"))?;
                 return Ok(Some(Form { tag_bytes, ..self.since(at, tagged.kind) }));
             }
         };
@@ -312,22 +312,25 @@ impl<'a> Forms<'a> {
     }
 
     /// Parses the form that has to follow the tag or `#_` at `from`.
-    fn needed(&mut self, from: usize, depth: usize) -> Result<Form<'a>, Fault> {
+    fn needed(&mut self, from: usize, depth: usize) -> Result<Form<'a>, ImportError> {
         let form = self.form(depth + 1)?;
-        form.ok_or_else(|| Fault::new(from, "a value has to follow this"))
+        form.ok_or_else(|| ImportError::new(from, "a value has to follow this"))
     }
 
     #[inline]
-    fn check_depth(&self, depth: usize) -> Result<(), Fault> {
+    fn check_depth(&self, depth: usize) -> Result<(), ImportError> {
         if depth > MAX_DEPTH {
-            return Err(Fault::new(self.at, format!("this is nested more than {MAX_DEPTH} deep")));
+            return Err(ImportError::new(
+                self.at,
+                format!("this is nested more than {MAX_DEPTH} deep"),
+            ));
         }
         Ok(())
     }
 
     /// Skips a collection, from its opening bracket on. Plain tokens are always valid, so it
     /// tokenizes only after it meets other syntax.
-    fn list(&mut self, end: u8, depth: usize) -> Result<(), Fault> {
+    fn list(&mut self, end: u8, depth: usize) -> Result<(), ImportError> {
         self.check_depth(depth)?;
         let open = self.at;
         self.at += 1;
@@ -349,14 +352,14 @@ impl<'a> Forms<'a> {
         &mut self,
         depth: usize,
         mut entry: impl FnMut(Form<'a>, Form<'a>),
-    ) -> Result<(), Fault> {
+    ) -> Result<(), ImportError> {
         self.check_depth(depth)?;
         let open = self.at;
         self.at += 1;
         while let Some(key) = self.form(depth + 1)? {
             let Some(value) = self.form(depth + 1)? else {
                 self.close(open, b'}')?;
-                return Err(key.fault(format!("{} has no value in this map", key.text)));
+                return Err(key.error(format!("{} has no value in this map", key.text)));
             };
             entry(key, value);
         }
@@ -364,7 +367,7 @@ impl<'a> Forms<'a> {
     }
 
     #[inline]
-    fn close(&mut self, open: usize, end: u8) -> Result<(), Fault> {
+    fn close(&mut self, open: usize, end: u8) -> Result<(), ImportError> {
         match self.peek() {
             Some(found) if found == end => {
                 self.at += 1;
@@ -376,7 +379,7 @@ impl<'a> Forms<'a> {
     }
 
     #[inline]
-    fn string(&mut self) -> Result<(), Fault> {
+    fn string(&mut self) -> Result<(), ImportError> {
         let start = self.at + 1;
         if self.quoted()? {
             unescape(&self.text[start..self.at - 1], start)?;
@@ -386,7 +389,7 @@ impl<'a> Forms<'a> {
 
     /// Skips a quoted string, and returns whether it contains an escape.
     #[inline]
-    fn quoted(&mut self) -> Result<bool, Fault> {
+    fn quoted(&mut self) -> Result<bool, ImportError> {
         let (mut at, mut has_escape) = (self.at + 1, false);
         loop {
             match self.text.as_bytes().get(at) {
@@ -463,22 +466,22 @@ impl<'a> Forms<'a> {
         self.text[self.at..].starts_with(what)
     }
 
-    fn never_closed(&self, open: usize) -> Fault {
+    fn never_closed(&self, open: usize) -> ImportError {
         let what = &self.text[open..=open];
-        Fault::new(
+        ImportError::new(
             open,
             format!("this {what} is never closed: if the file was cut off, copy it again"),
         )
     }
 
-    fn closes_nothing(&self) -> Fault {
+    fn closes_nothing(&self) -> ImportError {
         let what = &self.text[self.at..=self.at];
-        Fault::new(self.at, format!("this {what} closes nothing"))
+        ImportError::new(self.at, format!("this {what} closes nothing"))
     }
 }
 
 impl<'a> Iterator for Forms<'a> {
-    type Item = Result<Form<'a>, Fault>;
+    type Item = Result<Form<'a>, ImportError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.next_with(|_, _| {})
@@ -493,13 +496,13 @@ const fn closing(open: u8) -> u8 {
     }
 }
 
-fn unescape(written: &str, start: usize) -> Result<String, Fault> {
+fn unescape(written: &str, start: usize) -> Result<String, ImportError> {
     let mut text = String::with_capacity(written.len());
     let mut rest = written;
     while let Some(at) = rest.find('\\') {
         text.push_str(&rest[..at]);
-        let place = start + written.len() - rest.len() + at;
-        let wrong = || Fault::new(place, "this escape is none that EDN has");
+        let offset = start + written.len() - rest.len() + at;
+        let wrong = || ImportError::new(offset, "EDN has no such escape");
         let mut after = rest[at + 1..].chars();
         let escaped = match after.next() {
             Some('n') => '\n',
@@ -540,7 +543,7 @@ mod tests {
 
     fn read(text: &str) -> Vec<Form<'_>> {
         let forms: Result<Vec<_>, _> = Forms::of(text).collect();
-        forms.unwrap_or_else(|fault| panic!("{text}: {fault:?}"))
+        forms.unwrap_or_else(|error| panic!("{text}: {error:?}"))
     }
 
     #[test]
@@ -601,15 +604,15 @@ mod tests {
             ("[1] 2", 4, "something follows the end"),
             ("\"abc", 0, "this \" is never closed"),
             ("\"abc\\", 0, "this \" is never closed"),
-            (r#""ab\q""#, 3, "this escape is none"),
-            (r#""ab\u12""#, 3, "this escape is none"),
+            (r#""ab\q""#, 3, "EDN has no such escape"),
+            (r#""ab\u12""#, 3, "EDN has no such escape"),
             ("{:a #tag}", 4, "a value has to follow"),
             (&deep, 102, "nested more than 100 deep"),
         ] {
-            let fault = Forms::of(text).find_map(Result::err).expect(message);
-            let found = fault.problem.to_string();
+            let error = Forms::of(text).find_map(Result::err).expect(message);
+            let found = error.problem.to_string();
             assert!(found.contains(message), "{text:.20}: {found}, not {message}");
-            assert_eq!(fault.at, at, "{text:.20}: {found}");
+            assert_eq!(error.at, at, "{text:.20}: {found}");
         }
     }
 }

@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Deserializer, Map, Value as Json};
 
-use super::Fault;
+use super::ImportError;
 use crate::error::ReadError;
 use crate::{
     ClientId, Compare, CompareTarget, Data, DeleteRange, DeleteRangeResponse, EtcdOp, EtcdResponse,
@@ -42,10 +42,10 @@ pub struct ReportError {
 }
 
 /// The TTL of leases in etcd's tests.
-const LEASE_SECONDS: i64 = 7200;
+const LEASE_TTL_SECONDS: i64 = 7200;
 
 /// A report has only the hashes of values of this size or more.
-const HASHED_FROM_BYTES: usize = 20;
+const MIN_HASHED_BYTES: usize = 20;
 
 /// Errors with which etcd refuses a request. After any other error the outcome is unknown.
 const REFUSALS: [&str; 3] = [
@@ -64,20 +64,20 @@ pub(super) fn read(
             true => report.add_watches(index, &file.text),
             false => report.add_requests(index, &file.text),
         };
-        read.map_err(|fault| error(file, fault))?;
+        read.map_err(|error| in_file(file, error))?;
     }
-    report.into_history(source).map_err(|(index, fault)| error(&files[index], fault))
+    report.into_history(source).map_err(|(index, error)| in_file(&files[index], error))
 }
 
-fn error(file: &ReportFile, fault: Fault) -> ReportError {
-    ReportError { file: file.name.clone(), error: fault.locate(file.text.as_bytes()) }
+fn in_file(file: &ReportFile, error: ImportError) -> ReportError {
+    ReportError { file: file.name.clone(), error: error.locate(file.text.as_bytes()) }
 }
 
 /// All operations and their steps, in the order of the files.
 #[derive(Default)]
 struct Report {
     operations: Vec<Operation>,
-    moments: Vec<Moment>,
+    steps: Vec<TimedStep>,
 }
 
 /// An operation's file, offset and client.
@@ -88,7 +88,7 @@ struct Operation {
     client: Option<u64>,
 }
 
-struct Moment {
+struct TimedStep {
     /// `None` if unknown, which sorts first.
     time: Option<u64>,
     operation: usize,
@@ -104,18 +104,18 @@ impl Report {
     /// Adds a step to the newest operation.
     fn add(&mut self, time: Option<u64>, step: Step) {
         let operation = self.operations.len() - 1;
-        self.moments.push(Moment { time, operation, step });
+        self.steps.push(TimedStep { time, operation, step });
     }
 
-    fn add_requests(&mut self, file: usize, text: &str) -> Result<(), Fault> {
+    fn add_requests(&mut self, file: usize, text: &str) -> Result<(), ImportError> {
         for request in objects(text) {
             let (at, Request { client_id, input, call, output, completed }) = request?;
-            let Some(op) = input.op(&output).map_err(|what| Fault::new(at, what))? else {
+            let Some(op) = input.op(&output).map_err(|what| ImportError::new(at, what))? else {
                 continue;
             };
-            let step = output.step(&op).map_err(|what| Fault::new(at, what))?;
+            let step = output.step(&op).map_err(|what| ImportError::new(at, what))?;
             if completed < call {
-                return Err(Fault::new(at, "this request was answered before it was made"));
+                return Err(ImportError::new(at, "this request was answered before it was made"));
             }
             self.begin(Operation { file, at, client: Some(client_id) }, Some(call), op);
             self.add(Some(completed), step);
@@ -123,7 +123,7 @@ impl Report {
         Ok(())
     }
 
-    fn add_watches(&mut self, file: usize, text: &str) -> Result<(), Fault> {
+    fn add_watches(&mut self, file: usize, text: &str) -> Result<(), ImportError> {
         for watch in objects(text) {
             let (at, WatchOperation { request, responses }) = watch?;
             let responses = responses.unwrap_or_default();
@@ -131,7 +131,8 @@ impl Report {
             // An event has one `prev_kv`, which cannot say both that the key existed and that its
             // previous value was withheld. A second watch, which did not ask for previous values,
             // says the former.
-            let mut changes = responses.iter().flat_map(|told| told.events.iter().flatten());
+            let mut changes =
+                responses.iter().flat_map(|response| response.events.iter().flatten());
             if request.with_prev_kv
                 && changes.any(|change| change.is_update() && change.prev_value.is_none())
             {
@@ -151,27 +152,30 @@ impl Report {
         file: usize,
         at: usize,
         request: &WatchRequest,
-        responses: &[Told],
-    ) -> Result<(), Fault> {
+        responses: &[ReportedWatchResponse],
+    ) -> Result<(), ImportError> {
         self.begin(Operation { file, at, client: None }, None, EtcdOp::Watch(request.op()));
-        for told in responses {
-            self.add(Some(told.time), told.step(request).map_err(|what| Fault::new(at, what))?);
+        for response in responses {
+            self.add(
+                Some(response.time),
+                response.step(request).map_err(|what| ImportError::new(at, what))?,
+            );
         }
         Ok(())
     }
 
     /// # Errors
     /// If the history is ill formed: the index of the file, and the error.
-    fn into_history(mut self, source: Map<String, Json>) -> Result<History, (usize, Fault)> {
+    fn into_history(mut self, source: Map<String, Json>) -> Result<History, (usize, ImportError)> {
         // The sort is stable, so a client's steps with equal times keep their order.
-        self.moments.sort_by_key(|moment| moment.time);
-        let beginning = self.moments.iter().find_map(|moment| moment.time).unwrap_or(0);
+        self.steps.sort_by_key(|step| step.time);
+        let beginning = self.steps.iter().find_map(|step| step.time).unwrap_or(0);
         let clients = self.operations.iter().filter_map(|operation| operation.client);
         let mut next_client = clients.max().map_or(0, |last| last.saturating_add(1));
         let mut ids = vec![None; self.operations.len()];
-        let (mut invoked, mut from) = (0, Vec::with_capacity(self.moments.len()));
-        let mut events = Vec::with_capacity(self.moments.len());
-        for Moment { time, operation, step } in self.moments {
+        let (mut invoked, mut from) = (0, Vec::with_capacity(self.steps.len()));
+        let mut events = Vec::with_capacity(self.steps.len());
+        for TimedStep { time, operation, step } in self.steps {
             from.push(operation);
             let (client, id) = *ids[operation].get_or_insert_with(|| {
                 invoked += 1;
@@ -187,13 +191,15 @@ impl Report {
         }
         History::new(Header { model: Model::Etcd, source }, events).map_err(|(index, problem)| {
             let operation = &self.operations[from[index]];
-            (operation.file, Fault { at: operation.at, problem: problem.into() })
+            (operation.file, ImportError { at: operation.at, problem: problem.into() })
         })
     }
 }
 
 /// Parses a sequence of JSON objects, each with its offset.
-fn objects<T: DeserializeOwned>(text: &str) -> impl Iterator<Item = Result<(usize, T), Fault>> {
+fn objects<T: DeserializeOwned>(
+    text: &str,
+) -> impl Iterator<Item = Result<(usize, T), ImportError>> {
     let mut objects = Deserializer::from_str(text).into_iter::<T>();
     std::iter::from_fn(move || {
         let rest = &text[objects.byte_offset()..];
@@ -201,7 +207,10 @@ fn objects<T: DeserializeOwned>(text: &str) -> impl Iterator<Item = Result<(usiz
         let object = objects.next()?;
         Some(object.map(|object| (at, object)).map_err(|error| {
             if error.is_eof() {
-                return Fault::new(at, "the file ends in the middle of this object: copy it again");
+                return ImportError::new(
+                    at,
+                    "the file ends in the middle of this object: copy it again",
+                );
             }
             let line = text
                 .split_inclusive('\n')
@@ -210,7 +219,7 @@ fn objects<T: DeserializeOwned>(text: &str) -> impl Iterator<Item = Result<(usiz
                 .sum::<usize>();
             let message = error.to_string();
             let message = message.split(" at line ").next().unwrap_or(&message);
-            Fault::new((line + error.column().max(1) - 1).min(text.len()), message)
+            ImportError::new((line + error.column().max(1) - 1).min(text.len()), message)
         }))
     })
 }
@@ -359,7 +368,7 @@ struct ValueRevision {
 #[serde(rename_all = "PascalCase")]
 struct WatchOperation {
     request: WatchRequest,
-    responses: Option<Vec<Told>>,
+    responses: Option<Vec<ReportedWatchResponse>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -376,7 +385,7 @@ struct WatchRequest {
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
-struct Told {
+struct ReportedWatchResponse {
     events: Option<Vec<Change>>,
     is_progress_notify: bool,
     revision: u64,
@@ -404,13 +413,13 @@ fn if_positive<T: From<u64>>(number: impl TryInto<u64>) -> Option<T> {
 impl Input {
     /// Translates the request; `None` if it changes nothing that a client sees.
     fn op(&self, output: &Output) -> Result<Option<EtcdOp>, String> {
-        let missing = || format!("a request of type {:?} without what was asked", self.kind);
+        let missing = || format!("a request of type {:?} has no arguments", self.kind);
         Ok(Some(match self.kind.as_str() {
             "range" => self.range.as_ref().ok_or_else(missing)?.op(),
             "txn" => self.txn.as_ref().ok_or_else(missing)?.op(output)?,
             "leaseGrant" => {
                 let id = LeaseId(self.lease_grant.as_ref().ok_or_else(missing)?.id);
-                EtcdOp::LeaseGrant { id, ttl: LEASE_SECONDS }
+                EtcdOp::LeaseGrant { id, ttl: LEASE_TTL_SECONDS }
             }
             "leaseRevoke" => {
                 let id = LeaseId(self.lease_revoke.as_ref().ok_or_else(missing)?.id);
@@ -499,7 +508,7 @@ impl ValueOrHash {
     /// The value, or its hash if it is long. A put may have the value where a range has the hash.
     fn data(&self) -> Data {
         let hash = match self.value.len() {
-            HASHED_FROM_BYTES.. => fnv1a(self.value.as_bytes()),
+            MIN_HASHED_BYTES.. => fnv1a(self.value.as_bytes()),
             0 if self.hash != 0 => self.hash,
             _ => return self.value.as_str().into(),
         };
@@ -626,12 +635,12 @@ impl WatchRequest {
     }
 }
 
-impl Told {
-    fn step(&self, asked: &WatchRequest) -> Result<Step, String> {
+impl ReportedWatchResponse {
+    fn step(&self, request: &WatchRequest) -> Result<Step, String> {
         if !self.error.is_empty() {
             return Ok(failure(self.error.clone()));
         }
-        let events = self.events.iter().flatten().map(|change| change.event(asked));
+        let events = self.events.iter().flatten().map(|change| change.event(request));
         Ok(Step::Watch(WatchResponse {
             revision: if_positive(self.revision),
             events: events.collect::<Result<_, _>>()?,
@@ -646,7 +655,7 @@ impl Change {
         self.kind == "put-operation" && !self.is_create
     }
 
-    fn event(&self, asked: &WatchRequest) -> Result<WatchEvent, String> {
+    fn event(&self, request: &WatchRequest) -> Result<WatchEvent, String> {
         let kind = match self.kind.as_str() {
             "put-operation" => WatchEventKind::Put,
             "delete-operation" => WatchEventKind::Delete,
@@ -661,7 +670,7 @@ impl Change {
             key: self.key.as_str().into(),
             lease: None,
         };
-        let prev_kv = match asked.with_prev_kv {
+        let prev_kv = match request.with_prev_kv {
             true => Some(self.prev_value.as_ref().map(|before| before.kv(&self.key))),
             false => self
                 .is_update()

@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::edn::{Form, Forms, Kind};
 use super::micro_ops::is_transaction;
-use super::{Fault, Import};
+use super::{Import, ImportError};
 use crate::spelling::closest;
 use crate::workload::WORKLOAD;
 use crate::{
-    ClientId, History, Model, Op, OpResult, OperationId, Place, Recorder, Time, WorkloadKind,
+    ClientId, EventLocation, History, Model, Op, OpResult, OperationId, Recorder, Time,
+    WorkloadKind,
 };
 
 /// The `:type` of an event.
@@ -48,7 +49,9 @@ pub(super) struct Event<'a> {
 }
 
 /// Parses each map as an event.
-pub(super) fn events_of(mut forms: Forms<'_>) -> impl Iterator<Item = Result<Event<'_>, Fault>> {
+pub(super) fn events_of(
+    mut forms: Forms<'_>,
+) -> impl Iterator<Item = Result<Event<'_>, ImportError>> {
     std::iter::from_fn(move || {
         let mut fields = Fields::default();
         let map = forms.next_with(|name, value| fields.set(name, value))?;
@@ -95,10 +98,10 @@ impl<'a> Fields<'a> {
 }
 
 impl<'a> Event<'a> {
-    fn of_map(map: Form<'a>, fields: &Fields<'a>) -> Result<Self, Fault> {
+    fn of_map(map: Form<'a>, fields: &Fields<'a>) -> Result<Self, ImportError> {
         if map.kind != Kind::Map {
             return Err(
-                map.fault("an operation has to be a map, as in {:process 0, :type :invoke, …}")
+                map.error("an operation has to be a map, as in {:process 0, :type :invoke, …}")
             );
         }
         let event = Self::new(map.at, map.text, fields)?;
@@ -109,11 +112,11 @@ impl<'a> Event<'a> {
     }
 
     /// Refuses an event that needs a value and has none, or has it under a misspelt name.
-    fn expect_no_value(&self, map: Form<'a>) -> Result<(), Fault> {
+    fn expect_no_value(&self, map: Form<'a>) -> Result<(), ImportError> {
         let is_near = |name: &&str| closest(name, ["value"].into_iter()).is_some();
         if let Some(name) = map.entries().filter_map(|(key, _)| key.word()).find(is_near) {
             let what = format!("this :{} has no :value, but a :{name}: is it misspelt?", self.f);
-            return Err(map.fault(what));
+            return Err(map.error(what));
         }
         let is_needed = match self.kind {
             Type::Invoke => ["write", "cas", "txn", "enqueue", "put", "append"].contains(&self.f),
@@ -121,27 +124,27 @@ impl<'a> Event<'a> {
             Type::Fail | Type::Info => false,
         };
         if is_needed {
-            return Err(map.fault(format!("this :{} has no :value", self.f)));
+            return Err(map.error(format!("this :{} has no :value", self.f)));
         }
         Ok(())
     }
 
     /// Builds the event whose source is `text`, at offset `at`.
-    pub(super) fn new(at: usize, text: &'a str, fields: &Fields<'a>) -> Result<Self, Fault> {
-        let missing = |name: &str| Fault::new(at, format!("this operation has no :{name}"));
+    pub(super) fn new(at: usize, text: &'a str, fields: &Fields<'a>) -> Result<Self, ImportError> {
+        let missing = |name: &str| ImportError::new(at, format!("this operation has no :{name}"));
         let kind = fields.kind.ok_or_else(|| missing("type"))?;
         let kind = match kind.word() {
             Some("invoke") => Type::Invoke,
             Some("ok") => Type::Ok,
             Some("fail") => Type::Fail,
             Some("info") => Type::Info,
-            _ => return Err(kind.fault("a type is :invoke, :ok, :fail or :info")),
+            _ => return Err(kind.error("a type is :invoke, :ok, :fail or :info")),
         };
         let process = fields.process.map_or(Ok(Some(0)), process)?;
         let value = fields.value.unwrap_or(Form::nil(at));
         let f = match fields.f {
             Some(f) if process.is_none() => f.text,
-            Some(f) => f.word().ok_or_else(|| f.fault("a function is a keyword, as in :read"))?,
+            Some(f) => f.word().ok_or_else(|| f.error("a function is a keyword, as in :read"))?,
             None if process.is_none() || matches!(kind, Type::Fail | Type::Info) => "txn",
             None if is_transaction(value) || value.tuple::<0>().is_some() => "txn",
             None => return Err(missing("f")),
@@ -162,29 +165,29 @@ impl<'a> Event<'a> {
     }
 
     /// The error for a function that the workload does not have.
-    pub(super) fn unknown_function(&self, known: &str) -> Fault {
+    pub(super) fn unknown_function(&self, known: &str) -> ImportError {
         let what = format!("this is read as a history of {known}, and :{} is none of them", self.f);
-        Fault::new(self.at, what)
+        ImportError::new(self.at, what)
     }
 }
 
 /// The number of a client, or `None` for the nemesis.
-fn process(form: Form<'_>) -> Result<Option<u64>, Fault> {
+fn process(form: Form<'_>) -> Result<Option<u64>, ImportError> {
     match form.integer() {
         Some(number @ 0..) => Ok(Some(number as u64)),
         _ if form.word().is_some() => Ok(None),
-        _ => Err(form.fault("a process is a number, or :nemesis")),
+        _ => Err(form.error("a process is a number, or :nemesis")),
     }
 }
 
-fn time(form: Form<'_>) -> Result<Option<u64>, Fault> {
+fn time(form: Form<'_>) -> Result<Option<u64>, ImportError> {
     // Spreadsheets and scripts may write the time with a fraction.
     let fraction = || form.text.parse::<f64>().ok().filter(|time| *time >= 0.0);
     match form.integer().or_else(|| Some(fraction()? as i64)) {
         Some(time @ 0..) => Ok(Some(time as u64)),
         // jepsen.history writes this for an event without a time.
         Some(-1) => Ok(None),
-        _ => Err(form.fault("a time is a number of nanoseconds")),
+        _ => Err(form.error("a time is a number of nanoseconds")),
     }
 }
 
@@ -193,13 +196,13 @@ pub(super) trait Workload {
     const MODEL: Model;
 
     /// Translates an invocation.
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault>;
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError>;
 
     /// Translates an `:ok`.
-    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault>;
+    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError>;
 
     /// Translates a `:fail` that is a result rather than an error, such as a failed compare.
-    fn refuse(&self, _asked: &Op, _event: &Event<'_>) -> Option<OpResult> {
+    fn fail_to_result(&self, _invoked: &Op, _event: &Event<'_>) -> Option<OpResult> {
         None
     }
 }
@@ -257,14 +260,14 @@ impl Import<'_> {
         &self,
         name: Option<WorkloadKind>,
         mut workload: W,
-        events: impl Iterator<Item = Result<Event<'a>, Fault>>,
-    ) -> Result<History, Fault> {
+        events: impl Iterator<Item = Result<Event<'a>, ImportError>>,
+    ) -> Result<History, ImportError> {
         let mut source = self.source.clone();
         source.extend(name.map(|name| (WORKLOAD.to_owned(), name.name().into())));
         let mut recorder = Recorder::new(W::MODEL, source);
         let mut open: BTreeMap<u64, (OperationId, &str)> = BTreeMap::new();
         let mut lines = Lines::of(self.text);
-        let (mut now, mut places, mut last) = (0, Vec::new(), None);
+        let (mut now, mut locations, mut last) = (0, Vec::new(), None);
         for event in events {
             let event = event?;
             let line = lines.line(event.at);
@@ -273,7 +276,7 @@ impl Import<'_> {
                 now = event.time.unwrap_or(line).max(now + 1);
             }
             let (index, is_timed) = (event.index, event.time.is_some() && self.has_real_time);
-            places.push(Place { line: line as u32, index, is_timed, is_more });
+            locations.push(EventLocation { line: line as u32, index, is_timed, is_more });
             let Some(process) = event.process else {
                 recorder.note(Time(now), event.text);
                 continue;
@@ -282,7 +285,8 @@ impl Import<'_> {
                 let Entry::Vacant(idle) = open.entry(process) else {
                     return Err(unpaired(&event, process));
                 };
-                let id = recorder.invoke(Time(now), ClientId(process), workload.ask(&event)?);
+                let id =
+                    recorder.invoke(Time(now), ClientId(process), workload.invoke_to_op(&event)?);
                 idle.insert((id, event.f));
                 continue;
             }
@@ -295,8 +299,8 @@ impl Import<'_> {
                     .map_or("no reason was recorded".into(), |error| Cow::Owned(error.to_owned()))
             };
             let answer = match event.kind {
-                Type::Ok => Some(workload.answer(recorder.invoked(id), &event)?),
-                Type::Fail => workload.refuse(recorder.invoked(id), &event),
+                Type::Ok => Some(workload.ok_to_result(recorder.invoked(id), &event)?),
+                Type::Fail => workload.fail_to_result(recorder.invoked(id), &event),
                 _ => None,
             };
             match answer {
@@ -305,11 +309,11 @@ impl Import<'_> {
                 None => recorder.info(Time(now), id, reason()),
             }
         }
-        Ok(recorder.into_history().with_places(places))
+        Ok(recorder.into_history().with_locations(locations))
     }
 }
 
-fn unpaired(event: &Event<'_>, process: u64) -> Fault {
+fn unpaired(event: &Event<'_>, process: u64) -> ImportError {
     let what = if !event.names_process {
         "this operation has no :process, which it needs unless each invocation is followed by its completion".to_owned()
     } else if event.kind == Type::Invoke {
@@ -317,5 +321,5 @@ fn unpaired(event: &Event<'_>, process: u64) -> Fault {
     } else {
         format!("process {process} completes a :{} that it has not begun", event.f)
     };
-    Fault::new(event.at, what)
+    ImportError::new(event.at, what)
 }

@@ -6,14 +6,14 @@
 use super::edn::Forms;
 use super::events::{Event, Type, events_of, of_clients, sort};
 use super::workloads::transactions::{self, Transactions};
-use super::{Fault, Import, workloads};
+use super::{Import, ImportError, workloads};
 use crate::History;
 use crate::workload::NO_REAL_TIME;
 
 /// The number of events at the start of a file that decide whether it is streamed.
 const HEAD_EVENTS: usize = 256;
 
-pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History, Fault> {
+pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History, ImportError> {
     if let Some(history) = stream(forms, import) {
         return Ok(history);
     }
@@ -21,7 +21,10 @@ pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History,
     if let Some(unnamed) = of_clients(&events).find(|event| !event.names_process)
         && of_clients(&events).any(|event| event.names_process)
     {
-        return Err(Fault::new(unnamed.at, "this operation has no :process, and others have one"));
+        return Err(ImportError::new(
+            unnamed.at,
+            "this operation has no :process, and others have one",
+        ));
     }
     sort(&mut events);
     if of_clients(&events).all(|event| event.kind != Type::Invoke) {
@@ -38,7 +41,8 @@ fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
     let head: Vec<Event<'_>> = events_of(forms).take(HEAD_EVENTS).collect::<Result<_, _>>().ok()?;
     let workload = transactions::workload_by_writes(&head)?;
     let is_other_chosen = import.workload.is_some_and(|chosen| chosen != workload);
-    if is_other_chosen || workloads::detect(&head) != workload || !transactions::are_joint(&head) {
+    if is_other_chosen || workloads::detect(&head) != workload || !transactions::are_multi_op(&head)
+    {
         return None;
     }
     import.starts_as_nil = transactions::are_of_elle(&head);
@@ -46,7 +50,7 @@ fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
     let events = events_of(forms).map(|event| {
         let event = event?;
         if !event.names_process || std::mem::replace(&mut previous, event.index) > event.index {
-            return Err(Fault::new(event.at, "this event cannot be streamed"));
+            return Err(ImportError::new(event.at, "this event cannot be streamed"));
         }
         Ok(event)
     });

@@ -6,15 +6,15 @@
 
 use super::edn::{Form, Forms, Kind};
 use super::events::{Event, Fields, Type};
-use super::{Fault, Import, workloads};
+use super::{Import, ImportError, workloads};
 use crate::{History, Remarks};
 
 /// The logger that writes the lines with events.
-pub(super) const MARK: &str = "jepsen.util";
+pub(super) const LOGGER: &str = "jepsen.util";
 
 const TYPES: [&str; 4] = [":invoke", ":ok", ":fail", ":info"];
 
-pub(super) fn read(import: &mut Import<'_>, remarks: &mut Remarks) -> Result<History, Fault> {
+pub(super) fn read(import: &mut Import<'_>, remarks: &mut Remarks) -> Result<History, ImportError> {
     let (text, mut end) = (import.text, 0);
     let lines = text.split_inclusive('\n').map(|line| {
         end += line.len();
@@ -31,7 +31,7 @@ pub(super) fn read(import: &mut Import<'_>, remarks: &mut Remarks) -> Result<His
     }
     if let Some(line) = remarks.first_unread.filter(|_| events.is_empty()) {
         let at = text.split_inclusive('\n').take(line as usize - 1).map(str::len).sum();
-        return Err(Fault::new(
+        return Err(ImportError::new(
             at,
             "this looks like an operation, and no line of this log can be read as one: it takes a \
              process, a type, a function and a value, as in 'jepsen.util - 0 :invoke :read nil'",
@@ -54,12 +54,12 @@ fn looks_like_event(line: &str) -> bool {
 
 /// The offset of the event in a line: that of the process before the type.
 fn begin(line: &str) -> Option<usize> {
-    let places = TYPES.iter().filter_map(|name| {
+    let prefixes = TYPES.iter().filter_map(|name| {
         let (before, after) = line.split_once(name)?;
         let stands_alone = before.ends_with([' ', '\t']) && after.starts_with([' ', '\t']);
         stands_alone.then_some(before.trim_end())
     });
-    let before = places.min_by_key(|before| before.len())?;
+    let before = prefixes.min_by_key(|before| before.len())?;
     let start = before.rfind([' ', '\t']).map_or(0, |space| space + 1);
     let process = &before[start..];
     let is_process = process.starts_with(':') || process.bytes().all(|byte| byte.is_ascii_digit());
@@ -67,11 +67,11 @@ fn begin(line: &str) -> Option<usize> {
 }
 
 /// Parses the event in a line, if there is one.
-fn event<'a>(text: &'a str, start: usize, line: &str) -> Option<Result<Event<'a>, Fault>> {
-    let at = match line.split_once(MARK) {
+fn event<'a>(text: &'a str, start: usize, line: &str) -> Option<Result<Event<'a>, ImportError>> {
+    let at = match line.split_once(LOGGER) {
         Some((before, message)) => {
             // The event follows ` - ` or `: `; some logs print a number in brackets first.
-            let message_at = before.len() + MARK.len();
+            let message_at = before.len() + LOGGER.len();
             let rest = message.trim_start_matches([' ', '-', ':']);
             let is_one = rest.starts_with(|first: char| first.is_ascii_digit());
             let otherwise = is_one.then_some(message.len() - rest.len());
@@ -84,10 +84,10 @@ fn event<'a>(text: &'a str, start: usize, line: &str) -> Option<Result<Event<'a>
 }
 
 /// Parses the event from `at` to the end of `text`.
-fn fields(text: &str, at: usize) -> Result<Event<'_>, Fault> {
+fn fields(text: &str, at: usize) -> Result<Event<'_>, ImportError> {
     let fields: Vec<Form<'_>> = Forms::from(text, at).collect::<Result<_, _>>()?;
     let [process, kind, f, value, rest @ ..] = &fields[..] else {
-        return Err(Fault::new(
+        return Err(ImportError::new(
             at,
             "an operation has a process, a type, a function and a value: if the file was cut off, \
              copy it again",

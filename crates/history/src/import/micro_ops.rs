@@ -1,6 +1,6 @@
 //! The parts of a transaction, as Elle and Knossos write them.
 
-use super::Fault;
+use super::ImportError;
 use super::canonical_values::key;
 use super::edn::{Form, Kind};
 use crate::Data;
@@ -32,14 +32,14 @@ impl<'a> MicroOp<'a> {
     }
 
     /// Refuses a completion that is about another key or function than its invocation.
-    pub(super) fn expect(&self, is_read: bool, asked: &Data) -> Result<(), Fault> {
-        if is_read == (self.f == Function::Read) && key(self.key) == *asked {
+    pub(super) fn expect(&self, is_read: bool, invoked: &Data) -> Result<(), ImportError> {
+        if is_read == (self.f == Function::Read) && key(self.key) == *invoked {
             return Ok(());
         }
         let verb = if is_read { "reads" } else { "writes" };
         Err(self
             .key
-            .fault(format!("this does not match its invocation, which {verb} {asked} here")))
+            .error(format!("this does not match its invocation, which {verb} {invoked} here")))
     }
 }
 

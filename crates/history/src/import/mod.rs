@@ -26,12 +26,12 @@ pub use etcd_report::{ReportError, ReportFile};
 use edn::Forms;
 
 use crate::error::{Problem, ReadError};
-use crate::initial_values::ShownStart;
+use crate::initial_values::InferredInitial;
 use crate::workload::NOT_JUDGED;
 use crate::{History, Remarks, Value, WorkloadKind};
 
 /// The length of the prefix from which a file's format is detected.
-const LOOKED_AT_BYTES: u64 = 64 << 10;
+const DETECTION_BYTES: u64 = 64 << 10;
 
 /// A format in which histories are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ impl FileFormat {
         let has = |part: &str| text.contains(part);
         let is_json = text.trim_start_matches(['[', '{', ' ', '\t', '\r', '\n']).starts_with('"');
         let is_edn = text.starts_with(['{', '[', '(', '#', ';']) && !is_json;
-        if is_edn && (has(":process") || has(":type") && !has(jepsen_log::MARK)) {
+        if is_edn && (has(":process") || has(":type") && !has(jepsen_log::LOGGER)) {
             let first = Forms::of(text).next().and_then(Result::ok);
             let has_key = first.is_some_and(|event| event.get("key").is_some());
             return Some(if has_key { Self::PorcupineKv } else { Self::JepsenEdn });
@@ -85,7 +85,7 @@ impl FileFormat {
         if text.starts_with(['{', '[']) && has_events {
             return Some(Self::JepsenJson);
         }
-        if text.contains(jepsen_log::MARK) || jepsen_log::is_event(first_line) {
+        if text.contains(jepsen_log::LOGGER) || jepsen_log::is_event(first_line) {
             return Some(Self::JepsenLog);
         }
         let is_report = text.contains("\"ClientId\"") || text.contains("\"Responses\"");
@@ -143,7 +143,7 @@ impl History {
     ) -> Result<Self, ReadError> {
         let unreadable = |source| ReadError::Io { line: 1, source };
         let mut bytes = Vec::new();
-        input.by_ref().take(LOOKED_AT_BYTES).read_to_end(&mut bytes).map_err(unreadable)?;
+        input.by_ref().take(DETECTION_BYTES).read_to_end(&mut bytes).map_err(unreadable)?;
         // The lines may end with a carriage return alone, as on classic Mac OS.
         if !bytes.contains(&b'\n') && bytes.contains(&b'\r') {
             input.read_to_end(&mut bytes).map_err(unreadable)?;
@@ -163,8 +163,8 @@ impl History {
         let text = match str::from_utf8(&bytes) {
             Ok(text) => text,
             Err(error) => {
-                let fault = Fault::new(error.valid_up_to(), "this is not UTF-8 text");
-                return Err(fault.locate(&bytes));
+                let error = ImportError::new(error.valid_up_to(), "this is not UTF-8 text");
+                return Err(error.locate(&bytes));
             }
         };
         let source = format.source(name);
@@ -182,16 +182,16 @@ impl History {
             FileFormat::JepsenEdn => jepsen_edn::read(Forms::of(text), &mut import),
             FileFormat::JepsenJson => jepsen_edn::read(Forms::of_json(text), &mut import),
             FileFormat::PorcupineKv => porcupine::read(&import),
-            FileFormat::EtcdReport => Err(Fault::new(
+            FileFormat::EtcdReport => Err(ImportError::new(
                 0,
                 "this is what one client of etcd's robustness tests saw: it takes the whole report, \
                  the folder in which all client-* folders are",
             )),
         };
-        let history = history.map_err(|fault| fault.locate(&bytes))?;
+        let history = history.map_err(|error| error.locate(&bytes))?;
         remarks.count_all(&history);
         remarks.is_reinterpreted = import.is_reinterpreted;
-        as_chosen(import.with_start(history, remarks), workload, remarks)
+        as_chosen(import.with_initial_value(history, remarks), workload, remarks)
     }
 
     /// Reads the report `name` of etcd's robustness tests: the files `operations.json` and
@@ -245,15 +245,15 @@ impl Import<'_> {
     }
 
     /// Gives registers the initial value that the history shows.
-    fn with_start(&self, history: History, remarks: &mut Remarks) -> History {
-        match history.shown_start() {
-            Some(ShownStart::Counter) => history.starting_with(&Value::Integer(0)),
-            Some(ShownStart::Agreed(start)) if !self.starts_as_nil => {
+    fn with_initial_value(&self, history: History, remarks: &mut Remarks) -> History {
+        match history.infer_initial() {
+            Some(InferredInitial::Counter) => history.starting_with(&Value::Integer(0)),
+            Some(InferredInitial::Agreed(start)) if !self.starts_as_nil => {
                 let history = history.starting_with(&start);
                 remarks.initial = Some(start);
                 history
             }
-            Some(ShownStart::Agreed(start) | ShownStart::Doubtful(start)) => {
+            Some(InferredInitial::Agreed(start) | InferredInitial::Doubtful(start)) => {
                 remarks.doubtful_initial = Some(start);
                 history
             }
@@ -264,14 +264,14 @@ impl Import<'_> {
 
 /// An error at an offset of the input.
 #[derive(Debug)]
-struct Fault {
+struct ImportError {
     /// The byte offset in the input.
     at: usize,
     /// Boxed, so that the parser's results stay small.
     problem: Box<Problem>,
 }
 
-impl Fault {
+impl ImportError {
     #[cold]
     fn new(at: usize, message: impl Into<String>) -> Self {
         Self { at, problem: Box::new(Problem::Foreign { message: message.into() }) }

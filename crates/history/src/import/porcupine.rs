@@ -4,10 +4,10 @@
 use super::canonical_values::key;
 use super::edn::{Form, Forms};
 use super::events::{Event, Workload, events_of};
-use super::{Fault, Import};
+use super::{Import, ImportError};
 use crate::{Data, History, KvOp, KvResult, Model, Op, OpResult};
 
-pub(super) fn read(import: &Import<'_>) -> Result<History, Fault> {
+pub(super) fn read(import: &Import<'_>) -> Result<History, ImportError> {
     import.record(None, Kv, events_of(Forms::of(import.text)))
 }
 
@@ -16,8 +16,9 @@ struct Kv;
 impl Workload for Kv {
     const MODEL: Model = Model::Kv;
 
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
-        let named = event.key.ok_or_else(|| Fault::new(event.at, "this operation has no :key"))?;
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+        let named =
+            event.key.ok_or_else(|| ImportError::new(event.at, "this operation has no :key"))?;
         let key = key(named);
         Ok(match event.f {
             "get" => KvOp::Get { key },
@@ -28,8 +29,8 @@ impl Workload for Kv {
         .into())
     }
 
-    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
-        Ok(match asked {
+    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+        Ok(match invoked {
             Op::Kv(KvOp::Put { .. }) => KvResult::Put {},
             Op::Kv(KvOp::Append { .. }) => KvResult::Append {},
             _ => KvResult::Get { value: Some(text_of(event.value)?) },
@@ -38,9 +39,9 @@ impl Workload for Kv {
     }
 }
 
-fn text_of(value: Form<'_>) -> Result<Data, Fault> {
+fn text_of(value: Form<'_>) -> Result<Data, ImportError> {
     match value.string() {
         Some(text) => Ok(text.as_ref().into()),
-        _ => Err(value.fault(format!("a value is text in quotation marks, not {}", value.text))),
+        _ => Err(value.error(format!("a value is text in quotation marks, not {}", value.text))),
     }
 }

@@ -12,7 +12,7 @@ fn read(format: Option<FileFormat>, text: &str) -> Result<History, String> {
 /// The history in our own format, without its header.
 fn lines(history: &History) -> String {
     let mut text = Vec::new();
-    history.write(&mut text).expect("memory takes all");
+    history.write(&mut text).expect("writing to a Vec cannot fail");
     let text = String::from_utf8(text).expect("JSON is UTF-8");
     text.split_once('\n').expect("a header").1.to_owned()
 }
@@ -418,7 +418,7 @@ fn expect_refusals(format: Option<FileFormat>, cases: &[(&str, &str)]) {
 
 #[test]
 fn an_unknown_format_is_refused_with_the_known_ones() {
-    let unknown = "line 1: this is no history that is known here: it has neither a header like";
+    let unknown = "line 1: the history's format is unknown: it has neither a header like";
     let part = "line 1, column 1: this is what one client of etcd's robustness tests saw";
     expect_refusals(
         None,
@@ -457,7 +457,7 @@ fn a_log_that_cannot_be_read_is_refused_with_its_place() {
         ),
         (
             "jepsen.util - 0\t:invoke\t:cas\t3\n",
-            "line 1, column 30: 3 is no value of a register, of the form [old new]",
+            "line 1, column 30: 3 is not a register's value, of the form [old new]",
         ),
         (
             "jepsen.util - 0\t:begin\t:read\tnil\n",
@@ -563,10 +563,10 @@ fn operations_that_fit_no_model_are_refused_with_the_reason() {
         ),
         (
             ":f :read, :value [1 nil]} {:process 0, :type :ok, :f :read, :value [2 5]",
-            "column 96: this answers of \"2\", and \"1\" was asked for",
+            "column 96: this answers for \"2\", but its invocation reads \"1\"",
         ),
-        (":f :txn, :value nil", "column 45: nil is no list of operations"),
-        (":f :txn, :value [[:swap 1 2]]", "column 46: [:swap 1 2] is no append, read or write"),
+        (":f :txn, :value nil", "column 45: nil is not a list of operations"),
+        (":f :txn, :value [[:swap 1 2]]", "column 46: [:swap 1 2] is not an append, read or write"),
         (
             ":f :add, :value 2} {:process 1, :type :invoke, :f :add, :value 2} \
              {:process 2, :type :invoke, :f :read} {:process 2, :type :ok, :f :read, :value #{2}",
@@ -576,7 +576,7 @@ fn operations_that_fit_no_model_are_refused_with_the_reason() {
             ":f :enqueue, :value 2} {:process 1, :type :invoke, :f :enqueue, :value 2",
             "column 100: 2 is enqueued twice",
         ),
-        (":f :increment, :value 0.5", "column 51: 0.5 is no whole number to add to a counter"),
+        (":f :increment, :value 0.5", "column 51: 0.5 is not a whole number to add to a counter"),
         (
             ":f :add, :value 2} {:process 1, :type :invoke, :f :remove, :value 2",
             "column 48: this is read as a history of :add and :read, and :remove is none of them",
@@ -649,10 +649,7 @@ fn a_report_that_cannot_be_read_is_refused_with_file_and_place() {
             request(1, 10, 20, r#"{"Type":"elect"}"#),
             "a request of type \"elect\" is not known here",
         ),
-        (
-            request(1, 10, 20, r#"{"Type":"range"}"#),
-            "a request of type \"range\" without what was asked",
-        ),
+        (request(1, 10, 20, r#"{"Type":"range"}"#), "a request of type \"range\" has no arguments"),
         (
             request(1, 10, 20, r#"{"Type":"range","Range":{"Start":"a"}}"#),
             "an answer that does not fit the request, range",

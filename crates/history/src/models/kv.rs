@@ -40,7 +40,7 @@ pub enum KvOp {
 fn simple<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<KvOp>, D::Error> {
     let ops = Vec::<KvOp>::deserialize(deserializer)?;
     if ops.iter().any(|op| matches!(op, KvOp::Txn { .. })) {
-        return Err(D::Error::custom("a transaction within a transaction is not known here"));
+        return Err(D::Error::custom("transactions cannot be nested"));
     }
     Ok(ops)
 }

@@ -8,20 +8,20 @@ use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, Vis
 
 use super::misspelt_fields::is_observed;
 use super::result_fields::{ResultFields, answer};
-use crate::well_formed::Sequence;
+use crate::well_formed::Validator;
 use crate::{ClientId, Event, EventKind, Model, Op, OpResult, OperationId, Step, Time};
 
 /// Parses a line; `None` if it needs the general parser.
-pub(crate) fn parse(line: &str, model: Model, sequence: &Sequence) -> Option<Event> {
+pub(crate) fn parse(line: &str, model: Model, validator: &Validator) -> Option<Event> {
     let mut deserializer = serde_json::Deserializer::from_str(line);
-    let event = Line { model, sequence }.deserialize(&mut deserializer).ok()?;
+    let event = Line { model, validator }.deserialize(&mut deserializer).ok()?;
     deserializer.end().ok()?;
     Some(event)
 }
 
 struct Line<'s> {
     model: Model,
-    sequence: &'s Sequence,
+    validator: &'s Validator,
 }
 
 #[derive(Deserialize)]
@@ -85,7 +85,7 @@ impl<'de> Visitor<'de> for Line<'_> {
                         }),
                         (Field::Result, Kind::Ok) => {
                             let asked = client.zip(id);
-                            let op = asked.and_then(|(client, id)| self.sequence.open(client, id));
+                            let op = asked.and_then(|(client, id)| self.validator.open(client, id));
                             Step::Ok(map.next_value_seed(Answer(op.ok_or_else(unusual)?))?)
                         }
                         (Field::Result, Kind::Watch) => Step::Watch(map.next_value()?),

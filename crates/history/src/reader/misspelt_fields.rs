@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use super::result_fields::{ResultFields, answer};
 use crate::models::etcd_responses::is_bare;
 use crate::spelling::{closest, nearest};
-use crate::well_formed::Sequence;
+use crate::well_formed::Validator;
 use crate::{
     DeleteRangeResponse, EtcdOp, EtcdResponse, Event, EventKind, KvOp, KvResult, Op, OpResult,
     RangeResponse, RegisterOp, Step, Txn, TxnResponse,
@@ -43,7 +43,7 @@ const fn fields_of_etcd(op: &EtcdOp) -> &'static [&'static str] {
 }
 
 /// Whether the operation has to return some state of the store. An addition need not.
-pub(crate) fn asks_something(op: &Op) -> bool {
+pub(crate) fn returns_state(op: &Op) -> bool {
     !fields_of(op).is_empty() && !matches!(op, Op::Register(RegisterOp::Add { .. }))
 }
 
@@ -65,19 +65,20 @@ pub(crate) fn shows_state(given: &OpResult, op: &Op) -> bool {
 
 /// Whether a part of a result, such as a key or a response in a transaction, has no observed field.
 /// Usually the file has none either, but a field may be misspelt.
-pub(crate) fn may_be_misread(event: &Event, sequence: &Sequence) -> bool {
+pub(crate) fn may_be_misread(event: &Event, validator: &Validator) -> bool {
     let EventKind::Operation { client, id, step } = &event.kind else { return false };
     match step {
         Step::Ok(OpResult::Kv(KvResult::Txn { responses: Some(responses) })) => {
             responses.iter().any(|answer| matches!(answer, KvResult::Get { value: None }))
         }
-        Step::Ok(OpResult::Etcd(answer)) => match sequence.open(*client, *id) {
+        Step::Ok(OpResult::Etcd(answer)) => match validator.open(*client, *id) {
             Some(Op::Etcd(op)) => has_gap(&answer.response, op),
             _ => false,
         },
-        Step::Watch(told) => {
-            told.events.iter().any(|it| is_bare(&it.kv) || it.prev_kv.iter().flatten().any(is_bare))
-        }
+        Step::Watch(response) => response
+            .events
+            .iter()
+            .any(|it| is_bare(&it.kv) || it.prev_kv.iter().flatten().any(is_bare)),
         _ => false,
     }
 }
@@ -133,7 +134,7 @@ pub(crate) fn find(result: &str, op: &Op) -> Option<String> {
 }
 
 /// Like [`find`], for a watch response.
-pub(crate) fn find_told(result: &str) -> Option<String> {
+pub(crate) fn find_in_watch_response(result: &str) -> Option<String> {
     let found: Json = serde_json::from_str(result).ok()?;
     let known = ["events", "progress", "compact_revision", "fragment"];
     let of_event = |event: &Json| {
@@ -175,7 +176,7 @@ fn find_in(found: &Json, known: &[&str], besides: &[&str]) -> Option<String> {
         if is_silent {
             let (list, nearest) = (known.join("\", \""), nearest(unknown, missing)?);
             return Some(format!(
-                "nothing of its answer was read: there is \"{unknown}\", and what it answers is \
+                "nothing of its answer was read: there is \"{unknown}\", but the expected fields are \
                  \"{list}\"; did you mean \"{nearest}\"?"
             ));
         }

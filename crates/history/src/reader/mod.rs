@@ -18,13 +18,13 @@ use serde_json::{Map, Value as Json};
 
 use self::misspelt_fields::is_observed;
 use self::result_fields::{ResultFields, answer};
-use self::sort_by_time::{Kept, put_in_order};
+use self::sort_by_time::{TeeReader, sort_lines};
 use crate::error::{Problem, ReadError};
 use crate::spelling::nearest;
-use crate::well_formed::Sequence;
+use crate::well_formed::Validator;
 use crate::{
-    ClientId, Event, EventKind, Header, History, KvOp, Model, Op, OpResult, OperationId, Place,
-    RegisterOp, Remarks, Step, Time, Version,
+    ClientId, Event, EventKind, EventLocation, Header, History, KvOp, Model, Op, OpResult,
+    OperationId, RegisterOp, Remarks, Step, Time, Version,
 };
 
 /// Iterates over the events of a history, and ends after an error. Its memory grows with the
@@ -33,7 +33,7 @@ use crate::{
 pub struct Reader<R> {
     lines: Lines<R>,
     header: Header,
-    sequence: Sequence,
+    validator: Validator,
     remarks: Remarks,
     failed: bool,
 }
@@ -51,9 +51,9 @@ impl<R: BufRead> Reader<R> {
             return Err(ReadError::Line { line, column, problem });
         }
         let header = lines.text().and_then(parse_header);
-        let header = header.map_err(|fault| lines.error(fault))?;
-        let (sequence, remarks) = (Sequence::new(header.model), Remarks::default());
-        Ok(Self { lines, header, sequence, remarks, failed: false })
+        let header = header.map_err(|error| lines.error(error))?;
+        let (validator, remarks) = (Validator::new(header.model), Remarks::default());
+        Ok(Self { lines, header, validator, remarks, failed: false })
     }
 
     /// The history's first line.
@@ -82,20 +82,20 @@ impl<R: BufRead> Reader<R> {
             .lines
             .text()
             .and_then(|text| {
-                let quick = fast_path::parse(text, self.header.model, &self.sequence);
+                let quick = fast_path::parse(text, self.header.model, &self.validator);
                 let event = quick
-                    .map_or_else(|| parse_event(text, self.header.model, &self.sequence), Ok)?;
-                let is_known = self.remarks.add(&event, &self.sequence, text, self.lines.line);
-                if !is_known || misspelt_fields::may_be_misread(&event, &self.sequence) {
-                    expect_read(text, &event, &self.sequence)?;
+                    .map_or_else(|| parse_event(text, self.header.model, &self.validator), Ok)?;
+                let is_known = self.remarks.add(&event, &self.validator, text, self.lines.line);
+                if !is_known || misspelt_fields::may_be_misread(&event, &self.validator) {
+                    expect_read(text, &event, &self.validator)?;
                 }
                 Ok(event)
             })
-            .and_then(|event| match self.sequence.accept(&event) {
+            .and_then(|event| match self.validator.accept(&event) {
                 Ok(()) => Ok(event),
                 Err(problem) => Err(problem.into()),
             });
-        event.map(Some).map_err(|fault| self.lines.error(fault))
+        event.map(Some).map_err(|error| self.lines.error(error))
     }
 }
 
@@ -126,12 +126,12 @@ impl History {
         input: impl BufRead,
         remarks: &mut Remarks,
     ) -> Result<Self, ReadError> {
-        let mut input = Kept::new(input);
+        let mut input = TeeReader::new(input);
         let error = match Self::read_in_order(&mut input, remarks, |line| line) {
             Err(error @ ReadError::Line { .. }) => error,
             read => return read,
         };
-        let Some(ordered) = input.into_text().and_then(|text| put_in_order(&text)) else {
+        let Some(ordered) = input.into_text().and_then(|text| sort_lines(&text)) else {
             return Err(error);
         };
         let line_of = |line: u64| ordered.lines[line as usize - 1];
@@ -154,25 +154,25 @@ impl History {
         line_of: impl Fn(u64) -> u64,
     ) -> Result<Self, ReadError> {
         let mut reader = Reader::new(input)?;
-        let (mut events, mut places) = (Vec::new(), Vec::new());
+        let (mut events, mut locations) = (Vec::new(), Vec::new());
         while let Some(event) = reader.next() {
             events.push(event?);
             let line = line_of(reader.line()) as u32;
-            places.push(Place { line, is_timed: true, ..Place::default() });
+            locations.push(EventLocation { line, is_timed: true, ..EventLocation::default() });
         }
         *remarks = reader.remarks;
-        let operations = reader.sequence.operations();
-        Ok(Self::from_checked(reader.header, events, operations).with_places(places))
+        let operations = reader.validator.operations();
+        Ok(Self::from_checked(reader.header, events, operations).with_locations(locations))
     }
 }
 
 /// A problem in a line; for a syntax error with the byte in the line, counted from 1.
-pub(crate) struct Fault {
+pub(crate) struct LineError {
     problem: Problem,
     column: Option<usize>,
 }
 
-impl From<Problem> for Fault {
+impl From<Problem> for LineError {
     fn from(problem: Problem) -> Self {
         Self { problem, column: None }
     }
@@ -203,8 +203,8 @@ impl<R: BufRead> Lines<R> {
         }
     }
 
-    fn text(&self) -> Result<&str, Fault> {
-        std::str::from_utf8(&self.buffer).map_err(|error| Fault {
+    fn text(&self) -> Result<&str, LineError> {
+        std::str::from_utf8(&self.buffer).map_err(|error| LineError {
             problem: Problem::NotUtf8,
             column: Some(error.valid_up_to() + 1),
         })
@@ -212,26 +212,29 @@ impl<R: BufRead> Lines<R> {
 
     /// Adds the line number to an error. Incomplete JSON without a line break means a truncated
     /// file.
-    fn error(&self, fault: Fault) -> ReadError {
+    fn error(&self, error: LineError) -> ReadError {
         let broke_off = self.buffer.last() != Some(&b'\n')
             && self.line > 1
             && serde_json::from_slice::<serde::de::IgnoredAny>(&self.buffer)
                 .is_err_and(|error| error.is_eof());
         ReadError::Line {
             line: self.line,
-            column: fault.column,
-            problem: if broke_off { Problem::Truncated } else { fault.problem },
+            column: error.column,
+            problem: if broke_off { Problem::Truncated } else { error.problem },
         }
     }
 }
 
 /// Parses a part of a line; the column counts from the line's start.
-fn parse<'a, T: Deserialize<'a>>(line: &'a str, part: &'a str) -> Result<T, Fault> {
+fn parse<'a, T: Deserialize<'a>>(line: &'a str, part: &'a str) -> Result<T, LineError> {
     serde_json::from_str(part).map_err(|error| {
         let start = part.as_ptr() as usize - line.as_ptr() as usize;
         let text = error.to_string();
         let message = text.split(" at line ").next().unwrap_or(&text).to_owned();
-        Fault { problem: Problem::Json { message }, column: Some(start + error.column().max(1)) }
+        LineError {
+            problem: Problem::Json { message },
+            column: Some(start + error.column().max(1)),
+        }
     })
 }
 
@@ -244,9 +247,9 @@ struct HeaderLine {
     source: Map<String, Json>,
 }
 
-fn parse_header(line: &str) -> Result<Header, Fault> {
+fn parse_header(line: &str) -> Result<Header, LineError> {
     let fields: HeaderLine =
-        parse(line, line).map_err(|fault| Fault { problem: Problem::NoHeader, ..fault })?;
+        parse(line, line).map_err(|error| LineError { problem: Problem::NoHeader, ..error })?;
     if fields.format.as_deref() != Some("quorate-history") {
         return Err(Problem::NoHeader.into());
     }
@@ -288,27 +291,27 @@ struct EventLine<'a> {
 #[doc(hidden)]
 #[must_use]
 pub fn in_both_ways(lines: &str, model: Model) -> Vec<(Option<Event>, Option<Event>)> {
-    let mut sequence = Sequence::new(model);
+    let mut validator = Validator::new(model);
     let read = lines.lines().map(|line| {
-        let quick = fast_path::parse(line, model, &sequence);
-        let thorough = parse_event(line, model, &sequence).ok();
+        let quick = fast_path::parse(line, model, &validator);
+        let thorough = parse_event(line, model, &validator).ok();
         if let Some(event) = &thorough {
-            let _ = sequence.accept(event);
+            let _ = validator.accept(event);
         }
         (quick, thorough)
     });
     read.collect()
 }
 
-fn parse_event(line: &str, model: Model, sequence: &Sequence) -> Result<Event, Fault> {
+fn parse_event(line: &str, model: Model, validator: &Validator) -> Result<Event, LineError> {
     let fields: EventLine<'_> = parse(line, line)?;
     let kind = match fields.kind.as_ref() {
         "fault" => EventKind::Fault(need("fault", "fault", fields.fault)?),
         "note" => EventKind::Note(need("note", "note", fields.note)?),
-        _ => return parse_operation(line, fields, model, sequence),
+        _ => return parse_operation(line, fields, model, validator),
     };
     // Users add notes without a time, which get the previous event's.
-    let time = fields.time.unwrap_or_else(|| sequence.previous());
+    let time = fields.time.unwrap_or_else(|| validator.previous());
     Ok(Event { time, kind })
 }
 
@@ -316,8 +319,8 @@ fn parse_operation(
     line: &str,
     fields: EventLine<'_>,
     model: Model,
-    sequence: &Sequence,
-) -> Result<Event, Fault> {
+    validator: &Validator,
+) -> Result<Event, LineError> {
     let kind = match fields.kind.as_ref() {
         "invoke" => "invoke",
         "ok" => "ok",
@@ -337,7 +340,7 @@ fn parse_operation(
         "ok" => {
             let raw = need(kind, "result", fields.result)?;
             // A result cannot be parsed without its invocation, so report the missing invocation.
-            let Some(op) = sequence.open(client, id) else {
+            let Some(op) = validator.open(client, id) else {
                 return Err(Problem::NotOpen { client, id }.into());
             };
             Step::Ok(parse_result(line, raw.get(), id, op)?)
@@ -355,8 +358,8 @@ fn need<T>(kind: &'static str, field: &'static str, value: Option<T>) -> Result<
     value.ok_or(Problem::MissingField { kind, field })
 }
 
-fn parse_op(line: &str, raw: &str, model: Model) -> Result<Op, Fault> {
-    fn of<T: DeserializeOwned + Into<Op>>(line: &str, raw: &str) -> Result<Op, Fault> {
+fn parse_op(line: &str, raw: &str, model: Model) -> Result<Op, LineError> {
+    fn of<T: DeserializeOwned + Into<Op>>(line: &str, raw: &str) -> Result<Op, LineError> {
         parse::<T>(line, raw).map(Into::into)
     }
     let op = match model {
@@ -364,12 +367,12 @@ fn parse_op(line: &str, raw: &str, model: Model) -> Result<Op, Fault> {
         Model::Kv => of::<KvOp>(line, raw),
         Model::Etcd => of::<crate::EtcdOp>(line, raw),
     };
-    op.map_err(|fault| match fault.problem {
+    op.map_err(|error| match error.problem {
         Problem::Json { message } => {
             let operation = || Problem::Operation { model, message: message.clone() };
-            Fault { problem: unknown_field(&message).unwrap_or_else(operation), ..fault }
+            LineError { problem: unknown_field(&message).unwrap_or_else(operation), ..error }
         }
-        problem => Fault { problem, ..fault },
+        problem => LineError { problem, ..error },
     })
 }
 
@@ -381,23 +384,23 @@ fn unknown_field(message: &str) -> Option<Problem> {
 }
 
 /// Refuses a result whose data was skipped because its fields are misspelt.
-fn expect_read(line: &str, event: &Event, sequence: &Sequence) -> Result<(), Fault> {
+fn expect_read(line: &str, event: &Event, validator: &Validator) -> Result<(), LineError> {
     let EventKind::Operation { client, id, step } = &event.kind else { return Ok(()) };
     let is_answer = matches!(step, Step::Ok(_) | Step::Watch(_));
     let fields: EventLine<'_> = if is_answer { parse(line, line)? } else { return Ok(()) };
-    let Some((raw, op)) = fields.result.zip(sequence.open(*client, *id)) else { return Ok(()) };
+    let Some((raw, op)) = fields.result.zip(validator.open(*client, *id)) else { return Ok(()) };
     let misread = match step {
-        Step::Watch(_) => misspelt_fields::find_told(raw.get()),
+        Step::Watch(_) => misspelt_fields::find_in_watch_response(raw.get()),
         _ => misspelt_fields::find(raw.get(), op),
     };
     misread.map_or(Ok(()), |message| Err(Problem::Result { id: *id, message }.into()))
 }
 
-fn parse_result(line: &str, raw: &str, id: OperationId, op: &Op) -> Result<OpResult, Fault> {
+fn parse_result(line: &str, raw: &str, id: OperationId, op: &Op) -> Result<OpResult, LineError> {
     let misfit = |message: &str| Problem::Result { id, message: message.to_owned() };
-    let fields: ResultFields = parse(line, raw).map_err(|fault| match fault.problem {
-        Problem::Json { message } => Fault { problem: misfit(&message), ..fault },
-        problem => Fault { problem, ..fault },
+    let fields: ResultFields = parse(line, raw).map_err(|error| match error.problem {
+        Problem::Json { message } => LineError { problem: misfit(&message), ..error },
+        problem => LineError { problem, ..error },
     })?;
     let answer = answer(fields, op).map_err(misfit)?;
     let misspelt = if is_observed(&answer, op) { None } else { misspelt_fields::find(raw, op) };

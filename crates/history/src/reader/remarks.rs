@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::misspelt_fields::{asks_something, is_observed, shows_state};
+use super::misspelt_fields::{is_observed, returns_state, shows_state};
 use crate::event::{Event, EventKind, Step};
-use crate::well_formed::Sequence;
+use crate::well_formed::Validator;
 use crate::{History, Op, OpResult, Value};
 
 /// The maximum number of entries in [`Remarks::unknown_fields`].
-const MOST_NAMES: usize = 16;
+const MAX_UNKNOWN_FIELDS: usize = 16;
 
 /// Remarks about a file: the parts that the reader skipped, and how much was observed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -82,7 +82,7 @@ impl Remarks {
         let has_revision = matches!(answer, OpResult::Etcd(answer) if answer.revision.is_some());
         self.is_anything_observed =
             self.is_anything_observed || has_revision || shows_state(answer, op);
-        if asks_something(op) {
+        if returns_state(op) {
             self.answers += 1;
             self.unobserved += u64::from(!is_observed(answer, op));
         }
@@ -92,13 +92,13 @@ impl Remarks {
     pub(crate) fn add(
         &mut self,
         event: &Event,
-        sequence: &Sequence,
+        validator: &Validator,
         text: &str,
         line: u64,
     ) -> bool {
         match &event.kind {
             EventKind::Operation { client, id, step: Step::Ok(answer) } => {
-                if let Some(op) = sequence.open(*client, *id) {
+                if let Some(op) = validator.open(*client, *id) {
                     self.count(answer, op);
                 }
             }
@@ -110,7 +110,9 @@ impl Remarks {
         let mut is_all_known = true;
         for name in names(text).filter(|name| !is_known(name)) {
             is_all_known = false;
-            if self.unknown_fields.len() < MOST_NAMES && !self.unknown_fields.contains_key(name) {
+            if self.unknown_fields.len() < MAX_UNKNOWN_FIELDS
+                && !self.unknown_fields.contains_key(name)
+            {
                 self.unknown_fields.insert(name.to_owned(), line);
             }
         }

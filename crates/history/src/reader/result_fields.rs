@@ -26,7 +26,7 @@ pub(crate) fn answer(fields: ResultFields, op: &Op) -> Result<OpResult, &'static
             value: match fields.value {
                 None => None,
                 Some(Value::Integer(value)) => Some(value),
-                Some(_) => return Err("its value is no whole number"),
+                Some(_) => return Err("its value is not a whole number"),
             },
         }
         .into(),
@@ -45,7 +45,7 @@ fn kv_answer(fields: ResultFields, op: &KvOp) -> Result<KvResult, &'static str> 
     Ok(match op {
         KvOp::Get { .. } => KvResult::Get {
             value: match fields.value {
-                Some(value) => Some(text(value).ok_or("its value is no text")?),
+                Some(value) => Some(text(value).ok_or("its value is not a string")?),
                 None => None,
             },
         },

@@ -11,16 +11,16 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 /// Files of this size or more are not sorted.
-const MOST_BYTES: usize = 16 << 20;
+const MAX_SORTED_BYTES: usize = 16 << 20;
 
 /// Passes an input through, and keeps a copy in case it has to be sorted.
-pub(crate) struct Kept<R> {
+pub(crate) struct TeeReader<R> {
     input: R,
     /// `None` once the text is too long.
     text: Option<Vec<u8>>,
 }
 
-impl<R: BufRead> Kept<R> {
+impl<R: BufRead> TeeReader<R> {
     pub(crate) const fn new(input: R) -> Self {
         Self { input, text: Some(Vec::new()) }
     }
@@ -32,7 +32,7 @@ impl<R: BufRead> Kept<R> {
     }
 }
 
-impl<R: BufRead> Read for Kept<R> {
+impl<R: BufRead> Read for TeeReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.fill_buf()?.read(buffer)?;
         self.consume(read);
@@ -40,14 +40,14 @@ impl<R: BufRead> Read for Kept<R> {
     }
 }
 
-impl<R: BufRead> BufRead for Kept<R> {
+impl<R: BufRead> BufRead for TeeReader<R> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         self.input.fill_buf()
     }
 
     fn consume(&mut self, bytes: usize) {
         if let (Some(text), Ok(read)) = (&mut self.text, self.input.fill_buf()) {
-            if text.len() + bytes < MOST_BYTES {
+            if text.len() + bytes < MAX_SORTED_BYTES {
                 text.extend_from_slice(&read[..bytes]);
             } else {
                 self.text = None;
@@ -58,7 +58,7 @@ impl<R: BufRead> BufRead for Kept<R> {
 }
 
 /// A history whose lines are sorted, with integer times.
-pub(crate) struct Ordered {
+pub(crate) struct SortedHistory {
     pub(crate) text: Vec<u8>,
     /// The original number of each line.
     pub(crate) lines: Vec<u64>,
@@ -70,9 +70,9 @@ pub(crate) struct Ordered {
 
 /// A time as the file has it: whole nanoseconds, and the fraction of one.
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct Moment(u64, f64);
+struct FractionalTime(u64, f64);
 
-impl Moment {
+impl FractionalTime {
     fn of(number: &str) -> Option<Self> {
         if let Ok(whole) = number.parse() {
             return Some(Self(whole, 0.0));
@@ -97,14 +97,14 @@ struct Line<'a> {
     text: &'a str,
     /// The byte range of the time in `text`.
     time: Option<(usize, usize)>,
-    moment: Moment,
+    moment: FractionalTime,
 }
 
 /// Sorts the events and rounds their times down, but keeps distinct times distinct. `None` if there
 /// is nothing to change, or a line cannot be parsed.
-pub(crate) fn put_in_order(text: &[u8]) -> Option<Ordered> {
+pub(crate) fn sort_lines(text: &[u8]) -> Option<SortedHistory> {
     let mut lines: Vec<Line<'_>> = Vec::new();
-    let (mut header, mut latest) = (None, Moment(0, 0.0));
+    let (mut header, mut latest) = (None, FractionalTime(0, 0.0));
     let (mut first_late, mut first_fraction) = (None, None);
     for (number, text) in (1..).zip(str::from_utf8(text).ok()?.lines()) {
         if text.trim().is_empty() {
@@ -117,7 +117,7 @@ pub(crate) fn put_in_order(text: &[u8]) -> Option<Ordered> {
         let raw = serde_json::from_str::<Timed<'_>>(text).ok()?.time.map(RawValue::get);
         // A note or a fault without a time stays after the previous line.
         let before = lines.last().map_or(latest, |line| line.moment);
-        let moment = raw.map_or(Some(before), Moment::of)?;
+        let moment = raw.map_or(Some(before), FractionalTime::of)?;
         if moment.order(&latest).is_lt() && raw.is_some() {
             first_late = first_late.or(Some(number));
         }
@@ -127,17 +127,17 @@ pub(crate) fn put_in_order(text: &[u8]) -> Option<Ordered> {
         if moment.order(&latest).is_gt() {
             latest = moment;
         }
-        let place = |raw: &str| {
+        let span = |raw: &str| {
             let from = raw.as_ptr() as usize - text.as_ptr() as usize;
             (from, from + raw.len())
         };
-        lines.push(Line { number, text, time: raw.map(place), moment });
+        lines.push(Line { number, text, time: raw.map(span), moment });
     }
     first_late.or(first_fraction)?;
     lines.sort_by(|one, other| one.moment.order(&other.moment));
     let (first, header) = header?;
     let mut ordered = format!("{header}\n");
-    let mut last: Option<(Moment, u64)> = None;
+    let mut last: Option<(FractionalTime, u64)> = None;
     for line in &lines {
         let time = match last {
             Some((before, time)) if before == line.moment => time,
@@ -153,7 +153,7 @@ pub(crate) fn put_in_order(text: &[u8]) -> Option<Ordered> {
         }
     }
     let lines = std::iter::once(first).chain(lines.iter().map(|line| line.number)).collect();
-    Some(Ordered { text: ordered.into_bytes(), lines, first_late, first_fraction })
+    Some(SortedHistory { text: ordered.into_bytes(), lines, first_late, first_fraction })
 }
 
 #[cfg(test)]
@@ -179,8 +179,8 @@ mod tests {
         let mut remarks = Remarks::default();
         let history = History::read_noting(text.as_bytes(), &mut remarks).expect("a history");
         let events = history.events().iter().enumerate();
-        let place = |at| history.place(at).expect("it was read").line;
-        (events.map(|(at, event)| (event.time.0, place(at))).collect(), remarks)
+        let line = |at| history.location(at).expect("it was read").line;
+        (events.map(|(at, event)| (event.time.0, line(at))).collect(), remarks)
     }
 
     #[test]
@@ -210,7 +210,8 @@ mod tests {
 
     #[test]
     fn a_file_that_is_too_long_to_be_kept_has_to_be_sorted() {
-        let note = format!(r#"{{"time":1,"type":"note","note":"{}"}}"#, "x".repeat(MOST_BYTES));
+        let note =
+            format!(r#"{{"time":1,"type":"note","note":"{}"}}"#, "x".repeat(MAX_SORTED_BYTES));
         let text = [HEADER, &note, &line("20", 1, false), &line("10", 2, false)].join("\n");
         let error = History::read(text.as_bytes()).expect_err("it is too long");
         let ReadError::Line { line: 4, problem, .. } = error else { panic!("{error}") };

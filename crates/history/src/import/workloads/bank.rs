@@ -2,7 +2,7 @@
 //! gets `a=3 b=7` from the key `read`. The workload's own rules judge them, not those of the model
 //! `kv`.
 
-use crate::import::Fault;
+use crate::import::ImportError;
 use crate::import::canonical_values::element;
 use crate::import::edn::{Form, Kind};
 use crate::import::events::{Event, Type, Workload, of_clients};
@@ -28,7 +28,7 @@ fn account(form: Form<'_>) -> String {
 impl Workload for Bank {
     const MODEL: Model = Model::Kv;
 
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
         match (event.f, ["amount", "from", "to"].map(|name| event.value.get(name))) {
             ("read", _) => Ok(KvOp::Get { key: "read".into() }.into()),
             ("transfer", [Some(amount), Some(from), Some(to)]) => {
@@ -36,21 +36,21 @@ impl Workload for Bank {
                     format!("{} from {} to {} ", element(amount), account(from), account(to));
                 Ok(KvOp::Append { key: "transfer".into(), value: value.into() }.into())
             }
-            ("transfer", _) => Err(event.value.fault(format!(
-                "{} is no transfer, as in {{:from 0, :to 1, :amount 5}}",
+            ("transfer", _) => Err(event.value.error(format!(
+                "{} is not a transfer, as in {{:from 0, :to 1, :amount 5}}",
                 event.value.text
             ))),
             _ => Err(event.unknown_function(":transfer and :read")),
         }
     }
 
-    fn answer(&mut self, _asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+    fn ok_to_result(&mut self, _invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
         if event.f == "transfer" {
             return Ok(KvResult::Append {}.into());
         }
         if !matches!(event.value.kind, Kind::Map | Kind::Nil) {
-            let what = format!("{} is no map from accounts to balances", event.value.text);
-            return Err(event.value.fault(what));
+            let what = format!("{} is not a map from accounts to balances", event.value.text);
+            return Err(event.value.error(what));
         }
         let entry = |(name, balance): (Form<'_>, Form<'_>)| {
             // JDBC returns a column of decimals as `5M`.
@@ -58,7 +58,7 @@ impl Workload for Bank {
             let number = text.trim_end_matches('M').trim_end_matches(".0");
             if !balance.is_nil() && number.parse::<i64>().is_err() {
                 return Err(
-                    balance.fault(format!("a balance is a whole number, not {}", balance.text))
+                    balance.error(format!("a balance is a whole number, not {}", balance.text))
                 );
             }
             Ok(format!("{}={number} ", account(name)))

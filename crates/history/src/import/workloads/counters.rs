@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::import::Fault;
+use crate::import::ImportError;
 use crate::import::canonical_values::key;
 use crate::import::edn::{Form, Kind};
 use crate::import::events::{Event, Type, Workload};
@@ -11,7 +11,7 @@ use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 const COUNTER: Data = Data::short(b"counter");
 
 /// The functions that change a counter. Sets have `:add` too, but none of the others.
-pub(super) const CHANGES: [&str; 7] =
+pub(super) const UPDATE_FUNCTIONS: [&str; 7] =
     ["add", "increment", "inc", "decrement", "dec", "subtract", "sub"];
 
 pub(super) struct Counters {
@@ -28,12 +28,12 @@ impl Counters {
         let mut is_repeated = false;
         for event in events.iter().filter(|event| event.process.is_some()) {
             if event.f == "read" && event.kind == Type::Ok {
-                match this.place(event.value).1.kind {
+                match this.split_value(event.value).1.kind {
                     Kind::Number => return true,
                     Kind::Set | Kind::Sequence => return false,
                     _ => {}
                 }
-            } else if CHANGES[1..].contains(&event.f) {
+            } else if UPDATE_FUNCTIONS[1..].contains(&event.f) {
                 return true;
             } else if event.kind == Type::Invoke && event.f == "add" {
                 is_repeated |= !added.insert(event.value.text);
@@ -43,13 +43,14 @@ impl Counters {
     }
 
     pub(super) fn of(events: &[Event<'_>]) -> Self {
-        let mut changes = events.iter().filter(|event| CHANGES.contains(&event.f)).peekable();
+        let mut changes =
+            events.iter().filter(|event| UPDATE_FUNCTIONS.contains(&event.f)).peekable();
         let is_keyed = changes.peek().is_some();
         Self { is_keyed: is_keyed && changes.all(|event| event.value.pair().is_some()) }
     }
 
     /// Splits an event's value into the counter's key and the argument.
-    fn place<'a>(&self, value: Form<'a>) -> (Data, Form<'a>) {
+    fn split_value<'a>(&self, value: Form<'a>) -> (Data, Form<'a>) {
         match value.pair().filter(|_| self.is_keyed) {
             Some((name, value)) => (key(name), value),
             None => (COUNTER, value),
@@ -60,20 +61,20 @@ impl Counters {
 impl Workload for Counters {
     const MODEL: Model = Model::Register;
 
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
-        let (key, value) = self.place(event.value);
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+        let (key, value) = self.split_value(event.value);
         if event.f == "read" {
             return Ok(RegisterOp::Read { key }.into());
         }
-        if !CHANGES.contains(&event.f) {
+        if !UPDATE_FUNCTIONS.contains(&event.f) {
             return Err(event.unknown_function(":add, :increment, :decrement and :read"));
         }
         let more = match value.integer() {
             None if value.is_nil() => 1,
             Some(more) => more,
             _ => {
-                let what = format!("{} is no whole number to add to a counter", value.text);
-                return Err(value.fault(what));
+                let what = format!("{} is not a whole number to add to a counter", value.text);
+                return Err(value.error(what));
             }
         };
         let is_less = event.f.starts_with("dec") || event.f.starts_with("sub");
@@ -81,16 +82,16 @@ impl Workload for Counters {
         Ok(RegisterOp::Add { key, value }.into())
     }
 
-    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
-        if let Op::Register(RegisterOp::Add { .. }) = asked {
+    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+        if let Op::Register(RegisterOp::Add { .. }) = invoked {
             // Some tests return the increment and others the sum, and the file does not say which.
             return Ok(RegisterResult::Add { value: None }.into());
         }
-        let read = self.place(event.value).1;
+        let read = self.split_value(event.value).1;
         let value = match read.integer() {
             None if read.is_nil() => None,
             Some(number) => Some(Value::Integer(number)),
-            _ => return Err(read.fault(format!("{} is no number of a counter", read.text))),
+            _ => return Err(read.error(format!("{} is not a counter's value", read.text))),
         };
         Ok(RegisterResult::Read { value }.into())
     }

@@ -4,7 +4,7 @@
 //! those of the model `kv`.
 
 use super::queues::taken;
-use crate::import::Fault;
+use crate::import::ImportError;
 use crate::import::canonical_values::{ListWriter, canonical};
 use crate::import::edn::Form;
 use crate::import::events::{Event, Type, Workload, of_clients};
@@ -27,12 +27,12 @@ impl FifoQueues {
         }
     }
 
-    fn place<'a>(&self, event: &Event<'a>) -> Result<(Data, Form<'a>), Fault> {
+    fn split_value<'a>(&self, event: &Event<'a>) -> Result<(Data, Form<'a>), ImportError> {
         if !self.is_keyed {
             return Ok((event.f.into(), event.value));
         }
         let unnamed = || {
-            event.value.fault(format!("{} names no queue, as [key element] does", event.value.text))
+            event.value.error(format!("{} names no queue, as [key element] does", event.value.text))
         };
         let (name, value) = event.value.pair().ok_or_else(unnamed)?;
         Ok((format!("{} {}", event.f, canonical(name)).into(), value))
@@ -42,11 +42,11 @@ impl FifoQueues {
 impl Workload for FifoQueues {
     const MODEL: Model = Model::Kv;
 
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
-        let (key, value) = self.place(event)?;
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+        let (key, value) = self.split_value(event)?;
         match event.f {
             "enqueue" if value.is_nil() => {
-                Err(value.fault("nil is no element: it stands for an empty queue"))
+                Err(value.error("nil is not an element: it stands for an empty queue"))
             }
             "enqueue" => Ok(KvOp::Append { key, value: self.lists.of([value]) }.into()),
             "dequeue" | "drain" => Ok(KvOp::Get { key }.into()),
@@ -54,11 +54,11 @@ impl Workload for FifoQueues {
         }
     }
 
-    fn answer(&mut self, _asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+    fn ok_to_result(&mut self, _invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
         if event.f == "enqueue" {
             return Ok(KvResult::Append {}.into());
         }
-        let (_, value) = self.place(event)?;
+        let (_, value) = self.split_value(event)?;
         Ok(KvResult::Get { value: Some(self.lists.of(taken(&Event { value, ..*event })?)) }.into())
     }
 }

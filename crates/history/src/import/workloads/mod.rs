@@ -21,7 +21,7 @@ use self::transactions::{SingleRegisters, Transactions};
 use self::unique_ids::UniqueIds;
 use super::events::{Event, Type, of_clients};
 use super::micro_ops::is_transaction;
-use super::{Fault, Import};
+use super::{Import, ImportError};
 use crate::workload::NEVER_DEQUEUED;
 use crate::{History, WorkloadKind};
 
@@ -30,7 +30,7 @@ pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
     // Nearly every workload has `:read`, so another function decides.
     match of_clients(events).map(|event| event.f).find(|f| *f != "read") {
         Some("txn") => transactions::workload(events),
-        Some(f) if counters::CHANGES.contains(&f) && Counters::are_in(events) => {
+        Some(f) if counters::UPDATE_FUNCTIONS.contains(&f) && Counters::are_in(events) => {
             WorkloadKind::Counter
         }
         Some("add") => WorkloadKind::Set,
@@ -54,24 +54,26 @@ pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
 /// the compare did not hold.
 pub(super) fn read(
     events: Vec<Event<'_>>,
-    fails_when_lost: bool,
+    fail_is_mismatch: bool,
     import: &mut Import<'_>,
-) -> Result<History, Fault> {
-    let shown = detect(&events);
-    let workload = import.workload.unwrap_or(shown);
-    import.is_reinterpreted = workload != shown;
+) -> Result<History, ImportError> {
+    let detected = detect(&events);
+    let workload = import.workload.unwrap_or(detected);
+    import.is_reinterpreted = workload != detected;
     let (name, all) = (Some(workload), events.iter().copied().map(Ok));
     import.starts_as_nil = transactions::are_of_elle(&events);
     if matches!(workload, WorkloadKind::Queue | WorkloadKind::FifoQueue) {
         note_gaps_of_queue(&events, import);
     }
     match workload {
-        WorkloadKind::RwRegister if !transactions::are_joint(&events) => {
+        WorkloadKind::RwRegister if !transactions::are_multi_op(&events) => {
             import.record(name, SingleRegisters::of(&events), all)
         }
-        WorkloadKind::ListAppend | WorkloadKind::RwRegister => {
-            import.record(name, Transactions::new(workload, transactions::are_joint(&events)), all)
-        }
+        WorkloadKind::ListAppend | WorkloadKind::RwRegister => import.record(
+            name,
+            Transactions::new(workload, transactions::are_multi_op(&events)),
+            all,
+        ),
         WorkloadKind::Counter => import.record(name, Counters::of(&events), all),
         WorkloadKind::Set => import.record(name, Sets::of(&events).ordered(&events)?, all),
         WorkloadKind::Mutex => import.record(name, Mutex, all),
@@ -86,7 +88,7 @@ pub(super) fn read(
             import.record(name, queues::Elements, queues::by_element(events)?.into_iter().map(Ok))
         }
         WorkloadKind::CasRegister => {
-            let register = Register::of(&events, fails_when_lost);
+            let register = Register::of(&events, fail_is_mismatch);
             if register.has_versions {
                 import.leave_out("versions");
             }

@@ -1,7 +1,7 @@
 //! Jepsen's tests of locks, as a register that is non-null while it is locked. An `:acquire` is a
 //! compare-and-set from free to locked, and a `:release`, by any process, the reverse.
 
-use crate::import::Fault;
+use crate::import::ImportError;
 use crate::import::canonical_values::key;
 use crate::import::events::{Event, Workload};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
@@ -14,7 +14,7 @@ pub(super) struct Mutex;
 impl Workload for Mutex {
     const MODEL: Model = Model::Register;
 
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
         let (free, locked) = (Value::Null, Value::Data(LOCKED));
         let (old, new) = match event.f {
             "acquire" | "lock" => (free, locked),
@@ -26,7 +26,7 @@ impl Workload for Mutex {
         Ok(RegisterOp::Cas { key, old, new }.into())
     }
 
-    fn answer(&mut self, _asked: &Op, _event: &Event<'_>) -> Result<OpResult, Fault> {
+    fn ok_to_result(&mut self, _invoked: &Op, _event: &Event<'_>) -> Result<OpResult, ImportError> {
         Ok(RegisterResult::Cas { succeeded: Some(true) }.into())
     }
 }

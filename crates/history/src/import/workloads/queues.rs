@@ -11,7 +11,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use crate::import::Fault;
+use crate::import::ImportError;
 use crate::import::canonical_values::{canonical, key};
 use crate::import::edn::{Form, Kind};
 use crate::import::events::{Event, Type, Workload};
@@ -50,11 +50,11 @@ struct Drain {
 }
 
 /// Splits events so that each concerns one element. A dequeue that took none becomes a note.
-pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault> {
+pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, ImportError> {
     let mut added: BTreeMap<Cow<'_, str>, Element<'_>> = BTreeMap::new();
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     // The replacements for the event at each index.
-    let mut instead: BTreeMap<usize, Vec<Event<'_>>> = BTreeMap::new();
+    let mut replacements: BTreeMap<usize, Vec<Event<'_>>> = BTreeMap::new();
     let (mut drains, mut unknown) = (Vec::new(), Vec::new());
     for (at, event) in events.iter().enumerate() {
         let Some(process) = event.process else { continue };
@@ -62,29 +62,30 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault
             ("enqueue", Type::Invoke) => {
                 let element = Element { name: event.value, invoked: at, added: None, taken: None };
                 if added.insert(canonical(event.value), element).is_some() {
-                    return Err(event.value.fault(format!(
-                        "{} is enqueued twice: nobody could tell which of the two is taken",
+                    return Err(event.value.error(format!(
+                        "{} is enqueued twice: elements have to be unique",
                         event.value.text
                     )));
                 }
                 open.insert(process, at);
             }
             ("enqueue", kind) => {
-                let asked = open.remove(&process).map(|from| canonical(events[from].value));
-                if let Some(element) = asked.and_then(|name| added.get_mut(&name)) {
+                let invoked = open.remove(&process).map(|from| canonical(events[from].value));
+                if let Some(element) = invoked.and_then(|name| added.get_mut(&name)) {
                     element.added = (kind == Type::Ok).then_some(at);
                 }
             }
             ("dequeue" | "drain", Type::Invoke) => {
                 open.insert(process, at);
-                instead.insert(at, Vec::new());
+                replacements.insert(at, Vec::new());
             }
             ("dequeue" | "drain", kind) => {
                 let from = open.remove(&process).ok_or_else(|| {
-                    let what = format!("process {process} completes what it has not begun");
-                    event.value.fault(what)
+                    let what =
+                        format!("process {process} completes an operation that it has not begun");
+                    event.value.error(what)
                 })?;
-                instead.insert(at, Vec::new());
+                replacements.insert(at, Vec::new());
                 let mut has_all = from;
                 for (number, element) in taken(event)?.iter().enumerate() {
                     if let Some(element) = added.get_mut(&canonical(*element)) {
@@ -92,7 +93,7 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault
                         has_all = has_all.max(element.invoked);
                     }
                     let process = nth(process, number);
-                    take(&mut instead, &events, (from, Some(at)), process, "dequeue", element);
+                    take(&mut replacements, &events, (from, Some(at)), process, "dequeue", element);
                 }
                 match kind {
                     Type::Ok if event.f == "drain" || event.value.is_nil() => {
@@ -110,21 +111,21 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Fault
     let drains = when_empty(&events, added.values(), drains, &unknown);
     for (drain, name, by) in missed(&events, added.into_values(), drains, unknown) {
         if let Some(Taker { process, from, to }) = by {
-            take(&mut instead, &events, (from, to), process, "dequeue", &name);
+            take(&mut replacements, &events, (from, to), process, "dequeue", &name);
         }
         let process = events[drain.1].process.unwrap_or_default();
-        let process = nth(process, instead[&drain.1].len());
-        take(&mut instead, &events, (drain.0, Some(drain.1)), process, MISSED, &name);
+        let process = nth(process, replacements[&drain.1].len());
+        take(&mut replacements, &events, (drain.0, Some(drain.1)), process, MISSED, &name);
     }
-    Ok(replaced(events, instead))
+    Ok(replaced(events, replacements))
 }
 
 fn replaced<'a>(
     events: Vec<Event<'a>>,
-    mut instead: BTreeMap<usize, Vec<Event<'a>>>,
+    mut replacements: BTreeMap<usize, Vec<Event<'a>>>,
 ) -> Vec<Event<'a>> {
     let events = events.into_iter().enumerate();
-    let events = events.flat_map(|(at, event)| match instead.remove(&at) {
+    let events = events.flat_map(|(at, event)| match replacements.remove(&at) {
         None => vec![event],
         // An event without a process becomes a note.
         Some(none) if none.is_empty() => vec![Event { process: None, ..event }],
@@ -140,13 +141,13 @@ const fn nth(process: u64, number: usize) -> u64 {
 }
 
 /// The elements that a dequeue or a drain returned.
-pub(super) fn taken<'a>(event: &Event<'a>) -> Result<Vec<Form<'a>>, Fault> {
+pub(super) fn taken<'a>(event: &Event<'a>) -> Result<Vec<Form<'a>>, ImportError> {
     match (event.kind, event.f, event.value.kind) {
         (Type::Ok, _, Kind::Nil) => Ok(Vec::new()),
         (Type::Ok, "drain", Kind::Sequence | Kind::Set) => Ok(event.value.items().collect()),
         (Type::Ok, "dequeue", _) => Ok(vec![event.value]),
         (Type::Ok, ..) => {
-            Err(event.value.fault(format!("{} is no list of elements", event.value.text)))
+            Err(event.value.error(format!("{} is not a list of elements", event.value.text)))
         }
         _ => Ok(Vec::new()),
     }
@@ -229,7 +230,7 @@ fn missed<'a>(
 
 /// Adds an operation on one element that spans the events `from` to `to`.
 fn take<'a>(
-    instead: &mut BTreeMap<usize, Vec<Event<'a>>>,
+    replacements: &mut BTreeMap<usize, Vec<Event<'a>>>,
     events: &[Event<'a>],
     (from, to): (usize, Option<usize>),
     process: u64,
@@ -238,7 +239,7 @@ fn take<'a>(
 ) {
     for at in std::iter::once(from).chain(to) {
         let event = Event { process: Some(process), f, value: *element, ..events[at] };
-        instead.entry(at).or_insert_with(|| vec![events[at]]).push(event);
+        replacements.entry(at).or_insert_with(|| vec![events[at]]).push(event);
     }
 }
 
@@ -248,7 +249,7 @@ pub(super) struct Elements;
 impl Workload for Elements {
     const MODEL: Model = Model::Register;
 
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
         let key = key(event.value);
         let (queued, taken) = (Value::Data(QUEUED), Value::Data(TAKEN));
         let (old, new) = match event.f {
@@ -260,7 +261,7 @@ impl Workload for Elements {
         Ok(RegisterOp::Cas { key, old, new }.into())
     }
 
-    fn answer(&mut self, _asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+    fn ok_to_result(&mut self, _invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
         Ok(RegisterResult::Cas { succeeded: Some(event.f != MISSED) }.into())
     }
 }

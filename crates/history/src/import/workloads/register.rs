@@ -4,14 +4,14 @@
 //! Since `v` may be a pair itself, the invocations of the whole history decide which of these it
 //! is.
 
-use crate::import::Fault;
+use crate::import::ImportError;
 use crate::import::canonical_values::{canonical, key, scalar};
 use crate::import::edn::{Form, Kind};
 use crate::import::events::{Event, Type, Workload, of_clients};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 /// The key of the register in a test with only one.
-const ONLY: Data = Data::short(b"register");
+const SINGLE_KEY: Data = Data::short(b"register");
 
 /// Turns forms into values of the model `register`. A value for which the model has no type becomes
 /// its text.
@@ -35,16 +35,16 @@ impl Values {
 pub(super) struct Register {
     /// Whether a `:fail` of a compare-and-set says that the compare did not hold. Otherwise it says
     /// only that nothing happened.
-    fails_when_lost: bool,
+    fail_is_mismatch: bool,
     is_keyed: bool,
     pub(super) has_versions: bool,
     values: Values,
 }
 
 impl Register {
-    pub(super) fn of(events: &[Event<'_>], fails_when_lost: bool) -> Self {
+    pub(super) fn of(events: &[Event<'_>], fail_is_mismatch: bool) -> Self {
         let invocations = || of_clients(events).filter(|event| event.kind == Type::Invoke);
-        let telling = || {
+        let with_values = || {
             let is_answer = |event: &Event<'_>| event.kind == Type::Ok && event.f == "read";
             of_clients(events).filter(move |event| event.kind == Type::Invoke || is_answer(event))
         };
@@ -61,26 +61,26 @@ impl Register {
             .any(|event| event.f == "read" && version(event).is_some_and(Form::is_nil));
         let has_versions = is_keyed
             && (asks_for_versions || !writes_pairs)
-            && telling().any(|event| version(event).is_some());
-        let shape = Self { fails_when_lost, is_keyed, has_versions, values: Values::default() };
-        let values = telling().filter_map(|event| {
-            let (_, value) = shape.place(event).ok()?;
+            && with_values().any(|event| version(event).is_some());
+        let shape = Self { fail_is_mismatch, is_keyed, has_versions, values: Values::default() };
+        let values = with_values().filter_map(|event| {
+            let (_, value) = shape.split_value(event).ok()?;
             if event.f == "cas" { value.tuple() } else { Some([value; 2]) }
         });
         Self { values: Values::among(values.flatten()), ..shape }
     }
 
     /// Splits an event's value into the register's key and the argument.
-    fn place<'a>(&self, event: &Event<'a>) -> Result<(Data, Form<'a>), Fault> {
+    fn split_value<'a>(&self, event: &Event<'a>) -> Result<(Data, Form<'a>), ImportError> {
         if !self.is_keyed {
-            return Ok((ONLY, event.value));
+            return Ok((SINGLE_KEY, event.value));
         }
         let (name, value) = unwrapped(event.f, event.value).ok_or_else(|| self.misfit(event))?;
         let versioned = unwrapped(event.f, value).filter(|_| self.has_versions);
         Ok((key(name), versioned.map_or(value, |(_, value)| value)))
     }
 
-    fn misfit(&self, event: &Event<'_>) -> Fault {
+    fn misfit(&self, event: &Event<'_>) -> ImportError {
         let form = match (self.is_keyed, event.f) {
             (true, "cas") => "[key [old new]]",
             (true, _) => "[key value]",
@@ -88,7 +88,7 @@ impl Register {
         };
         event
             .value
-            .fault(format!("{} is no value of a register, of the form {form}", event.value.text))
+            .error(format!("{} is not a register's value, of the form {form}", event.value.text))
     }
 }
 
@@ -105,11 +105,11 @@ fn version<'a>(event: &Event<'a>) -> Option<Form<'a>> {
 impl Workload for Register {
     const MODEL: Model = Model::Register;
 
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
         if !matches!(event.f, "read" | "write" | "cas") {
             return Err(event.unknown_function(":read, :write and :cas"));
         }
-        let (key, value) = self.place(event)?;
+        let (key, value) = self.split_value(event)?;
         let op = match event.f {
             "read" => RegisterOp::Read { key },
             "write" => RegisterOp::Write { key, value: self.values.of(value) },
@@ -121,13 +121,14 @@ impl Workload for Register {
         Ok(op.into())
     }
 
-    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
-        let answer = match asked {
-            Op::Register(RegisterOp::Read { key: asked }) => {
-                let (key, read) = self.place(event)?;
-                if key != *asked {
-                    let message = format!("this answers of {key}, and {asked} was asked for");
-                    return Err(event.value.fault(message));
+    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+        let answer = match invoked {
+            Op::Register(RegisterOp::Read { key: invoked }) => {
+                let (key, read) = self.split_value(event)?;
+                if key != *invoked {
+                    let message =
+                        format!("this answers for {key}, but its invocation reads {invoked}");
+                    return Err(event.value.error(message));
                 }
                 RegisterResult::Read { value: Some(self.values.of(read)) }
             }
@@ -137,10 +138,10 @@ impl Workload for Register {
         Ok(answer.into())
     }
 
-    fn refuse(&self, asked: &Op, event: &Event<'_>) -> Option<OpResult> {
-        let is_lost = self.fails_when_lost
+    fn fail_to_result(&self, invoked: &Op, event: &Event<'_>) -> Option<OpResult> {
+        let is_mismatch = self.fail_is_mismatch
             && event.error.is_none()
-            && matches!(asked, Op::Register(RegisterOp::Cas { .. }));
-        is_lost.then(|| RegisterResult::Cas { succeeded: Some(false) }.into())
+            && matches!(invoked, Op::Register(RegisterOp::Cas { .. }));
+        is_mismatch.then(|| RegisterResult::Cas { succeeded: Some(false) }.into())
     }
 }

@@ -9,7 +9,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use crate::import::Fault;
+use crate::import::ImportError;
 use crate::import::canonical_values::{ListWriter, element, key};
 use crate::import::edn::{Form, Kind};
 use crate::import::events::{Event, Type, Workload};
@@ -19,7 +19,7 @@ const SET: Data = Data::short(b"set");
 
 pub(super) struct Sets<'a> {
     /// The rank of each element of each set. Empty unless the sets are judged as linearizable.
-    places: BTreeMap<Data, BTreeMap<Cow<'a, str>, Place>>,
+    ranks: BTreeMap<Data, BTreeMap<Cow<'a, str>, Rank>>,
     lists: ListWriter,
     /// Values are `[key element]` and `[key #{…}]`, as Jepsen's independent keys are written.
     is_keyed: bool,
@@ -27,7 +27,7 @@ pub(super) struct Sets<'a> {
 
 /// Orders elements by the size of the smallest read that has them, then by their invocation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct Rank {
     read: usize,
     added: usize,
 }
@@ -51,35 +51,35 @@ impl<'a> Sets<'a> {
             && reads.all(|event| {
                 event.value.pair().is_some_and(|(key, set)| names(key) && set.is_collection())
             });
-        Self { places: BTreeMap::new(), lists: ListWriter::default(), is_keyed }
+        Self { ranks: BTreeMap::new(), lists: ListWriter::default(), is_keyed }
     }
 
     /// Sets whose reads are put in the order that a linearizable set would have had.
-    pub(super) fn ordered(mut self, events: &[Event<'a>]) -> Result<Self, Fault> {
+    pub(super) fn ordered(mut self, events: &[Event<'a>]) -> Result<Self, ImportError> {
         for (added, event) in events.iter().filter(is_add).enumerate() {
-            let place = Place { read: usize::MAX, added };
-            let (set, form) = self.place(event.value);
-            if self.places.entry(set).or_default().insert(element(form), place).is_some() {
-                return Err(event.value.fault(format!(
-                    "{} is added twice: nobody could tell which of the two is read",
+            let rank = Rank { read: usize::MAX, added };
+            let (set, form) = self.split_value(event.value);
+            if self.ranks.entry(set).or_default().insert(element(form), rank).is_some() {
+                return Err(event.value.error(format!(
+                    "{} is added twice: elements have to be unique",
                     event.value.text
                 )));
             }
         }
         for event in events.iter().filter(is_read) {
-            let (set, read) = self.place(event.value);
-            let (places, size) = (self.places.entry(set).or_default(), read.items().count());
+            let (set, read) = self.split_value(event.value);
+            let (ranks, size) = (self.ranks.entry(set).or_default(), read.items().count());
             for form in read.items() {
-                let unknown = Place { read: usize::MAX, added: usize::MAX };
-                let place = places.entry(element(form)).or_insert(unknown);
-                place.read = place.read.min(size);
+                let unknown = Rank { read: usize::MAX, added: usize::MAX };
+                let rank = ranks.entry(element(form)).or_insert(unknown);
+                rank.read = rank.read.min(size);
             }
         }
         Ok(self)
     }
 
     /// Splits an event's value into the set's key and the argument.
-    fn place<'f>(&self, value: Form<'f>) -> (Data, Form<'f>) {
+    fn split_value<'f>(&self, value: Form<'f>) -> (Data, Form<'f>) {
         match value.pair().filter(|_| self.is_keyed) {
             Some((name, value)) => (key(name), value),
             None => (SET, value),
@@ -90,10 +90,10 @@ impl<'a> Sets<'a> {
 impl Workload for Sets<'_> {
     const MODEL: Model = Model::Kv;
 
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
-        let (key, value) = self.place(event.value);
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
+        let (key, value) = self.split_value(event.value);
         Ok(match event.f {
-            "add" if value.is_nil() => return Err(value.fault("this :add has no element")),
+            "add" if value.is_nil() => return Err(value.error("this :add has no element")),
             "add" => KvOp::Append { key, value: self.lists.of([value]) },
             "read" => KvOp::Get { key },
             _ => return Err(event.unknown_function(":add and :read")),
@@ -101,19 +101,19 @@ impl Workload for Sets<'_> {
         .into())
     }
 
-    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
-        if let Op::Kv(KvOp::Append { .. }) = asked {
+    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+        if let Op::Kv(KvOp::Append { .. }) = invoked {
             return Ok(KvResult::Append {}.into());
         }
-        let (key, read) = self.place(event.value);
+        let (key, read) = self.split_value(event.value);
         if !read.is_collection() {
-            return Err(read.fault(format!("{} is no set", read.text)));
+            return Err(read.error(format!("{} is not a set", read.text)));
         }
-        let Some(places) = self.places.get(&key) else {
+        let Some(ranks) = self.ranks.get(&key) else {
             return Ok(KvResult::Get { value: Some(self.lists.of_items(read)) }.into());
         };
         let mut read: Vec<Form<'_>> = read.items().collect();
-        read.sort_by_cached_key(|form| (places[element(*form).as_ref()], element(*form)));
+        read.sort_by_cached_key(|form| (ranks[element(*form).as_ref()], element(*form)));
         Ok(KvResult::Get { value: Some(self.lists.of(read)) }.into())
     }
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::register::Values;
-use crate::import::Fault;
+use crate::import::ImportError;
 use crate::import::canonical_values::{ListWriter, canonical, key};
 use crate::import::edn::{Form, Kind};
 use crate::import::events::{Event, Type, Workload, of_clients};
@@ -14,18 +14,18 @@ use crate::{Data, KvOp, KvResult, Model, Op, OpResult, RegisterOp, RegisterResul
 
 fn micro_ops<'a>(
     event: &Event<'a>,
-) -> Result<impl Iterator<Item = Result<MicroOp<'a>, Fault>> + use<'a>, Fault> {
+) -> Result<impl Iterator<Item = Result<MicroOp<'a>, ImportError>> + use<'a>, ImportError> {
     if event.f != "txn" && !is_transaction(event.value) {
         return Err(event.unknown_function(":txn"));
     }
     if event.value.kind != Kind::Sequence {
-        let what = format!("{} is no list of operations, as in [[:r 5 nil]]", event.value.text);
-        return Err(event.value.fault(what));
+        let what = format!("{} is not a list of operations, as in [[:r 5 nil]]", event.value.text);
+        return Err(event.value.error(what));
     }
     Ok(event.value.items().map(|form| {
         MicroOp::of(form).ok_or_else(|| {
-            form.fault(format!(
-                "{} is no append, read or write, as in [:append 5 1], [:r 5 nil] and [:w 5 1]",
+            form.error(format!(
+                "{} is not an append, read or write, as in [:append 5 1], [:r 5 nil] and [:w 5 1]",
                 form.text
             ))
         })
@@ -60,7 +60,7 @@ pub(super) fn workload(events: &[Event<'_>]) -> WorkloadKind {
 pub(super) fn are_long_fork(events: &[Event<'_>]) -> bool {
     let mut written = BTreeSet::new();
     workload(events) == WorkloadKind::RwRegister
-        && are_joint(events)
+        && are_multi_op(events)
         && of_clients(events).filter(|event| event.kind == Type::Invoke).all(|event| {
             match event.f {
                 "read" => {
@@ -74,7 +74,7 @@ pub(super) fn are_long_fork(events: &[Event<'_>]) -> bool {
 }
 
 /// Whether some transaction has several operations, or none.
-pub(in crate::import) fn are_joint(events: &[Event<'_>]) -> bool {
+pub(in crate::import) fn are_multi_op(events: &[Event<'_>]) -> bool {
     let mut invocations = of_clients(events).filter(|event| event.kind == Type::Invoke);
     invocations.any(|event| event.value.tuple::<1>().is_none())
 }
@@ -90,15 +90,15 @@ pub(in crate::import) fn are_of_elle(events: &[Event<'_>]) -> bool {
 pub(in crate::import) struct Transactions {
     workload: WorkloadKind,
     /// If false, each transaction has one operation, and becomes that operation.
-    are_joint: bool,
+    are_multi_op: bool,
     lists: ListWriter,
     /// A scratch buffer, so that each transaction gets a vector without spare capacity.
     ops: Vec<KvOp>,
 }
 
 impl Transactions {
-    pub(in crate::import) fn new(workload: WorkloadKind, are_joint: bool) -> Self {
-        Self { workload, are_joint, lists: ListWriter::default(), ops: Vec::new() }
+    pub(in crate::import) fn new(workload: WorkloadKind, are_multi_op: bool) -> Self {
+        Self { workload, are_multi_op, lists: ListWriter::default(), ops: Vec::new() }
     }
 
     /// Converts a key's value to a text.
@@ -114,7 +114,7 @@ impl Transactions {
 impl Workload for Transactions {
     const MODEL: Model = Model::Kv;
 
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
         for op in micro_ops(event)? {
             let op = op?;
             let key = key(op.key);
@@ -128,7 +128,7 @@ impl Workload for Transactions {
             };
             self.ops.push(op);
         }
-        if !self.are_joint {
+        if !self.are_multi_op {
             return Ok(self.ops.remove(0).into());
         }
         let mut ops = Vec::with_capacity(self.ops.len());
@@ -136,11 +136,11 @@ impl Workload for Transactions {
         Ok(KvOp::Txn { ops }.into())
     }
 
-    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
-        let ops = match asked {
+    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
+        let ops = match invoked {
             Op::Kv(KvOp::Txn { ops }) => &ops[..],
             Op::Kv(only) => std::slice::from_ref(only),
-            _ => unreachable!("nothing else was asked"),
+            _ => unreachable!("the invocation has this model"),
         };
         let mut answers = micro_ops(event)?;
         let mut responses = Vec::with_capacity(ops.len());
@@ -159,21 +159,21 @@ impl Workload for Transactions {
         let answered = responses.len() + answers.count();
         if answered != ops.len() {
             let what = format!("this answers {answered} operations of {}", ops.len());
-            return Err(event.value.fault(what));
+            return Err(event.value.error(what));
         }
-        Ok(match self.are_joint {
+        Ok(match self.are_multi_op {
             true => KvResult::Txn { responses: Some(responses) }.into(),
             false => responses.remove(0).into(),
         })
     }
 }
 
-fn other_value(op: &MicroOp<'_>) -> Fault {
-    op.value.fault("this does not match its invocation, which writes another value here")
+fn other_value(op: &MicroOp<'_>) -> ImportError {
+    op.value.error("this does not match its invocation, which writes another value here")
 }
 
-fn append_to_register(op: &MicroOp<'_>) -> Fault {
-    op.key.fault("this appends to a list, and the history is read as one of registers")
+fn append_to_register(op: &MicroOp<'_>) -> ImportError {
+    op.key.error("this appends to a list, and the history is read as one of registers")
 }
 
 /// Transactions that each read or write one register, in the model `register`.
@@ -185,18 +185,18 @@ impl SingleRegisters {
     }
 }
 
-fn only_micro_op<'a>(event: &Event<'a>) -> Result<MicroOp<'a>, Fault> {
+fn only_micro_op<'a>(event: &Event<'a>) -> Result<MicroOp<'a>, ImportError> {
     let mut ops = micro_ops(event)?;
     match (ops.next(), ops.next()) {
         (Some(only), None) => only,
-        _ => Err(event.value.fault("a transaction of one operation has to end as one")),
+        _ => Err(event.value.error("the completion needs one operation, like its invocation")),
     }
 }
 
 impl Workload for SingleRegisters {
     const MODEL: Model = Model::Register;
 
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault> {
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
         let op = only_micro_op(event)?;
         let key = key(op.key);
         match op.f {
@@ -206,12 +206,12 @@ impl Workload for SingleRegisters {
         }
     }
 
-    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault> {
+    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
         let answer = only_micro_op(event)?;
-        let Op::Register(asked) = asked else { unreachable!("nothing else was asked") };
-        answer.expect(matches!(asked, RegisterOp::Read { .. }), asked.key())?;
+        let Op::Register(invoked) = invoked else { unreachable!("the invocation has this model") };
+        answer.expect(matches!(invoked, RegisterOp::Read { .. }), invoked.key())?;
         let answered = self.0.of(answer.value);
-        match asked {
+        match invoked {
             RegisterOp::Write { value, .. } if *value != answered => Err(other_value(&answer)),
             RegisterOp::Write { .. } => Ok(RegisterResult::Write {}.into()),
             _ => Ok(RegisterResult::Read { value: Some(answered) }.into()),

@@ -10,23 +10,23 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::connections::Cluster;
-use crate::event_log::Log;
-use crate::generator::Names;
-use crate::observed_state::Observed;
-use crate::operation_mix::{self, Mixture, Rng, around};
+use crate::event_log::EventLog;
+use crate::generator::UniqueIds;
+use crate::observed_state::ObservedState;
+use crate::operation_mix::{self, OperationMix, Rng, around};
 use crate::settings::Workload;
 
 /// The mean wait after a first error. Further errors double it, up to `MAX_BACKOFF_DOUBLINGS`
 /// times.
-const BACKOFF: Duration = Duration::from_millis(25);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(25);
 const MAX_BACKOFF_DOUBLINGS: u32 = 3;
 
 /// The state that the clients of a process share.
-pub(crate) struct Run {
+pub(crate) struct RunContext {
     pub(crate) workload: Workload,
-    pub(crate) mixture: Arc<Mixture>,
+    pub(crate) mix: Arc<OperationMix>,
     pub(crate) cluster: Arc<Cluster>,
-    pub(crate) log: Log,
+    pub(crate) log: EventLog,
     pub(crate) began: Instant,
     /// The store's revision before the run.
     pub(crate) first_revision: u64,
@@ -46,16 +46,16 @@ pub(crate) struct Run {
 /// Receives the status messages of the final round.
 pub(crate) type StatusSink = Box<dyn Fn(&str) + Send + Sync>;
 
-impl Run {
+impl RunContext {
     /// The state for a first start against an empty store.
     pub(crate) fn new(
         workload: Workload,
         cluster: Arc<Cluster>,
-        log: Log,
+        log: EventLog,
         status: StatusSink,
     ) -> Self {
         Self {
-            mixture: Arc::new(Mixture::draw(&workload)),
+            mix: Arc::new(OperationMix::draw(&workload)),
             last_status: Mutex::new(vec![String::new(); cluster.members()]),
             workload,
             cluster,
@@ -72,7 +72,7 @@ impl Run {
 
     /// Reports a member's status, unless it repeats the previous one.
     pub(crate) fn report(&self, member: usize, status: String) {
-        let mut last = self.last_status.lock().expect("nobody panics while holding it");
+        let mut last = self.last_status.lock().expect("the lock is not poisoned");
         if last[member] != status {
             (self.status)(&status);
             last[member] = status;
@@ -82,22 +82,22 @@ impl Run {
 
 /// The state that the tasks of one client share.
 pub(crate) struct Client {
-    pub(crate) run: Arc<Run>,
+    pub(crate) run: Arc<RunContext>,
     pub(crate) number: u32,
-    observed: Mutex<Observed>,
+    observed: Mutex<ObservedState>,
     /// The revision of the client's final write, once that is answered.
     pub(crate) final_revision: watch::Sender<Option<u64>>,
 }
 
 impl Client {
-    pub(crate) fn new(run: &Arc<Run>, number: u32) -> Arc<Self> {
-        let observed = Mutex::new(Observed::new(run.first_revision));
+    pub(crate) fn new(run: &Arc<RunContext>, number: u32) -> Arc<Self> {
+        let observed = Mutex::new(ObservedState::new(run.first_revision));
         let final_revision = watch::Sender::new(None);
         Arc::new(Self { run: Arc::clone(run), number, observed, final_revision })
     }
 
-    pub(crate) fn observed(&self) -> MutexGuard<'_, Observed> {
-        self.observed.lock().expect("nobody panics while holding it")
+    pub(crate) fn observed(&self) -> MutexGuard<'_, ObservedState> {
+        self.observed.lock().expect("the lock is not poisoned")
     }
 
     /// The random numbers for one purpose of this client.
@@ -106,9 +106,9 @@ impl Client {
         operation_mix::rng(self.run.workload.seed, stream)
     }
 
-    pub(crate) fn names(&self) -> Names {
-        let Run { start, first_lease, workload, .. } = &*self.run;
-        Names {
+    pub(crate) fn unique_ids(&self) -> UniqueIds {
+        let RunContext { start, first_lease, workload, .. } = &*self.run;
+        UniqueIds {
             value_prefix: format!("{}.{start}", self.number),
             first_lease: first_lease + i64::from(self.number),
             lease_step: workload.clients.into(),
@@ -125,13 +125,13 @@ pub(crate) struct Route {
 }
 
 impl Route {
-    pub(crate) fn new(run: &Run, member: usize, is_sticky: bool) -> Self {
+    pub(crate) fn new(run: &RunContext, member: usize, is_sticky: bool) -> Self {
         let members = run.cluster.members();
         Self { member: member % members, members, is_sticky, errors_in_a_row: 0 }
     }
 
     /// Switches to a random member, unless the route is sticky.
-    pub(crate) fn wander(&mut self, rng: &mut Rng) {
+    pub(crate) fn switch_member(&mut self, rng: &mut Rng) {
         let member = rng.random_range(0..self.members);
         if !self.is_sticky {
             self.member = member;
@@ -152,7 +152,7 @@ impl Route {
         if !self.is_sticky {
             self.member = (self.member + 1) % self.members;
         }
-        let wait = around(rng, BACKOFF * (1 << self.errors_in_a_row));
+        let wait = around(rng, INITIAL_BACKOFF * (1 << self.errors_in_a_row));
         self.errors_in_a_row = (self.errors_in_a_row + 1).min(MAX_BACKOFF_DOUBLINGS);
         wait
     }

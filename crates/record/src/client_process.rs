@@ -8,11 +8,11 @@ use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::task::JoinSet;
 
-use crate::client::{Client, Run};
+use crate::client::{Client, RunContext};
 use crate::connections::Cluster;
 use crate::error::Error;
-use crate::event_log::Log;
-use crate::requester::{Recovery, Requester};
+use crate::event_log::EventLog;
+use crate::requester::{Requester, RequiredEndpoints};
 use crate::settings::{Access, Feature, Workload};
 use crate::watcher::{self, Watcher};
 
@@ -47,7 +47,8 @@ pub fn run_client(
     status: impl Fn(&str) + Send + Sync + 'static,
 ) -> Result<(), Error> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let mut run = Run::new(workload, Cluster::new(access)?, Log::new(event), Box::new(status));
+    let mut run =
+        RunContext::new(workload, Cluster::new(access)?, EventLog::new(event), Box::new(status));
     (run.start, run.first_lease) = (process.start, (i64::from(process.start) << 31) + 1);
     let run = Arc::new(run);
     runtime.block_on(async {
@@ -57,8 +58,9 @@ pub fn run_client(
         if process.number == 0 && !run.workload.without.contains(&Feature::Watches) {
             Watcher::of_all_keys(&client).spawn(&mut tasks);
         }
-        let recovery = if process.quorum_only { Recovery::Any } else { Recovery::Every };
-        tasks.spawn(Requester::new(&client).run(recovery));
+        let required =
+            if process.quorum_only { RequiredEndpoints::Any } else { RequiredEndpoints::Every };
+        tasks.spawn(Requester::new(&client).run(required));
         tasks.spawn(async move {
             wait_for_finish().await;
             run.is_finishing.send_replace(true);

@@ -51,11 +51,11 @@ impl Cluster {
     }
 
     fn token(&self, member: usize) -> Option<String> {
-        self.tokens.lock().expect("nobody panics while holding it")[member].clone()
+        self.tokens.lock().expect("the lock is not poisoned")[member].clone()
     }
 
     fn set_token(&self, member: usize, token: Option<String>) {
-        self.tokens.lock().expect("nobody panics while holding it")[member] = token;
+        self.tokens.lock().expect("the lock is not poisoned")[member] = token;
     }
 
     async fn dial(&self, member: usize, window_bytes: u32) -> Result<Connection, Failure> {

@@ -5,9 +5,9 @@ use std::sync::{Mutex, MutexGuard};
 use quorate_history::{ClientId, EtcdOp, EventKind, OperationId, Step};
 
 /// The events of all clients of a process.
-pub(crate) struct Log(Mutex<State>);
+pub(crate) struct EventLog(Mutex<LogState>);
 
-struct State {
+struct LogState {
     sink: Box<dyn FnMut(EventKind) + Send>,
     clients: u64,
     operations: u64,
@@ -20,9 +20,9 @@ pub(crate) struct Invocation {
     id: OperationId,
 }
 
-impl Log {
+impl EventLog {
     pub(crate) fn new(sink: impl FnMut(EventKind) + Send + 'static) -> Self {
-        Self(Mutex::new(State { sink: Box::new(sink), clients: 0, operations: 0 }))
+        Self(Mutex::new(LogState { sink: Box::new(sink), clients: 0, operations: 0 }))
     }
 
     pub(crate) fn new_client(&self) -> ClientId {
@@ -47,7 +47,7 @@ impl Log {
         (self.lock().sink)(EventKind::Note(text));
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().expect("nobody panics while holding it")
+    fn lock(&self) -> MutexGuard<'_, LogState> {
+        self.0.lock().expect("the lock is not poisoned")
     }
 }

@@ -9,8 +9,8 @@ use quorate_history::{
 };
 use rand::RngExt as _;
 
-use crate::observed_state::Observed;
-use crate::operation_mix::{Kind, Mixture, Rng, choose};
+use crate::observed_state::ObservedState;
+use crate::operation_mix::{OperationMix, RequestKind, Rng, choose};
 use crate::padded_values;
 use crate::settings::Feature;
 
@@ -33,7 +33,7 @@ pub(crate) enum Action {
 
 /// The parameters that make a client's values and lease ids unique.
 #[derive(Clone, Debug)]
-pub(crate) struct Names {
+pub(crate) struct UniqueIds {
     /// Consists of digits and dots.
     pub(crate) value_prefix: String,
     /// The id of the client's first lease, and the distance to its next.
@@ -43,9 +43,9 @@ pub(crate) struct Names {
 
 /// One client's source of requests.
 pub(crate) struct Generator {
-    mixture: Arc<Mixture>,
+    mix: Arc<OperationMix>,
     rng: Rng,
-    names: Names,
+    unique_ids: UniqueIds,
     values: u64,
     grants: i64,
     /// The leases that were granted to the client, the oldest first.
@@ -53,15 +53,21 @@ pub(crate) struct Generator {
 }
 
 impl Generator {
-    pub(crate) const fn new(mixture: Arc<Mixture>, rng: Rng, names: Names) -> Self {
-        Self { mixture, rng, names, values: 0, grants: 0, leases: Vec::new() }
+    pub(crate) const fn new(mix: Arc<OperationMix>, rng: Rng, unique_ids: UniqueIds) -> Self {
+        Self { mix, rng, unique_ids, values: 0, grants: 0, leases: Vec::new() }
     }
 
-    /// Draws an action of a kind that `is_allowed`, which has to allow [`Kind::Get`].
-    pub(crate) fn next(&mut self, seen: &Observed, is_allowed: impl Fn(Kind) -> bool) -> Action {
-        let needs_lease = |kind| matches!(kind, Kind::KeepAlive | Kind::TimeToLive | Kind::Revoke);
+    /// Draws an action of a kind that `is_allowed`, which has to allow [`RequestKind::Get`].
+    pub(crate) fn next(
+        &mut self,
+        seen: &ObservedState,
+        is_allowed: impl Fn(RequestKind) -> bool,
+    ) -> Action {
+        let needs_lease = |kind| {
+            matches!(kind, RequestKind::KeepAlive | RequestKind::TimeToLive | RequestKind::Revoke)
+        };
         let is_possible = |kind| is_allowed(kind) && !(needs_lease(kind) && self.leases.is_empty());
-        let mut kinds = self.mixture.weights.iter().filter(|(kind, _)| is_possible(*kind));
+        let mut kinds = self.mix.weights.iter().filter(|(kind, _)| is_possible(*kind));
         let total: u32 = kinds.clone().map(|(_, weight)| weight).sum();
         let (ticket, mut sum) = (self.rng.random_range(0..total), 0);
         let drawn = kinds.find(|(_, weight)| {
@@ -74,10 +80,10 @@ impl Generator {
 
     /// Transactions that together put every key, so that every watch has an event to wait for.
     pub(crate) fn final_writes(&mut self) -> Vec<EtcdOp> {
-        let numbers: Vec<u32> = (0..self.mixture.keys.count).collect();
+        let numbers: Vec<u32> = (0..self.mix.keys.count).collect();
         let txn = |numbers: &[u32]| {
             let put = |&number: &u32| {
-                let (key, value) = (self.mixture.keys.key(number), self.value_of(0));
+                let (key, value) = (self.mix.keys.key(number), self.value_of(0));
                 EtcdOp::Put(Put { key, value, prev_kv: true, ..Put::default() })
             };
             EtcdOp::Txn(Txn { then: numbers.iter().map(put).collect(), ..Txn::default() })
@@ -86,7 +92,7 @@ impl Generator {
     }
 
     pub(crate) fn single_write(&mut self) -> Vec<EtcdOp> {
-        vec![EtcdOp::Put(self.put(self.mixture.keys.key(0)))]
+        vec![EtcdOp::Put(self.put(self.mix.keys.key(0)))]
     }
 
     /// Tracks the client's leases. The client keeps using some that are gone, which the store has
@@ -114,61 +120,64 @@ impl Generator {
         }
     }
 
-    fn action(&mut self, kind: Kind, seen: &Observed) -> Action {
-        let mixture = Arc::clone(&self.mixture);
-        let (keys, back) = (&mixture.keys, mixture.max_revisions_back);
+    fn action(&mut self, kind: RequestKind, seen: &ObservedState) -> Action {
+        let mix = Arc::clone(&self.mix);
+        let (keys, back) = (&mix.keys, mix.max_revisions_back);
         let key = keys.any(&mut self.rng);
         Action::Request(match kind {
-            Kind::Put => EtcdOp::Put(self.put(key)),
-            Kind::PutKeeping => EtcdOp::Put(self.put_keeping(key)),
-            Kind::Delete => self.delete((key, None)),
-            Kind::DeleteRange => {
+            RequestKind::Put => EtcdOp::Put(self.put(key)),
+            RequestKind::PutKeeping => EtcdOp::Put(self.put_keeping(key)),
+            RequestKind::Delete => self.delete((key, None)),
+            RequestKind::DeleteRange => {
                 let range = keys.any_range(&mut self.rng);
                 self.delete(range)
             }
-            Kind::Get => get(key),
-            Kind::List => EtcdOp::Range(self.list(seen)),
-            Kind::ListInPages => {
+            RequestKind::Get => get(key),
+            RequestKind::List => EtcdOp::Range(self.list(seen)),
+            RequestKind::ListInPages => {
                 let limit = self.rng.random_range(1..=keys.count.div_ceil(3)).into();
                 return Action::ListInPages(Range { limit, ..keys.list() });
             }
-            Kind::SerializableRead => {
+            RequestKind::SerializableRead => {
                 EtcdOp::Range(Range { serializable: true, ..self.read(seen) })
             }
-            Kind::ReadAtRevision => EtcdOp::Range(Range {
+            RequestKind::ReadAtRevision => EtcdOp::Range(Range {
                 at: Some(seen.any_revision(&mut self.rng, back)),
                 serializable: self.sometimes(Feature::SerializableReads, 5),
                 ..self.read(seen)
             }),
-            Kind::Guarded => EtcdOp::Txn(self.guarded(key, seen)),
-            Kind::PutMany => EtcdOp::Txn(self.put_many()),
-            Kind::ReadOnlyTxn => EtcdOp::Txn(self.read_only_txn(seen)),
-            Kind::AnyTxn => {
+            RequestKind::Guarded => EtcdOp::Txn(self.guarded(key, seen)),
+            RequestKind::PutMany => EtcdOp::Txn(self.put_many()),
+            RequestKind::ReadOnlyTxn => EtcdOp::Txn(self.read_only_txn(seen)),
+            RequestKind::AnyTxn => {
                 let first = self.rng.random_range(0..keys.count.div_ceil(2));
                 EtcdOp::Txn(self.any_txn(seen, &mut (first..keys.count), 0))
             }
-            Kind::PutWithLease if !self.leases.is_empty() => {
+            RequestKind::PutWithLease if !self.leases.is_empty() => {
                 EtcdOp::Put(Put { lease: Some(self.lease()), ..self.put(key) })
             }
-            Kind::Grant | Kind::PutWithLease => {
-                let id = LeaseId(self.names.first_lease + self.grants * self.names.lease_step);
+            RequestKind::Grant | RequestKind::PutWithLease => {
+                let id =
+                    LeaseId(self.unique_ids.first_lease + self.grants * self.unique_ids.lease_step);
                 self.grants += 1;
                 EtcdOp::LeaseGrant { id, ttl: choose(&mut self.rng, &LEASE_TTLS) }
             }
-            Kind::KeepAlive => EtcdOp::LeaseKeepAlive { id: self.lease() },
-            Kind::TimeToLive => EtcdOp::LeaseTimeToLive { id: self.lease() },
-            Kind::Revoke => EtcdOp::LeaseRevoke { id: self.lease() },
-            Kind::Compact if self.rng.random_ratio(1, 10) => {
+            RequestKind::KeepAlive => EtcdOp::LeaseKeepAlive { id: self.lease() },
+            RequestKind::TimeToLive => EtcdOp::LeaseTimeToLive { id: self.lease() },
+            RequestKind::Revoke => EtcdOp::LeaseRevoke { id: self.lease() },
+            RequestKind::Compact if self.rng.random_ratio(1, 10) => {
                 EtcdOp::Compact { at: seen.any_revision(&mut self.rng, back) }
             }
-            Kind::Compact => EtcdOp::Compact { at: seen.recent_revision(&mut self.rng, back) },
-            Kind::Defragment => return Action::Defragment,
+            RequestKind::Compact => {
+                EtcdOp::Compact { at: seen.recent_revision(&mut self.rng, back) }
+            }
+            RequestKind::Defragment => return Action::Defragment,
         })
     }
 
     /// True with probability 1/`one_in`, if the run has the feature.
     fn sometimes(&mut self, feature: Feature, one_in: u32) -> bool {
-        self.rng.random_ratio(1, one_in) && self.mixture.has(feature)
+        self.rng.random_ratio(1, one_in) && self.mix.has(feature)
     }
 
     fn lease(&mut self) -> LeaseId {
@@ -178,14 +187,14 @@ impl Generator {
     fn value_of(&mut self, padding_bytes: usize) -> Data {
         self.values += 1;
         padded_values::short_form(
-            &format!("{}.{}", self.names.value_prefix, self.values),
+            &format!("{}.{}", self.unique_ids.value_prefix, self.values),
             padding_bytes,
         )
     }
 
     fn put(&mut self, key: Data) -> Put {
-        let is_padded = self.rng.random_ratio(self.mixture.padded_percent, 100);
-        let padding_bytes = self.rng.random_range(1..=self.mixture.max_padding_bytes);
+        let is_padded = self.rng.random_ratio(self.mix.padded_percent, 100);
+        let padding_bytes = self.rng.random_range(1..=self.mix.max_padding_bytes);
         let value = self.value_of(if is_padded { padding_bytes } else { 0 });
         Put { key, value, prev_kv: self.rng.random(), ..Put::default() }
     }
@@ -208,16 +217,16 @@ impl Generator {
     }
 
     /// A read of one key, or a list.
-    fn read(&mut self, seen: &Observed) -> Range {
-        let key = self.mixture.keys.any(&mut self.rng);
+    fn read(&mut self, seen: &ObservedState) -> Range {
+        let key = self.mix.keys.any(&mut self.rng);
         if self.rng.random() { Range { key, ..Range::default() } } else { self.list(seen) }
     }
 
     /// A range; in half of the cases with options.
-    fn list(&mut self, seen: &Observed) -> Range {
+    fn list(&mut self, seen: &ObservedState) -> Range {
         use SortTarget::{Create, Key, Mod, Value, Version};
         let rng = &mut self.rng;
-        let (key, range_end) = self.mixture.keys.any_range(rng);
+        let (key, range_end) = self.mix.keys.any_range(rng);
         if rng.random() {
             return Range { key, range_end, ..Range::default() };
         }
@@ -225,7 +234,7 @@ impl Generator {
             target: choose(rng, &[Key, Version, Create, Mod, Value]),
             order: choose(rng, &[SortOrder::None, SortOrder::Ascend, SortOrder::Descend]),
         };
-        let back = self.mixture.max_revisions_back;
+        let back = self.mix.max_revisions_back;
         let [min_mod, max_mod, min_create, max_create] =
             [(); 4].map(|()| rng.random_ratio(1, 10).then(|| seen.recent_revision(rng, back)));
         Range {
@@ -243,7 +252,7 @@ impl Generator {
         }
     }
 
-    fn guarded(&mut self, key: Data, seen: &Observed) -> Txn {
+    fn guarded(&mut self, key: Data, seen: &ObservedState) -> Txn {
         let modified = seen.key(&key).and_then(|kv| kv.modified);
         let target = CompareTarget::Mod(modified.unwrap_or_default());
         let write = if modified.is_some() && self.rng.random_ratio(1, 4) {
@@ -256,17 +265,17 @@ impl Generator {
     }
 
     fn put_many(&mut self) -> Txn {
-        let count = self.mixture.keys.count;
+        let count = self.mix.keys.count;
         let first = self.rng.random_range(0..count);
         // With one put more than there are keys, a key is written twice, which the store has to
         // refuse.
-        let most = if self.rng.random_ratio(1, 20) { count + 1 } else { count };
-        let puts = self.rng.random_range(2..=8).min(most);
-        let put = |index| self.put_in_txn(self.mixture.keys.key((first + index) % count));
+        let max_puts = if self.rng.random_ratio(1, 20) { count + 1 } else { count };
+        let puts = self.rng.random_range(2..=8).min(max_puts);
+        let put = |index| self.put_in_txn(self.mix.keys.key((first + index) % count));
         Txn { then: (0..puts).map(put).collect(), ..Txn::default() }
     }
 
-    fn read_only_txn(&mut self, seen: &Observed) -> Txn {
+    fn read_only_txn(&mut self, seen: &ObservedState) -> Txn {
         let serializable = self.sometimes(Feature::SerializableReads, 4);
         let [then, or_else] = [(); 2].map(|()| {
             let reads = 0..self.rng.random_range(1..=3);
@@ -276,14 +285,19 @@ impl Generator {
         Txn { compare: self.comparisons(seen), then, or_else }
     }
 
-    fn read_in_txn(&mut self, seen: &Observed) -> Range {
-        let at = seen.any_revision(&mut self.rng, self.mixture.max_revisions_back);
+    fn read_in_txn(&mut self, seen: &ObservedState) -> Range {
+        let at = seen.any_revision(&mut self.rng, self.mix.max_revisions_back);
         Range { at: self.sometimes(Feature::OldRevisions, 8).then_some(at), ..self.read(seen) }
     }
 
     /// Each write takes its keys from the front of `unwritten`, since etcd refuses a transaction
     /// that may write a key twice.
-    fn any_txn(&mut self, seen: &Observed, unwritten: &mut ops::Range<u32>, depth: u32) -> Txn {
+    fn any_txn(
+        &mut self,
+        seen: &ObservedState,
+        unwritten: &mut ops::Range<u32>,
+        depth: u32,
+    ) -> Txn {
         let mut of_else = unwritten.clone();
         let then = self.branch(seen, unwritten, depth, 1);
         let or_else = self.branch(seen, &mut of_else, depth, 0);
@@ -293,13 +307,13 @@ impl Generator {
 
     fn branch(
         &mut self,
-        seen: &Observed,
+        seen: &ObservedState,
         unwritten: &mut ops::Range<u32>,
         depth: u32,
-        least: u32,
+        min_ops: u32,
     ) -> Vec<EtcdOp> {
-        let mixture = Arc::clone(&self.mixture);
-        let length = self.rng.random_range(least..=3);
+        let mix = Arc::clone(&self.mix);
+        let length = self.rng.random_range(min_ops..=3);
         let op = |_| {
             let kind = self.rng.random_range(0..12);
             if kind < 2 && depth < MAX_TXN_DEPTH {
@@ -309,21 +323,21 @@ impl Generator {
                 return EtcdOp::Range(self.read_in_txn(seen));
             };
             match kind {
-                5 => self.delete((mixture.keys.key(number), None)),
+                5 => self.delete((mix.keys.key(number), None)),
                 6 => {
                     let last = unwritten.next().unwrap_or(number);
-                    self.delete(mixture.keys.range(number..last + 1))
+                    self.delete(mix.keys.range(number..last + 1))
                 }
-                _ => self.put_in_txn(mixture.keys.key(number)),
+                _ => self.put_in_txn(mix.keys.key(number)),
             }
         };
         (0..length).map(op).collect()
     }
 
     /// Comparisons with what the client last saw, so that they come out either way.
-    fn comparisons(&mut self, seen: &Observed) -> Vec<Compare> {
+    fn comparisons(&mut self, seen: &ObservedState) -> Vec<Compare> {
         use Relation::{Equal, Greater, Less, NotEqual};
-        let (rng, keys) = (&mut self.rng, &self.mixture.keys);
+        let (rng, keys) = (&mut self.rng, &self.mix.keys);
         let count = choose(rng, &[0, 1, 1, 2]);
         let comparison = |_| {
             let (key, range_end) = keys.any_key_or_range(rng, 6);

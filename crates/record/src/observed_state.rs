@@ -12,7 +12,7 @@ use crate::operation_mix::Rng;
 
 /// One client's picture of the store.
 #[derive(Debug)]
-pub(crate) struct Observed {
+pub(crate) struct ObservedState {
     /// The store's revision before the run. No request names an older one.
     first: u64,
     pub(crate) newest: u64,
@@ -21,7 +21,7 @@ pub(crate) struct Observed {
     keys: BTreeMap<Data, KeyValue>,
 }
 
-impl Observed {
+impl ObservedState {
     pub(crate) const fn new(first: u64) -> Self {
         Self { first, newest: first, compacted: first, last_deletion: first, keys: BTreeMap::new() }
     }

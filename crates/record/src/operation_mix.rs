@@ -32,7 +32,7 @@ pub(crate) fn around(rng: &mut Rng, mean: Duration) -> Duration {
 
 /// A kind of request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum RequestKind {
     Put,
     /// A put that keeps the key's value or lease.
     PutKeeping,
@@ -62,7 +62,7 @@ pub(crate) enum Kind {
     Defragment,
 }
 
-impl Kind {
+impl RequestKind {
     /// Whether this kind never creates a revision, nor proposes anything that the checker has to
     /// order.
     pub(crate) const fn only_reads(self) -> bool {
@@ -81,27 +81,27 @@ impl Kind {
 }
 
 /// Each kind with its base weight, and the features that it needs.
-const KINDS: [(Kind, u32, &[Feature]); 20] = [
-    (Kind::Put, 200, &[]),
-    (Kind::Get, 100, &[]),
-    (Kind::PutKeeping, 15, &[]),
-    (Kind::Delete, 80, &[]),
-    (Kind::DeleteRange, 15, &[]),
-    (Kind::List, 60, &[]),
-    (Kind::ListInPages, 10, &[Feature::OldRevisions]),
-    (Kind::SerializableRead, 40, &[Feature::SerializableReads]),
-    (Kind::ReadAtRevision, 40, &[Feature::OldRevisions]),
-    (Kind::Guarded, 150, &[Feature::Transactions]),
-    (Kind::PutMany, 40, &[Feature::Transactions]),
-    (Kind::ReadOnlyTxn, 20, &[Feature::Transactions]),
-    (Kind::AnyTxn, 50, &[Feature::Transactions]),
-    (Kind::Grant, 10, &[Feature::Leases]),
-    (Kind::PutWithLease, 50, &[Feature::Leases]),
-    (Kind::KeepAlive, 20, &[Feature::Leases, Feature::KeepAlive]),
-    (Kind::TimeToLive, 10, &[Feature::Leases, Feature::TimeToLive]),
-    (Kind::Revoke, 5, &[Feature::Leases]),
-    (Kind::Compact, 10, &[Feature::Compaction]),
-    (Kind::Defragment, 1, &[Feature::Defragmentation]),
+const KINDS: [(RequestKind, u32, &[Feature]); 20] = [
+    (RequestKind::Put, 200, &[]),
+    (RequestKind::Get, 100, &[]),
+    (RequestKind::PutKeeping, 15, &[]),
+    (RequestKind::Delete, 80, &[]),
+    (RequestKind::DeleteRange, 15, &[]),
+    (RequestKind::List, 60, &[]),
+    (RequestKind::ListInPages, 10, &[Feature::OldRevisions]),
+    (RequestKind::SerializableRead, 40, &[Feature::SerializableReads]),
+    (RequestKind::ReadAtRevision, 40, &[Feature::OldRevisions]),
+    (RequestKind::Guarded, 150, &[Feature::Transactions]),
+    (RequestKind::PutMany, 40, &[Feature::Transactions]),
+    (RequestKind::ReadOnlyTxn, 20, &[Feature::Transactions]),
+    (RequestKind::AnyTxn, 50, &[Feature::Transactions]),
+    (RequestKind::Grant, 10, &[Feature::Leases]),
+    (RequestKind::PutWithLease, 50, &[Feature::Leases]),
+    (RequestKind::KeepAlive, 20, &[Feature::Leases, Feature::KeepAlive]),
+    (RequestKind::TimeToLive, 10, &[Feature::Leases, Feature::TimeToLive]),
+    (RequestKind::Revoke, 5, &[Feature::Leases]),
+    (RequestKind::Compact, 10, &[Feature::Compaction]),
+    (RequestKind::Defragment, 1, &[Feature::Defragmentation]),
 ];
 
 /// The minimum base weight if the clients have the store to themselves. A simulated run has only a
@@ -125,10 +125,10 @@ const FEATURES: [(Feature, u32); 11] = [
 
 /// The parameters of a run.
 #[derive(Debug)]
-pub(crate) struct Mixture {
+pub(crate) struct OperationMix {
     features: Vec<Feature>,
     /// The kinds that the run has, with their weights.
-    pub(crate) weights: Vec<(Kind, u32)>,
+    pub(crate) weights: Vec<(RequestKind, u32)>,
     pub(crate) keys: Keys,
     /// The percentage of values that are padded, with up to `max_padding_bytes`.
     pub(crate) padded_percent: u32,
@@ -151,7 +151,7 @@ pub(crate) struct Mixture {
     pub(crate) watcher_think: Duration,
 }
 
-impl Mixture {
+impl OperationMix {
     /// Draws the parameters. The draws do not depend on `workload.without`, so leaving a feature
     /// out changes nothing else.
     pub(crate) fn draw(workload: &Workload) -> Self {
@@ -160,15 +160,19 @@ impl Mixture {
         let mut features: Vec<_> = features.map(|(feature, _)| feature).collect();
         features.extend(&workload.with);
         features.retain(|feature| !workload.without.contains(feature));
-        let least_weight = if workload.prefix.is_empty() { MIN_UNSHARED_WEIGHT } else { 0 };
+        let min_weight = if workload.prefix.is_empty() { MIN_UNSHARED_WEIGHT } else { 0 };
         let weights = KINDS.into_iter().filter_map(|(kind, weight, needs)| {
             let factor = choose(rng, &[0, 1, 2, 4, 4, 8, 16]);
             // Every run writes and reads, and a feature that was drawn is used.
             let is_needed = matches!(
                 kind,
-                Kind::Put | Kind::Get | Kind::PutWithLease | Kind::Compact | Kind::Defragment
+                RequestKind::Put
+                    | RequestKind::Get
+                    | RequestKind::PutWithLease
+                    | RequestKind::Compact
+                    | RequestKind::Defragment
             );
-            let weight = weight.max(least_weight) * factor.max(u32::from(is_needed));
+            let weight = weight.max(min_weight) * factor.max(u32::from(is_needed));
             let is_there = weight > 0 && needs.iter().all(|need| features.contains(need));
             is_there.then_some((kind, weight))
         });

@@ -16,8 +16,8 @@ use quorate_history::{
 };
 
 /// The checker judges errors that contain these strings.
-const COMPACTED: &str = "required revision has been compacted";
-const FUTURE: &str = "required revision is a future revision";
+const COMPACTED_ERROR: &str = "required revision has been compacted";
+const FUTURE_REVISION_ERROR: &str = "required revision is a future revision";
 
 /// The keys under our prefix, and their revisions.
 pub(crate) struct Projection<'a> {
@@ -54,7 +54,7 @@ impl<'a> Projection<'a> {
     pub(crate) fn apply(&self, events: &mut [Event]) {
         let refused_as_future = events.iter().filter_map(|event| match &event.kind {
             EventKind::Operation { id, step: Step::Fail(error), .. } => {
-                error.contains(FUTURE).then_some(*id)
+                error.contains(FUTURE_REVISION_ERROR).then_some(*id)
             }
             _ => None,
         });
@@ -81,13 +81,13 @@ impl<'a> Projection<'a> {
 
     /// Projects a request. A revision that was refused as a future one has to stay in the future.
     fn request(&self, op: &mut EtcdOp, is_future: bool) {
-        let asked = |at| if is_future { self.at_or_after(at) } else { self.at_or_before(at) };
+        let requested = |at| if is_future { self.at_or_after(at) } else { self.at_or_before(at) };
         match op {
             EtcdOp::Put(put) => self.strip(&mut put.key, &mut None),
             EtcdOp::DeleteRange(delete) => self.strip(&mut delete.key, &mut delete.range_end),
             EtcdOp::Range(range) => {
                 self.strip(&mut range.key, &mut range.range_end);
-                range.at = range.at.map(asked);
+                range.at = range.at.map(requested);
                 self.round_up(&mut range.min_mod);
                 self.round_up(&mut range.min_create);
                 self.round_down(&mut range.max_mod);
@@ -106,7 +106,7 @@ impl<'a> Projection<'a> {
                 let ops = txn.then.iter_mut().chain(&mut txn.or_else);
                 ops.for_each(|op| self.request(op, is_future));
             }
-            EtcdOp::Compact { at } => *at = asked(*at),
+            EtcdOp::Compact { at } => *at = requested(*at),
             EtcdOp::Watch(watch) => {
                 self.strip(&mut watch.key, &mut watch.range_end);
                 self.round_up(&mut watch.start);
@@ -162,7 +162,7 @@ pub(crate) fn shown_revision(event: &Event) -> u64 {
 /// readable.
 pub(crate) fn excuse_compactions(events: &mut Vec<Event>, first: u64, is_uncompacted: bool) {
     events.retain_mut(|event| match step_of(event) {
-        Some(Step::Fail(error)) if !is_uncompacted && error.contains(COMPACTED) => {
+        Some(Step::Fail(error)) if !is_uncompacted && error.contains(COMPACTED_ERROR) => {
             *error = "refused because of a compaction, which may be another client's".into();
             true
         }
@@ -180,12 +180,12 @@ pub(crate) fn excuse_compactions(events: &mut Vec<Event>, first: u64, is_uncompa
 /// Two compactions may map to one revision of the history, where only one can succeed. The later
 /// one gets an unknown outcome.
 fn excuse_repeated_compactions(events: &mut [Event]) {
-    let (mut asked, mut done) = (BTreeMap::new(), BTreeSet::new());
+    let (mut requested, mut done) = (BTreeMap::new(), BTreeSet::new());
     for event in events {
         let EventKind::Operation { id, step, .. } = &mut event.kind else { continue };
         match step {
-            Step::Invoke(Op::Etcd(EtcdOp::Compact { at })) => drop(asked.insert(*id, *at)),
-            Step::Ok(_) if asked.remove(id).is_some_and(|at| !done.insert(at)) => {
+            Step::Invoke(Op::Etcd(EtcdOp::Compact { at })) => drop(requested.insert(*id, *at)),
+            Step::Ok(_) if requested.remove(id).is_some_and(|at| !done.insert(at)) => {
                 *step = Step::Info("it compacted only revisions of other clients".into());
             }
             _ => {}
@@ -255,15 +255,15 @@ mod tests {
             let [at, min_mod, max_mod] = [at, min, max].map(|it| Some(Revision(it)));
             EtcdOp::Range(Range { key: key.into(), at, min_mod, max_mod, ..Range::default() })
         };
-        for (mut asked, is_future, projected) in [
+        for (mut requested, is_future, projected) in [
             (range("p/k", 101, 101, 101), false, range("k", 3, 3, 3)),
             (range("p/k", 103, 103, 103), false, range("k", 3, 4, 3)),
             (range("p/k", 103, 0, 0), true, range("k", 4, 0, 0)),
             (range("p/k", 7, 7, 7), false, range("k", 1, 2, 1)),
             (range("k", 0, 1, 0), false, range("outside the prefix: k", 0, 1, 0)),
         ] {
-            projection().request(&mut asked, is_future);
-            assert_eq!(asked, projected);
+            projection().request(&mut requested, is_future);
+            assert_eq!(requested, projected);
         }
     }
 }

@@ -11,13 +11,13 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::client::{Client, Run};
+use crate::client::{Client, RunContext};
 use crate::connections::Cluster;
 use crate::error::Error;
-use crate::event_log::Log;
-use crate::operation_mix::Mixture;
+use crate::event_log::EventLog;
+use crate::operation_mix::OperationMix;
 use crate::prefix_projection::{Projection, excuse_compactions, shown_revision};
-use crate::requester::{Recovery, Requester};
+use crate::requester::{Requester, RequiredEndpoints};
 use crate::settings::{Access, Workload};
 use crate::setup_and_cleanup;
 use crate::watcher::{self, Watcher};
@@ -30,7 +30,7 @@ const FINAL_ROUND_TIMEOUTS: u32 = 10;
 /// Clients that have reached a cluster, and have changed nothing yet.
 pub struct Recorder {
     runtime: Runtime,
-    run: Arc<Run>,
+    run: Arc<RunContext>,
     events: mpsc::Receiver<Event>,
 }
 
@@ -68,15 +68,15 @@ impl Recorder {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         workload.prefix += &format!("{:012x}/", nonce >> 16);
         let cluster = Cluster::new(access)?;
-        let keys = Mixture::draw(&workload).keys;
+        let keys = OperationMix::draw(&workload).keys;
         let first_revision =
-            runtime.block_on(setup_and_cleanup::admit(&cluster, &keys, &status))?;
+            runtime.block_on(setup_and_cleanup::check_access(&cluster, &keys, &status))?;
         let (sender, events) = mpsc::channel();
         let began = Instant::now();
-        let log = Log::new(move |kind| {
+        let log = EventLog::new(move |kind| {
             let _ = sender.send(Event { time: Time(began.elapsed().as_nanos() as u64), kind });
         });
-        let mut run = Run::new(workload, cluster, log, Box::new(status));
+        let mut run = RunContext::new(workload, cluster, log, Box::new(status));
         (run.first_revision, run.max_compaction) = (first_revision, first_revision.into());
         // Many JSON readers keep only 53 bits of an integer.
         run.first_lease = (nonce >> 12) as i64 + 1;
@@ -104,7 +104,7 @@ impl Recorder {
         for number in 0..run.workload.clients {
             let client = Client::new(run, number);
             watcher::spawn_all(&client, &mut tasks);
-            tasks.spawn(Requester::new(&client).run(Recovery::Any));
+            tasks.spawn(Requester::new(&client).run(RequiredEndpoints::Any));
         }
         let began = Instant::now();
         while began.elapsed() < duration && !stop.load(Relaxed) {
@@ -130,7 +130,7 @@ impl Recorder {
         let audited = audit.await.expect("no client panics");
         events.extend(self.events.try_iter());
 
-        let (cluster, keys) = (&run.cluster, &run.mixture.keys);
+        let (cluster, keys) = (&run.cluster, &run.mix.keys);
         let cleanup = setup_and_cleanup::clean_up(cluster, keys, &events).await;
         let is_uncompacted =
             setup_and_cleanup::is_readable(cluster, keys, run.first_revision).await;
@@ -148,7 +148,7 @@ impl Recorder {
     }
 
     fn history(&self, mut events: Vec<Event>, is_uncompacted: bool) -> History {
-        let Run { workload, cluster, first_revision, .. } = &*self.run;
+        let RunContext { workload, cluster, first_revision, .. } = &*self.run;
         excuse_compactions(&mut events, *first_revision, is_uncompacted);
         let projection = Projection::of(&mut events, &workload.prefix);
         projection.apply(&mut events);
@@ -161,7 +161,7 @@ impl Recorder {
         ];
         let source = source.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
         History::new(Header { model: Model::Etcd, source }, events)
-            .expect("the log keeps the rules")
+            .expect("the event log is well formed")
     }
 }
 

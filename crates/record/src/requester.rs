@@ -13,7 +13,7 @@ use crate::client::{Client, Route};
 use crate::connections::Connections;
 use crate::failure::{Failure, FailureKind};
 use crate::generator::{Action, Generator};
-use crate::operation_mix::{Kind, Rng, around};
+use crate::operation_mix::{RequestKind, Rng, around};
 use crate::wire;
 
 const MAX_BURST_REQUESTS: u32 = 40;
@@ -24,7 +24,7 @@ const WRITES_ANYWAY_ONE_IN: u32 = 6;
 
 /// Which endpoints have to answer in the final round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Recovery {
+pub(crate) enum RequiredEndpoints {
     Every,
     /// The client tries each endpoint, and one has to answer.
     Any,
@@ -48,12 +48,12 @@ pub(crate) struct Requester {
 impl Requester {
     pub(crate) fn new(client: &Arc<Client>) -> Self {
         let (run, mut rng) = (&client.run, client.rng(0));
-        let is_sticky = rng.random_ratio(run.mixture.sticky_percent, 100);
+        let is_sticky = rng.random_ratio(run.mix.sticky_percent, 100);
         let mut connections = Connections::new(&run.cluster);
         connections.requires_leader = rng.random();
         Self {
             client: Arc::clone(client),
-            generator: Generator::new(Arc::clone(&run.mixture), client.rng(1), client.names()),
+            generator: Generator::new(Arc::clone(&run.mix), client.rng(1), client.unique_ids()),
             rng,
             connections,
             route: Route::new(run, client.number as usize, is_sticky),
@@ -66,9 +66,9 @@ impl Requester {
 
     /// Sends requests until the run is finishing, and then the final round, however long that
     /// takes: it reads all keys at the endpoints, and writes them all.
-    pub(crate) async fn run(mut self, recovery: Recovery) {
+    pub(crate) async fn run(mut self, required: RequiredEndpoints) {
         self.work().await;
-        self.read_everywhere(recovery).await;
+        self.read_everywhere(required).await;
         let revision = self.write_until_answered(Generator::final_writes).await;
         self.client.final_revision.send_replace(Some(revision));
     }
@@ -82,8 +82,8 @@ impl Requester {
         let run = Arc::clone(&self.client.run);
         let mut is_finishing = run.is_finishing.subscribe();
         while !*is_finishing.borrow() {
-            if self.rng.random_ratio(run.mixture.move_percent, 100) {
-                self.route.wander(&mut self.rng);
+            if self.rng.random_ratio(run.mix.move_percent, 100) {
+                self.route.switch_member(&mut self.rng);
             }
             let action = self.draw();
             let wait = match self.perform(action).await {
@@ -101,8 +101,8 @@ impl Requester {
         }
     }
 
-    async fn read_everywhere(&mut self, recovery: Recovery) {
-        let list = EtcdOp::Range(self.client.run.mixture.keys.list());
+    async fn read_everywhere(&mut self, required: RequiredEndpoints) {
+        let list = EtcdOp::Range(self.client.run.mix.keys.list());
         let mut silent: Vec<usize> = (0..self.client.run.cluster.members()).collect();
         loop {
             let mut has_answer = false;
@@ -113,7 +113,7 @@ impl Requester {
                     silent.push(member);
                 }
             }
-            if silent.is_empty() || has_answer && recovery == Recovery::Any {
+            if silent.is_empty() || has_answer && required == RequiredEndpoints::Any {
                 break;
             }
             sleep(self.route.back_off(&mut self.rng)).await;
@@ -135,7 +135,7 @@ impl Requester {
     async fn write_all(&mut self, writes: &[EtcdOp]) -> Option<Revision> {
         let member = self.route.member;
         if self.suspects_outage {
-            let list = EtcdOp::Range(self.client.run.mixture.keys.list());
+            let list = EtcdOp::Range(self.client.run.mix.keys.list());
             self.final_request(member, &list).await?;
         }
         let mut first = None;
@@ -160,10 +160,10 @@ impl Requester {
     fn draw(&mut self) -> Action {
         let run = &self.client.run;
         let only_reads = self.suspects_outage && !self.rng.random_ratio(1, WRITES_ANYWAY_ONE_IN);
-        let is_quiet = run.mixture.is_quiet(run.began.elapsed());
-        let is_allowed = |kind: Kind| match kind {
+        let is_quiet = run.mix.is_quiet(run.began.elapsed());
+        let is_allowed = |kind: RequestKind| match kind {
             _ if kind.only_reads() => true,
-            Kind::Compact | Kind::Defragment => !only_reads,
+            RequestKind::Compact | RequestKind::Defragment => !only_reads,
             _ => !only_reads && !is_quiet,
         };
         let mut action = self.generator.next(&self.client.observed(), is_allowed);
@@ -174,16 +174,16 @@ impl Requester {
     }
 
     fn think(&mut self) -> Duration {
-        let mixture = &self.client.run.mixture;
+        let mix = &self.client.run.mix;
         if self.burst > 0 {
             self.burst -= 1;
             return Duration::ZERO;
         }
-        if self.rng.random_ratio(mixture.bursts_permille, 1_000) {
+        if self.rng.random_ratio(mix.bursts_permille, 1_000) {
             self.burst = self.rng.random_range(1..=MAX_BURST_REQUESTS);
         }
-        let pauses = self.rng.random_ratio(mixture.pauses_permille, 1_000);
-        around(&mut self.rng, if pauses { MEAN_PAUSE } else { mixture.think })
+        let pauses = self.rng.random_ratio(mix.pauses_permille, 1_000);
+        around(&mut self.rng, if pauses { MEAN_PAUSE } else { mix.think })
     }
 
     async fn perform(&mut self, action: Action) -> Result<(), Failure> {
@@ -205,7 +205,7 @@ impl Requester {
     }
 
     async fn list_in_pages(&mut self, member: usize, mut range: Range) -> Result<(), Failure> {
-        for _ in 0..self.client.run.mixture.keys.count {
+        for _ in 0..self.client.run.mix.keys.count {
             let result = self.request(member, &EtcdOp::Range(range.clone())).await?;
             let EtcdResponse::Range(page) = result.response else { break };
             let last = page.kvs.iter().flatten().last();

@@ -90,7 +90,7 @@ impl FromStr for Endpoint {
     fn from_str(text: &str) -> Result<Self, String> {
         let refused = || {
             format!(
-                "'{text}' is no endpoint: write HOST:PORT, http://HOST:PORT or https://HOST:PORT"
+                "'{text}' is not an endpoint: write HOST:PORT, http://HOST:PORT or https://HOST:PORT"
             )
         };
         let uri: Uri = text.trim().parse().map_err(|_| refused())?;

@@ -18,10 +18,10 @@ use crate::keys::Keys;
 use crate::wire;
 
 /// How often to try a request at each member before giving up.
-const ROUNDS: usize = 2;
+const ATTEMPTS_PER_MEMBER: usize = 2;
 
 /// Probes each endpoint, and returns the store's revision. Reports silent endpoints to `status`.
-pub(crate) async fn admit(
+pub(crate) async fn check_access(
     cluster: &Arc<Cluster>,
     keys: &Keys,
     status: &dyn Fn(&str),
@@ -112,7 +112,7 @@ impl AnyMember {
     }
 
     async fn request(&mut self, op: &EtcdOp) -> Result<(), Failure> {
-        let mut attempts = ROUNDS * self.members;
+        let mut attempts = ATTEMPTS_PER_MEMBER * self.members;
         loop {
             attempts -= 1;
             match self.connections.call(self.member, wire::call(op, false)).await {

@@ -220,9 +220,9 @@ pub(crate) fn result(op: &EtcdOp, answer: Bytes) -> Result<EtcdResult, DecodeErr
         other => unreachable!("no client calls {}", other.name()),
     };
     // etcd reads the revision for a compaction's header when it answers, not when it compacts.
-    let is_placed = !matches!(op, EtcdOp::Compact { .. });
+    let has_exact_revision = !matches!(op, EtcdOp::Compact { .. });
     Ok(EtcdResult {
-        revision: header.filter(|_| is_placed).map(|header| revision(header.revision)),
+        revision: header.filter(|_| has_exact_revision).map(|header| revision(header.revision)),
         member: header.map(|header| MemberId(header.member_id)),
         term: header.map(|header| Term(header.raft_term)),
         response,
@@ -252,8 +252,8 @@ fn delete_response(delete: &pb::DeleteRangeResponse) -> EtcdResponse {
 
 fn txn_response(op: Option<&EtcdOp>, txn: &pb::TxnResponse) -> EtcdResponse {
     let branch: &[EtcdOp] = match op {
-        Some(EtcdOp::Txn(asked)) if txn.succeeded => &asked.then,
-        Some(EtcdOp::Txn(asked)) => &asked.or_else,
+        Some(EtcdOp::Txn(requested)) if txn.succeeded => &requested.then,
+        Some(EtcdOp::Txn(requested)) => &requested.or_else,
         _ => &[],
     };
     let response = |(index, one): (usize, &pb::ResponseOp)| match &one.response {

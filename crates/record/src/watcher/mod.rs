@@ -35,7 +35,7 @@ const CATCH_UP_TIMEOUTS: u32 = 5;
 /// Starts the watchers that the seed gives a client. They end after its final write.
 pub(crate) fn spawn_all(client: &Arc<Client>, tasks: &mut JoinSet<()>) {
     let count = choose(&mut client.rng(2), &[0, 1, 1, 2]);
-    for number in (0..count).filter(|_| client.run.mixture.has(Feature::Watches)) {
+    for number in (0..count).filter(|_| client.run.mix.has(Feature::Watches)) {
         Watcher::varied(client, client.rng(3 + number)).spawn(tasks);
     }
 }
@@ -63,7 +63,7 @@ impl Watcher {
     /// shows what each write of unknown outcome did, which spares the checker a search.
     pub(crate) fn of_all_keys(client: &Arc<Client>) -> Self {
         let mut watcher = Self::new(client, client.rng(u8::MAX), false);
-        let (key, range_end) = client.run.mixture.keys.all();
+        let (key, range_end) = client.run.mix.keys.all();
         let start = Some(Revision(client.run.first_revision + 1));
         watcher.stream.add(Watch { key, range_end, start, ..Watch::default() });
         watcher.connections.requires_leader = true;
@@ -82,11 +82,11 @@ impl Watcher {
     }
 
     fn varied(client: &Arc<Client>, mut rng: Rng) -> Self {
-        let mixture = &client.run.mixture;
-        let is_sticky = rng.random_ratio(mixture.sticky_percent, 100);
+        let mix = &client.run.mix;
+        let is_sticky = rng.random_ratio(mix.sticky_percent, 100);
         let mut watcher = Self::new(client, rng, is_sticky);
         watcher.is_varied = true;
-        watcher.is_slow = watcher.rng.random_ratio(mixture.slow_percent, 100);
+        watcher.is_slow = watcher.rng.random_ratio(mix.slow_percent, 100);
         watcher.rewinds = watcher.rng.random();
         watcher.connections.requires_leader = watcher.rng.random_ratio(1, 3);
         if watcher.is_slow {
@@ -195,14 +195,14 @@ impl Watcher {
     /// Distinguishes a dead connection from an idle store, by a serializable read. etcd closes
     /// connections that ping often, and a partitioned member still answers this read.
     async fn probe(&mut self, member: usize) -> Result<(), Failure> {
-        let key = self.client.run.mixture.keys.key(0);
+        let key = self.client.run.mix.keys.key(0);
         let count = Range { key, serializable: true, count_only: true, ..Range::default() };
         self.connections.call(member, wire::call(&EtcdOp::Range(count), false)).await.map(drop)
     }
 
     fn next_action_at(&mut self) -> Instant {
         let run = &self.client.run;
-        let wait = around(&mut self.rng, run.mixture.watcher_think);
+        let wait = around(&mut self.rng, run.mix.watcher_think);
         Instant::now() + if self.is_varied { wait } else { run.cluster.access.timeout }
     }
 
@@ -216,7 +216,7 @@ impl Watcher {
         match self.rng.random_range(0..20) {
             0 => {
                 self.stream.close();
-                self.route.wander(&mut self.rng);
+                self.route.switch_member(&mut self.rng);
                 return false;
             }
             1..6 if watches < MAX_WATCHES_PER_STREAM => self.add_watch(),
@@ -225,26 +225,26 @@ impl Watcher {
                 let stall = around(&mut self.rng, MEAN_STALL);
                 let _ = timeout(stall, run.is_finishing.subscribe().changed()).await;
             }
-            9.. if run.mixture.has(Feature::ProgressRequests) => self.stream.request_progress(),
+            9.. if run.mix.has(Feature::ProgressRequests) => self.stream.request_progress(),
             _ => {}
         }
         true
     }
 
     fn add_watch(&mut self) {
-        let (rng, mixture) = (&mut self.rng, &self.client.run.mixture);
+        let (rng, mix) = (&mut self.rng, &self.client.run.mix);
         let (key, range_end) = if rng.random_ratio(1, 3) {
-            (mixture.keys.any(rng), None)
+            (mix.keys.any(rng), None)
         } else {
-            mixture.keys.any_range(rng)
+            mix.keys.any_range(rng)
         };
-        let start = self.client.observed().any_revision(rng, mixture.max_revisions_back);
+        let start = self.client.observed().any_revision(rng, mix.max_revisions_back);
         let filters = match rng.random_range(0..10) {
             0 => vec![WatchFilter::NoPut],
             1 => vec![WatchFilter::NoDelete],
             _ => Vec::new(),
         };
-        let is_from_now = rng.random_ratio(1, 3) && mixture.has(Feature::WatchesFromNow);
+        let is_from_now = rng.random_ratio(1, 3) && mix.has(Feature::WatchesFromNow);
         self.stream.add(Watch {
             key,
             range_end,

@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 
 const VALUE_BYTES: usize = 256;
 /// The number of concurrent puts.
-const TOGETHER: usize = 64;
+const CONCURRENT_PUTS: usize = 64;
 /// Coprime to any sensible number of keys, so every key comes once, out of order.
 const STRIDE: u64 = 618_033_989;
 
@@ -82,7 +82,7 @@ impl Server {
         let client = KvClient::new(channel);
         let next = Arc::new(AtomicU64::new(0));
         let mut writers = JoinSet::new();
-        for _ in 0..TOGETHER {
+        for _ in 0..CONCURRENT_PUTS {
             let (mut client, next) = (client.clone(), Arc::clone(&next));
             writers.spawn(async move {
                 loop {

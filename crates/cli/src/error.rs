@@ -54,7 +54,7 @@ impl Error {
             ),
             _ => Self::with_remedy(
                 format!("cannot write {}: {error}", file.display()),
-                "name another file, or make room",
+                "name another file, or free some disk space",
             ),
         }
     }

@@ -26,9 +26,10 @@ impl Exit {
     /// Returns the more severe outcome. An error ranks first, since it leaves the result unknown;
     /// then come the violations.
     pub(crate) fn and(self, other: Self) -> Self {
-        const BY_WEIGHT: [Exit; 4] = [Exit::Bad, Exit::Violation, Exit::Liveness, Exit::Undecided];
+        const BY_SEVERITY: [Exit; 4] =
+            [Exit::Bad, Exit::Violation, Exit::Liveness, Exit::Undecided];
         let either = |exit: &Exit| self == *exit || other == *exit;
-        BY_WEIGHT.into_iter().find(either).unwrap_or(Exit::Well)
+        BY_SEVERITY.into_iter().find(either).unwrap_or(Exit::Well)
     }
 
     /// The outcome of a campaign.

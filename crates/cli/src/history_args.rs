@@ -96,6 +96,6 @@ impl From<FormatName> for FileFormat {
 }
 
 /// Whether two paths lead to the same file.
-pub(crate) fn is_same(one: &Path, other: &Path) -> bool {
+pub(crate) fn is_same_file(one: &Path, other: &Path) -> bool {
     matches!((one.canonicalize(), other.canonicalize()), (Ok(one), Ok(other)) if one == other)
 }

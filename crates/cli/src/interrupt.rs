@@ -3,7 +3,7 @@
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    reason = "two signals at once are one wish"
+    reason = "it measures the time between two signals"
 )]
 
 use std::io::{self, Write};
@@ -19,7 +19,7 @@ const KILLED_BY_INTERRUPT: i32 = 130;
 
 /// Signals within this time count as one: `timeout -s INT` sends one to the process and one to its
 /// group.
-const SAME_WISH: Duration = Duration::from_millis(500);
+const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
 /// A flag that ^C raises.
 #[derive(Clone, Default)]
@@ -35,7 +35,7 @@ impl Interrupt {
         let flag = Arc::clone(&interrupt.0);
         let mut first: Option<Instant> = None;
         let handler = move || match first {
-            Some(first) if first.elapsed() < SAME_WISH => {}
+            Some(first) if first.elapsed() < SIGNAL_DEBOUNCE => {}
             Some(_) => process::exit(KILLED_BY_INTERRUPT),
             None => {
                 first = Some(Instant::now());

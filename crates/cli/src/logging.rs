@@ -53,7 +53,7 @@ impl LogFormat {
 }
 
 /// Starts to log the events of quorate's own crates, and not those of its dependencies.
-pub(crate) fn show(level: LogLevel, format: LogFormat) {
+pub(crate) fn init(level: LogLevel, format: LogFormat) {
     let level = match level {
         LogLevel::Debug => LevelFilter::DEBUG,
         LogLevel::Info => LevelFilter::INFO,
@@ -70,7 +70,9 @@ pub(crate) fn show(level: LogLevel, format: LogFormat) {
     let registry = tracing_subscriber::registry();
     match format {
         LogFormat::Console => registry.with(lines.with_filter(ours)).init(),
-        LogFormat::Json => registry.with(lines.event_format(InJson).with_filter(ours)).init(),
+        LogFormat::Json => {
+            registry.with(lines.event_format(JsonFormatter).with_filter(ours)).init()
+        }
     }
 }
 
@@ -100,7 +102,9 @@ impl JsonLine {
 
     fn new(level: &str, file: &str, line: u32) -> JsonLine {
         let mut time = String::new();
-        SystemTime.format_time(&mut Writer::new(&mut time)).expect("a string takes it");
+        SystemTime
+            .format_time(&mut Writer::new(&mut time))
+            .expect("writing to a String cannot fail");
         // The crate's folder and the path below its `src`, without the path of the machine that
         // built it.
         let caller = match file.rsplit_once("/src/") {
@@ -130,9 +134,9 @@ impl Display for JsonLine {
 }
 
 /// Writes each event as a [`JsonLine`].
-struct InJson;
+struct JsonFormatter;
 
-impl<S, N> FormatEvent<S, N> for InJson
+impl<S, N> FormatEvent<S, N> for JsonFormatter
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,

@@ -60,9 +60,9 @@ fn main() -> ExitCode {
         Output::new(Format::default(), ColorWhen::default()).data(version);
         return Exit::Well.into();
     }
-    let asked = etcd_flags::read_all(line.clone(), env::vars_os());
-    let log_format = match &asked {
-        Ok(asked) => LogFormat::named_in(&asked.words),
+    let translated = etcd_flags::read_all(line.clone(), env::vars_os());
+    let log_format = match &translated {
+        Ok(translated) => LogFormat::named_in(&translated.words),
         Err(_) => LogFormat::named_in(&line)
             .or_else(|| LogFormat::from_str(env::var_os("ETCD_LOG_FORMAT")?.to_str()?, false).ok()),
     };
@@ -71,13 +71,14 @@ fn main() -> ExitCode {
     if output.logs_json() {
         logging::log_panics_in_json();
     }
-    let (cli, warnings) = match asked.and_then(|asked| parse(grammar, asked, &output)) {
-        Ok(parsed) => parsed,
-        Err(error) => {
-            output.error(&error);
-            return Exit::Bad.into();
-        }
-    };
+    let (cli, warnings) =
+        match translated.and_then(|translated| parse(grammar, translated, &output)) {
+            Ok(parsed) => parsed,
+            Err(error) => {
+                output.error(&error);
+                return Exit::Bad.into();
+            }
+        };
     let output = Output::new(cli.format(), cli.global.color).with_log_format(log_format);
     for warning in warnings {
         output.warning(warning);
@@ -91,7 +92,7 @@ fn main() -> ExitCode {
             Exit::Bad
         }
         Err(_) => {
-            let what = "this is a bug in quorate: what it says stands above";
+            let what = "this is a bug in quorate: see the panic message above";
             output.error(&Error::with_remedy(what, "please report it with the command line"));
             Exit::Bad
         }
@@ -109,12 +110,12 @@ fn main() -> ExitCode {
 /// itself and exits, unless an error has to be logged as JSON.
 fn parse(
     grammar: clap::Command,
-    asked: ServeCommand,
+    translated: ServeCommand,
     output: &Output,
 ) -> Result<(Cli, Vec<String>), Error> {
-    let matches = grammar.try_get_matches_from(asked.words);
+    let matches = grammar.try_get_matches_from(translated.words);
     match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
-        Ok(cli) => Ok((cli, asked.warnings)),
+        Ok(cli) => Ok((cli, translated.warnings)),
         Err(error) if error.use_stderr() && output.logs_json() => {
             let text = error.to_string();
             let (what, rest) = text.split_once("\n\n").unwrap_or((&text, "try '--help'"));

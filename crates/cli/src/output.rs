@@ -88,7 +88,7 @@ impl Output {
 
     /// Writes one JSON object as a line of data.
     pub(crate) fn json(&self, object: &impl Serialize) {
-        self.data(serde_json::to_string(object).expect("what is reported is JSON"));
+        self.data(serde_json::to_string(object).expect("reports serialize to JSON"));
     }
 
     /// Writes bytes of data as they are. An error is kept for [`Self::close`].
@@ -103,7 +103,7 @@ impl Output {
                 self.reader_gone.store(true, Relaxed);
             }
             Err(error) => {
-                let mut failed = self.failed.lock().expect("nobody panics while holding it");
+                let mut failed = self.failed.lock().expect("the lock is not poisoned");
                 failed.get_or_insert(error);
             }
         }
@@ -163,7 +163,7 @@ impl Output {
     /// # Errors
     /// The first write error other than a closed pipe.
     pub(crate) fn close(&self) -> Result<(), Error> {
-        match self.failed.lock().expect("nobody panics while holding it").take() {
+        match self.failed.lock().expect("the lock is not poisoned").take() {
             None => Ok(()),
             Some(error) => Err(Error::new(format!("cannot write to standard output: {error}"))),
         }

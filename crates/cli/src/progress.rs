@@ -12,7 +12,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 const DRAWS_PER_SECOND: u8 = 10;
 
 /// The time between two progress lines without a terminal.
-const LINE_EACH: Duration = Duration::from_secs(30);
+const LINE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A bar, or a spinner where the amount of work is not known, on standard error.
 pub(crate) struct Progress {
@@ -33,7 +33,7 @@ impl Progress {
         let bar = ProgressBar::with_draw_target(total, draw_target());
         bar.set_style(style.progress_chars("━╸ "));
         bar.enable_steady_tick(Duration::from_secs(1) / u32::from(DRAWS_PER_SECOND));
-        let next_line = Cell::new((!io::stderr().is_terminal()).then_some(LINE_EACH));
+        let next_line = Cell::new((!io::stderr().is_terminal()).then_some(LINE_INTERVAL));
         Self { bar, next_line }
     }
 
@@ -45,7 +45,7 @@ impl Progress {
         let done = self.bar.position();
         let elapsed = self.bar.elapsed();
         if self.next_line.get().is_some_and(|due| elapsed >= due) {
-            self.next_line.set(Some(elapsed + LINE_EACH));
+            self.next_line.set(Some(elapsed + LINE_INTERVAL));
             let of_all = self.bar.length().map(|all| format!(" ({} %)", 100 * done / all.max(1)));
             let (seconds, message) = (elapsed.as_secs(), self.bar.message());
             let line = format!("after {seconds} s: {message}{}", of_all.unwrap_or_default());
@@ -55,7 +55,7 @@ impl Progress {
     }
 
     /// Hides the bar while `print` writes lines.
-    pub(crate) fn aside<T>(&self, print: impl FnOnce() -> T) -> T {
+    pub(crate) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
         self.bar.suspend(print)
     }
 }

@@ -19,7 +19,7 @@ use crate::history_args::{self, FormatName};
 use crate::output::Output;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Kind {
+pub(crate) enum OutputKind {
     /// An HTML page
     Page,
     /// A trace for ui.perfetto.dev
@@ -36,21 +36,21 @@ pub(crate) fn draw(
     out: &Path,
     output: &Output,
 ) -> Result<(), Error> {
-    draw_as(Kind::Page, file, Run::beside(file)?, format, Some(judgement), out, output)
+    draw_as(OutputKind::Page, file, RunFiles::beside(file)?, format, Some(judgement), out, output)
 }
 
 /// Writes a history as a page or in another form.
 pub(crate) fn draw_as(
-    kind: Kind,
+    kind: OutputKind,
     file: &Path,
-    run: Run,
+    run: RunFiles,
     format: Option<FormatName>,
     judgement: Option<&Judgement>,
     out: &Path,
     output: &Output,
 ) -> Result<(), Error> {
-    if history_args::is_same(file, out) {
-        let what = format!("{} is both to be read and to be written", name_of(file));
+    if history_args::is_same_file(file, out) {
+        let what = format!("{} is both an input and the output", name_of(file));
         return Err(Error::with_remedy(what, "name another file for the page"));
     }
     let history = match judgement.and_then(Judgement::history) {
@@ -65,14 +65,14 @@ pub(crate) fn draw_as(
     page.anomalies = judgement.or(of_run.as_ref()).map(Judgement::drawings).unwrap_or_default();
     let mut content = Vec::new();
     match kind {
-        Kind::Page => page.write_page(&mut content).expect("memory takes it"),
-        Kind::Perfetto => content = page.to_perfetto().to_string().into_bytes(),
-        Kind::Mermaid if run.trace.is_empty() => {
-            let what = format!("{}: a sequence diagram is of a simulated run", name_of(file));
-            let remedy = "name the folder of one, in which there is a trace.jsonl";
+        OutputKind::Page => page.write_page(&mut content).expect("writing to a Vec cannot fail"),
+        OutputKind::Perfetto => content = page.to_perfetto().to_string().into_bytes(),
+        OutputKind::Mermaid if run.trace.is_empty() => {
+            let what = format!("{}: a sequence diagram needs a simulated run", name_of(file));
+            let remedy = "name a run's folder that has a trace.jsonl";
             return Err(Error::with_remedy(what, remedy));
         }
-        Kind::Mermaid => content = page.to_mermaid().into_bytes(),
+        OutputKind::Mermaid => content = page.to_mermaid().into_bytes(),
     }
     write(file, out, &content, output)
 }
@@ -89,7 +89,7 @@ pub(crate) fn write(file: &Path, out: &Path, content: &[u8], output: &Output) ->
 
 /// The files of a simulated run beside its history.
 #[derive(Default)]
-pub(crate) struct Run {
+pub(crate) struct RunFiles {
     /// The run's scenario and seed, if it has a repro file.
     pub(crate) title: Option<String>,
     /// The name of the violated invariant or guarantee, and what was seen instead.
@@ -97,12 +97,12 @@ pub(crate) struct Run {
     pub(crate) trace: Vec<TraceEvent>,
 }
 
-impl Run {
-    pub(crate) fn beside(history: &Path) -> Result<Run, Error> {
+impl RunFiles {
+    pub(crate) fn beside(history: &Path) -> Result<RunFiles, Error> {
         let Some(folder) = history.parent().filter(|_| history.ends_with("history.jsonl")) else {
-            return Ok(Run::default());
+            return Ok(RunFiles::default());
         };
-        let mut run = Run::default();
+        let mut run = RunFiles::default();
         if let Ok(trace) = fs::read_to_string(folder.join("trace.jsonl")) {
             let lines = trace.lines().map(serde_json::from_str).collect::<Result<_, _>>();
             run.trace = lines.map_err(|error| {

@@ -28,7 +28,7 @@ pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
     let reports: Vec<_> = records.iter().map(|record| record.report.clone()).collect();
     let Merged { mut report, overlaps, missing, stopped } = merge(&reports).map_err(different)?;
     if let Some(programs) = differences(&records, |record| record.program.to_string()) {
-        output.message(format_args!("not all of one program: {programs}"));
+        output.message(format_args!("the campaigns come from different builds: {programs}"));
     }
     if let Some([one, other]) = uneven_shards(&records, &overlaps) {
         output.message(format_args!(
@@ -80,12 +80,12 @@ fn explain_missing_shards(
 ) {
     if let Some(seeds) = differences(records, |record| record.report.from.to_string()) {
         output.message(format_args!(
-            "the campaigns began at different seeds, {seeds}: shards of one have the same --from"
+            "the campaigns began at different seeds, {seeds}: all shards need the same --from"
         ));
     }
     if let Some(names) = differences(records, |record| format!("'{}'", scenarios(record))) {
         output.message(format_args!(
-            "the campaigns ran different scenarios, {names}: shards of one have the same"
+            "the campaigns ran different scenarios, {names}: all shards need the same ones"
         ));
     }
     for (path, file) in paths.iter().zip(files) {

@@ -19,8 +19,8 @@ use quorate_sim::engine::campaign::{
     self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Shard, ShardError,
 };
 
-pub(crate) use self::observer::report_in_words;
-use self::observer::{Campaign, Live};
+pub(crate) use self::observer::format_failure;
+use self::observer::{Campaign, Observer};
 use crate::build_info;
 use crate::error::Error;
 use crate::exit::Exit;
@@ -131,7 +131,7 @@ pub(crate) fn run<S: Subject>(
         None => begin(names, find, args)?,
     };
     Record::try_directory(&campaign.out).map_err(|error| {
-        let what = format!("{}: nothing can be written there: {error}", campaign.out.display());
+        let what = format!("{}: cannot write to this directory: {error}", campaign.out.display());
         Error::with_remedy(what, "name another directory with --out")
     })?;
     let interrupt = Interrupt::listen()?;
@@ -149,15 +149,15 @@ pub(crate) fn run<S: Subject>(
     } else if args.from.is_none() && args.seed.is_none() {
         output.message(format_args!("the first seed is {}", campaign.options.from));
     }
-    let mut live = Live::new(&campaign, &interrupt, output);
+    let mut observer = Observer::new(&campaign, &interrupt, output);
     let mut report = campaign.report.clone();
-    live.begin(&report);
-    let observer = &mut |report: &mut _, failed| live.follow(report, failed);
-    let ran = campaign::try_resume(&mut report, &campaign.options, interrupt.flag(), observer);
+    observer.begin(&report);
+    let on_run = &mut |report: &mut _, failed| observer.on_run(report, failed);
+    let ran = campaign::try_resume(&mut report, &campaign.options, interrupt.flag(), on_run);
     if let (Err(error), 0) = (&ran, report.total().seeds) {
         return Err(Error::of_sentence(error));
     }
-    let written = live.finish(&report);
+    let written = observer.finish(&report);
     ran.map_err(|error| Error::of_sentence(&error))?;
     summary::show(&report, output);
     Ok(Exit::of_campaign(&report).and(written))
@@ -191,7 +191,7 @@ fn begin<S: Subject>(
         out: args.out.clone(),
         file: None,
         // `--merge` needs a file from every shard.
-        saved_at_once: args.shard.is_some(),
+        saves_at_start: args.shard.is_some(),
     })
 }
 
@@ -204,13 +204,13 @@ fn resume<S: Subject>(
     let file = Record::find(path)?;
     let (record, name) = (Record::read(&file)?, file.display());
     if record.subject() != S::Schedule::SUBJECT {
-        let what = format!("{name}: the campaign is one of 'quorate {}'", record.subject());
+        let what = format!("{name}: the campaign was started by 'quorate {}'", record.subject());
         return Err(Error::with_remedy(what, "resume it with that command"));
     }
     let Record { program: theirs, mut plan, report, .. } = record;
     if theirs != build_info::current() {
         let what = format!(
-            "{name}: the campaign is one of quorate at commit {theirs}, this is {}",
+            "{name}: the campaign was started by quorate at commit {theirs}, this is {}",
             build_info::current()
         );
         let remedy = "go on with that program, or begin anew: runs of two programs prove nothing \
@@ -230,9 +230,9 @@ fn resume<S: Subject>(
     let changed = scenarios.find(|((_, now), then)| now.scenario.digest() != then.digest);
     if let Some(((scenario, _), _)) = changed {
         let what = format!("{scenario}: the scenario has changed since {name} was written");
-        return Err(Error::with_remedy(what, "put it back as it was, or begin a new campaign"));
+        return Err(Error::with_remedy(what, "restore the file, or begin a new campaign"));
     }
-    Ok(Campaign { plan, options, report, out, file: Some(file), saved_at_once: true })
+    Ok(Campaign { plan, options, report, out, file: Some(file), saves_at_start: true })
 }
 
 fn options<S: Subject>(

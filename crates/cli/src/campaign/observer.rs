@@ -21,7 +21,7 @@ use crate::progress::Progress;
 use crate::units::{count, plural};
 
 /// A campaign saves its progress at this interval, and when it ends.
-const WRITTEN_EACH_NS: u64 = 10_000_000_000;
+const SAVE_INTERVAL_NS: u64 = 10_000_000_000;
 
 /// A campaign that begins or resumes.
 pub(crate) struct Campaign<S> {
@@ -34,11 +34,11 @@ pub(crate) struct Campaign<S> {
     /// The `campaign.json` with the saved progress, once it exists.
     pub(crate) file: Option<PathBuf>,
     /// Whether to save the progress before the first run too.
-    pub(crate) saved_at_once: bool,
+    pub(crate) saves_at_start: bool,
 }
 
 /// Prints and saves the progress of a running campaign.
-pub(crate) struct Live<'a, S> {
+pub(crate) struct Observer<'a, S> {
     campaign: &'a Campaign<S>,
     interrupt: &'a Interrupt,
     output: &'a Output,
@@ -50,19 +50,19 @@ pub(crate) struct Live<'a, S> {
     /// The campaign's own file, once it has one.
     file: Option<PathBuf>,
     /// The campaign's wall time at the last save.
-    written_at_ns: u64,
+    saved_at_ns: u64,
     has_reported_error: bool,
     /// [`Exit::Bad`] once a failure's files or the final results could not be written.
     exit: Exit,
 }
 
-impl<'a, S: Subject> Live<'a, S> {
+impl<'a, S: Subject> Observer<'a, S> {
     pub(crate) fn new(
         campaign: &'a Campaign<S>,
         interrupt: &'a Interrupt,
         output: &'a Output,
-    ) -> Live<'a, S> {
-        Live {
+    ) -> Observer<'a, S> {
+        Observer {
             campaign,
             interrupt,
             output,
@@ -70,7 +70,7 @@ impl<'a, S: Subject> Live<'a, S> {
             done: 0,
             announced: BTreeSet::new(),
             file: campaign.file.clone(),
-            written_at_ns: campaign.report.wall_ns,
+            saved_at_ns: campaign.report.wall_ns,
             has_reported_error: false,
             exit: Exit::Well,
         }
@@ -80,7 +80,7 @@ impl<'a, S: Subject> Live<'a, S> {
     /// merged even if it is killed.
     pub(crate) fn begin(&mut self, report: &Report) {
         if self.file.is_none()
-            && self.campaign.saved_at_once
+            && self.campaign.saves_at_start
             && let Err(error) = self.write(report)
         {
             self.report_write_error(&error);
@@ -88,24 +88,24 @@ impl<'a, S: Subject> Live<'a, S> {
     }
 
     /// Handles a finished run.
-    pub(crate) fn follow(&mut self, report: &mut Report, failed: Option<Failed<S::Schedule>>) {
+    pub(crate) fn on_run(&mut self, report: &mut Report, failed: Option<Failed<S::Schedule>>) {
         match failed {
             None => {}
             Some(Failed::Anew(found)) => self.report_failure(report, &found),
-            Some(Failed::Again(place)) => {
-                let finding = &report.failures[place];
+            Some(Failed::Again(index)) => {
+                let finding = &report.failures[index];
                 if let Some((scenario, seed)) = finding.others.last()
                     && self.output.is_json()
                 {
                     let line = finding.to_json(scenario, *seed);
-                    self.progress.aside(|| self.output.json(&line));
+                    self.progress.suspend(|| self.output.json(&line));
                 }
             }
         }
         self.show_progress(report, "");
         self.print_finished_scenarios(report);
         self.announce_further_runs(report);
-        if report.wall_ns.saturating_sub(self.written_at_ns) >= WRITTEN_EACH_NS
+        if report.wall_ns.saturating_sub(self.saved_at_ns) >= SAVE_INTERVAL_NS
             && self.has_results(report)
             && let Err(error) = self.write(report)
         {
@@ -131,7 +131,7 @@ impl<'a, S: Subject> Live<'a, S> {
                 _ => format!("{failed} failed"),
             };
             let schedules = plural(scenario.runs.seeds, "schedule");
-            self.progress.aside(|| {
+            self.progress.suspend(|| {
                 self.output.message(format_args!("{}: {schedules}, {outcome}", scenario.name));
             });
         }
@@ -148,7 +148,7 @@ impl<'a, S: Subject> Live<'a, S> {
                     [] => (&scenario.name, "since many runs were empty".to_owned()),
                     marks => (&scenario.name, format!("to reach {}", marks.join(", "))),
                 };
-                self.progress.aside(|| {
+                self.progress.suspend(|| {
                     self.output.message(format_args!("{name}: more seeds, {why}"));
                 });
             }
@@ -168,9 +168,9 @@ impl<'a, S: Subject> Live<'a, S> {
 
     /// Shrinks a failure, writes its files and reports it, even if the files cannot be written.
     fn report_failure(&mut self, report: &mut Report, found: &Found<S::Schedule>) {
-        let place = report.failures.len().to_string();
+        let number = report.failures.len().to_string();
         let doing = if self.campaign.plan.shrink { "shrinking" } else { "writing" };
-        self.show_progress(report, &format!(", {doing} failure {place}"));
+        self.show_progress(report, &format!(", {doing} failure {number}"));
         let mut subjects = self.campaign.options.batches.iter().map(|batch| &batch.scenario);
         let subject = subjects.find(|subject| subject.name() == found.schedule.origin().0);
         let mut limits = subject.map(|subject| subject.limits().shrink).unwrap_or_default();
@@ -189,10 +189,10 @@ impl<'a, S: Subject> Live<'a, S> {
             finding.message.clone_from(&written.failure.message);
             finding.repro = Some(written.artifacts.repro.clone());
         }
-        self.progress.aside(|| match &written {
+        self.progress.suspend(|| match &written {
             _ if output.is_json() => output.json(&finding.to_json(&finding.scenario, finding.seed)),
-            Ok(written) => output.data(report_in_words(written, &place, output)),
-            Err(_) => output.data(report_in_words(found, &place, output)),
+            Ok(written) => output.data(format_failure(written, &number, output)),
+            Err(_) => output.data(format_failure(found, &number, output)),
         });
         if let Err(error) = written
             && !found.failure.is_hang()
@@ -207,7 +207,7 @@ impl<'a, S: Subject> Live<'a, S> {
         if !mem::replace(&mut self.has_reported_error, true) {
             let what = format!("cannot write below {}: {error}", self.campaign.out.display());
             let error = Error::with_remedy(what, "name another folder with --out");
-            self.progress.aside(|| self.output.error(&error));
+            self.progress.suspend(|| self.output.error(&error));
         }
     }
 
@@ -219,7 +219,7 @@ impl<'a, S: Subject> Live<'a, S> {
 
     /// Saves the campaign's progress.
     fn write(&mut self, report: &Report) -> io::Result<()> {
-        self.written_at_ns = report.wall_ns;
+        self.saved_at_ns = report.wall_ns;
         let Campaign { plan, out, .. } = self.campaign;
         let record = Record::new(build_info::current(), plan.clone(), report.clone());
         let record = record.of_subject(S::Schedule::SUBJECT);
@@ -256,9 +256,9 @@ impl<'a, S: Subject> Live<'a, S> {
 }
 
 /// Formats a failure's report so that it stands out in a long output.
-pub(crate) fn report_in_words(report: &impl Display, place: &str, output: &Output) -> String {
+pub(crate) fn format_failure(report: &impl Display, number: &str, output: &Output) -> String {
     let (text, paint) = (report.to_string(), output.paint());
     let (first, rest) = text.split_once('\n').unwrap_or((&text, ""));
-    let (title, place) = (paint.bold_red("failure"), paint.bold_red(place));
-    format!("{title} {place}\n{}\n{rest}\n\n", paint.bold(first))
+    let (title, number) = (paint.bold_red("failure"), paint.bold_red(number));
+    format!("{title} {number}\n{}\n{rest}\n\n", paint.bold(first))
 }

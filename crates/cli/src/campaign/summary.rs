@@ -23,11 +23,11 @@ pub(crate) fn show(report: &Report, output: &Output) {
     if output.is_json() {
         output.json(&report.to_json());
     } else {
-        output.data(in_words(report, output.paint()));
+        output.data(format_summary(report, output.paint()));
     }
 }
 
-fn in_words(report: &Report, paint: Paint) -> String {
+fn format_summary(report: &Report, paint: Paint) -> String {
     let mut text = String::new();
     let total = report.total();
     scenarios(&mut text, report, &total, paint);
@@ -50,7 +50,7 @@ fn in_words(report: &Report, paint: Paint) -> String {
     let title = paint.yellow("Not reached");
     section(&mut text, &title, &unreached.collect::<Vec<_>>());
     failures(&mut text, report, paint);
-    pace(&mut text, report, &total);
+    throughput(&mut text, report, &total);
     verdict(&mut text, report, &total, paint);
     text
 }
@@ -135,7 +135,7 @@ fn failures(text: &mut String, report: &Report, paint: Paint) {
         let Finding { violation, message, scenario, seed, repro, .. } = finding;
         let again = match repro {
             Some(repro) => format!("quorate replay {}", repro.display()),
-            None => "not written down".to_owned(),
+            None => "no repro file".to_owned(),
         };
         let runs = plural(finding.runs().count() as u64, "run");
         let _ = writeln!(text, "  {violation}: {}", message.lines().next().unwrap_or_default());
@@ -143,7 +143,7 @@ fn failures(text: &mut String, report: &Report, paint: Paint) {
     }
 }
 
-fn pace(text: &mut String, report: &Report, total: &Tally) {
+fn throughput(text: &mut String, report: &Report, total: &Tally) {
     let (wall, cpu) = (report.wall_ns, total.cpu_ns);
     let virtual_ns = u64::try_from(total.virtual_ns).unwrap_or(u64::MAX);
     let times = match per(total.virtual_ns, wall.into()) {

@@ -33,7 +33,7 @@ Examples:
   quorate check out/swarm-42/history.jsonl --minimize
   quorate check history.edn --consistency snapshot-isolation
   quorate check store/latest/history.edn       what Jepsen wrote
-  quorate check history.edn --model set-full   where the operations do not tell the workload
+  quorate check history.edn --model set-full   if the workload cannot be detected
   quorate check /tmp/TestRobustness            a report of etcd's robustness tests";
 
 #[derive(Debug, Args)]
@@ -96,10 +96,10 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
     let progress = Progress::new((args.files.len() > 1).then_some(args.files.len() as u64));
     let mut tally = Tally::default();
     if let Some(written) = &args.certificate
-        && let Some(read) = args.files.iter().find(|file| history_args::is_same(file, written))
+        && let Some(read) = args.files.iter().find(|file| history_args::is_same_file(file, written))
     {
-        let what = format!("{} is both to be read and to be written", name_of(read));
-        return Err(Error::with_remedy(what, "name another file behind --certificate"));
+        let what = format!("{} is both an input and the output", name_of(read));
+        return Err(Error::with_remedy(what, "pass another file to --certificate"));
     }
     let mut certificates = args.certificate.as_deref().map(Certificates::create).transpose()?;
     let (mut is_drawn, mut drawn) = (false, Ok(()));
@@ -117,7 +117,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
             }
             Ok(judgement)
         });
-        progress.aside(|| match &judged {
+        progress.suspend(|| match &judged {
             Ok(judgement) => {
                 report(file, judgement, clock().into(), output);
                 if let Some(page) = &args.page
@@ -132,7 +132,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
             }
             Err(error) => {
                 if output.is_json() {
-                    output.json(&BadLine { file: file.display().to_string(), error: &error.what });
+                    output.json(&ErrorLine { file: file.display().to_string(), error: &error.what });
                 }
                 output.error(error);
             }
@@ -145,7 +145,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
     }
     drop(progress);
     drawn?;
-    let left_out = args.files.len() as u64 - tally.looked_at();
+    let left_out = args.files.len() as u64 - tally.total();
     if args.files.len() > 1 && !output.is_json() {
         output.data(tally.summary());
     }
@@ -177,7 +177,7 @@ impl CheckArgs {
 /// Judges and reports one history as `quorate check` does without options, for a command that
 /// already listens for ^C. If there is a `doubt`, a valid history is reported as unknown for that
 /// reason.
-pub(crate) fn check_alone(
+pub(crate) fn check_with_defaults(
     file: &Path,
     doubt: Option<String>,
     interrupt: &Interrupt,
@@ -207,7 +207,7 @@ fn report(file: &Path, judgement: &Judgement, took: RoundedNanos, output: &Outpu
 
 /// The line of `--format json` for a file that could not be judged.
 #[derive(Serialize)]
-struct BadLine<'a> {
+struct ErrorLine<'a> {
     file: String,
     error: &'a str,
 }
@@ -242,7 +242,7 @@ impl Tally {
         } += 1;
     }
 
-    const fn looked_at(&self) -> u64 {
+    const fn total(&self) -> u64 {
         self.valid + self.invalid + self.unknown + self.bad
     }
 
@@ -254,7 +254,7 @@ impl Tally {
     }
 
     fn summary(&self) -> String {
-        let mut text = format!("{}:", plural(self.looked_at(), "file"));
+        let mut text = format!("{}:", plural(self.total(), "file"));
         let counts = [
             (self.valid, "valid"),
             (self.invalid, "invalid"),

@@ -42,7 +42,7 @@ pub(crate) fn run(args: &ConvertArgs, output: &Output) -> Result<Exit, Error> {
     let history = input::read_as(&args.file, args.from.map(Into::into), args.model)?;
     let Some(out) = &args.out else {
         let mut text = Vec::new();
-        history.write(&mut text).expect("memory takes all");
+        history.write(&mut text).expect("writing to a Vec cannot fail");
         output.data(String::from_utf8(text).expect("JSON is UTF-8"));
         return Ok(Exit::Well);
     };

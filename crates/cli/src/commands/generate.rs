@@ -18,7 +18,7 @@ use crate::output::Output;
 use crate::units::{parse_count, parse_number, parse_ppm, parse_seed, plural};
 
 /// The size of a write to standard output.
-const PIECE_BYTES: usize = 1 << 16;
+const CHUNK_BYTES: usize = 1 << 16;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -133,17 +133,17 @@ fn write(header: &Header, events: Generated, mut out: impl Write) -> io::Result<
 
 /// Writes the history to standard output, and stops early if the pipe closes.
 fn print(header: &Header, events: Generated, output: &Output) {
-    let mut piece = Vec::with_capacity(2 * PIECE_BYTES);
-    write_header(&mut piece, header).expect("memory takes all");
+    let mut chunk = Vec::with_capacity(2 * CHUNK_BYTES);
+    write_header(&mut chunk, header).expect("writing to a Vec cannot fail");
     for event in events {
-        if piece.len() >= PIECE_BYTES {
-            output.write(&piece);
-            piece.clear();
+        if chunk.len() >= CHUNK_BYTES {
+            output.write(&chunk);
+            chunk.clear();
             if output.reader_gone() {
                 return;
             }
         }
-        write_event(&mut piece, &event).expect("memory takes all");
+        write_event(&mut chunk, &event).expect("writing to a Vec cannot fail");
     }
-    output.write(&piece);
+    output.write(&chunk);
 }

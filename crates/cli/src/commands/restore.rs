@@ -37,7 +37,7 @@ Examples:
   quorate restore backup.db --data-dir one --name one --initial-cluster $members";
 
 /// The path of etcd's store below its data directory.
-const ETCDS_DATABASE: &str = "member/snap/db";
+const ETCD_DATABASE: &str = "member/snap/db";
 
 const MIGRATE_EXAMPLES: &str = "\
 Examples:
@@ -59,7 +59,7 @@ pub(crate) struct RestoreArgs {
     #[command(flatten)]
     founding: FoundingArgs,
     #[command(flatten)]
-    reading: ReadingArgs,
+    backup_args: BackupArgs,
 }
 
 #[derive(Debug, Args)]
@@ -71,12 +71,12 @@ pub(crate) struct MigrateArgs {
     #[command(flatten)]
     founding: FoundingArgs,
     #[command(flatten)]
-    reading: ReadingArgs,
+    backup_args: BackupArgs,
 }
 
 /// The options of `etcdutl snapshot restore` about the backup itself.
 #[derive(Debug, Args)]
-struct ReadingArgs {
+struct BackupArgs {
     /// Raise the revision by this much, so that it is above all that clients have seen since the
     /// backup; the same for all members. Needs --mark-compacted
     #[arg(long, value_name = "N", default_value = "0", value_parser = parse_number::<u64>)]
@@ -91,7 +91,7 @@ struct ReadingArgs {
     skip_hash_check: bool,
 }
 
-impl ReadingArgs {
+impl BackupArgs {
     fn check(&self) -> Result<(), Error> {
         if self.mark_compacted == (self.bump_revision > 0) {
             return Ok(());
@@ -102,18 +102,20 @@ impl ReadingArgs {
 }
 
 pub(crate) fn restore(args: &RestoreArgs, output: &Output) -> Result<Exit, Error> {
-    let RestoreArgs { file, founding, reading } = args;
-    let read = || if file.is_dir() { of_member(file) } else { open(file, reading.skip_hash_check) };
-    make(file, read, founding, reading, output)
+    let RestoreArgs { file, founding, backup_args } = args;
+    let read = || {
+        if file.is_dir() { backup_of_member(file) } else { open(file, backup_args.skip_hash_check) }
+    };
+    create_data_dir(file, read, founding, backup_args, output)
 }
 
 /// Takes the backup from a member's directory, for a cluster with too few members left to serve.
-fn of_member(dir: &Path) -> Result<Backup, Error> {
+fn backup_of_member(dir: &Path) -> Result<Backup, Error> {
     quorate_server::backup_of(dir).map_err(|error| {
         let what = format!("{}: {error}", dir.display());
         match error {
             OfflineError::Nobody | OfflineError::Recovery(_)
-                if dir.join(ETCDS_DATABASE).exists() =>
+                if dir.join(ETCD_DATABASE).exists() =>
             {
                 Error::with_remedy(what, "it is etcd's: use 'quorate migrate'")
             }
@@ -133,13 +135,13 @@ fn of_member(dir: &Path) -> Result<Backup, Error> {
 }
 
 pub(crate) fn migrate(args: &MigrateArgs, output: &Output) -> Result<Exit, Error> {
-    let MigrateArgs { dir, founding, reading } = args;
+    let MigrateArgs { dir, founding, backup_args } = args;
     let read = || {
         quorate_server::backup_of_etcd(dir).map_err(|error| {
             Error::with_remedy(format!("{}: {error}", dir.display()), error.remedy())
         })
     };
-    make(dir, read, founding, reading, output)
+    create_data_dir(dir, read, founding, backup_args, output)
 }
 
 fn open(path: &Path, skip_hash_check: bool) -> Result<Backup, Error> {
@@ -167,14 +169,14 @@ fn open(path: &Path, skip_hash_check: bool) -> Result<Backup, Error> {
 }
 
 /// Checks the options, which is quick, then reads the backup and restores it.
-fn make(
+fn create_data_dir(
     from: &Path,
     read: impl FnOnce() -> Result<Backup, Error>,
     args: &FoundingArgs,
-    reading: &ReadingArgs,
+    backup_args: &BackupArgs,
     output: &Output,
 ) -> Result<Exit, Error> {
-    reading.check()?;
+    backup_args.check()?;
     let options = founding_options(args)?;
     let failed = |error: RestoreError| {
         let what = match &error {
@@ -184,8 +186,8 @@ fn make(
         Error { remedy: error.remedy(), ..Error::new(what) }
     };
     let mut backup = read()?;
-    if reading.mark_compacted {
-        backup.bump_revision(reading.bump_revision).map_err(|error| failed(error.into()))?;
+    if backup_args.mark_compacted {
+        backup.bump_revision(backup_args.bump_revision).map_err(|error| failed(error.into()))?;
     }
     let restored = quorate_server::restore(&options, &backup).map_err(failed)?;
     let Restored { revision, compacted, changes, leases, member_id, cluster_id } = restored;

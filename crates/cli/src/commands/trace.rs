@@ -45,34 +45,34 @@ pub(crate) fn run(args: &TraceArgs, output: &Output) -> Exit {
     let TraceCommand::Validate { files } = &args.command;
     let mut exit = Exit::Well;
     for file in files {
-        let found = match step_through(file) {
-            Ok(found) => {
-                report(file, &found, output);
-                if found.divergence.is_some() { Exit::Violation } else { Exit::Well }
+        let result = match validate(file) {
+            Ok(result) => {
+                report(file, &result, output);
+                if result.divergence.is_some() { Exit::Violation } else { Exit::Well }
             }
             Err(error) => {
                 output.error(&error);
                 Exit::Bad
             }
         };
-        exit = exit.and(found);
+        exit = exit.and(result);
     }
     exit
 }
 
 /// No simulated log is longer, and a larger index in a file would exhaust memory.
-const LONGEST_LOG: u64 = 1 << 24;
+const MAX_LOG_ENTRIES: u64 = 1 << 24;
 /// No simulated cluster is larger, and a larger id in a file would exhaust memory.
-const MOST_SERVERS: ServerId = 1 << 10;
+const MAX_SERVERS: ServerId = 1 << 10;
 
-struct Found {
+struct Validation {
     events: u64,
     /// The line of the first event that the specification does not allow, and the reason.
     divergence: Option<(usize, String)>,
 }
 
-fn report(file: &Path, found: &Found, output: &Output) {
-    let Found { events, divergence } = found;
+fn report(file: &Path, result: &Validation, output: &Output) {
+    let Validation { events, divergence } = result;
     if output.is_json() {
         output.json(&json!({
             "file": file.display().to_string(),
@@ -92,7 +92,7 @@ fn report(file: &Path, found: &Found, output: &Output) {
     });
 }
 
-fn step_through(file: &Path) -> Result<Found, Error> {
+fn validate(file: &Path) -> Result<Validation, Error> {
     let bad = |line: usize, what: String| {
         let what = format!("{}:{line}: {what}", file.display());
         Error::with_remedy(what, "give a trace.jsonl that quorate has written")
@@ -105,10 +105,10 @@ fn step_through(file: &Path) -> Result<Found, Error> {
         let line: TraceEvent =
             serde_json::from_str(&line).map_err(|error| bad(at + 1, error.to_string()))?;
         let Some(id) = line.node else { continue };
-        if id >= MOST_SERVERS {
-            return Err(bad(at + 1, format!("node {id} is none of a simulated run")));
+        if id >= MAX_SERVERS {
+            return Err(bad(at + 1, format!("node {id} exceeds the limit of simulated runs")));
         }
-        let after = shown(&line).map_err(|error| bad(at + 1, error.to_string()))?;
+        let after = member_state(&line).map_err(|error| bad(at + 1, error.to_string()))?;
         let after = after.map(|(after, group, since)| {
             let before = groups.insert(id, group.clone());
             // While a configuration change is uncommitted, the previous configuration is the
@@ -131,7 +131,7 @@ fn step_through(file: &Path) -> Result<Found, Error> {
             after.as_ref().map(|(after, group)| (after, group as &dyn Group)),
             &sent,
         ) {
-            return Ok(Found { events, divergence: Some((at + 1, divergence.to_string())) });
+            return Ok(Validation { events, divergence: Some((at + 1, divergence.to_string())) });
         }
         events += 1;
     }
@@ -139,11 +139,11 @@ fn step_through(file: &Path) -> Result<Found, Error> {
         let what = format!("{} has no event of a member", file.display());
         return Err(Error::with_remedy(what, "give a trace.jsonl that quorate has written"));
     }
-    Ok(Found { events, divergence: None })
+    Ok(Validation { events, divergence: None })
 }
 
 #[derive(Deserialize)]
-struct State {
+struct MemberState {
     term: u64,
     vote: Option<ServerId>,
     role: String,
@@ -170,13 +170,14 @@ fn to_event(kind: &Kind) -> Event {
 
 /// The member's state on this line, its configuration, and the index of that configuration's entry.
 /// `None` for a line without a member's state, such as a client's.
-fn shown(line: &TraceEvent) -> Result<Option<(Shown, Voters, u64)>, serde_json::Error> {
+fn member_state(line: &TraceEvent) -> Result<Option<(Shown, Voters, u64)>, serde_json::Error> {
     let Some(state) = line.state.as_ref().filter(|state| state.get("last_index").is_some()) else {
         return Ok(None);
     };
-    let state = State::deserialize(state)?;
-    if state.last_index > LONGEST_LOG {
-        let what = format!("a log of {} entries is none of a simulated run", state.last_index);
+    let state = MemberState::deserialize(state)?;
+    if state.last_index > MAX_LOG_ENTRIES {
+        let what =
+            format!("a log of {} entries exceeds the limit of simulated runs", state.last_index);
         return Err(serde::de::Error::custom(what));
     }
     let role = match state.role.as_str() {
@@ -184,7 +185,7 @@ fn shown(line: &TraceEvent) -> Result<Option<(Shown, Voters, u64)>, serde_json::
         "candidate" => Role::Candidate,
         _ => Role::Follower,
     };
-    let shown = Shown {
+    let member_state = Shown {
         term: state.term,
         vote: state.vote,
         role,
@@ -194,7 +195,7 @@ fn shown(line: &TraceEvent) -> Result<Option<(Shown, Voters, u64)>, serde_json::
         durable: state.durable_index.max(state.base),
         commit: state.commit,
     };
-    Ok(Some((shown, voters(&state.configuration), state.configuration_index)))
+    Ok(Some((member_state, voters(&state.configuration), state.configuration_index)))
 }
 
 /// Parses `1 2 4 | 1 2 3 + 5`: the voters, the outgoing voters of a joint configuration, and the
@@ -219,8 +220,8 @@ fn to_message(described: &Value) -> Option<Message> {
     let (term, message) = (described["term"].as_u64()?, described.get("raft")?);
     let number = |of: &Value, name: &str| of.get(name).and_then(Value::as_u64).unwrap_or_default();
     let part = |name: &str| message.get(name);
-    let body = if let Some(asks) = part("request_vote") {
-        let end = End { term: number(asks, "last_term"), index: number(asks, "last_index") };
+    let body = if let Some(request) = part("request_vote") {
+        let end = End { term: number(request, "last_term"), index: number(request, "last_index") };
         Body::RequestVote { end }
     } else if let Some(vote) = part("vote") {
         Body::Vote { granted: vote.get("granted").and_then(Value::as_bool) == Some(true) }

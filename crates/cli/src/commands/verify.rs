@@ -47,7 +47,7 @@ impl Certificates {
 
 /// The result for one certificate, as a line of `--format json`.
 #[derive(Serialize)]
-struct Verified {
+struct VerifyLine {
     certificate: String,
     history: PathBuf,
     verdict: &'static str,
@@ -71,29 +71,30 @@ pub(crate) fn run(args: &VerifyArgs, output: &Output) -> Result<Exit, Error> {
                 exit = exit.and(Exit::Violation);
             }
             let verified = reason.is_none();
-            let found = Verified { certificate, history, verdict, consistency, verified, reason };
+            let result =
+                VerifyLine { certificate, history, verdict, consistency, verified, reason };
             if output.is_json() {
-                output.json(&found);
+                output.json(&result);
             } else {
-                output.data(in_words(&found, output));
+                output.data(format_result(&result, output));
             }
         }
     }
     Ok(exit)
 }
 
-fn in_words(found: &Verified, output: &Output) -> String {
+fn format_result(result: &VerifyLine, output: &Output) -> String {
     let paint = output.paint();
-    let history = found.history.display();
-    let level = found.consistency.filter(|level| !level.is_strict());
+    let history = result.history.display();
+    let level = result.consistency.filter(|level| !level.is_strict());
     let level = level.map_or_else(String::new, |level| format!(" at {level}"));
-    match &found.reason {
-        None => format!("{}  {history} is {}{level}", paint.green("proved  "), found.verdict),
+    match &result.reason {
+        None => format!("{}  {history} is {}{level}", paint.green("proved  "), result.verdict),
         Some(reason) => format!(
             "{}  {history} is {}{level}, says {}: {reason}",
             paint.bold_red("unproved"),
-            found.verdict,
-            found.certificate
+            result.verdict,
+            result.certificate
         ),
     }
 }

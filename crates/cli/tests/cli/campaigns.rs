@@ -7,10 +7,10 @@ use std::process::Stdio;
 use serde_json::{Value, json};
 
 use crate::common::{Run, write};
-use crate::sim::{Place, end, read, storm};
+use crate::sim::{Workdir, end, read, storm};
 
 /// One scenario whose runs pass, and one whose runs fail.
-const BOTH: [&str; 7] = ["sim", "smoke", "storm.toml", "--from", "1", "--seeds", "7"];
+const TWO_SCENARIOS: [&str; 7] = ["sim", "smoke", "storm.toml", "--from", "1", "--seeds", "7"];
 
 /// The JSON lines without times and paths.
 fn said(run: &Run) -> Vec<Value> {
@@ -23,14 +23,14 @@ fn said(run: &Run) -> Vec<Value> {
     lines
 }
 
-fn run_both(place: &Place, more: &[&str]) -> Run {
-    place.run(&[&BOTH[..], &["--format", "json"], more].concat()).expect_code(1)
+fn run_both(workdir: &Workdir, more: &[&str]) -> Run {
+    workdir.run(&[&TWO_SCENARIOS[..], &["--format", "json"], more].concat()).expect_code(1)
 }
 
 #[test]
 fn failures_are_reported_while_a_campaign_runs_and_it_resumes_after_an_interrupt() {
-    let place = storm();
-    let mut child = place
+    let workdir = storm();
+    let mut child = workdir
         .command(&["sim", "smoke", "storm.toml", "--from", "1", "--for", "1h", "--shard", "1/1"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -55,39 +55,39 @@ fn failures_are_reported_while_a_campaign_runs_and_it_resumes_after_an_interrupt
         let record: Value = serde_json::from_str(text).expect("it is JSON");
         record["report"]["scenarios"][0]["runs"]["seeds"].as_u64().expect("it is a number")
     };
-    let before = runs(&read(&place.path("out/campaign.json")));
-    let resumed = place.run(&["sim", "--resume", "--for", "1s"]).expect_code(1);
+    let before = runs(&read(&workdir.path("out/campaign.json")));
+    let resumed = workdir.run(&["sim", "--resume", "--for", "1s"]).expect_code(1);
     assert!(resumed.stderr.starts_with("going on with out/campaign.json after "), "{resumed:?}");
     assert!(resumed.stdout.contains("from seed 1 on, until the time was over\n"), "{resumed:?}");
-    assert!(runs(&read(&place.path("out/campaign.json"))) > before);
+    assert!(runs(&read(&workdir.path("out/campaign.json"))) > before);
 }
 
 #[test]
 fn a_campaign_can_be_viewed_however_short_it_was() {
-    let place = storm();
+    let workdir = storm();
     let refused = |args: &[&str], expected: &str| {
-        let said = place.run(args).expect_code(2).stderr;
+        let said = workdir.run(args).expect_code(2).stderr;
         assert!(said.contains(expected), "{said}");
     };
     refused(&["view", "out"], "run a campaign first: quorate sim --out out");
-    place.run(&["sim", "smoke", "--seed", "1"]).expect_code(0);
-    assert!(!place.path("out").exists(), "one seed that passes leaves nothing");
+    workdir.run(&["sim", "smoke", "--seed", "1"]).expect_code(0);
+    assert!(!workdir.path("out").exists(), "one seed that passes leaves nothing");
     for (scenario, title) in [("smoke", "0 failures in 2"), ("storm.toml", "1 failure in 2")] {
-        place.run(&["sim", scenario, "--seeds", "2", "--from", "1"]);
-        place.run(&["view", "out"]).expect_code(0);
-        let page = read(&place.path("page.html"));
+        workdir.run(&["sim", scenario, "--seeds", "2", "--from", "1"]);
+        workdir.run(&["view", "out"]).expect_code(0);
+        let page = read(&workdir.path("page.html"));
         assert!(page.contains(title), "{page}");
     }
     refused(&["view", "out", "--out", "no/such/page.html"], "there is no folder no/such");
-    place.run(&["sim", "storm.toml", "--seed", "1", "--out", "one"]).expect_code(1);
-    place.run(&["view", "one"]).expect_code(0);
+    workdir.run(&["sim", "storm.toml", "--seed", "1", "--out", "one"]).expect_code(1);
+    workdir.run(&["view", "one"]).expect_code(0);
 }
 
 #[test]
 fn a_shard_that_is_killed_can_be_merged_and_resumed_however_young_it_is() {
-    let place = storm();
+    let workdir = storm();
     // Nothing but the signal ends this campaign, however late it comes.
-    let mut child = place
+    let mut child = workdir
         .command(&["sim", "smoke", "storm.toml", "--from", "1", "--for", "1h", "--shard", "1/1"])
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -97,35 +97,35 @@ fn a_shard_that_is_killed_can_be_merged_and_resumed_however_young_it_is() {
     child.stdout.take().expect("it was piped").read_exact(&mut first).expect("a failure is told");
     child.kill().expect("it runs");
     child.wait().expect("it has ended");
-    let merged = place.run(&["sim", "--merge", "out"]);
+    let merged = workdir.run(&["sim", "--merge", "out"]);
     // The saved campaign may or may not include the reported failure.
     assert!(matches!(merged.code, 1 | 3), "{merged:?}");
     assert!(merged.stdout.contains("until it was stopped\n"), "{merged:?}");
-    let resumed = place.run(&["sim", "--resume", "--for", "1s"]).expect_code(1);
+    let resumed = workdir.run(&["sim", "--resume", "--for", "1s"]).expect_code(1);
     assert!(resumed.stdout.contains("first storm 1: "), "{resumed:?}");
 }
 
 #[test]
 fn a_resumed_campaign_reports_the_same_as_an_uninterrupted_one() {
-    let place = storm();
-    let whole = said(&run_both(&place, &["--out", "whole"]));
-    let first = said(&run_both(&place, &["--shard", "1/1", "--max-failures", "1"]));
+    let workdir = storm();
+    let whole = said(&run_both(&workdir, &["--out", "whole"]));
+    let first = said(&run_both(&workdir, &["--shard", "1/1", "--max-failures", "1"]));
     // The scenarios take turns: a run of smoke, which passes, and one of the other scenario.
     assert_eq!(first.last().map(|summary| &summary["seeds"]), Some(&json!(2)));
     let args = ["sim", "--resume", "--max-failures", "10", "--format", "json"];
-    assert_eq!(said(&place.run(&args).expect_code(1)), whole);
-    assert_eq!(said(&place.run(&args).expect_code(1)), whole, "nothing is left to run");
+    assert_eq!(said(&workdir.run(&args).expect_code(1)), whole);
+    assert_eq!(said(&workdir.run(&args).expect_code(1)), whole, "nothing is left to run");
 }
 
 #[test]
 fn merged_shards_report_the_same_as_the_whole_campaign() {
-    let place = storm();
-    let whole = said(&run_both(&place, &["--out", "whole"]));
+    let workdir = storm();
+    let whole = said(&run_both(&workdir, &["--out", "whole"]));
     for (shard, out) in [("1/3", "one"), ("2/3", "two"), ("3/3", "three")] {
-        run_both(&place, &["--shard", shard, "--out", out]);
+        run_both(&workdir, &["--shard", shard, "--out", out]);
     }
     let merge = |directories: &[&str], more: &[&str]| {
-        place.run(&[&["sim", "--merge"], directories, more].concat())
+        workdir.run(&[&["sim", "--merge"], directories, more].concat())
     };
     let all = ["two", "three", "one"];
     let merged = merge(&all, &["--format", "json"]).expect_code(1);
@@ -144,14 +144,14 @@ fn merged_shards_report_the_same_as_the_whole_campaign() {
 
 #[test]
 fn a_merge_says_why_shards_do_not_add_up() {
-    let place = storm();
+    let workdir = storm();
     let run = |scenario, seeds, shard, out| {
         let args =
             ["sim", scenario, "--from", "1", "--seeds", seeds, "--shard", shard, "--out", out];
-        place.run(&args).expect_code(0);
+        workdir.run(&args).expect_code(0);
     };
     let says = |directories: &[&str], code, said| {
-        let merged = place.run(&[&["sim", "--merge"], directories].concat()).expect_code(code);
+        let merged = workdir.run(&[&["sim", "--merge"], directories].concat()).expect_code(code);
         assert!(merged.stderr.contains(said), "{merged:?}");
     };
     run("smoke", "2", "1/2", "one");
@@ -173,24 +173,25 @@ fn a_merge_says_why_shards_do_not_add_up() {
         "stray/campaign.json: its runs of smoke are not counted",
     );
 
-    let copy = read(&place.path("first/campaign.json")).replace("\"complete\"", "\"stopped\"");
-    write(&place.path(""), "early.json", &copy);
+    let copy = read(&workdir.path("first/campaign.json")).replace("\"complete\"", "\"stopped\"");
+    write(&workdir.path(""), "early.json", &copy);
     says(&["early.json", "second"], 3, "early.json has not ended; to go on: quorate sim --resume");
     says(&["first", "early.json", "second"], 0, "early.json: its runs of smoke are not counted");
 }
 
 #[test]
 fn an_impossible_resume_is_refused_with_a_reason_and_a_remedy() {
-    let place = storm();
+    let workdir = storm();
     let refused = |said: &str| {
-        let run = place.run(&["sim", "--resume"]).expect_code(2);
+        let run = workdir.run(&["sim", "--resume"]).expect_code(2);
         assert!(run.stderr.contains(said) && run.stderr.contains("help:"), "{}", run.stderr);
         assert_eq!(run.stdout, "");
     };
     refused("out: there is no campaign here");
-    run_both(&place, &["--shard", "1/2"]);
-    let write = |name, text: &str| drop(write(&place.path(""), name, text));
-    let (text, storm) = (read(&place.path("out/campaign.json")), read(&place.path("storm.toml")));
+    run_both(&workdir, &["--shard", "1/2"]);
+    let write = |name, text: &str| drop(write(&workdir.path(""), name, text));
+    let (text, storm) =
+        (read(&workdir.path("out/campaign.json")), read(&workdir.path("storm.toml")));
     write("storm.toml", &storm.replace("1500", "1600"));
     refused("storm.toml: the scenario has changed since out/campaign.json was written");
     write("storm.toml", &storm);
@@ -199,5 +200,5 @@ fn an_impossible_resume_is_refused_with_a_reason_and_a_remedy() {
     let commit = text.split_once("\"commit\":\"").expect("it is there").1;
     let commit = commit.split_once('"').expect("it ends").0;
     write("out/campaign.json", &text.replace(commit, "0123456"));
-    refused("out/campaign.json: the campaign is one of quorate at commit 0123456");
+    refused("out/campaign.json: the campaign was started by quorate at commit 0123456");
 }

@@ -345,7 +345,7 @@ fn a_certificate_never_takes_the_place_of_its_history() {
     let dir = folder();
     let file = text(&write(dir.path(), "a.jsonl", &stale_read()));
     let refused = run(["check", &file, "--certificate", &file]).expect_code(2).stderr;
-    assert!(refused.contains("both to be read and to be written"), "{refused}");
+    assert!(refused.contains("both an input and the output"), "{refused}");
     run(["check", &file]).expect_code(1);
     let empty = text(&write(dir.path(), "empty", ""));
     let refused = run(["verify", &empty]).expect_code(2).stderr;

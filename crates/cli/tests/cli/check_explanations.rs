@@ -169,8 +169,8 @@ fn every_invalid_log_has_its_wrong_answer_in_a_drawing_of_80_columns() {
 }
 
 /// Requires that the report of each of these invalid histories names the line of the wrong answer,
-/// marks that answer in its drawing, and fits 80 columns and `most_lines` further lines.
-pub(crate) fn expect_small_drawings(files: &[String], most_lines: usize) {
+/// marks that answer in its drawing, and fits 80 columns and `max_lines` further lines.
+pub(crate) fn expect_small_drawings(files: &[String], max_lines: usize) {
     let args = std::iter::once("check").chain(files.iter().map(String::as_str));
     let shown = run(args).expect_code(1).stdout;
     let reports: Vec<&str> = shown.split("invalid  ").skip(1).collect();
@@ -183,7 +183,7 @@ pub(crate) fn expect_small_drawings(files: &[String], most_lines: usize) {
         assert_eq!(drawn.len(), 1, "{report}");
         assert!(drawn[0].contains(&format!("–{line} ")), "{report}");
         assert!(lines.clone().all(|line| line.chars().count() <= 80), "{report}");
-        assert!(lines.count() <= most_lines, "{report}");
+        assert!(lines.count() <= max_lines, "{report}");
         assert!(!report.contains("operation 4"), "{report}");
     }
 }

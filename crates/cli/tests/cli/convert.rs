@@ -63,7 +63,7 @@ fn foreign_input_that_is_bad_exits_with_2_and_names_line_and_column() {
     let client = foreign("samples/etcd-report/client-2");
     for (args, expected) in [
         (vec!["check", &log], format!("{log}:2:21: process 1 completes a :read")),
-        (vec!["convert", &text], format!("{text}:1: this is no history that is known here")),
+        (vec!["convert", &text], format!("{text}:1: the history's format is unknown")),
         (vec!["convert", &text], "say which with --from".to_owned()),
         (vec!["check", "--from", "jepsen-edn", &text], format!("{text}:1:1: an operation has")),
         (vec!["check", &client], format!("{client} is a folder, and no report")),

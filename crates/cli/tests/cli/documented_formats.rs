@@ -20,7 +20,7 @@ use crate::{store, wal};
 
 /// Fields that are printed only if a check takes very long, or a member has lost entries and
 /// started again.
-const RARE: [&str; 4] = ["given_revisions", "undecided", "minimal", "doubtful_up_to"];
+const RARE_FIELDS: [&str; 4] = ["given_revisions", "undecided", "minimal", "doubtful_up_to"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
@@ -96,7 +96,8 @@ fn compare<'a>(
     let described = fields(heading, table);
     let mut found = BTreeSet::new();
     lines.into_iter().for_each(|line| paths(line, "", &described, &mut found));
-    found.extend(RARE.map(str::to_owned).into_iter().filter(|name| described.contains(name)));
+    found
+        .extend(RARE_FIELDS.map(str::to_owned).into_iter().filter(|name| described.contains(name)));
     [described, found]
 }
 
@@ -140,7 +141,7 @@ fn read_again(model: &str, op: &Value, result: &Value) -> [Value; 2] {
     let text = format!("{header}\n{invoke}\n{ok}\n");
     let history = History::read(text.as_bytes()).unwrap_or_else(|error| panic!("{text}{error}"));
     let mut written = Vec::new();
-    history.write(&mut written).expect("memory takes all");
+    history.write(&mut written).expect("writing to a Vec cannot fail");
     let written = String::from_utf8(written).expect("it is UTF-8");
     let event = |at| serde_json::from_str::<Value>(written.lines().nth(at).expect("a line"));
     let part = |at, name: &str| event(at).expect("JSON")[name].take();
@@ -266,31 +267,33 @@ fn the_history_on_the_page_is_valid() {
 
 #[test]
 fn campaign_reports_and_files_have_the_fields_of_the_page() {
-    let place = storm();
+    let workdir = storm();
     let args = ["sim", "smoke", "storm.toml", "--from", "1", "--seeds", "3", "--shard", "1/1"];
-    let lines = place.run(&[&args[..], &["--format", "json"]].concat()).expect_code(1).json_lines();
+    let lines =
+        workdir.run(&[&args[..], &["--format", "json"]].concat()).expect_code(1).json_lines();
     let (summary, failing) = lines.split_last().expect("there is a summary");
     hold("quorate sim", 0, failing);
     hold("quorate sim", 1, [summary]);
-    let campaign = read(&place.path("out/campaign.json"));
+    let campaign = read(&workdir.path("out/campaign.json"));
     hold("Campaigns", 0, [&serde_json::from_str(&campaign).expect("it is JSON")]);
 
     let repro = "out/storm-1/repro.toml";
-    let shrunk = place.run(&["shrink", repro, "--reruns", "1", "--format", "json"]).expect_code(1);
+    let shrunk =
+        workdir.run(&["shrink", repro, "--reruns", "1", "--format", "json"]).expect_code(1);
     let mut shrunk = shrunk.json_lines().remove(0);
     shrunk["like"] = json!({ "scenario": "", "seed": "" });
     hold("quorate sim", 0, [&shrunk]);
 
-    let repro = place.run(&["replay", repro, "--format", "json"]).expect_code(1).json_lines();
+    let repro = workdir.run(&["replay", repro, "--format", "json"]).expect_code(1).json_lines();
     let passing = json_lines(&["replay", "smoke", "--seed", "1"], 0);
     hold("quorate replay", 0, repro.iter().chain(&passing));
 }
 
 #[test]
 fn runs_that_are_written_down_have_the_fields_of_the_page() {
-    let place = storm();
-    let out = place.path("run");
-    place.run(&["replay", "storm.toml", "--seed", "5", "--out", "run"]).expect_code(1);
+    let workdir = storm();
+    let out = workdir.path("run");
+    workdir.run(&["replay", "storm.toml", "--seed", "5", "--out", "run"]).expect_code(1);
     let repro = || toml::from_str(&read(&out.join("repro.toml"))).expect("it is TOML");
     let (mut repros, mut trace) = (vec![repro()], Vec::<Value>::new());
     // No single run has all fields.

@@ -52,7 +52,7 @@ fn replay_follows_the_counterexample_of_a_model() {
     let sound = text.replace("mistake = \"commits-older-term\"\n", "");
     std::fs::write(&file, sound).expect("it is ours");
     let fixed = run(["replay", name]).expect_code(3);
-    let refused = "what comes next is not possible: n1 commits its first 1\n";
+    let refused = "the next step is not possible: n1 commits its first 1\n";
     assert!(fixed.stdout.contains(refused), "{}", fixed.stdout);
 
     std::fs::write(&file, text.replace("LeaderCompleteness", "Haste")).expect("it is ours");

@@ -329,7 +329,7 @@ fn bad_input_is_named_and_changes_nothing() {
     for (endpoints, args, what) in [
         (&*closed, &[][..], "the cluster does not answer"),
         (&both, &[], "different clusters"),
-        ("localhost", &[], "'localhost' is no endpoint"),
+        ("localhost", &[], "'localhost' is not an endpoint"),
         (url, &["--user", "ann"], "has no password"),
         (url, &["--without", "watchs"], "watches"),
         (url, &["--keys", "0"], "--keys"),

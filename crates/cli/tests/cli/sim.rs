@@ -39,11 +39,11 @@ base = \"900ms\"
 ";
 
 /// A folder with a scenario file, in which the command runs.
-pub(crate) struct Place {
+pub(crate) struct Workdir {
     dir: TempDir,
 }
 
-impl Place {
+impl Workdir {
     fn new(name: &str, text: &str) -> Self {
         let dir = tempfile::tempdir().expect("there is room for a folder");
         write(dir.path(), name, text);
@@ -65,12 +65,12 @@ impl Place {
     }
 }
 
-pub(crate) fn storm() -> Place {
-    Place::new("storm.toml", STORM)
+pub(crate) fn storm() -> Workdir {
+    Workdir::new("storm.toml", STORM)
 }
 
-pub(crate) fn hasty() -> Place {
-    Place::new("hasty.toml", HASTY)
+pub(crate) fn hasty() -> Workdir {
+    Workdir::new("hasty.toml", HASTY)
 }
 
 #[expect(clippy::disallowed_methods, reason = "tests look at what was written")]
@@ -121,10 +121,10 @@ fn the_json_summary_has_the_fields_of_the_contract() {
 #[test]
 fn the_number_of_jobs_and_shards_do_not_change_what_is_run() {
     // Campaigns leave files.
-    let place = storm();
+    let workdir = storm();
     let summary = |more: &[&str]| {
         let args = ["sim", "smoke", "--seeds", "9", "--from", "7", "--format", "json"];
-        place.run(&[&args[..], more].concat()).expect_code(0).json_lines().remove(0)
+        workdir.run(&[&args[..], more].concat()).expect_code(0).json_lines().remove(0)
     };
     let whole = summary(&["--jobs", "1"]);
     let parallel = summary(&["--jobs", "2"]);
@@ -149,8 +149,8 @@ fn a_fresh_first_seed_is_printed_and_can_be_given_again() {
 
 #[test]
 fn a_failing_seed_is_reported_in_order_and_leaves_files_that_replay() {
-    let place = storm();
-    let run = place.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
+    let workdir = storm();
+    let run = workdir.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
     let parts = [
         "EventBudget violated",
         "in scenario storm, seed 5",
@@ -163,22 +163,22 @@ fn a_failing_seed_is_reported_in_order_and_leaves_files_that_replay() {
     let places: Vec<_> = parts.iter().map(|part| run.stdout.find(part)).collect();
     assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{places:?}\n{}", run.stdout);
 
-    let replay = place.run(&["replay", "out/storm-5/repro.toml", "--format", "json"]);
+    let replay = workdir.run(&["replay", "out/storm-5/repro.toml", "--format", "json"]);
     let line = replay.expect_code(1).json_lines().remove(0);
     assert_eq!(line["violation"], json!("EventBudget"), "{line}");
     assert_eq!((&line["same_violation"], &line["same_trace"]), (&json!(true), &json!(true)));
-    let text = place.run(&["replay", "out/storm-5/repro-full.toml"]).expect_code(1).stdout;
+    let text = workdir.run(&["replay", "out/storm-5/repro-full.toml"]).expect_code(1).stdout;
     assert!(text.contains("outcome  the same\ntrace    the same: "), "{text}");
 
-    let check = place.run(&["check", "out/storm-5/history.jsonl"]).expect_code(0);
+    let check = workdir.run(&["check", "out/storm-5/history.jsonl"]).expect_code(0);
     assert!(check.stdout.starts_with("valid "), "{}", check.stdout);
 }
 
 #[test]
 fn failing_seeds_are_json_lines_before_the_summary() {
-    let place = storm();
+    let workdir = storm();
     let args = ["sim", "storm.toml", "--from", "1", "--seeds", "9", "--format", "json"];
-    let lines = place.run(&args).expect_code(1).json_lines();
+    let lines = workdir.run(&args).expect_code(1).json_lines();
     let (summary, failures) = lines.split_last().expect("there is a summary");
     assert_eq!((number(summary, "failures"), number(summary, "different")), (9, 1));
     assert_eq!(failures.len(), 9);
@@ -189,16 +189,16 @@ fn failing_seeds_are_json_lines_before_the_summary() {
         assert!(line["guarantee"].is_string(), "{line}");
         // Both fail in the same way, which is investigated once.
         assert_eq!(line["out"], json!("out/storm-1"));
-        assert!(place.path(line["repro"].as_str().expect("a path")).is_file(), "{line}");
+        assert!(workdir.path(line["repro"].as_str().expect("a path")).is_file(), "{line}");
         assert_eq!(line["like"].is_null(), seed == 1, "{line}");
     }
 }
 
 #[test]
 fn runs_that_fail_in_the_same_way_are_one_failure() {
-    let place = storm();
+    let workdir = storm();
     let args = ["sim", "storm.toml", "--from", "1", "--seeds", "13", "--max-failures", "2"];
-    let text = place.run(&args).expect_code(1).stdout;
+    let text = workdir.run(&args).expect_code(1).stdout;
     assert_eq!(text.matches("EventBudget violated").count(), 1, "{text}");
     let row = "\n    13 runs, first storm 1: quorate replay out/storm-1/repro.toml\n";
     assert!(text.contains(row), "{text}");
@@ -207,60 +207,60 @@ fn runs_that_fail_in_the_same_way_are_one_failure() {
 
 #[test]
 fn no_shrink_writes_the_schedule_as_it_was_generated() {
-    let place = storm();
-    let run = place.run(&["sim", "storm.toml", "--seed", "5", "--no-shrink"]).expect_code(1);
+    let workdir = storm();
+    let run = workdir.run(&["sim", "storm.toml", "--seed", "5", "--no-shrink"]).expect_code(1);
     assert!(run.stdout.contains("\nNot shrunk: ") && !run.stdout.contains("Shrunk in"), "{run:?}");
-    let read = |name: &str| read(&place.path("out/storm-5").join(name));
+    let read = |name: &str| read(&workdir.path("out/storm-5").join(name));
     assert_eq!(read("repro.toml"), read("repro-full.toml"));
-    place.run(&["replay", "out/storm-5/repro.toml"]).expect_code(1);
+    workdir.run(&["replay", "out/storm-5/repro.toml"]).expect_code(1);
 }
 
 #[test]
 fn a_cluster_that_only_recovers_too_late_exits_with_4() {
-    let place = hasty();
-    let run = place.run(&["sim", "hasty.toml", "--seed", "1"]).expect_code(4);
+    let workdir = hasty();
+    let run = workdir.run(&["sim", "hasty.toml", "--seed", "1"]).expect_code(4);
     assert!(run.stdout.contains("Liveness violated"), "{}", run.stdout);
-    place.run(&["replay", "out/hasty-1/repro.toml"]).expect_code(4);
+    workdir.run(&["replay", "out/hasty-1/repro.toml"]).expect_code(4);
 }
 
 #[test]
 fn artifacts_that_cannot_be_written_do_not_hide_the_failure() {
-    let place = storm();
-    write(place.dir.path(), "storm-5", "a file where a folder is wanted");
-    let run = place.run(&["sim", "storm.toml", "--seed", "5", "--out", "."]).expect_code(2);
+    let workdir = storm();
+    write(workdir.dir.path(), "storm-5", "a file where a folder is wanted");
+    let run = workdir.run(&["sim", "storm.toml", "--seed", "5", "--out", "."]).expect_code(2);
     assert!(run.stdout.contains("in scenario storm, seed 5"), "{}", run.stdout);
     assert!(run.stderr.contains("--out"), "{}", run.stderr);
 }
 
 #[test]
 fn an_unwritable_out_directory_is_refused_at_once() {
-    let place = storm();
-    write(place.dir.path(), "taken", "a file where a folder is wanted");
-    let run = place.run(&["sim", "storm.toml", "--seed", "5", "--out", "taken"]).expect_code(2);
+    let workdir = storm();
+    write(workdir.dir.path(), "taken", "a file where a folder is wanted");
+    let run = workdir.run(&["sim", "storm.toml", "--seed", "5", "--out", "taken"]).expect_code(2);
     assert!(run.stdout.is_empty(), "{}", run.stdout);
     assert!(run.stderr.contains("name another directory with --out"), "{}", run.stderr);
-    let repro = place.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
+    let repro = workdir.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
     assert!(repro.stdout.contains("out/storm-5/repro.toml"), "{}", repro.stdout);
-    let repro = place.run(&["sim", "out/storm-5/repro.toml"]).expect_code(2);
+    let repro = workdir.run(&["sim", "out/storm-5/repro.toml"]).expect_code(2);
     assert!(repro.stderr.contains("quorate replay out/storm-5/repro.toml"), "{}", repro.stderr);
 }
 
 #[test]
 fn a_scenario_with_a_mistake_is_refused_with_file_line_and_remedy() {
-    let place = Place::new("typo.toml", &STORM.replace("fault_time", "fault_tim"));
-    let run = place.run(&["sim", "typo.toml"]).expect_code(2);
+    let workdir = Workdir::new("typo.toml", &STORM.replace("fault_time", "fault_tim"));
+    let run = workdir.run(&["sim", "typo.toml"]).expect_code(2);
     assert!(run.stderr.contains("error: typo.toml:8:1: unknown field 'fault_tim'"), "{run:?}");
     assert!(run.stderr.contains("  8 | fault_tim = \"2s\"\n    | ^\n"), "{}", run.stderr);
     assert!(run.stderr.contains("did you mean 'fault_time'?"), "{}", run.stderr);
-    let unknown = place.run(&["sim", "smok"]).expect_code(2);
+    let unknown = workdir.run(&["sim", "smok"]).expect_code(2);
     assert!(unknown.stderr.contains("did you mean 'smoke'?"), "{}", unknown.stderr);
 }
 
 #[test]
 fn a_repro_of_another_format_version_is_refused_with_its_line() {
-    let place =
-        Place::new("repro.toml", "# from the future\nformat = 7\n\n[schedule]\nformat = 1\n");
-    let run = place.run(&["replay", "repro.toml"]).expect_code(2);
+    let workdir =
+        Workdir::new("repro.toml", "# from the future\nformat = 7\n\n[schedule]\nformat = 1\n");
+    let run = workdir.run(&["replay", "repro.toml"]).expect_code(2);
     assert!(run.stderr.contains("repro.toml:2:"), "{}", run.stderr);
     assert!(run.stderr.contains("format 7 is not known"), "{}", run.stderr);
 }
@@ -278,24 +278,25 @@ fn a_scenario_is_replayed_with_a_seed_only() {
 
 #[test]
 fn replay_writes_its_history_and_its_trace_to_out() {
-    let place = storm();
-    place.run(&["replay", "smoke", "--seed", "3", "--out", "run"]).expect_code(0);
-    place.run(&["check", "run/history.jsonl"]).expect_code(0);
-    place.run(&["replay", "run/repro.toml"]).expect_code(0);
-    assert!(read(&place.path("run/trace.jsonl")).lines().count() > 1_000);
-    let run = place.run(&["replay", "smoke", "--seed", "3", "--out", "storm.toml"]).expect_code(2);
+    let workdir = storm();
+    workdir.run(&["replay", "smoke", "--seed", "3", "--out", "run"]).expect_code(0);
+    workdir.run(&["check", "run/history.jsonl"]).expect_code(0);
+    workdir.run(&["replay", "run/repro.toml"]).expect_code(0);
+    assert!(read(&workdir.path("run/trace.jsonl")).lines().count() > 1_000);
+    let run =
+        workdir.run(&["replay", "smoke", "--seed", "3", "--out", "storm.toml"]).expect_code(2);
     assert!(run.stderr.contains("name another folder"), "{}", run.stderr);
 }
 
 #[test]
 fn replay_reports_a_different_trace() {
-    let place = storm();
-    place.run(&["sim", "storm.toml", "--seed", "5", "--out", "."]).expect_code(1);
-    let repro = place.path("storm-5/repro.toml");
+    let workdir = storm();
+    workdir.run(&["sim", "storm.toml", "--seed", "5", "--out", "."]).expect_code(1);
+    let repro = workdir.path("storm-5/repro.toml");
     let text = read(&repro);
     let hash = text.lines().find(|line| line.starts_with("trace_hash")).expect("it is there");
-    write(place.dir.path(), "other.toml", &text.replace(hash, "trace_hash = \"00ff\""));
-    let run = place.run(&["replay", "other.toml"]).expect_code(1);
+    write(workdir.dir.path(), "other.toml", &text.replace(hash, "trace_hash = \"00ff\""));
+    let run = workdir.run(&["replay", "other.toml"]).expect_code(1);
     assert!(run.stdout.contains("outcome  the same\n"), "{}", run.stdout);
     assert!(run.stdout.contains("trace    another one: "), "{}", run.stdout);
     assert!(run.stdout.contains("it was 00ff"), "{}", run.stdout);
@@ -303,15 +304,15 @@ fn replay_reports_a_different_trace() {
 
 #[test]
 fn shrinking_keeps_the_violation_and_the_original() {
-    let place = storm();
-    place.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
-    let full = place.path("out/storm-5/repro-full.toml");
+    let workdir = storm();
+    workdir.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
+    let full = workdir.path("out/storm-5/repro-full.toml");
     let before = read(&full);
     let args = ["shrink", "out/storm-5/repro-full.toml", "--reruns", "40", "--format", "json"];
-    let line = place.run(&args).expect_code(1).json_lines().remove(0);
+    let line = workdir.run(&args).expect_code(1).json_lines().remove(0);
     assert_eq!(line["violation"], json!("EventBudget"), "{line}");
     assert_eq!(line["repro"], json!("out/shrunk/storm-5/repro.toml"), "{line}");
-    let after = read(&place.path("out/shrunk/storm-5/repro.toml"));
+    let after = read(&workdir.path("out/shrunk/storm-5/repro.toml"));
     assert!(after.len() < before.len() / 2, "{} of {} bytes", after.len(), before.len());
     assert_eq!(read(&full), before, "what was given stays as it was");
 }
@@ -326,8 +327,8 @@ pub(crate) fn end(child: &Child, signal: &str) {
 
 #[test]
 fn an_interrupt_ends_a_campaign_with_its_summary() {
-    let place = storm();
-    let mut child = place
+    let workdir = storm();
+    let mut child = workdir
         .command(&["sim", "smoke", "--for", "1h"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::common::{Run, finish};
-use crate::sim::{Place, read, storm};
+use crate::sim::{Workdir, read, storm};
 
 const CAMPAIGN: [&str; 7] = ["smoke", "storm.toml", "--from", "1", "--seeds", "7", "--no-shrink"];
 
@@ -16,26 +16,26 @@ fn example(name: &str) -> String {
 }
 
 /// Runs a program that finds the binary as a cluster's nodes do.
-fn run(place: &Place, program: &str, args: &[&str], variables: &[(&str, &str)]) -> Run {
+fn run(workdir: &Workdir, program: &str, args: &[&str], variables: &[(&str, &str)]) -> Run {
     let binary = Path::new(env!("CARGO_BIN_EXE_quorate"));
     let mut path = binary.parent().expect("it is in a folder").as_os_str().to_owned();
     path.push(":");
     path.push(env::var_os("PATH").unwrap_or_default());
     let mut command = Command::new(program);
-    command.current_dir(place.path("")).args(args).env("PATH", path);
+    command.current_dir(workdir.path("")).args(args).env("PATH", path);
     finish(command.envs(variables.iter().copied()), "")
 }
 
 #[test]
 fn the_jobs_of_a_slurm_array_run_their_shards_once_and_another_merges_them() {
-    let place = storm();
+    let workdir = storm();
     let script = example("slurm.sbatch");
     let shard = |number| {
         let args = [&[&script[..], "all", "2"], &CAMPAIGN[..]].concat();
         let slurm = [("SLURM_ARRAY_TASK_ID", number), ("SLURM_CPUS_PER_TASK", "2")];
-        run(&place, "bash", &args, &slurm).expect_code(1)
+        run(&workdir, "bash", &args, &slurm).expect_code(1)
     };
-    let merge = || run(&place, "bash", &[&script, "all"], &[]).expect_code(1);
+    let merge = || run(&workdir, "bash", &[&script, "all"], &[]).expect_code(1);
     assert!(shard("1").stdout.contains("in 8 schedules of shard 1/2 from seed 1 on\n"));
     assert!(merge().stderr.contains("shards are missing, like 2/2\n"));
     shard("2");
@@ -48,7 +48,7 @@ fn the_jobs_of_a_slurm_array_run_their_shards_once_and_another_merges_them() {
 
 #[test]
 fn a_slurm_array_waits_for_earlier_arrays_of_its_campaign_and_for_nothing_else() {
-    let place = storm();
+    let workdir = storm();
     // Functions stand in for Slurm's commands. squeue has a line for each shard that runs.
     let submit = r#"
         squeue() { printf "$QUEUED"; }
@@ -56,7 +56,7 @@ fn a_slurm_array_waits_for_earlier_arrays_of_its_campaign_and_for_nothing_else()
         source "$0" all 16 smoke"#;
     for (queued, expected) in [("", None), ("7\n7\n9\n", Some("afterany:7:9"))] {
         let args = ["-c", submit, &example("slurm.sbatch")];
-        let submitted = run(&place, "bash", &args, &[("QUEUED", queued)]).expect_code(0).stderr;
+        let submitted = run(&workdir, "bash", &args, &[("QUEUED", queued)]).expect_code(0).stderr;
         let dependencies = submitted
             .lines()
             .map(|job| job.split(' ').find_map(|word| word.strip_prefix("--dependency=")));
@@ -77,17 +77,17 @@ fn scripts(manifest: &str) -> Vec<String> {
 
 #[test]
 fn the_pods_of_a_kubernetes_job_run_their_shards_once_and_another_merges_them() {
-    let place = storm();
+    let workdir = storm();
     let manifest = read(Path::new(&example("kubernetes.yaml"))).replace("/results/", "results/");
     let [shard, merge] = &scripts(&manifest)[..] else { panic!("two Jobs in {manifest}") };
     let shard = |index| {
         let args = [&["-euc", shard, "sh"], &CAMPAIGN[..]].concat();
         let kubernetes = [("JOB_COMPLETION_INDEX", index), ("SHARDS", "2")];
-        run(&place, "sh", &args, &kubernetes).expect_code(1)
+        run(&workdir, "sh", &args, &kubernetes).expect_code(1)
     };
     // The merge gives up on shards that save nothing. Its pauses take no time here.
     let merge = &format!("sleep() {{ :; }}\n{merge}");
-    let merge = || run(&place, "sh", &["-uc", merge], &[("MAX_IDLE_SECONDS", "30")]);
+    let merge = || run(&workdir, "sh", &["-uc", merge], &[("MAX_IDLE_SECONDS", "30")]);
     assert!(merge().expect_code(2).stderr.starts_with("no shard has run for 30 seconds"));
     shard("0");
     assert!(merge().expect_code(1).stderr.contains("shards are missing, like 2/2\n"));

@@ -23,7 +23,7 @@ use tokio::time::sleep;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-use crate::recorder::{Outcome, Record};
+use crate::recorder::{Outcome, SharedRecorder};
 
 /// Few keys, so that clients contend.
 const KEYS: u64 = 5;
@@ -37,7 +37,7 @@ const READS_AFTER_UNKNOWN: u32 = 6;
 /// How many revisions a compaction leaves readable.
 const KEPT_REVISIONS: i64 = 30;
 /// How long a member may take to answer after the last fault.
-const PATIENCE: Duration = Duration::from_secs(20);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A client of all members, or of one.
 pub(crate) struct Client {
@@ -47,7 +47,7 @@ pub(crate) struct Client {
     /// The member that gets the requests.
     member: usize,
     connection: Option<KvClient<Channel>>,
-    record: Arc<Record>,
+    record: Arc<SharedRecorder>,
     /// The number of values written, so that each value is different.
     values: u64,
     /// The number of reads before the client writes again.
@@ -73,7 +73,12 @@ enum Action {
 }
 
 impl Client {
-    pub(crate) fn new(number: u64, seed: u64, urls: Vec<String>, record: Arc<Record>) -> Client {
+    pub(crate) fn new(
+        number: u64,
+        seed: u64,
+        urls: Vec<String>,
+        record: Arc<SharedRecorder>,
+    ) -> Client {
         let mut chance = ChaCha8Rng::seed_from_u64(seed);
         // Stream 0 is the killer's.
         chance.set_stream(number + 1);
@@ -109,7 +114,7 @@ impl Client {
     pub(crate) async fn read_everything(mut self) {
         let begun = Instant::now();
         while !self.attempt(Action::List(0)).await {
-            assert!(begun.elapsed() < PATIENCE, "{:?} does not answer", self.urls);
+            assert!(begun.elapsed() < RECOVERY_TIMEOUT, "{:?} does not answer", self.urls);
             sleep(BACKOFF).await;
         }
     }

@@ -14,16 +14,16 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 use crate::client::{Answer, from_put, is_definite};
-use crate::recorder::{Outcome, Record};
+use crate::recorder::{Outcome, SharedRecorder};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// Far longer than a test: no lease ends by itself.
-const SECONDS: i64 = 3_600;
+const LEASE_TTL_SECONDS: i64 = 3_600;
 /// After an unknown outcome, other clients have this time to see it.
 const BACKOFF: Duration = Duration::from_millis(300);
 
 /// Holds one lease after the other until the record is stopped.
-pub(crate) async fn run(number: u64, urls: Vec<String>, record: Arc<Record>) {
+pub(crate) async fn run(number: u64, urls: Vec<String>, record: Arc<SharedRecorder>) {
     let client = ClientId(number);
     for (lease, url) in (1..).zip(urls.iter().cycle()) {
         if record.is_stopped() {
@@ -39,7 +39,7 @@ pub(crate) async fn run(number: u64, urls: Vec<String>, record: Arc<Record>) {
             ..history::Put::default()
         };
         let steps = [
-            EtcdOp::LeaseGrant { id, ttl: SECONDS },
+            EtcdOp::LeaseGrant { id, ttl: LEASE_TTL_SECONDS },
             EtcdOp::Put(put.clone()),
             EtcdOp::LeaseKeepAlive { id },
             EtcdOp::LeaseRevoke { id },

@@ -30,23 +30,24 @@ use tokio::time::sleep;
 
 use client::Client;
 use processes::Group;
-use recorder::Record;
+use recorder::SharedRecorder;
 
 /// How often servers are killed, unless `QUORATE_KILLS` says it.
 const KILLS: u32 = 4;
 /// Clients at a time.
 const CLIENTS: u64 = 4;
-/// The number of watching clients. Clients with other tasks have numbers from `OTHERS` on.
+/// The number of watching clients. Clients with other tasks have numbers from `FIRST_OTHER_CLIENT`
+/// on.
 const WATCHERS: u64 = 2;
-const OTHERS: u64 = 100;
+const FIRST_OTHER_CLIENT: u64 = 100;
 /// The number of successful operations after the last kill before the clients stop.
-const AFTERWARDS: u64 = 100;
+const OPERATIONS_AFTER_KILLS: u64 = 100;
 /// The time limit of a test, for each kill.
-const PATIENCE_A_KILL: Duration = Duration::from_secs(20);
+const TIMEOUT_PER_KILL: Duration = Duration::from_secs(20);
 
 /// The faults that strike the servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Befalls {
+enum Nemesis {
     /// Servers are killed, and start again.
     Kills,
     /// One member after the other is replaced by a new one, with kills in between.
@@ -59,44 +60,44 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
 #[test]
 fn a_cluster_stays_linearizable_during_an_upgrade_member_by_member() {
-    survives(3, Befalls::Upgrade);
+    survives(3, Nemesis::Upgrade);
 }
 
 #[test]
 fn a_single_member_stays_linearizable_when_it_is_killed() {
-    survives(1, Befalls::Kills);
+    survives(1, Nemesis::Kills);
 }
 
 #[test]
 fn three_members_stay_linearizable_when_they_are_killed() {
-    survives(3, Befalls::Kills);
+    survives(3, Nemesis::Kills);
 }
 
 #[test]
 fn a_cluster_stays_linearizable_while_members_are_replaced() {
-    survives(3, Befalls::Changes);
+    survives(3, Nemesis::Changes);
 }
 
-fn survives(members: usize, befalls: Befalls) {
+fn survives(members: usize, nemesis: Nemesis) {
     let (kills, seed) = (number("QUORATE_KILLS", u64::from(KILLS)) as u32, number_or_fresh());
     println!("{kills} kills of {members} members; QUORATE_SEED={seed} asks the same again");
     let folder =
-        Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("kill-nine-{members}-{befalls:?}"));
+        Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("kill-nine-{members}-{nemesis:?}"));
     let _ = std::fs::remove_dir_all(&folder);
     std::fs::create_dir_all(&folder).expect("cargo gives tests a folder");
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.expect("the operating system gives threads");
     let record = runtime.block_on(async {
-        let limit = PATIENCE_A_KILL * (kills + 2);
-        let run = campaign(&folder, (members, befalls), kills, seed);
+        let limit = TIMEOUT_PER_KILL * (kills + 2);
+        let run = campaign(&folder, (members, nemesis), kills, seed);
         tokio::time::timeout(limit, run).await.expect("it is over in time")
     });
 
     let counts = record.counts();
     println!("{counts:?}");
     assert!(counts.ok >= u64::from(kills) * 20, "there was load all the time: {counts:?}");
-    let were_killed = befalls != Befalls::Upgrade;
+    let were_killed = nemesis != Nemesis::Upgrade;
     assert!(
         counts.unknown > 0 || !were_killed,
         "servers were killed while clients waited: {counts:?}"
@@ -108,12 +109,12 @@ fn survives(members: usize, befalls: Befalls) {
 /// Applies load and kills, then stops the load and checks that every member answers again.
 async fn campaign(
     folder: &Path,
-    (members, befalls): (usize, Befalls),
+    (members, nemesis): (usize, Nemesis),
     kills: u32,
     seed: u64,
-) -> Arc<Record> {
-    let record = Arc::new(Record::new(json!({ "kill_nine": members, "seed": seed })));
-    let released = env::var_os("QUORATE_RELEASED").filter(|_| befalls == Befalls::Upgrade);
+) -> Arc<SharedRecorder> {
+    let record = Arc::new(SharedRecorder::new(json!({ "kill_nine": members, "seed": seed })));
+    let released = env::var_os("QUORATE_RELEASED").filter(|_| nemesis == Nemesis::Upgrade);
     let first_program = released.map_or(PathBuf::from(PROGRAM), PathBuf::from);
     let mut group = Group::start(folder, members, &first_program).await;
     let mut clients = Vec::new();
@@ -121,16 +122,17 @@ async fn campaign(
         let client = Client::new(number, seed, group.client_urls(), Arc::clone(&record));
         clients.push(tokio::spawn(client.run()));
     }
-    for number in OTHERS..OTHERS + WATCHERS {
+    for number in FIRST_OTHER_CLIENT..FIRST_OTHER_CLIENT + WATCHERS {
         let watches = watcher::run(number, group.client_urls(), Arc::clone(&record));
         clients.push(tokio::spawn(watches));
     }
-    let holds = lease_holder::run(OTHERS + WATCHERS, group.client_urls(), Arc::clone(&record));
+    let holds =
+        lease_holder::run(FIRST_OTHER_CLIENT + WATCHERS, group.client_urls(), Arc::clone(&record));
     clients.push(tokio::spawn(holds));
     let mut chance = ChaCha8Rng::seed_from_u64(seed);
     for number in 0..kills as usize {
         sleep(Duration::from_millis(chance.random_range(200..700))).await;
-        if befalls == Befalls::Upgrade {
+        if nemesis == Nemesis::Upgrade {
             let member = number % members;
             record.fault(json!({ "kind": "upgrade", "member": member }));
             group.install(member, Path::new(PROGRAM));
@@ -140,10 +142,10 @@ async fn campaign(
                 group.stop(member..member + 1).await;
                 group.restart(&[member]).await;
             }
-            record.successes(AFTERWARDS).await;
+            record.successes(OPERATIONS_AFTER_KILLS).await;
             continue;
         }
-        if befalls == Befalls::Changes {
+        if nemesis == Nemesis::Changes {
             let replaced = number % members;
             record.fault(json!({ "kind": "replacement", "member": replaced }));
             group.replace(replaced).await;
@@ -159,7 +161,7 @@ async fn campaign(
             record.fault(json!({ "kind": "restart", "member": victim }));
         }
     }
-    record.successes(AFTERWARDS).await;
+    record.successes(OPERATIONS_AFTER_KILLS).await;
     record.stop();
     for client in clients {
         client.await.expect("a client does not panic");
@@ -183,7 +185,7 @@ fn victims(chance: &mut impl Rng, members: usize) -> Vec<usize> {
 }
 
 /// Runs `quorate check` on the history.
-fn judge(record: &Record, folder: &Path) {
+fn judge(record: &SharedRecorder, folder: &Path) {
     let file: PathBuf = folder.join("history.jsonl");
     record.write(&file);
     let judged = Command::new(PROGRAM)

@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 
 /// How long a server may take to come up, or to stop.
-const PATIENCE: Duration = Duration::from_secs(20);
+const START_STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// All members of a cluster.
 pub(crate) struct Group(Vec<Member>);
@@ -87,7 +87,7 @@ impl Group {
     pub(crate) async fn replace(&mut self, member: usize) {
         let others = (0..self.0.len()).filter(|other| *other != member);
         let other = others.map(|other| &self.0[other].client_url).next().expect("it is not alone");
-        let channel = client::connect(other, PATIENCE).expect("it is a URL");
+        let channel = client::connect(other, START_STOP_TIMEOUT).expect("it is a URL");
         let cluster = ClusterClient::new(channel);
         let peer_url = self.0[member].peer_url.clone();
         let known = async |cluster: &mut ClusterClient<Channel>| {
@@ -117,7 +117,7 @@ impl Group {
             };
             sleep(Duration::from_millis(20)).await;
         };
-        timeout(PATIENCE, changed(false)).await.expect("it is removed in time");
+        timeout(START_STOP_TIMEOUT, changed(false)).await.expect("it is removed in time");
         let has_older_members = self.0.iter().any(|it| it.program != Path::new(crate::PROGRAM));
         let member = &mut self.0[member];
         let mut process = member.process.take().expect("it runs");
@@ -125,11 +125,11 @@ impl Group {
         if has_older_members {
             terminate(&process);
         }
-        let ended = timeout(PATIENCE, process.wait()).await.expect("it hears of it");
+        let ended = timeout(START_STOP_TIMEOUT, process.wait()).await.expect("it hears of it");
         let status = ended.expect("it can be waited for");
         assert_eq!(status.code(), Some(0), "{}", member.said());
         std::fs::remove_dir_all(member.folder.join(&member.name)).expect("it has a folder");
-        timeout(PATIENCE, changed(true)).await.expect("another one is let in");
+        timeout(START_STOP_TIMEOUT, changed(true)).await.expect("another one is let in");
         member.joins = true;
         let output = member.start();
         member.is_ready(output).await;
@@ -147,7 +147,8 @@ impl Group {
         }
         for member in &mut self.0[members] {
             let mut process = member.process.take().expect("it runs");
-            let ended = timeout(PATIENCE, process.wait()).await.expect("it stops in time");
+            let ended =
+                timeout(START_STOP_TIMEOUT, process.wait()).await.expect("it stops in time");
             let status = ended.expect("it can be waited for");
             assert_eq!(status.code(), Some(0), "{}", member.said());
         }
@@ -165,7 +166,7 @@ impl Member {
     /// Waits for the line that reports it as ready.
     async fn is_ready(&self, stdout: ChildStdout) {
         let (mut stdout, mut line) = (BufReader::new(stdout), String::new());
-        let read = timeout(PATIENCE, stdout.read_line(&mut line)).await;
+        let read = timeout(START_STOP_TIMEOUT, stdout.read_line(&mut line)).await;
         let read = read.unwrap_or_else(|_| panic!("it is ready in time: {}", self.said()));
         read.expect("it is UTF-8");
         let ready: Value = serde_json::from_str(&line)

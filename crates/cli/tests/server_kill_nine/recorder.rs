@@ -14,7 +14,7 @@ use serde_json::Value;
 use tokio::sync::watch;
 
 /// A history in the making, with one clock for all.
-pub(crate) struct Record {
+pub(crate) struct SharedRecorder {
     begun: Instant,
     /// Taken when the history is written.
     recorder: Mutex<Option<Recorder>>,
@@ -37,10 +37,10 @@ pub(crate) enum Outcome {
     Unknown(String),
 }
 
-impl Record {
-    pub(crate) fn new(source: Value) -> Record {
+impl SharedRecorder {
+    pub(crate) fn new(source: Value) -> SharedRecorder {
         let Value::Object(source) = source else { panic!("a source is an object") };
-        Record {
+        SharedRecorder {
             begun: Instant::now(),
             recorder: Mutex::new(Some(Recorder::new(Model::Etcd, source))),
             counts: watch::Sender::default(),

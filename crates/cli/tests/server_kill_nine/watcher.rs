@@ -15,16 +15,16 @@ use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 
 use crate::client::{key_value, revision};
-use crate::recorder::{Outcome, Record};
+use crate::recorder::{Outcome, SharedRecorder};
 
 /// How long a member may take to confirm a watch.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a watcher listens before it checks whether the test has ended.
-const LISTENS: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 const BACKOFF: Duration = Duration::from_millis(50);
 
 /// Watches until the record is stopped.
-pub(crate) async fn run(number: u64, urls: Vec<String>, record: Arc<Record>) {
+pub(crate) async fn run(number: u64, urls: Vec<String>, record: Arc<SharedRecorder>) {
     let id = ClientId(number);
     let mut next = None;
     for url in urls.iter().cycle().skip(number as usize % urls.len()) {
@@ -51,7 +51,7 @@ async fn follow(
     url: &str,
     next: &mut Option<i64>,
     operation: OperationId,
-    record: &Record,
+    record: &SharedRecorder,
 ) -> String {
     let channel = client::connect(url, Duration::from_secs(3_600)).expect("the URL is fine");
     let create = WatchCreateRequest {
@@ -73,7 +73,7 @@ async fn follow(
         Ok(Ok(told)) => told.into_inner(),
     };
     loop {
-        let response = match timeout(LISTENS, told.message()).await {
+        let response = match timeout(POLL_INTERVAL, told.message()).await {
             Err(_) if record.is_stopped() => return "it was stopped".to_owned(),
             Err(_) => continue,
             Ok(Err(status)) => return status.message().to_owned(),

@@ -20,7 +20,7 @@ const FORMAT: u32 = 1;
 /// A path through a model to a violation.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct TrailFile {
+pub(crate) struct CounterexampleFile {
     format: u32,
     model: String,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -32,7 +32,7 @@ pub(crate) struct TrailFile {
     sizes: BTreeMap<String, u8>,
 }
 
-impl TrailFile {
+impl CounterexampleFile {
     /// The first counterexample of a report.
     pub(crate) fn of(report: &Report) -> Option<Self> {
         report.properties.iter().find_map(|property| match &property.verdict {
@@ -85,55 +85,60 @@ impl TrailFile {
             mistake: self.mistake.clone(),
             ..RunOptions::default()
         };
-        let again = replay(&self.model, &options, &self.steps)
+        let replayed = replay(&self.model, &options, &self.steps)
             .map_err(|error| Error::new(format!("{name}: {error}")))?;
-        if !again.properties.contains(&self.violation.as_str()) || self.steps.is_empty() {
-            let what =
-                format!("{name} is no way of {} to a violation of {}", self.model, self.violation);
-            let known = again.properties.join(", ");
-            return Err(Error::with_remedy(what, format!("it takes steps, and one of {known}")));
+        if !replayed.properties.contains(&self.violation.as_str()) || self.steps.is_empty() {
+            let what = format!(
+                "{name} is not a path of {} to a violation of {}",
+                self.model, self.violation
+            );
+            let known = replayed.properties.join(", ");
+            return Err(Error::with_remedy(
+                what,
+                format!("it needs steps, and as its violation one of {known}"),
+            ));
         }
         if output.is_json() {
             output.json(&ReplayLine {
                 model: &self.model,
-                outcome: name_of(again.outcome()),
-                violation: again.violated.first().copied(),
+                outcome: name_of(replayed.outcome()),
+                violation: replayed.violated.first().copied(),
                 expected_violation: &self.violation,
-                same_violation: again.violated.contains(&self.violation.as_str()),
+                same_violation: replayed.violated.contains(&self.violation.as_str()),
                 steps: self.steps.len(),
-                taken: again.taken,
+                taken: replayed.taken,
             });
         } else {
-            output.data(self.in_words(&again, output.paint()));
+            output.data(self.format_text(&replayed, output.paint()));
         }
-        Ok(Exit::from(again.outcome()))
+        Ok(Exit::from(replayed.outcome()))
     }
 
-    fn in_words(&self, again: &quorate_models::Replay, paint: Paint) -> String {
+    fn format_text(&self, replayed: &quorate_models::Replay, paint: Paint) -> String {
         let mut text = format!("{}, step by step:\n", paint.bold(&self.model));
-        text += &numbered(&self.steps[..again.taken]);
-        text += &format!("       {}\n\n", again.end);
-        if let Some(possible) = &again.possible {
-            text += &format!("what comes next is not possible: {}\n", self.steps[again.taken]);
+        text += &numbered(&self.steps[..replayed.taken]);
+        text += &format!("       {}\n\n", replayed.end);
+        if let Some(possible) = &replayed.possible {
+            text += &format!("the next step is not possible: {}\n", self.steps[replayed.taken]);
             text += "possible are:\n";
             for sentence in possible {
                 text += &format!("       {sentence}\n");
             }
             return text
                 + &format!(
-                    "\n{}: the way ends before step {}; search the model again, since this mistake may be \
-                     mended, or go another way",
+                    "\n{}: the path ends before step {}; search the model again, since this mistake may be \
+                     fixed, or need another path",
                     paint.yellow("undecided"),
-                    again.taken + 1
+                    replayed.taken + 1
                 );
         }
         let expected = &self.violation;
-        text + &match &again.violated[..] {
+        text + &match &replayed.violated[..] {
             [] => format!("{}: {expected} is not violated any more", paint.green("sound")),
             violated => {
                 let is_same = violated.contains(&expected.as_str());
                 let compared =
-                    if is_same { "as before" } else { "where it was another one before" };
+                    if is_same { "as before" } else { "which differs from the recorded violation" };
                 let violated = violated.join(", ");
                 format!("{}: {violated}, {compared}", paint.bold_red("violated"))
             }
@@ -153,7 +158,7 @@ struct ReplayLine<'a> {
 }
 
 /// Formats a path through a model, one line per step.
-pub(crate) fn in_words(trail: &Trail) -> String {
+pub(crate) fn format_text(trail: &Trail) -> String {
     let [start, end] = [&trail.start, &trail.end].map(|state| format!("       {state}\n"));
     start + &numbered(&trail.steps) + &end
 }

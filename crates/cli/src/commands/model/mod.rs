@@ -23,7 +23,7 @@ use quorate_models::{
 use quorate_sim::Seed;
 use serde::Serialize;
 
-use self::counterexample::{TrailFile, name_of};
+use self::counterexample::{CounterexampleFile, name_of};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt::Interrupt;
@@ -35,7 +35,7 @@ use crate::units::{
 };
 
 /// More states do not fit in the memory of many machines.
-const MOST_STATES: u64 = 10_000_000;
+const DEFAULT_MAX_STATES: u64 = 10_000_000;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -114,16 +114,16 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
         (Parameter::Crashes, args.crashes),
         (Parameter::Snapshots, args.snapshots),
     ];
-    let asked = |(parameter, size): (_, Option<u8>)| size.map(|size| (parameter, size));
+    let given = |(parameter, size): (_, Option<u8>)| size.map(|size| (parameter, size));
     let mut options = RunOptions {
-        sizes: sizes.into_iter().filter_map(asked).collect(),
+        sizes: sizes.into_iter().filter_map(given).collect(),
         mistake: args.mistake.clone(),
         walk: args.walk.map(|seed| seed.0),
         threads: args.jobs,
         state_limit: match args.states {
             Some(states) => Some(states.into()),
             // Walks do not remember visited states.
-            None => args.walk.is_none().then_some(MOST_STATES),
+            None => args.walk.is_none().then_some(DEFAULT_MAX_STATES),
         },
         stop: None,
     };
@@ -132,7 +132,7 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
         let bound = TcpListener::bind(address).and_then(|listener| listener.local_addr());
         let address = bound.unwrap_or(address);
         output.message(format_args!("exploring {name} at http://{address}; ^C ends it"));
-        explore(name, &options, address).map_err(refused)?;
+        explore(name, &options, address).map_err(to_error)?;
         return Ok(Exit::Well);
     }
     let interrupt = Interrupt::listen()?;
@@ -143,20 +143,20 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
     let progress = Progress::new(None);
     let doing = if options.walk.is_some() { "walking through" } else { "searching all states of" };
     progress.update(0, format!("{doing} {name}"));
-    let report = search(name, &options).map_err(refused)?;
+    let report = search(name, &options).map_err(to_error)?;
     drop(progress);
     let took = RoundedNanos::from(start.elapsed());
     if output.is_json() {
         output.json(&ReportLine::new(&report, took));
     } else {
-        output.data(in_words(&report, took, output.paint()));
+        output.data(format_text(&report, took, output.paint()));
     }
     if let Some(file) = &args.out {
         let file_name = file.display();
-        match TrailFile::of(&report) {
+        match CounterexampleFile::of(&report) {
             Some(trail) => {
                 trail.write(file)?;
-                output.message(format_args!("go the same way again: quorate replay {file_name}"));
+                output.message(format_args!("to replay it: quorate replay {file_name}"));
             }
             None => {
                 output.message(format_args!("no counterexample: nothing is written to {file_name}"))
@@ -167,7 +167,7 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
 }
 
 /// The messages of the crate `models` include their remedy.
-fn refused(error: quorate_models::Error) -> Error {
+fn to_error(error: quorate_models::Error) -> Error {
     Error::new(error.to_string())
 }
 
@@ -309,7 +309,7 @@ fn path(property: &PropertyReport) -> Option<Vec<&String>> {
     }
 }
 
-fn in_words(report: &Report, took: RoundedNanos, paint: Paint) -> String {
+fn format_text(report: &Report, took: RoundedNanos, paint: Paint) -> String {
     let size = |(parameter, size): (&Parameter, &u8)| match (parameter, size) {
         (Parameter::Crashes, 1) => "1 crash".to_owned(),
         (Parameter::Elections, 1) => "1 election".to_owned(),
@@ -325,13 +325,13 @@ fn in_words(report: &Report, took: RoundedNanos, paint: Paint) -> String {
     text += "\n\n";
     let width = report.properties.iter().map(|property| property.name.len()).max().unwrap_or(0);
     for property in &report.properties {
-        let verdict = property_in_words(property, paint);
+        let verdict = format_verdict(property, paint);
         text += &format!("  {:<9}  {:<width$}  {verdict}\n", expectation(property), property.name);
     }
     for property in &report.properties {
         if let Verdict::Violated { counterexample } = &property.verdict {
             text += &format!("\n{} is violated:\n", paint.bold_red(property.name));
-            text += &counterexample::in_words(counterexample);
+            text += &counterexample::format_text(counterexample);
         }
     }
     let steps = count(report.depth.saturating_sub(1));
@@ -360,7 +360,7 @@ fn in_words(report: &Report, took: RoundedNanos, paint: Paint) -> String {
     text + &format!("\n{word}: {rest}; {states}")
 }
 
-fn property_in_words(property: &PropertyReport, paint: Paint) -> String {
+fn format_verdict(property: &PropertyReport, paint: Paint) -> String {
     match &property.verdict {
         Verdict::Holds => paint.green("holds"),
         Verdict::Violated { .. } => paint.bold_red("violated"),
@@ -369,7 +369,7 @@ fn property_in_words(property: &PropertyReport, paint: Paint) -> String {
             format!("{} in {steps}", paint.green("reached"))
         }
         Verdict::Unreached => {
-            format!("{}: the model cannot do what it is about", paint.bold_red("never reached"))
+            format!("{}: the model cannot reach such a state", paint.bold_red("never reached"))
         }
         Verdict::Undecided => paint.yellow("undecided"),
     }

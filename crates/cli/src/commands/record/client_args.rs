@@ -104,7 +104,7 @@ impl From<quorate_record::Error> for Error {
                 "check --endpoints and the options of TLS, and that there is a leader"
             }
             Denied { .. } => "name a --user who may read and write all keys under --prefix",
-            TwoClusters { .. } => "name the members of one cluster behind --endpoints",
+            TwoClusters { .. } => "pass the members of one cluster to --endpoints",
             _ => return Self::new(error.to_string()),
         };
         Self::with_remedy(error.to_string(), remedy)

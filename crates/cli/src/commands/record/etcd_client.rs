@@ -61,7 +61,7 @@ pub(crate) fn run(args: &EtcdClientArgs) -> Result<Exit, Error> {
 /// not continue unrecorded.
 fn print_event(kind: EventKind) {
     let mut line = Vec::new();
-    write_event(&mut line, &Event { time: Time(0), kind }).expect("memory takes all");
+    write_event(&mut line, &Event { time: Time(0), kind }).expect("writing to a Vec cannot fail");
     let fields = line.strip_prefix(br#"{"time":0,"#).expect("the time comes first");
     if let Err(error) = io::stdout().write_all(&[b"{", fields].concat()) {
         print_status(&format!("error: cannot write to standard output: {error}"));

@@ -16,7 +16,7 @@ use quorate_sim::Seed;
 
 use self::client_args::{AccessArgs, WorkloadArgs};
 use self::etcd_client::print_status;
-use crate::commands::check::check_alone;
+use crate::commands::check::check_with_defaults;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt::Interrupt;
@@ -43,7 +43,7 @@ pub(crate) struct RecordArgs {
     #[arg(long, value_name = "N", default_value = "6")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=MAX_CLIENTS))]
     clients: u32,
-    /// Chooses the mixture of operations, decimal or 0x… [default: a fresh one]
+    /// Chooses the mix of operations, decimal or 0x… [default: a fresh one]
     #[arg(long, value_name = "S", value_parser = parse_seed)]
     seed: Option<Seed>,
     /// The prefix of the clients' keys; a fresh name is appended to it
@@ -103,7 +103,7 @@ pub(crate) fn run(args: &RecordArgs, output: &Output) -> Result<Exit, Error> {
         false => (interrupt, Exit::Well),
     };
     let exit = if has_recovered { exit } else { Exit::Liveness };
-    let verdict = check_alone(&path, doubt, &interrupt, output)?;
+    let verdict = check_with_defaults(&path, doubt, &interrupt, output)?;
     if verdict == Exit::Violation {
         output.message(format_args!(
             "the history counts only revisions that changed keys under {prefix}; its first line has \

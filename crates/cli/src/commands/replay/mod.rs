@@ -21,8 +21,8 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use crate::build_info;
-use crate::campaign::{Subject, report_in_words};
-use crate::commands::model::counterexample::TrailFile;
+use crate::campaign::{Subject, format_failure};
+use crate::commands::model::counterexample::CounterexampleFile;
 use crate::commands::run::is_cluster_file;
 use crate::error::Error;
 use crate::exit::Exit;
@@ -104,11 +104,11 @@ fn repro_file(name: &str) -> PathBuf {
 /// Runs a schedule again, and reports whether the outcome is the same.
 pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     if args.seed.is_none()
-        && let Some(trail) = TrailFile::read(&args.what)?
+        && let Some(trail) = CounterexampleFile::read(&args.what)?
     {
         if let Some(out) = &args.out {
             let what = format!("{} is a model's counterexample, and leaves no files", args.what);
-            return Err(Error::with_remedy(what, format!("leave --out {} away", out.display())));
+            return Err(Error::with_remedy(what, format!("leave out --out {}", out.display())));
         }
         return trail.replay(&args.what, output);
     }
@@ -116,7 +116,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         None => with_subject!(&args.what, replay(args, output)),
         Some(time) if subject_of(&args.what) == "run" => until::run(args, time, output),
         Some(_) => Err(Error::with_remedy(
-            format!("{} is no run of 'quorate run', and --until is for those", args.what),
+            format!("{} is not a run of 'quorate run', which --until needs", args.what),
             "step through a run of the simulator with 'quorate view --serve'",
         )),
     }
@@ -153,7 +153,7 @@ fn replay<S: Subject<Schedule: DeserializeOwned>>(
         campaign::write(out, &*schedule, &outcome, &build_info::current())
             .map_err(|error| cannot_write(out, &error))?;
     }
-    let again = Again {
+    let comparison = Comparison {
         origin: schedule.origin(),
         same_violation: outcome.failure.as_ref().map(|it| &it.violation)
             == expected.violation.as_ref(),
@@ -162,9 +162,9 @@ fn replay<S: Subject<Schedule: DeserializeOwned>>(
         expected: &expected,
     };
     if output.is_json() {
-        output.json(&in_json(&again));
+        output.json(&to_json(&comparison));
     } else {
-        output.data(in_words(&again, output.paint()));
+        output.data(format_text(&comparison, output.paint()));
     }
     if let (Some(seed), Some(_)) = (args.seed, &outcome.failure) {
         let (files, command) =
@@ -175,7 +175,7 @@ fn replay<S: Subject<Schedule: DeserializeOwned>>(
 }
 
 /// A replay, and the outcome that it is compared with.
-struct Again<'a> {
+struct Comparison<'a> {
     origin: (&'a str, Seed),
     outcome: &'a Outcome,
     expected: &'a Expected,
@@ -194,8 +194,9 @@ fn run_schedule(schedule: &Arc<impl Schedule>, name: &str, trace: bool) -> Resul
         .map_err(|reason| Error::of_sentence(&format!("{name}: {reason}")))
 }
 
-fn in_json(again: &Again<'_>) -> serde_json::Value {
-    let Again { origin: (scenario, seed), outcome, expected, same_violation, same_trace } = again;
+fn to_json(comparison: &Comparison<'_>) -> serde_json::Value {
+    let Comparison { origin: (scenario, seed), outcome, expected, same_violation, same_trace } =
+        comparison;
     let mut line = json!({
         "scenario": scenario,
         "seed": seed,
@@ -214,8 +215,9 @@ fn in_json(again: &Again<'_>) -> serde_json::Value {
     line
 }
 
-fn in_words(again: &Again<'_>, paint: Paint) -> String {
-    let Again { origin: (scenario, seed), outcome, expected, same_violation, same_trace } = again;
+fn format_text(comparison: &Comparison<'_>, paint: Paint) -> String {
+    let Comparison { origin: (scenario, seed), outcome, expected, same_violation, same_trace } =
+        comparison;
     let mut text = format!(
         "scenario {scenario}, seed {seed}: {} in {} of simulated time\n",
         plural(outcome.events, "event"),
@@ -255,9 +257,9 @@ fn in_words(again: &Again<'_>, paint: Paint) -> String {
 /// Finds a smaller schedule that fails in the same way, and writes its files.
 pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
     let name = args.repro.display().to_string();
-    if TrailFile::read(&name)?.is_some() {
+    if CounterexampleFile::read(&name)?.is_some() {
         let what = format!("{name} is a model's counterexample, not a schedule of the simulator");
-        return Err(Error::with_remedy(what, "it has no more steps than it needs"));
+        return Err(Error::with_remedy(what, "it is already minimal"));
     }
     with_subject!(&name, shrink_file(&name, args, output))
 }
@@ -290,7 +292,7 @@ fn shrink_file<S: Subject<Schedule: DeserializeOwned>>(
     if output.is_json() {
         output.json(&report.to_json());
     } else {
-        output.data(report_in_words(&report, "1 of 1", output));
+        output.data(format_failure(&report, "1 of 1", output));
     }
     Ok(exit)
 }

@@ -66,22 +66,22 @@ impl FoundingArgs {
     /// options.
     pub(crate) fn serve_command(&self, data_dir: &str) -> String {
         let mut command = format!("quorate serve --data-dir {data_dir}");
-        let mut say = |flag: &str, value: String, usual: &str| {
-            if value != usual {
+        let mut add_flag = |flag: &str, value: String, default: &str| {
+            if value != default {
                 command += &format!(" --{flag} {value}");
             }
         };
-        say("name", self.name.clone(), "default");
-        say("initial-cluster-token", self.initial_cluster_token.clone(), "etcd-cluster");
+        add_flag("name", self.name.clone(), "default");
+        add_flag("initial-cluster-token", self.initial_cluster_token.clone(), "etcd-cluster");
         let cluster = self.initial_cluster.as_ref().map(ToString::to_string);
-        say("initial-cluster", cluster.unwrap_or_default(), "");
+        add_flag("initial-cluster", cluster.unwrap_or_default(), "");
         let list = |urls: &[Url]| urls.iter().map(Url::to_string).collect::<Vec<_>>().join(",");
-        say("initial-advertise-peer-urls", list(&self.initial_advertise_peer_urls), "");
+        add_flag("initial-advertise-peer-urls", list(&self.initial_advertise_peer_urls), "");
         let own = self.initial_cluster.as_ref().and_then(|cluster| cluster.urls_of(&self.name));
         let own = own.unwrap_or(&self.initial_advertise_peer_urls);
         // A listen URL needs an IP address, not a host name.
         if own.iter().all(|url| url.ip().is_some()) {
-            say("listen-peer-urls", list(own), "");
+            add_flag("listen-peer-urls", list(own), "");
         }
         command
     }
@@ -122,7 +122,7 @@ pub(crate) struct ServeArgs {
     listen_metrics_urls: Vec<Url>,
     /// Whether the members found a new cluster, or this one joins an existing one that has added it
     #[arg(long, value_name = "STATE", default_value = "new")]
-    initial_cluster_state: State,
+    initial_cluster_state: ClusterState,
     /// How often a leader sends heartbeats, in milliseconds
     #[arg(long, value_name = "MS", default_value = "100", value_parser = parse_number::<u32>)]
     heartbeat_interval: u32,
@@ -210,14 +210,14 @@ enum CompactionMode {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum State {
+enum ClusterState {
     New,
     Existing,
 }
 
 /// Serves until the process gets a signal to stop.
 pub(crate) fn run(args: &ServeArgs, output: &Output) -> Result<Exit, Error> {
-    logging::show(args.log_level, args.log_format);
+    logging::init(args.log_level, args.log_format);
     let settings = to_settings(args)?;
     let started = |about: &About| {
         // Clients see only the version of etcd's API, so the log has to say which release runs.
@@ -233,7 +233,7 @@ pub(crate) fn run(args: &ServeArgs, output: &Output) -> Result<Exit, Error> {
             output.message(format_args!("{error}; {}", error.remedy().unwrap_or_default()));
             Ok(Exit::Well)
         }
-        Err(error) => Err(in_words(&error)),
+        Err(error) => Err(to_error(&error)),
     }
 }
 
@@ -244,9 +244,9 @@ fn parse_quota(text: &str) -> Result<i64, String> {
 }
 
 fn parse_answer_bytes(text: &str) -> Result<u64, String> {
-    const LEAST: u64 = 2 << 20;
+    const MIN_BYTES: u64 = 2 << 20;
     let bytes = parse_bytes(text)?;
-    if bytes < LEAST { Err("give at least 2MiB".to_owned()) } else { Ok(bytes) }
+    if bytes < MIN_BYTES { Err("give at least 2MiB".to_owned()) } else { Ok(bytes) }
 }
 
 /// Parses a value, and appends the remedy to the error message.
@@ -278,7 +278,7 @@ fn retention(args: &ServeArgs) -> Result<Option<Retention>, Error> {
         CompactionMode::Revision => {
             Retention::Revisions(number.or_else(nanoseconds).ok_or_else(|| {
                 let what =
-                    format!("--auto-compaction-retention: '{length}' is no number of revisions");
+                    format!("--auto-compaction-retention: '{length}' is not a number of revisions");
                 Error::with_remedy(what, "write a number, or use --auto-compaction-mode periodic")
             })?)
         }
@@ -330,8 +330,8 @@ fn to_options(args: &ServeArgs) -> Result<Options, Error> {
         initial_cluster: initial_cluster.unwrap_or_else(alone),
         name,
         initial_state: match args.initial_cluster_state {
-            State::New => InitialState::New,
-            State::Existing => InitialState::Existing,
+            ClusterState::New => InitialState::New,
+            ClusterState::Existing => InitialState::Existing,
         },
         initial_cluster_token,
         timing: Timing {
@@ -364,7 +364,7 @@ fn to_options(args: &ServeArgs) -> Result<Options, Error> {
     if let (Some(own), [_, ..]) = (own, &initial_advertise_peer_urls[..]) {
         let sorted = |urls: &[Url]| urls.iter().cloned().collect::<BTreeSet<_>>();
         if sorted(own) != sorted(&initial_advertise_peer_urls) && !options.has_data() {
-            let what = "--initial-advertise-peer-urls and --initial-cluster do not say the same of this member";
+            let what = "--initial-advertise-peer-urls and --initial-cluster give different URLs for this member";
             return Err(Error::with_remedy(what, "name the same URLs in both"));
         }
     }
@@ -373,9 +373,9 @@ fn to_options(args: &ServeArgs) -> Result<Options, Error> {
 
 /// The server's options for `restore` and `migrate`: `founding`, and defaults for the rest.
 pub(crate) fn founding_options(founding: &FoundingArgs) -> Result<Options, Error> {
-    let usual = ServeArgs::augment_args(Command::new("serve")).get_matches_from(["serve"]);
-    let usual = ServeArgs::from_arg_matches(&usual).expect("what is needed has a default");
-    to_options(&ServeArgs { founding: founding.clone(), ..usual })
+    let default = ServeArgs::augment_args(Command::new("serve")).get_matches_from(["serve"]);
+    let default = ServeArgs::from_arg_matches(&default).expect("every flag has a default");
+    to_options(&ServeArgs { founding: founding.clone(), ..default })
 }
 
 /// Warns of addresses without a listener, and of damage that recovery found on the disk.
@@ -383,7 +383,7 @@ fn warn(about: &About, output: &Output) {
     for url in &about.unheard_peer_urls {
         output.warning(format_args!(
             "the others reach this member at {url}, where it does not listen \
-             (--listen-peer-urls): right only if something passes connections on from there"
+             (--listen-peer-urls): this works only if a proxy forwards the connections"
         ));
     }
     let recovery = &about.recovery;
@@ -485,7 +485,7 @@ fn announce(about: &About, options: &Options, output: &Output) {
     ));
 }
 
-fn in_words(error: &ServeError) -> Error {
+fn to_error(error: &ServeError) -> Error {
     let what = error.to_string();
     match error.remedy() {
         Some(remedy) => Error::with_remedy(what, remedy),

@@ -128,7 +128,7 @@ fn pace(text: &mut String, pace: &[(u64, u64)]) {
             (*to as f64 / 1e9, after.saturating_sub(*before) as f64 / seconds)
         })
         .collect();
-    let [Some((ends, _)), Some(most)] = [
+    let [Some((ends, _)), Some(fastest)] = [
         speeds.last().copied(),
         speeds.iter().copied().max_by(|one, other| one.1.total_cmp(&other.1)),
     ] else {
@@ -141,14 +141,14 @@ fn pace(text: &mut String, pace: &[(u64, u64)]) {
          aria-label=\"Schedules a second\"><polyline fill=none stroke=#0072b2 stroke-width=2 \
          vector-effect=non-scaling-stroke points=\"",
         RoundedNanos((ends * 1e9) as u64),
-        most.1,
+        fastest.1,
     );
     for (at, speed) in speeds {
         let _ = write!(
             text,
             "{:.1},{:.1} ",
             600.0 * at / ends,
-            78.0 - 76.0 * speed / most.1.max(f64::MIN_POSITIVE)
+            78.0 - 76.0 * speed / fastest.1.max(f64::MIN_POSITIVE)
         );
     }
     *text += "\"/></svg>";

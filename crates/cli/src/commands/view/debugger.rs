@@ -23,7 +23,7 @@ use crate::units::plural;
 /// A content type and a body, or the text of an error.
 type Answer = Result<(&'static str, Vec<u8>), String>;
 
-struct Ran {
+struct CachedRun {
     schedule: Arc<Schedule>,
     outcome: Outcome,
     events: Vec<TraceEvent>,
@@ -37,7 +37,7 @@ pub(super) fn serve(repro: &Path, address: SocketAddr, output: &Output) -> Resul
     let repro = Repro::read(file).map_err(|error| {
         Error::with_remedy(
             error.to_string(),
-            "--serve is for simulated runs: name the folder of one, in which there is a repro.toml",
+            "--serve is for simulated runs: name a run's folder that has a repro.toml",
         )
     })?;
     let server = Server::http(address).map_err(|error| {
@@ -64,9 +64,13 @@ pub(super) fn serve(repro: &Path, address: SocketAddr, output: &Output) -> Resul
     Ok(Exit::Well)
 }
 
-fn answer(request: &Request, schedule: &Arc<Schedule>, runs: &mut BTreeMap<String, Ran>) -> Answer {
+fn answer(
+    request: &Request,
+    schedule: &Arc<Schedule>,
+    runs: &mut BTreeMap<String, CachedRun>,
+) -> Answer {
     let (path, query) = request.url().split_once('?').unwrap_or((request.url(), ""));
-    let asked: BTreeMap<&str, &str> =
+    let parameters: BTreeMap<&str, &str> =
         query.split('&').filter_map(|part| part.split_once('=')).collect();
     let in_json = |value: &Value| Ok(("application/json", value.to_string().into_bytes()));
     match path {
@@ -77,16 +81,16 @@ fn answer(request: &Request, schedule: &Arc<Schedule>, runs: &mut BTreeMap<Strin
         }
         _ => {}
     }
-    let ran = variant(&asked, schedule, runs)?;
+    let run = variant(&parameters, schedule, runs)?;
     match path {
-        "/page" => Ok(("text/html; charset=utf-8", page(ran).map_err(|error| error.to_string())?)),
-        "/outcome" => in_json(&json!({ "text": match &ran.outcome.failure {
+        "/page" => Ok(("text/html; charset=utf-8", page(run).map_err(|error| error.to_string())?)),
+        "/outcome" => in_json(&json!({ "text": match &run.outcome.failure {
             Some(failure) => format!("{}: {}", failure.violation, failure.message),
             None => "no violation".to_owned(),
         } })),
         "/state" => {
-            let (step, about) = step(&asked, &ran.events)?;
-            let mut found = cluster::rewind(&ran.schedule, step)?.ok_or("the run ends before")?;
+            let (step, about) = step(&parameters, &run.events)?;
+            let mut found = cluster::rewind(&run.schedule, step)?.ok_or("the run ends before")?;
             found["about"] = json!(about);
             in_json(&found)
         }
@@ -96,12 +100,12 @@ fn answer(request: &Request, schedule: &Arc<Schedule>, runs: &mut BTreeMap<Strin
 
 /// Runs the schedule with the faults that the query disables or moves, and caches the run.
 fn variant<'r>(
-    asked: &BTreeMap<&str, &str>,
+    parameters: &BTreeMap<&str, &str>,
     schedule: &Arc<Schedule>,
-    runs: &'r mut BTreeMap<String, Ran>,
-) -> Result<&'r Ran, String> {
+    runs: &'r mut BTreeMap<String, CachedRun>,
+) -> Result<&'r CachedRun, String> {
     let list = |name: &str| {
-        let all = asked.get(name).copied().unwrap_or_default();
+        let all = parameters.get(name).copied().unwrap_or_default();
         all.split(',').filter(|part| !part.is_empty()).map(str::to_owned).collect::<Vec<_>>()
     };
     let (off, at) = (list("off"), list("at"));
@@ -130,30 +134,30 @@ fn variant<'r>(
         let schedule = Arc::new(changed);
         let mut outcome = cluster::run(&schedule, RunOptions { trace: true })?;
         let events = trace::from_lines(&std::mem::take(&mut outcome.trace));
-        runs.insert(name.clone(), Ran { schedule, outcome, events, changes });
+        runs.insert(name.clone(), CachedRun { schedule, outcome, events, changes });
     }
     Ok(&runs[&name])
 }
 
-fn page(ran: &Ran) -> std::io::Result<Vec<u8>> {
-    let Ran { schedule, outcome, .. } = ran;
+fn page(run: &CachedRun) -> std::io::Result<Vec<u8>> {
+    let CachedRun { schedule, outcome, .. } = run;
     let finding = outcome.failure.as_ref().map(|failure| {
         let at = Some(failure.at.as_nanos());
         Finding::of_violation(&failure.violation, &failure.message, at)
     });
-    let title = format!("{}, seed {}{}", schedule.scenario, schedule.seed, ran.changes);
+    let title = format!("{}, seed {}{}", schedule.scenario, schedule.seed, run.changes);
     let mut page = Vec::new();
-    TracedRun::new(title, &outcome.history, &ran.events, finding).write_page(&mut page)?;
+    TracedRun::new(title, &outcome.history, &run.events, finding).write_page(&mut page)?;
     Ok(page)
 }
 
 /// Finds the step that the query names: by time, or as the next or previous step of a kind. Returns
 /// it with a description.
 fn step(
-    asked: &BTreeMap<&str, &str>,
+    parameters: &BTreeMap<&str, &str>,
     trace: &[TraceEvent],
 ) -> Result<(u64, Option<String>), String> {
-    let number = |name: &str| asked.get(name).and_then(|text| text.parse::<i64>().ok());
+    let number = |name: &str| parameters.get(name).and_then(|text| text.parse::<i64>().ok());
     let steps = |event: &TraceEvent| event.step;
     let last = trace.iter().rev().find_map(steps).ok_or("the run has no step")?;
     if let Some(time) = number("time") {
@@ -162,12 +166,12 @@ fn step(
         return Ok((step.unwrap_or(0), None));
     }
     let (from, by) = (number("step").ok_or("which step?")?, number("by").unwrap_or(1));
-    let to = asked.get("to").copied().unwrap_or("step");
+    let to = parameters.get("to").copied().unwrap_or("step");
     if to == "step" {
         let step = u64::try_from(from + by).ok().filter(|step| *step <= last);
         return Ok((step.ok_or("there is no such step")?, None));
     }
-    let mut found = moments(to, trace);
+    let mut found = steps_of_kind(to, trace);
     found.retain(|(step, _)| if by < 0 { (*step as i64) < from } else { (*step as i64) > from });
     let next = if by < 0 { found.pop() } else { found.into_iter().next() };
     let side = if by < 0 { "earlier" } else { "later" };
@@ -175,7 +179,7 @@ fn step(
 }
 
 /// The steps with an election, a commit or a fault, depending on `kind`, each with a description.
-fn moments(kind: &str, trace: &[TraceEvent]) -> Vec<(u64, Option<String>)> {
+fn steps_of_kind(kind: &str, trace: &[TraceEvent]) -> Vec<(u64, Option<String>)> {
     let (mut found, mut struck, mut committed) = (Vec::new(), Vec::new(), 0);
     let mut leads = BTreeMap::new();
     for event in trace {

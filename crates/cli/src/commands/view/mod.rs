@@ -17,12 +17,12 @@ use crate::exit::Exit;
 use crate::history_args::{FormatName, workload_parser};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
-use crate::render::{Kind, Run, draw_as, write};
+use crate::render::{OutputKind, RunFiles, draw_as, write};
 use crate::units::parse_address;
 
 const EXAMPLES: &str = "\
 Examples:
-  quorate view out/swarm-42                       a failing seed, with what each member was
+  quorate view out/swarm-42                       a failing seed, with each member's state
   quorate view out                                a whole campaign
   quorate view store/latest/history.edn           what Jepsen wrote, as page.html
   quorate view history.jsonl --out failure.html
@@ -46,7 +46,7 @@ pub(crate) struct ViewArgs {
     model: Option<WorkloadKind>,
     /// The kind of output
     #[arg(long = "as", value_enum, value_name = "KIND", default_value = "page")]
-    kind: Kind,
+    kind: OutputKind,
     /// The file to write to [default: page.html, trace.json or sequence.mmd]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -76,7 +76,7 @@ fn nothing_to_show(folder: &Path) -> Error {
         let remedy = format!("check the path for a typo, or run a campaign first: {campaign}");
         return Error::with_remedy(what, remedy);
     }
-    let what = format!("{}: this folder is neither of a campaign nor of a run", folder.display());
+    let what = format!("{}: this folder holds neither a campaign nor a run", folder.display());
     let remedy = match input::history_below(folder) {
         Some(file) => format!("name a file in it, as in: quorate view {}", file.display()),
         None => format!("run a campaign first: {campaign}"),
@@ -90,9 +90,9 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
         return debugger::serve(run, address, output);
     }
     let usual = match args.kind {
-        Kind::Page => "page.html",
-        Kind::Perfetto => "trace.json",
-        Kind::Mermaid => "sequence.mmd",
+        OutputKind::Page => "page.html",
+        OutputKind::Perfetto => "trace.json",
+        OutputKind::Mermaid => "sequence.mmd",
     };
     let out = args.out.as_deref().unwrap_or(Path::new(usual));
     let history = run.join("history.jsonl");
@@ -110,7 +110,7 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
         return Err(nothing_to_show(run));
     }
     let file = if history.is_file() { &history } else { run };
-    let run = Run::beside(file)?;
+    let run = RunFiles::beside(file)?;
     let interrupt = Interrupt::listen()?;
     let judge = Judge::new()
         .format(args.from.map(Into::into))

@@ -9,11 +9,11 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::table::{self, Meaning};
+use super::table::{self, Handling};
 use crate::error::Error;
 
 /// A number for a flag with one of these endings is a duration in nanoseconds.
-const DURATIONS: &[&str] = &[
+const DURATION_SUFFIXES: &[&str] = &[
     "-notify-interval",
     "-check-time",
     "-keepalive-interval",
@@ -30,7 +30,7 @@ const SECTIONS: &[(&str, &str)] = &[
 ];
 
 /// The keys, with their section's prefix, whose flags have another name.
-const RENAMED: &[(&str, &str)] = &[
+const RENAMED_KEYS: &[(&str, &str)] = &[
     ("allowed-cn", "client-cert-allowed-cn"),
     ("allowed-hostname", "client-cert-allowed-hostname"),
     ("crl-file", "client-crl-file"),
@@ -85,9 +85,9 @@ impl FileSettings {
 
     fn add(&mut self, prefix: &str, key: &str, value: &Value) -> Result<(), String> {
         let name = format!("{prefix}{}", key.strip_prefix(prefix).unwrap_or(key));
-        let renamed = RENAMED.iter().find(|(written, _)| *written == name);
+        let renamed = RENAMED_KEYS.iter().find(|(written, _)| *written == name);
         let name = renamed.map_or(name, |(_, flag)| (*flag).to_owned());
-        let Some(meaning) = Meaning::of(&name) else {
+        let Some(handling) = Handling::of(&name) else {
             let hint = table::closest(&name).map_or(String::new(), |close| {
                 format!("; did you mean '{}'?", close.strip_prefix(prefix).unwrap_or(close))
             });
@@ -95,7 +95,8 @@ impl FileSettings {
             return Ok(());
         };
         if !value.is_null() {
-            let text = in_words(&name, meaning, value).ok_or(format!("'{key}' is {value}"))?;
+            let text =
+                to_flag_value(&name, handling, value).ok_or(format!("'{key}' is {value}"))?;
             self.given.insert(name, text);
         }
         Ok(())
@@ -103,18 +104,18 @@ impl FileSettings {
 }
 
 /// Converts a YAML value to the value of a flag.
-fn in_words(name: &str, meaning: Meaning, value: &Value) -> Option<String> {
+fn to_flag_value(name: &str, handling: Handling, value: &Value) -> Option<String> {
     Some(match value {
         Value::Bool(is_set) => is_set.to_string(),
         Value::Number(number) => {
             // Templates write large numbers with an exponent.
             let float = number.as_f64().filter(|_| number.is_f64());
             let number = float.map_or_else(|| number.to_string(), |float| float.to_string());
-            let is_duration = DURATIONS.iter().any(|ending| name.ends_with(ending));
+            let is_duration = DURATION_SUFFIXES.iter().any(|ending| name.ends_with(ending));
             if is_duration { number + "ns" } else { number }
         }
         // etcd reads YAML 1.1, which has more words for on and off.
-        Value::String(text) if meaning.is_switch() => match &text.to_ascii_lowercase()[..] {
+        Value::String(text) if handling.is_switch() => match &text.to_ascii_lowercase()[..] {
             "y" | "yes" | "on" => "true".to_owned(),
             "n" | "no" | "off" => "false".to_owned(),
             _ => text.clone(),

@@ -11,13 +11,13 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use crate::error::Error;
-use table::Meaning::{
-    self, DefaultSwitch, FeatureGates, Idle, IdleSwitch, Obsolete, Ours, OursUnlessZero, Refused,
-    Switch,
+use table::Handling::{
+    self, DefaultSwitch, FeatureGates, Ignored, IgnoredSwitch, Obsolete, Refused, Supported,
+    SupportedUnlessZero, Switch,
 };
 
 /// If the program is called by this name, it runs `serve` and takes no subcommand.
-const SECOND_NAME: &str = "etcd";
+const ETCD_PROGRAM_NAME: &str = "etcd";
 
 /// The conventions of a command line, where quorate's and etcd's differ.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,13 +56,13 @@ pub(crate) fn read_all(
         ));
     }
     let dialect = if is_etcd(&line) { Dialect::Etcd } else { Dialect::Quorate };
-    let mut asked = read(behind, environment, dialect)?;
-    before.append(&mut asked.words);
-    Ok(ServeCommand { words: before, ..asked })
+    let mut serve = read(behind, environment, dialect)?;
+    before.append(&mut serve.words);
+    Ok(ServeCommand { words: before, ..serve })
 }
 
 fn is_etcd(line: &[OsString]) -> bool {
-    line.first().is_some_and(|name| Path::new(name).file_stem() == Some(SECOND_NAME.as_ref()))
+    line.first().is_some_and(|name| Path::new(name).file_stem() == Some(ETCD_PROGRAM_NAME.as_ref()))
 }
 
 /// The answer to `etcd --version`, if that is the command. Tools read its first line.
@@ -97,19 +97,19 @@ fn read(
     environment: impl IntoIterator<Item = (String, OsString)>,
     dialect: Dialect,
 ) -> Result<ServeCommand, Error> {
-    let mut asked = ServeCommand::default();
+    let mut serve = ServeCommand::default();
     let mut given: BTreeMap<String, OsString> = BTreeMap::new();
     let mut words = words.into_iter().peekable();
     while let Some(word) = words.next() {
         let Some((name, value)) = split(&word).filter(|(name, _)| is_known(name)) else {
-            asked.words.push(word);
+            serve.words.push(word);
             continue;
         };
         let value = value.map_or_else(|| value_of(&name, &mut words), Ok)?;
         match given.get_mut(&name) {
             // A user who types 0 means "never", which is not supported: let clap refuse it.
             _ if name == "snapshot-count" && value == "0" && dialect == Dialect::Quorate => {
-                asked.set(&name, value)
+                serve.set(&name, value)
             }
             Some(urls) if name.ends_with("-urls") && dialect == Dialect::Quorate => {
                 urls.push(",");
@@ -128,7 +128,7 @@ fn read(
                 let close = close.to_ascii_uppercase().replace('-', "_");
                 format!("; did you mean ETCD_{close}?")
             });
-            asked.warnings.push(format!("no setting belongs to the variable {name}{hint}"));
+            serve.warnings.push(format!("ignoring the unknown variable {name}{hint}"));
         } else if !value.is_empty() {
             // The command line overrides the environment.
             given.entry(flag).or_insert(value);
@@ -137,12 +137,13 @@ fn read(
     if let Some(file) = given.remove("config-file").filter(|file| !file.is_empty()) {
         if !given.is_empty() {
             let others: Vec<String> = given.keys().map(|name| format!("--{name}")).collect();
-            asked
-                .warnings
-                .push(format!("--config-file says it all: {} count for nothing", others.join(" ")));
+            serve.warnings.push(format!(
+                "--config-file overrides all flags: {} will be ignored",
+                others.join(" ")
+            ));
         }
         let settings = config_file::read(Path::new(&file))?;
-        asked.warnings.extend(settings.warnings);
+        serve.warnings.extend(settings.warnings);
         given = settings.given.into_iter().map(|(name, value)| (name, value.into())).collect();
     }
     if dialect == Dialect::Etcd {
@@ -151,10 +152,10 @@ fn read(
     for (name, value) in &given {
         // A flag's new name overrides its old one.
         if name.strip_prefix("experimental-").is_none_or(|new| !given.contains_key(new)) {
-            asked.add(name, value)?;
+            serve.add(name, value)?;
         }
     }
-    Ok(asked)
+    Ok(serve)
 }
 
 /// etcd and etcdutl keep their data in `NAME.etcd` by default. A member that ignored that directory
@@ -173,14 +174,14 @@ fn value_of(
     name: &str,
     words: &mut Peekable<impl Iterator<Item = OsString>>,
 ) -> Result<OsString, Error> {
-    let meaning = Meaning::of(name);
-    if meaning.is_some_and(Meaning::is_switch) {
+    let handling = Handling::of(name);
+    if handling.is_some_and(Handling::is_switch) {
         return Ok("true".into());
     }
     let is_flag = |word: &OsString| matches!(word.as_bytes(), [b'-', b'-' | b'a'..=b'z', ..]);
     match words.next_if(|word| !is_flag(word)) {
         Some(value) => Ok(value),
-        None if matches!(meaning, Some(Obsolete(_))) => Ok("true".into()),
+        None if matches!(handling, Some(Obsolete(_))) => Ok("true".into()),
         None => Err(Error::with_remedy(
             format!("--{name} needs a value"),
             format!("write --{name}=VALUE, or leave it out"),
@@ -189,7 +190,7 @@ fn value_of(
 }
 
 fn is_known(name: &str) -> bool {
-    name == "config-file" || Meaning::of(name).is_some()
+    name == "config-file" || Handling::of(name).is_some()
 }
 
 /// Splits `-name[=value]` or `--name[=value]`.
@@ -203,28 +204,28 @@ fn split(word: &OsStr) -> Option<(String, Option<OsString>)> {
 
 impl ServeCommand {
     fn add(&mut self, name: &str, given: &OsStr) -> Result<(), Error> {
-        let meaning = Meaning::of(name).expect("only known ones are kept");
+        let handling = Handling::of(name).expect("unknown flags were dropped");
         let ours = name.strip_prefix("experimental-").unwrap_or(name);
         // Only paths may be invalid UTF-8; clap refuses other such values.
         let value = given.to_string_lossy();
-        let is_set = meaning.is_switch() && is_on(&format!("--{name}"), &value)?;
+        let is_set = handling.is_switch() && is_on(&format!("--{name}"), &value)?;
         let is_zero = value.starts_with('0') && !value.contains(|c| ('1'..='9').contains(&c));
-        match meaning {
+        match handling {
             // An empty value means the default.
             _ if value.is_empty() => {}
-            OursUnlessZero if is_zero => {}
-            Ours if name == "auth-token" => self.add_auth_token(&value),
-            Ours if name == "log-level" => {
+            SupportedUnlessZero if is_zero => {}
+            Supported if name == "auth-token" => self.add_auth_token(&value),
+            Supported if name == "log-level" => {
                 self.set(ours, value.to_lowercase().replace("dpanic", "panic"))
             }
-            Ours | OursUnlessZero => self.set(ours, given),
+            Supported | SupportedUnlessZero => self.set(ours, given),
             Switch if is_set => self.turn_on(ours),
             DefaultSwitch if !is_set => self.set(ours, "false"),
             Switch | DefaultSwitch => {}
             FeatureGates => self.add_feature_gates(&value)?,
-            Idle(usual, _) | Refused(usual, _) if usual.contains(&&value[..]) => {}
-            IdleSwitch(usual, _) if is_set == (usual == "true") => {}
-            Idle(_, why) | IdleSwitch(_, why) | Obsolete(why) => {
+            Ignored(usual, _) | Refused(usual, _) if usual.contains(&&value[..]) => {}
+            IgnoredSwitch(usual, _) if is_set == (usual == "true") => {}
+            Ignored(_, why) | IgnoredSwitch(_, why) | Obsolete(why) => {
                 self.ignore(&format!("--{name}"), why)
             }
             Refused(_, why) => {

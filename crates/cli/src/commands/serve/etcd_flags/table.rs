@@ -4,19 +4,19 @@
 
 /// How a flag of etcd's is handled.
 #[derive(Clone, Copy)]
-pub(super) enum Meaning {
+pub(super) enum Handling {
     /// `quorate serve` has the flag, and it takes a value.
-    Ours,
+    Supported,
     /// Like `Supported`, but zero means the default.
-    OursUnlessZero,
+    SupportedUnlessZero,
     /// `quorate serve` has the flag as a switch: `true` sets it.
     Switch,
     /// Like `Switch`, but on unless it is set to `false`.
     DefaultSwitch,
     /// The flag has no effect. Holds the values that need no warning, and the reason.
-    Idle(&'static [&'static str], &'static str),
+    Ignored(&'static [&'static str], &'static str),
     /// Like `Ignored`, for a switch.
-    IdleSwitch(&'static str, &'static str),
+    IgnoredSwitch(&'static str, &'static str),
     /// The flag is refused. Holds the values that are accepted anyway, and the reason.
     Refused(&'static [&'static str], &'static str),
     /// The flag has no effect, and its value is optional. Holds the reason.
@@ -25,155 +25,159 @@ pub(super) enum Meaning {
     FeatureGates,
 }
 
-use Meaning::{
-    DefaultSwitch, FeatureGates, Idle, IdleSwitch, Obsolete, Ours, OursUnlessZero, Refused, Switch,
+use Handling::{
+    DefaultSwitch, FeatureGates, Ignored, IgnoredSwitch, Obsolete, Refused, Supported,
+    SupportedUnlessZero, Switch,
 };
 
-const NO_BBOLT: &str = "the store has files of its own, which it keeps in order by itself";
+const NO_BBOLT: &str = "the store does not use bbolt, and maintains its own files";
 const NO_DISCOVERY: &str = "there is no discovery service: name the members in --initial-cluster";
 const NO_V2: &str = "there is no v2 store";
 const NO_EXPERIMENTS: &str = "there are no experimental features";
-const COMPARED: &str = "members compare their data every --compact-hash-check-time";
-const TIMES: &str = "connections have etcd's usual times";
+const HASH_CHECK_INSTEAD: &str = "members compare their data every --compact-hash-check-time";
+const FIXED_TIMEOUTS: &str = "connections use etcd's default timeouts";
 const NO_TRACING: &str = "requests are not traced";
-const LOGS: &str = "events go to standard error, a line each";
+const LOGS_TO_STDERR: &str = "events go to standard error, a line each";
 
-pub(super) const FLAGS: &[(&str, Meaning)] = &[
-    ("name", Ours),
-    ("data-dir", Ours),
-    ("wal-dir", Idle(&[], "the log lies in --data-dir")),
-    ("snapshot-count", OursUnlessZero),
-    ("heartbeat-interval", Ours),
-    ("election-timeout", Ours),
-    ("initial-election-tick-advance", IdleSwitch("true", "elections have their usual time")),
-    ("listen-peer-urls", Ours),
-    ("listen-client-urls", Ours),
-    ("listen-client-http-urls", Ours),
-    ("max-snapshots", Idle(&[], "two are kept")),
-    ("max-wals", Idle(&[], "the log keeps what it needs")),
-    ("memory-mlock", IdleSwitch("false", "memory is not locked")),
-    ("quota-backend-bytes", Ours),
-    ("backend-bbolt-freelist-type", Idle(&["map"], NO_BBOLT)),
-    ("backend-batch-interval", Idle(&["0", "0s"], NO_BBOLT)),
-    ("backend-batch-limit", Idle(&["0"], NO_BBOLT)),
-    ("max-txn-ops", Ours),
-    ("max-request-bytes", Ours),
-    ("max-concurrent-streams", OursUnlessZero),
+pub(super) const FLAGS: &[(&str, Handling)] = &[
+    ("name", Supported),
+    ("data-dir", Supported),
+    ("wal-dir", Ignored(&[], "the log lies in --data-dir")),
+    ("snapshot-count", SupportedUnlessZero),
+    ("heartbeat-interval", Supported),
+    ("election-timeout", Supported),
+    (
+        "initial-election-tick-advance",
+        IgnoredSwitch("true", "the first election is never advanced"),
+    ),
+    ("listen-peer-urls", Supported),
+    ("listen-client-urls", Supported),
+    ("listen-client-http-urls", Supported),
+    ("max-snapshots", Ignored(&[], "two are kept")),
+    ("max-wals", Ignored(&[], "the log keeps what it needs")),
+    ("memory-mlock", IgnoredSwitch("false", "memory is not locked")),
+    ("quota-backend-bytes", Supported),
+    ("backend-bbolt-freelist-type", Ignored(&["map"], NO_BBOLT)),
+    ("backend-batch-interval", Ignored(&["0", "0s"], NO_BBOLT)),
+    ("backend-batch-limit", Ignored(&["0"], NO_BBOLT)),
+    ("max-txn-ops", Supported),
+    ("max-request-bytes", Supported),
+    ("max-concurrent-streams", SupportedUnlessZero),
     (
         "grpc-keepalive-min-time",
-        Idle(&["5s", "5000000000ns"], "clients may ping as often as they like"),
+        Ignored(&["5s", "5000000000ns"], "clients may ping as often as they like"),
     ),
-    ("grpc-keepalive-interval", OursUnlessZero),
-    ("grpc-keepalive-timeout", OursUnlessZero),
+    ("grpc-keepalive-interval", SupportedUnlessZero),
+    ("grpc-keepalive-timeout", SupportedUnlessZero),
     ("socket-reuse-port", Switch),
-    ("socket-reuse-address", IdleSwitch("true", "addresses can be used again at once")),
+    ("socket-reuse-address", IgnoredSwitch("true", "addresses can be used again at once")),
     ("enable-grpc-gateway", DefaultSwitch),
-    ("raft-read-timeout", Idle(&["5s", "5000000000"], TIMES)),
-    ("raft-write-timeout", Idle(&["5s", "5000000000"], TIMES)),
+    ("raft-read-timeout", Ignored(&["5s", "5000000000"], FIXED_TIMEOUTS)),
+    ("raft-write-timeout", Ignored(&["5s", "5000000000"], FIXED_TIMEOUTS)),
     ("feature-gates", FeatureGates),
-    ("initial-advertise-peer-urls", Ours),
-    ("initial-cluster", Ours),
-    ("initial-cluster-state", Ours),
-    ("initial-cluster-token", Ours),
-    ("advertise-client-urls", Ours),
+    ("initial-advertise-peer-urls", Supported),
+    ("initial-cluster", Supported),
+    ("initial-cluster-state", Supported),
+    ("initial-cluster-token", Supported),
+    ("advertise-client-urls", Supported),
     ("discovery", Refused(&[], NO_DISCOVERY)),
     ("discovery-token", Refused(&[], NO_DISCOVERY)),
     ("discovery-endpoints", Refused(&[], NO_DISCOVERY)),
     ("discovery-srv", Refused(&[], NO_DISCOVERY)),
-    ("discovery-srv-name", Idle(&[], NO_DISCOVERY)),
-    ("discovery-dial-timeout", Idle(&["2s"], NO_DISCOVERY)),
-    ("discovery-request-timeout", Idle(&["5s"], NO_DISCOVERY)),
-    ("discovery-keepalive-time", Idle(&["2s"], NO_DISCOVERY)),
-    ("discovery-keepalive-timeout", Idle(&["6s"], NO_DISCOVERY)),
-    ("discovery-insecure-transport", IdleSwitch("true", NO_DISCOVERY)),
-    ("discovery-insecure-skip-tls-verify", IdleSwitch("false", NO_DISCOVERY)),
-    ("discovery-cert", Idle(&[], NO_DISCOVERY)),
-    ("discovery-key", Idle(&[], NO_DISCOVERY)),
-    ("discovery-cacert", Idle(&[], NO_DISCOVERY)),
-    ("discovery-user", Idle(&[], NO_DISCOVERY)),
-    ("discovery-password", Idle(&[], NO_DISCOVERY)),
-    ("discovery-fallback", Idle(&["exit", "proxy"], NO_DISCOVERY)),
-    ("discovery-proxy", Idle(&[], NO_DISCOVERY)),
+    ("discovery-srv-name", Ignored(&[], NO_DISCOVERY)),
+    ("discovery-dial-timeout", Ignored(&["2s"], NO_DISCOVERY)),
+    ("discovery-request-timeout", Ignored(&["5s"], NO_DISCOVERY)),
+    ("discovery-keepalive-time", Ignored(&["2s"], NO_DISCOVERY)),
+    ("discovery-keepalive-timeout", Ignored(&["6s"], NO_DISCOVERY)),
+    ("discovery-insecure-transport", IgnoredSwitch("true", NO_DISCOVERY)),
+    ("discovery-insecure-skip-tls-verify", IgnoredSwitch("false", NO_DISCOVERY)),
+    ("discovery-cert", Ignored(&[], NO_DISCOVERY)),
+    ("discovery-key", Ignored(&[], NO_DISCOVERY)),
+    ("discovery-cacert", Ignored(&[], NO_DISCOVERY)),
+    ("discovery-user", Ignored(&[], NO_DISCOVERY)),
+    ("discovery-password", Ignored(&[], NO_DISCOVERY)),
+    ("discovery-fallback", Ignored(&["exit", "proxy"], NO_DISCOVERY)),
+    ("discovery-proxy", Ignored(&[], NO_DISCOVERY)),
     ("strict-reconfig-check", DefaultSwitch),
-    ("pre-vote", IdleSwitch("true", "members always ask before they stand for election")),
-    ("auto-compaction-retention", OursUnlessZero),
-    ("auto-compaction-mode", Ours),
-    ("v2-deprecation", Idle(&["not-yet", "write-only", "gone"], NO_V2)),
-    ("cert-file", Ours),
-    ("key-file", Ours),
+    ("pre-vote", IgnoredSwitch("true", "pre-vote is always on")),
+    ("auto-compaction-retention", SupportedUnlessZero),
+    ("auto-compaction-mode", Supported),
+    ("v2-deprecation", Ignored(&["not-yet", "write-only", "gone"], NO_V2)),
+    ("cert-file", Supported),
+    ("key-file", Supported),
     ("client-cert-auth", Switch),
-    ("client-cert-file", Idle(&[], "no server calls itself as a client")),
-    ("client-key-file", Idle(&[], "no server calls itself as a client")),
-    ("client-crl-file", Ours),
-    ("client-cert-allowed-hostname", Ours),
-    ("trusted-ca-file", Ours),
+    ("client-cert-file", Ignored(&[], "no server calls itself as a client")),
+    ("client-key-file", Ignored(&[], "no server calls itself as a client")),
+    ("client-crl-file", Supported),
+    ("client-cert-allowed-hostname", Supported),
+    ("trusted-ca-file", Supported),
     ("auto-tls", Switch),
-    ("peer-cert-file", Ours),
-    ("peer-key-file", Ours),
+    ("peer-cert-file", Supported),
+    ("peer-key-file", Supported),
     ("peer-client-cert-auth", Switch),
-    ("peer-client-cert-file", Ours),
-    ("peer-client-key-file", Ours),
-    ("peer-trusted-ca-file", Ours),
-    ("peer-cert-allowed-cn", Ours),
-    ("peer-cert-allowed-hostname", Ours),
+    ("peer-client-cert-file", Supported),
+    ("peer-client-key-file", Supported),
+    ("peer-trusted-ca-file", Supported),
+    ("peer-cert-allowed-cn", Supported),
+    ("peer-cert-allowed-hostname", Supported),
     ("peer-auto-tls", Switch),
-    ("self-signed-cert-validity", Idle(&["1"], "a certificate is made at each start")),
-    ("peer-crl-file", Ours),
-    ("cipher-suites", Ours),
-    ("cors", Ours),
-    ("host-whitelist", Ours),
-    ("tls-min-version", Ours),
-    ("tls-max-version", Ours),
-    ("auth-token", Ours),
-    ("bcrypt-cost", Ours),
-    ("auth-token-ttl", OursUnlessZero),
-    ("enable-pprof", IdleSwitch("false", "there are no profiles")),
-    ("metrics", Idle(&["basic"], "there are the basic ones")),
-    ("listen-metrics-urls", Ours),
-    ("logger", Idle(&["zap"], LOGS)),
-    ("log-outputs", Idle(&["default", "stderr"], LOGS)),
-    ("log-level", Ours),
-    ("log-format", Ours),
-    ("enable-log-rotation", IdleSwitch("false", LOGS)),
-    ("log-rotation-config-json", Idle(&[], LOGS)),
-    ("warning-unary-request-duration", Idle(&["300ms"], "slow requests are not logged")),
-    ("warning-apply-duration", Idle(&["100ms"], "slow requests are not logged")),
-    ("enable-distributed-tracing", IdleSwitch("false", NO_TRACING)),
-    ("distributed-tracing-address", Idle(&["localhost:4317"], NO_TRACING)),
-    ("distributed-tracing-service-name", Idle(&["etcd"], NO_TRACING)),
-    ("distributed-tracing-instance-id", Idle(&[], NO_TRACING)),
-    ("distributed-tracing-sampling-rate", Idle(&["0"], NO_TRACING)),
-    ("corrupt-check-time", Idle(&["0s", "0", "0ns"], COMPARED)),
-    ("compact-hash-check-time", OursUnlessZero),
-    ("compaction-batch-limit", Idle(&["1000"], NO_BBOLT)),
-    ("compaction-sleep-interval", Idle(&["10ms"], NO_BBOLT)),
+    ("self-signed-cert-validity", Ignored(&["1"], "a certificate is made at each start")),
+    ("peer-crl-file", Supported),
+    ("cipher-suites", Supported),
+    ("cors", Supported),
+    ("host-whitelist", Supported),
+    ("tls-min-version", Supported),
+    ("tls-max-version", Supported),
+    ("auth-token", Supported),
+    ("bcrypt-cost", Supported),
+    ("auth-token-ttl", SupportedUnlessZero),
+    ("enable-pprof", IgnoredSwitch("false", "there are no profiles")),
+    ("metrics", Ignored(&["basic"], "only the basic metrics exist")),
+    ("listen-metrics-urls", Supported),
+    ("logger", Ignored(&["zap"], LOGS_TO_STDERR)),
+    ("log-outputs", Ignored(&["default", "stderr"], LOGS_TO_STDERR)),
+    ("log-level", Supported),
+    ("log-format", Supported),
+    ("enable-log-rotation", IgnoredSwitch("false", LOGS_TO_STDERR)),
+    ("log-rotation-config-json", Ignored(&[], LOGS_TO_STDERR)),
+    ("warning-unary-request-duration", Ignored(&["300ms"], "slow requests are not logged")),
+    ("warning-apply-duration", Ignored(&["100ms"], "slow requests are not logged")),
+    ("enable-distributed-tracing", IgnoredSwitch("false", NO_TRACING)),
+    ("distributed-tracing-address", Ignored(&["localhost:4317"], NO_TRACING)),
+    ("distributed-tracing-service-name", Ignored(&["etcd"], NO_TRACING)),
+    ("distributed-tracing-instance-id", Ignored(&[], NO_TRACING)),
+    ("distributed-tracing-sampling-rate", Ignored(&["0"], NO_TRACING)),
+    ("corrupt-check-time", Ignored(&["0s", "0", "0ns"], HASH_CHECK_INSTEAD)),
+    ("compact-hash-check-time", SupportedUnlessZero),
+    ("compaction-batch-limit", Ignored(&["1000"], NO_BBOLT)),
+    ("compaction-sleep-interval", Ignored(&["10ms"], NO_BBOLT)),
     ("peer-skip-client-san-verification", Switch),
-    ("watch-progress-notify-interval", OursUnlessZero),
-    ("bootstrap-defrag-threshold-megabytes", Idle(&["0"], NO_BBOLT)),
-    ("max-learners", Ours),
-    ("downgrade-check-time", Idle(&["5s"], "clusters do not go back to an older version")),
-    ("snapshot-catchup-entries", Ours),
+    ("watch-progress-notify-interval", SupportedUnlessZero),
+    ("bootstrap-defrag-threshold-megabytes", Ignored(&["0"], NO_BBOLT)),
+    ("max-learners", Supported),
+    ("downgrade-check-time", Ignored(&["5s"], "clusters do not go back to an older version")),
+    ("snapshot-catchup-entries", Supported),
     ("force-new-cluster", Switch),
     ("unsafe-no-fsync", Switch),
     // Flags that only quorate has.
-    ("list-memory-bytes", Ours),
-    ("max-answer-bytes", Ours),
-    ("max-client-connections", Ours),
-    ("client-cert-allowed-cn", Ours),
+    ("list-memory-bytes", Supported),
+    ("max-answer-bytes", Supported),
+    ("max-client-connections", Supported),
+    ("client-cert-allowed-cn", Supported),
     ("set-member-local-addr", Switch),
     // Flags of etcd 3.4 to 3.6.
-    ("debug", IdleSwitch("false", "--log-level says what is logged")),
-    ("log-package-levels", Idle(&[], "--log-level says what is logged")),
-    ("log-output", Idle(&["default", "stderr"], LOGS)),
-    ("enable-v2", IdleSwitch("false", NO_V2)),
+    ("debug", IgnoredSwitch("false", "--log-level says what is logged")),
+    ("log-package-levels", Ignored(&[], "--log-level says what is logged")),
+    ("log-output", Ignored(&["default", "stderr"], LOGS_TO_STDERR)),
+    ("enable-v2", IgnoredSwitch("false", NO_V2)),
     ("proxy", Refused(&["off", "false"], "there is no proxy; give clients the members' URLs")),
-    ("proxy-failure-wait", Idle(&["5000"], NO_V2)),
-    ("proxy-refresh-interval", Idle(&["30000"], NO_V2)),
-    ("proxy-dial-timeout", Idle(&["1000"], NO_V2)),
-    ("proxy-write-timeout", Idle(&["5000"], NO_V2)),
-    ("proxy-read-timeout", Idle(&["0"], NO_V2)),
-    ("experimental-initial-corrupt-check", Obsolete(COMPARED)),
-    ("experimental-compact-hash-check-enabled", Obsolete(COMPARED)),
+    ("proxy-failure-wait", Ignored(&["5000"], NO_V2)),
+    ("proxy-refresh-interval", Ignored(&["30000"], NO_V2)),
+    ("proxy-dial-timeout", Ignored(&["1000"], NO_V2)),
+    ("proxy-write-timeout", Ignored(&["5000"], NO_V2)),
+    ("proxy-read-timeout", Ignored(&["0"], NO_V2)),
+    ("experimental-initial-corrupt-check", Obsolete(HASH_CHECK_INSTEAD)),
+    ("experimental-compact-hash-check-enabled", Obsolete(HASH_CHECK_INSTEAD)),
 ];
 
 /// Flags that etcd itself accepts and ignores.
@@ -203,24 +207,24 @@ pub(super) fn closest(name: &str) -> Option<&'static str> {
 /// Why a feature gate has no effect.
 pub(super) fn of_feature_gate(gate: &str) -> &'static str {
     match gate {
-        "InitialCorruptCheck" | "CompactHashCheck" => COMPARED,
+        "InitialCorruptCheck" | "CompactHashCheck" => HASH_CHECK_INSTEAD,
         _ => NO_EXPERIMENTS,
     }
 }
 
-impl Meaning {
-    pub(super) fn of(name: &str) -> Option<Meaning> {
-        let known = FLAGS.iter().find(|(known, _)| *known == name).map(|(_, meaning)| *meaning);
+impl Handling {
+    pub(super) fn of(name: &str) -> Option<Handling> {
+        let known = FLAGS.iter().find(|(known, _)| *known == name).map(|(_, handling)| *handling);
         let ignored = IGNORED_BY_ETCD.contains(&name).then_some(Obsolete("etcd ignores it too"));
         let experimental = || {
             // Some experimental flags have become regular ones, without this prefix.
             let rest = name.strip_prefix("experimental-")?;
-            Some(Meaning::of(rest).unwrap_or(Obsolete(NO_EXPERIMENTS)))
+            Some(Handling::of(rest).unwrap_or(Obsolete(NO_EXPERIMENTS)))
         };
         known.or(ignored).or_else(experimental)
     }
 
     pub(super) fn is_switch(self) -> bool {
-        matches!(self, Switch | DefaultSwitch | IdleSwitch(..))
+        matches!(self, Switch | DefaultSwitch | IgnoredSwitch(..))
     }
 }

@@ -20,8 +20,8 @@ fn read_file(text: &str) -> Result<ServeCommand, Error> {
     read(["--config-file".into(), file.path().into()], [])
 }
 
-fn words(asked: &ServeCommand) -> Vec<&str> {
-    asked.words.iter().map(|word| word.to_str().expect("text")).collect()
+fn words(serve: &ServeCommand) -> Vec<&str> {
+    serve.words.iter().map(|word| word.to_str().expect("text")).collect()
 }
 
 fn command(text: &str) -> Vec<OsString> {
@@ -31,7 +31,7 @@ fn command(text: &str) -> Vec<OsString> {
 /// As kubeadm starts its etcd.
 #[test]
 fn the_flags_that_kubeadm_passes_to_etcd_are_understood() {
-    let asked = read(
+    let serve = read(
         command(
             "--advertise-client-urls=https://10.0.0.1:2379 --client-cert-auth=true \
              --experimental-initial-corrupt-check=true \
@@ -40,9 +40,9 @@ fn the_flags_that_kubeadm_passes_to_etcd_are_understood() {
         ),
         [("ETCD_NAME".to_owned(), "m2".into()), ("ETCD_ELECTION_TIMEOUT".into(), "500".into())],
     );
-    let asked = asked.expect("all of it is known");
+    let serve = serve.expect("all of it is known");
     assert_eq!(
-        words(&asked),
+        words(&serve),
         [
             "--format",
             "json",
@@ -55,7 +55,7 @@ fn the_flags_that_kubeadm_passes_to_etcd_are_understood() {
             "--trusted-ca-file=/ca.crt",
         ]
     );
-    assert_eq!(asked.warnings.len(), 1, "{:?}", asked.warnings);
+    assert_eq!(serve.warnings.len(), 1, "{:?}", serve.warnings);
 }
 
 #[test]
@@ -79,13 +79,13 @@ fn no_flag_swallows_the_next() {
     for name in flags.chain(["config-file", "experimental-anything", "force"]) {
         for next in ["--peer-auto-tls", "-peer-auto-tls"] {
             match read(command(&format!("--{name} {next}")), []) {
-                Ok(asked) => assert!(words(&asked).contains(&"--peer-auto-tls"), "{name}"),
+                Ok(serve) => assert!(words(&serve).contains(&"--peer-auto-tls"), "{name}"),
                 Err(error) => assert_eq!(error.what, format!("--{name} needs a value")),
             }
         }
     }
-    let asked = read(command("--experimental-anything 5s --quota-backend-bytes -1"), []);
-    assert_eq!(words(&asked.expect("both have a value")), ["--quota-backend-bytes=-1"]);
+    let serve = read(command("--experimental-anything 5s --quota-backend-bytes -1"), []);
+    assert_eq!(words(&serve.expect("both have a value")), ["--quota-backend-bytes=-1"]);
 }
 
 #[test]
@@ -96,8 +96,8 @@ fn the_table_and_the_grammar_have_the_same_flags() {
     let in_grammar: BTreeMap<&str, bool> = flags
         .filter_map(|flag| Some((flag.get_long()?, flag.get_action().takes_values())))
         .collect();
-    let in_table = table::FLAGS.iter().filter_map(|(name, meaning)| match meaning {
-        Ours | OursUnlessZero | DefaultSwitch => Some((*name, true)),
+    let in_table = table::FLAGS.iter().filter_map(|(name, handling)| match handling {
+        Supported | SupportedUnlessZero | DefaultSwitch => Some((*name, true)),
         Switch => Some((*name, false)),
         _ => None,
     });
@@ -110,8 +110,8 @@ fn under_etcds_name_a_repeated_list_of_urls_replaces_the_first() {
     for (program, expected) in
         [("etcd", "https://b:2"), ("quorate serve", "http://a:1,https://b:2")]
     {
-        let asked = read_all(command(&format!("{program} {urls}")), []).expect(program);
-        assert_eq!(words(&asked)[2..], [format!("--listen-client-urls={expected}")]);
+        let serve = read_all(command(&format!("{program} {urls}")), []).expect(program);
+        assert_eq!(words(&serve)[2..], [format!("--listen-client-urls={expected}")]);
     }
 }
 
@@ -119,11 +119,11 @@ fn under_etcds_name_a_repeated_list_of_urls_replaces_the_first() {
 fn lists_of_options_keep_what_has_an_effect_and_warn_of_the_rest() {
     let flags = "--feature-gates=SetMemberLocalAddr=true,InitialCorruptCheck=true,LeaseCheckpoint=false \
                  --auth-token=jwt,sign-method=HS256,issuer=us,priv-key=k --log-level=WARN";
-    let asked = read(command(flags), []).expect("etcd takes them");
+    let serve = read(command(flags), []).expect("etcd takes them");
     let expected =
         "--auth-token=jwt,sign-method=HS256,priv-key=k --set-member-local-addr --log-level=warn";
-    assert_eq!(words(&asked).join(" "), expected);
-    let [token, gate] = &asked.warnings[..] else { panic!("two: {:?}", asked.warnings) };
+    assert_eq!(words(&serve).join(" "), expected);
+    let [token, gate] = &serve.warnings[..] else { panic!("two: {:?}", serve.warnings) };
     assert!(
         token.contains("'issuer=us'") && gate.contains("InitialCorruptCheck"),
         "{token} {gate}"
@@ -153,12 +153,12 @@ peer-transport-security:
   allowed-cn: [c]
   skip-client-san-verification: true
 ";
-    let asked = read_file(text).expect("etcd takes it");
+    let serve = read_file(text).expect("etcd takes it");
     let expected = "--cipher-suites=A,B --client-cert-allowed-cn=a,b --client-cert-auth \
                     --grpc-keepalive-interval=7200000000000ns --name=one --peer-cert-allowed-cn=c \
                     --peer-client-cert-auth --peer-skip-client-san-verification \
                     --quota-backend-bytes=8589934592 --socket-reuse-port";
-    assert_eq!((words(&asked).join(" "), asked.warnings), (expected.to_owned(), Vec::new()));
+    assert_eq!((words(&serve).join(" "), serve.warnings), (expected.to_owned(), Vec::new()));
     assert_eq!(read_file("# nothing\n").expect("etcd takes it"), ServeCommand::default());
     for wrong in ["- a", "name: {a: b}", "peer-transport-security: on", "allowed-cn: ['a,b']"] {
         read_file(wrong).expect_err(wrong);
@@ -168,19 +168,19 @@ peer-transport-security:
 #[test]
 fn a_misspelt_setting_is_answered_with_the_right_one() {
     let environment = |name: &str| [(name.to_owned(), OsString::from("50"))];
-    let asked = read([], environment("ETCD_HEARTBEAT_INTERVALL")).expect("it is a warning");
-    let [warning] = &asked.warnings[..] else { panic!("one warning: {:?}", asked.warnings) };
+    let serve = read([], environment("ETCD_HEARTBEAT_INTERVALL")).expect("it is a warning");
+    let [warning] = &serve.warnings[..] else { panic!("one warning: {:?}", serve.warnings) };
     assert!(warning.ends_with("did you mean ETCD_HEARTBEAT_INTERVAL?"), "{warning}");
-    let asked = read([], environment("ETCDCTL_API")).expect("it is of another program");
-    assert_eq!(asked, ServeCommand::default());
+    let serve = read([], environment("ETCDCTL_API")).expect("it is of another program");
+    assert_eq!(serve, ServeCommand::default());
 
     for (text, ending) in [
         ("heartbeat-intervall: 50", "'heartbeat-intervall'; did you mean 'heartbeat-interval'?"),
         ("peer-transport-security: {cert-fle: a}", "'cert-fle'; did you mean 'cert-file'?"),
         ("no-such-thing: {at: all}", "there is no setting 'no-such-thing'"),
     ] {
-        let asked = read_file(text).expect("it is a warning, since etcd starts with it");
-        assert!(matches!(&asked.warnings[..], [it] if it.ends_with(ending)), "{asked:?}");
+        let serve = read_file(text).expect("it is a warning, since etcd starts with it");
+        assert!(matches!(&serve.warnings[..], [it] if it.ends_with(ending)), "{serve:?}");
     }
     let error = config_file::read(Path::new("/no/such/file.yaml")).expect_err("it is missing");
     assert_eq!(error.what, "there is no file /no/such/file.yaml");
@@ -193,23 +193,23 @@ fn a_config_file_replaces_all_flags_as_in_etcd() {
                 peer-transport-security: {auto-tls: true}\nwatch-progress-notify-interval: 5000000000\ncors: null\n";
     fs::write(&file, text).expect("it is written");
     let path = file.path().display().to_string();
-    let asked = read_all(
+    let serve = read_all(
         vec!["/usr/bin/etcd".into(), "--name=y".into(), "--config-file".into(), path.into()],
         [],
     )
     .expect("it is understood");
     let expected = "quorate serve --cert-file=c.pem --client-cert-auth --name=x --peer-auto-tls \
                     --watch-progress-notify-interval=5000000000ns";
-    assert_eq!(words(&asked).join(" "), expected);
-    assert_eq!(asked.warnings.len(), 1, "{:?}", asked.warnings);
+    assert_eq!(words(&serve).join(" "), expected);
+    assert_eq!(serve.warnings.len(), 1, "{:?}", serve.warnings);
 }
 
 #[test]
 fn the_path_of_a_file_need_not_be_text() {
     for line in [&[&b"--data-dir=\xff"[..]][..], &[b"--data-dir", b"\xff"]] {
         let line = line.iter().map(|word| OsStr::from_bytes(word).to_owned());
-        let asked = read(line.chain(["--name=a".into()]), []).expect("it is taken");
-        assert_eq!(asked.words, [OsStr::from_bytes(b"--data-dir=\xff"), "--name=a".as_ref()]);
+        let serve = read(line.chain(["--name=a".into()]), []).expect("it is taken");
+        assert_eq!(serve.words, [OsStr::from_bytes(b"--data-dir=\xff"), "--name=a".as_ref()]);
     }
 }
 

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use quorate_models::Outcome;
-use quorate_sim::campaign::{Ended, Report};
+use quorate_sim::campaign::{Ended, Report, Shortcoming};
 use quorate_sim::cluster::FailureKind;
 
 /// The outcome of a command.
@@ -38,9 +38,16 @@ impl Exit {
         let failed = kinds.fold(Exit::Well, Exit::and);
         // The requested seeds or marks are incomplete, so the campaign has no verdict yet.
         let unfinished = matches!(report.ended, Ended::Stopped | Ended::InPart);
-        let open = unfinished || !report.shortcomings().is_empty();
+        let open = unfinished || !shortcomings(report).is_empty();
         failed.and(if open { Exit::Undecided } else { Exit::Well })
     }
+}
+
+/// The ways in which a campaign tested too little. With fewer seeds than shards, a shard may be
+/// complete without any run; the other shards have the seeds, so nothing is missing.
+pub(crate) fn shortcomings(report: &Report) -> Vec<Shortcoming> {
+    let is_empty_shard = report.ended == Ended::Complete && report.total().seeds == 0;
+    if is_empty_shard { Vec::new() } else { report.shortcomings() }
 }
 
 impl From<FailureKind> for Exit {

@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use quorate_sim::campaign::{Ended, Finding, Report, ScenarioReport, Shard, Tally};
 
+use crate::exit::shortcomings;
 use crate::output::{Output, Paint};
 use crate::units::{RoundedNanos, count, plural};
 
@@ -177,7 +178,7 @@ fn per(number: u128, nanos: u128) -> u64 {
 }
 
 fn verdict(text: &mut String, report: &Report, total: &Tally, paint: Paint) {
-    let shortcomings = report.shortcomings();
+    let shortcomings = shortcomings(report);
     text.push('\n');
     for shortcoming in &shortcomings {
         let _ = writeln!(text, "{} {shortcoming}", paint.yellow("tested too little:"));
@@ -201,6 +202,9 @@ fn verdict(text: &mut String, report: &Report, total: &Tally, paint: Paint) {
         (runs, _) => plural(runs, "failure"),
     };
     let _ = match report.failures.len() {
+        0 if total.seeds == 0 && report.ended == Ended::Complete => {
+            writeln!(text, "nothing to run: shard {} has none of the seeds", report.shard)
+        }
         0 if total.seeds == 0 => writeln!(text, "nothing was run{ended}"),
         0 => writeln!(
             text,

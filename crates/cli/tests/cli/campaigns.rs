@@ -60,6 +60,8 @@ fn failures_are_reported_while_a_campaign_runs_and_it_resumes_after_an_interrupt
     assert!(resumed.stderr.starts_with("going on with out/campaign.json after "), "{resumed:?}");
     assert!(resumed.stdout.contains("from seed 1 on, until the time was over\n"), "{resumed:?}");
     assert!(runs(&read(&workdir.path("out/campaign.json"))) > before);
+    let again = workdir.run(&["sim", "--resume"]).expect_code(1);
+    assert!(again.stderr.starts_with("out/campaign.json has used up its time"), "{again:?}");
 }
 
 #[test]
@@ -140,6 +142,22 @@ fn merged_shards_report_the_same_as_the_whole_campaign() {
     let twice =
         "one/campaign.json: its runs of smoke, storm are not counted, since one/campaign.json";
     assert!(some.stderr.contains(twice), "{some:?}");
+}
+
+#[test]
+fn a_shard_without_seeds_succeeds_and_can_be_merged() {
+    let workdir = storm();
+    let run = |shard, out| {
+        let args = ["sim", "smoke", "--from", "1", "--seeds", "1", "--shard", shard, "--out", out];
+        workdir.run(&args).expect_code(0).stdout
+    };
+    run("1/2", "all/one");
+    let empty = run("2/2", "all/two");
+    assert!(empty.contains("shard 2/2 has none of the seeds"), "{empty}");
+    workdir.run(&["sim", "--merge", "all/one", "all/two"]).expect_code(0);
+    workdir.run(&["sim", "--merge", "all/two"]).expect_code(3);
+    let parent = workdir.run(&["sim", "--merge", "all"]).expect_code(2);
+    assert!(parent.stderr.contains("DIR/*"), "{parent:?}");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use crate::output::{Output, Paint};
 use crate::place::Place;
 
 pub(super) fn run(place: &Place, output: &Output) -> Result<Exit, Error> {
-    let (segments, suspend) =
+    let (segments, aside) =
         inspect::segments(place.disk(), &place.wal).map_err(|error| to_error(&error))?;
     let mut chain = None;
     for segment in &segments {
@@ -27,7 +27,7 @@ pub(super) fn run(place: &Place, output: &Output) -> Result<Exit, Error> {
             return Ok(Exit::Well);
         }
     }
-    for file in suspend {
+    for file in aside {
         if output.is_json() {
             output.json(&SetAsideLine { set_aside: file.as_str() });
         } else {

@@ -1,5 +1,5 @@
-//! The format as others see it: what is written is read again, and what cannot be is refused
-//! with the line, what is wrong and what to do.
+//! Tests the history format: the reader accepts what the writer writes, and refuses invalid input
+//! with the line, the problem and a remedy.
 
 use proptest::collection::vec;
 use proptest::option;
@@ -221,7 +221,7 @@ fn op(model: Model) -> BoxedStrategy<Op> {
     }
 }
 
-/// Answers any operation, from a pool of parts: what they say does not matter here.
+/// A pool of parts from which to answer any operation. Their content does not matter here.
 #[derive(Clone, Debug)]
 struct Parts {
     value: Option<Value>,
@@ -348,7 +348,7 @@ impl Parts {
     }
 }
 
-/// A recorded history: whatever the clients do, in a form that can stand.
+/// Records an arbitrary well-formed history.
 fn history() -> impl Strategy<Value = History> {
     let model = prop::sample::select(&[Model::Register, Model::Kv, Model::Etcd]);
     model.prop_flat_map(|model| {
@@ -388,7 +388,7 @@ fn history() -> impl Strategy<Value = History> {
     })
 }
 
-/// Whether an answer has its header at most: then the thorough way looks whether its fields are misspelt.
+/// Whether an answer has at most a header. The general parser then looks for misspelt fields.
 fn says_nothing(line: &str) -> bool {
     let event: serde_json::Value = serde_json::from_str(line).expect("it is JSON");
     let header = ["revision", "member", "term"];
@@ -398,7 +398,7 @@ fn says_nothing(line: &str) -> bool {
 
 fn written(history: &History) -> String {
     let mut out = Vec::new();
-    history.write(&mut out).expect("memory takes all");
+    history.write(&mut out).expect("writing to a Vec cannot fail");
     String::from_utf8(out).expect("JSON is UTF-8")
 }
 
@@ -525,8 +525,8 @@ fn unreadable_input_is_refused_with_its_line_and_a_remedy() {
         r#"{"time":5,"client":0,"id":1,"type":"invoke","op":{"f":"read","key":"x"}}"#;
     let cases: &[(&[&str], &str)] = &[
         (&[""], "line 1: the input is empty"),
-        (&["garbage"], "line 1, column 1: this is no history"),
-        (&[r#"{"seed":1}"#], "line 1: this is no history"),
+        (&["garbage"], "line 1, column 1: this is not a history"),
+        (&[r#"{"seed":1}"#], "line 1: this is not a history"),
         (
             &[r#"{"format":"quorate-history","version":7,"model":"etcd"}"#],
             "line 1: history version 7 is not known, only version 1",
@@ -557,11 +557,11 @@ fn unreadable_input_is_refused_with_its_line_and_a_remedy() {
                 REGISTER,
                 r#"{"time":5,"client":0,"id":1,"type":"invoke","op":{"f":"get","key":"x"}}"#,
             ],
-            "line 2, column 59: the operation is none of model register: unknown variant `get`",
+            "line 2, column 59: the operation is invalid in model register: unknown variant `get`",
         ),
         (
             &[ETCD, r#"{"time":5,"client":0,"id":1,"type":"invoke","op":{"f":"range","key":5}}"#],
-            "the operation is none of model etcd: expected a string or",
+            "the operation is invalid in model etcd: expected a string or",
         ),
         (
             &[
@@ -593,7 +593,7 @@ fn unreadable_input_is_refused_with_its_line_and_a_remedy() {
         ),
         (
             &[REGISTER, READ, r#"{"time":6,"client":0,"id":1,"type":"watch","result":{}}"#],
-            "line 3: operation 1 is no watch",
+            "line 3: operation 1 is not a watch",
         ),
         (
             &[REGISTER, READ, r#"{"time":6,"client":0,"id":1,"type":"ok","result":{"value":[1]}}"#],

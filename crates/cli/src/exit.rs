@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use quorate_models::Outcome;
-use quorate_sim::campaign::{Ended, Report};
+use quorate_sim::campaign::{Ended, Report, Shortcoming};
 use quorate_sim::cluster::FailureKind;
 
 /// The outcome of a command.
@@ -16,30 +16,38 @@ pub(crate) enum Exit {
     Violation = 1,
     /// Bad usage, bad input, or an internal error.
     Bad = 2,
-    /// Not decided: a limit was reached, or somebody pressed ^C.
+    /// Undecided: a limit was reached, or the user pressed ^C.
     Undecided = 3,
     /// Nothing wrong was answered, but the cluster did not recover in time.
     Liveness = 4,
 }
 
 impl Exit {
-    /// Combines two outcomes. Bad input weighs most, since nothing is known about it; then come the
-    /// certain outcomes.
+    /// Returns the more severe outcome. An error ranks first, since it leaves the result unknown;
+    /// then come the violations.
     pub(crate) fn and(self, other: Self) -> Self {
-        const BY_WEIGHT: [Exit; 4] = [Exit::Bad, Exit::Violation, Exit::Liveness, Exit::Undecided];
+        const BY_SEVERITY: [Exit; 4] =
+            [Exit::Bad, Exit::Violation, Exit::Liveness, Exit::Undecided];
         let either = |exit: &Exit| self == *exit || other == *exit;
-        BY_WEIGHT.into_iter().find(either).unwrap_or(Exit::Well)
+        BY_SEVERITY.into_iter().find(either).unwrap_or(Exit::Well)
     }
 
     /// The outcome of a campaign.
     pub(crate) fn of_campaign(report: &Report) -> Self {
         let kinds = report.failures.iter().map(|finding| Exit::from(finding.kind));
         let failed = kinds.fold(Exit::Well, Exit::and);
-        // The user asked for a number of seeds, or for marks to be reached, and has no answer yet.
+        // The requested seeds or marks are incomplete, so the campaign has no verdict yet.
         let unfinished = matches!(report.ended, Ended::Stopped | Ended::InPart);
-        let open = unfinished || !report.shortcomings().is_empty();
+        let open = unfinished || !shortcomings(report).is_empty();
         failed.and(if open { Exit::Undecided } else { Exit::Well })
     }
+}
+
+/// The ways in which a campaign tested too little. With fewer seeds than shards, a shard may be
+/// complete without any run; the other shards have the seeds, so nothing is missing.
+pub(crate) fn shortcomings(report: &Report) -> Vec<Shortcoming> {
+    let is_empty_shard = report.ended == Ended::Complete && report.total().seeds == 0;
+    if is_empty_shard { Vec::new() } else { report.shortcomings() }
 }
 
 impl From<FailureKind> for Exit {

@@ -1,43 +1,31 @@
 //! The one binary, `quorate`: the command line over the simulator, the checker, the models and the
-//! server.
+//! server. It owns everything that they must not touch: files, the clock, the terminal, the exit
+//! code.
 //!
-//! It owns everything that they must not touch: files, the clock, the terminal, the exit code. Each
-//! command has a module; all of them print through [`output`].
+//! [`args`] lists the subcommands, and each has a module in [`commands`]. The other modules are
+//! shared, and import no command: [`output`], [`logging`] and [`progress`] print; [`error`],
+//! [`exit`] and [`interrupt`] end a command; [`units`] and [`history_args`] parse arguments;
+//! [`campaign`] serves `sim` and `run`; [`render`] serves `check` and `view`; [`build_info`]
+//! identifies the binary.
 
 mod args;
+mod build_info;
 mod campaign;
-mod certificate;
-mod check;
-mod convert;
-mod drawing;
+mod commands;
 mod error;
-mod etcd_client;
-mod etcd_flags;
-mod events;
 mod exit;
-mod generate;
 mod group;
-mod input;
+mod history_args;
 mod interrupt;
-mod model;
+mod logging;
 mod output;
 mod place;
-mod program;
 mod progress;
-mod record;
-mod replay;
-mod restore;
-mod run;
-mod serve;
-mod sim;
-mod store;
-mod trace;
-mod trail;
+mod render;
 mod units;
-mod view;
-mod wal;
 
-/// The allocators of musl and glibc cost a busy server, and the simulator, a tenth of their time or more.
+/// The allocators of musl and glibc cost a busy server, and the simulator, a tenth of their time or
+/// more.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -49,13 +37,19 @@ use std::process::ExitCode;
 use clap::{ColorChoice, CommandFactory, FromArgMatches, ValueEnum as _};
 
 use args::{Cli, Command, CompletionsArgs};
+use commands::record::etcd_client;
+use commands::serve::etcd_flags::{self, ServeCommand};
+use commands::{
+    check, convert, generate, model, record, replay, restore, run, serve, sim, store, trace,
+    verify, view, wal,
+};
 use error::Error;
-use etcd_flags::ServeCommand;
-use events::LogFormat;
 use exit::Exit;
+use logging::LogFormat;
 use output::{ColorWhen, Format, Output};
 
-/// `xtask pgo` builds a program for campaigns. Its server and models would be slow, and take long to link.
+/// `xtask pgo` builds a binary for campaigns only: the server and the models would be slow in it,
+/// and take long to link.
 const IS_FOR_CAMPAIGNS: bool = option_env!("QUORATE_FOR_CAMPAIGNS").is_some();
 
 fn main() -> ExitCode {
@@ -66,29 +60,30 @@ fn main() -> ExitCode {
         Output::new(Format::default(), ColorWhen::default()).data(version);
         return Exit::Well.into();
     }
-    let asked = etcd_flags::read_all(line.clone(), env::vars_os());
-    let log_format = match &asked {
-        Ok(asked) => LogFormat::named_in(&asked.words),
+    let translated = etcd_flags::read_all(line.clone(), env::vars_os());
+    let log_format = match &translated {
+        Ok(translated) => LogFormat::named_in(&translated.words),
         Err(_) => LogFormat::named_in(&line)
             .or_else(|| LogFormat::from_str(env::var_os("ETCD_LOG_FORMAT")?.to_str()?, false).ok()),
     };
     let log_format = log_format.unwrap_or(LogFormat::Console);
     let output = Output::new(Format::default(), ColorWhen::default()).with_log_format(log_format);
     if output.logs_json() {
-        events::log_panics_in_json();
+        logging::log_panics_in_json();
     }
-    let (cli, warnings) = match asked.and_then(|asked| parse(grammar, asked, &output)) {
-        Ok(parsed) => parsed,
-        Err(error) => {
-            output.error(&error);
-            return Exit::Bad.into();
-        }
-    };
+    let (cli, warnings) =
+        match translated.and_then(|translated| parse(grammar, translated, &output)) {
+            Ok(parsed) => parsed,
+            Err(error) => {
+                output.error(&error);
+                return Exit::Bad.into();
+            }
+        };
     let output = Output::new(cli.format(), cli.global.color).with_log_format(log_format);
     for warning in warnings {
         output.warning(warning);
     }
-    // A panic here is a bug of ours; it has an exit code of its own (`docs/formats.md`).
+    // A panic is an internal error, and gets that exit code (`docs/formats.md`).
     let outcome = panic::catch_unwind(AssertUnwindSafe(|| run(&cli.command, &output)));
     let exit = match outcome {
         Ok(Ok(exit)) => exit,
@@ -97,7 +92,7 @@ fn main() -> ExitCode {
             Exit::Bad
         }
         Err(_) => {
-            let what = "this is a bug in quorate: what it says stands above";
+            let what = "this is a bug in quorate: see the panic message above";
             output.error(&Error::with_remedy(what, "please report it with the command line"));
             Exit::Bad
         }
@@ -111,16 +106,16 @@ fn main() -> ExitCode {
     }
 }
 
-/// Parses the command line, and returns it with its warnings. clap itself prints the help and the mistakes,
-/// and ends the process, unless a mistake has to be logged as JSON.
+/// Parses the command line, and returns it with its warnings. clap prints help and usage errors
+/// itself and exits, unless an error has to be logged as JSON.
 fn parse(
     grammar: clap::Command,
-    asked: ServeCommand,
+    translated: ServeCommand,
     output: &Output,
 ) -> Result<(Cli, Vec<String>), Error> {
-    let matches = grammar.try_get_matches_from(asked.words);
+    let matches = grammar.try_get_matches_from(translated.words);
     match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
-        Ok(cli) => Ok((cli, asked.warnings)),
+        Ok(cli) => Ok((cli, translated.warnings)),
         Err(error) if error.use_stderr() && output.logs_json() => {
             let text = error.to_string();
             let (what, rest) = text.split_once("\n\n").unwrap_or((&text, "try '--help'"));
@@ -143,7 +138,7 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
         Command::Check(args) => check::run(args, output),
         Command::Record(args) => record::run(args, output),
         Command::View(args) => view::run(args, output),
-        Command::Verify(args) => certificate::run(args, output),
+        Command::Verify(args) => verify::run(args, output),
         Command::Convert(args) => convert::run(args, output),
         Command::Generate(args) => generate::run(args, output),
         Command::Model(args) => model::run(args, output),
@@ -169,7 +164,7 @@ fn completions(args: &CompletionsArgs, output: &Output) -> Exit {
     Exit::Well
 }
 
-/// Turns `quorate help sim` into `quorate sim --help`, as the line reads elsewhere.
+/// Turns `quorate help sim` into `quorate sim --help`.
 fn with_help_flag(mut line: Vec<OsString>) -> Vec<OsString> {
     if line.get(1).is_some_and(|word| word == "help") {
         line.remove(1);

@@ -1,13 +1,13 @@
 //! World time, local time and durations, as types that cannot be mixed up.
 //!
-//! Everything is an integer number of nanoseconds: a run must give the same result on every
-//! machine, so no floating point takes part. [`WorldTime`] is the simulator's own time and known to
-//! no process inside the world; [`LocalTime`] is what one node's clock shows, which is all that a
-//! process ever sees. Converting between them is the business of a clock, never of arithmetic.
+//! All are integer nanoseconds, since a run must give the same result on every machine.
+//! [`WorldTime`] is the simulator's own time, which no simulated process sees. [`LocalTime`] is the
+//! reading of one node's clock. Only a clock converts between them.
 
 use std::fmt;
 use std::ops::{Add, AddAssign, Mul};
 
+use quorate_history::units::{ExactNanos, TimeUnit};
 use serde::{Deserialize, Serialize};
 
 /// A length of time in nanoseconds.
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 pub struct Nanos(u64);
 
 impl Nanos {
-    /// No time at all.
+    /// The zero duration.
     pub const ZERO: Nanos = Nanos(0);
 
     /// A duration of `n` nanoseconds.
@@ -51,7 +51,7 @@ impl Nanos {
         self.0 / 1_000_000
     }
 
-    /// The sum, or the longest duration there is where it would not fit.
+    /// The sum, saturating at the longest duration.
     pub const fn saturating_add(self, other: Nanos) -> Nanos {
         Nanos(self.0.saturating_add(other.0))
     }
@@ -86,7 +86,7 @@ impl Mul<u64> for Nanos {
 
 impl fmt::Display for Nanos {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_human(f, self.0)
+        write!(f, "{}", ExactNanos(self.0))
     }
 }
 
@@ -120,7 +120,7 @@ impl SignedNanos {
 impl fmt::Display for SignedNanos {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(if self.0 < 0 { "-" } else { "+" })?;
-        write_human(f, self.0.unsigned_abs())
+        write!(f, "{}", ExactNanos(self.0.unsigned_abs()))
     }
 }
 
@@ -175,16 +175,10 @@ impl Add<Nanos> for WorldTime {
 }
 
 impl fmt::Display for WorldTime {
-    /// Seconds with as many decimals as are needed, at least three: `2.350 s`.
+    /// Exact seconds, with three, six or nine decimals: `2.350 s`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (seconds, nanos) = (self.0 / 1_000_000_000, self.0 % 1_000_000_000);
-        if nanos.is_multiple_of(1_000_000) {
-            write!(f, "{seconds}.{:03} s", nanos / 1_000_000)
-        } else if nanos.is_multiple_of(1_000) {
-            write!(f, "{seconds}.{:06} s", nanos / 1_000)
-        } else {
-            write!(f, "{seconds}.{nanos:09} s")
-        }
+        let decimals = TimeUnit::SECONDS.exact_decimals(self.0).max(1).next_multiple_of(3);
+        f.write_str(&TimeUnit::SECONDS.format(self.0, decimals))
     }
 }
 
@@ -235,25 +229,6 @@ impl Add<Nanos> for LocalTime {
     fn add(self, after: Nanos) -> LocalTime {
         LocalTime(self.0 + after.0)
     }
-}
-
-/// Writes a duration exactly, in the largest unit of which it is at least one.
-fn write_human(f: &mut fmt::Formatter<'_>, nanos: u64) -> fmt::Result {
-    const UNITS: [(u64, &str); 4] =
-        [(1_000_000_000, "s"), (1_000_000, "ms"), (1_000, "µs"), (1, "ns")];
-    for (unit, name) in UNITS {
-        if nanos < unit {
-            continue;
-        }
-        let (whole, rest) = (nanos / unit, nanos % unit);
-        if rest == 0 {
-            return write!(f, "{whole} {name}");
-        }
-        let width = unit.ilog10() as usize;
-        let decimals = format!("{rest:0width$}");
-        return write!(f, "{whole}.{} {name}", decimals.trim_end_matches('0'));
-    }
-    write!(f, "0 ns")
 }
 
 #[cfg(test)]

@@ -1,58 +1,58 @@
-//! What clients saw: the history format, its recorder, reader and writer, and the import of histories
-//! in others' formats.
+//! What clients saw: the history format, its recorder, reader and writer, and the import of
+//! histories in others' formats.
 //!
 //! The format (JSON Lines, version 1) is a contract: a header, then one event a line. This crate
-//! owns its shape and what makes a sequence of events a history. It never judges whether a store
-//! should have answered so: that is the checker's business, and this crate knows of no store.
+//! owns its shape, and the rules for a well-formed history. It knows no store, and leaves verdicts
+//! to the checker.
+//!
+//! `event` has [`History`], `models` the operations and results of each [`Model`], and
+//! `well_formed` the rules. Histories come from `recorder`, `reader` and `import`, and `writer`
+//! writes them. `consistency`, `workload` and `certificate` have the types that the checker and the
+//! verifier share. [`units`] parses and formats durations and sizes for all crates.
 
-mod answer;
-mod auth;
 mod certificate;
 mod consistency;
 mod data;
+mod deprecated;
 mod error;
-mod etcd;
 mod event;
-mod fields;
 mod ids;
 mod import;
-mod kv;
-mod order;
-mod quick;
+mod initial_values;
+mod models;
 mod reader;
 mod recorder;
-mod register;
-mod remarks;
-mod sequence;
 mod spelling;
-mod start;
-mod unread;
+pub mod units;
+mod well_formed;
 mod workload;
 mod writer;
 
-pub use answer::{
-    DeleteRangeResponse, EtcdResponse, EtcdResult, KeyValue, LeaseResponse, LockResponse,
-    PutResponse, RangeResponse, TxnResponse, WatchEvent, WatchEventKind, WatchResponse,
-};
-pub use auth::{Allows, AuthChange};
 pub use certificate::{Certificate, Effect};
 pub use consistency::{Consistency, Isolation, Precedence};
 pub use data::{Data, Value};
+#[expect(deprecated, reason = "released names stay available")]
+pub use deprecated::Place;
 pub use error::{Problem, ReadError};
-pub use etcd::{
+pub use event::{Event, EventKind, EventLocation, Header, History, Model, Op, OpResult, Step};
+pub use ids::{ClientId, LeaseId, MemberId, OperationId, Revision, Term, Time, Version};
+pub use import::{FileFormat, ReportError, ReportFile};
+pub use models::etcd_auth::{Allows, AuthChange};
+pub use models::etcd_requests::{
     AlarmAction, AlarmKind, Compare, CompareTarget, DeleteRange, EtcdOp, Put, Range, Relation,
     Sort, SortOrder, SortTarget, Txn, Watch, WatchFilter,
 };
-pub use event::{Event, EventKind, Header, History, Model, Op, OpResult, Place, Step};
-pub use ids::{ClientId, LeaseId, MemberId, OperationId, Revision, Term, Time, Version};
-pub use import::{FileFormat, ReportError, ReportFile};
-pub use kv::{KvOp, KvResult};
+pub use models::etcd_responses::{
+    DeleteRangeResponse, EtcdResponse, EtcdResult, KeyValue, LeaseResponse, LockResponse,
+    PutResponse, RangeResponse, TxnResponse, WatchEvent, WatchEventKind, WatchResponse,
+};
+pub use models::kv::{KvOp, KvResult};
+pub use models::register::{RegisterOp, RegisterResult};
 pub use reader::Reader;
 #[doc(hidden)]
 pub use reader::in_both_ways;
+pub use reader::remarks::Remarks;
 pub use recorder::Recorder;
-pub use register::{RegisterOp, RegisterResult};
-pub use remarks::Remarks;
 #[doc(hidden)]
 pub use spelling::closest;
 pub use workload::WorkloadKind;

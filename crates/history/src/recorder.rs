@@ -6,21 +6,20 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value as Json};
 
-use crate::sequence::answers;
+use crate::well_formed::answers;
 use crate::{
     ClientId, EtcdOp, Event, EventKind, Header, History, Model, Op, OpResult, OperationId, Step,
     Time, WatchResponse,
 };
 
-/// A history in the making.
+/// Builds a history event by event.
 ///
-/// Its callers are our own drivers, so that an event which cannot stand where it stands is a
-/// mistake of theirs and panics.
+/// Its callers are our own drivers, so an ill-formed event is a bug, and panics.
 #[derive(Clone, Debug)]
 pub struct Recorder {
     header: Header,
     events: Vec<Event>,
-    /// Whose operation an id is, and where it was invoked.
+    /// The client and the invocation's index in `events`, for each operation id.
     invocations: Vec<(ClientId, usize)>,
     open: BTreeMap<ClientId, OperationId>,
 }
@@ -37,7 +36,7 @@ impl Recorder {
         }
     }
 
-    /// The client asks for something. Returns the operation's id: ids count up from 1.
+    /// Records an invocation, and returns the operation's id. Ids count up from 1.
     ///
     /// # Panics
     /// If time goes back, the client has an operation open, or the operation is of another model.
@@ -89,7 +88,7 @@ impl Recorder {
     /// If time goes back, or the operation is not an open watch.
     pub fn watch(&mut self, time: Time, id: OperationId, response: WatchResponse) {
         let is_watch = matches!(self.invoked(id), Op::Etcd(EtcdOp::Watch(_)));
-        assert!(is_watch, "operation {id} is no watch");
+        assert!(is_watch, "operation {id} is not a watch");
         let client = self.client(id);
         assert_eq!(self.open.get(&client), Some(&id), "operation {id} is open");
         self.push_step(time, client, id, Step::Watch(response));
@@ -143,7 +142,7 @@ impl Recorder {
         let (_, at) = self.invocations[self.position(id)];
         match &self.events[at].kind {
             EventKind::Operation { step: Step::Invoke(op), .. } => op,
-            other => unreachable!("an invocation stands where it was put, not {other:?}"),
+            other => unreachable!("expected an invocation, found {other:?}"),
         }
     }
 

@@ -1,4 +1,5 @@
-//! One client: a requester and its watchers, and what they share.
+//! The state that clients share, the state that one client's tasks share, and their choice of
+//! member.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -9,30 +10,31 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::connections::Cluster;
-use crate::log::Log;
-use crate::mixture::{self, Mixture, Rng, around};
-use crate::observed::Observed;
-use crate::operations::Names;
+use crate::event_log::EventLog;
+use crate::generator::UniqueIds;
+use crate::observed_state::ObservedState;
+use crate::operation_mix::{self, OperationMix, Rng, around};
 use crate::settings::Workload;
 
-/// The mean wait after a first error. It doubles with each further one, this many times.
-const BACKOFF: Duration = Duration::from_millis(25);
+/// The mean wait after a first error. Further errors double it, up to `MAX_BACKOFF_DOUBLINGS`
+/// times.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(25);
 const MAX_BACKOFF_DOUBLINGS: u32 = 3;
 
-/// What the clients of a process share.
-pub(crate) struct Run {
+/// The state that the clients of a process share.
+pub(crate) struct RunContext {
     pub(crate) workload: Workload,
-    pub(crate) mixture: Arc<Mixture>,
+    pub(crate) mix: Arc<OperationMix>,
     pub(crate) cluster: Arc<Cluster>,
-    pub(crate) log: Log,
+    pub(crate) log: EventLog,
     pub(crate) began: Instant,
     /// The store's revision before the run.
     pub(crate) first_revision: u64,
     /// How often the process was started before, so that its values differ from the earlier ones.
     pub(crate) start: u32,
-    /// The clients' leases count up from here.
+    /// The first lease id of the process.
     pub(crate) first_lease: i64,
-    /// True once the clients are to end their usual work.
+    /// True once the clients have to start the final round.
     pub(crate) is_finishing: watch::Sender<bool>,
     /// No client compacts beyond this revision.
     pub(crate) max_compaction: AtomicU64,
@@ -41,19 +43,19 @@ pub(crate) struct Run {
     last_status: Mutex<Vec<String>>,
 }
 
-/// Takes what the final round waits for.
+/// Receives the status messages of the final round.
 pub(crate) type StatusSink = Box<dyn Fn(&str) + Send + Sync>;
 
-impl Run {
-    /// The first run against an empty store.
+impl RunContext {
+    /// The state for a first start against an empty store.
     pub(crate) fn new(
         workload: Workload,
         cluster: Arc<Cluster>,
-        log: Log,
+        log: EventLog,
         status: StatusSink,
     ) -> Self {
         Self {
-            mixture: Arc::new(Mixture::draw(&workload)),
+            mix: Arc::new(OperationMix::draw(&workload)),
             last_status: Mutex::new(vec![String::new(); cluster.members()]),
             workload,
             cluster,
@@ -68,9 +70,9 @@ impl Run {
         }
     }
 
-    /// Passes on what a member has not done, unless that was the last thing said of it.
+    /// Reports a member's status, unless it repeats the previous one.
     pub(crate) fn report(&self, member: usize, status: String) {
-        let mut last = self.last_status.lock().expect("nobody panics while holding it");
+        let mut last = self.last_status.lock().expect("the lock is not poisoned");
         if last[member] != status {
             (self.status)(&status);
             last[member] = status;
@@ -78,35 +80,35 @@ impl Run {
     }
 }
 
-/// What the tasks of one client share.
+/// The state that the tasks of one client share.
 pub(crate) struct Client {
-    pub(crate) run: Arc<Run>,
+    pub(crate) run: Arc<RunContext>,
     pub(crate) number: u32,
-    observed: Mutex<Observed>,
+    observed: Mutex<ObservedState>,
     /// The revision of the client's final write, once that is answered.
     pub(crate) final_revision: watch::Sender<Option<u64>>,
 }
 
 impl Client {
-    pub(crate) fn new(run: &Arc<Run>, number: u32) -> Arc<Self> {
-        let observed = Mutex::new(Observed::new(run.first_revision));
+    pub(crate) fn new(run: &Arc<RunContext>, number: u32) -> Arc<Self> {
+        let observed = Mutex::new(ObservedState::new(run.first_revision));
         let final_revision = watch::Sender::new(None);
         Arc::new(Self { run: Arc::clone(run), number, observed, final_revision })
     }
 
-    pub(crate) fn observed(&self) -> MutexGuard<'_, Observed> {
-        self.observed.lock().expect("nobody panics while holding it")
+    pub(crate) fn observed(&self) -> MutexGuard<'_, ObservedState> {
+        self.observed.lock().expect("the lock is not poisoned")
     }
 
     /// The random numbers for one purpose of this client.
     pub(crate) fn rng(&self, purpose: u8) -> Rng {
         let stream = (u64::from(self.number) + 1) << 8 | u64::from(purpose);
-        mixture::rng(self.run.workload.seed, stream)
+        operation_mix::rng(self.run.workload.seed, stream)
     }
 
-    pub(crate) fn names(&self) -> Names {
-        let Run { start, first_lease, workload, .. } = &*self.run;
-        Names {
+    pub(crate) fn unique_ids(&self) -> UniqueIds {
+        let RunContext { start, first_lease, workload, .. } = &*self.run;
+        UniqueIds {
             value_prefix: format!("{}.{start}", self.number),
             first_lease: first_lease + i64::from(self.number),
             lease_step: workload.clients.into(),
@@ -114,7 +116,7 @@ impl Client {
     }
 }
 
-/// The member that a task asks, and how long it waits after errors.
+/// The member that a task sends to, and its backoff after errors.
 pub(crate) struct Route {
     pub(crate) member: usize,
     members: usize,
@@ -123,13 +125,13 @@ pub(crate) struct Route {
 }
 
 impl Route {
-    pub(crate) fn new(run: &Run, member: usize, is_sticky: bool) -> Self {
+    pub(crate) fn new(run: &RunContext, member: usize, is_sticky: bool) -> Self {
         let members = run.cluster.members();
         Self { member: member % members, members, is_sticky, errors_in_a_row: 0 }
     }
 
-    /// Chooses any member, unless the task stays with one.
-    pub(crate) fn wander(&mut self, rng: &mut Rng) {
+    /// Switches to a random member, unless the route is sticky.
+    pub(crate) fn switch_member(&mut self, rng: &mut Rng) {
         let member = rng.random_range(0..self.members);
         if !self.is_sticky {
             self.member = member;
@@ -145,12 +147,12 @@ impl Route {
         self.errors_in_a_row = 0;
     }
 
-    /// Goes on to the next member, unless the task stays with one. Returns the time to wait.
+    /// Switches to the next member, unless the route is sticky. Returns the time to wait.
     pub(crate) fn back_off(&mut self, rng: &mut Rng) -> Duration {
         if !self.is_sticky {
             self.member = (self.member + 1) % self.members;
         }
-        let wait = around(rng, BACKOFF * (1 << self.errors_in_a_row));
+        let wait = around(rng, INITIAL_BACKOFF * (1 << self.errors_in_a_row));
         self.errors_in_a_row = (self.errors_in_a_row + 1).min(MAX_BACKOFF_DOUBLINGS);
         wait
     }

@@ -1,4 +1,5 @@
-//! All clients of a workload in one process, in real time, against a cluster that others may use too.
+//! All clients of a workload in one process, in real time, against a cluster that others may use
+//! too.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, mpsc};
@@ -10,26 +11,26 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::client::{Client, Run};
+use crate::client::{Client, RunContext};
 use crate::connections::Cluster;
 use crate::error::Error;
-use crate::log::Log;
-use crate::mixture::Mixture;
-use crate::projection::{Projection, excuse_compactions, shown_revision};
-use crate::requester::{Recovery, Requester};
+use crate::event_log::EventLog;
+use crate::operation_mix::OperationMix;
+use crate::prefix_projection::{Projection, excuse_compactions, shown_revision};
+use crate::requester::{Requester, RequiredEndpoints};
 use crate::settings::{Access, Workload};
-use crate::tenancy;
+use crate::setup_and_cleanup;
 use crate::watcher::{self, Watcher};
 
-/// How often the recorder looks whether it is to stop.
+/// How often the recorder checks the stop flag.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The final round may take so many timeouts, and one more for each endpoint.
+/// The final round's time limit, in request timeouts. Each endpoint adds one more.
 const FINAL_ROUND_TIMEOUTS: u32 = 10;
 
 /// Clients that have reached a cluster, and have changed nothing yet.
 pub struct Recorder {
     runtime: Runtime,
-    run: Arc<Run>,
+    run: Arc<RunContext>,
     events: mpsc::Receiver<Event>,
 }
 
@@ -37,26 +38,27 @@ pub struct Recorder {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Recording {
-    /// As of a store that has only the clients' keys. Its header has the cluster's own revisions.
+    /// The history, projected onto the clients' keys. Its header has the cluster's own revisions.
     pub history: History,
     /// How many requests were answered before the final round.
     pub answered: usize,
     /// Whether the cluster answered the final round in time.
     pub has_recovered: bool,
-    /// How many events the history leaves out at its end, since the watch of all keys did not get there.
+    /// How many events the history leaves out at its end, since the watch of all keys did not get
+    /// there.
     pub omitted_events: usize,
     /// Why keys or leases may be left in the cluster.
     pub cleanup_error: Option<String>,
 }
 
 impl Recorder {
-    /// Makes sure that the cluster answers, and that the clients may read and write their keys. These lie
-    /// under the workload's prefix and a name made of `nonce`, which no earlier recording may have used.
-    /// `status` gets the endpoints that do not answer, now and in the final round.
+    /// Makes sure that the cluster answers, and that the clients may read and write their keys.
+    /// These lie under the workload's prefix and a name made of `nonce`, which no earlier recording
+    /// may have used. `status` gets the endpoints that do not answer, now and in the final round.
     ///
     /// # Errors
-    /// If a certificate cannot be used, no endpoint answers, the user is refused, or the endpoints belong
-    /// to several clusters.
+    /// If a certificate cannot be used, no endpoint answers, the user is refused, or the endpoints
+    /// belong to several clusters.
     pub fn connect(
         access: Access,
         mut workload: Workload,
@@ -66,28 +68,29 @@ impl Recorder {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         workload.prefix += &format!("{:012x}/", nonce >> 16);
         let cluster = Cluster::new(access)?;
-        let keys = Mixture::draw(&workload).keys;
-        let first_revision = runtime.block_on(tenancy::admit(&cluster, &keys, &status))?;
+        let keys = OperationMix::draw(&workload).keys;
+        let first_revision =
+            runtime.block_on(setup_and_cleanup::check_access(&cluster, &keys, &status))?;
         let (sender, events) = mpsc::channel();
         let began = Instant::now();
-        let log = Log::new(move |kind| {
+        let log = EventLog::new(move |kind| {
             let _ = sender.send(Event { time: Time(began.elapsed().as_nanos() as u64), kind });
         });
-        let mut run = Run::new(workload, cluster, log, Box::new(status));
+        let mut run = RunContext::new(workload, cluster, log, Box::new(status));
         (run.first_revision, run.max_compaction) = (first_revision, first_revision.into());
-        // Readers of JSON hold 53 bits.
+        // Many JSON readers keep only 53 bits of an integer.
         run.first_lease = (nonce >> 12) as i64 + 1;
         Ok(Self { runtime, run: Arc::new(run), events })
     }
 
-    /// What all of the clients' keys begin with.
+    /// The prefix of all the clients' keys.
     #[must_use]
     pub fn prefix(&self) -> &str {
         &self.run.workload.prefix
     }
 
-    /// Runs the clients for `duration` or until `stop` is set, then their final round. Then it removes
-    /// their keys and leases.
+    /// Runs the clients for `duration` or until `stop` is set, then their final round. Then it
+    /// removes their keys and leases.
     #[must_use]
     pub fn record(self, duration: Duration, stop: &AtomicBool) -> Recording {
         self.runtime.block_on(self.work(duration, stop))
@@ -101,7 +104,7 @@ impl Recorder {
         for number in 0..run.workload.clients {
             let client = Client::new(run, number);
             watcher::spawn_all(&client, &mut tasks);
-            tasks.spawn(Requester::new(&client).run(Recovery::Any));
+            tasks.spawn(Requester::new(&client).run(RequiredEndpoints::Any));
         }
         let began = Instant::now();
         while began.elapsed() < duration && !stop.load(Relaxed) {
@@ -117,7 +120,8 @@ impl Recorder {
             while let Some(ended) = tasks.join_next().await {
                 ended.expect("no client panics");
             }
-            // No answer so far has shown the revision of this write, so the audit then covers them all.
+            // This write's revision is above all in earlier answers, so a watch that reaches it
+            // covers them all.
             Requester::new(&auditor).put_last().await
         };
         let last_revision = timeout(limit, final_round).await.ok();
@@ -126,9 +130,10 @@ impl Recorder {
         let audited = audit.await.expect("no client panics");
         events.extend(self.events.try_iter());
 
-        let (cluster, keys) = (&run.cluster, &run.mixture.keys);
-        let cleanup = tenancy::clean_up(cluster, keys, &events).await;
-        let is_uncompacted = tenancy::is_readable(cluster, keys, run.first_revision).await;
+        let (cluster, keys) = (&run.cluster, &run.mix.keys);
+        let cleanup = setup_and_cleanup::clean_up(cluster, keys, &events).await;
+        let is_uncompacted =
+            setup_and_cleanup::is_readable(cluster, keys, run.first_revision).await;
         let recorded = events.len();
         if last_revision.is_none_or(|last| audited < last) {
             events.truncate(events.iter().take_while(|it| shown_revision(it) <= audited).count());
@@ -143,7 +148,7 @@ impl Recorder {
     }
 
     fn history(&self, mut events: Vec<Event>, is_uncompacted: bool) -> History {
-        let Run { workload, cluster, first_revision, .. } = &*self.run;
+        let RunContext { workload, cluster, first_revision, .. } = &*self.run;
         excuse_compactions(&mut events, *first_revision, is_uncompacted);
         let projection = Projection::of(&mut events, &workload.prefix);
         projection.apply(&mut events);
@@ -156,11 +161,11 @@ impl Recorder {
         ];
         let source = source.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
         History::new(Header { model: Model::Etcd, source }, events)
-            .expect("the log keeps the rules")
+            .expect("the event log is well formed")
     }
 }
 
-/// A watch that the client has closed is `ok` without any answer of a member.
+/// Counts the members' answers. A watch that the client closed is `ok` without one.
 fn count_answers(events: &[Event]) -> usize {
     let is_answer = |event: &&Event| match &event.kind {
         EventKind::Operation { step: Step::Ok(OpResult::Etcd(result)), .. } => {

@@ -1,5 +1,5 @@
-//! Translates operations of a history into etcd's requests, and etcd's responses into results. A field
-//! that some release of etcd does not fill reliably is left unobserved.
+//! Translates operations of a history into etcd's requests, and etcd's responses into results. A
+//! field that some release of etcd does not fill reliably is left unobserved.
 
 use bytes::Bytes;
 use prost::{DecodeError, Message};
@@ -17,9 +17,10 @@ use quorate_proto::etcdserverpb::{self as pb, range_request};
 use quorate_proto::mvccpb;
 
 use crate::connections::Call;
-use crate::values;
+use crate::padded_values;
 
-/// The call for an operation. `is_physical`: a compaction is answered once its keys have left the disk.
+/// The call for an operation. `is_physical`: a compaction is answered once its keys have left the
+/// disk.
 pub(crate) fn call(op: &EtcdOp, is_physical: bool) -> Call {
     let (method, message) = match op {
         EtcdOp::Put(put) => ("/etcdserverpb.KV/Put", put_request(put).encode_to_vec()),
@@ -78,7 +79,7 @@ pub(crate) fn watch_request(watch: &Watch) -> pb::WatchCreateRequest {
 fn put_request(put: &Put) -> pb::PutRequest {
     pb::PutRequest {
         key: bytes(&put.key),
-        value: values::expand(&put.value),
+        value: padded_values::expand(&put.value),
         lease: put.lease.unwrap_or_default().0,
         prev_kv: put.prev_kv,
         ignore_value: put.ignore_value,
@@ -153,7 +154,7 @@ fn comparison(compare: &Compare) -> pb::Compare {
         CompareTarget::Version(it) => (Target::Version, TargetUnion::Version(it.0 as i64)),
         CompareTarget::Create(it) => (Target::Create, TargetUnion::CreateRevision(it.0 as i64)),
         CompareTarget::Mod(it) => (Target::Mod, TargetUnion::ModRevision(it.0 as i64)),
-        CompareTarget::Value(it) => (Target::Value, TargetUnion::Value(values::expand(it))),
+        CompareTarget::Value(it) => (Target::Value, TargetUnion::Value(padded_values::expand(it))),
         CompareTarget::Lease(it) => (Target::Lease, TargetUnion::Lease(it.0)),
     };
     pb::Compare {
@@ -177,7 +178,7 @@ fn signed(revision: Option<Revision>) -> i64 {
     revision.unwrap_or_default().0 as i64
 }
 
-/// The result that an encoded answer to an operation gives.
+/// Decodes the response to `op`.
 pub(crate) fn result(op: &EtcdOp, answer: Bytes) -> Result<EtcdResult, DecodeError> {
     let lease =
         |id, ttl| EtcdResponse::Lease(LeaseResponse { id: Some(LeaseId(id)), ttl: Some(ttl) });
@@ -219,9 +220,9 @@ pub(crate) fn result(op: &EtcdOp, answer: Bytes) -> Result<EtcdResult, DecodeErr
         other => unreachable!("no client calls {}", other.name()),
     };
     // etcd reads the revision for a compaction's header when it answers, not when it compacts.
-    let is_placed = !matches!(op, EtcdOp::Compact { .. });
+    let has_exact_revision = !matches!(op, EtcdOp::Compact { .. });
     Ok(EtcdResult {
-        revision: header.filter(|_| is_placed).map(|header| revision(header.revision)),
+        revision: header.filter(|_| has_exact_revision).map(|header| revision(header.revision)),
         member: header.map(|header| MemberId(header.member_id)),
         term: header.map(|header| Term(header.raft_term)),
         response,
@@ -251,8 +252,8 @@ fn delete_response(delete: &pb::DeleteRangeResponse) -> EtcdResponse {
 
 fn txn_response(op: Option<&EtcdOp>, txn: &pb::TxnResponse) -> EtcdResponse {
     let branch: &[EtcdOp] = match op {
-        Some(EtcdOp::Txn(asked)) if txn.succeeded => &asked.then,
-        Some(EtcdOp::Txn(asked)) => &asked.or_else,
+        Some(EtcdOp::Txn(requested)) if txn.succeeded => &requested.then,
+        Some(EtcdOp::Txn(requested)) => &requested.or_else,
         _ => &[],
     };
     let response = |(index, one): (usize, &pb::ResponseOp)| match &one.response {
@@ -269,7 +270,7 @@ fn txn_response(op: Option<&EtcdOp>, txn: &pb::TxnResponse) -> EtcdResponse {
 pub(crate) fn watch_response(response: &pb::WatchResponse) -> WatchResponse {
     let positive = |number: i64| (number > 0).then(|| revision(number));
     WatchResponse {
-        // etcd's header has none when a compaction cancels the watch.
+        // etcd's header has no revision when a compaction cancels the watch.
         revision: response.header.and_then(|header| positive(header.revision)),
         events: response.events.iter().map(event).collect(),
         progress: response.events.is_empty() && !response.created && !response.canceled,
@@ -293,7 +294,7 @@ fn event(event: &mvccpb::Event) -> WatchEvent {
 fn key_value(kv: &mvccpb::KeyValue) -> KeyValue {
     KeyValue {
         key: Data::from(&kv.key[..]),
-        value: Some(values::abbreviate(&kv.value)),
+        value: Some(padded_values::abbreviate(&kv.value)),
         create: Some(revision(kv.create_revision)),
         modified: Some(revision(kv.mod_revision)),
         version: Some(Version(kv.version as u64)),

@@ -1,8 +1,8 @@
-//! Begins campaigns and resumes them, for any kind of [`Subject`]. The engine carries out and judges
-//! the runs.
+//! Begins campaigns and resumes them, for any kind of [`Subject`]. The engine carries out and
+//! judges the runs.
 
-mod live;
 mod merge;
+mod observer;
 mod summary;
 
 use std::collections::BTreeSet;
@@ -19,38 +19,40 @@ use quorate_sim::engine::campaign::{
     self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Shard, ShardError,
 };
 
-pub(crate) use self::live::report_in_words;
-use self::live::{Campaign, Live};
+pub(crate) use self::observer::format_failure;
+use self::observer::{Campaign, Observer};
+use crate::build_info;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::interrupt::Interrupt;
 use crate::output::Output;
-use crate::program;
 use crate::units::{parse_count, parse_duration, parse_seed, plural};
 
 /// A campaign ends after this many different failures if no number is given.
 const DEFAULT_MAX_FAILURES: NonZeroUsize = NonZeroUsize::new(10).expect("it is not zero");
 
-/// What a command runs campaigns of. The command's name is [`Schedule::SUBJECT`].
+/// The subject of a command's campaigns: a scenario or a cluster. The command's name is
+/// [`Schedule::SUBJECT`].
 pub(crate) trait Subject: campaign::Subject + Sized + 'static {
-    /// The number of seeds of each when neither a number nor a time is given.
+    /// The number of seeds for each subject without `--seeds` and `--for`.
     const DEFAULT_SEEDS: u64;
 
-    /// The subject that a name or a file on the command line stands for.
+    /// Resolves a name or a path from the command line.
     fn find(name: &str) -> Result<Self, Error>;
 
-    /// The same subject in a campaign that writes to this folder.
+    /// Passes the campaign's output directory to the subject.
     fn writing_to(self, _out: &Path) -> Self {
         self
     }
 }
 
-/// The options of a campaign. The command names its subjects by an argument with the id `scenarios`.
+/// The options of a campaign. The command names its subjects by an argument with the id
+/// `scenarios`.
 #[derive(Debug, Args)]
 pub(crate) struct CampaignArgs {
     /// How many seeds of each scenario to run [default: 200; with --for, no limit]
     ///
-    /// With 200 or more, a scenario that misses a mark which it has to reach goes on until it reaches
+    /// With 200 or more, a scenario that misses a required mark runs extra seeds until it reaches
     /// the mark, up to 2,000 seeds.
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU64>)]
     pub(crate) seeds: Option<NonZeroU64>,
@@ -98,7 +100,7 @@ pub(crate) struct CampaignArgs {
         conflicts_with_all = ["scenarios", "seeds", "from", "seed", "shard", "out"]
     )]
     pub(crate) resume: Option<PathBuf>,
-    /// Run nothing, and sum up the campaigns in these directories, such as all shards of one
+    /// Run nothing, and merge the results in these directories, such as the shards of a campaign
     #[arg(
         long,
         value_name = "DIR",
@@ -114,7 +116,7 @@ pub(crate) struct CampaignArgs {
 /// Turns a name on the command line into a subject, as [`Subject::find`] does.
 type Finder<'a, S> = &'a dyn Fn(&str) -> Result<S, Error>;
 
-/// Runs a campaign and reports on it, or merges some.
+/// Runs a campaign and prints its summary, or merges campaigns.
 pub(crate) fn run<S: Subject>(
     names: Vec<String>,
     find: Finder<'_, S>,
@@ -129,7 +131,7 @@ pub(crate) fn run<S: Subject>(
         None => begin(names, find, args)?,
     };
     Record::try_directory(&campaign.out).map_err(|error| {
-        let what = format!("{}: nothing can be written there: {error}", campaign.out.display());
+        let what = format!("{}: cannot write to this directory: {error}", campaign.out.display());
         Error::with_remedy(what, "name another directory with --out")
     })?;
     let interrupt = Interrupt::listen()?;
@@ -147,15 +149,15 @@ pub(crate) fn run<S: Subject>(
     } else if args.from.is_none() && args.seed.is_none() {
         output.message(format_args!("the first seed is {}", campaign.options.from));
     }
-    let mut live = Live::new(&campaign, &interrupt, output);
+    let mut observer = Observer::new(&campaign, &interrupt, output);
     let mut report = campaign.report.clone();
-    live.begin(&report);
-    let observer = &mut |report: &mut _, failed| live.follow(report, failed);
-    let ran = campaign::try_resume(&mut report, &campaign.options, interrupt.flag(), observer);
+    observer.begin(&report);
+    let on_run = &mut |report: &mut _, failed| observer.on_run(report, failed);
+    let ran = campaign::try_resume(&mut report, &campaign.options, interrupt.flag(), on_run);
     if let (Err(error), 0) = (&ran, report.total().seeds) {
         return Err(Error::of_sentence(error));
     }
-    let written = live.finish(&report);
+    let written = observer.finish(&report);
     ran.map_err(|error| Error::of_sentence(&error))?;
     summary::show(&report, output);
     Ok(Exit::of_campaign(&report).and(written))
@@ -188,8 +190,8 @@ fn begin<S: Subject>(
         options,
         out: args.out.clone(),
         file: None,
-        // A shard is there to be merged with others.
-        saved_at_once: args.shard.is_some(),
+        // `--merge` needs a file from every shard.
+        saves_at_start: args.shard.is_some(),
     })
 }
 
@@ -202,14 +204,14 @@ fn resume<S: Subject>(
     let file = Record::find(path)?;
     let (record, name) = (Record::read(&file)?, file.display());
     if record.subject() != S::Schedule::SUBJECT {
-        let what = format!("{name}: the campaign is one of 'quorate {}'", record.subject());
+        let what = format!("{name}: the campaign was started by 'quorate {}'", record.subject());
         return Err(Error::with_remedy(what, "resume it with that command"));
     }
     let Record { program: theirs, mut plan, report, .. } = record;
-    if theirs != program::current() {
+    if theirs != build_info::current() {
         let what = format!(
-            "{name}: the campaign is one of quorate at commit {theirs}, this is {}",
-            program::current()
+            "{name}: the campaign was started by quorate at commit {theirs}, this is {}",
+            build_info::current()
         );
         let remedy = "go on with that program, or begin anew: runs of two programs prove nothing \
                       together";
@@ -228,9 +230,9 @@ fn resume<S: Subject>(
     let changed = scenarios.find(|((_, now), then)| now.scenario.digest() != then.digest);
     if let Some(((scenario, _), _)) = changed {
         let what = format!("{scenario}: the scenario has changed since {name} was written");
-        return Err(Error::with_remedy(what, "put it back as it was, or begin a new campaign"));
+        return Err(Error::with_remedy(what, "restore the file, or begin a new campaign"));
     }
-    Ok(Campaign { plan, options, report, out, file: Some(file), saved_at_once: true })
+    Ok(Campaign { plan, options, report, out, file: Some(file), saves_at_start: true })
 }
 
 fn options<S: Subject>(
@@ -267,9 +269,9 @@ fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// A seed that was not used before. The hasher's keys are random.
+/// Draws a random seed, by way of the hasher's random keys.
 fn fresh_seed() -> Seed {
-    // Short enough to be read out, and far from the largest number.
+    // 48 bits are short to type, and leave many seeds before `u64::MAX`.
     Seed(RandomState::new().hash_one("quorate") >> 16)
 }
 

@@ -1,15 +1,16 @@
-//! The results of a campaign, in words and numbers for people. It counts nothing itself.
+//! Prints the summary of a campaign, as text or JSON.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use quorate_sim::campaign::{Ended, Finding, Report, ScenarioReport, Shard, Tally};
 
+use crate::exit::shortcomings;
 use crate::output::{Output, Paint};
-use crate::units::{Nanos, count, plural};
+use crate::units::{RoundedNanos, count, plural};
 
-/// Prints, for programs, the runs that failed earlier or on other machines; people find them in the
-/// summary.
+/// Prints a JSON line for each run that failed earlier or on another machine. The text summary
+/// lists these runs anyway.
 pub(crate) fn failed_runs(report: &Report, output: &Output) {
     if output.is_json() {
         for (finding, scenario, seed) in report.failed_runs() {
@@ -23,11 +24,11 @@ pub(crate) fn show(report: &Report, output: &Output) {
     if output.is_json() {
         output.json(&report.to_json());
     } else {
-        output.data(in_words(report, output.paint()));
+        output.data(format_summary(report, output.paint()));
     }
 }
 
-fn in_words(report: &Report, paint: Paint) -> String {
+fn format_summary(report: &Report, paint: Paint) -> String {
     let mut text = String::new();
     let total = report.total();
     scenarios(&mut text, report, &total, paint);
@@ -50,12 +51,12 @@ fn in_words(report: &Report, paint: Paint) -> String {
     let title = paint.yellow("Not reached");
     section(&mut text, &title, &unreached.collect::<Vec<_>>());
     failures(&mut text, report, paint);
-    pace(&mut text, report, &total);
+    throughput(&mut text, report, &total);
     verdict(&mut text, report, &total, paint);
     text
 }
 
-/// One row for each scenario, and one for their sum.
+/// Writes a table with one row for each scenario, and one for their sum.
 fn scenarios(text: &mut String, report: &Report, total: &Tally, paint: Paint) {
     let row = |name: &str, runs: &Tally, failed: usize| {
         let numbers = [runs.seeds, runs.operations, runs.events, runs.empty_runs(), failed as u64];
@@ -104,7 +105,7 @@ fn counts(numbers: &BTreeMap<String, u64>) -> Vec<(String, String)> {
     numbers.iter().map(|(name, number)| (name.clone(), count(*number))).collect()
 }
 
-/// A title, and names with their numbers in two columns; nothing without entries.
+/// Writes a title and its entries in two columns, or nothing if there are no entries.
 fn section(text: &mut String, title: &str, entries: &[(String, String)]) {
     if entries.is_empty() {
         return;
@@ -125,7 +126,7 @@ fn section(text: &mut String, title: &str, entries: &[(String, String)]) {
     }
 }
 
-/// Each failure with its number of runs, and the command that replays it.
+/// Lists each failure with its number of runs, and the command that replays it.
 fn failures(text: &mut String, report: &Report, paint: Paint) {
     if report.failures.is_empty() {
         return;
@@ -135,7 +136,7 @@ fn failures(text: &mut String, report: &Report, paint: Paint) {
         let Finding { violation, message, scenario, seed, repro, .. } = finding;
         let again = match repro {
             Some(repro) => format!("quorate replay {}", repro.display()),
-            None => "not written down".to_owned(),
+            None => "no repro file".to_owned(),
         };
         let runs = plural(finding.runs().count() as u64, "run");
         let _ = writeln!(text, "  {violation}: {}", message.lines().next().unwrap_or_default());
@@ -143,7 +144,7 @@ fn failures(text: &mut String, report: &Report, paint: Paint) {
     }
 }
 
-fn pace(text: &mut String, report: &Report, total: &Tally) {
+fn throughput(text: &mut String, report: &Report, total: &Tally) {
     let (wall, cpu) = (report.wall_ns, total.cpu_ns);
     let virtual_ns = u64::try_from(total.virtual_ns).unwrap_or(u64::MAX);
     let times = match per(total.virtual_ns, wall.into()) {
@@ -154,9 +155,9 @@ fn pace(text: &mut String, report: &Report, total: &Tally) {
     let _ = writeln!(
         text,
         "\n{} simulated in {} ({} of processor time): {times} real time",
-        Nanos(virtual_ns),
-        Nanos(wall),
-        Nanos(cpu),
+        RoundedNanos(virtual_ns),
+        RoundedNanos(wall),
+        RoundedNanos(cpu),
     );
     let each_second = |number: u64| per(u128::from(number) * 1_000_000_000, cpu.into());
     let schedules = match each_second(total.seeds) {
@@ -171,13 +172,13 @@ fn pace(text: &mut String, report: &Report, total: &Tally) {
     );
 }
 
-/// The quotient, or 0 if nothing was measured.
+/// Divides by a time; 0 if the time is zero.
 fn per(number: u128, nanos: u128) -> u64 {
     number.checked_div(nanos).map_or(0, |quotient| u64::try_from(quotient).unwrap_or(u64::MAX))
 }
 
 fn verdict(text: &mut String, report: &Report, total: &Tally, paint: Paint) {
-    let shortcomings = report.shortcomings();
+    let shortcomings = shortcomings(report);
     text.push('\n');
     for shortcoming in &shortcomings {
         let _ = writeln!(text, "{} {shortcoming}", paint.yellow("tested too little:"));
@@ -201,6 +202,9 @@ fn verdict(text: &mut String, report: &Report, total: &Tally, paint: Paint) {
         (runs, _) => plural(runs, "failure"),
     };
     let _ = match report.failures.len() {
+        0 if total.seeds == 0 && report.ended == Ended::Complete => {
+            writeln!(text, "nothing to run: shard {} has none of the seeds", report.shard)
+        }
         0 if total.seeds == 0 => writeln!(text, "nothing was run{ended}"),
         0 => writeln!(
             text,

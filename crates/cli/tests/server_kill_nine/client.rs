@@ -23,13 +23,13 @@ use tokio::time::sleep;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-use crate::record::{Outcome, Record};
+use crate::recorder::{Outcome, SharedRecorder};
 
-/// Few keys, so that clients meet.
+/// Few keys, so that clients contend.
 const KEYS: u64 = 5;
 /// The client gives up on an answer after this time.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// Between a refusal and the next attempt.
+/// The wait between a refusal and the next attempt.
 const BACKOFF: Duration = Duration::from_millis(20);
 /// After a write with an unknown outcome, a client sends this many reads before its next write.
 /// Nobody could tell the order of many writes that took effect unseen.
@@ -37,20 +37,20 @@ const READS_AFTER_UNKNOWN: u32 = 6;
 /// How many revisions a compaction leaves readable.
 const KEPT_REVISIONS: i64 = 30;
 /// How long a member may take to answer after the last fault.
-const PATIENCE: Duration = Duration::from_secs(20);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A client of all members, or of one.
 pub(crate) struct Client {
     id: ClientId,
     chance: ChaCha8Rng,
     urls: Vec<String>,
-    /// The member that is asked.
+    /// The member that gets the requests.
     member: usize,
     connection: Option<KvClient<Channel>>,
-    record: Arc<Record>,
+    record: Arc<SharedRecorder>,
     /// The number of values written, so that each value is different.
     values: u64,
-    /// The number of operations for which it still only reads.
+    /// The number of reads before the client writes again.
     wary: u32,
     /// The revision of the last answer.
     revision: i64,
@@ -73,7 +73,12 @@ enum Action {
 }
 
 impl Client {
-    pub(crate) fn new(number: u64, seed: u64, urls: Vec<String>, record: Arc<Record>) -> Client {
+    pub(crate) fn new(
+        number: u64,
+        seed: u64,
+        urls: Vec<String>,
+        record: Arc<SharedRecorder>,
+    ) -> Client {
         let mut chance = ChaCha8Rng::seed_from_u64(seed);
         // Stream 0 is the killer's.
         chance.set_stream(number + 1);
@@ -109,7 +114,7 @@ impl Client {
     pub(crate) async fn read_everything(mut self) {
         let begun = Instant::now();
         while !self.attempt(Action::List(0)).await {
-            assert!(begun.elapsed() < PATIENCE, "{:?} does not answer", self.urls);
+            assert!(begun.elapsed() < RECOVERY_TIMEOUT, "{:?} does not answer", self.urls);
             sleep(BACKOFF).await;
         }
     }
@@ -395,7 +400,7 @@ async fn carry_out_txn(client: &mut KvClient<Channel>, txn: TxnRequest) -> Resul
     });
     let mut answer = Answer::new(answered.header.as_ref(), response);
     if answered.succeeded {
-        // What it read is of this very revision.
+        // The transaction read at this very revision.
         seen.clear();
     }
     answer.seen = seen;

@@ -1,26 +1,26 @@
-//! Reads EDN, the notation of Clojure's data, in which Jepsen and Porcupine's test data are written; and
-//! JSON, which is nearly the same: it has strings for keywords, and colons where EDN has blanks.
+//! Parses EDN, Clojure's data notation, which Jepsen and Porcupine's test data use. It also parses
+//! JSON, which has strings for keywords, and colons where EDN has blanks.
 //!
-//! A form is a checked piece of the text, and knows where it stands, so that an error can name the place. It
-//! allocates nothing: the items of a collection are parsed when somebody asks for them.
+//! A [`Form`] is a validated slice of the input with its offset, for error messages. It allocates
+//! nothing: the items of a collection are parsed on demand.
 
 use std::borrow::Cow;
 
-use super::Fault;
+use super::ImportError;
 use crate::ids::as_whole;
 
-/// Deeper than any history: a deeper text would only exhaust the stack.
+/// No history nests deeper, and unlimited nesting would overflow the stack.
 const MAX_DEPTH: usize = 100;
 
-/// A value, and where it stands.
+/// A value in the input.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Form<'a> {
-    /// Its first byte in the text.
+    /// The byte offset in the input.
     pub(super) at: usize,
-    /// How it is written.
+    /// The source text.
     pub(super) text: &'a str,
     pub(super) kind: Kind,
-    /// So many bytes of `text` are a tag, as `#uuid`.
+    /// The length of the tag, such as `#uuid`, at the start of `text`.
     tag_bytes: u32,
     is_json: bool,
 }
@@ -50,7 +50,7 @@ impl<'a> Form<'a> {
         self.text[..self.tag_bytes as usize].trim_end()
     }
 
-    /// The text behind the tag.
+    /// The text after the tag.
     #[inline]
     pub(super) fn body(self) -> &'a str {
         &self.text[self.tag_bytes as usize..]
@@ -85,12 +85,12 @@ impl<'a> Form<'a> {
         std::iter::from_fn(move || items.next().zip(items.next()))
     }
 
-    /// What a map holds under a keyword.
+    /// Looks up a keyword in a map.
     pub(super) fn get(self, name: &str) -> Option<Self> {
         self.entries().find(|(key, _)| key.word() == Some(name)).map(|(_, value)| value)
     }
 
-    /// The forms of a vector or a list that has just `N`.
+    /// The items of a vector or a list of length `N`.
     #[inline]
     pub(super) fn tuple<const N: usize>(self) -> Option<[Self; N]> {
         let (mut items, mut tuple) = (self.items(), [self; N]);
@@ -115,7 +115,7 @@ impl<'a> Form<'a> {
         }
     }
 
-    /// What a string says.
+    /// The content of a string, unescaped.
     pub(super) fn string(self) -> Option<Cow<'a, str>> {
         let written = self.word().filter(|_| self.kind == Kind::Text)?;
         match written.contains('\\') {
@@ -126,14 +126,14 @@ impl<'a> Form<'a> {
 
     pub(super) fn integer(self) -> Option<i64> {
         let body = self.body();
-        // An `N` makes a number of any size.
+        // The suffix `N` marks a big integer.
         let digits = body.strip_suffix('N').unwrap_or(body);
-        // A table or a script may have put `.0` behind a whole number.
+        // A spreadsheet or a script may have appended `.0` to an integer.
         let decimal = || body.parse().ok().filter(|_| self.is_json).and_then(as_whole);
         digits.parse().ok().or_else(decimal)
     }
 
-    /// Whether this is a keyword or a natural number in its only usual spelling.
+    /// Whether this is a keyword, or a natural number in its canonical spelling.
     #[inline]
     pub(super) fn is_canonical(self) -> bool {
         match self.text.as_bytes() {
@@ -152,15 +152,15 @@ impl<'a> Form<'a> {
         matches!(self.kind, Kind::Nil | Kind::Sequence | Kind::Set)
     }
 
-    /// What it says is wrong.
-    pub(super) fn fault(self, message: impl Into<String>) -> Fault {
-        Fault::new(self.at, message)
+    /// An error at this form.
+    pub(super) fn error(self, message: impl Into<String>) -> ImportError {
+        ImportError::new(self.at, message)
     }
 }
 
-/// The bytes at which a token ends, or may end: white space beyond ASCII takes a closer look.
+/// The bytes that end a token, and all non-ASCII bytes, which may start white space.
 const ENDS_TOKEN: [bool; 256] = table(b" \t\n\x0b\x0c\r()[]{}\",;");
-/// The bytes that may open or close something, or hide a bracket.
+/// The bytes that may open or close a form, or hide a bracket.
 const IS_SYNTAX: [bool; 256] = table(b"()[]{}\";#\\");
 
 /// Marks `bytes`, and all bytes beyond ASCII.
@@ -174,14 +174,14 @@ const fn table(bytes: &[u8]) -> [bool; 256] {
     table
 }
 
-/// The forms of a text one by one. Where all of it is a single vector or list, those in it.
+/// Iterates over the top-level forms. If the whole input is one vector or list, over its items.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Forms<'a> {
     text: &'a str,
     at: usize,
-    /// The bracket around all, and the one that ends it.
+    /// The offset of the outermost opening bracket, and the bracket that closes it.
     around: Option<(usize, u8)>,
-    /// Nothing more comes after a fault.
+    /// The iteration ends after an error.
     has_failed: bool,
     is_json: bool,
 }
@@ -191,7 +191,7 @@ impl<'a> Forms<'a> {
         Self::within(Self::from(text, 0))
     }
 
-    /// The same of JSON.
+    /// Like [`Forms::of`], for JSON.
     pub(super) fn of_json(text: &'a str) -> Self {
         Self::within(Self { is_json: true, ..Self::from(text, 0) })
     }
@@ -205,16 +205,17 @@ impl<'a> Forms<'a> {
         forms
     }
 
-    /// The forms from a byte on, whatever is around them.
+    /// The forms from offset `at` on, without entering an outer vector.
     pub(super) const fn from(text: &'a str, at: usize) -> Self {
         Self { text, at, around: None, has_failed: false, is_json: false }
     }
 
-    /// The next form. If it is a map, `entry` gets its keys and values, which saves a second pass over it.
+    /// The next form. If it is a map, `entry` gets its keys and values, which saves a second pass
+    /// over it.
     pub(super) fn next_with(
         &mut self,
         mut entry: impl FnMut(Form<'a>, Form<'a>),
-    ) -> Option<Result<Form<'a>, Fault>> {
+    ) -> Option<Result<Form<'a>, ImportError>> {
         if self.has_failed {
             return None;
         }
@@ -230,7 +231,7 @@ impl<'a> Forms<'a> {
         Some(form)
     }
 
-    fn advance(&mut self) -> Result<Option<Form<'a>>, Fault> {
+    fn advance(&mut self) -> Result<Option<Form<'a>>, ImportError> {
         if let Some(form) = self.form(0)? {
             return Ok(Some(form));
         }
@@ -241,7 +242,7 @@ impl<'a> Forms<'a> {
                 self.skip_blank();
                 match self.peek() {
                     None => Ok(None),
-                    Some(_) => Err(Fault::new(
+                    Some(_) => Err(ImportError::new(
                         self.at,
                         "something follows the end of the history: it has to be one vector, or one \
                          operation after another",
@@ -255,7 +256,7 @@ impl<'a> Forms<'a> {
 
     /// The next form, or `None` before a closing bracket and at the end.
     #[inline(always)]
-    fn form(&mut self, depth: usize) -> Result<Option<Form<'a>>, Fault> {
+    fn form(&mut self, depth: usize) -> Result<Option<Form<'a>>, ImportError> {
         self.skip_blank();
         let at = self.at;
         let kind = match self.peek() {
@@ -280,9 +281,9 @@ impl<'a> Forms<'a> {
         Form { at, text: &self.text[at..self.at], kind, tag_bytes: 0, is_json: self.is_json }
     }
 
-    /// The next form, where a `#` is next.
+    /// Parses a form that starts with `#`.
     #[cold]
-    fn dispatch(&mut self, depth: usize) -> Result<Option<Form<'a>>, Fault> {
+    fn dispatch(&mut self, depth: usize) -> Result<Option<Form<'a>>, ImportError> {
         self.check_depth(depth)?;
         let at = self.at;
         if self.follows("#_") {
@@ -298,34 +299,38 @@ impl<'a> Forms<'a> {
             Some(b'{') => self.list(b'}', depth).map(|()| Kind::Set)?,
             Some(b'"') => self.quoted().map(|_| Kind::Other)?,
             _ => {
-                // A tag says what type a value has in Clojure: an operation is a map for us.
+                // A tag names a Clojure type. The form keeps the kind of the tagged value, so a
+                // record is a map.
                 self.skip_token();
                 let tagged = self.needed(at, depth)?;
                 let tag_bytes = u32::try_from(self.at - at - tagged.body().len())
-                    .map_err(|_| Fault::new(at, "this tag is too long"))?;
+                    .map_err(|_| ImportError::new(at, "this tag is too long"))?;
                 return Ok(Some(Form { tag_bytes, ..self.since(at, tagged.kind) }));
             }
         };
         Ok(Some(self.since(at, kind)))
     }
 
-    /// The form that has to follow what began at `from`.
-    fn needed(&mut self, from: usize, depth: usize) -> Result<Form<'a>, Fault> {
+    /// Parses the form that has to follow the tag or `#_` at `from`.
+    fn needed(&mut self, from: usize, depth: usize) -> Result<Form<'a>, ImportError> {
         let form = self.form(depth + 1)?;
-        form.ok_or_else(|| Fault::new(from, "a value has to follow this"))
+        form.ok_or_else(|| ImportError::new(from, "a value has to follow this"))
     }
 
     #[inline]
-    fn check_depth(&self, depth: usize) -> Result<(), Fault> {
+    fn check_depth(&self, depth: usize) -> Result<(), ImportError> {
         if depth > MAX_DEPTH {
-            return Err(Fault::new(self.at, format!("this is nested more than {MAX_DEPTH} deep")));
+            return Err(ImportError::new(
+                self.at,
+                format!("this is nested more than {MAX_DEPTH} deep"),
+            ));
         }
         Ok(())
     }
 
-    /// Passes what is in brackets, of which the first is next. No plain token can be wrong, so it tells tokens
-    /// apart only from where it meets something else.
-    fn list(&mut self, end: u8, depth: usize) -> Result<(), Fault> {
+    /// Skips a collection, from its opening bracket on. Plain tokens are always valid, so it
+    /// tokenizes only after it meets other syntax.
+    fn list(&mut self, end: u8, depth: usize) -> Result<(), ImportError> {
         self.check_depth(depth)?;
         let open = self.at;
         self.at += 1;
@@ -347,14 +352,14 @@ impl<'a> Forms<'a> {
         &mut self,
         depth: usize,
         mut entry: impl FnMut(Form<'a>, Form<'a>),
-    ) -> Result<(), Fault> {
+    ) -> Result<(), ImportError> {
         self.check_depth(depth)?;
         let open = self.at;
         self.at += 1;
         while let Some(key) = self.form(depth + 1)? {
             let Some(value) = self.form(depth + 1)? else {
                 self.close(open, b'}')?;
-                return Err(key.fault(format!("{} has no value in this map", key.text)));
+                return Err(key.error(format!("{} has no value in this map", key.text)));
             };
             entry(key, value);
         }
@@ -362,7 +367,7 @@ impl<'a> Forms<'a> {
     }
 
     #[inline]
-    fn close(&mut self, open: usize, end: u8) -> Result<(), Fault> {
+    fn close(&mut self, open: usize, end: u8) -> Result<(), ImportError> {
         match self.peek() {
             Some(found) if found == end => {
                 self.at += 1;
@@ -374,7 +379,7 @@ impl<'a> Forms<'a> {
     }
 
     #[inline]
-    fn string(&mut self) -> Result<(), Fault> {
+    fn string(&mut self) -> Result<(), ImportError> {
         let start = self.at + 1;
         if self.quoted()? {
             unescape(&self.text[start..self.at - 1], start)?;
@@ -382,9 +387,9 @@ impl<'a> Forms<'a> {
         Ok(())
     }
 
-    /// Passes two quotation marks and what is between them. Returns whether that has an escape.
+    /// Skips a quoted string, and returns whether it contains an escape.
     #[inline]
-    fn quoted(&mut self) -> Result<bool, Fault> {
+    fn quoted(&mut self) -> Result<bool, ImportError> {
         let (mut at, mut has_escape) = (self.at + 1, false);
         loop {
             match self.text.as_bytes().get(at) {
@@ -423,7 +428,7 @@ impl<'a> Forms<'a> {
         {}
     }
 
-    /// Commas are blank, and so is what follows a semicolon in its line.
+    /// Skips white space, commas, and comments from `;` to the end of the line.
     #[inline(always)]
     fn skip_blank(&mut self) {
         while let Some(byte) = self.peek() {
@@ -445,7 +450,7 @@ impl<'a> Forms<'a> {
         self.peek()
     }
 
-    /// Passes the next character if it fits, and says whether it did.
+    /// Skips the next character if it `fits`, and returns whether it did.
     #[cold]
     fn skip_char(&mut self, fits: fn(char) -> bool) -> bool {
         let next = self.text[self.at..].chars().next().filter(|next| fits(*next));
@@ -461,22 +466,22 @@ impl<'a> Forms<'a> {
         self.text[self.at..].starts_with(what)
     }
 
-    fn never_closed(&self, open: usize) -> Fault {
+    fn never_closed(&self, open: usize) -> ImportError {
         let what = &self.text[open..=open];
-        Fault::new(
+        ImportError::new(
             open,
             format!("this {what} is never closed: if the file was cut off, copy it again"),
         )
     }
 
-    fn closes_nothing(&self) -> Fault {
+    fn closes_nothing(&self) -> ImportError {
         let what = &self.text[self.at..=self.at];
-        Fault::new(self.at, format!("this {what} closes nothing"))
+        ImportError::new(self.at, format!("this {what} closes nothing"))
     }
 }
 
 impl<'a> Iterator for Forms<'a> {
-    type Item = Result<Form<'a>, Fault>;
+    type Item = Result<Form<'a>, ImportError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.next_with(|_, _| {})
@@ -491,13 +496,13 @@ const fn closing(open: u8) -> u8 {
     }
 }
 
-fn unescape(written: &str, start: usize) -> Result<String, Fault> {
+fn unescape(written: &str, start: usize) -> Result<String, ImportError> {
     let mut text = String::with_capacity(written.len());
     let mut rest = written;
     while let Some(at) = rest.find('\\') {
         text.push_str(&rest[..at]);
-        let place = start + written.len() - rest.len() + at;
-        let wrong = || Fault::new(place, "this escape is none that EDN has");
+        let offset = start + written.len() - rest.len() + at;
+        let wrong = || ImportError::new(offset, "EDN has no such escape");
         let mut after = rest[at + 1..].chars();
         let escaped = match after.next() {
             Some('n') => '\n',
@@ -510,7 +515,7 @@ fn unescape(written: &str, start: usize) -> Result<String, Fault> {
                 let unit = |text: &str| u16::from_str_radix(text.get(..4)?, 16).ok();
                 let first = unit(after.as_str()).ok_or_else(wrong)?;
                 after = after.as_str()[4..].chars();
-                // What is beyond 16 bits is written as a pair.
+                // A character beyond 16 bits is a surrogate pair.
                 let second = after.as_str().strip_prefix("\\u").and_then(unit);
                 let second = second.filter(|it| (0xdc00..0xe000).contains(it));
                 match char::decode_utf16([first].into_iter().chain(second)).next() {
@@ -538,7 +543,7 @@ mod tests {
 
     fn read(text: &str) -> Vec<Form<'_>> {
         let forms: Result<Vec<_>, _> = Forms::of(text).collect();
-        forms.unwrap_or_else(|fault| panic!("{text}: {fault:?}"))
+        forms.unwrap_or_else(|error| panic!("{text}: {error:?}"))
     }
 
     #[test]
@@ -599,15 +604,15 @@ mod tests {
             ("[1] 2", 4, "something follows the end"),
             ("\"abc", 0, "this \" is never closed"),
             ("\"abc\\", 0, "this \" is never closed"),
-            (r#""ab\q""#, 3, "this escape is none"),
-            (r#""ab\u12""#, 3, "this escape is none"),
+            (r#""ab\q""#, 3, "EDN has no such escape"),
+            (r#""ab\u12""#, 3, "EDN has no such escape"),
             ("{:a #tag}", 4, "a value has to follow"),
             (&deep, 102, "nested more than 100 deep"),
         ] {
-            let fault = Forms::of(text).find_map(Result::err).expect(message);
-            let found = fault.problem.to_string();
+            let error = Forms::of(text).find_map(Result::err).expect(message);
+            let found = error.problem.to_string();
             assert!(found.contains(message), "{text:.20}: {found}, not {message}");
-            assert_eq!(fault.at, at, "{text:.20}: {found}");
+            assert_eq!(error.at, at, "{text:.20}: {found}");
         }
     }
 }

@@ -1,6 +1,5 @@
-//! What processes did, one event after another: the form that the histories of Jepsen and of
-//! Porcupine have in common. It pairs completions with invocations; what an operation means is its
-//! workload's business.
+//! The events that the histories of Jepsen and Porcupine have in common. This module pairs
+//! completions with invocations; a [`Workload`] translates the operations.
 
 use std::borrow::Cow;
 use std::collections::btree_map::Entry;
@@ -8,19 +7,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::edn::{Form, Forms, Kind};
 use super::micro_ops::is_transaction;
-use super::{Fault, Import};
+use super::{Import, ImportError};
 use crate::spelling::closest;
 use crate::workload::WORKLOAD;
 use crate::{
-    ClientId, History, Model, Op, OpResult, OperationId, Place, Recorder, Time, WorkloadKind,
+    ClientId, EventLocation, History, Model, Op, OpResult, OperationId, Recorder, Time,
+    WorkloadKind,
 };
 
-/// What an event says of its operation.
+/// The `:type` of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Type {
     Invoke,
     Ok,
-    /// It certainly had no effect.
+    /// The operation certainly had no effect.
     Fail,
     /// The outcome is unknown.
     Info,
@@ -30,26 +30,28 @@ pub(super) enum Type {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Event<'a> {
     pub(super) at: usize,
-    /// How it is written.
+    /// The source text.
     pub(super) text: &'a str,
-    /// Whose it is; `None` for the nemesis, which brings the faults about.
+    /// The client's process; `None` for the nemesis.
     pub(super) process: Option<u64>,
     /// Events without a `:process` count as those of process 0.
     pub(super) names_process: bool,
     pub(super) kind: Type,
-    /// Which function of the workload.
+    /// The workload's function, such as `read`.
     pub(super) f: &'a str,
     pub(super) value: Form<'a>,
-    /// Porcupine's histories have it beside the value.
+    /// Only Porcupine's histories have a `:key` beside the value.
     pub(super) key: Option<Form<'a>>,
     pub(super) time: Option<u64>,
     pub(super) index: Option<u32>,
-    /// Why it failed, or why its outcome is unknown.
+    /// Why the operation failed, or why its outcome is unknown.
     pub(super) error: Option<&'a str>,
 }
 
-/// The events that a text of maps says.
-pub(super) fn events_of(mut forms: Forms<'_>) -> impl Iterator<Item = Result<Event<'_>, Fault>> {
+/// Parses each map as an event.
+pub(super) fn events_of(
+    mut forms: Forms<'_>,
+) -> impl Iterator<Item = Result<Event<'_>, ImportError>> {
     std::iter::from_fn(move || {
         let mut fields = Fields::default();
         let map = forms.next_with(|name, value| fields.set(name, value))?;
@@ -57,12 +59,12 @@ pub(super) fn events_of(mut forms: Forms<'_>) -> impl Iterator<Item = Result<Eve
     })
 }
 
-/// The events that are not the nemesis'.
+/// The clients' events, without those of the nemesis.
 pub(super) fn of_clients<'e, 'a>(events: &'e [Event<'a>]) -> impl Iterator<Item = &'e Event<'a>> {
     events.iter().filter(|event| event.process.is_some())
 }
 
-/// The entries of an event's map that mean something here.
+/// The entries of an event's map that the import uses.
 #[derive(Default)]
 pub(super) struct Fields<'a> {
     pub(super) process: Option<Form<'a>>,
@@ -96,10 +98,10 @@ impl<'a> Fields<'a> {
 }
 
 impl<'a> Event<'a> {
-    fn of_map(map: Form<'a>, fields: &Fields<'a>) -> Result<Self, Fault> {
+    fn of_map(map: Form<'a>, fields: &Fields<'a>) -> Result<Self, ImportError> {
         if map.kind != Kind::Map {
             return Err(
-                map.fault("an operation has to be a map, as in {:process 0, :type :invoke, …}")
+                map.error("an operation has to be a map, as in {:process 0, :type :invoke, …}")
             );
         }
         let event = Self::new(map.at, map.text, fields)?;
@@ -110,11 +112,11 @@ impl<'a> Event<'a> {
     }
 
     /// Refuses an event that needs a value and has none, or has it under a misspelt name.
-    fn expect_no_value(&self, map: Form<'a>) -> Result<(), Fault> {
+    fn expect_no_value(&self, map: Form<'a>) -> Result<(), ImportError> {
         let is_near = |name: &&str| closest(name, ["value"].into_iter()).is_some();
         if let Some(name) = map.entries().filter_map(|(key, _)| key.word()).find(is_near) {
             let what = format!("this :{} has no :value, but a :{name}: is it misspelt?", self.f);
-            return Err(map.fault(what));
+            return Err(map.error(what));
         }
         let is_needed = match self.kind {
             Type::Invoke => ["write", "cas", "txn", "enqueue", "put", "append"].contains(&self.f),
@@ -122,27 +124,27 @@ impl<'a> Event<'a> {
             Type::Fail | Type::Info => false,
         };
         if is_needed {
-            return Err(map.fault(format!("this :{} has no :value", self.f)));
+            return Err(map.error(format!("this :{} has no :value", self.f)));
         }
         Ok(())
     }
 
-    /// The event that is written as `text` from the byte `at` on.
-    pub(super) fn new(at: usize, text: &'a str, fields: &Fields<'a>) -> Result<Self, Fault> {
-        let missing = |name: &str| Fault::new(at, format!("this operation has no :{name}"));
+    /// Builds the event whose source is `text`, at offset `at`.
+    pub(super) fn new(at: usize, text: &'a str, fields: &Fields<'a>) -> Result<Self, ImportError> {
+        let missing = |name: &str| ImportError::new(at, format!("this operation has no :{name}"));
         let kind = fields.kind.ok_or_else(|| missing("type"))?;
         let kind = match kind.word() {
             Some("invoke") => Type::Invoke,
             Some("ok") => Type::Ok,
             Some("fail") => Type::Fail,
             Some("info") => Type::Info,
-            _ => return Err(kind.fault("a type is :invoke, :ok, :fail or :info")),
+            _ => return Err(kind.error("a type is :invoke, :ok, :fail or :info")),
         };
         let process = fields.process.map_or(Ok(Some(0)), process)?;
         let value = fields.value.unwrap_or(Form::nil(at));
         let f = match fields.f {
             Some(f) if process.is_none() => f.text,
-            Some(f) => f.word().ok_or_else(|| f.fault("a function is a keyword, as in :read"))?,
+            Some(f) => f.word().ok_or_else(|| f.error("a function is a keyword, as in :read"))?,
             None if process.is_none() || matches!(kind, Type::Fail | Type::Info) => "txn",
             None if is_transaction(value) || value.tuple::<0>().is_some() => "txn",
             None => return Err(missing("f")),
@@ -162,51 +164,51 @@ impl<'a> Event<'a> {
         })
     }
 
-    /// That this function is none of the workload's.
-    pub(super) fn unknown_function(&self, known: &str) -> Fault {
+    /// The error for a function that the workload does not have.
+    pub(super) fn unknown_function(&self, known: &str) -> ImportError {
         let what = format!("this is read as a history of {known}, and :{} is none of them", self.f);
-        Fault::new(self.at, what)
+        ImportError::new(self.at, what)
     }
 }
 
 /// The number of a client, or `None` for the nemesis.
-fn process(form: Form<'_>) -> Result<Option<u64>, Fault> {
+fn process(form: Form<'_>) -> Result<Option<u64>, ImportError> {
     match form.integer() {
         Some(number @ 0..) => Ok(Some(number as u64)),
         _ if form.word().is_some() => Ok(None),
-        _ => Err(form.fault("a process is a number, or :nemesis")),
+        _ => Err(form.error("a process is a number, or :nemesis")),
     }
 }
 
-fn time(form: Form<'_>) -> Result<Option<u64>, Fault> {
-    // Tables and scripts may have written it with a fraction.
+fn time(form: Form<'_>) -> Result<Option<u64>, ImportError> {
+    // Spreadsheets and scripts may write the time with a fraction.
     let fraction = || form.text.parse::<f64>().ok().filter(|time| *time >= 0.0);
     match form.integer().or_else(|| Some(fraction()? as i64)) {
         Some(time @ 0..) => Ok(Some(time as u64)),
         // jepsen.history writes this for an event without a time.
         Some(-1) => Ok(None),
-        _ => Err(form.fault("a time is a number of nanoseconds")),
+        _ => Err(form.error("a time is a number of nanoseconds")),
     }
 }
 
-/// What the operations of a kind of test are in one of our models.
+/// Translates the operations of one kind of test into one of our models.
 pub(super) trait Workload {
     const MODEL: Model;
 
-    /// What an invocation asks.
-    fn ask(&mut self, event: &Event<'_>) -> Result<Op, Fault>;
+    /// Translates an invocation.
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError>;
 
-    /// What an `:ok` answers.
-    fn answer(&mut self, asked: &Op, event: &Event<'_>) -> Result<OpResult, Fault>;
+    /// Translates an `:ok`.
+    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError>;
 
-    /// What a `:fail` answers, where it is an answer and not an error.
-    fn refuse(&self, _asked: &Op, _event: &Event<'_>) -> Option<OpResult> {
+    /// Translates a `:fail` that is a result rather than an error, such as a failed compare.
+    fn fail_to_result(&self, _invoked: &Op, _event: &Event<'_>) -> Option<OpResult> {
         None
     }
 }
 
-/// Puts events in the order in which they happened: by their index, where each has one; by time, where they
-/// cannot have happened in the order of the file; else they stay.
+/// Sorts events by `:index`, if all have one. Otherwise it sorts them by time, but only if the
+/// file's order is impossible.
 pub(super) fn sort(events: &mut [Event<'_>]) {
     if events.iter().all(|event| event.index.is_some()) {
         events.sort_by_key(|event| event.index);
@@ -215,7 +217,7 @@ pub(super) fn sort(events: &mut [Event<'_>]) {
     }
 }
 
-/// Whether each process has one operation at a time, and completes no other.
+/// Whether each process alternates between invocations and completions.
 fn is_paired(events: &[Event<'_>]) -> bool {
     let mut open = BTreeSet::new();
     let mut of_clients = events.iter().filter_map(|event| Some((event.process?, event.kind)));
@@ -226,10 +228,10 @@ fn is_paired(events: &[Event<'_>]) -> bool {
     )
 }
 
-/// Finds the lines of events.
+/// Maps offsets to line numbers.
 struct Lines {
     breaks: Vec<usize>,
-    /// How many of them come before the last event.
+    /// The number of line breaks before the previous event.
     before: usize,
 }
 
@@ -241,7 +243,7 @@ impl Lines {
     fn line(&mut self, at: usize) -> u64 {
         self.before = match self.breaks[self.before..] {
             [end, next_end, ..] if end < at && at <= next_end => self.before + 1,
-            // Sorted events may stand anywhere.
+            // After sorting, the next event may be anywhere in the file.
             _ => self.breaks.partition_point(|end| *end < at),
         };
         1 + self.before as u64
@@ -249,23 +251,23 @@ impl Lines {
 }
 
 impl Import<'_> {
-    /// Makes a history of the events of the text, whose header gives `name` as its workload.
+    /// Builds a history from events in real-time order, with `name` as the header's workload.
     ///
-    /// Their order is the order in which they happened. So each gets a time of its own: the one that it
-    /// says, or its line, but always one after its predecessor's. Those that one event of the text became are
-    /// at the same time. Without real time all are at the same time, and so all are concurrent.
+    /// Times increase strictly: an event gets its `:time`, or else its line number, but at least
+    /// its predecessor's time plus one. Events that come from one event of the file share a time.
+    /// Without real time all events share one time, and so are concurrent.
     pub(super) fn record<'a, W: Workload>(
         &self,
         name: Option<WorkloadKind>,
         mut workload: W,
-        events: impl Iterator<Item = Result<Event<'a>, Fault>>,
-    ) -> Result<History, Fault> {
+        events: impl Iterator<Item = Result<Event<'a>, ImportError>>,
+    ) -> Result<History, ImportError> {
         let mut source = self.source.clone();
         source.extend(name.map(|name| (WORKLOAD.to_owned(), name.name().into())));
         let mut recorder = Recorder::new(W::MODEL, source);
         let mut open: BTreeMap<u64, (OperationId, &str)> = BTreeMap::new();
         let mut lines = Lines::of(self.text);
-        let (mut now, mut places, mut last) = (0, Vec::new(), None);
+        let (mut now, mut locations, mut last) = (0, Vec::new(), None);
         for event in events {
             let event = event?;
             let line = lines.line(event.at);
@@ -274,7 +276,7 @@ impl Import<'_> {
                 now = event.time.unwrap_or(line).max(now + 1);
             }
             let (index, is_timed) = (event.index, event.time.is_some() && self.has_real_time);
-            places.push(Place { line: line as u32, index, is_timed, is_more });
+            locations.push(EventLocation { line: line as u32, index, is_timed, is_more });
             let Some(process) = event.process else {
                 recorder.note(Time(now), event.text);
                 continue;
@@ -283,7 +285,8 @@ impl Import<'_> {
                 let Entry::Vacant(idle) = open.entry(process) else {
                     return Err(unpaired(&event, process));
                 };
-                let id = recorder.invoke(Time(now), ClientId(process), workload.ask(&event)?);
+                let id =
+                    recorder.invoke(Time(now), ClientId(process), workload.invoke_to_op(&event)?);
                 idle.insert((id, event.f));
                 continue;
             }
@@ -296,8 +299,8 @@ impl Import<'_> {
                     .map_or("no reason was recorded".into(), |error| Cow::Owned(error.to_owned()))
             };
             let answer = match event.kind {
-                Type::Ok => Some(workload.answer(recorder.invoked(id), &event)?),
-                Type::Fail => workload.refuse(recorder.invoked(id), &event),
+                Type::Ok => Some(workload.ok_to_result(recorder.invoked(id), &event)?),
+                Type::Fail => workload.fail_to_result(recorder.invoked(id), &event),
                 _ => None,
             };
             match answer {
@@ -306,11 +309,11 @@ impl Import<'_> {
                 None => recorder.info(Time(now), id, reason()),
             }
         }
-        Ok(recorder.into_history().with_places(places))
+        Ok(recorder.into_history().with_locations(locations))
     }
 }
 
-fn unpaired(event: &Event<'_>, process: u64) -> Fault {
+fn unpaired(event: &Event<'_>, process: u64) -> ImportError {
     let what = if !event.names_process {
         "this operation has no :process, which it needs unless each invocation is followed by its completion".to_owned()
     } else if event.kind == Type::Invoke {
@@ -318,5 +321,5 @@ fn unpaired(event: &Event<'_>, process: u64) -> Fault {
     } else {
         format!("process {process} completes a :{} that it has not begun", event.f)
     };
-    Fault::new(event.at, what)
+    ImportError::new(event.at, what)
 }

@@ -1,20 +1,20 @@
 //! The log that Jepsen writes while it runs, as its tests of etcd left it: a line for each event,
 //! between those of other loggers.
 //!
-//! `INFO  jepsen.util - 3 :invoke :cas [0 2]`, with tabs between the four; or only these four, as in the
-//! `history.txt` of a test.
+//! `INFO  jepsen.util - 3 :invoke :cas [0 2]`, with tabs between the four; or only these four, as
+//! in the `history.txt` of a test.
 
 use super::edn::{Form, Forms, Kind};
 use super::events::{Event, Fields, Type};
-use super::{Fault, Import, workloads};
+use super::{Import, ImportError, workloads};
 use crate::{History, Remarks};
 
 /// The logger that writes the lines with events.
-pub(super) const MARK: &str = "jepsen.util";
+pub(super) const LOGGER: &str = "jepsen.util";
 
 const TYPES: [&str; 4] = [":invoke", ":ok", ":fail", ":info"];
 
-pub(super) fn read(import: &mut Import<'_>, remarks: &mut Remarks) -> Result<History, Fault> {
+pub(super) fn read(import: &mut Import<'_>, remarks: &mut Remarks) -> Result<History, ImportError> {
     let (text, mut end) = (import.text, 0);
     let lines = text.split_inclusive('\n').map(|line| {
         end += line.len();
@@ -31,47 +31,47 @@ pub(super) fn read(import: &mut Import<'_>, remarks: &mut Remarks) -> Result<His
     }
     if let Some(line) = remarks.first_unread.filter(|_| events.is_empty()) {
         let at = text.split_inclusive('\n').take(line as usize - 1).map(str::len).sum();
-        return Err(Fault::new(
+        return Err(ImportError::new(
             at,
             "this looks like an operation, and no line of this log can be read as one: it takes a \
              process, a type, a function and a value, as in 'jepsen.util - 0 :invoke :read nil'",
         ));
     }
-    // These tests say `:fail` when the compare did not hold, and `:info` when they do not know.
+    // These tests log `:fail` for a failed compare, and `:info` for an unknown outcome.
     workloads::read(events, true, import)
 }
 
-/// Whether a line is one of a `history.txt`, which has the events and nothing else.
+/// Whether a line is an event and nothing else, as in `history.txt`.
 pub(super) fn is_event(line: &str) -> bool {
     begin(line).is_some_and(|start| line[..start].trim().is_empty())
 }
 
-/// Whether a line has what tells an event: a type, and the keyword of a function behind it.
+/// Whether a line has an event type that a keyword follows.
 fn looks_like_event(line: &str) -> bool {
     let mut words = line.split_ascii_whitespace();
     words.any(|word| TYPES.contains(&word)) && words.next().is_some_and(|f| f.starts_with(':'))
 }
 
-/// Where the event of a line begins: with its process, which a type follows.
+/// The offset of the event in a line: that of the process before the type.
 fn begin(line: &str) -> Option<usize> {
-    let places = TYPES.iter().filter_map(|name| {
+    let prefixes = TYPES.iter().filter_map(|name| {
         let (before, after) = line.split_once(name)?;
         let stands_alone = before.ends_with([' ', '\t']) && after.starts_with([' ', '\t']);
         stands_alone.then_some(before.trim_end())
     });
-    let before = places.min_by_key(|before| before.len())?;
+    let before = prefixes.min_by_key(|before| before.len())?;
     let start = before.rfind([' ', '\t']).map_or(0, |space| space + 1);
     let process = &before[start..];
     let is_process = process.starts_with(':') || process.bytes().all(|byte| byte.is_ascii_digit());
     (is_process && !process.is_empty()).then_some(start)
 }
 
-/// The event of a line, if it is one.
-fn event<'a>(text: &'a str, start: usize, line: &str) -> Option<Result<Event<'a>, Fault>> {
-    let at = match line.split_once(MARK) {
+/// Parses the event in a line, if there is one.
+fn event<'a>(text: &'a str, start: usize, line: &str) -> Option<Result<Event<'a>, ImportError>> {
+    let at = match line.split_once(LOGGER) {
         Some((before, message)) => {
-            // Behind ` - ` or `: `; some print a number in brackets first.
-            let message_at = before.len() + MARK.len();
+            // The event follows ` - ` or `: `; some logs print a number in brackets first.
+            let message_at = before.len() + LOGGER.len();
             let rest = message.trim_start_matches([' ', '-', ':']);
             let is_one = rest.starts_with(|first: char| first.is_ascii_digit());
             let otherwise = is_one.then_some(message.len() - rest.len());
@@ -83,11 +83,11 @@ fn event<'a>(text: &'a str, start: usize, line: &str) -> Option<Result<Event<'a>
     Some(fields(&text[..end], start + at))
 }
 
-/// The event that is written from `at` to the end of the text.
-fn fields(text: &str, at: usize) -> Result<Event<'_>, Fault> {
+/// Parses the event from `at` to the end of `text`.
+fn fields(text: &str, at: usize) -> Result<Event<'_>, ImportError> {
     let fields: Vec<Form<'_>> = Forms::from(text, at).collect::<Result<_, _>>()?;
     let [process, kind, f, value, rest @ ..] = &fields[..] else {
-        return Err(Fault::new(
+        return Err(ImportError::new(
             at,
             "an operation has a process, a type, a function and a value: if the file was cut off, \
              copy it again",

@@ -1,26 +1,17 @@
-//! Histories in the formats of other tools, translated into one of our models.
+//! Imports histories from the formats of other tools into one of our models.
 //!
-//! A format has a file here, which knows how it is written; a workload of Jepsen's has one, which knows
-//! what its operations mean. Events that fit none of our models are refused, never left out or bent: a
-//! verdict has to be about what happened.
+//! Each format has a module that parses it, and each Jepsen workload has one in `workloads` that
+//! translates its operations. An event that fits no model is refused, never dropped or altered: a
+//! verdict has to cover what happened.
 
-mod bank;
-mod counters;
+mod canonical_values;
 mod edn;
+mod etcd_report;
 mod events;
-mod fifo_queues;
 mod jepsen_edn;
 mod jepsen_log;
 mod micro_ops;
-mod mutex;
 mod porcupine;
-mod queues;
-mod register;
-mod report;
-mod sets;
-mod transactions;
-mod unique_ids;
-mod values;
 mod workloads;
 
 #[cfg(test)]
@@ -30,22 +21,22 @@ use std::io::{BufRead, Read};
 
 use serde_json::{Map, Value as Json, json};
 
-pub use report::{ReportError, ReportFile};
+pub use etcd_report::{ReportError, ReportFile};
 
 use edn::Forms;
 
 use crate::error::{Problem, ReadError};
-use crate::start::ShownStart;
+use crate::initial_values::InferredInitial;
 use crate::workload::NOT_JUDGED;
 use crate::{History, Remarks, Value, WorkloadKind};
 
-/// So much of a file's beginning is looked at to find out its format.
-const LOOKED_AT_BYTES: u64 = 64 << 10;
+/// The length of the prefix from which a file's format is detected.
+const DETECTION_BYTES: u64 = 64 << 10;
 
 /// A format in which histories are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileFormat {
-    /// Our own: JSON Lines behind a header.
+    /// Our own: a header, then JSON Lines.
     Quorate,
     /// The log that Jepsen writes while it runs, or its `history.txt`.
     JepsenLog,
@@ -55,12 +46,12 @@ pub enum FileFormat {
     JepsenJson,
     /// The `kv` histories among Porcupine's test data.
     PorcupineKv,
-    /// What etcd's robustness tests leave behind: a folder with one of each client in it.
+    /// A report of etcd's robustness tests: a folder with a subfolder for each client.
     EtcdReport,
 }
 
 impl FileFormat {
-    /// The name that stands in the header of what was imported.
+    /// The name in the header of an imported history.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -73,7 +64,7 @@ impl FileFormat {
         }
     }
 
-    /// The format of a text, by how it begins.
+    /// Detects the format from the start of a file.
     fn of(start: &str) -> Option<Self> {
         let text = start.trim_start();
         let first_line = text.lines().next().unwrap_or("");
@@ -83,7 +74,7 @@ impl FileFormat {
         let has = |part: &str| text.contains(part);
         let is_json = text.trim_start_matches(['[', '{', ' ', '\t', '\r', '\n']).starts_with('"');
         let is_edn = text.starts_with(['{', '[', '(', '#', ';']) && !is_json;
-        if is_edn && (has(":process") || has(":type") && !has(jepsen_log::MARK)) {
+        if is_edn && (has(":process") || has(":type") && !has(jepsen_log::LOGGER)) {
             let first = Forms::of(text).next().and_then(Result::ok);
             let has_key = first.is_some_and(|event| event.get("key").is_some());
             return Some(if has_key { Self::PorcupineKv } else { Self::JepsenEdn });
@@ -94,14 +85,14 @@ impl FileFormat {
         if text.starts_with(['{', '[']) && has_events {
             return Some(Self::JepsenJson);
         }
-        if text.contains(jepsen_log::MARK) || jepsen_log::is_event(first_line) {
+        if text.contains(jepsen_log::LOGGER) || jepsen_log::is_event(first_line) {
             return Some(Self::JepsenLog);
         }
         let is_report = text.contains("\"ClientId\"") || text.contains("\"Responses\"");
         (text.starts_with('{') && is_report).then_some(Self::EtcdReport)
     }
 
-    /// What the header of an import says of where it is from.
+    /// The header's `source` for an import of the file `name`.
     fn source(self, name: &str) -> Map<String, Json> {
         let mut source = Map::new();
         source.insert("file".to_owned(), json!(name));
@@ -111,12 +102,12 @@ impl FileFormat {
 }
 
 impl History {
-    /// Reads a whole history in `format`, or in the one that its content shows. What is not in our
-    /// own format names `name` as its source, and its registers start with what everybody
-    /// reads before the first write, where nobody ever writes that.
+    /// Reads a whole history in `format`, or else in the detected format. An imported history gets
+    /// `name` as its source. Its registers start with the value that all reads before the first
+    /// write return, if no client ever writes that value.
     ///
     /// # Errors
-    /// The first thing that is wrong, or that no model of ours can say, with its place.
+    /// The first input that is invalid or that no model can express, with its location.
     pub fn read_any(
         input: impl BufRead,
         format: Option<FileFormat>,
@@ -125,7 +116,7 @@ impl History {
         Self::read_any_noting(input, format, name, &mut Remarks::default())
     }
 
-    /// The same, with what was read past.
+    /// Like [`History::read_any`], and notes in `remarks` what it skipped.
     ///
     /// # Errors
     /// Those of [`History::read_any`].
@@ -138,7 +129,8 @@ impl History {
         Self::read_as(input, format, None, name, remarks)
     }
 
-    /// The same, as a history of `workload`. Without one, the operations show the workload.
+    /// Like [`History::read_any_noting`], for `workload`. `None` detects the workload from the
+    /// operations.
     ///
     /// # Errors
     /// Those of [`History::read_any`], also if the operations are not the workload's.
@@ -151,8 +143,8 @@ impl History {
     ) -> Result<Self, ReadError> {
         let unreadable = |source| ReadError::Io { line: 1, source };
         let mut bytes = Vec::new();
-        input.by_ref().take(LOOKED_AT_BYTES).read_to_end(&mut bytes).map_err(unreadable)?;
-        // A file of one line whose lines end as they did on the first Macs.
+        input.by_ref().take(DETECTION_BYTES).read_to_end(&mut bytes).map_err(unreadable)?;
+        // The lines may end with a carriage return alone, as on classic Mac OS.
         if !bytes.contains(&b'\n') && bytes.contains(&b'\r') {
             input.read_to_end(&mut bytes).map_err(unreadable)?;
             if !bytes.contains(&b'\n') {
@@ -171,8 +163,8 @@ impl History {
         let text = match str::from_utf8(&bytes) {
             Ok(text) => text,
             Err(error) => {
-                let fault = Fault::new(error.valid_up_to(), "this is not UTF-8 text");
-                return Err(fault.locate(&bytes));
+                let error = ImportError::new(error.valid_up_to(), "this is not UTF-8 text");
+                return Err(error.locate(&bytes));
             }
         };
         let source = format.source(name);
@@ -190,29 +182,30 @@ impl History {
             FileFormat::JepsenEdn => jepsen_edn::read(Forms::of(text), &mut import),
             FileFormat::JepsenJson => jepsen_edn::read(Forms::of_json(text), &mut import),
             FileFormat::PorcupineKv => porcupine::read(&import),
-            FileFormat::EtcdReport => Err(Fault::new(
+            FileFormat::EtcdReport => Err(ImportError::new(
                 0,
                 "this is what one client of etcd's robustness tests saw: it takes the whole report, \
                  the folder in which all client-* folders are",
             )),
         };
-        let history = history.map_err(|fault| fault.locate(&bytes))?;
+        let history = history.map_err(|error| error.locate(&bytes))?;
         remarks.count_all(&history);
         remarks.is_reinterpreted = import.is_reinterpreted;
-        as_chosen(import.with_start(history, remarks), workload, remarks)
+        as_chosen(import.with_initial_value(history, remarks), workload, remarks)
     }
 
-    /// Reads a report of etcd's robustness tests: the files `operations.json` and `watch.json` of
-    /// all its clients. `name` is the report's.
+    /// Reads the report `name` of etcd's robustness tests: the files `operations.json` and
+    /// `watch.json` of all its clients.
     ///
     /// # Errors
-    /// The first thing that is wrong, or that our model cannot say, with its file and place.
+    /// The first input that is invalid or that the model cannot express, with its file and
+    /// location.
     pub fn read_report(files: &[ReportFile], name: &str) -> Result<Self, ReportError> {
-        report::read(files, FileFormat::EtcdReport.source(name))
+        etcd_report::read(files, FileFormat::EtcdReport.source(name))
     }
 }
 
-/// Makes sure that a history is judged as one of the workload that the caller chose.
+/// Applies the workload that the caller chose, and fails if the history does not fit it.
 fn as_chosen(
     history: History,
     workload: Option<WorkloadKind>,
@@ -229,17 +222,17 @@ fn as_chosen(
     })
 }
 
-/// A text that is being imported, and what is known of it.
+/// The input and the state of an import.
 struct Import<'a> {
     text: &'a str,
     source: Map<String, Json>,
     /// The workload that the caller chose.
     workload: Option<WorkloadKind>,
-    /// Whether the events show another one.
+    /// Whether the detected workload differs from the chosen one.
     is_reinterpreted: bool,
-    /// Whether the text says when operations began.
+    /// Whether the file has invocations, and so a real-time order.
     has_real_time: bool,
-    /// Whether the workload rules out any other initial value, as Elle's do.
+    /// Whether the workload allows only nil as the initial value, as Elle's do.
     starts_as_nil: bool,
 }
 
@@ -252,15 +245,15 @@ impl Import<'_> {
     }
 
     /// Gives registers the initial value that the history shows.
-    fn with_start(&self, history: History, remarks: &mut Remarks) -> History {
-        match history.shown_start() {
-            Some(ShownStart::Counter) => history.starting_with(&Value::Integer(0)),
-            Some(ShownStart::Agreed(start)) if !self.starts_as_nil => {
+    fn with_initial_value(&self, history: History, remarks: &mut Remarks) -> History {
+        match history.infer_initial() {
+            Some(InferredInitial::Counter) => history.starting_with(&Value::Integer(0)),
+            Some(InferredInitial::Agreed(start)) if !self.starts_as_nil => {
                 let history = history.starting_with(&start);
                 remarks.initial = Some(start);
                 history
             }
-            Some(ShownStart::Agreed(start) | ShownStart::Doubtful(start)) => {
+            Some(InferredInitial::Agreed(start) | InferredInitial::Doubtful(start)) => {
                 remarks.doubtful_initial = Some(start);
                 history
             }
@@ -269,22 +262,22 @@ impl Import<'_> {
     }
 }
 
-/// What is wrong with a text, and where.
+/// An error at an offset of the input.
 #[derive(Debug)]
-struct Fault {
-    /// The byte of the text.
+struct ImportError {
+    /// The byte offset in the input.
     at: usize,
-    /// It is boxed, so that the results of the parser stay small.
+    /// Boxed, so that the parser's results stay small.
     problem: Box<Problem>,
 }
 
-impl Fault {
+impl ImportError {
     #[cold]
     fn new(at: usize, message: impl Into<String>) -> Self {
         Self { at, problem: Box::new(Problem::Foreign { message: message.into() }) }
     }
 
-    /// Counts lines and columns.
+    /// Converts the offset to a line and a column.
     fn locate(self, text: &[u8]) -> ReadError {
         let before = &text[..self.at];
         let start = before.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);

@@ -1,5 +1,5 @@
-//! The tasks of a client that watch. Each keeps one stream with some watches, changes them now and then,
-//! and resumes them after a break where they were, as etcd's own client does.
+//! A client's watcher tasks. Each keeps one stream with some watches, changes them now and then,
+//! and resumes them after a disconnect, as etcd's own client does.
 
 mod stream;
 
@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::client::{Client, Route};
 use crate::connections::Connections;
 use crate::failure::Failure;
-use crate::mixture::{Rng, around, choose};
+use crate::operation_mix::{Rng, around, choose};
 use crate::settings::Feature;
 use crate::wire;
 use stream::WatchStream;
@@ -29,13 +29,13 @@ const MAX_WATCHES_PER_STREAM: usize = 6;
 const MEAN_STALL: Duration = Duration::from_secs(2);
 /// The flow-control window of a slow reader, so that the member has to hold events back soon.
 const SLOW_WINDOW_BYTES: u32 = 4_096;
-/// After the final write, watches have so many timeouts to catch up with it.
+/// The time for watches to catch up with the final write, in request timeouts.
 const CATCH_UP_TIMEOUTS: u32 = 5;
 
 /// Starts the watchers that the seed gives a client. They end after its final write.
 pub(crate) fn spawn_all(client: &Arc<Client>, tasks: &mut JoinSet<()>) {
     let count = choose(&mut client.rng(2), &[0, 1, 1, 2]);
-    for number in (0..count).filter(|_| client.run.mixture.has(Feature::Watches)) {
+    for number in (0..count).filter(|_| client.run.mix.has(Feature::Watches)) {
         Watcher::varied(client, client.rng(3 + number)).spawn(tasks);
     }
 }
@@ -46,10 +46,11 @@ pub(crate) struct Watcher {
     connections: Connections,
     route: Route,
     stream: WatchStream,
-    /// Whether it changes its watches and its member of its own accord.
+    /// Whether the watcher changes its watches and its member at random.
     is_varied: bool,
     is_slow: bool,
-    /// Whether it reads the whole history again after a break, which shows what a recovery has kept of it.
+    /// Whether the watcher rereads all revisions after a disconnect, to see what a recovery has
+    /// kept.
     rewinds: bool,
     limits_compactions: bool,
     final_revision: watch::Receiver<Option<u64>>,
@@ -58,18 +59,18 @@ pub(crate) struct Watcher {
 }
 
 impl Watcher {
-    /// One watch of all keys from the beginning of the run, at any member that has a leader. It shows what
-    /// each write of unknown outcome did, which spares the checker a search.
+    /// One watch of all keys from the beginning of the run, at any member that has a leader. It
+    /// shows what each write of unknown outcome did, which spares the checker a search.
     pub(crate) fn of_all_keys(client: &Arc<Client>) -> Self {
         let mut watcher = Self::new(client, client.rng(u8::MAX), false);
-        let (key, range_end) = client.run.mixture.keys.all();
+        let (key, range_end) = client.run.mix.keys.all();
         let start = Some(Revision(client.run.first_revision + 1));
         watcher.stream.add(Watch { key, range_end, start, ..Watch::default() });
         watcher.connections.requires_leader = true;
         watcher
     }
 
-    /// No client compacts what this watcher has not received.
+    /// Keeps the clients from compacting revisions that this watcher has not received.
     pub(crate) fn limiting_compactions(self) -> Self {
         Self { limits_compactions: true, ..self }
     }
@@ -81,11 +82,11 @@ impl Watcher {
     }
 
     fn varied(client: &Arc<Client>, mut rng: Rng) -> Self {
-        let mixture = &client.run.mixture;
-        let is_sticky = rng.random_ratio(mixture.sticky_percent, 100);
+        let mix = &client.run.mix;
+        let is_sticky = rng.random_ratio(mix.sticky_percent, 100);
         let mut watcher = Self::new(client, rng, is_sticky);
         watcher.is_varied = true;
-        watcher.is_slow = watcher.rng.random_ratio(mixture.slow_percent, 100);
+        watcher.is_slow = watcher.rng.random_ratio(mix.slow_percent, 100);
         watcher.rewinds = watcher.rng.random();
         watcher.connections.requires_leader = watcher.rng.random_ratio(1, 3);
         if watcher.is_slow {
@@ -114,8 +115,8 @@ impl Watcher {
         }
     }
 
-    /// Watches until each watch has caught up with the client's final write, or the time for that is over.
-    /// Returns the revision up to which its watches have received everything.
+    /// Watches until each watch has caught up with the client's final write, or the time for that
+    /// is over. Returns the revision up to which its watches have received everything.
     pub(crate) async fn run(mut self) -> u64 {
         while !self.is_done() {
             let member = self.route.member;
@@ -191,21 +192,21 @@ impl Watcher {
         Ok(())
     }
 
-    /// Tells a silent connection from a store in which nothing happens. etcd closes connections that ping
-    /// often, and a member that is cut off from the others still answers this read.
+    /// Distinguishes a dead connection from an idle store, by a serializable read. etcd closes
+    /// connections that ping often, and a partitioned member still answers this read.
     async fn probe(&mut self, member: usize) -> Result<(), Failure> {
-        let key = self.client.run.mixture.keys.key(0);
+        let key = self.client.run.mix.keys.key(0);
         let count = Range { key, serializable: true, count_only: true, ..Range::default() };
         self.connections.call(member, wire::call(&EtcdOp::Range(count), false)).await.map(drop)
     }
 
     fn next_action_at(&mut self) -> Instant {
         let run = &self.client.run;
-        let wait = around(&mut self.rng, run.mixture.watcher_think);
+        let wait = around(&mut self.rng, run.mix.watcher_think);
         Instant::now() + if self.is_varied { wait } else { run.cluster.access.timeout }
     }
 
-    /// Changes something. Returns false if the watcher has left the stream.
+    /// Takes a random action. Returns false if the watcher has left the stream.
     async fn act(&mut self) -> bool {
         let run = Arc::clone(&self.client.run);
         if !self.is_varied || *run.is_finishing.borrow() {
@@ -215,7 +216,7 @@ impl Watcher {
         match self.rng.random_range(0..20) {
             0 => {
                 self.stream.close();
-                self.route.wander(&mut self.rng);
+                self.route.switch_member(&mut self.rng);
                 return false;
             }
             1..6 if watches < MAX_WATCHES_PER_STREAM => self.add_watch(),
@@ -224,26 +225,26 @@ impl Watcher {
                 let stall = around(&mut self.rng, MEAN_STALL);
                 let _ = timeout(stall, run.is_finishing.subscribe().changed()).await;
             }
-            9.. if run.mixture.has(Feature::ProgressRequests) => self.stream.request_progress(),
+            9.. if run.mix.has(Feature::ProgressRequests) => self.stream.request_progress(),
             _ => {}
         }
         true
     }
 
     fn add_watch(&mut self) {
-        let (rng, mixture) = (&mut self.rng, &self.client.run.mixture);
+        let (rng, mix) = (&mut self.rng, &self.client.run.mix);
         let (key, range_end) = if rng.random_ratio(1, 3) {
-            (mixture.keys.any(rng), None)
+            (mix.keys.any(rng), None)
         } else {
-            mixture.keys.any_range(rng)
+            mix.keys.any_range(rng)
         };
-        let start = self.client.observed().any_revision(rng, mixture.max_revisions_back);
+        let start = self.client.observed().any_revision(rng, mix.max_revisions_back);
         let filters = match rng.random_range(0..10) {
             0 => vec![WatchFilter::NoPut],
             1 => vec![WatchFilter::NoDelete],
             _ => Vec::new(),
         };
-        let is_from_now = rng.random_ratio(1, 3) && mixture.has(Feature::WatchesFromNow);
+        let is_from_now = rng.random_ratio(1, 3) && mix.has(Feature::WatchesFromNow);
         self.stream.add(Watch {
             key,
             range_end,

@@ -4,6 +4,7 @@
 
 use std::fmt::Write;
 
+use quorate_history::units::ExactNanos;
 use quorate_history::{
     Compare, CompareTarget, Data, EtcdOp, KeyValue, LeaseId, OperationId, Relation, Watch,
 };
@@ -79,9 +80,9 @@ pub(crate) fn violation(finding: &Finding<'_>) -> Violation {
                 "{} was answered at {}, while {} held the lock: nobody had asked to delete its key, and its \
                  lease was not over, before {}",
                 name(later),
-                moment(*answered_at),
+                ExactNanos(*answered_at),
                 name(earlier),
-                moment(*until)
+                ExactNanos(*until)
             );
             about(Guarantee::Exclusion, message, [later.id, earlier.id])
         }
@@ -517,8 +518,8 @@ fn of_lease(id: OperationId, lease: LeaseId, fault: LeaseFault) -> Violation {
             format!(
                 "was told at {} that lease {lease} is gone, which nobody had revoked and which was to live \
                  until {} at least",
-                moment(answered_at),
-                moment(lives_until)
+                ExactNanos(answered_at),
+                ExactNanos(lives_until)
             )
         }
     };
@@ -535,11 +536,11 @@ fn of_wrong_expiry(end: &WrongExpiry<'_>) -> Violation {
                 "lease {lease} ended early: {attached} was gone when {} was answered at {}, but nobody had \
                  revoked the lease, which was to live until {} at least",
                 name(seen),
-                moment(*seen_at),
-                moment(*lives_until)
+                ExactNanos(*seen_at),
+                ExactNanos(*lives_until)
             );
             if let Some((id, at)) = renewed {
-                let _ = write!(message, ": operation {id} had renewed it at {}", moment(*at));
+                let _ = write!(message, ": operation {id} had renewed it at {}", ExactNanos(*at));
             } else if let Some(id) = granted {
                 let _ = write!(message, ": operation {id} had granted it");
             }
@@ -585,18 +586,6 @@ pub(crate) fn with_suspects(violation: Violation, suspects: &[OpRef<'_>]) -> Vio
         descriptions.join(", or without that of ")
     );
     about(guarantee, message, operations.into_iter().chain(suspects.iter().map(|it| it.id)))
-}
-
-/// A time of so many nanoseconds, exactly, in the largest unit that it fills.
-fn moment(time: u64) -> String {
-    let (unit, name, digits) = match time {
-        1_000_000_000.. => (1_000_000_000, "s", 9),
-        1_000_000.. => (1_000_000, "ms", 6),
-        1_000.. => (1_000, "µs", 3),
-        _ => return format!("{time} ns"),
-    };
-    let text = format!("{}.{:0digits$}", time / unit, time % unit);
-    format!("{} {name}", text.trim_end_matches('0').trim_end_matches('.'))
 }
 
 fn of_compactions(fault: &CompactionFault<'_>) -> Violation {

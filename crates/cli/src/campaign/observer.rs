@@ -1,0 +1,264 @@
+//! Observes a running campaign: reports each failure as soon as it is found, and saves the progress
+//! periodically.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::io;
+use std::mem;
+use std::path::PathBuf;
+
+use quorate_sim::engine::campaign::{
+    CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Schedule, Subject,
+    investigate,
+};
+
+use crate::build_info;
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::interrupt::Interrupt;
+use crate::output::Output;
+use crate::progress::Progress;
+use crate::units::{count, plural};
+
+/// A campaign saves its progress at this interval, and when it ends.
+const SAVE_INTERVAL_NS: u64 = 10_000_000_000;
+
+/// A campaign that begins or resumes.
+pub(crate) struct Campaign<S> {
+    pub(crate) plan: Plan,
+    pub(crate) options: CampaignOptions<S>,
+    /// The results so far.
+    pub(crate) report: Report,
+    /// The output directory.
+    pub(crate) out: PathBuf,
+    /// The `campaign.json` with the saved progress, once it exists.
+    pub(crate) file: Option<PathBuf>,
+    /// Whether to save the progress before the first run too.
+    pub(crate) saves_at_start: bool,
+}
+
+/// Prints and saves the progress of a running campaign.
+pub(crate) struct Observer<'a, S> {
+    campaign: &'a Campaign<S>,
+    interrupt: &'a Interrupt,
+    output: &'a Output,
+    progress: Progress,
+    /// The number of scenarios that were reported as done.
+    done: usize,
+    /// The scenarios whose extra seeds have been announced.
+    announced: BTreeSet<usize>,
+    /// The campaign's own file, once it has one.
+    file: Option<PathBuf>,
+    /// The campaign's wall time at the last save.
+    saved_at_ns: u64,
+    has_reported_error: bool,
+    /// [`Exit::Bad`] once a failure's files or the final results could not be written.
+    exit: Exit,
+}
+
+impl<'a, S: Subject> Observer<'a, S> {
+    pub(crate) fn new(
+        campaign: &'a Campaign<S>,
+        interrupt: &'a Interrupt,
+        output: &'a Output,
+    ) -> Observer<'a, S> {
+        Observer {
+            campaign,
+            interrupt,
+            output,
+            progress: Progress::new(campaign.options.planned()),
+            done: 0,
+            announced: BTreeSet::new(),
+            file: campaign.file.clone(),
+            saved_at_ns: campaign.report.wall_ns,
+            has_reported_error: false,
+            exit: Exit::Well,
+        }
+    }
+
+    /// Runs before the first seed. A shard saves its file at once, so that it can be resumed and
+    /// merged even if it is killed.
+    pub(crate) fn begin(&mut self, report: &Report) {
+        if self.file.is_none()
+            && self.campaign.saves_at_start
+            && let Err(error) = self.write(report)
+        {
+            self.report_write_error(&error);
+        }
+    }
+
+    /// Handles a finished run.
+    pub(crate) fn on_run(&mut self, report: &mut Report, failed: Option<Failed<S::Schedule>>) {
+        match failed {
+            None => {}
+            Some(Failed::Anew(found)) => self.report_failure(report, &found),
+            Some(Failed::Again(index)) => {
+                let finding = &report.failures[index];
+                if let Some((scenario, seed)) = finding.others.last()
+                    && self.output.is_json()
+                {
+                    let line = finding.to_json(scenario, *seed);
+                    self.progress.suspend(|| self.output.json(&line));
+                }
+            }
+        }
+        self.show_progress(report, "");
+        self.print_finished_scenarios(report);
+        self.announce_further_runs(report);
+        if report.wall_ns.saturating_sub(self.saved_at_ns) >= SAVE_INTERVAL_NS
+            && self.has_results(report)
+            && let Err(error) = self.write(report)
+        {
+            self.report_write_error(&error);
+        }
+    }
+
+    /// Prints a line for each scenario that is done while others still run. The summary at the end
+    /// has them all.
+    fn print_finished_scenarios(&mut self, report: &Report) {
+        while let Some(scenario) = report.scenarios.get(self.done)
+            && self.done + 1 < report.scenarios.len()
+            && scenario.runs.seeds >= self.campaign.options.share(self.done)
+        {
+            self.done += 1;
+            if self.output.is_json() {
+                continue;
+            }
+            let runs = report.failures.iter().flat_map(Finding::runs);
+            let failed = runs.filter(|(name, _)| *name == scenario.name).count() as u64;
+            let outcome = match failed {
+                0 => "no violation".to_owned(),
+                _ => format!("{failed} failed"),
+            };
+            let schedules = plural(scenario.runs.seeds, "schedule");
+            self.progress.suspend(|| {
+                self.output.message(format_args!("{}: {schedules}, {outcome}", scenario.name));
+            });
+        }
+    }
+
+    /// Says why a scenario goes on after its last planned run.
+    fn announce_further_runs(&mut self, report: &Report) {
+        for (batch, scenario) in report.scenarios.iter().enumerate() {
+            if scenario.runs.seeds > self.campaign.options.share(batch)
+                && scenario.falls_short()
+                && self.announced.insert(batch)
+            {
+                let (name, why) = match &scenario.unreached[..] {
+                    [] => (&scenario.name, "since many runs were empty".to_owned()),
+                    marks => (&scenario.name, format!("to reach {}", marks.join(", "))),
+                };
+                self.progress.suspend(|| {
+                    self.output.message(format_args!("{name}: more seeds, {why}"));
+                });
+            }
+        }
+    }
+
+    fn show_progress(&self, report: &Report, doing: &str) {
+        let runs = report.scenarios.iter().map(|scenario| &scenario.runs);
+        let seeds = runs.clone().fold(0, |sum: u64, runs| sum.saturating_add(runs.seeds));
+        let events = runs.fold(0, |sum: u64, runs| sum.saturating_add(runs.events));
+        let mut message = format!("{}, {} events", plural(seeds, "schedule"), count(events));
+        if report.failed() > 0 {
+            message += &format!(", {}", plural(report.failed(), "failure"));
+        }
+        self.progress.update(seeds, message + doing);
+    }
+
+    /// Shrinks a failure, writes its files and reports it, even if the files cannot be written.
+    fn report_failure(&mut self, report: &mut Report, found: &Found<S::Schedule>) {
+        let number = report.failures.len().to_string();
+        let doing = if self.campaign.plan.shrink { "shrinking" } else { "writing" };
+        self.show_progress(report, &format!(", {doing} failure {number}"));
+        let mut subjects = self.campaign.options.batches.iter().map(|batch| &batch.scenario);
+        let subject = subjects.find(|subject| subject.name() == found.schedule.origin().0);
+        let mut limits = subject.map(|subject| subject.limits().shrink).unwrap_or_default();
+        // After an interrupt the user waits for the end, so the schedule is written without
+        // shrinking.
+        if !self.campaign.plan.shrink || self.interrupt.is_raised() {
+            limits.reruns = 1;
+        }
+        let (out, output) = (&self.campaign.out, self.output);
+        let written = investigate(found, out, limits, &build_info::current());
+        let finding = report.failures.last_mut().expect("it was just found");
+        if let Ok(written) = &written {
+            // The report shows the shrunk failure, as the files do.
+            finding.violation.clone_from(&written.failure.violation);
+            finding.guarantee.clone_from(&written.failure.statement);
+            finding.message.clone_from(&written.failure.message);
+            finding.repro = Some(written.artifacts.repro.clone());
+        }
+        self.progress.suspend(|| match &written {
+            _ if output.is_json() => output.json(&finding.to_json(&finding.scenario, finding.seed)),
+            Ok(written) => output.data(format_failure(written, &number, output)),
+            Err(_) => output.data(format_failure(found, &number, output)),
+        });
+        if let Err(error) = written
+            && !found.failure.is_hang()
+        {
+            self.exit = Exit::Bad;
+            self.report_write_error(&error);
+        }
+    }
+
+    /// Reports the first write error, and ignores later ones.
+    fn report_write_error(&mut self, error: &io::Error) {
+        if !mem::replace(&mut self.has_reported_error, true) {
+            let what = format!("cannot write below {}: {error}", self.campaign.out.display());
+            let error = Error::with_remedy(what, "name another folder with --out");
+            self.progress.suspend(|| self.output.error(&error));
+        }
+    }
+
+    /// Whether there is something to save. A single seed that passes has nothing to resume or to
+    /// show, and its file would hide the last campaign's.
+    fn has_results(&self, report: &Report) -> bool {
+        self.file.is_some() || self.campaign.plan.seeds != Some(1) || !report.failures.is_empty()
+    }
+
+    /// Saves the campaign's progress.
+    fn write(&mut self, report: &Report) -> io::Result<()> {
+        self.saved_at_ns = report.wall_ns;
+        let Campaign { plan, out, .. } = self.campaign;
+        let record = Record::new(build_info::current(), plan.clone(), report.clone());
+        let record = record.of_subject(S::Schedule::SUBJECT);
+        match &self.file {
+            Some(file) => record.write(file)?,
+            None => self.file = Some(record.write_anew(out)?),
+        }
+        Ok(())
+    }
+
+    /// Saves the results and says how to resume. Returns [`Exit::Bad`] if files were not written.
+    pub(crate) fn finish(mut self, report: &Report) -> Exit {
+        if self.has_results(report)
+            && let Err(error) = self.write(report)
+        {
+            self.exit = Exit::Bad;
+            self.report_write_error(&error);
+        }
+        drop(self.progress);
+        let more = match report.ended {
+            Ended::Complete => None,
+            Ended::TimeLimit => Some(" --for 1h".to_owned()),
+            Ended::TooManyFailures => {
+                Some(format!(" --max-failures {}", 2 * report.failures.len()))
+            }
+            Ended::InPart | Ended::Stopped => Some(String::new()),
+        };
+        if let (Some(file), Some(more)) = (self.file, more) {
+            let (file, command) = (file.display(), S::Schedule::SUBJECT);
+            self.output.message(format_args!("to go on: quorate {command} --resume {file}{more}"));
+        }
+        self.exit
+    }
+}
+
+/// Formats a failure's report so that it stands out in a long output.
+pub(crate) fn format_failure(report: &impl Display, number: &str, output: &Output) -> String {
+    let (text, paint) = (report.to_string(), output.paint());
+    let (first, rest) = text.split_once('\n').unwrap_or((&text, ""));
+    let (title, number) = (paint.bold_red("failure"), paint.bold_red(number));
+    format!("{title} {number}\n{}\n{rest}\n\n", paint.bold(first))
+}

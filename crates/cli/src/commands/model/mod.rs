@@ -1,0 +1,376 @@
+//! `quorate model`: lists the models, searches one, or serves it to step through. The clock for
+//! `--for` is here; the search reads none.
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "it limits and measures how long a search takes"
+)]
+
+pub(crate) mod counterexample;
+
+use std::collections::BTreeMap;
+use std::net::{SocketAddr, TcpListener};
+use std::num::{NonZeroU64, NonZeroUsize};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use quorate_models::{
+    Bounds, Expectation, ModelInfo, Outcome, Parameter, PropertyReport, Report, RunOptions,
+    Verdict, explore, registry, run as search,
+};
+use quorate_sim::Seed;
+use serde::Serialize;
+
+use self::counterexample::{CounterexampleFile, name_of};
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::interrupt::Interrupt;
+use crate::output::{Output, Paint};
+use crate::progress::Progress;
+use crate::units::{
+    RoundedNanos, count, parse_address, parse_count, parse_duration, parse_number, parse_seed,
+    plural,
+};
+
+/// More states do not fit in the memory of many machines.
+const DEFAULT_MAX_STATES: u64 = 10_000_000;
+
+const EXAMPLES: &str = "\
+Examples:
+  quorate model
+  quorate model election --servers 5 --for 10m --jobs 2
+  quorate model election --explore localhost:3000
+  quorate model core-rivals --elections 2 --out counterexample.toml";
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct ModelArgs {
+    /// The model to search
+    #[arg(value_name = "NAME")]
+    pub(crate) name: Option<String>,
+    /// Servers of the modelled cluster
+    #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    pub(crate) servers: Option<u8>,
+    /// Terms in which members may hold elections
+    #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    pub(crate) terms: Option<u8>,
+    /// How often members may stand for election
+    #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    pub(crate) elections: Option<u8>,
+    /// Entries that a log may hold
+    #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    pub(crate) entries: Option<u8>,
+    /// Crashes that a behaviour may contain
+    #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    pub(crate) crashes: Option<u8>,
+    /// Snapshots that members may take
+    #[arg(long, value_name = "N", requires = "name", value_parser = parse_number::<u8>)]
+    pub(crate) snapshots: Option<u8>,
+    /// Plant this mistake in the protocol, for the search to find
+    #[arg(long, value_name = "MISTAKE", requires = "name")]
+    pub(crate) mistake: Option<String>,
+    /// Walk through the states at random from this seed, instead of searching them all, until ^C,
+    /// --for or --states ends the walk
+    #[arg(long, value_name = "SEED", value_parser = parse_seed, requires = "name")]
+    pub(crate) walk: Option<Seed>,
+    /// Stop after this time; the outcome is undecided if nothing was violated by then
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration, requires = "name")]
+    pub(crate) time_limit: Option<Duration>,
+    /// Stop after this many states, which also limits memory: a state takes 50 to 300 bytes, and up
+    /// to 900 in the shipped core [default: 10000000; no limit for walks]
+    #[arg(long, value_name = "N", requires = "name", value_parser = parse_count::<NonZeroU64>)]
+    pub(crate) states: Option<NonZeroU64>,
+    /// Threads to search with; only a single thread guarantees shortest counterexamples [default:
+    /// 1]
+    #[arg(long, value_name = "J", requires = "name", value_parser = parse_count::<NonZeroUsize>)]
+    pub(crate) jobs: Option<NonZeroUsize>,
+    /// Write the counterexample, if there is one, to this file; 'quorate replay' follows it again
+    #[arg(long, value_name = "FILE", requires = "name")]
+    pub(crate) out: Option<PathBuf>,
+    /// Serve the model as a web page to step through, on HOST:PORT or a port of localhost
+    #[arg(
+        long,
+        value_name = "ADDR",
+        value_parser = parse_address,
+        requires = "name",
+        conflicts_with_all = ["time_limit", "states", "jobs", "walk", "out"]
+    )]
+    pub(crate) explore: Option<SocketAddr>,
+}
+
+/// Lists the models, searches one, or serves the Explorer.
+pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
+    let Some(name) = &args.name else {
+        list(output);
+        return Ok(Exit::Well);
+    };
+    let sizes = [
+        (Parameter::Servers, args.servers),
+        (Parameter::Terms, args.terms),
+        (Parameter::Elections, args.elections),
+        (Parameter::Entries, args.entries),
+        (Parameter::Crashes, args.crashes),
+        (Parameter::Snapshots, args.snapshots),
+    ];
+    let given = |(parameter, size): (_, Option<u8>)| size.map(|size| (parameter, size));
+    let mut options = RunOptions {
+        sizes: sizes.into_iter().filter_map(given).collect(),
+        mistake: args.mistake.clone(),
+        walk: args.walk.map(|seed| seed.0),
+        threads: args.jobs,
+        state_limit: match args.states {
+            Some(states) => Some(states.into()),
+            // Walks do not remember visited states.
+            None => args.walk.is_none().then_some(DEFAULT_MAX_STATES),
+        },
+        stop: None,
+    };
+    if let Some(address) = args.explore {
+        // For port 0 the system picks a port, and the message has to name it.
+        let bound = TcpListener::bind(address).and_then(|listener| listener.local_addr());
+        let address = bound.unwrap_or(address);
+        output.message(format_args!("exploring {name} at http://{address}; ^C ends it"));
+        explore(name, &options, address).map_err(to_error)?;
+        return Ok(Exit::Well);
+    }
+    let interrupt = Interrupt::listen()?;
+    let start = Instant::now();
+    let limit = args.time_limit.unwrap_or(Duration::MAX);
+    let stopping = interrupt.clone();
+    options.stop = Some(Arc::new(move || stopping.is_raised() || start.elapsed() >= limit));
+    let progress = Progress::new(None);
+    let doing = if options.walk.is_some() { "walking through" } else { "searching all states of" };
+    progress.update(0, format!("{doing} {name}"));
+    let report = search(name, &options).map_err(to_error)?;
+    drop(progress);
+    let took = RoundedNanos::from(start.elapsed());
+    if output.is_json() {
+        output.json(&ReportLine::new(&report, took));
+    } else {
+        output.data(format_text(&report, took, output.paint()));
+    }
+    if let Some(file) = &args.out {
+        let file_name = file.display();
+        match CounterexampleFile::of(&report) {
+            Some(trail) => {
+                trail.write(file)?;
+                output.message(format_args!("to replay it: quorate replay {file_name}"));
+            }
+            None => {
+                output.message(format_args!("no counterexample: nothing is written to {file_name}"))
+            }
+        }
+    }
+    Ok(Exit::from(report.outcome()))
+}
+
+/// The messages of the crate `models` include their remedy.
+fn to_error(error: quorate_models::Error) -> Error {
+    Error::new(error.to_string())
+}
+
+fn list(output: &Output) {
+    if output.is_json() {
+        registry().iter().for_each(|model| output.json(&ModelLine::new(model)));
+        return;
+    }
+    let paint = output.paint();
+    for model in registry() {
+        output.data(format_args!("{}  {}", paint.bold(model.name), model.summary));
+        for (parameter, Bounds { default, min, max }) in model.sizes {
+            let values = if min == max {
+                format!("{min}")
+            } else {
+                format!("{min} to {max}, default {default}")
+            };
+            output.data(format_args!("  --{parameter:<11}{values}"));
+        }
+        if !model.mistakes.is_empty() {
+            output.data(format_args!("  --mistake    {}", names(model).join(", ")));
+        }
+    }
+    output.message("\nsearch one with: quorate model NAME");
+}
+
+fn names(model: &ModelInfo) -> Vec<&'static str> {
+    model.mistakes.iter().map(|mistake| mistake.name).collect()
+}
+
+#[derive(Serialize)]
+struct ModelLine {
+    model: &'static str,
+    summary: &'static str,
+    /// The bounds of each parameter.
+    #[serde(flatten)]
+    sizes: BTreeMap<String, BoundsLine>,
+    mistakes: Vec<&'static str>,
+}
+
+#[derive(Serialize)]
+struct BoundsLine {
+    default: u8,
+    min: u8,
+    max: u8,
+}
+
+impl ModelLine {
+    fn new(model: &ModelInfo) -> Self {
+        let line = |(parameter, bounds): &(Parameter, Bounds)| {
+            let Bounds { default, min, max } = *bounds;
+            (parameter.to_string(), BoundsLine { default, min, max })
+        };
+        Self {
+            model: model.name,
+            summary: model.summary,
+            sizes: model.sizes.iter().map(line).collect(),
+            mistakes: names(model),
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct ReportLine<'a> {
+    model: &'static str,
+    /// The value of each parameter.
+    #[serde(flatten)]
+    sizes: BTreeMap<String, u8>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    mistake: Option<&'static str>,
+    outcome: &'static str,
+    complete: bool,
+    states: u64,
+    unique_states: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    walks: Option<u64>,
+    depth: u64,
+    duration_ns: u64,
+    properties: Vec<PropertyLine<'a>>,
+}
+
+#[derive(Serialize)]
+struct PropertyLine<'a> {
+    name: &'static str,
+    expectation: &'static str,
+    verdict: &'static str,
+    /// The path from an initial state to the violation, or to the example.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    path: Option<Vec<&'a String>>,
+}
+
+impl<'a> ReportLine<'a> {
+    fn new(report: &'a Report, took: RoundedNanos) -> Self {
+        let property = |property: &'a PropertyReport| PropertyLine {
+            name: property.name,
+            expectation: expectation(property),
+            verdict: verdict(property),
+            path: path(property),
+        };
+        Self {
+            model: report.model,
+            sizes: report.sizes.iter().map(|(name, size)| (name.to_string(), *size)).collect(),
+            mistake: report.mistake,
+            outcome: name_of(report.outcome()),
+            complete: report.complete,
+            states: report.states,
+            unique_states: report.unique_states,
+            walks: report.walks,
+            depth: report.depth,
+            duration_ns: took.0,
+            properties: report.properties.iter().map(property).collect(),
+        }
+    }
+}
+
+const fn expectation(property: &PropertyReport) -> &'static str {
+    match property.expectation {
+        Expectation::Always => "always",
+        Expectation::Sometimes => "sometimes",
+    }
+}
+
+const fn verdict(property: &PropertyReport) -> &'static str {
+    match property.verdict {
+        Verdict::Holds => "holds",
+        Verdict::Violated { .. } => "violated",
+        Verdict::Reached { .. } => "reached",
+        Verdict::Unreached => "unreached",
+        Verdict::Undecided => "undecided",
+    }
+}
+
+fn path(property: &PropertyReport) -> Option<Vec<&String>> {
+    match &property.verdict {
+        Verdict::Violated { counterexample: trail } | Verdict::Reached { example: trail } => {
+            Some([&trail.start].into_iter().chain(&trail.steps).chain([&trail.end]).collect())
+        }
+        Verdict::Holds | Verdict::Unreached | Verdict::Undecided => None,
+    }
+}
+
+fn format_text(report: &Report, took: RoundedNanos, paint: Paint) -> String {
+    let size = |(parameter, size): (&Parameter, &u8)| match (parameter, size) {
+        (Parameter::Crashes, 1) => "1 crash".to_owned(),
+        (Parameter::Elections, 1) => "1 election".to_owned(),
+        (Parameter::Entries, 1) => "1 entry".to_owned(),
+        (Parameter::Snapshots, 1) => "1 snapshot".to_owned(),
+        _ => format!("{size} {parameter}"),
+    };
+    let sizes: Vec<String> = report.sizes.iter().map(size).collect();
+    let mut text = format!("{}: {}", paint.bold(report.model), sizes.join(", "));
+    if let Some(mistake) = report.mistake {
+        text += &format!(", with the mistake {}", paint.bold(mistake));
+    }
+    text += "\n\n";
+    let width = report.properties.iter().map(|property| property.name.len()).max().unwrap_or(0);
+    for property in &report.properties {
+        let verdict = format_verdict(property, paint);
+        text += &format!("  {:<9}  {:<width$}  {verdict}\n", expectation(property), property.name);
+    }
+    for property in &report.properties {
+        if let Verdict::Violated { counterexample } = &property.verdict {
+            text += &format!("\n{} is violated:\n", paint.bold_red(property.name));
+            text += &counterexample::format_text(counterexample);
+        }
+    }
+    let steps = count(report.depth.saturating_sub(1));
+    let states = match report.walks {
+        Some(walks) => {
+            let walks = plural(walks, "walk");
+            format!("{} steps in {walks} of up to {steps}, in {took}", count(report.states))
+        }
+        None => format!(
+            "{} different states of {} generated, up to {steps} steps deep, in {took}",
+            count(report.unique_states),
+            count(report.states),
+        ),
+    };
+    let (word, rest) = match (report.outcome(), report.complete) {
+        (Outcome::Sound, _) => (paint.green("sound"), "the whole space was searched"),
+        (Outcome::Undecided, _) if report.walks.is_some() => {
+            (paint.yellow("undecided"), "nothing was violated on the way")
+        }
+        (Outcome::Violated, true) => (paint.bold_red("violated"), "the whole space was searched"),
+        (Outcome::Violated, false) => (paint.bold_red("violated"), "the search was stopped"),
+        (Outcome::Undecided, _) => {
+            (paint.yellow("undecided"), "the search was stopped before its end")
+        }
+    };
+    text + &format!("\n{word}: {rest}; {states}")
+}
+
+fn format_verdict(property: &PropertyReport, paint: Paint) -> String {
+    match &property.verdict {
+        Verdict::Holds => paint.green("holds"),
+        Verdict::Violated { .. } => paint.bold_red("violated"),
+        Verdict::Reached { example } => {
+            let steps = plural(example.steps.len() as u64, "step");
+            format!("{} in {steps}", paint.green("reached"))
+        }
+        Verdict::Unreached => {
+            format!("{}: the model cannot reach such a state", paint.bold_red("never reached"))
+        }
+        Verdict::Undecided => paint.yellow("undecided"),
+    }
+}

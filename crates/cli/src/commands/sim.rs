@@ -1,0 +1,46 @@
+//! `quorate sim`: campaigns of scenarios.
+
+use clap::Args;
+use quorate_sim::scenario::Scenario;
+
+use crate::campaign::{self, CampaignArgs, Subject};
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::output::Output;
+
+const EXAMPLES: &str = "\
+Examples:
+  quorate sim                                      the shipped scenarios, a few minutes
+  quorate sim swarm --seeds 10000 --from 1         these seeds of one scenario
+  quorate sim swarm --from 1 --for 8h --shard 1/4  as many as fit, on one machine of four
+  quorate sim --resume                             resume the last campaign after ^C
+  quorate sim --merge one/out two/out              sum up the results of several machines
+  quorate sim my-scenario.toml --seed 0x2a         one seed of your own scenario";
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct SimArgs {
+    /// Names of shipped scenarios, or scenario files [default: all shipped scenarios]
+    #[arg(value_name = "SCENARIO")]
+    scenarios: Vec<String>,
+    #[command(flatten)]
+    campaign: CampaignArgs,
+}
+
+impl Subject for Scenario {
+    /// A campaign of this size has to reach every mark, and all shipped scenarios together take a
+    /// few minutes.
+    const DEFAULT_SEEDS: u64 = 200;
+
+    fn find(name: &str) -> Result<Scenario, Error> {
+        Ok(Scenario::find(name)?)
+    }
+}
+
+pub(crate) fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
+    let names = match &args.scenarios[..] {
+        [] => Scenario::shipped_names().map(str::to_owned).collect(),
+        named => named.to_vec(),
+    };
+    campaign::run(names, &<Scenario as Subject>::find, &args.campaign, output)
+}

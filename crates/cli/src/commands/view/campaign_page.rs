@@ -1,0 +1,177 @@
+//! The page of a campaign: its failures and how often they happened, the marks that were reached or
+//! never reached, and the faults that took effect.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use quorate_sim::campaign::{Finding, Record, Tally};
+
+use crate::units::{RoundedNanos, count, plural};
+
+const STYLE: &str = ":root{color-scheme:light dark}body{font:14px/1.5 system-ui,sans-serif;max-width:70rem;margin:1rem auto;\
+    padding:0 1rem}table{border-collapse:collapse;margin:.3rem 0 1rem}td,th{padding:.1rem .8rem .1rem 0;text-align:left}\
+    table{display:block;overflow-x:auto}td.n{text-align:right;font-variant-numeric:tabular-nums}.bar{background:#0072b2;height:.7rem;min-width:1px}\
+    article{border-left:4px solid #d55e00;padding-left:.8rem;margin:.8rem 0}.never{color:#d55e00}h2{margin-top:1.6rem}";
+
+/// Renders the page. Links to failures are relative to `from`, the page's directory.
+pub(super) fn page(record: &Record, from: &Path) -> String {
+    let report = &record.report;
+    let total = report.total();
+    let mut text = String::new();
+    let _ = write!(
+        text,
+        "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"utf-8\"><link rel=\"icon\" href=\"data:,\">\
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
+         <title>quorate: a campaign</title><style>{STYLE}</style></head><body>\
+         <h1>{} in {}</h1><p>From seed {} on, at commit {}: {} simulated in {}, {} of processor time.</p>",
+        plural(report.failures.len() as u64, "failure"),
+        plural(total.seeds, "schedule"),
+        report.from,
+        escaped(&record.program.to_string()),
+        RoundedNanos(u64::try_from(total.virtual_ns).unwrap_or(u64::MAX)),
+        RoundedNanos(report.wall_ns),
+        RoundedNanos(total.cpu_ns),
+    );
+    report.failures.iter().for_each(|finding| failure(&mut text, finding, from));
+
+    text += "<h2>Scenarios</h2><table><tr><th>scenario<th>schedules<th>operations<th>events<th>schedules a second of processor time</tr>";
+    for scenario in &report.scenarios {
+        let runs = &scenario.runs;
+        let speed = runs.seeds as f64 * 1e9 / (runs.cpu_ns.max(1) as f64);
+        let _ = write!(
+            text,
+            "<tr><td>{}<td class=n>{}<td class=n>{}<td class=n>{}<td class=n>{speed:.1}</tr>",
+            escaped(&scenario.name),
+            count(runs.seeds),
+            count(runs.operations),
+            count(runs.events)
+        );
+    }
+    text += "</table><h2>Never reached</h2>";
+    let mut all_reached = true;
+    for scenario in report.scenarios.iter().filter(|scenario| !scenario.unreached.is_empty()) {
+        all_reached = false;
+        let marks = escaped(&scenario.unreached.join(", "));
+        let _ = write!(text, "<p class=never>{}: {marks}</p>", escaped(&scenario.name));
+    }
+    if all_reached {
+        text += "<p>Every situation that the scenarios ask for was reached.</p>";
+    }
+    text += "<h2>Reached</h2><p>Bars grow by the same length each time a number is ten times as large.</p>";
+    bars(&mut text, &total.reached);
+    text += "<h2>Faults that took effect</h2>";
+    faults(&mut text, &total, report.failed());
+    pace(&mut text, &report.pace);
+    text + "</body></html>\n"
+}
+
+fn failure(text: &mut String, finding: &Finding, from: &Path) {
+    let runs = 1 + finding.others.len() as u64;
+    let _ = write!(
+        text,
+        "<article><h2>{}: {}</h2><p>{}</p><p>{}, the first {} {}",
+        escaped(&finding.violation),
+        escaped(&finding.message),
+        escaped(&finding.guarantee),
+        plural(runs, "run"),
+        escaped(&finding.scenario),
+        finding.seed,
+    );
+    if let Some(repro) = &finding.repro {
+        let page = repro.with_file_name("index.html");
+        let link = page.strip_prefix(from).unwrap_or(&page).display().to_string();
+        let replay = format!("quorate replay {}", repro.display());
+        let _ = write!(
+            text,
+            ": <a href=\"{}\">look at it</a>, <code>{}</code>",
+            escaped(&link),
+            escaped(&replay)
+        );
+    }
+    *text += "</p></article>";
+}
+
+/// Compares how often each kind of fault struck in all runs and in failed runs. A fault that is
+/// more frequent in failed runs probably contributes to the failures.
+fn faults(text: &mut String, total: &Tally, failed: u64) {
+    let share = |runs: Option<&u64>, of: u64| 100.0 * *runs.unwrap_or(&0) as f64 / of.max(1) as f64;
+    let mut sorted: Vec<_> = total.faults.iter().collect();
+    let among_failed = |name: &str| share(total.failed_with.get(name), failed);
+    let among_all = |name: &str| share(total.runs_with.get(name), total.seeds);
+    sorted.sort_by(|(one, _), (other, _)| {
+        let excess = |name: &str| {
+            if failed > 0 { among_failed(name) - among_all(name) } else { among_all(name) }
+        };
+        excess(other).total_cmp(&excess(one))
+    });
+    *text += "<table><tr><th>fault<th>times<th>in schedules";
+    *text += if failed > 0 { "<th>in failed ones</tr>" } else { "</tr>" };
+    for (name, times) in sorted {
+        let (label, times) = (escaped(&name.replace(['-', '_'], " ")), count(*times));
+        let _ =
+            write!(text, "<tr><td>{label}<td class=n>{times}<td class=n>{:.0} %", among_all(name));
+        if failed > 0 {
+            let _ = write!(text, "<td class=n>{:.0} %", among_failed(name));
+        }
+        *text += "</tr>";
+    }
+    *text += "</table>";
+}
+
+/// Draws the schedules per second over the campaign's time.
+fn pace(text: &mut String, pace: &[(u64, u64)]) {
+    let begun = std::iter::once(&(0, 0)).chain(pace);
+    let speeds: Vec<(f64, f64)> = begun
+        .zip(pace)
+        .map(|((from, before), (to, after))| {
+            let seconds = to.saturating_sub(*from).max(1) as f64 / 1e9;
+            (*to as f64 / 1e9, after.saturating_sub(*before) as f64 / seconds)
+        })
+        .collect();
+    let [Some((ends, _)), Some(fastest)] = [
+        speeds.last().copied(),
+        speeds.iter().copied().max_by(|one, other| one.1.total_cmp(&other.1)),
+    ] else {
+        return;
+    };
+    let _ = write!(
+        text,
+        "<h2>Speed</h2><p>Schedules a second of real time, over {}; {:.1} at most.</p>\
+         <svg viewBox=\"0 0 600 80\" width=\"100%\" height=\"80\" preserveAspectRatio=\"none\" role=img \
+         aria-label=\"Schedules a second\"><polyline fill=none stroke=#0072b2 stroke-width=2 \
+         vector-effect=non-scaling-stroke points=\"",
+        RoundedNanos((ends * 1e9) as u64),
+        fastest.1,
+    );
+    for (at, speed) in speeds {
+        let _ = write!(
+            text,
+            "{:.1},{:.1} ",
+            600.0 * at / ends,
+            78.0 - 76.0 * speed / fastest.1.max(f64::MIN_POSITIVE)
+        );
+    }
+    *text += "\"/></svg>";
+}
+
+/// Draws a bar chart, largest count first. The scale is logarithmic, since small counts matter as
+/// much as large ones.
+fn bars(text: &mut String, counts: &std::collections::BTreeMap<String, u64>) {
+    let mut sorted: Vec<_> = counts.iter().collect();
+    sorted.sort_by_key(|(_, number)| std::cmp::Reverse(**number));
+    *text += "<table>";
+    for (name, number) in sorted {
+        let width = 1.0 + 18.0 * (*number as f64).ln_1p() / 18.0;
+        let _ = write!(
+            text,
+            "<tr><td>{}<td class=n>{}<td><div class=bar style=\"width:{width:.1}rem\"></div></tr>",
+            escaped(&name.replace(['-', '_'], " ")),
+            count(*number)
+        );
+    }
+    *text += "</table>";
+}
+
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
+}

@@ -1,0 +1,129 @@
+//! `quorate view`: draws a history or a simulated run as a page that opens from disk, or serves a
+//! run to step through.
+
+mod campaign_page;
+mod debugger;
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use quorate_history::WorkloadKind;
+use quorate_judge::{Consistency, Judge, input};
+use quorate_sim::campaign::Record;
+
+use crate::error::Error;
+use crate::exit::Exit;
+use crate::history_args::{FormatName, workload_parser};
+use crate::interrupt::Interrupt;
+use crate::output::Output;
+use crate::render::{OutputKind, RunFiles, draw_as, write};
+use crate::units::parse_address;
+
+const EXAMPLES: &str = "\
+Examples:
+  quorate view out/swarm-42                       a failing seed, with each member's state
+  quorate view out                                a whole campaign
+  quorate view store/latest/history.edn           what Jepsen wrote, as page.html
+  quorate view history.jsonl --out failure.html
+  quorate view out/swarm-42 --serve               step through the run in a browser";
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct ViewArgs {
+    /// A history in any format that 'quorate check' reads, or the folder of a simulated run or of a
+    /// campaign
+    #[arg(value_name = "FILE|DIR")]
+    run: PathBuf,
+    /// The format of the history [default: recognized by its content]
+    #[arg(long, value_enum, value_name = "FORMAT")]
+    from: Option<FormatName>,
+    /// The level to judge at, as for 'quorate check'
+    #[arg(long, value_name = "LEVEL", conflicts_with = "serve")]
+    consistency: Option<Consistency>,
+    /// The workload of a Jepsen test [default: recognized by its operations]
+    #[arg(long, value_name = "MODEL", value_parser = workload_parser())]
+    model: Option<WorkloadKind>,
+    /// The kind of output
+    #[arg(long = "as", value_enum, value_name = "KIND", default_value = "page")]
+    kind: OutputKind,
+    /// The file to write to [default: page.html, trace.json or sequence.mmd]
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    /// Step through a simulated run in a browser, with the state of each member after every step,
+    /// and repeat it without some of its faults. Takes a repro file or its folder, and listens at
+    /// this address [default: a free port of this machine]
+    #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "127.0.0.1:0",
+          value_parser = parse_address)]
+    serve: Option<SocketAddr>,
+}
+
+/// The folder of a run, if the path names one of the run's files.
+fn folder_of(named: &Path) -> &Path {
+    let is_of_run =
+        ["repro.toml", "trace.jsonl", "index.html"].iter().any(|name| named.ends_with(name));
+    let folder =
+        named.parent().filter(|folder| is_of_run && folder.join("history.jsonl").is_file());
+    folder.unwrap_or(named)
+}
+
+/// The error for a folder without a run or a campaign. It suggests a history below, if there is
+/// one.
+fn nothing_to_show(folder: &Path) -> Error {
+    let campaign = format!("quorate sim --out {}", folder.display());
+    if !folder.exists() {
+        let what = format!("there is no file or folder {}", folder.display());
+        let remedy = format!("check the path for a typo, or run a campaign first: {campaign}");
+        return Error::with_remedy(what, remedy);
+    }
+    let what = format!("{}: this folder holds neither a campaign nor a run", folder.display());
+    let remedy = match input::history_below(folder) {
+        Some(file) => format!("name a file in it, as in: quorate view {}", file.display()),
+        None => format!("run a campaign first: {campaign}"),
+    };
+    Error::with_remedy(what, remedy)
+}
+
+pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
+    let run = folder_of(&args.run);
+    if let Some(address) = args.serve {
+        return debugger::serve(run, address, output);
+    }
+    let usual = match args.kind {
+        OutputKind::Page => "page.html",
+        OutputKind::Perfetto => "trace.json",
+        OutputKind::Mermaid => "sequence.mmd",
+    };
+    let out = args.out.as_deref().unwrap_or(Path::new(usual));
+    let history = run.join("history.jsonl");
+    if !history.is_file()
+        && run.is_dir()
+        && let Ok(file) = Record::find(run)
+    {
+        let record = Record::read(&file).map_err(|error| Error::new(error.to_string()))?;
+        let from = out.parent().unwrap_or(Path::new(""));
+        write(&file, out, campaign_page::page(&record, from).as_bytes(), output)?;
+        return Ok(Exit::Well);
+    }
+    let is_bare = run.is_dir() && !history.is_file() && !input::is_report(run);
+    if is_bare || !run.exists() && run != Path::new("-") {
+        return Err(nothing_to_show(run));
+    }
+    let file = if history.is_file() { &history } else { run };
+    let run = RunFiles::beside(file)?;
+    let interrupt = Interrupt::listen()?;
+    let judge = Judge::new()
+        .format(args.from.map(Into::into))
+        .workload(args.model)
+        .consistency(args.consistency)
+        .interrupt(interrupt.flag());
+    let judgement = match run.trace.is_empty() || args.consistency.is_some() {
+        true => Some(judge.file(file)?),
+        // A shrunk run may have no operation left, and its violation is known.
+        false if run.title.is_some() => None,
+        // Another program has written this trace.
+        false => judge.file(file).ok(),
+    };
+    draw_as(args.kind, file, run, args.from, judgement.as_ref(), out, output)?;
+    Ok(Exit::Well)
+}

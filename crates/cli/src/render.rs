@@ -1,0 +1,134 @@
+//! Renders a history, with the trace in its directory, as a page, a Perfetto trace or a diagram.
+//! This module reads and writes the files; the crate `page` draws.
+#![expect(clippy::disallowed_methods, reason = "it reads the files of a run, and writes a page")]
+
+use std::fs;
+use std::path::Path;
+
+use clap::ValueEnum;
+use quorate_history::History;
+use quorate_judge::input::{name_of, read};
+use quorate_judge::{Judge, Judgement};
+use quorate_page::trace::TraceEvent;
+use quorate_page::{Finding, TracedRun};
+use quorate_sim::engine::campaign::repro::Head;
+use serde_json::json;
+
+use crate::error::Error;
+use crate::history_args::{self, FormatName};
+use crate::output::Output;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum OutputKind {
+    /// An HTML page
+    Page,
+    /// A trace for ui.perfetto.dev
+    Perfetto,
+    /// The end of a simulated run as a sequence diagram, for an issue
+    Mermaid,
+}
+
+/// Writes the page of a history, with the checker's finding and the trace in the same directory.
+pub(crate) fn draw(
+    file: &Path,
+    format: Option<FormatName>,
+    judgement: &Judgement,
+    out: &Path,
+    output: &Output,
+) -> Result<(), Error> {
+    draw_as(OutputKind::Page, file, RunFiles::beside(file)?, format, Some(judgement), out, output)
+}
+
+/// Writes a history as a page or in another form.
+pub(crate) fn draw_as(
+    kind: OutputKind,
+    file: &Path,
+    run: RunFiles,
+    format: Option<FormatName>,
+    judgement: Option<&Judgement>,
+    out: &Path,
+    output: &Output,
+) -> Result<(), Error> {
+    if history_args::is_same_file(file, out) {
+        let what = format!("{} is both an input and the output", name_of(file));
+        return Err(Error::with_remedy(what, "name another file for the page"));
+    }
+    let history = match judgement.and_then(Judgement::history) {
+        Some(history) => history,
+        None if run.trace.is_empty() => &read(file, format.map(Into::into))?,
+        None => &run.history(file)?,
+    };
+    let of_run = judgement.is_none().then(|| Judge::new().history(history).ok()).flatten();
+    let finding = judgement.map(Judgement::finding).or_else(|| run.finding(of_run.as_ref()));
+    let title = run.title.unwrap_or_else(|| name_of(file));
+    let mut page = TracedRun::new(title, history, &run.trace, finding);
+    page.anomalies = judgement.or(of_run.as_ref()).map(Judgement::drawings).unwrap_or_default();
+    let mut content = Vec::new();
+    match kind {
+        OutputKind::Page => page.write_page(&mut content).expect("writing to a Vec cannot fail"),
+        OutputKind::Perfetto => content = page.to_perfetto().to_string().into_bytes(),
+        OutputKind::Mermaid if run.trace.is_empty() => {
+            let what = format!("{}: a sequence diagram needs a simulated run", name_of(file));
+            let remedy = "name a run's folder that has a trace.jsonl";
+            return Err(Error::with_remedy(what, remedy));
+        }
+        OutputKind::Mermaid => content = page.to_mermaid().into_bytes(),
+    }
+    write(file, out, &content, output)
+}
+
+pub(crate) fn write(file: &Path, out: &Path, content: &[u8], output: &Output) -> Result<(), Error> {
+    fs::write(out, content).map_err(|error| Error::unwritable(out, &error))?;
+    if output.is_json() {
+        output.json(&json!({ "file": name_of(file), "page": out.display().to_string() }));
+    } else {
+        output.data(format_args!("written  {}", out.display()));
+    }
+    Ok(())
+}
+
+/// The files of a simulated run beside its history.
+#[derive(Default)]
+pub(crate) struct RunFiles {
+    /// The run's scenario and seed, if it has a repro file.
+    pub(crate) title: Option<String>,
+    /// The name of the violated invariant or guarantee, and what was seen instead.
+    violated: Option<(String, String)>,
+    pub(crate) trace: Vec<TraceEvent>,
+}
+
+impl RunFiles {
+    pub(crate) fn beside(history: &Path) -> Result<RunFiles, Error> {
+        let Some(folder) = history.parent().filter(|_| history.ends_with("history.jsonl")) else {
+            return Ok(RunFiles::default());
+        };
+        let mut run = RunFiles::default();
+        if let Ok(trace) = fs::read_to_string(folder.join("trace.jsonl")) {
+            let lines = trace.lines().map(serde_json::from_str).collect::<Result<_, _>>();
+            run.trace = lines.map_err(|error| {
+                Error::new(format!("{}: {error}", folder.join("trace.jsonl").display()))
+            })?;
+        }
+        if let Some(Head { schedule, expected, .. }) = Head::read(&folder.join("repro.toml")) {
+            run.title = Some(format!("{}, seed {}", schedule.scenario, schedule.seed));
+            let text = |field| Some(expected.get(field)?.as_str()?.to_owned());
+            run.violated = text("violation").zip(text("message"));
+        }
+        Ok(run)
+    }
+
+    fn history(&self, file: &Path) -> Result<History, Error> {
+        let failed =
+            |error: &dyn std::fmt::Display| Error::new(format!("{}: {error}", name_of(file)));
+        let text = fs::read(file).map_err(|error| failed(&error))?;
+        History::read(&text[..]).map_err(|error| failed(&error))
+    }
+
+    /// The run's violation, with the operations that show it if the clients have seen it.
+    fn finding(&self, judgement: Option<&Judgement>) -> Option<Finding> {
+        let (violation, message) = self.violated.as_ref()?;
+        let operations = judgement.and_then(Judgement::counterexample).unwrap_or_default().to_vec();
+        let at = self.trace.last().map(|event| event.time);
+        Some(Finding { operations, ..Finding::of_violation(violation, message, at) })
+    }
+}

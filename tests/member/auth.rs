@@ -49,8 +49,8 @@ fn log_in(group: &mut Group, name: &str) -> String {
     }
 }
 
-/// A group with authentication, and the tokens of `root` and of `alice`, who may read and write what
-/// begins with `a`, read `shared` and write `drop`.
+/// A group with authentication, and the tokens of `root` and of `alice`, who may read and write
+/// what begins with `a`, read `shared` and write `drop`.
 fn guarded(size: usize) -> (Group, String, String) {
     let mut group = led(size);
     group.write([put("shared", "1"), put("secret", "1"), put("a", "1")]);
@@ -226,8 +226,8 @@ fn a_login_at_one_member_is_known_at_the_others() {
     assert_eq!(refused(late), Some(AuthError::InvalidToken));
 }
 
-/// Of another cluster, or of this one before a backup was restored: etcd's clients log in again when
-/// they hear that their token is invalid, and at nothing else.
+/// Of another cluster, or of this one before a backup was restored: etcd's clients log in again
+/// when they hear that their token is invalid, and at nothing else.
 #[test]
 fn a_token_of_an_entry_that_never_comes_is_refused_at_once_or_ignored_without_authentication() {
     let stale = Some("of-elsewhere.999999999999");

@@ -4,7 +4,8 @@ use quorate_member::{Retention, Timer};
 
 use super::group::{Group, SECOND, put};
 
-/// Lets a member write a key each minute for half an hour. Answers with its revision and its last compaction.
+/// Lets a member write a key each minute for half an hour. Answers with its revision and its last
+/// compaction.
 fn after_half_an_hour(mut group: Group) -> (i64, i64) {
     for _ in 0..30 {
         group.write([put("a", "1")]);

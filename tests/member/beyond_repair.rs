@@ -1,5 +1,5 @@
-//! Damage to a store that no other member makes up for while it is open: there is none, or it does not
-//! know what to ask for.
+//! Damage to a store that no other member makes up for while it is open: there is none, or it does
+//! not know what to ask for.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! What rots in the log or in a snapshot's file while a member runs does not stand in the way of its
-//! next start, even if there is nobody to ask.
+//! What rots in the log or in a snapshot's file while a member runs does not stand in the way of
+//! its next start, even if there is nobody to ask.
 
 use quorate_vfs::{DiskPath, ReadDisk};
 

@@ -297,9 +297,9 @@ fn want_snapshot(group: &mut Group, from: usize, to: usize, after: LogIndex) {
     group.settle();
 }
 
-/// A group in which one member's newest snapshot is damaged, and behind its older one an entry needs a
-/// record that is damaged there and that the others have forgotten. Their own snapshots are of entries
-/// between those two. The results beside it are the indices of both.
+/// A group in which one member's newest snapshot is damaged, and behind its older one an entry
+/// needs a record that is damaged there and that the others have forgotten. Their own snapshots are
+/// of entries between those two. The results beside it are the indices of both.
 fn with_damaged_snapshot() -> (Group, LogIndex, LogIndex) {
     let mut group = Group::with(3, |config| {
         config.snapshot_every = if config.id == NodeId(HELD_UP as u64 + 1) { 10 } else { 1000 };

@@ -1,5 +1,5 @@
-//! Guarantee 32: past the quota of one member writes that need space are refused at all, and nothing
-//! else is. Guarantee 33: a cluster whose members differ serves nobody.
+//! Guarantee 32: past the quota of one member writes that need space are refused at all, and
+//! nothing else is. Guarantee 33: a cluster whose members differ serves nobody.
 
 use bytes::Bytes;
 use quorate_mvcc::{

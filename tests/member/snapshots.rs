@@ -179,8 +179,8 @@ fn a_follower_fetches_a_snapshot_no_faster_than_its_disk_writes_it() {
     assert_eq!(group.members[2].applied(), group.members[0].applied());
 }
 
-/// A leader whose follower was sent a snapshot and asks for what these fetches make of its first one,
-/// again and again. Says between which two snapshots.
+/// A leader whose follower was sent a snapshot and asks for what these fetches make of its first
+/// one, again and again. Says between which two snapshots.
 fn asked_again(fetches: impl Fn(&ChunkId) -> Vec<ChunkId>) -> (LogIndex, LogIndex) {
     let mut group = led(3);
     group.power_loss(2);

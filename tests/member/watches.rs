@@ -20,8 +20,8 @@ fn watch(group: &mut Group, index: usize, start: Option<i64>) {
     ask(group, index, StreamRequest::Create(request));
 }
 
-/// The revisions that a stream was told of since the last call, and the oldest that is left if it was
-/// canceled for a compaction.
+/// The revisions that a stream was told of since the last call, and the oldest that is left if it
+/// was canceled for a compaction.
 fn told(group: &mut Group, index: usize) -> (Vec<i64>, Option<i64>) {
     let (mut revisions, mut compacted) = (Vec::new(), None);
     for response in group.told.remove(&(index, STREAM)).unwrap_or_default() {

@@ -21,7 +21,7 @@ pub(crate) struct DirArgs {
     pub(crate) dir: PathBuf,
 }
 
-/// Where a member's files are.
+/// A stopped member's files, locked for reading.
 pub(crate) struct Place {
     /// The path as the user gave it.
     given: PathBuf,
@@ -70,8 +70,7 @@ impl Place {
         Place::open(given, &member)
     }
 
-    /// Locks the data directory, which lies as far above as etcd's layout says: a running member
-    /// locks the same one.
+    /// Locks the data directory, the same one that a running member locks.
     fn open(given: &Path, member: &Path) -> Result<Place, Error> {
         let data = member.parent().filter(|_| is_named(member, "member"));
         let (root, member) = match data {

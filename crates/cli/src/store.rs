@@ -1,5 +1,5 @@
-//! `quorate store`: shows or verifies a member's store. It finds the snapshot whose manifest names
-//! the store's files; the crate `mvcc` reads them. It never writes.
+//! `quorate store`: shows or verifies a member's store, and never writes. The member's recovery
+//! chooses the snapshot and the remedy; the crate `mvcc` reads the files.
 
 use clap::{Args, Subcommand};
 use quorate_mvcc::inspect::{self, Survey};
@@ -61,7 +61,7 @@ enum StoreCommand {
 struct Verdict {
     dir: String,
     verdict: &'static str,
-    /// The store that the newest intact snapshot names; `None` if everything is in the log.
+    /// The store of the snapshot that recovery tries first; `None` if everything is in the log.
     #[serde(skip_serializing_if = "Option::is_none")]
     store: Option<Summary>,
     damage: Vec<DamageLine>,
@@ -71,7 +71,6 @@ struct Verdict {
     /// Newer snapshots, which are damaged.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     damaged_snapshots: Vec<SnapshotLine>,
-    /// The remedy.
     #[serde(skip_serializing_if = "Option::is_none")]
     remedy: Option<String>,
 }
@@ -144,7 +143,7 @@ pub(crate) fn run(args: &StoreArgs, output: &Output) -> Result<Exit, Error> {
     Ok(if verdict.is_whole() { Exit::Well } else { Exit::Violation })
 }
 
-/// What is left of a member's store.
+/// The files of a member's store, as far as they exist.
 #[derive(Default)]
 struct Found {
     store: Option<Named>,
@@ -167,7 +166,7 @@ struct Missing {
 }
 
 impl Found {
-    /// Reads all files that the newest intact snapshot names.
+    /// Reads all files of the snapshot that recovery tries first.
     fn at(place: &Place) -> Result<Found, Error> {
         let bad = |error: &dyn std::fmt::Display| Error::new(error.to_string());
         let disk = place.disk();

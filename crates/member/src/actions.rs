@@ -1,7 +1,7 @@
-//! The actions that features ask for, in their order.
+//! The actions that features request, in their order.
 //!
-//! A feature changes its own data, and nothing else. [`Member`](crate::Member) carries its actions out
-//! as soon as it returns.
+//! A feature never calls Raft or the driver. It queues an action, which [`Member`](crate::Member)
+//! carries out after the feature has returned.
 
 use std::collections::VecDeque;
 
@@ -17,24 +17,24 @@ use crate::store_messages::StoreMessage;
 
 #[derive(Debug)]
 pub(crate) enum Action {
-    /// The driver has something to do.
+    /// Hands an output to the driver.
     Output(Output),
-    /// A request of the member's own goes through the log. It may be lost: the feature looks whether it was
-    /// applied, and asks again.
+    /// Proposes a request that this member makes itself. The proposal may be lost, so the feature
+    /// repeats it until it is applied.
     Propose(Request),
-    /// The log is to have one more entry, whatever it is, so that another snapshot can be taken.
+    /// Appends an empty entry, so that there is a new index for a snapshot.
     AddEntry,
-    /// Consensus has to know something.
+    /// Passes an event to Raft.
     Step(Event),
-    /// Consensus decides whether this snapshot, all of which is on the disk, takes the place of the log.
+    /// Passes a fully fetched snapshot to Raft, which decides whether it replaces the log.
     Install(Message, StoredSnapshot),
-    /// A record of the store cannot be read.
+    /// Reports an unreadable record of the store.
     ReportDamage(Damage),
-    /// The newest snapshot is of no more use: another one is taken as soon as possible.
+    /// Takes a snapshot as soon as possible, because the newest one is unusable.
     ReplaceSnapshot,
-    /// Long work has spent its budget, and can go on at once: at [`Timer::Compaction`].
+    /// Schedules the next step of long work, at [`Timer::Compaction`].
     ContinueWork,
-    /// The member does nothing more.
+    /// Halts the member.
     Halt(HaltReason),
 }
 
@@ -58,8 +58,8 @@ impl Actions {
         self.output(Output::SetTimer(timer));
     }
 
-    /// Asks for another step of long work as soon as possible. Work that waits for something, such as the
-    /// disk, only sets the timer.
+    /// Asks for another step of long work as soon as possible. Work that waits for something, such
+    /// as the disk, only sets the timer.
     pub(crate) fn continue_work(&mut self) {
         self.push(Action::ContinueWork);
     }
@@ -69,7 +69,7 @@ impl Actions {
         self.output(Output::Send(PeerMessage::Store { from, to, message }));
     }
 
-    /// Answers a client by what is applied.
+    /// Replies to a client, with this member's id and durable term in the header.
     pub(crate) fn reply(
         &mut self,
         core: &Core,

@@ -6,8 +6,8 @@ use crate::error::Error;
 use crate::lease_requests::LeaseRequest;
 use crate::request::{Request, ResponseBody};
 
-/// What a member has done since its start. It counts a write when it applies it, so also when it replays its
-/// log, and a read when it answers it. Refused requests do not count.
+/// What a member has done since its start. It counts a write when it applies it, so also when it
+/// replays its log, and a read when it answers it. Refused requests do not count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Activity {
@@ -34,7 +34,7 @@ pub struct Activity {
 }
 
 impl Activity {
-    /// Counts a request that was carried out. `is_own` says whether this member took it or made it.
+    /// Counts a successful request. `is_own` is true if the request originated at this member.
     pub(crate) fn count(
         &mut self,
         request: &Request,

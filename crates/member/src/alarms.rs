@@ -1,6 +1,4 @@
-//! Alarms: what all members have to know of one of them, until somebody disarms it.
-//!
-//! Owns which are active. Never raises one, and never refuses a request because of one.
+//! Alarms: replicated warnings about a member, which stay active until a client disarms them.
 
 use std::collections::BTreeSet;
 
@@ -12,30 +10,29 @@ use crate::wire::Malformed;
 /// The kinds of alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AlarmKind {
-    /// It has no space left for writes (etcd's `NOSPACE`).
+    /// The member has no space left for writes (etcd's `NOSPACE`).
     NoSpace,
-    /// Its state differs from the others' (etcd's `CORRUPT`).
+    /// The member's state differs from its peers' (etcd's `CORRUPT`).
     Corrupt,
 }
 
 /// An alarm of one member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Alarm {
-    /// Which member.
+    /// The affected member.
     pub member: NodeId,
     /// Its kind.
     pub kind: AlarmKind,
 }
 
-/// What can be asked of the alarms. The answer names those that the request is about and that are,
-/// or were until then, active.
+/// A request about alarms. The response has the alarms that it listed, raised or disarmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AlarmRequest {
-    /// Which are active: those of one kind, or all.
+    /// Lists the active alarms, optionally of one kind only.
     List(Option<AlarmKind>),
-    /// Raises one, if it is not active.
+    /// Raises an alarm, unless it is active.
     Activate(Alarm),
-    /// Ends one.
+    /// Clears an alarm.
     Disarm(Alarm),
 }
 
@@ -44,12 +41,12 @@ pub enum AlarmRequest {
 pub struct Alarms(BTreeSet<Alarm>);
 
 impl Alarms {
-    /// Those of one kind, or all, in ascending order.
+    /// The active alarms in ascending order, optionally of one kind only.
     pub fn list(&self, kind: Option<AlarmKind>) -> impl Iterator<Item = Alarm> {
         self.0.iter().copied().filter(move |alarm| kind.is_none_or(|kind| alarm.kind == kind))
     }
 
-    /// Whether this one is active.
+    /// Whether `alarm` is active.
     #[must_use]
     pub fn is_active(&self, alarm: Alarm) -> bool {
         self.0.contains(&alarm)

@@ -1,4 +1,4 @@
-//! A member publishes its name, its addresses and the version that it speaks, as etcd's members do.
+//! Publishes a member's name, URLs and version through the log, as etcd's members do.
 
 use crate::actions::Actions;
 use crate::config::Time;
@@ -8,13 +8,13 @@ use crate::request::Request;
 
 #[derive(Debug, Default)]
 pub(crate) struct Announcements {
-    /// When the member last told the others something.
+    /// When the member last proposed an announcement.
     last: Option<Time>,
 }
 
 impl Announcements {
-    /// Tells the others who this member is, until they know, and, as the leader, which version all of
-    /// them speak.
+    /// Proposes this member's attributes until they are applied. The leader also proposes the
+    /// cluster version.
     pub(crate) fn announce(&mut self, core: &Core, actions: &mut Actions) {
         let patience = core.config.read_retry_ns;
         let waits = |last: Time| last.0 + patience > core.now.0;
@@ -27,7 +27,7 @@ impl Announcements {
     }
 }
 
-/// Whether the member has applied its own announcement, with the attributes of this life.
+/// Whether the member has applied an announcement of its current attributes.
 pub(crate) fn is_published(core: &Core) -> bool {
     let is_listed = core.state.cluster.members.get(core.config.id).is_some();
     is_listed && !matches!(announcement(core), Some(MembersRequest::Publish { .. }))
@@ -43,7 +43,7 @@ fn announcement(core: &Core) -> Option<MembersRequest> {
     if *known != own {
         return Some(MembersRequest::Publish { id, attributes: own });
     }
-    // The leader waits until all have said what they speak.
+    // The leader waits until every member has published its version.
     let oldest = members.known().map(|member| member.attributes.version).min().flatten()?;
     let is_news = members.version().is_none_or(|version| version < oldest);
     (core.consensus.leads() && is_news).then_some(MembersRequest::Speak(oldest))

@@ -1,6 +1,7 @@
 //! Entries and snapshots that are committed and that the store does not reflect yet.
 //!
-//! Owns the order: entries one after the other, each once, and snapshots that take the place of entries.
+//! Owns the order: entries one after the other, each once, and snapshots that take the place of
+//! entries.
 
 use std::collections::VecDeque;
 
@@ -8,12 +9,12 @@ use quorate_raft::{EntryRange, LogIndex, Snapshot};
 
 use crate::config::Time;
 
-/// The entries and snapshots to apply, in order. They wait here for their step, and while a record
-/// that they need is damaged.
+/// The entries and snapshots to apply, in order. They wait here for the next step, or for the
+/// repair of a record that they need.
 #[derive(Debug, Default)]
 pub(crate) struct ApplyQueue {
     next: VecDeque<Next>,
-    /// Behind which entry it waits, and since when.
+    /// The applied index at which damage blocks the queue, and since when.
     held_up: Option<(LogIndex, Time)>,
     /// Applying has spent the budget of a step, and goes on with the next step of long work.
     pub(crate) is_paused: bool,
@@ -38,7 +39,7 @@ impl ApplyQueue {
         self.next.push_back(Next::Snapshot(snapshot));
     }
 
-    /// What is to be applied next. Once there is nothing, nothing is held up.
+    /// Takes the next item to apply. An empty queue is not blocked.
     pub(crate) fn take_next(&mut self) -> Option<Next> {
         let next = self.next.pop_front();
         if next.is_none() {
@@ -47,13 +48,13 @@ impl ApplyQueue {
         next
     }
 
-    /// Takes back what a step has left over.
+    /// Returns to the queue the part that a step has not applied.
     pub(crate) fn put_back(&mut self, rest: Next) {
         self.held_up = None;
         self.next.push_front(rest);
     }
 
-    /// Damage keeps the first of these entries from being applied.
+    /// Returns entries to the queue because damage blocks the first of them.
     pub(crate) fn hold_up(&mut self, rest: EntryRange, now: Time) {
         let applied = LogIndex(rest.first.0 - 1);
         self.next.push_front(Next::Entries(rest));
@@ -61,22 +62,22 @@ impl ApplyQueue {
         self.held_up = earlier.or(Some((applied, now)));
     }
 
-    /// A snapshot takes the place of the log, and of entries that have not been applied.
+    /// Empties the queue, because a snapshot replaces the log.
     pub(crate) fn forget_entries(&mut self) {
         *self = ApplyQueue::default();
     }
 
-    /// Since when a damaged record has held up the entry that is next; `None` if none does.
+    /// Since when a damaged record has blocked the next entry; `None` if none does.
     pub(crate) fn held_up_since(&self) -> Option<Time> {
         self.held_up.map(|(_, since)| since)
     }
 
-    /// Whether an entry is among those that wait.
+    /// Whether the queued entries extend to `index`.
     pub(crate) fn reaches(&self, index: LogIndex) -> bool {
         matches!(self.next.back(), Some(Next::Entries(range)) if index <= range.last)
     }
 
-    /// Another member's store has taken the place of this one's, and reflects all entries up to one.
+    /// Drops the entries up to `index`, which a peer's snapshot covers.
     pub(crate) fn forget_through(&mut self, index: LogIndex) {
         self.held_up = None;
         for next in std::mem::take(&mut self.next) {

@@ -1,6 +1,6 @@
-//! Requests to the Auth service within etcd's `InternalRaftRequest`, in both directions.
+//! Converts requests of the Auth service to and from etcd's `InternalRaftRequest`.
 //!
-//! Passwords never travel: etcd's messages have a field for their hashes.
+//! The log never holds a password, only its hash.
 
 use quorate_auth::{Identity, Permission, Request};
 use quorate_proto::authpb::UserAddOptions;
@@ -9,7 +9,7 @@ use quorate_proto::etcdserverpb as pb;
 use crate::wire::Malformed;
 
 /// # Panics
-/// If it is a question that only a driver asks, which needs no entry.
+/// On `Request::Password`, which never goes through the log.
 pub(crate) fn from_auth(request: &Request, message: &mut pb::InternalRaftRequest) {
     match request.clone() {
         Request::Enable => message.auth_enable = Some(pb::AuthEnableRequest {}),

@@ -1,9 +1,9 @@
-//! The user behind a request, and the permissions that it needs.
+//! Checks that a user has the permissions that a request needs.
 //!
-//! A write's entry says who sent it, and as of which revision of the users and roles that was found
-//! out; every member judges it where it applies the entry, by what it has applied until then, and so
-//! alike. A read is judged on the state that it reads. Nothing is judged earlier but what takes effect
-//! without being applied: changes of the membership and of the leader, and renewals of leases.
+//! A write's entry names its user, and the auth revision at which the user was identified. Every
+//! member checks the write when it applies the entry, so all decide alike. A read is checked
+//! against the state that it reads. Only requests that take effect without being applied are
+//! checked earlier: membership changes, leadership transfers and lease renewals.
 
 use quorate_auth::{
     Access, AuthRevision, Error, Identity, Request as AuthRequest, Response, Tokens,
@@ -33,15 +33,15 @@ pub(crate) fn identify(
     tokens.identify(token, auth, core.now.0, ttl).map(Some)
 }
 
-/// The user as whom members ask for what they need themselves, such as the end of a lease: it is carried
-/// out whatever becomes of users and roles while it is under way.
+/// The identity for a member's own requests, such as a lease's expiry. No change of users or roles
+/// invalidates it while the request is in flight.
 pub(crate) fn member_itself() -> Identity {
     Identity::root(AuthRevision(u64::MAX))
 }
 
 impl AppliedState {
-    /// Whether a request is carried out, by what is applied now. A user without permission is not told
-    /// of an alarm.
+    /// Checks permissions and then alarms, so that a user without permission does not learn of an
+    /// alarm.
     pub(crate) fn check_request(
         &self,
         identity: Option<&Identity>,
@@ -51,7 +51,7 @@ impl AppliedState {
         self.cluster.refuses(request).map_or(Ok(()), Err)
     }
 
-    /// Whether a user may have this request carried out, by what is applied now.
+    /// Checks the user's permissions against the applied state.
     pub(crate) fn permit(
         &self,
         identity: Option<&Identity>,
@@ -89,7 +89,7 @@ impl AppliedState {
         Ok(ResponseBody::Auth { revision: self.store.revision(), response })
     }
 
-    /// Applies a request to users and roles. Every member learns the token that it may make.
+    /// Applies a request of the Auth service. Every member records the token of a login.
     pub(crate) fn apply_auth(
         &mut self,
         identity: Option<&Identity>,
@@ -108,7 +108,8 @@ impl AppliedState {
     }
 }
 
-/// The entry that made this token: before it is applied here, nobody can say whose it is.
+/// The index of the entry that issued a token. The token's user is unknown until that entry is
+/// applied.
 pub(crate) fn made_at(shown: Option<&str>) -> LogIndex {
     shown.and_then(Tokens::made_at).map_or(LogIndex::ZERO, LogIndex)
 }
@@ -123,7 +124,7 @@ impl Reach<'_> {
     fn put(&self, put: &PutRequest) -> Result<(), Error> {
         self.access.write(&put.key, &[])?;
         if let Some(lease) = put.lease {
-            // Only a user who may end the lease ties a key to it.
+            // Only a user who may revoke the lease may attach a key to it.
             self.keys(lease, |key| self.access.write(key, &[]))?;
         }
         if put.prev_kv { self.access.read(&put.key, &[]) } else { Ok(()) }
@@ -134,8 +135,8 @@ impl Reach<'_> {
         if delete.prev_kv { self.access.read(&delete.key, &delete.range_end) } else { Ok(()) }
     }
 
-    /// All that it might do counts, whichever branches it takes: which ones says something of the
-    /// keys that it compares, and so does a refusal that depends on them.
+    /// Checks both branches. A refusal that depended on the branch taken would reveal something
+    /// about the compared keys.
     fn txn(&self, txn: &TxnRequest) -> Result<(), Error> {
         for condition in &txn.compare {
             self.access.read(&condition.key, &condition.range_end)?;
@@ -151,7 +152,8 @@ impl Reach<'_> {
         Ok(())
     }
 
-    /// The end of a lease deletes its keys, and a renewal keeps them: both need permission to write them.
+    /// The end of a lease deletes its keys, and a renewal keeps them: both need permission to write
+    /// them.
     fn lease(&self, request: &LeaseRequest) -> Result<(), Error> {
         match request {
             LeaseRequest::Revoke(LeaseRevokeRequest { id, .. }) | LeaseRequest::KeepAlive(id) => {
@@ -172,7 +174,7 @@ impl Reach<'_> {
         }
     }
 
-    /// Judges all keys of a lease, which may be many: not where everything is permitted.
+    /// Checks every key of a lease, unless the user may access everything.
     fn keys(
         &self,
         lease: LeaseId,

@@ -1,6 +1,7 @@
-//! Compactions for which nobody has to ask, as etcd has them.
+//! Compacts the store's history periodically, like etcd's auto-compaction.
 //!
-//! Each member notes which revisions there were, so that one that comes to lead knows it. The leader compacts.
+//! Only the leader proposes compactions. Every member samples revisions, since it may become the
+//! leader.
 
 use std::collections::VecDeque;
 
@@ -12,23 +13,23 @@ use crate::core::Core;
 use crate::request::Request;
 
 const MINUTE: u64 = 60_000_000_000;
-/// The time between two compactions if a number of revisions is kept.
+/// The time between compactions under `Retention::Revisions`.
 const INTERVAL_BY_REVISIONS: u64 = 5 * MINUTE;
-/// The longest time between two compactions if the revisions of some time are kept.
+/// The longest time between compactions under `Retention::Time`.
 const MAX_INTERVAL: u64 = 60 * MINUTE;
-/// How often a member notes the store's revision within the time whose revisions are kept.
+/// How often a member samples the store's revision in one retention period.
 const SAMPLES_PER_PERIOD: u64 = 10;
 
 #[derive(Debug, Default)]
 pub(crate) struct AutoCompaction {
-    /// Which revisions there were, oldest first.
+    /// Samples of the store's revision, oldest first.
     seen: VecDeque<(Time, Revision)>,
     /// When the last compaction was due.
     last: Option<Time>,
 }
 
 impl AutoCompaction {
-    /// Notes the store's revision, and compacts what need not be kept any more.
+    /// Samples the store's revision, and proposes a compaction if one is due.
     pub(crate) fn run(&mut self, core: &Core, actions: &mut Actions) {
         let Some(retention) = core.config.retention else { return };
         let (now, revision) = (core.now, core.state.store.revision());
@@ -42,7 +43,7 @@ impl AutoCompaction {
                 if seen.back().is_none_or(is_due) {
                     seen.push_back((now, revision));
                 }
-                // The newest one that is old enough.
+                // Finds the newest sample that is older than the retention period.
                 while seen.get(1).is_some_and(|noted| noted.0.0 + kept <= now.0) {
                     seen.pop_front();
                 }

@@ -1,6 +1,7 @@
-//! The content of a backup, and the disk of a member whose cluster begins with one.
+//! Reads the content of a backup, and prepares the disk of a member that is restored from one.
 //!
-//! The format is not known here: a backup is a history of changes, and what lies beside it.
+//! This module knows no file format: a backup is the history of the keys, with leases, users and
+//! roles.
 
 use quorate_auth::AuthStore;
 use quorate_mvcc::{Failure, HistoryReader, Lease, LeaseId, Part, Store};
@@ -15,10 +16,11 @@ use crate::io::Output;
 use crate::member::Member;
 use crate::recovery::RecoveryError;
 
-/// The state of a member at the moment at which a backup begins. The changes are then read in steps.
+/// The state of a member at the moment at which a backup begins. The changes are then read in
+/// steps.
 #[derive(Clone, Debug)]
 pub struct BackupStart {
-    /// The place from which [`Member::read_history`] continues.
+    /// The position from which [`Member::read_history`] continues.
     pub history: HistoryReader,
     /// The leases.
     pub leases: Vec<(LeaseId, Lease)>,
@@ -31,8 +33,8 @@ pub struct BackupStart {
 }
 
 impl Member {
-    /// Begins a backup for the user of this token. Later compactions free nothing until its history is
-    /// dropped, for five minutes at most.
+    /// Begins a backup for the user of this token. Later compactions free nothing until its history
+    /// is dropped, for five minutes at most.
     ///
     /// # Errors
     /// If that user is no administrator.
@@ -58,8 +60,8 @@ impl Member {
         }
     }
 
-    /// Reads some `budget` bytes of a backup's changes. While a damaged one is being repaired there are none:
-    /// then it is to be asked again in a moment.
+    /// Reads about `budget` bytes of a backup's changes. Returns `None` while a damaged record is
+    /// being repaired; the caller should try again shortly.
     ///
     /// # Errors
     /// If a compaction has dropped changes since the backup began.
@@ -80,11 +82,11 @@ impl Member {
         }
     }
 
-    /// Makes an empty disk that of a member whose cluster begins with a history, which `fill` enters into
-    /// its store, and with these users and roles. All members that found the cluster begin with the same.
+    /// Initializes an empty disk for a founder of a restored cluster. `fill` writes the history
+    /// into the store, and `auth` has the users and roles. All founders must get the same data.
     ///
     /// # Errors
-    /// Those of [`Member::start`], or what `fill` says: the disk is of no use then.
+    /// Those of [`Member::start`] and of `fill`. The disk is unusable then.
     pub fn found_from<E: From<RecoveryError>>(
         config: Config,
         disk: &mut dyn Disk,
@@ -92,7 +94,7 @@ impl Member {
         fill: impl FnOnce(&mut Store, &mut dyn Disk) -> Result<(), E>,
     ) -> Result<(), E> {
         let (mut member, _) = Member::start(config, disk, Time(0))?;
-        // The writes of its start come first.
+        // The writes that `start` has queued go first.
         for output in std::mem::take(&mut member.outputs) {
             if let Output::Disk { batch, operations } = output {
                 DiskOp::execute_all(&operations, disk).map_err(RecoveryError::from)?;
@@ -117,7 +119,7 @@ impl Member {
     }
 }
 
-/// Writes out what a store has gathered, so that it does not lie in memory while it is filled.
+/// Flushes a store's buffered writes, which bounds its memory while it is filled.
 ///
 /// # Errors
 /// If the disk fails.

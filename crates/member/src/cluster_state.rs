@@ -1,8 +1,8 @@
 //! The replicated state beside the keys: alarms, users and roles, members.
 //!
-//! Owns how it goes into snapshots and comes back from them: as protobuf, in the manifest of the
-//! store, so that one checksum covers both and neither is ever newer than the other. It changes by
-//! committed entries only, and so is the same at all members that have applied the same ones.
+//! Snapshots hold it as protobuf in the store's manifest, so one checksum covers both and neither
+//! is ever newer than the other. Only committed entries change it, so members at the same applied
+//! index agree on it.
 
 use bytes::Bytes;
 use prost::Message;
@@ -24,7 +24,7 @@ pub struct ClusterState {
 }
 
 impl ClusterState {
-    /// Those that are active.
+    /// The active alarms.
     #[must_use]
     pub fn alarms(&self) -> &Alarms {
         &self.alarms
@@ -47,7 +47,7 @@ impl ClusterState {
         self.members.version()
     }
 
-    /// Why a request has no effect while these alarms are active.
+    /// The error with which an active alarm refuses `request`, if one does.
     pub(crate) fn refuses(&self, request: &Request) -> Option<Error> {
         let is_active = |kind| self.alarms.list(Some(kind)).next().is_some();
         if request.is_of_store() && is_active(AlarmKind::Corrupt) {
@@ -74,13 +74,13 @@ impl ClusterState {
     /// The state that a snapshot holds.
     ///
     /// # Panics
-    /// If it is none. Manifests that come from elsewhere are read by [`read_manifest`].
+    /// If the state cannot be decoded. [`read_manifest`] checks manifests from files and peers.
     pub(crate) fn of(manifest: &Manifest) -> ClusterState {
         ClusterState::decode(&manifest.beside).expect("it was looked at when the manifest was read")
     }
 }
 
-/// The manifest in a snapshot's file or message, if a member can go on from all that it holds.
+/// Decodes the manifest in a snapshot's file or message, and checks its cluster state.
 pub(crate) fn read_manifest(data: &[u8]) -> Result<Manifest, ManifestError> {
     let manifest = Manifest::decode(data)?;
     match ClusterState::decode(&manifest.beside) {

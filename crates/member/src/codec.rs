@@ -1,7 +1,6 @@
-//! Requests as log entries: etcd's `InternalRaftRequest`, so that etcd's own tools can read them.
+//! Encodes requests as log entries: etcd's `InternalRaftRequest`, which etcd's tools can read.
 //!
-//! Owns both directions. What cannot be said on etcd's wire cannot be said in a [`Request`]
-//! either, so that encoding never fails.
+//! That message can express every write in a [`Request`], so encoding never fails.
 
 mod leases;
 
@@ -25,11 +24,11 @@ use crate::wire::{self, Malformed};
 /// Why an entry is not a request that a member can apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum DecodeError {
-    /// It is not protobuf of that message.
+    /// The payload is not an `InternalRaftRequest`.
     Malformed(prost::DecodeError),
-    /// It has no header, or no request that this version knows.
+    /// The message has no header, or no request that this version knows.
     Unknown,
-    /// Its request is not one that the API defines.
+    /// The request has a value that the API does not define.
     Request(Malformed),
 }
 
@@ -46,10 +45,10 @@ impl fmt::Display for DecodeError {
 /// The header of an entry's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Header {
-    /// The member that its client waits at.
+    /// The member at which the client waits.
     pub(crate) requester: NodeId,
     pub(crate) id: RequestId,
-    /// The user who sent it, where authentication was on.
+    /// The user who sent the request, if authentication was on.
     pub(crate) identity: Option<Identity>,
 }
 
@@ -119,7 +118,7 @@ pub(crate) fn encode(header: Header, request: &Request) -> Bytes {
 
 /// The write in an entry's payload. Keys and values share the payload's memory.
 pub(crate) fn decode(payload: &Bytes) -> Result<(Header, Request), DecodeError> {
-    // The message has room for every kind of request, so it is filled where it lies and not moved.
+    // The message is large, with a field for every kind of request, so it is decoded in place.
     let mut message = pb::InternalRaftRequest::default();
     message.merge(payload.clone()).map_err(DecodeError::Malformed)?;
     let header = message.header.take().ok_or(DecodeError::Unknown)?;

@@ -5,17 +5,15 @@ use quorate_raft::{NodeId, Options};
 
 use crate::members::{Attributes, Version};
 
-/// A reading of the member's clock, in nanoseconds from an arbitrary beginning. Deadlines and
-/// leases are counted with it; nothing else depends on it. It may go back, which ends a lease. It
-/// has to count the time during which the machine is suspended.
+/// A reading of the member's clock, in nanoseconds from an arbitrary origin. Only deadlines and
+/// leases depend on it. The clock may go back, which ends the read lease. It has to keep counting
+/// while the machine is suspended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(pub u64);
 
-/// Time that has passed by a clock which may be set back.
+/// Monotonic time, derived from a clock that may be set back.
 ///
-/// A request that waits must not wait longer because somebody set the clock back (the simulator
-/// found a read that was never repeated after a jump of ten seconds): what the clock loses does not
-/// count.
+/// It ignores backward jumps, which would otherwise delay timeouts and retries.
 #[derive(Clone, Debug)]
 pub(crate) struct Elapsed {
     /// The clock's last reading.
@@ -28,8 +26,8 @@ impl Elapsed {
         Elapsed { reading, total: Time(0) }
     }
 
-    /// The time that has passed, given what the clock shows now; as an error if the clock was set
-    /// back, so that it may have been more.
+    /// The elapsed time at `reading`. `Err` means that the clock was set back, so more time may
+    /// have passed.
     pub(crate) fn at(&mut self, reading: Time) -> Result<Time, Time> {
         let passed = reading.0.checked_sub(self.reading.0);
         self.reading = reading;
@@ -38,12 +36,13 @@ impl Elapsed {
     }
 }
 
-/// How much history stays readable (etcd's `--auto-compaction-mode` and `--auto-compaction-retention`).
+/// How much history stays readable (etcd's `--auto-compaction-mode` and
+/// `--auto-compaction-retention`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retention {
-    /// All of so many nanoseconds.
+    /// The revisions of this many nanoseconds.
     Time(u64),
-    /// So many revisions.
+    /// This many revisions.
     Revisions(u64),
 }
 
@@ -54,9 +53,8 @@ pub struct Config {
     pub id: NodeId,
     /// The cluster that it belongs to: a disk of another cluster is refused.
     pub cluster_id: u64,
-    /// On an empty disk: the voters of the new cluster that this member founds with others, who
-    /// are all given the same; or none, to join a cluster that exists. Without meaning on a disk
-    /// that has a log, which says who the members are.
+    /// The voters of a new cluster, which must be the same at all founders; `None` joins an
+    /// existing cluster. Once the disk has a log, the log says who the members are.
     pub founders: Option<Vec<NodeId>>,
     /// The name, addresses and version that the member publishes.
     pub attributes: Attributes,
@@ -65,67 +63,64 @@ pub struct Config {
     pub first_request_id: u64,
     /// Consensus: limits, and whether leaders answer reads by lease.
     pub raft: Options,
-    /// How long [`crate::Timer::Election`] takes, in nanoseconds. Leases are counted from it.
+    /// The duration of [`crate::Timer::Election`] in nanoseconds. The read lease derives from it.
     pub election_timeout_ns: u64,
-    /// By how many parts in a million each member's clock may run too fast or too slow. Leases
-    /// are shorter than the election timeout by what two clocks may then differ.
+    /// The bound on each clock's drift, in parts per million. The read lease is shorter than the
+    /// election timeout by the drift of two clocks.
     pub clock_drift_ppm: u32,
     /// How often the leader writes the remaining time of longer leases to the log, in nanoseconds.
     /// A change of leader extends a lease by at most about twice this time.
     pub lease_checkpoint_ns: u64,
     /// How many leases a leader looks at in one step; not 0.
     pub leases_a_step: usize,
-    /// So many leases are on their way through the log at once, at most: the others wait, so that
-    /// however many end together, clients still get through.
+    /// The maximum number of leases with an entry in flight. Further expiries wait, so that a mass
+    /// expiry does not starve clients.
     pub max_ending_leases: usize,
-    /// A snapshot is taken whenever so many entries were applied since the last one; not 0.
+    /// The number of applied entries between two snapshots; not 0.
     pub snapshot_every: u64,
-    /// So many entries behind a snapshot stay, so that a follower that is a little late need not
-    /// be sent all of the state.
+    /// How many entries before a snapshot stay in the log, so that a slightly lagging follower
+    /// needs no snapshot.
     pub snapshot_keep: u64,
-    /// The log's payloads are in memory: once they take so many bytes, a snapshot is taken however
-    /// few entries that are, and behind it entries of half as many bytes stay at most.
+    /// The member takes a snapshot early once the log's payloads use this many bytes of memory. The
+    /// entries that stay before the snapshot use at most half as many.
     pub snapshot_bytes: u64,
-    /// A snapshot of which nothing was heard after so many nanoseconds is taken for lost.
+    /// A snapshot transfer counts as failed after this many nanoseconds without activity.
     pub snapshot_retry_ns: u64,
     /// The store's files and cache.
     pub store: quorate_mvcc::StoreOptions,
-    /// How much the store may take, of the disk and in memory together, in bytes (etcd's
-    /// `--quota-backend-bytes`); `None`: as much as there is.
+    /// The limit on the store's size, on disk and in memory together, in bytes (etcd's
+    /// `--quota-backend-bytes`); `None` for no limit.
     pub quota_bytes: Option<u64>,
     /// How watches are served.
     pub watches: quorate_mvcc::WatchOptions,
-    /// A watch that wants to know how far it is, and is told nothing else, is told so after so many
-    /// nanoseconds (etcd's `--watch-progress-notify-interval`).
+    /// The interval of progress notifications for idle watches that request them, in nanoseconds
+    /// (etcd's `--watch-progress-notify-interval`).
     pub watch_progress_ns: u64,
-    /// How many learners there may be for another one to be added (etcd's `--max-learners`).
+    /// The maximum number of learners (etcd's `--max-learners`).
     pub max_learners: usize,
     /// A voter counts as healthy once this many nanoseconds have passed since it last failed to
     /// answer the leader. Members are added and removed only while enough voters are healthy
     /// (etcd's `HealthInterval`).
     pub health_interval_ns: u64,
-    /// How much history stays readable without anybody asking for compactions; `None`: all.
+    /// How much history automatic compaction keeps; `None` turns it off.
     pub retention: Option<Retention>,
-    /// How often members compare what they hold, in nanoseconds.
+    /// The interval at which members compare the hashes of their stores, in nanoseconds.
     pub compare_every_ns: u64,
-    /// How much of its store a member moves, or counts together, at each [`crate::Timer::Upkeep`], in
-    /// bytes.
+    /// How many bytes of the store one step of a compaction or a hash processes.
     pub upkeep_bytes: usize,
-    /// How much of its store, and of its log, it looks at for damage then, in bytes.
+    /// How many bytes of the store, and of the log, are scrubbed at each [`crate::Timer::Upkeep`].
     pub scrub_bytes: usize,
-    /// How much of a snapshot is asked for at once, in bytes; not 0.
+    /// The size of a chunk of a snapshot transfer, in bytes; not 0.
     pub chunk_bytes: u32,
     /// The log's files.
     pub wal: quorate_wal::WalOptions,
-    /// A request that was not answered after this many nanoseconds is answered with a time-out. Hashes take as
-    /// long as the store is large.
+    /// The timeout of a request, in nanoseconds. It does not apply to a hash that has begun.
     pub request_timeout_ns: u64,
-    /// A read index that was not confirmed after this many nanoseconds is asked for again.
+    /// The member repeats an unanswered ReadIndex request after this many nanoseconds.
     pub read_retry_ns: u64,
     /// Requests that may wait at once; more are refused.
     pub max_waiting_requests: usize,
-    /// A token that a user has not shown for so many nanoseconds is forgotten (etcd's
-    /// `--auth-token-ttl`).
+    /// A token expires after this many nanoseconds without use (etcd's `--auth-token-ttl`).
     pub auth_token_ttl_ns: u64,
     /// Operations in a transaction, at most (etcd's `--max-txn-ops`).
     pub max_txn_operations: usize,
@@ -133,7 +128,7 @@ pub struct Config {
     pub max_request_bytes: usize,
     /// Bytes that the answer to one request may take in memory. Members may differ in it.
     pub max_answer_bytes: u64,
-    /// While so many bytes wait for the disk, requests to write are refused.
+    /// The member refuses writes while this many bytes wait for the disk.
     pub max_unwritten_bytes: u64,
 }
 
@@ -189,8 +184,8 @@ impl Config {
         }
     }
 
-    /// The least time that a lease lives, however little is asked for: one and a half election
-    /// timeouts, so that its holder can renew it when a leader has failed.
+    /// The minimum TTL of a lease: one and a half election timeouts, so that its holder can renew
+    /// it after a leader has failed.
     #[must_use]
     pub fn least_lease_ttl(&self) -> Ttl {
         Ttl((self.election_timeout_ns + self.election_timeout_ns / 2).div_ceil(1_000_000_000))

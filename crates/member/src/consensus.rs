@@ -40,7 +40,7 @@ impl Consensus {
         self.leads() && self.raft.term() == term
     }
 
-    /// All members of the group but this one.
+    /// The ids of this member's peers.
     pub(crate) fn others(&self) -> Vec<NodeId> {
         let view = self.raft.view();
         let mut members = view.configuration.members();
@@ -82,12 +82,12 @@ impl Consensus {
         }
     }
 
-    /// A message may leave once this write is durable.
+    /// Holds a message back until `write` is durable.
     pub(crate) fn hold(&mut self, write: IoId, message: PeerMessage) {
         self.held.push_back((write, message));
     }
 
-    /// The next message that waited for a write up to this one, which is durable.
+    /// Takes the next message that may be sent now that `written` is durable.
     pub(crate) fn release(&mut self, written: IoId) -> Option<PeerMessage> {
         let (write, _) = self.held.front()?;
         if write.sequence > written.sequence {
@@ -97,7 +97,7 @@ impl Consensus {
     }
 }
 
-/// The snapshot that a message brings, if it brings one.
+/// The snapshot in a message, if it has one.
 pub(crate) fn snapshot_of(message: &Message) -> Option<&Snapshot> {
     match &message.body {
         Body::Snapshot(snapshot) => Some(snapshot),

@@ -1,4 +1,4 @@
-//! The state that every feature of a member may look at: its part in consensus, and what it has applied.
+//! The state that all features share: configuration, time, consensus and the applied state.
 
 use quorate_mvcc::{Budget, Store};
 use quorate_raft::{Configuration, LogIndex};
@@ -27,32 +27,31 @@ pub(crate) struct AppliedState {
     pub(crate) store: Store,
     /// Alarms, users and roles, members.
     pub(crate) cluster: ClusterState,
-    /// Both reflect all entries up to here.
+    /// The last entry that `store` and `cluster` reflect.
     pub(crate) applied: LogIndex,
-    /// The member's first read index of its own was confirmed and is applied.
+    /// The member has applied the read index that it requested when it started.
     pub(crate) is_caught_up: bool,
 }
 
 impl Core {
-    /// The budget for a step of one kind of long work, which begins now. Each kind takes its own, so that
-    /// none starves another.
+    /// The budget for a step of one kind of long work, which begins now. Each kind takes its own,
+    /// so that none starves another.
     pub(crate) fn budget(&self) -> Budget {
         self.state.store.budget(self.step_limit)
     }
 
-    /// The answer to a client, of this member and its durable term.
+    /// Adds this member's id and durable term to a response body.
     pub(crate) fn response(&self, body: ResponseBody) -> Response {
         let term = self.consensus.raft.view().durable.term;
         Response { member: self.config.id, term, body }
     }
 
-    /// Whether the store takes more than it may.
+    /// Whether the store exceeds its quota.
     pub(crate) fn is_full(&self) -> bool {
         self.config.quota_bytes.is_some_and(|quota| self.state.store.taken_bytes() > quota)
     }
 
-    /// The bytes in memory that the disk has not taken yet. Those that the store gathers before it writes
-    /// do not count.
+    /// The bytes that wait for the disk, not counting the store's write buffer.
     pub(crate) fn unwritten_bytes(&self) -> u64 {
         let gathers = u64::from(self.config.store.flush_bytes);
         let of_store = self.state.store.unwritten_bytes().saturating_sub(gathers);
@@ -61,7 +60,7 @@ impl Core {
 }
 
 impl AppliedState {
-    /// The members as of the entry that was applied last, and the configuration that a request led to.
+    /// A response with the applied list of members and `configuration`.
     pub(crate) fn members(&self, configuration: &Configuration) -> ResponseBody {
         ResponseBody::Members {
             revision: self.store.revision(),

@@ -1,59 +1,59 @@
-//! Why a request was not answered, in etcd's words.
+//! The errors of requests, with etcd's messages.
 
 use std::fmt;
 
 use quorate_raft::{ChangeError, DropReason};
 
-/// Why a request was not answered.
+/// Why a request failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Error {
-    /// The store refuses it.
+    /// The store refuses the request.
     Store(quorate_mvcc::Error),
-    /// The user is not known or lacks permission, or users and roles cannot be changed so.
+    /// The user is unknown or lacks permission, or the change of users and roles is invalid.
     Auth(quorate_auth::Error),
-    /// Its encoding exceeds the limit.
+    /// The encoded request exceeds the size limit.
     TooLarge,
-    /// The store of some member takes as much as it may, and this needs space.
+    /// The request needs space, and some member's store exceeds its quota.
     NoSpace,
-    /// The members' states differ, and nobody knows whose is right.
+    /// The alarm `CORRUPT` is active: the members' states differ.
     Corrupt,
-    /// Too many requests wait already, or too much of them for the disk.
+    /// Too many requests are pending, or too many bytes wait for the disk.
     TooManyRequests,
-    /// Its answer would take too much memory.
+    /// The response would take too much memory.
     AnswerTooLarge {
-        /// The request has changed all that it was to change.
+        /// Whether the request's writes were applied all the same.
         took_effect: bool,
     },
-    /// There is no leader to send it to.
+    /// The member knows no leader.
     NoLeader,
-    /// Only the leader can do that.
+    /// Only the leader can serve the request.
     NotLeader,
-    /// The membership cannot be changed so, or not now.
+    /// Raft refuses the membership change.
     Change(ChangeError),
     /// A member has this id already.
     MemberExists,
     /// There is no such member.
     MemberNotFound,
-    /// These are no URLs of a member.
+    /// The peer URLs are invalid.
     BadUrls,
-    /// Another member is reached at these URLs.
+    /// Another member has one of these peer URLs.
     PeerUrlsExist,
     /// There would be no quorum of members that have ever started.
     NotEnoughStarted,
-    /// Members that vote are missing, or were until a moment ago.
+    /// Too many voters are unreachable, or were until recently.
     Unhealthy,
     /// No more learners may be added before one is promoted or removed.
     TooManyLearners,
-    /// It votes already.
+    /// The member to promote is a voter already.
     NotLearner,
-    /// It lacks too much of the leader's log to vote.
+    /// The learner lags too far behind the leader to be promoted.
     LearnerNotReady,
     /// Leadership cannot go to a member that does not vote.
     BadTransferee,
-    /// The other member did not come to lead in time.
+    /// The transferee did not become the leader in time.
     TransferTimedOut,
-    /// It was under way for too long: a write may still happen, now or later.
+    /// The request timed out. A write may still take effect, now or later.
     TimedOut,
 }
 
@@ -100,7 +100,7 @@ impl From<quorate_auth::Error> for Error {
 }
 
 impl From<DropReason> for Error {
-    /// Consensus has not taken something, which therefore has no effect.
+    /// Raft has dropped the proposal, so it has no effect.
     fn from(reason: DropReason) -> Error {
         match reason {
             DropReason::NotLeader => Error::NotLeader,

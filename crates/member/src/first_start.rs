@@ -1,12 +1,13 @@
 //! Refuses to run on an empty disk under an id that has run before.
 //!
-//! Such a member has forgotten its votes and the entries that it acknowledged, so it could help a candidate win
-//! that lacks committed entries. It cannot tell a lost disk from its first start, but the others can: a member
-//! publishes its name only after its disk has entries. So if a member's log is empty, and another member has its
-//! announcement, it has lost its disk.
+//! Such a member has forgotten its votes and the entries that it acknowledged, so it could help a
+//! candidate win that lacks committed entries. It cannot tell a lost disk from its first start, but
+//! the others can: a member publishes its name only after its disk has entries. So if a member's
+//! log is empty, and another member has its announcement, it has lost its disk.
 //!
-//! While its log is empty, a member therefore asks each peer before it votes for it or follows it. It need not ask
-//! a candidate whose log is empty as well, so founders that start together exchange no further message.
+//! While its log is empty, a member therefore asks each peer before it votes for it or follows it.
+//! It need not ask a candidate whose log is empty as well, so founders that start together exchange
+//! no further message.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,10 +26,10 @@ use crate::request::Request;
 /// The index of the entry that founds a cluster, which each founder writes by itself.
 const FOUNDING_ENTRY: LogIndex = LogIndex(1);
 
-/// What members tell each other about one whose log is empty.
+/// The messages by which a member with an empty log learns whether it has run before.
 ///
-/// It travels as a [`PeerMessage::Ask`] of term 0. That term has no leader, so members of an older release pass
-/// over it; their drivers answer for them.
+/// They travel as a [`PeerMessage::Ask`] of term 0. That term has no leader, so members of an older
+/// release ignore them; their drivers answer instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FirstStartMessage {
@@ -41,20 +42,20 @@ pub enum FirstStartMessage {
 }
 
 impl FirstStartMessage {
-    /// The answer of a member that has an announcement of the one who asks, or has none.
+    /// The answer to [`FirstStartMessage::Question`].
     #[must_use]
     pub const fn answer(has_started: bool) -> FirstStartMessage {
         if has_started { Self::HasStarted } else { Self::NeverStarted }
     }
 
-    /// The message from one member to another.
+    /// Wraps this message for sending.
     #[must_use]
     pub fn between(self, from: NodeId, to: NodeId) -> PeerMessage {
         let ticket = Ticket { process: 0, number: self as u64 };
         PeerMessage::Ask { from, to, term: Term(0), ticket, payload: Bytes::new() }
     }
 
-    /// The message that this one carries, if it does.
+    /// Unwraps the first-start message in `message`, if there is one.
     #[must_use]
     pub fn of(message: &PeerMessage) -> Option<FirstStartMessage> {
         let PeerMessage::Ask { term: Term(0), ticket, .. } = message else { return None };
@@ -72,8 +73,8 @@ pub(crate) struct FirstStart {
 }
 
 impl FirstStart {
-    /// Whether consensus may see a message now. If not, the member asks the sender, which repeats its message
-    /// as it does after a loss.
+    /// Whether Raft may see a message now. If not, the member queries the sender, which later
+    /// repeats the message as if it had been lost.
     pub(crate) fn admits(&self, message: &Message, core: &Core, actions: &mut Actions) -> bool {
         if !has_empty_log(core) || self.answered.contains(&message.from) {
             return true;
@@ -109,8 +110,9 @@ impl FirstStart {
             FirstStartMessage::Question => {
                 let answer = FirstStartMessage::answer(has_started(from, core));
                 actions.push(Action::Output(Output::Send(answer.between(core.config.id, from))));
-                // The reply to a heartbeat makes the leader repeat what the member has not taken. One in
-                // a term has to do: while answers are lost, each heartbeat causes another question.
+                // The reply to a heartbeat makes the leader resend what the member has dropped.
+                // Only one is sent early in a term: while answers are lost, each heartbeat causes
+                // another query.
                 let term = core.consensus.raft.view().term;
                 if answer == FirstStartMessage::NeverStarted
                     && core.consensus.leads()
@@ -119,32 +121,33 @@ impl FirstStart {
                     actions.push(Action::Step(Event::Timer(TimerKind::Heartbeat)));
                 }
             }
-            // The answer is late, and may speak of an announcement of this very life.
+            // The answer is late, and may refer to an announcement made since this start.
             _ if !has_empty_log(core) => {}
             FirstStartMessage::NeverStarted => drop(self.answered.insert(from)),
-            // An id may return after its removal, and a member that has missed both still has the old
-            // announcement. The leader knows better. The sender stays without an answer to its messages.
+            // An id may be added again after its removal, and a peer that has missed both changes
+            // still has the old announcement. The leader's answer wins, and this member keeps
+            // ignoring that peer.
             FirstStartMessage::HasStarted if self.is_new_to_leader(core) => {}
             FirstStartMessage::HasStarted => actions.halt(HaltReason::AlreadyStarted(from)),
         }
     }
 }
 
-/// Whether the member holds nothing that another one has sent. A member whose log was damaged knows that it has
-/// run before, has kept its vote, and abstains.
+/// Whether the member holds nothing that another one has sent. A member whose log was damaged knows
+/// that it has run before, has kept its vote, and abstains.
 fn has_empty_log(core: &Core) -> bool {
     let raft = &core.consensus.raft;
     raft.log().last_index() <= FOUNDING_ENTRY && !raft.view().abstains
 }
 
-/// Whether this member has an announcement of another one, since that one last joined. Entries that are not
-/// applied count too: after a restart a member may apply nothing until there is a leader.
+/// Whether this member has an announcement of another one, since that one last joined. Entries that
+/// are not applied count too: after a restart a member may apply nothing until there is a leader.
 fn has_started(id: NodeId, core: &Core) -> bool {
     let (raft, journal) = (&core.consensus.raft, &core.consensus.journal);
     let known = core.state.cluster.members.get(id);
     let mut has_started = known.is_some_and(|known| !known.attributes.name.is_empty());
     for index in (core.state.applied.0 + 1..=raft.log().last_index().0).map(LogIndex) {
-        // A snapshot that is not installed yet has taken the place of the entry.
+        // A snapshot that is not installed yet has replaced the entry.
         let Some(entry) = journal.get(index) else { continue };
         if entry.kind == EntryKind::Change {
             has_started &= raft.membership().at(index).1.contains(id);

@@ -1,11 +1,10 @@
-//! Writes that followers pass on, each taken at most once.
+//! Lets the leader accept each forwarded write at most once.
 //!
-//! The network may deliver a message twice, or once more much later. For consensus that is
-//! harmless; a client's write must not happen twice. A follower addresses a write to the leader of
-//! one term and numbers it; that leader, and only within that term, remembers which numbers it has
-//! taken: the newest, and a window below it. A number below the window is refused as well, since
-//! nobody can say whether it was taken: its client hears of a time-out, which is true. So memory
-//! is bounded, and a restarted leader leads in another term.
+//! The network may duplicate a message, even much later. Raft tolerates that, but a client's write
+//! must not happen twice. A follower numbers each write and addresses it to the leader of one term.
+//! Within that term the leader remembers the newest number and a window below it, which bounds its
+//! memory. It drops a write below the window, whose client then gets a timeout. A restart loses
+//! nothing that matters, since the member can lead again only in a later term.
 
 use std::collections::BTreeMap;
 
@@ -14,13 +13,13 @@ use quorate_raft::{NodeId, Term};
 /// Names one forwarded write within a term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket {
-    /// The follower's process: another one after each restart.
+    /// Identifies the follower's process, and changes with each restart.
     pub process: u64,
     /// Counts up, with gaps, within the process.
     pub number: u64,
 }
 
-/// What the leader of a term has taken.
+/// The tickets that the leader of `term` has accepted.
 #[derive(Debug, Default)]
 pub(crate) struct Forwards {
     term: Term,
@@ -30,12 +29,12 @@ pub(crate) struct Forwards {
 #[derive(Debug)]
 struct Window {
     newest: u64,
-    /// Bit n: `newest - n` was taken.
+    /// Bit n is set if `newest - n` was accepted.
     taken: u128,
 }
 
 impl Forwards {
-    /// Whether to take this write: it was not taken before, in this term.
+    /// Records a ticket, and returns whether it is new in this term.
     pub(crate) fn accept(&mut self, term: Term, from: NodeId, ticket: Ticket) -> bool {
         if term != self.term {
             *self = Forwards { term, windows: BTreeMap::new() };

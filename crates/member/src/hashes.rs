@@ -1,10 +1,10 @@
-//! Hashes of what members hold: for clients, and to find out whether members differ.
+//! Hashes the store, for clients and to detect members whose states differ.
 //!
-//! A hash is of all that can be read, from the disk, of which there may be much: it is taken in steps
-//! like a compaction, between which requests are served. Members compare theirs now and then, and
-//! each once after its start: whoever begins names a revision and a compaction, at which all that
-//! have applied the same entries hash the same. If some differ from what most have, the alarm
-//! CORRUPT is raised for them; if there is no majority, for nobody in particular, as etcd has it.
+//! A hash reads the whole history from the disk, so it runs in steps between which the member
+//! serves requests. The leader starts a comparison periodically, and each member starts one after
+//! its own start. The initiator names a revision and a compacted revision, at which all members
+//! must have the same hash. It raises the alarm CORRUPT for each member that differs from the
+//! majority, or, like etcd, for member 0 if there is no majority.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,10 +21,10 @@ use crate::error::Error;
 use crate::request::{Request, RequestToken, ResponseBody};
 use crate::store_messages::StoreMessage;
 
-/// More hashes than these are not waited for at once.
+/// The member refuses a client's hash while this many are pending.
 const MOST_JOBS: usize = 32;
 
-/// The hashes that are being taken.
+/// The hashes and the comparison in progress.
 #[derive(Debug, Default)]
 pub(crate) struct Hashes {
     jobs: VecDeque<Job>,
@@ -33,7 +33,6 @@ pub(crate) struct Hashes {
     compared: Option<Time>,
 }
 
-/// A hash that is being taken.
 #[derive(Debug)]
 struct Job {
     requester: Requester,
@@ -48,7 +47,7 @@ enum Requester {
     /// A client that wants the hash of the whole state; and the encoded state beside the keys when
     /// the hash was begun, since the hash is of that moment.
     Hash(RequestToken, Bytes),
-    /// Another member, which compares.
+    /// A peer that has begun a comparison.
     Member(NodeId),
     /// The comparison that this member has begun.
     Comparison,
@@ -63,7 +62,7 @@ impl Requester {
     }
 }
 
-/// Members are being compared.
+/// A comparison of all members' hashes, which this member has begun.
 #[derive(Debug)]
 struct Comparison {
     revision: Revision,
@@ -72,17 +71,17 @@ struct Comparison {
     begun: Time,
     /// How long this member has worked towards its own hash.
     own_ns: u64,
-    /// When the others were asked last.
+    /// When the peers' hashes were last requested.
     asked: Time,
 }
 
-/// After so many times the patience for an answer, those that have not answered are not waited for.
+/// A comparison waits this many retry intervals for the peers' hashes.
 const ROUNDS: u64 = 60;
-/// On top of that, the others get so many times as long as this member has needed for its own hash.
+/// The peers also get this multiple of the time that this member's own hash took.
 const SLOWNESS_FACTOR: u64 = 4;
 
 impl Hashes {
-    /// A client wants a hash.
+    /// Begins a hash for a client.
     pub(crate) fn hash_for_client(
         &mut self,
         token: RequestToken,
@@ -129,7 +128,7 @@ impl Hashes {
         });
     }
 
-    /// A step of the hash that is next.
+    /// Advances the first job by one step.
     pub(crate) fn step(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {
         let Some(mut job) = self.jobs.pop_front() else { return };
         match job.hashing.step(&core.state.store, disk, core.config.upkeep_bytes) {
@@ -144,7 +143,7 @@ impl Hashes {
             Ok(Some(hash)) => self.finish(job.requester, &hash, core, actions),
             Err(Failure::Damaged(damage)) => {
                 actions.report_damage(damage);
-                // It goes on where it is once that is repaired.
+                // The job resumes at this record after the repair.
                 self.jobs.push_back(job);
                 return;
             }
@@ -156,14 +155,14 @@ impl Hashes {
         }
     }
 
-    /// The store was compacted since the hash was begun.
+    /// Restarts or drops a hash that a compaction has overtaken.
     fn begin_anew(&mut self, requester: Requester, core: &Core, actions: &mut Actions) {
         match requester {
             Requester::HashKv(token, revision) => {
                 self.hash_for_client(token, &Request::HashKv(revision), core, actions);
             }
             Requester::Hash(token, _) => self.hash_for_client(token, &Request::Hash, core, actions),
-            // Nobody can compare it any more.
+            // The hash would not be comparable any more.
             Requester::Member(_) => {}
             Requester::Comparison => self.comparison = None,
         }
@@ -176,7 +175,7 @@ impl Hashes {
                 actions.reply(core, token, Ok(ResponseBody::HashKv(*hash)));
             }
             Requester::Hash(token, beside) => {
-                // The header's revision is all that says of which state the hash is.
+                // Only the header's revision tells the client which state was hashed.
                 let (revision, hash) = (hash_revision, hash.and(&beside));
                 actions.reply(core, token, Ok(ResponseBody::Hash { revision, hash }));
             }
@@ -191,7 +190,7 @@ impl Hashes {
         }
     }
 
-    /// Begins a comparison when it is time, asks again, and ends it.
+    /// Begins a comparison when one is due, repeats its requests, and ends it at its timeout.
     pub(crate) fn compare_members(&mut self, core: &Core, actions: &mut Actions) {
         let patience = core.config.read_retry_ns;
         let Some(comparison) = &mut self.comparison else {
@@ -237,7 +236,8 @@ impl Hashes {
         }
     }
 
-    /// Another member compares. It asks again while this one has not come so far.
+    /// Begins a hash for a peer's comparison. If this member lags, it ignores the request, which
+    /// the peer repeats.
     pub(crate) fn hash_for_member(
         &mut self,
         to: NodeId,
@@ -257,7 +257,7 @@ impl Hashes {
         }
     }
 
-    /// A member's hash, this one's own included.
+    /// Records a peer's hash, or this member's own.
     pub(crate) fn take_hash(
         &mut self,
         from: NodeId,
@@ -284,15 +284,15 @@ impl Hashes {
             let alarm = Alarm { member, kind: AlarmKind::Corrupt };
             if !core.state.cluster.alarms.is_active(alarm) {
                 actions.propose(Request::Alarm(AlarmRequest::Activate(alarm)));
-                // It may be lost: the members are compared again soon.
+                // The proposal may be lost, so another comparison follows soon.
                 self.compared = None;
             }
         }
     }
 }
 
-/// The members whose hash differs from the majority's, of so many members; nobody in particular if there is
-/// no majority.
+/// The members whose hash differs from the majority's in a cluster of size `members`; member 0 if
+/// there is no majority.
 fn differing(hashes: &BTreeMap<NodeId, u64>, members: usize) -> Vec<NodeId> {
     let mut first = hashes.values();
     let one = first.next();

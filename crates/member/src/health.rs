@@ -1,24 +1,24 @@
-//! How often what a member has on its disk was damaged, and repaired.
+//! Counts damage to a member's files, and its repairs.
 
-/// How often what a member has on its disk was damaged, and repaired, since it started.
+/// Counts of damage and repairs since the member started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Health {
-    /// Damage that was found.
+    /// Damaged parts of the store that were found.
     pub found: u64,
-    /// Of this, what the scrubber found before anybody met it.
+    /// The share of `found` that the scrubber saw before any read did.
     pub found_by_scrubbing: u64,
-    /// What was repaired.
+    /// Damaged parts of the store that were repaired.
     pub repaired: u64,
-    /// How often all of the store was looked at.
+    /// Complete passes of the scrubber over the store.
     pub scrubs: u64,
-    /// How often it could not be repaired, and became another member's.
+    /// How often a peer's snapshot replaced a store that could not be repaired.
     pub fetched: u64,
     /// How often the log was found to be damaged while it was in use.
     pub logs_damaged: u64,
-    /// How often it got rid of that, since snapshots had made it superfluous.
+    /// How often the damaged segments of the log were released, after snapshots had covered them.
     pub logs_renewed: u64,
     /// How often a snapshot's file was damaged, and written anew.
     pub snapshots_rewritten: u64,
-    /// How often something had rotted that only a snapshot kept, so that another one was taken.
+    /// How often a snapshot was taken because a file that only snapshots name was damaged.
     pub snapshots_replaced: u64,
 }

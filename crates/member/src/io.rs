@@ -20,7 +20,7 @@ pub struct BatchId(pub u64);
 pub enum Input {
     /// Another member's message arrived.
     Peer(PeerMessage),
-    /// A client asks.
+    /// A client's request arrived.
     Request {
         /// The driver's id of the request, which the answer carries.
         token: RequestToken,
@@ -29,9 +29,9 @@ pub enum Input {
         /// The request itself.
         request: Request,
     },
-    /// A client's stream of watches wants something.
+    /// A request arrived on a watch stream.
     Watch {
-        /// Which one.
+        /// The stream.
         stream: StreamId,
         /// The request itself.
         request: StreamRequest,
@@ -40,9 +40,9 @@ pub enum Input {
     Timer(Timer),
     /// A batch of disk operations is done, or failed.
     Disk {
-        /// Which one.
+        /// The batch.
         batch: BatchId,
-        /// Whether all of it is durable.
+        /// `Ok` if the whole batch is durable.
         result: Result<(), DiskError>,
     },
 }
@@ -52,26 +52,26 @@ pub enum Input {
 pub enum StreamRequest {
     /// From now on the stream belongs to the user of this token.
     Identify(String),
-    /// A watch.
+    /// Creates a watch.
     Create(WatchRequest),
-    /// An end of one.
+    /// Cancels a watch.
     Cancel(WatchId),
     /// Asks for a progress notification. The member sends it once the stream's watches have all
     /// events up to the store's revision.
     Progress,
-    /// So many bytes more. A stream begins with none; what was sent is to be given back here, by
-    /// its [size](WatchResponse::size), once it has left the driver's memory.
+    /// Adds bytes of flow-control credit. A stream begins with none. The driver returns the
+    /// [size](WatchResponse::size) of each response once that has left its memory.
     Room(u64),
-    /// Nothing more: the client is gone.
+    /// Closes the stream, because the client is gone.
     Close,
 }
 
 /// A response on a stream of watches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamResponse {
-    /// The member that says it.
+    /// The member that responds.
     pub member: NodeId,
-    /// Its term, as far as it is durable: at one member it never goes back.
+    /// The member's durable term, which never decreases.
     pub term: Term,
     /// The response itself.
     pub response: WatchResponse,
@@ -84,90 +84,90 @@ pub enum Output {
     Send(PeerMessage),
     /// Answer a client.
     Reply {
-        /// Which request.
+        /// The request that is answered.
         token: RequestToken,
         /// The answer.
         result: Result<Response, Error>,
     },
-    /// Tell a client's stream of watches.
+    /// Send a response on a watch stream.
     Watch {
-        /// Which one.
+        /// The stream.
         stream: StreamId,
         /// The response. An error ends the stream, and all its watches.
         result: Result<StreamResponse, Error>,
     },
-    /// (Re)start a timer: from now on, for its full time.
+    /// Start a timer, or restart it with its full duration.
     SetTimer(Timer),
     /// Carry these operations out in order, then hand in [`Input::Disk`]. One batch is under way
     /// at a time.
     Disk {
-        /// Its name.
+        /// The batch's id.
         batch: BatchId,
         /// The operations. Once the last one is done, all of them are durable.
         operations: Vec<DiskOp>,
     },
-    /// The content of the disk is no longer known, and this member does nothing more. Stop it; a
-    /// restart reads the disk anew.
+    /// The member has halted, and ignores all further input. Stop it; a restart reads the disk
+    /// anew.
     Halt(HaltReason),
 }
 
 /// A message between members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerMessage {
-    /// Consensus.
+    /// A message of Raft.
     Raft {
         /// The message.
         message: Message,
         /// The payload of each entry that it announces; for a snapshot the manifest of the store.
         payloads: Vec<Bytes>,
     },
-    /// A follower passes a client's write on to its leader.
+    /// A follower forwards a client's write to its leader.
     Propose {
         /// The follower.
         from: NodeId,
         /// The leader, as far as the follower knows.
         to: NodeId,
-        /// In which term: the leader of another one does not take it.
+        /// The follower's term. The leader of any other term ignores the message.
         term: Term,
         /// Identifies the message, so that the leader ignores a second copy.
         ticket: Ticket,
-        /// The encoded request; empty if the follower wants another entry, whatever it is.
+        /// The encoded request; empty if the follower only needs a new index for a snapshot.
         payload: Bytes,
     },
-    /// A question about a lease that only the leader can answer, or its answer.
+    /// A lease query for the leader, or its answer.
     Lease {
         /// The sender.
         from: NodeId,
         /// The receiver.
         to: NodeId,
-        /// The follower's number of the question.
+        /// The number that the follower gave the query.
         question: u64,
         /// The message itself.
         message: LeaseMessage,
     },
-    /// A follower passes on what only its leader can do. In term 0, which has no leader, it is a
-    /// [`FirstStartMessage`](crate::FirstStartMessage).
+    /// A follower forwards a membership change or a leadership transfer. In term 0, which has no
+    /// leader, this is a [`FirstStartMessage`](crate::FirstStartMessage).
     Ask {
         /// The follower.
         from: NodeId,
         /// The leader, as far as the follower knows.
         to: NodeId,
-        /// In which term: the leader of another one does not take it.
+        /// The follower's term. The leader of any other term ignores the message.
         term: Term,
         /// Identifies the message, so that the leader ignores a second copy.
         ticket: Ticket,
         /// The encoded request.
         payload: Bytes,
     },
-    /// The leader refuses what was passed on to it.
+    /// The leader refuses a forwarded request.
     Refuse {
         /// The leader.
         from: NodeId,
         /// The follower.
         to: NodeId,
-        /// That of the ticket.
+        /// The number of the request's ticket.
         number: u64,
-        /// Why.
+        /// The reason.
         error: Error,
     },
     /// A message from store to store.
@@ -182,7 +182,7 @@ pub enum PeerMessage {
 }
 
 impl PeerMessage {
-    /// The member that sent it.
+    /// The sender.
     #[must_use]
     pub fn from(&self) -> NodeId {
         match self {
@@ -195,7 +195,7 @@ impl PeerMessage {
         }
     }
 
-    /// The member that it is for.
+    /// The receiver.
     #[must_use]
     pub fn to(&self) -> NodeId {
         match self {
@@ -209,7 +209,7 @@ impl PeerMessage {
     }
 }
 
-/// Why a member does nothing more.
+/// Why a member has halted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum HaltReason {
@@ -219,7 +219,7 @@ pub enum HaltReason {
     /// A snapshot that has just been received cannot be opened.
     #[error("the snapshot that was received cannot be opened: {0}")]
     Snapshot(#[from] quorate_mvcc::OpenError),
-    /// Of the store, more is damaged than what others could help with while it is open.
+    /// The store has damage that peers cannot repair while the store is open.
     #[error("the store is damaged beyond repair while it is open ({0})")]
     Unrepairable(Damage),
     /// The store is damaged, there is no other member, and nothing else on the disk has the record.
@@ -238,24 +238,23 @@ pub enum HaltReason {
     AlreadyStarted(NodeId),
 }
 
-/// The timers that a driver keeps for a member. Setting one again replaces it, even if it has fired
-/// and [`Input::Timer`] was not handed in yet: leases rest on that.
+/// The timers that a driver keeps for a member. Setting a timer again replaces it, even if it has
+/// fired and its [`Input::Timer`] is still queued. Read leases depend on that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Timer {
-    /// Consensus's of this name: [`Config::election_timeout_ns`](crate::Config::election_timeout_ns),
-    /// never less.
+    /// Raft's election timeout: at least
+    /// [`Config::election_timeout_ns`](crate::Config::election_timeout_ns).
     Election,
-    /// Consensus's of this name: random, at most an election timeout.
+    /// Raft's random delay before an election: at most one election timeout.
     Jitter,
-    /// Consensus's of this name.
+    /// Raft's heartbeat interval.
     Heartbeat,
-    /// Gives up and repeats what waits for too long; a fraction of the retry time.
+    /// Expires and retries pending requests: a fraction of the retry interval.
     Housekeeping,
-    /// Looks after the store: some tenth of a second.
+    /// Runs periodic maintenance: about a tenth of a second.
     Upkeep,
-    /// Goes on with a hash that is being taken, or what a compaction has left to do, so that the
-    /// space is free soon: a small part of [`Timer::Upkeep`].
+    /// Continues long work, such as a compaction or a hash: a small fraction of [`Timer::Upkeep`].
     Compaction,
-    /// Lets watches that are behind read on: about a millisecond, in which others have their turn.
+    /// Lets lagging watches catch up: about a millisecond, in which other inputs have their turn.
     Watches,
 }

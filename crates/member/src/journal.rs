@@ -1,9 +1,8 @@
-//! The payloads of the log, and the way of log and snapshots to the disk.
+//! Keeps the log's payloads, and batches the disk writes of log, snapshots and store.
 //!
-//! Consensus knows entries by number, term and size; the journal has their bytes.
-//! [`Journal::append`] encodes entries as log records. One batch is on its way to the disk at a
-//! time; records appended meanwhile form the next one, so that the disk's own speed decides how
-//! much one sync carries (group commit).
+//! Raft knows entries by index, term and size; the journal has their bytes. [`Journal::append`]
+//! encodes entries as log records. One batch is in flight at a time, and records appended meanwhile
+//! form the next one. So the disk's speed decides how much one sync carries (group commit).
 
 use std::collections::VecDeque;
 
@@ -39,7 +38,8 @@ pub enum EntryKind {
 }
 
 impl Entry {
-    /// The request that the entry holds; `None` if it is empty, changes the membership, or is malformed.
+    /// The request that the entry holds; `None` if it is empty, changes the membership, or is
+    /// malformed.
     #[must_use]
     pub fn request(&self) -> Option<crate::request::Request> {
         let payload = Some(&self.payload).filter(|_| self.kind == EntryKind::Request)?;
@@ -55,46 +55,44 @@ pub(crate) struct StoredSnapshot {
 }
 
 impl StoredSnapshot {
-    /// The name that its file and the log have for it.
+    /// The id by which the file name and the log refer to the snapshot.
     pub(crate) fn id(&self) -> SnapshotId {
         SnapshotId { term: self.snapshot.term.0, index: self.snapshot.index.0 }
     }
 }
 
-/// A batch on the disk.
+/// The batch that the driver is writing.
 #[derive(Debug)]
 struct Submitted {
     batch: BatchId,
-    /// The last write in it.
+    /// Raft's last write in the batch.
     last: Option<IoId>,
-    /// It has operations of the store.
+    /// Whether the batch has operations of the store.
     of_store: bool,
-    /// Where the log ends with it.
+    /// The end of the log after the batch.
     end: LogEnd,
-    /// How many bytes it writes to the log.
+    /// The bytes that the batch writes to the log.
     log_bytes: u64,
 }
 
 #[derive(Debug)]
 pub(crate) struct Journal {
-    /// The last entry that is forgotten.
+    /// The last compacted entry.
     base: LogIndex,
-    /// The entries after it, as consensus has them in memory.
+    /// The entries after `base`, as in Raft's log.
     entries: VecDeque<Entry>,
-    /// Of the payloads of these.
+    /// The total size of the payloads in `entries`.
     bytes: u64,
     wal: Wal,
     /// All of the log before this is durable.
     durable: LogEnd,
-    /// Where the snapshots' files are.
     snapshots: DiskPath,
     /// Operations that have to be done before the log's own.
     before_log: Vec<DiskOp>,
     /// Operations that wait for the log's own.
     after_log: Vec<DiskOp>,
-    /// The last write handed to the log file and not to the disk yet.
+    /// Raft's last write that is in no batch yet.
     unsubmitted: Option<IoId>,
-    /// The batch on the disk, and the last write in it.
     submitted: Option<Submitted>,
     batches: u64,
     /// The first entry that changed since an observer last asked.
@@ -178,8 +176,8 @@ impl Journal {
         self.unsubmitted = Some(id);
     }
 
-    /// A snapshot came from the leader: it replaces the log, and is written before anything else
-    /// of this write is.
+    /// Replaces the log by the leader's snapshot, which reaches the disk before the hard state
+    /// does.
     pub(crate) fn install(
         &mut self,
         id: IoId,
@@ -208,9 +206,9 @@ impl Journal {
         let record = walpb::Snapshot { index, term, conf_state: Some(metadata.conf_state) };
         self.write_file(state);
         self.wal.append_snapshot(&record);
-        // A snapshot is of what is committed. etcd passes over those that the commit index of the
-        // log does not cover, so that it has to be in the log with them: consensus hands out its
-        // hard state when something else is to be written, which may be long after.
+        // A snapshot covers only committed entries, but etcd ignores one beyond the log's commit
+        // index. Raft hands out its hard state only with its next write, which may be much later,
+        // so the commit index is raised here.
         let state = self.wal.hard_state();
         if state.commit < index {
             let raised = raftpb::HardState { commit: index, ..state };
@@ -218,7 +216,7 @@ impl Journal {
         }
     }
 
-    /// Writes a snapshot's file, in the place of the one that there may be.
+    /// Writes or overwrites a snapshot's file.
     pub(crate) fn write_file(&mut self, state: &StoredSnapshot) {
         let metadata = membership::to_metadata(&state.snapshot);
         let snapshot = raftpb::Snapshot { data: Some(state.manifest.encode()), metadata };
@@ -232,7 +230,7 @@ impl Journal {
         loaded.is_ok_and(|loaded| loaded.snapshot.is_some())
     }
 
-    /// Looks at some bytes more of the log, as far as it is durable.
+    /// Scrubs the next `budget` bytes of the durable log.
     pub(crate) fn scrub(
         &self,
         scrubber: &mut LogScrubber,
@@ -242,12 +240,12 @@ impl Journal {
         scrubber.step(&self.wal, self.durable, disk, budget)
     }
 
-    /// The log is damaged: it goes on in a new segment, until it can do without all before.
+    /// Continues a damaged log in a new segment, so that the older segments can be released later.
     pub(crate) fn renew_log(&mut self) {
         self.wal.renew();
     }
 
-    /// Whether it still needs something that was damaged.
+    /// Whether the log still needs a damaged segment.
     pub(crate) fn is_log_damaged(&self) -> bool {
         self.wal.is_damaged()
     }
@@ -257,18 +255,18 @@ impl Journal {
         self.after_log.extend(snap::removal_ops(&self.snapshots, state.id()));
     }
 
-    /// Gives up what of the log only snapshots before this one need.
+    /// Releases the log segments that only snapshots before `oldest` need.
     pub(crate) fn release_to(&mut self, oldest: &StoredSnapshot) {
         self.wal.release_to(oldest.snapshot.index.0);
     }
 
-    /// How many bytes of the log the disk has not taken yet.
+    /// How many bytes of the log wait for the disk.
     pub(crate) fn unwritten_bytes(&self) -> u64 {
         let under_way = self.submitted.as_ref().map_or(0, |submitted| submitted.log_bytes);
         under_way + self.wal.pending_bytes()
     }
 
-    /// Whether a batch is on its way to the disk.
+    /// Whether a batch is in flight.
     pub(crate) fn is_writing(&self) -> bool {
         self.submitted.is_some()
     }
@@ -313,19 +311,19 @@ impl Journal {
         self.before_log.extend(operations);
     }
 
-    /// How many of these operations wait for the next batch.
+    /// How many operations [`Journal::before_log`] has queued for the next batch.
     pub(crate) fn queued_operations(&self) -> usize {
         self.before_log.len()
     }
 
-    /// The member holds again all entries that its log had lost.
+    /// Records that the member has regained all entries that its log had lost.
     pub(crate) fn caught_up(&mut self) {
         if self.wal.doubtful_up_to() > 0 {
             self.wal.caught_up();
         }
     }
 
-    /// Where the log's files are.
+    /// The directories of the member's files.
     pub(crate) fn directory(&self) -> &DiskPath {
         self.wal.directory()
     }
@@ -356,7 +354,7 @@ impl Journal {
         Some((batch, operations))
     }
 
-    /// The batch on the disk is durable, and with it all writes up to the one returned.
+    /// Notes that the batch in flight is durable. Returns Raft's last write in it.
     pub(crate) fn completed(&mut self, batch: BatchId, store: &mut Store) -> Option<IoId> {
         let submitted = self.submitted.take().expect("a batch completes after it was submitted");
         assert_eq!(submitted.batch, batch, "batches complete in order");
@@ -367,7 +365,7 @@ impl Journal {
         submitted.last
     }
 
-    /// The name of the batch that is handed out next.
+    /// The id that the next batch will have.
     pub(crate) fn next_batch(&self) -> BatchId {
         BatchId(self.batches + 1)
     }
@@ -382,7 +380,7 @@ impl Journal {
         self.changed_from = Some(self.changed_from.map_or(first, |changed| changed.min(first)));
     }
 
-    /// Where the entry is, or would be.
+    /// The position of `index` in `entries`.
     fn position(&self, index: LogIndex) -> usize {
         let position = index.0.checked_sub(self.base.0 + 1);
         position.unwrap_or_else(|| panic!("entry {index} is forgotten")) as usize

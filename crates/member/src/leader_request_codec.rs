@@ -18,7 +18,7 @@ use crate::membership;
 use crate::request::Request;
 
 /// # Panics
-/// If others than the leader can do it.
+/// If the request is neither a membership change nor a leadership transfer.
 pub(crate) fn encode(request: &Request) -> Bytes {
     let request = match request {
         Request::ChangeMembers(change) => Encoded::Change(membership::encode(None, change, None)),
@@ -47,7 +47,7 @@ pub(crate) fn decode(payload: &Bytes) -> Option<Request> {
     })
 }
 
-/// What a leader refuses changes with, by the numbers that members call it.
+/// The wire codes of the refusals that carry no detail.
 const REFUSALS: [(u32, Error); 14] = [
     (1, Error::NotLeader),
     (2, Error::NoLeader),
@@ -69,7 +69,7 @@ const PENDING: u32 = 15;
 const NOTHING_COMMITTED: u32 = 16;
 const NAMED_TWICE: u32 = 17;
 
-/// A leader's refusal as the number that members call it, and what else it says.
+/// Encodes a leader's refusal as a code and a detail.
 #[must_use]
 pub fn from_refusal(error: Error) -> (u32, u64) {
     match error {
@@ -83,7 +83,7 @@ pub fn from_refusal(error: Error) -> (u32, u64) {
     }
 }
 
-/// The refusal of such a number; `None` if this version knows none.
+/// Decodes a refusal; `None` if this version does not know the code.
 #[must_use]
 pub fn to_refusal((number, detail): (u32, u64)) -> Option<Error> {
     Some(match number {

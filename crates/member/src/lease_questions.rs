@@ -1,4 +1,4 @@
-//! Questions about leases that only the leader can answer, and who waits for each.
+//! Lease renewals and TTL queries, which only the leader can answer.
 
 use quorate_mvcc::LeaseId;
 use quorate_raft::NodeId;
@@ -7,7 +7,7 @@ use crate::config::Time;
 use crate::lease_requests::{LeaseMessage, LeaseRequest};
 use crate::request::{Request, RequestToken};
 
-/// A question that only the leader can answer.
+/// A renewal, or a query of a lease's remaining TTL.
 #[derive(Debug)]
 pub(crate) struct Question {
     pub(crate) asker: Asker,
@@ -21,7 +21,7 @@ pub(crate) struct Question {
 pub(crate) enum Asker {
     /// A client of this member, with the token that it was given when it logged in.
     Client(RequestToken, Option<String>),
-    /// Another member, which knows its question by this number.
+    /// A peer, and the number that it gave the query.
     Member(NodeId, u64),
 }
 
@@ -54,7 +54,7 @@ impl Question {
     }
 }
 
-/// The questions of this member's clients that the leader was asked.
+/// The queries that this member has forwarded to the leader, and that have no answer yet.
 #[derive(Debug, Default)]
 pub(crate) struct Questions {
     next: u64,
@@ -83,24 +83,24 @@ impl Questions {
         number
     }
 
-    /// The leader was asked at `now`.
+    /// Records a query that was sent at `now`.
     pub(crate) fn wait(&mut self, number: u64, question: Question, now: Time) {
         self.waiting.push(Asked { number, question, last: now });
     }
 
-    /// The question of this number, if its answer is still awaited.
+    /// Takes the query with this number, if it is still pending.
     pub(crate) fn take(&mut self, number: u64) -> Option<Question> {
         let at = self.waiting.iter().position(|asked| asked.number == number)?;
         Some(self.waiting.swap_remove(at).question)
     }
 
-    /// The questions that were last asked at `before` or earlier.
+    /// Takes the queries that were last sent at `before` or earlier.
     pub(crate) fn take_late(&mut self, before: Time) -> Vec<(u64, Question)> {
         let late = self.waiting.extract_if(.., |asked| asked.last <= before);
         late.map(|asked| (asked.number, asked.question)).collect()
     }
 
-    /// Gives up what has waited until `now`.
+    /// Removes the queries whose deadline has passed, and returns their tokens.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
         let expired = self.waiting.extract_if(.., |asked| asked.question.deadline <= now);
         expired.filter_map(|asked| asked.question.asker.client()).collect()

@@ -10,31 +10,31 @@ use quorate_raft::LogIndex;
 /// A client's request about leases.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeaseRequest {
-    /// A new lease.
+    /// Creates a lease.
     Grant {
         /// Its id; `None`: the member chooses one.
         id: Option<LeaseId>,
-        /// How long it lives. Less than [`Config::least_lease_ttl`](crate::Config::least_lease_ttl) counts as that.
+        /// The TTL, which is raised to [`Config::min_lease_ttl`](crate::Config::min_lease_ttl).
         ttl: Ttl,
     },
     /// Ends a lease and deletes its keys.
     Revoke(LeaseRevokeRequest),
-    /// Gives a lease all of its time again.
+    /// Renews a lease for its full TTL.
     KeepAlive(LeaseId),
-    /// How long a lease has left.
+    /// Queries a lease's remaining TTL.
     TimeToLive {
-        /// Which one.
+        /// The lease.
         id: LeaseId,
-        /// Also which keys are attached to it.
+        /// Whether to list the attached keys as well.
         keys: bool,
     },
-    /// Which leases there are.
+    /// Lists all leases.
     List,
-    /// The leader tells all members how long leases have left. Clients cannot say it.
+    /// Replicates the remaining TTLs of leases. Only the leader proposes this.
     Checkpoint(Checkpoint),
 }
 
-/// Remaining times, by the leader.
+/// The remaining TTLs of some leases, as the leader has counted them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checkpoint(pub(crate) Vec<LeaseCheckpoint>);
 
@@ -53,24 +53,24 @@ pub enum LeaseResponse {
     Granted(LeaseGrantResponse),
     /// To [`LeaseRequest::Revoke`].
     Revoked(LeaseRevokeResponse),
-    /// To [`LeaseRequest::KeepAlive`]: the lease has all of its time again.
+    /// To [`LeaseRequest::KeepAlive`]: the lease has its full TTL again.
     KeptAlive {
-        /// The store's revision. The lease is there at it.
+        /// The store's revision, at which the lease exists.
         revision: Revision,
         /// The lease.
         id: LeaseId,
-        /// How long it lives from now on.
+        /// The new remaining TTL.
         ttl: Ttl,
     },
     /// To [`LeaseRequest::TimeToLive`].
     TimeToLive {
-        /// The store's revision. The lease is there at it.
+        /// The store's revision, at which the lease exists.
         revision: Revision,
         /// The lease.
         id: LeaseId,
-        /// How long it lives after its grant and after each renewal.
+        /// The full TTL.
         granted: Ttl,
-        /// How long it has left.
+        /// The remaining TTL.
         remaining: Ttl,
         /// The keys that are attached to it, if they were asked for.
         keys: Vec<Bytes>,
@@ -90,7 +90,7 @@ pub enum LeaseResponse {
 }
 
 impl LeaseRequest {
-    /// Whether it changes nothing that is in the log: a renewal changes what only the leader knows.
+    /// Whether the request needs no entry. A renewal changes only the leader's deadline.
     pub(crate) fn is_read_only(&self) -> bool {
         match self {
             LeaseRequest::KeepAlive(_) | LeaseRequest::TimeToLive { .. } | LeaseRequest::List => {
@@ -128,16 +128,16 @@ impl LeaseResponse {
 /// A message about a lease between members. It may be lost, come late or twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LeaseMessage {
-    /// A follower asks for its client.
+    /// A follower forwards its client's query.
     Ask {
-        /// Which lease.
+        /// The lease.
         id: LeaseId,
-        /// It is to have all of its time again.
+        /// Whether to renew the lease.
         renews: bool,
     },
     /// The leader's answer to [`LeaseMessage::Ask`].
     Tell {
-        /// The last entry that its store reflected when it looked.
+        /// The leader's applied index when it answered.
         applied: LogIndex,
         /// The lease, `None` if there was none.
         state: Option<LeaseState>,
@@ -147,8 +147,8 @@ pub enum LeaseMessage {
 /// A lease as the leader knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct LeaseState {
-    /// Which grant it came from.
+    /// The grant that created the lease.
     pub grant: GrantNumber,
-    /// The time that it has left.
+    /// The remaining TTL.
     pub remaining: Ttl,
 }

@@ -1,22 +1,20 @@
-//! Requests about leases, and the end of those whose time is over.
+//! Serves lease requests, and expires leases.
 //!
-//! Grants and revocations are writes like any other. How much time a lease has left only the leader
-//! knows, so questions about that, renewals above all, go there. It answers them when its leadership
-//! was confirmed after they came, as it does with reads; whoever was asked shows the answer once its
-//! own store is as far as the leader's was.
+//! Grants and revocations are ordinary writes. Only the leader knows a lease's remaining TTL, so
+//! followers forward renewals and TTL queries. The leader answers them like reads, after a quorum
+//! has confirmed its leadership. The follower replies to its client once it has reached the
+//! leader's applied index.
 //!
-//! # Why no lease ends early
-//! - The leader ends a lease by an entry that it appends itself, in its own term. If it was deposed
-//!   and does not know it, only a successor that has the entry can commit it.
-//! - An entry that a new leader takes over from an earlier one is applied before the new one
-//!   answers its first renewal. So no renewal that was answered is undone by what was decided
-//!   before it.
-//! - While an entry about a lease is under way, a renewal waits for it, and finds the lease gone or
-//!   there.
-//! - A new leader counts from a moment after its election, and a renewal by the old one was
-//!   confirmed before that.
-//! - Where the log says that a lease had less than all of its time left, a renewal first takes that
-//!   back, through the log: the next leader must not count from it.
+//! # Why no lease expires early
+//! - The leader expires a lease by an entry of its own term. If it was deposed without knowing,
+//!   only a successor that has the entry can commit it.
+//! - A new leader applies all inherited entries before it answers its first renewal. So no earlier
+//!   decision undoes an answered renewal.
+//! - A renewal waits for any entry about its lease that is in flight.
+//! - A new leader starts counting after its election, and the old leader's renewals were confirmed
+//!   before that.
+//! - If the log has a checkpoint of a lease, a renewal first clears it through the log, so that the
+//!   next leader does not count from it.
 
 use bytes::Bytes;
 use quorate_auth::Tokens;
@@ -42,25 +40,24 @@ pub(crate) struct Leases {
     lessor: Lessor,
     /// No lease expires before this entry is applied.
     expiries_from: LogIndex,
-    /// Of this member's clients, for the leader.
     questions: Questions,
 }
 
-/// An entry that the leader wants about leases, of its own accord.
+/// An entry about leases that the leader proposes itself.
 #[derive(Debug)]
 pub(crate) struct Proposal {
     pub(crate) request: LeaseRequest,
     pub(crate) on_append: OnAppend,
 }
 
-/// What the entry means for its leases, from the moment on at which it is in the leader's log.
+/// The effect of a proposal on its leases, once the entry is in the leader's log.
 #[derive(Debug)]
 pub(crate) enum OnAppend {
-    /// It revokes this lease, whose time is over.
+    /// The entry revokes this expired lease.
     Expires(LeaseId),
-    /// Renewals of these leases wait until it is applied.
+    /// Renewals of these leases wait until the entry is applied.
     DelaysRenewals(Vec<LeaseId>),
-    /// The leader answers this renewal once it is applied.
+    /// The leader answers this renewal once the entry is applied.
     AnswersRenewal(Question),
 }
 
@@ -69,7 +66,7 @@ impl Leases {
         Leases { lessor, expiries_from: LogIndex::ZERO, questions: Questions::new(first_question) }
     }
 
-    /// How many questions to the leader are open.
+    /// How many forwarded queries have no answer yet.
     pub(crate) fn waiting(&self) -> usize {
         self.questions.len()
     }
@@ -79,13 +76,13 @@ impl Leases {
         self.lessor.advance_clock(now);
     }
 
-    /// The store is another one, in which leases may have ended.
+    /// Drops all deadlines, because a snapshot has replaced the store and its leases.
     pub(crate) fn stop_counting(&mut self) {
         self.lessor.stop();
     }
 
-    /// Takes a client's request about leases if only the leader can answer it. Any other request comes back,
-    /// with what its client left open.
+    /// Queues a renewal or a TTL query. Returns any other request, with the id and minimum TTL of a
+    /// grant filled in.
     pub(crate) fn accept(
         &mut self,
         mut asked: ClientRequest,
@@ -116,9 +113,8 @@ impl Leases {
         Ok(None)
     }
 
-    /// Answers a question as the leader, or forwards it to the leader. If this member leads, a
-    /// quorum has confirmed that after the question came, or has elected it since. A renewal may
-    /// need an entry first.
+    /// Answers a query as the leader, or forwards it. If this member leads, a quorum has confirmed
+    /// or elected it since the query arrived. Returns a proposal if a renewal needs an entry first.
     pub(crate) fn answer_or_forward(
         &mut self,
         question: Question,
@@ -170,7 +166,7 @@ impl Leases {
         counts.then(|| self.lessor.remaining(id, lease))
     }
 
-    /// An entry that this member proposed is in the log, or consensus has not taken it.
+    /// Handles the result of a proposal: the entry's index, or the reason why Raft dropped it.
     pub(crate) fn proposed(
         &mut self,
         on_append: OnAppend,
@@ -188,7 +184,7 @@ impl Leases {
                 self.lessor.wait_for(question.id, entry);
                 reads.push_confirmed(entry, Read::Lease(question));
             }
-            // Nothing is lost but time: it is tried again.
+            // The lessor tries again later.
             (OnAppend::Expires(_) | OnAppend::DelaysRenewals(_), Err(_)) => {}
             (OnAppend::AnswersRenewal(question), Err(reason)) => {
                 if let Some(token) = question.asker.client() {
@@ -200,7 +196,7 @@ impl Leases {
 
     fn ask_leader(&mut self, question: Question, core: &Core, actions: &mut Actions) {
         let Some(token) = question.asker.client() else {
-            // The member that asked asks again, and another leader then.
+            // The peer will repeat its query to the new leader.
             return;
         };
         let Some(leader) = core.consensus.raft.leader() else {
@@ -211,9 +207,8 @@ impl Leases {
         self.ask(leader, number, question, core, actions);
     }
 
-    /// Asks again what was not answered for too long: a lease should not end because a message was
-    /// lost. It goes by its old number as long as another member leads, so that on a slow network a late
-    /// answer to the first question counts.
+    /// Repeats unanswered queries, so that no lease expires because of a lost message. A query
+    /// keeps its number while a peer leads, so a late answer to the first attempt still counts.
     pub(crate) fn ask_again(&mut self, core: &Core, reads: &mut Reads, actions: &mut Actions) {
         let Some(before) = core.now.0.checked_sub(core.config.read_retry_ns) else { return };
         let leader = core.consensus.raft.leader().filter(|leader| *leader != core.config.id);
@@ -264,12 +259,12 @@ impl Leases {
         }
     }
 
-    /// Gives up the questions that have waited until now, and says whose they were.
+    /// Removes the queries whose deadline has passed, and returns their tokens.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
         self.questions.expire(now)
     }
 
-    /// A request about leases was applied. Only the leader counts.
+    /// Updates the leader's deadlines after a grant or a revocation was applied.
     pub(crate) fn was_applied(&mut self, request: &LeaseRequest) {
         match request {
             LeaseRequest::Grant { id: Some(id), ttl } => self.lessor.renew(*id, *ttl),
@@ -295,8 +290,8 @@ impl Leases {
         Some(Proposal { request: LeaseRequest::Revoke(revoke), on_append: OnAppend::Expires(id) })
     }
 
-    /// A few times a second the leader gives deadlines to leases that were there before it led, and writes
-    /// down how long leases have left.
+    /// As the leader, gives deadlines to inherited leases, and returns the checkpoints that are
+    /// due.
     pub(crate) fn run_periodic_tasks(&mut self, core: &Core) -> Option<Proposal> {
         self.follow_leadership(core);
         self.lessor.adopt(core.state.store.leases());
@@ -309,8 +304,8 @@ impl Leases {
         Some(Proposal { request, on_append: OnAppend::DelaysRenewals(ids) })
     }
 
-    /// Counts the leases' time, up to now, from when on this member leads and has applied an entry
-    /// of its term, so that no decision of an earlier leader is still to come.
+    /// Starts or stops the lessor. It runs once this member leads and has applied an entry of its
+    /// own term, after which no decision of an earlier leader can follow.
     pub(crate) fn follow_leadership(&mut self, core: &Core) {
         let (raft, applied) = (&core.consensus.raft, core.state.applied);
         let (term, leads) = (raft.term(), core.consensus.leads());
@@ -325,14 +320,13 @@ impl Leases {
     }
 }
 
-/// Puts a question among the reads: a leader answers it once a quorum has confirmed that it leads,
-/// and a follower forwards it to the leader.
+/// Queues a query among the reads: a leader answers it once a quorum has confirmed its leadership,
+/// and a follower forwards it.
 fn enqueue_question(question: Question, core: &Core, reads: &mut Reads) {
-    // Before a renewal is passed on it is judged, by all that was decided before it came.
+    // A renewal's permission check has to see every entry that was committed before it arrived.
     let is_judged = question.about == About::Renewal && core.state.cluster.auth.is_enabled();
     let read = Read::Lease(question);
     if core.consensus.leads() || is_judged {
-        // Answered when it is known that this member leads.
         reads.push(read);
     } else {
         reads.push_confirmed(core.state.applied, read);
@@ -356,8 +350,8 @@ fn send_answer(
     }
 }
 
-/// Answers a client with what the leader knew. This member's store is at least as far as the
-/// leader's was.
+/// Replies to a client with the leader's answer. This member has reached the leader's applied
+/// index.
 pub(crate) fn answer_client(
     question: &Question,
     state: Option<LeaseState>,
@@ -371,7 +365,7 @@ pub(crate) fn answer_client(
     }
     let (id, about, store) = (question.id, question.about, &core.state.store);
     let (revision, leases) = (store.revision(), store.leases());
-    // If it has ended since, the client learns that.
+    // The lease may have been revoked since the leader answered.
     let found = leases.get(id).zip(state).filter(|(lease, state)| lease.grant == state.grant);
     let response = found.map(|(lease, state)| match about {
         About::Renewal => LeaseResponse::KeptAlive { revision, id, ttl: lease.ttl },
@@ -390,8 +384,8 @@ pub(crate) fn answer_client(
     actions.reply(core, *token, result);
 }
 
-/// Whether a client may ask this, by what is applied here; else it is told so. Another member has
-/// judged its own clients.
+/// Checks a client's query against the applied state, and replies with the error if it is refused.
+/// A peer has checked its own clients.
 fn permits(question: &Question, core: &Core, tokens: &mut Tokens, actions: &mut Actions) -> bool {
     let Asker::Client(token, credential) = &question.asker else { return true };
     let identity = identify(tokens, credential.as_deref(), core).map_err(Error::from);

@@ -1,14 +1,13 @@
-//! The leader's clock for leases: when each ends, as far as anybody knows.
+//! The leader's deadlines for leases.
 //!
-//! Owns no lease, only deadlines. They are this member's own, and count only while it leads: who
-//! comes to lead gives each lease the time that the log says it had left, or all of its time, from
-//! the moment on at which it began to count. So a new leader extends leases, and never shortens one.
-//! Nothing here ends a lease; that is what an entry of the log does.
+//! Deadlines are not replicated, and count only while this member leads. A new leader gives each
+//! lease the remaining TTL of its last checkpoint, or else its full TTL. So a change of leader
+//! extends leases and never shortens one. Only a log entry revokes a lease.
 //!
-//! **How long is a second?** A deadline is later than a lease's time by what the leader's clock may
-//! be too fast and its holder's too slow. Time that the clock loses does not count, nor does a time
-//! of more than a second in which the member did nothing: then it was paused, and its leases'
-//! holders did not reach it; or its clock was set forward, and nobody knows by how much.
+//! A deadline has a margin for a leader's clock that is fast and a holder's that is slow. Backward
+//! jumps of the clock do not count. Neither does a gap of more than a second between two inputs:
+//! either the member was paused, so that no holder could renew, or its clock was set forward by an
+//! unknown amount.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -19,20 +18,20 @@ use crate::config::{Config, Time};
 
 const SECOND: u64 = 1_000_000_000;
 
-/// A member's timers give it something to do several times in this time.
+/// The timers of a running member fire several times within this time.
 const LONGEST_GAP_NS: u64 = SECOND;
 
 #[derive(Debug)]
 pub(crate) struct Lessor {
     clock: Clock,
-    /// Each clock's bound, in parts in a million.
+    /// The bound on each clock's drift, in parts per million.
     drift_ppm: u32,
     checkpoint_ns: u64,
     /// How many leases [`Lessor::adopt`] and [`Lessor::checkpoints`] look at in one call.
     leases_per_step: usize,
     /// How many entries about leases may be in the log without being applied.
     max_pending_entries: usize,
-    /// While it leads.
+    /// `Some` while this member leads.
     counting: Option<Counting>,
 }
 
@@ -41,16 +40,15 @@ pub(crate) struct Lessor {
 struct Counting {
     term: Term,
     since: Time,
-    /// Of the leases that were there before, those up to this one have a deadline; `None` when all
-    /// have.
+    /// Inherited leases up to this cursor have a deadline; `None` once all have.
     adopting: Option<Cursor>,
     deadlines: BTreeMap<LeaseId, Time>,
-    /// The same by time, but for the leases whose end is on its way.
+    /// `deadlines` ordered by time, without the leases whose revocation is in flight.
     queue: BTreeSet<(Time, LeaseId)>,
-    /// Leases about which an entry is on its way that the store does not reflect yet: the last one.
+    /// For each lease, the last entry about it that is not applied yet.
     under_way: BTreeMap<LeaseId, LogIndex>,
     entries: VecDeque<(LogIndex, LeaseId)>,
-    /// The lease whose remaining time is written down next, or when the next round begins.
+    /// `Ok`: the position in the current round of checkpoints. `Err`: when the next round begins.
     checkpoints: Result<Cursor, Time>,
 }
 
@@ -85,7 +83,7 @@ impl Lessor {
         self.clock.seen = now;
     }
 
-    /// This member leads in a term, and its store reflects all that was decided before.
+    /// Starts counting. This member leads in `term`, and has applied all entries of earlier terms.
     pub(crate) fn begin(&mut self, term: Term) {
         let since = self.clock.now;
         self.counting = Some(Counting {
@@ -100,17 +98,17 @@ impl Lessor {
         });
     }
 
-    /// It does not lead, or what it knows of the leases is not what it knew.
+    /// Drops all deadlines.
     pub(crate) fn stop(&mut self) {
         self.counting = None;
     }
 
-    /// Whether it counts for the leader of a term.
+    /// Whether the lessor runs in `term`.
     pub(crate) fn counts_in(&self, term: Term) -> bool {
         self.counting.as_ref().is_some_and(|counting| counting.term == term)
     }
 
-    /// A lease was granted or renewed: it has all of its time.
+    /// Gives a granted or renewed lease its full TTL.
     pub(crate) fn renew(&mut self, id: LeaseId, ttl: Ttl) {
         let deadline = self.deadline(self.clock.now, ttl);
         if let Some(counting) = &mut self.counting {
@@ -118,7 +116,7 @@ impl Lessor {
         }
     }
 
-    /// A lease has ended.
+    /// Drops the deadline of a revoked lease.
     pub(crate) fn forget(&mut self, id: LeaseId) {
         let Some(counting) = &mut self.counting else { return };
         if let Some(deadline) = counting.deadlines.remove(&id) {
@@ -131,7 +129,7 @@ impl Lessor {
         Ttl(self.left_ns(id, lease) / SECOND).min(lease.ttl)
     }
 
-    /// An entry about a lease is on its way through the log.
+    /// Notes that an entry about a lease is in flight.
     pub(crate) fn wait_for(&mut self, id: LeaseId, entry: LogIndex) {
         if let Some(counting) = &mut self.counting {
             counting.under_way.insert(id, entry);
@@ -139,13 +137,13 @@ impl Lessor {
         }
     }
 
-    /// The entry about a lease that the store does not reflect yet. Until it does, nobody can say
-    /// what became of the lease.
+    /// The last entry about a lease that is not applied yet. The lease's state is undecided until
+    /// then.
     pub(crate) fn under_way(&self, id: LeaseId) -> Option<LogIndex> {
         self.counting.as_ref()?.under_way.get(&id).copied()
     }
 
-    /// The store reflects all entries up to one.
+    /// Notes that all entries up to `index` are applied.
     pub(crate) fn applied(&mut self, index: LogIndex) {
         let again = Time(self.clock.now.0.saturating_add(SECOND));
         let Some(counting) = &mut self.counting else { return };
@@ -156,7 +154,7 @@ impl Lessor {
                 counting.under_way.remove(&id);
                 let deadline = counting.deadlines.get(&id).copied();
                 if deadline.is_some_and(|deadline| !counting.queue.contains(&(deadline, id))) {
-                    // It was to end and has not: an alarm forbids it. That passes.
+                    // An alarm has refused the revocation, so it is repeated later.
                     counting.put_off(id, again);
                 }
             }
@@ -181,8 +179,8 @@ impl Lessor {
         self.wait_for(id, entry);
     }
 
-    /// Gives deadlines to leases that were there before this member led, some at a time. The others
-    /// do not end meanwhile.
+    /// Gives deadlines to the next batch of inherited leases. A lease without a deadline does not
+    /// expire.
     pub(crate) fn adopt(&mut self, leases: &Leases) {
         let Some(counting) = &self.counting else { return };
         let Some(cursor) = counting.adopting else { return };
@@ -200,8 +198,8 @@ impl Lessor {
         counting.adopting = last.map(Some);
     }
 
-    /// The remaining times that the other members should know: of leases that have lived for longer
-    /// than the time between two checkpoints since the others last heard of them. Some at a time.
+    /// The next batch of checkpoints: for leases whose remaining TTL is at least one checkpoint
+    /// interval below the replicated one.
     pub(crate) fn checkpoints(&mut self, leases: &Leases) -> Vec<LeaseCheckpoint> {
         let Some(counting) = &self.counting else { return Vec::new() };
         let room = self.max_pending_entries.saturating_sub(counting.entries.len());

@@ -1,25 +1,30 @@
 //! One cluster member as a deterministic state machine.
 //!
 //! [`Member`] joins consensus, log and store behind one request type. It takes an [`Input`] with
-//! [`Member::handle`] and hands out [`Output`]s with [`Member::poll`]; its driver owns the clock,
-//! the network, the disk and the clients, and carries the outputs out. It is the member that knows
-//! in which order things have to happen: write, then send, then apply, then answer.
+//! [`Member::handle`] and hands out [`Output`]s with [`Member::poll`]. Its driver owns the clock,
+//! the network, the disk and the clients, and carries the outputs out. The member decides the
+//! order: write, then send, then apply, then answer.
 //!
 //! It never reads a clock (the time is an argument), draws a random number, starts a thread or
 //! touches a file except through the [`Disk`](quorate_vfs::Disk) that it is started from.
 //!
-//! # The parts of a member
-//! - **Consensus** (`consensus`): the state machine of Raft, its log (`journal`) on the way to the
-//!   disk, and the committed entries that are not applied yet (`apply_queue`).
-//! - **The applied state** (`core`): the store, and what is replicated beside its keys (`cluster_state`).
-//! - **Features**, a module each: `leases`, `watches`, `snapshots`, `hashes`, `quota`, the `upkeep` of the store
-//!   and `log_upkeep`, and smaller ones. A feature owns its data and looks at the rest through `core`, which has
-//!   the first two parts. Whatever else it wants done it answers as `actions`.
+//! # The map
+//! A module imports only from its own row and the rows above it.
 //!
-//! `member` and the modules below it put them together: what each input leads to, in which order the features
-//! work, and where their actions are carried out. No module imports one that imports it.
-//!
-//! Locks and elections, which take clients several requests, are in [`recipes`].
+//! | module | contents |
+//! | --- | --- |
+//! | `api`, `config` | inputs, outputs, requests, responses, errors; settings |
+//! | [`layout`] | the paths in a data directory |
+//! | `codec` | conversions to and from etcd's protobuf messages |
+//! | `consensus` | Raft, its log on the way to the disk, the queue of committed entries |
+//! | `state` | the applied state: store, alarms, members, permissions |
+//! | `core`, `actions` | the state that features share, and the actions that they request |
+//! | `requests` | pending requests: proposals, reads, scans, lease queries |
+//! | `features` | leases, watches, snapshots, membership, maintenance |
+//! | `member` | [`Member`]: dispatches inputs, applies entries, carries out actions |
+//! | `recovery` | [`Member::start`], and its read-only [`RecoveryPreview`] |
+//! | `backup` | reads a backup from a member, and founds a member from one |
+//! | [`recipes`] | locks and elections, which clients build from several requests |
 
 mod actions;
 mod activity;

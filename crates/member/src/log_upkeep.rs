@@ -1,9 +1,9 @@
-//! The search for rot in the log and in the files of snapshots, and what is done about it.
+//! Scrubs and repairs the log and the snapshot files.
 //!
-//! Guarantees that a running member repairs these files without the others: it has their content in
-//! its memory, or in its store. It writes a damaged snapshot's file anew. It changes nothing in a
-//! damaged log, but continues it in a new segment, and takes snapshots until it no longer needs the
-//! older segments. A crash at any moment leaves what there was, or more.
+//! A running member needs no peer for this, since its memory or its store has their content. It
+//! rewrites a damaged snapshot file. It leaves a damaged log unchanged, continues it in a new
+//! segment, and takes snapshots until it no longer needs the older segments. A crash during a
+//! repair loses nothing further.
 
 use quorate_vfs::Disk;
 use quorate_wal::{LogScrubber, Rot};
@@ -12,18 +12,18 @@ use crate::core::Core;
 use crate::health::Health;
 use crate::snapshots::Snapshots;
 
-/// How the search goes on, and what it has found.
+/// The log scrubber's position and findings.
 #[derive(Debug, Default)]
 pub(crate) struct LogUpkeep {
     scrubber: LogScrubber,
-    /// The log was damaged when it was last looked at.
+    /// Whether the log was damaged at the last check.
     is_damaged: bool,
     last: Option<Rot>,
     health: Health,
 }
 
 impl LogUpkeep {
-    /// The damage that was found last, whether the log is rid of it or not.
+    /// The last damage that was found, repaired or not.
     pub(crate) fn damage(&self) -> Option<&Rot> {
         self.last.as_ref()
     }
@@ -33,7 +33,7 @@ impl LogUpkeep {
         self.health
     }
 
-    /// Looks at a little more of the log, and at the snapshots whenever it has come to its end.
+    /// Scrubs the next part of the log, and checks the snapshot files after each full pass.
     pub(crate) fn run_periodic_tasks(
         &mut self,
         core: &mut Core,
@@ -51,7 +51,7 @@ impl LogUpkeep {
         if let Some(rot) = rot
             && !*is_damaged
         {
-            // Until it is rid of that, more of it makes no difference.
+            // Further damage makes no difference until these segments are released.
             health.logs_damaged += 1;
             journal.renew_log();
             (*is_damaged, *last) = (true, Some(rot));

@@ -1,7 +1,7 @@
-//! The member itself: its parts, what each input does to them, and in which order.
+//! The member: its parts, and the order in which they handle each input.
 //!
-//! Owns the order of work. Only the modules below this one name [`Member`]: a feature has its own data, looks at
-//! the [`Core`], and answers with [`Actions`], which are carried out here.
+//! No feature knows [`Member`]. The member calls each one with the shared [`Core`], and then
+//! carries out the [`Actions`] that the feature has queued.
 
 mod apply;
 mod effects;
@@ -53,7 +53,7 @@ use crate::watches::Streams;
 #[derive(Debug)]
 pub struct Member {
     pub(crate) core: Core,
-    /// Of clients, on their way.
+    /// Client requests that have no answer yet.
     pub(crate) requests: PendingRequests,
     leases: Leases,
     watches: Streams,
@@ -72,14 +72,14 @@ pub struct Member {
     actions: Actions,
     pub(crate) outputs: VecDeque<Output>,
     elapsed: Elapsed,
-    /// [`Timer::Housekeeping`] runs.
+    /// Whether [`Timer::Housekeeping`] is set.
     housekeeping: bool,
     /// Long work can go on at once, and [`Timer::Compaction`] runs for it.
     has_pending_work: bool,
     halted: bool,
 }
 
-/// What a member starts with besides its log.
+/// The store and the snapshots with which a member starts.
 #[derive(Debug)]
 pub(crate) struct Started {
     pub(crate) store: Store,
@@ -91,7 +91,7 @@ impl Member {
     /// The [limit of a step](Member::set_step_limit) unless another is set: about a millisecond.
     pub const DEFAULT_STEP_LIMIT: u64 = 1 << 20;
 
-    /// `state` is what the log goes on from.
+    /// Builds a member whose log continues from `state`.
     pub(crate) fn assemble(
         config: Config,
         raft: Raft,
@@ -146,7 +146,7 @@ impl Member {
         member.requests.reads.push(Read::CatchUp);
         let view = member.core.consensus.raft.view();
         if view.configuration.voters == [view.id] && view.configuration.outgoing.is_empty() {
-            // There is nobody to wait for.
+            // A single voter need not wait for an election timeout.
             member.step(Event::Timer(TimerKind::Election));
             member.step(Event::Timer(TimerKind::Jitter));
         }
@@ -155,9 +155,9 @@ impl Member {
         member
     }
 
-    /// Takes one input in, at `now` on the member's own clock. Its outputs wait in
-    /// [`Member::poll`]. The store is read from `disk`, on which the member was started and its
-    /// batches are carried out; it is not written there.
+    /// Handles one input, at `now` on the member's own clock. [`Member::poll`] returns the outputs.
+    /// `disk` is the disk that the member was started from and that its batches go to; this call
+    /// only reads it.
     ///
     /// # Panics
     /// If an invariant of ours is broken, or if a committed entry cannot be decoded.
@@ -168,7 +168,7 @@ impl Member {
         }
         self.core.now = match self.elapsed.at(now) {
             Ok(now) => now,
-            // Nobody knows how long it really was.
+            // The clock was set back, so the age of the read lease is unknown.
             Err(now) => {
                 self.core.consensus.read_lease.forget();
                 now
@@ -176,7 +176,7 @@ impl Member {
         };
         self.leases.advance_clock(self.core.now);
         match input {
-            // The sender of a message for somebody else knows an earlier member at this address.
+            // The message is for an earlier member at this address.
             Input::Peer(message) if message.to() != self.core.config.id => {}
             Input::Peer(PeerMessage::Raft { message, .. })
                 if !self.first_start.admits(&message, &self.core, &mut self.actions) => {}
@@ -208,22 +208,22 @@ impl Member {
         }
     }
 
-    /// Sets whether the member, as the leader, refuses changes of the members after which there may be no
-    /// quorum (etcd's `--strict-reconfig-check`). It does unless it is told otherwise.
+    /// Sets whether the member, as the leader, refuses membership changes that may leave no quorum
+    /// (etcd's `--strict-reconfig-check`). The default is true.
     pub fn set_strict_reconfiguration(&mut self, is_strict: bool) {
         self.core.is_reconfiguration_strict = is_strict;
     }
 
-    /// Sets how much each kind of long work may do for one input, in the units of [`Member::work_done`].
-    /// The rest goes on at [`Timer::Compaction`]. A step makes progress however low the limit is, and the
-    /// members of a cluster may have different limits.
+    /// Sets how much each kind of long work may do for one input, in the units of
+    /// [`Member::work_done`]. The rest goes on at [`Timer::Compaction`]. A step makes progress
+    /// however low the limit is, and the members of a cluster may have different limits.
     pub fn set_step_limit(&mut self, work: u64) {
         self.core.step_limit = work.max(1);
     }
 
-    /// Whether long work can go on at once. The driver should then fire [`Timer::Compaction`] as soon as
-    /// due timers and waiting inputs have had their turn. If it waits for the timer's delay, the work
-    /// only takes longer.
+    /// Whether long work can go on at once. The driver should then fire [`Timer::Compaction`] as
+    /// soon as due timers and waiting inputs have had their turn. If it waits for the timer's
+    /// delay, the work only takes longer.
     #[must_use]
     pub fn has_pending_work(&self) -> bool {
         self.has_pending_work && !self.halted && !self.upkeep.has_lost_a_record()
@@ -235,7 +235,7 @@ impl Member {
         self.core.state.store.work_done()
     }
 
-    /// Hands one output out. The order is the order in which they are to be begun.
+    /// Takes the next output. The driver has to begin outputs in this order.
     pub fn poll(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
@@ -258,7 +258,7 @@ impl Member {
                 self.leases.handle_message(from, question, message, &self.core, reads);
             }
             PeerMessage::Propose { from, term, ticket, payload, .. } => {
-                // Only the leader of that term takes it. Otherwise its client is told of a time-out.
+                // Only the leader of that term accepts the write. Otherwise the client times out.
                 let leads = self.core.consensus.leads_in(term);
                 if leads && payload.is_empty() {
                     self.add_entry();
@@ -337,7 +337,7 @@ impl Member {
         }
     }
 
-    /// A batch of writes is durable: what waited for it goes on.
+    /// Continues the work that waited for a batch to be durable.
     fn handle_durable(&mut self, batch: BatchId, disk: &dyn Disk) {
         let Core { consensus, state, .. } = &mut self.core;
         let written = consensus.journal.completed(batch, &mut state.store);
@@ -357,8 +357,8 @@ impl Member {
         self.upkeep.halt_if_noted(batch, &mut self.actions);
     }
 
-    /// What every feature does a few times a second, in this order. Where one needs to see what came of
-    /// the others' actions, these are carried out before.
+    /// Runs each feature's periodic tasks. Actions are carried out in between where a feature
+    /// depends on their results.
     fn run_periodic_tasks(&mut self, disk: &dyn Disk) {
         self.outputs.push_back(Output::SetTimer(Timer::Upkeep));
         if let Some(proposal) = self.leases.run_periodic_tasks(&self.core) {
@@ -385,8 +385,8 @@ impl Member {
         self.snapshots.ask_for_snapshot(&self.core, &mut self.actions);
     }
 
-    /// What every input ends with: new reads are asked for, confirmed ones answered, and what was
-    /// written goes to the disk.
+    /// Runs after every input: applies entries, requests read indexes, answers confirmed reads, and
+    /// submits the next batch to the disk.
     fn finish(&mut self, disk: &dyn Disk) {
         self.apply_and_answer(disk);
         let now = self.core.now;
@@ -436,7 +436,7 @@ impl Member {
         self.answer_confirmed_reads(disk);
     }
 
-    /// Carries out what a feature has asked for, in its order.
+    /// Carries out the queued actions in order.
     fn carry_out_actions(&mut self) {
         while let Some(action) = self.actions.pop() {
             match action {
@@ -450,7 +450,7 @@ impl Member {
                 Action::ReportDamage(damage) => self.upkeep.note_damage(damage),
                 Action::ReplaceSnapshot => self.snapshots.replace_newest(),
                 Action::ContinueWork => {
-                    // Setting the timer again would put it off.
+                    // Setting the timer again would delay it.
                     if !std::mem::replace(&mut self.has_pending_work, true) {
                         self.outputs.push_back(Output::SetTimer(Timer::Compaction));
                     }
@@ -460,7 +460,7 @@ impl Member {
         }
     }
 
-    /// Whether consensus has taken it.
+    /// Returns whether Raft has accepted the proposal.
     fn propose_about_leases(&mut self, proposal: Proposal) -> bool {
         let Proposal { request, on_append } = proposal;
         let (_, payload) = self.encode_own(&Request::Lease(request));
@@ -473,7 +473,6 @@ impl Member {
         is_taken
     }
 
-    /// The member does nothing more.
     fn halt(&mut self, reason: impl Into<HaltReason>) {
         self.halted = true;
         self.outputs.push_back(Output::Halt(reason.into()));

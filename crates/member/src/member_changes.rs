@@ -1,9 +1,8 @@
-//! Which changes of the members a leader refuses, and why (etcd's strict reconfiguration).
+//! The leader's checks of a membership change (etcd's strict reconfiguration).
 //!
-//! Consensus refuses what would be unsafe. Refused here is what would leave the cluster without a quorum: a
-//! learner that votes before it has the log, and any change while voters are missing. Consensus knows who has
-//! answered since the leader last looked for its quorum, an election timeout ago; [`Silences`] has what that
-//! comes to over several looks, in the member's own time.
+//! Raft refuses unsafe changes. This module refuses changes that could cost the cluster its quorum:
+//! promoting a lagging learner, or changing members while too many voters are unreachable. Raft
+//! knows only who has answered since the last quorum check; [`Silences`] remembers earlier checks.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +14,8 @@ use crate::error::Error;
 use crate::members::{Attributes, KnownMember, MembersRequest};
 use crate::request::Request;
 
-/// A learner has to have so much of the leader's log before it may vote: nine tenths of it, as etcd
-/// has it, and, since a tenth of a long log is much, all but so many entries.
+/// A learner needs nine tenths of the leader's log to be promoted, as in etcd. A tenth of a long
+/// log is large, so the learner may also lack at most this many entries.
 const MOST_BEHIND: u64 = 5_000;
 
 /// The members that did not answer a leader in its term.
@@ -30,12 +29,12 @@ pub(crate) struct Silences {
 struct Silence {
     /// When the leader last found the member silent.
     found: Time,
-    /// It still was when the leader last looked.
+    /// Whether the member was still silent at the last quorum check.
     lasts: bool,
 }
 
 impl Silences {
-    /// The leader is about to look for its quorum, and consensus to forget who has answered.
+    /// Records which followers are silent, before Raft's quorum check resets that.
     pub(crate) fn note(&mut self, core: &Core) {
         if !core.consensus.leads() {
             return;
@@ -54,10 +53,10 @@ impl Silences {
         }
     }
 
-    /// The change that a request is for consensus, and what is known of a member that joins.
+    /// Converts a request into Raft's change, and the attributes of the member that it adds.
     ///
     /// # Errors
-    /// Why the leader refuses it.
+    /// The reason why the leader refuses the change.
     pub(crate) fn check_change(
         &self,
         request: &Request,
@@ -75,10 +74,10 @@ impl Silences {
         Ok((change, joining))
     }
 
-    /// A voter is added only while a quorum of the enlarged group is there without it, or all others are; a
-    /// learner, while a quorum is. etcd refuses both as long as any voter is missing. A member that is there is
-    /// removed only if a quorum of the others is. An operator who changes several votes at once, for which etcd
-    /// has no request, is trusted to know.
+    /// Adding a voter needs all voters healthy, or enough for a quorum of the enlarged group.
+    /// Adding a learner needs a healthy quorum. (etcd refuses both while any voter is unreachable.)
+    /// Removing a reachable voter needs a healthy quorum of the others. A change of several votes
+    /// at once, which etcd's API lacks, is not checked.
     ///
     /// # Errors
     /// [`Error::Unhealthy`].
@@ -89,7 +88,7 @@ impl Silences {
         let Some(change) = single(&change.changes, voters) else { return Ok(()) };
         let is_known = configuration.contains(change.member());
         let is_healthy = match change {
-            // Its promotion: it has the leader's log.
+            // A promotion: the learner has the leader's log.
             Change::AddVoter(_) if is_known => true,
             Change::AddLearner(id) if is_known => self.can_do_without(id, core),
             Change::Remove(id) => self.can_do_without(id, core),
@@ -99,7 +98,7 @@ impl Silences {
         if is_healthy { Ok(()) } else { Err(Error::Unhealthy) }
     }
 
-    /// Whether there is a quorum without a voter, or it is not there anyway.
+    /// Whether the other voters have a healthy quorum, or `id` is no reachable voter anyway.
     fn can_do_without(&self, id: NodeId, core: &Core) -> bool {
         let configuration = core.consensus.raft.view().configuration;
         if !configuration.voters.contains(&id) || !self.in_contact(id, core).0 {
@@ -107,11 +106,12 @@ impl Silences {
         }
         let others = || configuration.voters.iter().filter(|voter| **voter != id);
         let there = others().filter(|voter| self.in_contact(**voter, core).1).count();
-        // Consensus refuses a change that would leave nobody.
+        // Raft refuses a change that would leave no voter.
         others().count() == 0 || there > others().count() / 2
     }
 
-    /// Whether the leader is in contact with a member now, and whether it has done so all the time lately.
+    /// Whether the leader is in contact with a member now, and whether it has been for the whole
+    /// health interval.
     fn in_contact(&self, member: NodeId, core: &Core) -> (bool, bool) {
         if member == core.config.id {
             return (true, true);
@@ -120,7 +120,7 @@ impl Silences {
         let Some(progress) = view.progress.iter().find(|progress| progress.id == member) else {
             return (false, false);
         };
-        // At the beginning of a term everybody passes for active, whether they are there or not.
+        // At the beginning of a term Raft marks all followers active, reachable or not.
         let has_answered = progress.matched > LogIndex::ZERO || progress.confirmed_round > 0;
         let silence = self.by_member.get(&member).filter(|_| self.term == view.term);
         let now = has_answered && (progress.active || silence.is_none_or(|silence| !silence.lasts));
@@ -166,8 +166,8 @@ fn change_of(
     Ok((MembershipChange::single(change), joining))
 }
 
-/// A learner that votes before it has the log enlarges the quorum and cannot be part of one: the cluster
-/// could stand still until it has caught up.
+/// A learner that votes before it has the log enlarges the quorum and cannot be part of one: the
+/// cluster could stand still until it has caught up.
 fn check_promotions(change: &MembershipChange, core: &Core) -> Result<(), Error> {
     let view = core.consensus.raft.view();
     let last = view.log.last_index().0;

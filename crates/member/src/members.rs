@@ -1,8 +1,4 @@
-//! The members' names and addresses, which consensus does not need.
-//!
-//! Owns what is replicated of that, and which changes of members are refused and why: those that
-//! make no sense, and those after which there might be no quorum (etcd's strict reconfiguration).
-//! Consensus decides who votes.
+//! The members' names, URLs and versions, and the requests of etcd's Cluster service.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,9 +12,9 @@ use crate::error::Error;
 /// The version of etcd's API that a cluster speaks: the oldest one of its members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
-    /// 3.
+    /// The major version: 3.
     pub major: u32,
-    /// Counts the releases.
+    /// The minor version.
     pub minor: u32,
 }
 
@@ -53,16 +49,16 @@ pub struct Attributes {
     pub peer_urls: Vec<String>,
     /// Where clients reach it.
     pub client_urls: Vec<String>,
-    /// Which version it can speak.
+    /// The newest API version that it supports.
     pub version: Option<Version>,
 }
 
-/// A member, as all know it.
+/// An entry of the replicated list of members.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct KnownMember {
     /// Its id.
     pub id: NodeId,
-    /// It receives the log and does not vote.
+    /// Whether the member receives the log without voting.
     pub is_learner: bool,
     /// Its name, addresses and version.
     pub attributes: Attributes,
@@ -71,33 +67,33 @@ pub struct KnownMember {
 /// A request about the members. Each answer names all of them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum MembersRequest {
-    /// Lists them, linearizably.
+    /// Lists the members, linearizably.
     List,
-    /// Has another one join.
+    /// Adds a member.
     Add {
         /// Its id, which no member had before.
         id: NodeId,
-        /// Where it will be reached.
+        /// Its peer URLs.
         peer_urls: Vec<String>,
-        /// Whether it does not vote at first.
+        /// Whether it joins as a learner.
         is_learner: bool,
     },
-    /// Has one leave.
+    /// Removes a member.
     Remove(NodeId),
     /// Gives a learner a vote.
     Promote(NodeId),
-    /// One is reached elsewhere.
+    /// Changes a member's peer URLs.
     Update {
-        /// Which one.
+        /// The member.
         id: NodeId,
-        /// Where it is reached.
+        /// Its new peer URLs.
         peer_urls: Vec<String>,
     },
-    /// A member says who it is. Its peer URLs count only as long as none are known.
+    /// Publishes a member's attributes. The peer URLs are ignored if it has some already.
     Publish {
-        /// Which one.
+        /// The member.
         id: NodeId,
-        /// All that it says.
+        /// Its attributes.
         attributes: Attributes,
     },
     /// Sets the version of etcd's API that the cluster speaks. Only the leader proposes it.
@@ -106,7 +102,7 @@ pub enum MembersRequest {
 
 impl MembersRequest {
     /// # Errors
-    /// If it brings URLs that are none.
+    /// If the peer URLs are missing or invalid.
     pub(crate) fn validate(&self) -> Result<(), Error> {
         match self {
             MembersRequest::Add { peer_urls, .. } | MembersRequest::Update { peer_urls, .. }
@@ -119,7 +115,7 @@ impl MembersRequest {
     }
 }
 
-/// Whether it is the URL of a Unix socket, or that of a host and a port which says no more.
+/// Whether `url` names a Unix socket, or a host and a port without a path.
 fn is_url(url: &str) -> bool {
     if let Some(path) = url.strip_prefix("unix:").or_else(|| url.strip_prefix("unixs:")) {
         return !path.trim_start_matches('/').is_empty();
@@ -149,7 +145,7 @@ impl Members {
         self.version
     }
 
-    /// Consensus has agreed on who belongs to the cluster.
+    /// Updates the list to a committed configuration.
     pub(crate) fn follow(&mut self, configuration: &Configuration, joining: Option<KnownMember>) {
         self.known.retain(|id, _| configuration.contains(*id));
         if let Some(joining) = joining {
@@ -162,7 +158,7 @@ impl Members {
         }
     }
 
-    /// Changes what is known of one, or of all.
+    /// Applies a change of a member's attributes, or of the cluster version.
     pub(crate) fn apply(&mut self, request: &MembersRequest) -> Result<(), Error> {
         match request {
             MembersRequest::Update { id, peer_urls } => {
@@ -181,7 +177,7 @@ impl Members {
                     known.peer_urls = peer_urls;
                 }
             }
-            // It never speaks an older one again.
+            // The cluster version never decreases.
             MembersRequest::Speak(version) => self.version = self.version.max(Some(*version)),
             MembersRequest::List => {}
             MembersRequest::Add { .. } | MembersRequest::Remove(_) | MembersRequest::Promote(_) => {
@@ -203,17 +199,17 @@ impl Members {
         taken.any(|url| urls.contains(url))
     }
 
-    /// How many of these voters have ever started. A member that was added and never came up counts against
-    /// every change: with a wrong address or two a cluster would have no quorum any more.
+    /// How many of these voters have ever started. A member that was added and never came up counts
+    /// against every change: with a wrong address or two a cluster would have no quorum any more.
     fn started(&self, voters: &[NodeId]) -> usize {
         let known = voters.iter().filter_map(|id| self.known.get(id));
         known.filter(|member| !member.attributes.name.is_empty()).count()
     }
 
-    /// The change that a request is for consensus.
+    /// Converts a request into Raft's change.
     ///
     /// # Errors
-    /// Why such a change of one member is refused.
+    /// If the change is invalid, or would leave no quorum of started members.
     pub(crate) fn check_change(
         &self,
         request: &MembersRequest,
@@ -241,7 +237,7 @@ impl Members {
                 }
                 let started = self.started(voters);
                 if (started, voters.len()) == (1, 1) {
-                    // Or nothing could ever grow.
+                    // Otherwise a single-member cluster could never grow.
                     return Ok(Change::AddVoter(*id));
                 }
                 if_quorum(started, voters.len() + 1, Change::AddVoter(*id))
@@ -264,7 +260,7 @@ impl Members {
                 if configuration.is_voter(*id) {
                     return Err(Error::NotLearner);
                 }
-                // It has the leader's log, and so has started.
+                // The learner has the leader's log, so it has started.
                 if_quorum(self.started(voters) + 1, voters.len() + 1, Change::AddVoter(*id))
             }
             _ => unreachable!("consensus has no part in it"),

@@ -1,4 +1,4 @@
-//! Membership and snapshots of consensus in etcd's form: `raftpb`.
+//! Converts Raft's membership changes and snapshot metadata to and from etcd's `raftpb`.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ use crate::proposals::RequestId;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ChangeDecodeError {
-    /// It is not protobuf of that message.
+    /// The payload is not a `ConfChangeV2`.
     Malformed(prost::DecodeError),
     /// It has a kind of change or transition that this version does not know.
     Unknown(i32),
@@ -38,8 +38,8 @@ impl fmt::Display for ChangeDecodeError {
     }
 }
 
-/// A change as the payload of an entry, with who waits for it and where, and what is known of who
-/// joins.
+/// Encodes a change as an entry's payload, with the request that waits for it and the member that
+/// it adds.
 pub(crate) fn encode(
     waiting: Option<(NodeId, RequestId)>,
     change: &MembershipChange,
@@ -93,7 +93,7 @@ pub fn decode(payload: &Bytes) -> Result<MembershipChange, ChangeDecodeError> {
             ConfChangeType::ConfChangeAddNode => Change::AddVoter(id),
             ConfChangeType::ConfChangeAddLearnerNode => Change::AddLearner(id),
             ConfChangeType::ConfChangeRemoveNode => Change::Remove(id),
-            // Addresses are no business of consensus.
+            // Raft knows no addresses.
             ConfChangeType::ConfChangeUpdateNode => continue,
         });
     }

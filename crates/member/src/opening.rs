@@ -14,12 +14,12 @@ use crate::journal::StoredSnapshot;
 pub(crate) struct Opening {
     /// The snapshot's index, and its store so far.
     next: Option<(LogIndex, Box<Replacement>)>,
-    /// Opening has spent the budget of a step, and goes on with the next step of long work.
+    /// Loading has spent the budget of a step, and goes on with the next step of long work.
     pub(crate) is_paused: bool,
 }
 
 impl Opening {
-    /// Opens more of a snapshot that is durable. Returns whether the store has become the snapshot's.
+    /// Loads a durable snapshot for one step. Returns whether it has replaced the store.
     pub(crate) fn step(
         &mut self,
         state: &StoredSnapshot,
@@ -27,7 +27,8 @@ impl Opening {
         actions: &mut Actions,
         disk: &dyn Disk,
     ) -> bool {
-        // Damage that came between its writing and now is found when the member starts again.
+        // If the snapshot was damaged after it was written, recovery handles that at the next
+        // start.
         self.try_step(state, core, actions, disk).unwrap_or_else(|error| {
             self.is_paused = true;
             actions.halt(error);
@@ -54,7 +55,8 @@ impl Opening {
             self.is_paused = true;
             actions.continue_work();
         } else if !core.consensus.journal.is_writing() {
-            // A batch under way belongs to the old store. When it is done, this is called before the next.
+            // A batch in flight belongs to the old store. This runs again between that batch and
+            // the next.
             return core.state.store.replace_by(*next, disk).map(|()| true);
         }
         self.next = Some((index, next));

@@ -18,7 +18,7 @@ pub(crate) struct PendingRequests {
     pub(crate) scans: Scans,
     /// Requests to hand leadership over.
     pub(crate) transfers: Transfers,
-    /// Which of its followers' requests this member has taken, as the leader.
+    /// The forwarded requests that this member has accepted as the leader.
     pub(crate) forwards: Forwards,
     /// The users who are logged in.
     pub(crate) tokens: Tokens,

@@ -1,8 +1,8 @@
-//! Writes on their way through the log, and who waits for each.
+//! Proposed writes whose clients wait at this member.
 //!
-//! A write goes to the leader of one term, and no other leader appends it. So once a member has applied an entry
-//! of a later term and not the write, the write is lost for certain, and the member proposes it again. A change of
-//! leaders then costs a client no time-out.
+//! A write goes to the leader of one term, and no other leader appends it. So once a member has
+//! applied an entry of a later term and not the write, the write is lost for certain, and the
+//! member proposes it again. A change of leader then costs a client no timeout.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use quorate_raft::Term;
 use crate::config::Time;
 use crate::request::RequestToken;
 
-/// A request's id within the cluster: it travels in the entry, and the member that finds its own
-/// when it applies the entry has the client's answer.
+/// A request's id within the cluster. The entry carries it, so the member that proposed the entry
+/// finds the waiting client when it applies it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct RequestId(pub(crate) u64);
 
@@ -33,12 +33,12 @@ pub(crate) struct Waiting {
     attempt: Attempt,
 }
 
-/// What is known of the last attempt to get a write into the log.
+/// The outcome of the last attempt to get a write into the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Attempt {
     /// The write went to the leader of this term.
     Sent(Term),
-    /// The leader did not take it, since it hands its leadership over.
+    /// The leader refused the write during a leadership transfer.
     Refused,
     /// The write may have taken effect unseen, or is of a kind that is not repeated.
     Final,
@@ -64,7 +64,8 @@ impl Proposals {
         self.waiting.insert(id, waiting);
     }
 
-    /// Notes that a write goes to the leader of this term, so that it can be repeated if it is lost.
+    /// Notes that a write goes to the leader of this term, so that it can be repeated if it is
+    /// lost.
     pub(crate) fn sent(&mut self, id: RequestId, term: Term, payload: Bytes) {
         if let Some(waiting) = self.waiting.get_mut(&id) {
             (waiting.attempt, waiting.payload) = (Attempt::Sent(term), payload);
@@ -77,7 +78,8 @@ impl Proposals {
         waiting.map(|waiting| waiting.attempt = Attempt::Refused).is_some()
     }
 
-    /// A snapshot has taken the place of entries, among which any write that was sent may have been.
+    /// Stops repeating the writes that were sent: a snapshot has replaced entries that may include
+    /// them.
     pub(crate) fn skipped_entries(&mut self) {
         for waiting in self.waiting.values_mut().filter(|it| it.attempt != Attempt::Refused) {
             waiting.attempt = Attempt::Final;
@@ -93,17 +95,17 @@ impl Proposals {
         })
     }
 
-    /// Whether somebody waits for this request, and it is one of ours.
+    /// Whether a client waits for this request here.
     pub(crate) fn is_awaited(&self, id: RequestId) -> bool {
         self.waiting.contains_key(&id)
     }
 
-    /// Who waits for this request, if it is one of ours and not given up yet.
+    /// Removes a pending request, and returns its token.
     pub(crate) fn take(&mut self, id: RequestId) -> Option<RequestToken> {
         self.waiting.remove(&id).map(|waiting| waiting.token)
     }
 
-    /// Gives up what has waited until `now`.
+    /// Removes the writes whose deadline has passed, and returns their tokens.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
         let expired = self.take_all(|waiting| waiting.deadline <= now);
         expired.into_iter().map(|waiting| waiting.token).collect()

@@ -1,9 +1,9 @@
-//! How much a member's store may take, and what happens when it takes more.
+//! Enforces the store's quota.
 //!
-//! The quota bounds the disk and the memory together: what the store's files take and what its index
-//! takes. A member that is beyond it refuses writes which need space, and raises the alarm NOSPACE
-//! through the log. From that entry on such writes have no effect at any member, whoever took them:
-//! what an entry comes to follows from the log alone, never from how full one member's disk is.
+//! The quota bounds the store's files and its index in memory together. A member that exceeds it
+//! refuses writes that need space, and raises the alarm NOSPACE through the log. From that entry on
+//! every member refuses such writes. So an entry's outcome depends only on the log, never on one
+//! member's disk.
 
 use crate::actions::Actions;
 use crate::alarms::{Alarm, AlarmKind, AlarmRequest};
@@ -12,13 +12,13 @@ use crate::core::Core;
 use crate::error::Error;
 use crate::request::Request;
 
-/// Whether writes were refused for want of space, and the alarm about it.
+/// Tracks whether the alarm NOSPACE has to be raised.
 #[derive(Debug, Default)]
 pub(crate) struct Quota {
-    /// A write needed space while there was none. Without such a write a member stays full silently, and a
-    /// disarmed alarm stays away.
+    /// A write needed space while there was none. Without such a write a member stays full
+    /// silently, and a disarmed alarm stays away.
     is_missed: bool,
-    /// When the alarm was raised last; it may have been lost.
+    /// When the alarm was last proposed. The proposal may have been lost.
     raised: Option<Time>,
 }
 
@@ -38,8 +38,8 @@ impl Quota {
         Ok(())
     }
 
-    /// Writes that need space were applied. The entries that a member catches up with after its start say
-    /// nothing of its disk today (the simulator found an alarm that came back because of it).
+    /// Checks the quota after writes that need space were applied. Entries that are replayed after
+    /// a start do not count, or a disarmed alarm would come back.
     pub(crate) fn writes_were_applied(&mut self, core: &mut Core, actions: &mut Actions) {
         if core.state.is_caught_up && core.is_full() {
             self.is_missed = true;
@@ -47,7 +47,7 @@ impl Quota {
         }
     }
 
-    /// Has the store make space where there is none, and raises the alarm until it is active.
+    /// Makes a full store free space eagerly, and proposes the alarm until it is active.
     pub(crate) fn raise_alarm_if_full(&mut self, core: &mut Core, actions: &mut Actions) {
         let alarm = Alarm { member: core.config.id, kind: AlarmKind::NoSpace };
         let is_full = core.is_full();

@@ -1,9 +1,9 @@
-//! A leader's lease: until when it may answer reads without asking its followers.
+//! The read lease, during which a leader may answer reads without a round of heartbeats.
 //!
-//! A follower that confirmed a round of heartbeats votes for nobody else within an election timeout, by
-//! its own clock, after it received them, which was after the round *began*. So the leader counts
-//! from there, and less by what two clocks may differ (dissertation 6.4.1). If a clock is worse
-//! than the stated bound, a lease may outlive the leadership.
+//! A follower that confirms a round votes for no other member for one election timeout after it
+//! received the heartbeat, which was after the round *began*. So the leader counts from the round's
+//! beginning, less the drift of two clocks (dissertation 6.4.1). If a clock exceeds the stated
+//! drift, the lease may outlive the leadership.
 
 use std::collections::VecDeque;
 
@@ -14,14 +14,14 @@ use crate::config::Time;
 #[derive(Debug)]
 pub(crate) struct ReadLease {
     duration_ns: u64,
-    /// Rounds that nobody has confirmed yet, and when they began; in order.
+    /// The unconfirmed rounds and their start times, in order.
     begun: VecDeque<(Round, Time)>,
-    /// The latest one that was confirmed, and when it began.
+    /// The latest confirmed round and its start time.
     held: Option<(Round, Time)>,
 }
 
 impl ReadLease {
-    /// Leases under a bound on how far each clock may be off, in parts in a million.
+    /// `clock_drift_ppm` bounds each clock's drift, in parts per million.
     pub(crate) fn new(election_timeout_ns: u64, clock_drift_ppm: u32) -> ReadLease {
         let (fast, slow) =
             (1_000_000 + clock_drift_ppm, 1_000_000_u32.saturating_sub(clock_drift_ppm));
@@ -44,7 +44,7 @@ impl ReadLease {
         }
     }
 
-    /// The clock was set back: how long it is since any round began is not known.
+    /// Drops the lease and all rounds, whose age is unknown after the clock was set back.
     pub(crate) fn forget(&mut self) {
         self.begun.clear();
         self.held = None;

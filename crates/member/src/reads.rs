@@ -1,9 +1,9 @@
-//! Reads that have to be confirmed before they may be answered.
+//! Reads that wait for a read index, or for that index to be applied.
 //!
-//! One read index is asked for at a time; what arrives meanwhile shares the next one. A request that got
-//! no answer in time is repeated under a new id. Answers to earlier ids still count, for the reads that
-//! came before their request: on a slow network each answer is later than the next request. They never
-//! count for the reads that came after it, which an answer may be older than (etcd's issue 20418).
+//! One ReadIndex request is sent at a time, and reads that arrive meanwhile share the next one. An
+//! unanswered request is repeated under a new id. A late answer still confirms the reads that
+//! arrived before its request, since on a slow network every answer is late. It never confirms
+//! later reads, for which it may be stale (etcd's issue 20418).
 
 use quorate_raft::{LogIndex, ReadId};
 
@@ -15,11 +15,11 @@ use crate::request::{Request, RequestToken};
 /// A request that waits for a read index.
 #[derive(Debug)]
 pub(crate) enum Read {
-    /// A client. A write is among them while its member does not know yet who sent it.
+    /// A client's read, or a write whose token this member does not know yet.
     Client(ClientRequest),
-    /// A client of this member or of another one, about a lease that the leader has to look into.
+    /// A lease query of a client or a peer.
     Lease(Question),
-    /// A client's question about a lease, with the leader's answer.
+    /// A client's lease query, with the leader's answer.
     LeaseAnswered(Question, Option<LeaseState>),
     /// The member itself, once after each start (see [`crate::Member`]).
     CatchUp,
@@ -29,32 +29,29 @@ pub(crate) enum Read {
 #[derive(Clone, Debug)]
 pub(crate) struct ClientRequest {
     pub(crate) token: RequestToken,
-    /// The token that it was given when it logged in.
+    /// The client's auth token.
     pub(crate) credential: Option<String>,
     pub(crate) request: Request,
-    /// When it is given up.
     pub(crate) deadline: Time,
 }
 
-/// So many requests are waited for at most. Beyond that the oldest one is given up, and its reads wait
-/// for the next one.
+/// Beyond this many unanswered requests the oldest is dropped, and its reads move to the next.
 const MOST_REQUESTS: usize = 64;
 
-/// A read index that was asked for.
 #[derive(Debug)]
 struct Asked {
     id: ReadId,
     at: Time,
-    /// The reads that came before it and after the request before it.
+    /// The reads that arrived between the previous request and this one.
     reads: Vec<Read>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Reads {
     next_id: u64,
-    /// Under way, the oldest first.
+    /// The unanswered requests, oldest first.
     asked: Vec<Asked>,
-    /// There was no leader to ask for the last one under way.
+    /// Raft has dropped the last request, because there was no leader.
     dropped: bool,
     /// Reads for the next read-index request.
     unsent: Vec<Read>,
@@ -83,12 +80,12 @@ impl Reads {
         self.unsent.push(read);
     }
 
-    /// A read that need not be confirmed, or not any more: to be answered once `index` is applied.
+    /// Queues a read that needs no further confirmation, until `index` is applied.
     pub(crate) fn push_confirmed(&mut self, index: LogIndex, read: Read) {
         self.confirmed.push((index, vec![read]));
     }
 
-    /// The read index to ask for now, if there is one.
+    /// Begins a ReadIndex request if reads wait and none is in flight.
     pub(crate) fn next_request(&mut self, now: Time) -> Option<ReadId> {
         if !self.asked.is_empty() || self.unsent.is_empty() {
             return None;
@@ -96,7 +93,7 @@ impl Reads {
         Some(self.ask(now))
     }
 
-    /// There was no leader to ask.
+    /// Notes that Raft has dropped a request, because there was no leader.
     pub(crate) fn dropped(&mut self, id: ReadId) {
         self.dropped |= self.asked.last().is_some_and(|last| last.id == id);
     }
@@ -126,7 +123,7 @@ impl Reads {
         id
     }
 
-    /// A read index came. It answers all that came before it was asked for.
+    /// Confirms all reads that arrived before the request `id`.
     pub(crate) fn confirm(&mut self, id: ReadId, index: LogIndex) {
         let Some(position) = self.asked.iter().position(|asked| asked.id == id) else { return };
         let served = self.asked.drain(..=position).flat_map(|asked| asked.reads).collect();
@@ -134,7 +131,7 @@ impl Reads {
         self.forget_answered();
     }
 
-    /// Nobody needs an answer to the requests that are left if no read waits for one.
+    /// Forgets the requests in flight if no read waits for them.
     fn forget_answered(&mut self) {
         if self.asked.iter().all(|asked| asked.reads.is_empty()) {
             self.asked.clear();
@@ -150,7 +147,7 @@ impl Reads {
         ready.flat_map(|(_, reads)| reads).collect()
     }
 
-    /// Gives up what has waited until `now`.
+    /// Removes the reads whose deadline has passed, and returns their tokens.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
         let mut expired = Vec::new();
         let lists = self.asked.iter_mut().map(|asked| &mut asked.reads);

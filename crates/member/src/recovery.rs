@@ -1,4 +1,7 @@
-//! Starting a member: from an empty disk, or from what an earlier life left on it.
+//! Starts a member, from an empty disk or from the files of an earlier run.
+//!
+//! `plan` decides where the member starts from, with `peers` for whether it is alone. This module
+//! carries the plan out, and `preview` reports it without changing the disk.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
@@ -46,21 +49,20 @@ pub struct Recovery {
     pub snapshot: Option<LogIndex>,
     /// Snapshots that could not be read and were passed over for older ones.
     pub damaged_snapshots: Vec<DamagedSnapshot>,
-    /// Stores that could not be opened as newer snapshots had them: each one's index, and what is
-    /// wrong.
+    /// The index and the error of each newer snapshot whose store could not be opened.
     pub damaged_stores: Vec<(LogIndex, OpenError)>,
-    /// There was nothing that it could start from, for this reason. So it has started from nothing
-    /// but its term and its vote: it gets everything from the others, and takes no part in elections
-    /// until it has what it may have acknowledged.
+    /// Why the member had nothing to start from, and kept only its term and vote. It gets
+    /// everything else from its peers, and abstains until it has all entries that it may have
+    /// acknowledged.
     pub started_over: Option<NothingLeft>,
     /// The end that a loss of power had left half written, and that was cut off.
     pub torn_tail: Option<TornTail>,
-    /// Single bits of the log that had flipped, and were set right. Nothing is lost.
+    /// Single flipped bits of the log, which were corrected without loss.
     pub flipped_bits: Vec<FlippedBit>,
-    /// Damage to parts of the log that had been durable. The member gets again from others what it
-    /// needs of it, and takes no part in elections until then.
+    /// Damage to durable parts of the log. The member gets the entries that it needs from its
+    /// peers, and abstains until then.
     pub log_damage: Vec<quorate_wal::Damage>,
-    /// The files of log and snapshots that were set aside because of all that.
+    /// The log segments and snapshot files that were set aside because of damage.
     pub set_aside: Vec<DiskPath>,
     /// The repairs that opening the store took.
     pub store: Opened,
@@ -74,7 +76,7 @@ pub enum RecoveryError {
     Wal(WalError),
     /// The log begins with something else than a member's metadata.
     Metadata(prost::DecodeError),
-    /// The log is one of etcd's own.
+    /// etcd wrote the log.
     OfEtcd,
     /// The disk belongs to another member, or another cluster.
     Foreign {
@@ -83,8 +85,8 @@ pub enum RecoveryError {
         /// The cluster and the member that wants to start from it.
         expected: (u64, u64),
     },
-    /// There is no log, though an earlier life has left other files: what it has promised, and
-    /// voted, is not known.
+    /// There is no log, though an earlier run has left other files. The member's votes and
+    /// acknowledged entries are unknown.
     LogMissing {
         /// One of those files.
         found: DiskPath,
@@ -107,7 +109,7 @@ pub enum RecoveryError {
         /// The term of the entry before it.
         last_term: Term,
     },
-    /// The member is told to found a cluster to which it does not belong.
+    /// The member is not among its configured founders.
     NotAFounder(NodeId),
     /// An entry is of a type that no member of this version writes.
     EntryType {
@@ -120,40 +122,40 @@ pub enum RecoveryError {
     Change {
         /// The entry's index.
         index: LogIndex,
-        /// What is wrong.
+        /// The cause.
         error: ChangeDecodeError,
     },
     /// A snapshot's file is intact, but does not hold the manifest of a store.
     Manifest {
         /// The snapshot's index.
         index: LogIndex,
-        /// What is wrong.
+        /// The cause.
         error: ManifestError,
     },
-    /// The store cannot be opened, not even as the snapshot before had it.
+    /// The store cannot be opened, and no older snapshot helps.
     Store {
         /// The snapshot's index; 0 for an empty store.
         index: LogIndex,
-        /// What is wrong.
+        /// The cause.
         error: OpenError,
     },
-    /// The log is damaged, and there is no other member from which to get what is lost.
+    /// The log has lost entries, and the member has no peer to get them from.
     Alone {
-        /// What is damaged now; nothing if it was earlier, and not made up for.
+        /// The damage; empty if the entries were lost before an earlier start.
         damage: Vec<quorate_wal::Damage>,
         /// The highest index of an entry that may have been acknowledged and is lost.
         doubtful_up_to: u64,
     },
     /// There is nothing to start from, and no other member from which to get everything.
     NothingLeft(Box<NothingLeft>),
-    /// An earlier life has lost a record of the store, and nothing has it still.
+    /// An earlier run has lost a record of the store, and there is still no copy of it.
     RecordLost(Damage),
     /// Consensus cannot have written such a state.
     State(InvalidState),
 }
 
 impl Member {
-    /// The cluster and the member whose log is on a disk, if there is one that says so.
+    /// The cluster id and member id in the log's metadata, if the disk has a readable log.
     #[must_use]
     pub fn owner_of(disk: &dyn Disk) -> Option<(u64, NodeId)> {
         let directory = DiskPath::root().join(DATA_DIRECTORY).join(WAL_DIRECTORY);
@@ -168,29 +170,29 @@ impl Member {
         owner.map(|Metadata { node_id, cluster_id }| (cluster_id, NodeId(node_id)))
     }
 
-    /// Whether the store's files are at a path or below it, and not those of the log or of snapshots.
+    /// Whether `path` is the store's directory or lies in it.
     #[must_use]
     pub fn is_of_store(path: &DiskPath) -> bool {
         is_in(STORE_DIRECTORY, path)
     }
 
-    /// Whether the log's files are at a path or below it.
+    /// Whether `path` is the log's directory or lies in it.
     #[must_use]
     pub fn is_of_log(path: &DiskPath) -> bool {
         is_in(WAL_DIRECTORY, path)
     }
 
-    /// Whether the files of snapshots are at a path or below it.
+    /// Whether `path` is the snapshots' directory or lies in it.
     #[must_use]
     pub fn is_of_snapshots(path: &DiskPath) -> bool {
         is_in(SNAPSHOT_DIRECTORY, path)
     }
 
-    /// A member as it comes up, at `now` on its clock, and what it found on its disk.
+    /// Starts a member at `now` on its clock, and reports the state in which it found its disk.
     ///
     /// # Errors
-    /// If the disk does not hold what a member of this id and cluster can have written. Nothing
-    /// was lost then.
+    /// If the disk belongs to another member, fails, or is damaged beyond recovery. A failed start
+    /// loses no data.
     pub fn start(
         config: Config,
         disk: &mut dyn Disk,
@@ -201,7 +203,7 @@ impl Member {
         let metadata = Metadata { node_id: config.id.0, cluster_id: config.cluster_id };
         let paths =
             Paths { snapshots: data.join(SNAPSHOT_DIRECTORY), store: data.join(STORE_DIRECTORY) };
-        // Nothing is changed before it is known that all of this is ours.
+        // The disk stays unchanged until it is known to belong to this member.
         let contents = match Wal::exists(disk, &directory)? {
             true => Some(read_log(&config, disk, &directory, &paths)?),
             false => None,
@@ -241,7 +243,8 @@ impl Member {
     }
 }
 
-/// Reads the log. A single-member cluster has only its own bytes to set damage right by.
+/// Reads a damaged log again with flipped bits corrected, if the member has no peer to repair it
+/// from.
 fn read_log(
     config: &Config,
     disk: &dyn Disk,
@@ -265,8 +268,8 @@ fn read_log(
     Ok(contents)
 }
 
-/// Whether etcd wrote a log, or its beginning. Its format is ours, but not what it keeps beside the
-/// log; and it changes the membership by entries that no member of ours writes.
+/// Whether etcd wrote a log, or its beginning. The format is the same, but etcd writes no seals,
+/// and changes the membership by another type of entry.
 fn is_of_etcd(contents: &Contents) -> bool {
     let etcds = raftpb::EntryType::EntryConfChange as i32;
     !contents.is_sealed() || contents.entries().any(|entry| entry.r#type == etcds)
@@ -291,25 +294,24 @@ struct Paths {
     store: DiskPath,
 }
 
-/// From what a member starts.
+/// The opened store, and the damage that was found on the way to it.
 struct Start {
     state: Started,
     damaged: Vec<DamagedSnapshot>,
     damaged_stores: Vec<(LogIndex, OpenError)>,
-    /// The files of the snapshots that it does not start from, or could not if the newer ones were
-    /// damaged.
+    /// The snapshot files that are damaged, or whose stores are.
     passed_over: Vec<DiskPath>,
     opened: Opened,
     started_over: Option<NothingLeft>,
 }
 
-/// Why there is nothing on a member's disk that it could start from: neither a snapshot from which
-/// its log goes on, nor the log's own beginning.
+/// Why a member has nothing to start from: its log neither continues a usable snapshot nor begins
+/// at index 1.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NothingLeft {
     /// The snapshots whose files are damaged.
     pub snapshots: Vec<DamagedSnapshot>,
-    /// Those whose stores are: each one's index, and what is wrong.
+    /// The index and the error of each snapshot whose store is damaged.
     pub stores: Vec<(LogIndex, OpenError)>,
 }
 
@@ -353,7 +355,7 @@ fn find_start(
             Err(error) => error,
         };
         match candidate {
-            // A disk that fails says nothing about what is on it: the same start may do better later.
+            // An I/O error is no evidence of damage, and a later start may succeed.
             Some(newest) if !matches!(error, OpenError::Disk(_)) => {
                 before = newest.id();
                 stores.push((before, error));
@@ -363,7 +365,8 @@ fn find_start(
     }
 }
 
-/// There is no snapshot to start from, nor the log's beginning.
+/// Decides between starting over and refusing, when no snapshot is usable and the log lacks its
+/// beginning.
 fn nothing_left(
     snapshots: Vec<DamagedSnapshot>,
     stores: Vec<(SnapshotId, OpenError)>,
@@ -381,7 +384,7 @@ fn by_index(stores: Vec<(SnapshotId, OpenError)>) -> Vec<(LogIndex, OpenError)> 
     stores.into_iter().map(|(id, error)| (LogIndex(id.index), error)).collect()
 }
 
-/// The newest intact snapshot before another one.
+/// The newest intact snapshot before `before` that the log continues.
 fn load(
     disk: &dyn Disk,
     contents: &Contents,
@@ -400,8 +403,8 @@ fn load(
     Ok(Some(StoredSnapshot { snapshot, manifest }))
 }
 
-/// The members of the group as of the newest snapshot that log or files know of, damaged or not, and its
-/// index.
+/// The index and configuration of the newest snapshot that the log records or that has an intact
+/// file.
 fn last_members(
     disk: &dyn Disk,
     contents: &Contents,
@@ -415,20 +418,19 @@ fn last_members(
     Ok(noted.chain(file).max_by_key(|(index, _)| *index))
 }
 
-/// Whether anything says with which members the log begins. Without a snapshot, a member that is not told its
-/// founders knows them only from the first entry.
+/// Whether the membership at the log's beginning is known: from a snapshot, the configured
+/// founders, or the first entry.
 fn knows_founders(config: &Config, has_snapshot: bool, contents: &Contents) -> bool {
     has_snapshot || config.founders.is_some() || contents.entries().any(|entry| entry.index == 1)
 }
 
-/// Whether the member is all of its group, as far as its [last members](last_members) and the intact entries
-/// behind them say.
+/// Whether this is the only member, according to [`known_members`].
 fn is_alone(config: &Config, last: Option<(u64, raftpb::ConfState)>, contents: &Contents) -> bool {
     knows_founders(config, last.is_some(), contents)
         && known_members(config, last, contents) == BTreeSet::from([config.id])
 }
 
-/// The [last members](last_members), or else the founders, as the intact entries behind them have changed them.
+/// The [`base_members`], with the changes of all later intact entries applied.
 fn known_members(
     config: &Config,
     last: Option<(u64, raftpb::ConfState)>,
@@ -455,15 +457,15 @@ fn known_members(
     members
 }
 
-/// The members that a log notes when it begins anew. Its entries go, and may be all that names the others: at
-/// its next start the member would take itself for alone, and refuse to wait for them.
+/// The members to record in a log that starts over. The dropped entries may be all that names the
+/// peers. Without this record the member would consider itself alone at its next start, and refuse.
 fn members_to_note(
     config: &Config,
     last: Option<(u64, raftpb::ConfState)>,
     contents: &Contents,
 ) -> Option<raftpb::ConfState> {
     if !knows_founders(config, last.is_some(), contents) {
-        // A note would pass for the whole group.
+        // A partial record would be taken for the whole group.
         return None;
     }
     let mut noted = last.as_ref().map(|(_, state)| state.clone());
@@ -484,7 +486,7 @@ fn members_to_note(
     noted
 }
 
-/// Opens the log behind the snapshot that was found.
+/// Opens the log after the chosen snapshot, and removes or sets aside unusable snapshot files.
 fn open_log(
     config: &Config,
     disk: &mut dyn Disk,
@@ -506,15 +508,15 @@ fn open_log(
     }
     let oldest = kept.front().map_or(SnapshotId::BEGINNING, StoredSnapshot::id);
     let mut recovered = contents.open_damaged(disk, newest, config.wal)?;
-    // The log does not keep what they stand for any more.
+    // The log will release the entries that these snapshots need.
     recovered.set_aside.extend(snap::set_aside(disk, &paths.snapshots, &start.passed_over)?);
     for unknown in snap::later_than(disk, &paths.snapshots, newest)? {
         if is_damaged {
-            // The log may have lost what it knew of this snapshot.
+            // The damage may have destroyed the log's record of this snapshot.
             let file = snap::file(&paths.snapshots, unknown);
             recovered.set_aside.extend(snap::set_aside(disk, &paths.snapshots, &[file])?);
         } else {
-            // A crash came before the log knew of it.
+            // The member crashed before the log recorded this snapshot.
             DiskOp::execute_all(&snap::removal_ops(&paths.snapshots, unknown), disk)?;
         }
     }
@@ -522,7 +524,7 @@ fn open_log(
     Ok((start, recovered))
 }
 
-/// Begins the log anew. Once this is durable, nothing else on the disk counts any more.
+/// Replaces the log by an empty one. Once that is durable, the old snapshots and store are void.
 fn start_over(
     config: &Config,
     disk: &mut dyn Disk,
@@ -566,7 +568,7 @@ fn restart_member(
     let Recovered { wal, hard_state, entries, repaired, .. } = recovered;
     let untouched = hard_state == raftpb::HardState::default() && entries.is_empty();
     if untouched && state.kept.is_empty() && recovered.doubtful_up_to == 0 {
-        // An earlier life ended before it had written how it began.
+        // An earlier run ended before its first write to the log.
         return start_new_member(config, disk, wal, &paths, now);
     }
     let base = state.kept.back().map_or(SnapshotId::BEGINNING, StoredSnapshot::id);

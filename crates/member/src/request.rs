@@ -1,4 +1,4 @@
-//! What a client may ask of a member, and what it may hear.
+//! Client requests and their responses.
 
 use quorate_mvcc::{
     CompactRequest, CompactResponse, DeleteRangeRequest, DeleteRangeResponse, KvHash, PutRequest,
@@ -10,29 +10,28 @@ use crate::alarms::{Alarm, AlarmRequest};
 use crate::lease_requests::{LeaseRequest, LeaseResponse};
 use crate::members::{KnownMember, MembersRequest};
 
-/// The driver's name for a request, by which it knows the answer. Unique among the requests that
-/// wait at one member.
+/// The driver's id of a request, which the reply carries. Unique among a member's pending requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestToken(pub u64);
 
 /// A client's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Reads.
+    /// Reads a key or a range of keys.
     Range(RangeRequest),
     /// Writes one key.
     Put(PutRequest),
     /// Deletes keys.
     DeleteRange(DeleteRangeRequest),
-    /// Compares, then reads and writes, at once.
+    /// Compares, then reads and writes, atomically.
     Txn(TxnRequest),
     /// Forgets old revisions.
     Compact(CompactRequest),
     /// Lists, raises or ends alarms.
     Alarm(AlarmRequest),
-    /// Users, roles and permissions, and who may log in.
+    /// Manages users, roles and permissions, or logs in.
     Auth(quorate_auth::Request),
-    /// Leases.
+    /// Grants, renews, revokes or queries leases.
     Lease(LeaseRequest),
     /// Hashes the history of the keys up to a revision, the current one if not given (etcd's
     /// `HashKV`).
@@ -41,7 +40,7 @@ pub enum Request {
     Hash,
     /// Lists members, or changes one (etcd's `Cluster` service).
     Members(MembersRequest),
-    /// Adds, promotes, demotes or removes members, all at once, as consensus has it.
+    /// Adds, promotes, demotes or removes several members in one Raft change.
     ChangeMembers(MembershipChange),
     /// Makes another voter the leader.
     TransferLeadership(NodeId),
@@ -52,7 +51,7 @@ pub enum Request {
 pub struct Response {
     /// The member that answers.
     pub member: NodeId,
-    /// Its term, as far as it is durable: at one member it never goes back.
+    /// The member's durable term, which never decreases.
     pub term: Term,
     /// The answer itself, which has the store's revision.
     pub body: ResponseBody,
@@ -91,19 +90,19 @@ pub enum ResponseBody {
     HashKv(KvHash),
     /// To [`Request::Hash`].
     Hash {
-        /// The store's revision when the hash was begun, of which it is.
+        /// The revision of the state that was hashed.
         revision: Revision,
-        /// Over the keys' history, and what is replicated beside it.
+        /// The hash of the keys' history and of the cluster state.
         hash: u64,
     },
-    /// To [`Request::Members`] and [`Request::ChangeMembers`]: the configuration that the change led
-    /// to. A joint one is left by the leader later, unless that was to be done explicitly.
+    /// To [`Request::Members`] and [`Request::ChangeMembers`]. The leader leaves a joint
+    /// configuration later, unless the change asked for an explicit transition.
     Members {
         /// The store's revision.
         revision: Revision,
-        /// Who belongs to the group from now on.
+        /// The configuration after the change.
         configuration: Configuration,
-        /// What they are called, and where they are reached.
+        /// The members' names and URLs.
         members: Vec<KnownMember>,
     },
     /// To [`Request::TransferLeadership`]: the other member leads.
@@ -114,9 +113,9 @@ pub enum ResponseBody {
 }
 
 impl Request {
-    /// Whether it need not go through the log: it changes nothing, and is answered from what is applied.
-    /// A list of alarms does go there, as in etcd: whoever was refused for want of space then sees the
-    /// alarm, which went there before the refusal.
+    /// Whether the request is answered from the applied state, without an entry. Listing alarms
+    /// does need an entry, as in etcd: a client that was refused for lack of space then sees the
+    /// alarm, which was proposed before the refusal.
     #[must_use]
     pub fn is_read_only(&self) -> bool {
         match self {
@@ -137,7 +136,7 @@ impl Request {
         }
     }
 
-    /// Whether it may end a client's right to read, so that watches have to be checked again.
+    /// Whether the request may end a client's right to read, so that watches have to be rechecked.
     pub(crate) fn may_end_read_access(&self) -> bool {
         match self {
             Request::Auth(auth) => !matches!(auth, quorate_auth::Request::Authenticate { .. }),
@@ -146,18 +145,18 @@ impl Request {
         }
     }
 
-    /// Whether it is a step of logging in, which nobody has to have done before.
+    /// Whether the request is a step of logging in, and so needs no token.
     pub(crate) fn logs_in(&self) -> bool {
         use quorate_auth::Request::{Authenticate, Password};
         matches!(self, Request::Auth(Password { .. } | Authenticate { .. }))
     }
 
-    /// Whether it may be answered from any committed prefix.
+    /// Whether the request may be answered from any committed prefix of the log.
     #[must_use]
     pub fn is_serializable(&self) -> bool {
         match self {
             Request::Range(range) => range.serializable,
-            // They say what this member holds.
+            // A hash describes this member's own state.
             Request::HashKv(_) | Request::Hash => true,
             Request::Txn(txn) => is_read_only(txn) && is_serializable(txn),
             Request::Auth(_)
@@ -172,7 +171,7 @@ impl Request {
         }
     }
 
-    /// Whether it changes who belongs to the cluster, or votes.
+    /// Whether the request changes Raft's configuration.
     pub(crate) fn is_of_consensus(&self) -> bool {
         match self {
             Request::ChangeMembers(_) => true,
@@ -184,7 +183,7 @@ impl Request {
         }
     }
 
-    /// Whether it reads or changes what the store holds.
+    /// Whether the request reads or writes keys or leases.
     pub(crate) fn is_of_store(&self) -> bool {
         match self {
             Request::Range(_)
@@ -203,8 +202,8 @@ impl Request {
         }
     }
 
-    /// Whether it may make the store larger for good. Of a transaction that has a put in one of its
-    /// branches it is not known before whether it does.
+    /// Whether the request may grow the store permanently. A put in either branch of a transaction
+    /// counts, since the branch is not known in advance.
     pub(crate) fn needs_space(&self) -> bool {
         match self {
             Request::Put(_) => true,
@@ -240,8 +239,8 @@ fn is_read_only(txn: &TxnRequest) -> bool {
     })
 }
 
-/// A transaction is serializable when it does nothing but serializable ranges. One that only compares
-/// says nowhere that an old answer would do. (etcd gives such a one an old answer all the same.)
+/// A transaction is serializable if it consists of serializable ranges. One that only compares has
+/// not opted in to a stale answer, though etcd gives it one.
 fn is_serializable(txn: &TxnRequest) -> bool {
     let mut operations = txn.success.iter().chain(&txn.failure).peekable();
     operations.peek().is_some()
@@ -252,8 +251,8 @@ fn is_serializable(txn: &TxnRequest) -> bool {
 }
 
 impl ResponseBody {
-    /// The header's revision: the store's revision when it answered, or that of the state whose hash this
-    /// is.
+    /// The header's revision: the store's revision when it answered, or that of the state whose
+    /// hash this is.
     #[must_use]
     pub fn revision(&self) -> Revision {
         match self {

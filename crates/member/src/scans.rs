@@ -1,5 +1,5 @@
-//! Reads that are too large for one step. They take turns, and each answers as of the moment at which it
-//! began.
+//! Reads that are too large for one step. They take turns, and each answers as of the moment at
+//! which it began.
 //!
 //! The member gathers their keys and replies once, unless its driver
 //! [takes a scan over](crate::Member::take_scan) to send the keys as they come.
@@ -38,7 +38,8 @@ impl Scans {
         self.running.len() + self.blocked.len()
     }
 
-    /// Gives up what has waited until `now`, and lets the blocked scans try again.
+    /// Removes the scans whose deadline has passed, and returns their tokens. Blocked scans try
+    /// again.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
         self.running.extend(self.blocked.drain(..));
         let is_over = |client: &ClientScan| client.asked.deadline <= now;
@@ -48,7 +49,7 @@ impl Scans {
         expired
     }
 
-    /// Lets a compaction go on that reads have delayed for too long, whoever holds them.
+    /// Breaks all pins, including the driver's, once they have delayed a compaction for too long.
     pub(crate) fn limit_delay(&mut self, store: &mut Store, now: Time) {
         match (store.delayed_compaction(), self.delayed) {
             (Some(delayed), Some((known, since))) if delayed == known => {

@@ -1,20 +1,20 @@
-//! Snapshots of the store: taken, sent to members that need one, and fetched.
+//! Takes, sends and fetches snapshots of the store.
 //!
-//! A snapshot is a checkpoint of the store: its *manifest* names the segments' files, which stay
-//! where they are. It is what a snapshot's file holds, and what a leader's message brings; the
-//! follower then asks for the segments, chunk by chunk, and hands the message to consensus when it
-//! has them all. So what consensus is told of is always what this disk has.
+//! A snapshot is a checkpoint of the store: its *manifest* names segment files, which stay where
+//! they are. A snapshot's file and a leader's message hold only the manifest. The follower fetches
+//! the segments chunk by chunk, and passes the message to Raft when it has them all. So Raft only
+//! learns of snapshots that this member has in full.
 //!
-//! | a snapshot is | until | and then |
-//! | --- | --- | --- |
-//! | [`Arriving`], being fetched | its last chunk is here | it is complete |
-//! | [`Arriving`], complete, of the leader | a leader is known | consensus takes it, and it is being installed, or it is forgotten |
-//! | [`Arriving`], complete, [offered](offers) | the log here has committed its last entry | it is being written |
-//! | being installed | its file is durable, and its store opened | the store becomes it, and it is the only one kept |
-//! | [`Writing`] | its file is durable | it is kept, and the log before it compacted; if it was fetched, the store becomes it |
-//! | kept | two newer ones are | its file goes, and the segments that only it names |
-//!
-//! One of each kind can be under way at the same time.
+//! A member can have one snapshot in each of the first three states at the same time:
+//! - **Incoming** ([`Arriving`]), until its last chunk is here. A leader's snapshot then goes to
+//!   Raft once a leader is known, and is installed or dropped. An [offered](offers) one is written
+//!   once the local log has committed its last entry.
+//! - **Being installed**, until its file is durable and its store is loaded. It then replaces the
+//!   store and all other snapshots.
+//! - **Being written** ([`Writing`]), until its file is durable. The member then compacts the log.
+//!   A fetched snapshot also replaces the store.
+//! - **Kept**, until there are two newer ones. The member then removes its file, and the segments
+//!   that only it names.
 
 mod fetching;
 mod offers;
@@ -38,34 +38,33 @@ use crate::journal::StoredSnapshot;
 
 #[derive(Debug, Default)]
 pub(crate) struct Snapshots {
-    /// Those with a file, oldest first: the last one is the one that consensus knows of, unless a
-    /// leader's is being installed.
+    /// The snapshots with a file, oldest first. The last one is Raft's, unless a leader's is being
+    /// installed.
     kept: VecDeque<StoredSnapshot>,
     being_written: Option<Writing>,
-    /// The leader's, which consensus has taken in place of the log.
+    /// The leader's snapshot, which has replaced Raft's log.
     being_installed: Option<StoredSnapshot>,
     arriving: Option<Arriving>,
-    /// The last batch in which something is done to the files of one that arrives, or did.
+    /// The last batch that touches the files of an incoming snapshot.
     last_arrival: Option<BatchId>,
-    /// The operations that give the files of a complete one their names, until these are done.
+    /// The renames that complete an incoming snapshot, until they are durable.
     finishing: Vec<DiskOp>,
-    /// Those that other members are being sent. Their segments stay.
+    /// The snapshots that peers are fetching. Their segments must stay.
     sent: Vec<Sent>,
     /// A new snapshot is due at once: a member needs a newer one, or the last ones keep dead or
     /// damaged files.
     needs_new: bool,
-    /// The members that were asked for one, because damage holds this one up.
     asking: Asking,
-    /// How often the store could not be repaired, and became another member's.
+    /// How often a peer's snapshot replaced a store that could not be repaired.
     pub(crate) fetched: u64,
 }
 
-/// A snapshot that is being written, and leads on from our log.
+/// A snapshot at an index of this member's own log, whose file is being written.
 #[derive(Debug)]
 pub(crate) struct Writing {
     batch: BatchId,
     pub(crate) state: StoredSnapshot,
-    /// It is of another member's store.
+    /// Whether it came from a peer.
     pub(crate) is_fetched: bool,
 }
 
@@ -81,7 +80,8 @@ impl Snapshots {
     /// Takes a snapshot if enough was applied since the last one.
     pub(crate) fn take_if_due(&mut self, core: &mut Core, actions: &mut Actions) {
         let (raft, journal) = (&core.consensus.raft, &core.consensus.journal);
-        // Behind a damaged snapshot the store first has to come as far again.
+        // After a fallback to an older snapshot, the store first has to reach the damaged one's
+        // index.
         let is_behind = core.state.applied < journal.newest_logged_snapshot();
         if self.being_written.is_some() || self.being_installed.is_some() || is_behind {
             return;
@@ -95,12 +95,12 @@ impl Snapshots {
         if core.state.applied.distance_from(last) >= due {
             self.take(core);
         } else if self.needs_new && raft.log().last_index() == last && core.consensus.leads() {
-            // At the same entry there is no other snapshot.
+            // A new snapshot needs a new index.
             actions.push(Action::AddEntry);
         }
     }
 
-    /// Takes a snapshot of what was applied.
+    /// Takes a snapshot of the applied state.
     pub(crate) fn take(&mut self, core: &mut Core) {
         self.needs_new = false;
         let (raft, index) = (&core.consensus.raft, core.state.applied);
@@ -128,22 +128,22 @@ impl Snapshots {
         self.being_written.take().expect("it was written")
     }
 
-    /// The leader's snapshot, which consensus has taken.
+    /// The leader's snapshot that is being installed.
     pub(crate) fn installed(&self) -> &StoredSnapshot {
         self.being_installed.as_ref().expect("it came, and was written")
     }
 
-    /// Consensus has taken the leader's snapshot in place of its log.
+    /// Notes that the leader's snapshot has replaced Raft's log.
     pub(crate) fn install(&mut self, state: StoredSnapshot) {
         self.being_installed = Some(state);
     }
 
-    /// The leader's snapshot is durable.
+    /// Ends the installation of the leader's snapshot, and returns it.
     pub(crate) fn take_installed(&mut self) -> StoredSnapshot {
         self.being_installed.take().expect("it came, and was written")
     }
 
-    /// The log begins with this snapshot, and goes on from none before.
+    /// Keeps this snapshot and removes all others, which the log no longer continues.
     pub(crate) fn keep_only(&mut self, state: StoredSnapshot, core: &mut Core) {
         for old in std::mem::take(&mut self.kept) {
             core.consensus.journal.remove_file(&old);
@@ -152,15 +152,15 @@ impl Snapshots {
         self.free_space(core);
     }
 
-    /// A snapshot is durable.
+    /// Adds a durable snapshot.
     pub(crate) fn keep(&mut self, state: StoredSnapshot) {
         let newest = self.kept.back().map_or(LogIndex::ZERO, |newest| newest.snapshot.index);
         assert!(newest < state.snapshot.index, "snapshots become durable in their order");
         self.kept.push_back(state);
     }
 
-    /// Gives up what only snapshots before the last two need. The older one stays for the case that
-    /// the newest is damaged one day. A member that was interrupted at this does it after its next start.
+    /// Releases the files that only snapshots before the last two need. The older of the two is the
+    /// fallback if the newest gets damaged. After a crash the member repeats this.
     pub(crate) fn release_old(&mut self, core: &mut Core) {
         let journal = &mut core.consensus.journal;
         while self.kept.len() > 2 {
@@ -173,7 +173,7 @@ impl Snapshots {
         self.free_space(core);
     }
 
-    /// Those with a file, oldest first.
+    /// The snapshots with a file, oldest first.
     pub(crate) fn kept(&self) -> impl Iterator<Item = &StoredSnapshot> {
         self.kept.iter()
     }
@@ -187,7 +187,7 @@ impl Snapshots {
         states.map(|state| &state.manifest).chain(arriving).collect()
     }
 
-    /// Those of the snapshots that a start can begin with.
+    /// The manifests of the snapshots that recovery can start from.
     pub(crate) fn kept_manifests(&self) -> Vec<&Manifest> {
         self.kept.iter().map(|state| &state.manifest).collect()
     }

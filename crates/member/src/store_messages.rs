@@ -7,37 +7,37 @@ use quorate_raft::{LogIndex, Term};
 /// A message from one member's store to another's. It may be lost, come late or twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoreMessage {
-    /// A follower wants a part of the snapshot that it was sent.
+    /// Requests a chunk of a snapshot.
     Fetch {
         /// The snapshot's index.
         index: LogIndex,
-        /// Which part.
+        /// The chunk.
         chunk: ChunkId,
     },
     /// The answer to [`StoreMessage::Fetch`].
     Chunk {
         /// The snapshot's index.
         index: LogIndex,
-        /// Which part.
+        /// The chunk.
         chunk: ChunkId,
         /// The bytes: fewer only where the segment ends.
         data: Bytes,
     },
-    /// A member's record of a change is damaged.
+    /// Requests a copy of a record that is damaged at the sender.
     WantRecord {
-        /// Which change.
+        /// The change that the record holds.
         change: ChangeId,
     },
     /// The answer to [`StoreMessage::WantRecord`].
     Record {
-        /// Which change.
+        /// The change that the record holds.
         change: ChangeId,
         /// Its record; none if this store has no such change (any more).
         record: Option<Bytes>,
     },
-    /// A member's store does not get beyond an entry, since it is damaged.
+    /// Requests a snapshot, because damage keeps the sender from applying entries.
     WantSnapshot {
-        /// Which entry.
+        /// The snapshot's index has to be greater than this.
         after: LogIndex,
     },
     /// The answer to [`StoreMessage::WantSnapshot`]: the sender's newest snapshot.
@@ -49,20 +49,20 @@ pub enum StoreMessage {
         /// The manifest of the store.
         manifest: Bytes,
     },
-    /// Members are compared: what does this one hold?
+    /// Requests the hash of the receiver's store, for a comparison.
     WantHash {
-        /// Up to which revision.
+        /// The last revision to hash.
         revision: Revision,
-        /// After which compaction.
+        /// The compacted revision that the store must have.
         compacted: Revision,
     },
     /// The answer to [`StoreMessage::WantHash`].
     Hash {
-        /// Up to which revision.
+        /// The last revision that was hashed.
         revision: Revision,
-        /// After which compaction.
+        /// The store's compacted revision.
         compacted: Revision,
-        /// Of what the sender holds.
+        /// The hash of the sender's store.
         hash: u64,
     },
 }

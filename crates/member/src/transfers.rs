@@ -1,4 +1,4 @@
-//! Requests to hand leadership over, until the other member leads.
+//! Leadership transfers whose clients wait for the transferee to lead.
 
 use quorate_raft::NodeId;
 
@@ -19,12 +19,12 @@ impl Transfers {
         self.waiting.push((token, to, deadline));
     }
 
-    /// Those who waited for `leader` to lead.
+    /// Removes the transfers to `leader`, and returns their tokens.
     pub(crate) fn done(&mut self, leader: Option<NodeId>) -> Vec<RequestToken> {
         self.take(|to, _| Some(to) == leader)
     }
 
-    /// Gives up what has waited until `now`.
+    /// Removes the transfers whose deadline has passed, and returns their tokens.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
         self.take(|_, deadline| deadline <= now)
     }

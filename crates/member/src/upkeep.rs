@@ -1,13 +1,13 @@
-//! The store's upkeep, a little at a time: what compactions left to do, looking for damage before
-//! somebody meets it, and repairing what was found from other members.
+//! Maintains the store in small steps: carries out compactions, scrubs, and repairs damage.
 //!
-//! | damage is | and then |
-//! | --- | --- |
-//! | found, by a read or by the scrubber | the store reads again: a record that is sound now was only misread |
-//! | in a keys' file | the file is written anew from the data; after a few failures the member halts, and its next life begins at an older snapshot |
-//! | in a record | all other members are asked for it, again after a while; the one that comes replaces it |
-//! | in a record that no member has any more | the member takes [another one's snapshot](crate::snapshots), if the damage holds it up |
-//! | on a member without others | [its own disk](salvage) has the record elsewhere, or the member halts |
+//! When a read or the scrubber finds damage, the store first reads again, to rule out a misread.
+//! Then:
+//! - It rebuilds a keys file from the data. After a few failures the member halts, and restarts
+//!   from an older snapshot.
+//! - It requests a record from all peers, until one sends a copy.
+//! - If no peer has a record that blocks an entry, the member fetches [a peer's
+//!   snapshot](crate::snapshots).
+//! - A member without peers searches [its own disk](salvage) for the record, or halts.
 
 mod salvage;
 
@@ -27,11 +27,11 @@ use crate::io::{HaltReason, Timer};
 use crate::snapshots::Snapshots;
 use crate::store_messages::StoreMessage;
 
-/// What is known to be damaged, and how the search for more goes on.
+/// The scrubbers' positions, and the damage that is not repaired yet.
 #[derive(Debug, Default)]
 pub(crate) struct Upkeep {
     scrubber: Scrubber,
-    /// Looks through what only snapshots keep.
+    /// Scrubs the segments that only snapshots name.
     of_snapshots: KeptScrubber,
     damaged: Vec<KnownDamage>,
     /// A record that a single-member cluster can recover from no file.
@@ -41,19 +41,19 @@ pub(crate) struct Upkeep {
     pub(crate) is_awaited: bool,
 }
 
-/// While so much is known to be damaged, the search for more rests.
+/// The scrubber pauses while this many damaged parts wait for repair.
 const MOST_KNOWN: usize = 256;
-/// For so many records others are asked at the same time.
+/// How many records are requested from peers at the same time.
 const ASKED_AT_ONCE: usize = 32;
-/// What so many attempts have not repaired is beyond repair.
+/// The member halts after this many failures to rebuild a keys file.
 const ATTEMPTS: u32 = 8;
 
 #[derive(Debug)]
 struct KnownDamage {
     damage: Damage,
-    /// When others were asked last.
+    /// When the record was last requested from the peers.
     asked: Option<Time>,
-    /// How often it could not be repaired from what this member has.
+    /// How often a local repair has failed.
     failures: u32,
 }
 
@@ -66,12 +66,12 @@ impl KnownDamage {
         }
     }
 
-    /// Whether others were asked, and may still answer.
+    /// Whether the peers may still answer the last request.
     fn waits(&self, now: Time, patience: u64) -> bool {
         self.asked.is_some_and(|asked| asked.0 + patience > now.0)
     }
 
-    /// Writes its segment's keys' file anew. Says whether that is done.
+    /// Rebuilds the segment's keys file. Returns whether the damage is gone.
     fn rewrite_keys(&mut self, store: &mut Store, disk: &dyn Disk) -> bool {
         let keys = Damage::of_keys(self.damage.segment, self.damage.what.clone());
         match store.repair(&keys, &[], disk) {
@@ -86,7 +86,7 @@ impl KnownDamage {
 }
 
 impl Upkeep {
-    /// What of the store is damaged and not repaired yet.
+    /// The damage to the store that is not repaired yet.
     pub(crate) fn damage(&self) -> impl Iterator<Item = &Damage> {
         self.damaged.iter().map(|known| &known.damage)
     }
@@ -109,8 +109,8 @@ impl Upkeep {
         }
     }
 
-    /// A step of what compactions have left to do. For as long as there is more, the next one comes
-    /// soon, and requests go between. If a client waits, it comes as soon as the disk allows.
+    /// Takes one step of the pending compactions and schedules the next, so that requests run in
+    /// between. If a client waits, the next step comes as soon as the disk allows.
     pub(crate) fn carry_out_compactions(
         &mut self,
         core: &mut Core,
@@ -129,7 +129,7 @@ impl Upkeep {
         }
     }
 
-    /// A few times a second: a step of the compactions, of the search for damage, and of its repair.
+    /// Takes one step each of compaction, scrubbing and repair.
     pub(crate) fn run_periodic_tasks(
         &mut self,
         core: &mut Core,
@@ -153,7 +153,7 @@ impl Upkeep {
         self.repair_damage(core, snapshots, actions, disk);
     }
 
-    /// Asks the others for damaged records; keys' files are written anew from the data.
+    /// Rebuilds damaged keys files, and requests damaged records from the peers.
     fn repair_damage(
         &mut self,
         core: &mut Core,
@@ -201,8 +201,7 @@ impl Upkeep {
         self.halt_if_lost(ATTEMPTS, actions);
     }
 
-    /// Writes damaged keys' files anew, without which it is not known which change a damaged record
-    /// was.
+    /// Rebuilds damaged keys files, which are needed to identify the change in a damaged record.
     fn rewrite_keys(&mut self, core: &mut Core, actions: &mut Actions, disk: &dyn Disk) {
         let (store, before) = (&mut core.state.store, self.damaged.len());
         self.damaged
@@ -215,22 +214,22 @@ impl Upkeep {
         }
     }
 
-    /// Damage beyond repair ends this member's life: the next one begins at an older snapshot, or
-    /// with another member's store.
+    /// Halts the member if a repair has failed `attempts` times. It then restarts from an older
+    /// snapshot, or with a peer's store.
     fn halt_if_lost(&self, attempts: u32, actions: &mut Actions) {
         if let Some(known) = self.damaged.iter().find(|known| known.failures >= attempts) {
             actions.halt(HaltReason::Unrepairable(known.damage.clone()));
         }
     }
 
-    /// The store is another one. Damage to the last one counts as far as the two share segments.
+    /// Forgets the damage in segments that the new store does not use.
     pub(crate) fn store_was_replaced(&mut self, core: &Core) {
         let segments = core.state.store.segments();
         let segments: BTreeSet<_> = segments.iter().map(|segment| segment.id).collect();
         self.damaged.retain(|known| segments.contains(&known.damage.segment));
     }
 
-    /// Another member's record of a change.
+    /// Repairs a record with a peer's copy. `record` is `None` if the peer has none.
     pub(crate) fn repair(
         &mut self,
         change: &ChangeId,
@@ -249,7 +248,7 @@ impl Upkeep {
             Some(record) => match store.repair(damage, record, disk) {
                 Ok(()) | Err(RepairError::Gone) => true,
                 Err(RepairError::Unknown) => {
-                    // The keys' file first.
+                    // The keys file has to be repaired first.
                     let keys = Damage::of_keys(damage.segment, damage.what.clone());
                     known.asked = Some(core.now);
                     self.note_damage(keys);
@@ -257,7 +256,7 @@ impl Upkeep {
                 }
                 Err(_) => false,
             },
-            // Nobody needs what no read can see.
+            // A record that no read can reach needs no repair.
             None => store.give_up(damage, disk),
         };
         if repaired {

@@ -1,9 +1,9 @@
-//! Watches at a member: what clients' streams ask for, and when they are served.
+//! Serves clients' watch streams.
 //!
-//! Guarantees that a client sees nothing which this member could forget, and that a restart takes
-//! nothing back: applied entries are committed and on its disk, and it serves streams only once it
-//! has caught up (see [`Member`](crate::Member)). The store's
-//! [`Watches`](quorate_mvcc::Watches) know which keys are watched, and how far each watch is.
+//! A client never sees an event that a restart could take back: applied entries are committed and
+//! on this member's disk, and the member serves streams only once it has caught up (see
+//! [`Member`](crate::Member)). The store's [`Watches`](quorate_mvcc::Watches) track the watched
+//! keys and each watch's position.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,23 +21,22 @@ use crate::error::Error;
 use crate::io::{Output, StreamRequest, StreamResponse, Timer};
 use crate::request::Request;
 
-/// How many requests of one stream may wait, so that none takes the room of all.
+/// How many requests of one stream may wait, so that one stream cannot use up the shared limit.
 const MAX_DEFERRED_OF_STREAM: usize = 256;
 
-/// The streams of a member.
 #[derive(Debug)]
 pub(crate) struct Streams {
     pub(crate) watches: Watches,
     /// The requests of streams that have to wait, until the member has caught up and knows their
     /// users.
     deferred: BTreeMap<StreamId, Deferred>,
-    /// One of these streams can be served once this entry is applied.
+    /// The lowest applied index at which a deferred stream can be served.
     ready_at: LogIndex,
-    /// Their users, if they have shown a token.
+    /// The users of the streams that have sent a token.
     users: BTreeMap<StreamId, StreamUser>,
-    /// [`Timer::Watches`] runs.
+    /// Whether [`Timer::Watches`] is set.
     timer_runs: bool,
-    /// When the quiet ones were told how far they are.
+    /// When idle watches last got a progress notification.
     progress_told: Time,
 }
 
@@ -45,7 +44,7 @@ pub(crate) struct Streams {
 #[derive(Debug)]
 struct Deferred {
     requests: VecDeque<StreamRequest>,
-    /// When the member gives the stream up.
+    /// When the stream times out.
     deadline: Time,
 }
 
@@ -54,8 +53,8 @@ struct Deferred {
 enum StreamUser {
     /// The user of this token: it was not looked up yet, or is not known here.
     Token(String),
-    /// Found out once, and good for as long as the user is the same: a stream that only listens shows
-    /// its token to nobody, and so the token is forgotten.
+    /// The identified user, valid until it is deleted or gets a new password. The token itself may
+    /// expire, since a stream that only listens never uses it again.
     Identity(Identity),
 }
 
@@ -71,7 +70,7 @@ impl Streams {
         }
     }
 
-    /// A client's stream wants something.
+    /// Handles a request on a stream.
     pub(crate) fn handle(
         &mut self,
         (stream, request): (StreamId, StreamRequest),
@@ -89,17 +88,18 @@ impl Streams {
             }
             request => self.serve(stream, request, core, tokens, actions),
         }
-        // A stream that waited for room has it now, and goes first.
+        // A stream that waited for credit may have it now, and goes first.
         self.catch_up(core, actions, disk);
     }
 
-    /// Whether a stream has to wait: for the member to catch up, or to learn whose token it has brought.
+    /// Whether a stream has to wait: for the member to catch up, or to learn whose token it has
+    /// brought.
     fn must_wait(&self, stream: StreamId, core: &Core) -> bool {
         !core.state.is_caught_up || self.known_at(stream, core) > core.state.applied
     }
 
-    /// The entry after which it can be said who a stream is: another member may have made its token,
-    /// and this one not have heard of it yet. While authentication is off nobody has to know.
+    /// The index that has to be applied before a stream's user is known: the client may have logged
+    /// in at a member that is ahead of this one. Zero while authentication is off.
     fn known_at(&self, stream: StreamId, core: &Core) -> LogIndex {
         match self.users.get(&stream) {
             Some(StreamUser::Token(token)) if core.state.cluster.auth.is_enabled() => {
@@ -132,7 +132,7 @@ impl Streams {
         }
     }
 
-    /// The member has applied more: it serves the streams that had to wait for that.
+    /// Serves the deferred streams that no longer have to wait.
     pub(crate) fn serve_deferred(
         &mut self,
         core: &Core,
@@ -175,7 +175,8 @@ impl Streams {
             StreamRequest::Identify(token) => {
                 self.users.insert(stream, StreamUser::Token(token));
                 if !self.must_wait(stream, core) {
-                    // While the token is fresh. If it is not good, the first watch is refused.
+                    // Looks the token up before it expires. If it is invalid, the first watch is
+                    // refused.
                     let _ = self.identify(stream, core, tokens);
                 }
             }
@@ -192,8 +193,8 @@ impl Streams {
         }
     }
 
-    /// The user of a stream, by what is applied now: none while authentication is off. Its token is looked
-    /// up once; then it counts whether the user is still the same.
+    /// The user of a stream; `None` while authentication is off. The token is looked up once, and
+    /// later calls check that the user is unchanged.
     fn identify(
         &mut self,
         stream: StreamId,
@@ -219,7 +220,7 @@ impl Streams {
         }
     }
 
-    /// A watch needs permission to read its keys, by what is applied now.
+    /// Checks that the stream's user may read the watched keys.
     fn permit(
         &mut self,
         stream: StreamId,
@@ -236,11 +237,11 @@ impl Streams {
         core.state.check_request(identity.as_ref(), &Request::Range(read))
     }
 
-    /// Users and roles, or alarms, have changed: a watch whose user may not read its keys any more is told
-    /// nothing more of them. (In etcd such a watch goes on.) A stream ends if its user is gone, or has
-    /// another password.
+    /// Rechecks all watches after a change of users, roles or alarms. Cancels a watch whose user
+    /// may no longer read its keys (etcd lets it go on). Ends a stream whose user is deleted or has
+    /// a new password.
     pub(crate) fn recheck(&mut self, core: &Core, tokens: &mut Tokens, actions: &mut Actions) {
-        // A stream that waits may not have to any more.
+        // A deferred stream may be ready now.
         self.ready_at = LogIndex::ZERO;
         let watches = self.watches.requests();
         let watches: Vec<_> =
@@ -274,12 +275,12 @@ impl Streams {
         actions.output(Output::Watch { stream, result: Err(error) });
     }
 
-    /// The store may have changed, by one transaction or as a whole.
+    /// Sends the events of the last transaction, or follows a snapshot that has replaced the store.
     pub(crate) fn follow_store(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {
         for damage in self.watches.follow(&core.state.store, disk) {
             actions.report_damage(damage);
         }
-        // Before anybody hears of a later revision.
+        // The events go out before any response with a later revision.
         self.send_events(core, actions);
     }
 
@@ -297,8 +298,8 @@ impl Streams {
         self.catch_up(core, actions, disk);
     }
 
-    /// Watches that damage holds up try again, requests that waited for too long are given up, and watches
-    /// that were told nothing for long are told how far they are.
+    /// Times out deferred streams, retries watches that damage blocks, and sends progress
+    /// notifications.
     pub(crate) fn run_periodic_tasks(&mut self, core: &Core, actions: &mut Actions) {
         self.expire_deferred(core, actions);
         self.watches.retry();

@@ -1,7 +1,6 @@
-//! Requests as etcd's messages, in both directions.
+//! Converts the requests of the KV service to and from etcd's messages.
 //!
-//! Owns shapes only: what cannot be said in a member's types is refused here, everything else is
-//! for the store to judge.
+//! It refuses only values that the member's types cannot express. The store validates the rest.
 
 use quorate_mvcc::{
     Compare, CompareResult, CompareTarget, DeleteRangeRequest, Error, LeaseId, MAX_TXN_DEPTH,
@@ -10,16 +9,16 @@ use quorate_mvcc::{
 };
 use quorate_proto::etcdserverpb as pb;
 
-/// Why a message is no request.
+/// Why a message is not a valid request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
-    /// As the store would say.
+    /// An error that the store would report as well.
     #[error(transparent)]
     Store(#[from] Error),
     /// A request about alarms with an action or a type that the API does not define for it.
     #[error("etcdserver: invalid {part} {value} of an alarm request")]
     Alarm {
-        /// Which part.
+        /// The invalid field.
         part: &'static str,
         /// Its number.
         value: i32,
@@ -30,30 +29,30 @@ pub enum Malformed {
         /// Its number.
         value: i32,
     },
-    /// A successful authentication whose entry does not say when the password was right.
+    /// A login's entry lacks the auth revision at which the password was checked.
     #[error("etcdserver: an authentication does not say as of which revision it was checked")]
     Authenticate,
-    /// Transactions in transactions, deeper than anybody needs.
+    /// Transactions are nested too deeply.
     #[error("etcdserver: transactions are nested more than {MAX_TXN_DEPTH} deep")]
     Nesting,
 }
 
-/// A range.
+/// Converts a range request.
 ///
 /// # Errors
-/// If it is to be sorted in a way that the API does not define.
+/// If the API does not define its sort order or target.
 pub fn to_range(range: pb::RangeRequest) -> Result<RangeRequest, Malformed> {
     let sort = SortTarget::try_from(range.sort_target)
         .and_then(|target| Ok((target, SortOrder::try_from(range.sort_order)?)));
-    // That there is no key is told first.
+    // An empty key is reported first.
     let (sort_target, sort_order) =
         sort.map_err(|error| if range.key.is_empty() { Error::EmptyKey } else { error })?;
     Ok(RangeRequest {
         key: range.key,
         range_end: range.range_end,
-        // Below zero is the newest, like zero.
+        // A negative revision means the newest, like zero.
         revision: Revision::from_wire(range.revision.max(0)),
-        // Below zero is no limit, like zero.
+        // A negative limit means no limit, like zero.
         limit: u64::try_from(range.limit).unwrap_or(0),
         sort_target,
         sort_order,
@@ -67,7 +66,7 @@ pub fn to_range(range: pb::RangeRequest) -> Result<RangeRequest, Malformed> {
     })
 }
 
-/// A put, which says nothing that the API does not define.
+/// Converts a put request.
 pub fn to_put(put: pb::PutRequest) -> PutRequest {
     PutRequest {
         key: put.key,
@@ -79,15 +78,15 @@ pub fn to_put(put: pb::PutRequest) -> PutRequest {
     }
 }
 
-/// A deletion, which says nothing that the API does not define.
+/// Converts a delete request.
 pub fn to_delete_range(delete: pb::DeleteRangeRequest) -> DeleteRangeRequest {
     DeleteRangeRequest { key: delete.key, range_end: delete.range_end, prev_kv: delete.prev_kv }
 }
 
-/// A transaction.
+/// Converts a transaction.
 ///
 /// # Errors
-/// If something in it is not what the API defines, or it nests too deep.
+/// If it has a value that the API does not define, or nests too deeply.
 pub fn to_txn(txn: pb::TxnRequest) -> Result<TxnRequest, Malformed> {
     to_nested_txn(txn, MAX_TXN_DEPTH)
 }
@@ -109,7 +108,7 @@ fn to_nested_txn(txn: pb::TxnRequest, depth: usize) -> Result<TxnRequest, Malfor
     };
     match read_all() {
         Ok(()) => Ok(read),
-        // Of all that is wrong etcd tells the first, which may be in what was read before.
+        // etcd reports the first error, which may be in an operation that was converted already.
         Err(error) => {
             validate_operations(&read).map_or_else(|first| Err(first.into()), |()| Err(error))
         }
@@ -120,7 +119,7 @@ fn to_operation(operation: pb::RequestOp, depth: usize) -> Result<RequestOp, Mal
     use pb::request_op::Request;
     Ok(match operation.request {
         Some(Request::RequestRange(range)) => {
-            // By itself one below zero is the newest, and here it is older than all that there are.
+            // Within a transaction a negative revision is older than all others, not the newest.
             let revision = Revision::from_wire(range.revision);
             RequestOp::Range(RangeRequest { revision, ..to_range(range)? })
         }
@@ -129,7 +128,7 @@ fn to_operation(operation: pb::RequestOp, depth: usize) -> Result<RequestOp, Mal
             RequestOp::DeleteRange(to_delete_range(delete))
         }
         Some(Request::RequestTxn(txn)) => RequestOp::Txn(to_nested_txn(txn, depth)?),
-        // As etcd says it.
+        // etcd returns this error for an empty operation.
         None => return Err(Error::KeyNotFound.into()),
     })
 }

@@ -1,5 +1,5 @@
-//! `quorate wal verify`: checks whether a member could start from its log, and names the remedy if
-//! not.
+//! `quorate wal verify`: prints the damage in a log, and what the member's recovery would do about
+//! it.
 
 use quorate_proto::raftpb;
 use quorate_wal::snap::{self, Loaded};
@@ -67,7 +67,6 @@ struct Verdict {
     #[serde(skip_serializing_if = "Option::is_none")]
     torn_tail: Option<Span>,
     damage: Vec<Span>,
-    /// The remedy.
     #[serde(skip_serializing_if = "Option::is_none")]
     remedy: Option<String>,
 }
@@ -84,7 +83,7 @@ struct Summary {
     doubtful_up_to: u64,
 }
 
-/// A place in a file.
+/// A range of bytes in a file, and its damage.
 #[derive(Serialize)]
 struct Span {
     file: String,
@@ -266,8 +265,8 @@ impl Span {
     }
 }
 
-/// The log's messages begin with the place, and name the remedy after the last semicolon. Here both
-/// are shown separately.
+/// Strips the leading path and the remedy after the last semicolon from an error message. The
+/// verdict shows both separately.
 fn without_place_and_remedy(message: &str, place: &str) -> String {
     let what = message.rsplit_once("; ").map_or(message, |(what, _)| what);
     what.strip_prefix(place).and_then(|what| what.strip_prefix(": ")).unwrap_or(what).to_owned()

@@ -1,4 +1,4 @@
-//! Requests about leases as parts of an entry.
+//! Converts lease requests to and from etcd's `InternalRaftRequest`.
 
 use quorate_mvcc::{GrantNumber, LeaseCheckpoint, LeaseId, LeaseRevokeRequest, Ttl};
 use quorate_proto::etcdserverpb as pb;
@@ -6,7 +6,7 @@ use quorate_proto::etcdserverpb as pb;
 use crate::lease_requests::{Checkpoint, LeaseRequest};
 
 /// # Panics
-/// If it does not go through the log.
+/// If the request does not go through the log.
 pub(super) fn encode(request: &LeaseRequest, message: &mut pb::InternalRaftRequest) {
     match request {
         LeaseRequest::Grant { id, ttl } => {
@@ -79,7 +79,7 @@ pub(super) mod tests {
         })
     }
 
-    /// Those that go through the log.
+    /// The lease requests that go through the log.
     pub(in crate::codec) fn write() -> impl Strategy<Value = LeaseRequest> {
         prop_oneof![
             (id(), ttl()).prop_map(|(id, ttl)| LeaseRequest::Grant { id: Some(id), ttl }),

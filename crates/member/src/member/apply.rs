@@ -1,7 +1,7 @@
 //! Applies committed entries to the store, and to the state that is replicated beside it.
 //!
-//! A step applies entries until its budget is spent. An entry that deletes more keys than fit a step
-//! becomes a long write of the store, and counts as applied once that has ended.
+//! A step applies entries until its budget is spent. An entry that deletes more keys than fit a
+//! step becomes a long write of the store, and counts as applied once that has ended.
 
 use quorate_mvcc::{Budget, Damage, Deleted, Deletion, Failure, LeaseGrantRequest};
 use quorate_raft::{EntryRange, LogIndex, NodeId};
@@ -23,9 +23,9 @@ const ENTRY_WORK: u64 = 512;
 
 /// Why an entry is not applied yet.
 enum Delay {
-    /// The step has done enough.
+    /// The step's budget is spent.
     NextStep,
-    /// The disk has to take more of a long write first.
+    /// A long write waits for the disk to catch up.
     Disk,
     Damage(Damage),
 }
@@ -83,7 +83,7 @@ impl Member {
         self.carry_out_actions();
     }
 
-    /// An error if an entry cannot be applied yet; those before it were.
+    /// Applies entries up to the first one that has to wait, and returns the reason for that.
     fn apply(&mut self, range: EntryRange, budget: Budget, disk: &dyn Disk) -> Result<(), Delay> {
         let mut needed_space = false;
         let applied = self.apply_entries(range, budget, &mut needed_space, disk);
@@ -142,9 +142,9 @@ impl Member {
         Ok(())
     }
 
-    /// Every member applies every entry alike: what is refused here is refused everywhere. Only the
-    /// answer is left out where nobody waits for it: a record that only it would say may be
-    /// damaged, and the peers may have compacted it away meanwhile.
+    /// Every member applies or refuses an entry alike. It builds the response only if a client
+    /// waits here: a record that only the response needs may be damaged, and the peers may have
+    /// compacted it away.
     fn apply_request(
         &mut self,
         index: LogIndex,
@@ -229,7 +229,7 @@ impl Member {
         }))
     }
 
-    /// The change at the entry that was applied last is in force, and committed.
+    /// Replies to the client of the membership change that was just applied, if it waits here.
     fn answer_change(&mut self, waiting: Option<(NodeId, RequestId)>) {
         let core = &self.core;
         let Some((_, id)) = waiting.filter(|(member, _)| *member == core.config.id) else {
@@ -316,7 +316,7 @@ fn deletion(request: &Request) -> Option<Deletion<'_>> {
     }
 }
 
-/// Separates what every member answers alike from damage, which only this one has.
+/// Separates refusals, which are the same at every member, from local damage.
 pub(super) fn refusal<T>(
     result: Result<T, Failure>,
     too_large: Error,

@@ -10,13 +10,13 @@ use crate::io::{Output, PeerMessage, Timer};
 use crate::journal::StoredSnapshot;
 
 impl Member {
-    /// One event through consensus that brings nothing along.
+    /// Passes an event without payloads to Raft.
     pub(super) fn step(&mut self, event: Event) {
         self.step_with(event, &[], None);
     }
 
-    /// One event through consensus, with the payloads of the entries that it brings, or the snapshot.
-    /// Says why a proposal was not taken.
+    /// Passes an event to Raft, with the payloads of its entries or its snapshot. Returns the
+    /// reason if Raft drops a proposal.
     pub(super) fn step_with(
         &mut self,
         event: Event,
@@ -39,7 +39,7 @@ impl Member {
         self.carry_out_effects(first, payloads, snapshot)
     }
 
-    /// Hands a write to consensus, as the leader. Says why if it is not taken.
+    /// Proposes a write to Raft, as the leader.
     pub(super) fn propose(&mut self, payload: Bytes) -> Result<(), DropReason> {
         let sizes = List::from(payload.len() as u32);
         self.step_with(Event::Propose { sizes }, &[payload], None).map_or(Ok(()), Err)

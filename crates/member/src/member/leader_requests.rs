@@ -1,4 +1,5 @@
-//! Requests that only the leader can carry out: changes of the membership, and transfers of leadership.
+//! Requests that only the leader can carry out: changes of the membership, and transfers of
+//! leadership.
 
 use bytes::Bytes;
 use quorate_raft::{Event, NodeId};
@@ -15,7 +16,7 @@ use crate::proposals::RequestId;
 use crate::request::{Request, RequestToken};
 
 impl Member {
-    /// A client wants the membership changed.
+    /// Proposes a client's membership change, or forwards it to the leader.
     pub(super) fn change_members(
         &mut self,
         token: RequestToken,
@@ -31,13 +32,13 @@ impl Member {
         }
         let proposed = self.propose_members((leader, id), request);
         if proposed.is_err() {
-            // It has no effect.
+            // The change is not in the log, so no entry will answer it.
             self.requests.proposals.take(id);
         }
         proposed
     }
 
-    /// A client wants another member to lead.
+    /// Begins a client's leadership transfer, or forwards it to the leader.
     pub(super) fn transfer_leadership(
         &mut self,
         token: RequestToken,
@@ -66,7 +67,7 @@ impl Member {
         self.outputs.push_back(Output::Send(PeerMessage::Ask { from, to, term, ticket, payload }));
     }
 
-    /// A follower has passed something on, to the leader of this term.
+    /// Handles, as the leader, a request that a follower has forwarded in this term.
     pub(super) fn handle_leader_request(&mut self, from: NodeId, ticket: Ticket, payload: &Bytes) {
         let Some(request) = leader_request_codec::decode(payload) else { return };
         let (raft, config) = (&self.core.consensus.raft, &self.core.config);
@@ -86,13 +87,13 @@ impl Member {
         }
     }
 
-    /// Tells a follower, as the leader, that what it has passed on has no effect.
+    /// Notifies a follower that its forwarded request has no effect.
     pub(super) fn refuse(&mut self, to: NodeId, ticket: Ticket, error: Error) {
         let (from, number) = (self.core.config.id, ticket.number);
         self.outputs.push_back(Output::Send(PeerMessage::Refuse { from, to, number, error }));
     }
 
-    /// The leader has refused what was passed on to it, so that it has no effect.
+    /// Handles the leader's refusal of a forwarded request.
     pub(super) fn handle_refusal(&mut self, number: u64, error: Error) {
         // The leader is handing over, and its successor gets the write.
         if error == Error::NoLeader && self.requests.proposals.refused(RequestId(number)) {

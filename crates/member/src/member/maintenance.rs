@@ -1,4 +1,4 @@
-//! Long work for which clients wait: a driver hastens it, and ends it when they leave.
+//! Lets a driver speed up or cancel the long work for which clients wait.
 
 use super::Member;
 use crate::request::RequestToken;
@@ -12,23 +12,23 @@ impl Member {
         self.carry_out_actions();
     }
 
-    /// Begins to free the space that compactions have left in the store's files, also where that takes more
-    /// writing than it is usually worth.
+    /// Begins to free the space that compactions have left in the store's files, also where that
+    /// takes more writing than it is usually worth.
     /// [`Store::is_defragmenting`](quorate_mvcc::Store::is_defragmenting) tells when it is done.
     pub fn defragment(&mut self) {
         self.core.state.store.defragment();
         self.hasten_compactions();
     }
 
-    /// No client waits for free space any more: a defragmentation ends, and compactions go on at their
-    /// usual pace.
+    /// No client waits for free space any more: a defragmentation ends, and compactions go on at
+    /// their usual pace.
     pub fn relax_compactions(&mut self) {
         self.core.state.store.cancel_defragmentation();
         self.upkeep.is_awaited = false;
     }
 
-    /// Ends the hashes whose clients have left, and answers them as timed out. A hash has no other deadline
-    /// once it has begun.
+    /// Ends the hashes whose clients have left, and answers them as timed out. A hash has no other
+    /// deadline once it has begun.
     pub fn cancel_hashes(&mut self, has_left: impl Fn(RequestToken) -> bool) {
         self.hashes.cancel(has_left, &self.core, &mut self.actions);
         self.carry_out_actions();

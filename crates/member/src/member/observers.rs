@@ -1,4 +1,4 @@
-//! The state that drivers, invariants and traces may look at.
+//! Accessors for drivers, invariants and traces.
 
 use quorate_mvcc::{Damage, LeaseId, Manifest, Store, Ttl, Watches};
 use quorate_raft::{LogIndex, ProtocolView};
@@ -57,16 +57,17 @@ impl Member {
         self.core.state.cluster.version()
     }
 
-    /// A voter that this member has let in, though it needs that vote to commit it. It was the only voter and has
-    /// this on its disk, so that nobody can take it back.
+    /// A member that this one has added as the only voter, while the change is not committed. The
+    /// commit may need the new vote, but the change is durable here and no other leader can undo
+    /// it.
     #[must_use]
     pub fn newcomer(&self) -> Option<KnownMember> {
         let view = self.view();
         self.joining().filter(|_| view.membership.at(view.commit).1.voters == [view.id])
     }
 
-    /// The member that the log's last change adds, while that change is on the disk and not committed. The
-    /// quorum that commits it may need the new member.
+    /// The member that the log's last change adds, while that change is on the disk and not
+    /// committed. The quorum that commits it may need the new member.
     #[must_use]
     pub fn joining(&self) -> Option<KnownMember> {
         let view = self.view();
@@ -82,19 +83,19 @@ impl Member {
         crate::announcements::is_published(&self.core)
     }
 
-    /// How many writes wait to be agreed on.
+    /// How many writes are pending.
     #[must_use]
     pub fn proposals(&self) -> usize {
         self.requests.proposals.len()
     }
 
-    /// How many requests it has not answered, and questions of its own that nobody has answered.
+    /// How many requests and forwarded lease queries are pending.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.requests.waiting() + self.leases.waiting()
     }
 
-    /// Whether it would answer a read by its lease alone, at `now` on its own clock.
+    /// Whether the member's read lease is valid at `now` on its own clock.
     #[must_use]
     pub fn holds_lease(&self, now: Time) -> bool {
         let (view, read_lease) = (self.view(), &self.core.consensus.read_lease);
@@ -111,26 +112,25 @@ impl Member {
         self.leases.time_left(&self.core, id)
     }
 
-    /// Whether it answers serializable reads from its own state (see [`Member`]).
+    /// Whether the member answers serializable reads from its own state (see [`Member`]).
     #[must_use]
     pub fn is_caught_up(&self) -> bool {
         self.core.state.is_caught_up
     }
 
-    /// The bytes in memory that the disk has not taken yet. Those that the store gathers before it writes
-    /// do not count.
+    /// The bytes that wait for the disk, not counting the store's write buffer.
     #[must_use]
     pub fn unwritten_bytes(&self) -> u64 {
         self.core.unwritten_bytes()
     }
 
-    /// Whether its disk is at work on what the member has handed to it.
+    /// Whether a batch of disk operations is in flight.
     #[must_use]
     pub fn is_writing(&self) -> bool {
         self.core.consensus.journal.is_writing()
     }
 
-    /// Whether its store takes more than it may.
+    /// Whether the store exceeds its quota.
     #[must_use]
     pub fn is_full(&self) -> bool {
         self.core.is_full()
@@ -147,7 +147,7 @@ impl Member {
         self.upkeep.damage()
     }
 
-    /// The damage that was found in the log last, whether the log is rid of it or not.
+    /// The last damage that was found in the log, repaired or not.
     #[must_use]
     pub fn log_damage(&self) -> Option<&Rot> {
         self.log_upkeep.damage()
@@ -167,13 +167,13 @@ impl Member {
         }
     }
 
-    /// How much work it has done since its start.
+    /// Counts of the member's work since its start.
     #[must_use]
     pub fn activity(&self) -> Activity {
         self.activity
     }
 
-    /// Whether it fetches or installs another member's snapshot.
+    /// Whether the member is fetching or installing a peer's snapshot.
     #[must_use]
     pub fn is_receiving_snapshot(&self) -> bool {
         self.snapshots.is_receiving()

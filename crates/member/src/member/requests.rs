@@ -1,4 +1,4 @@
-//! A client's request: refused, handed to consensus or to the leader, or answered from the store.
+//! Handles client requests: validates them, proposes or forwards writes, and answers reads.
 
 use bytes::Bytes;
 use quorate_auth::{AuthRevision, Error as AuthError, Request as AuthRequest};
@@ -23,9 +23,9 @@ use crate::reads::{ClientRequest, Read};
 use crate::request::{Request, RequestToken, ResponseBody};
 
 impl Member {
-    /// Checks by the applied state that the holder of a token is logged in, and has the role root if that is
-    /// needed. It is for requests that a driver answers itself, also without a quorum. `None`: the entry that
-    /// made the token is not applied yet.
+    /// Checks by the applied state that the holder of a token is logged in, and has the role root
+    /// if that is needed. It is for requests that a driver answers itself, also without a quorum.
+    /// `None`: the entry that made the token is not applied yet.
     pub fn authorize(
         &mut self,
         token: Option<&str>,
@@ -54,7 +54,7 @@ impl Member {
 
     fn accept(&mut self, mut asked: ClientRequest) -> Result<(), Error> {
         if asked.request.logs_in() {
-            // Etcd's clients show their last token all the same, which may be why they log in again.
+            // etcd's clients send their old token even when they log in because it is invalid.
             asked.credential = None;
         }
         validate(&asked.request, &self.core.config)?;
@@ -64,12 +64,12 @@ impl Member {
         let asked = self.leases.accept(asked, &self.core, &mut self.requests)?;
         let Some(asked) = asked else { return Ok(()) };
         let (request, state) = (&asked.request, &self.core.state);
-        // A token names the entry that made it. One that is not applied here may be on its way, or may
-        // never come: the token is of another cluster, or of before a backup was restored. A read index
-        // tells these apart, since every entry that has made a token by now is below it.
+        // A token names the entry that issued it. If that entry is not applied here, it may be in
+        // flight, or the token may be from another cluster or from before a restore. A read index
+        // tells these apart, since it covers every token issued so far.
         let is_early = made_at(asked.credential.as_deref()) > state.applied;
         if request.is_read_only() {
-            // It is judged by the state that it reads.
+            // A read's permissions are checked later, against the state that it reads.
             let is_unknown = is_early && state.cluster.auth.is_enabled();
             if request.is_serializable() && state.is_caught_up && !is_unknown {
                 self.requests.reads.push_confirmed(state.applied, Read::Client(asked));
@@ -86,7 +86,7 @@ impl Member {
         self.write(asked)
     }
 
-    /// Hands a write on its way, together with its user.
+    /// Identifies the user of a write, checks the limits, and proposes or forwards the write.
     fn write(&mut self, asked: ClientRequest) -> Result<(), Error> {
         let ClientRequest { token, credential, request, deadline } = asked;
         let identity = identify(&mut self.requests.tokens, credential.as_deref(), &self.core)?;
@@ -123,8 +123,8 @@ impl Member {
         self.propose_for_client(id, payload)
     }
 
-    /// Hands a write for which a client waits to the leader. If the leader is handing over, the write waits
-    /// for its successor.
+    /// Hands a write for which a client waits to the leader. If the leader is handing over, the
+    /// write waits for its successor.
     fn propose_for_client(&mut self, id: RequestId, payload: Bytes) -> Result<(), Error> {
         let raft = &self.core.consensus.raft;
         let is_led = raft.leader().is_some();
@@ -132,7 +132,7 @@ impl Member {
         match self.propose_or_forward(id, payload) {
             Err(Error::NoLeader) if is_led && self.requests.proposals.refused(id) => Ok(()),
             Err(error) => {
-                // It has no effect.
+                // The write is not in the log, so no entry will answer it.
                 self.requests.proposals.take(id);
                 Err(error)
             }
@@ -156,8 +156,8 @@ impl Member {
         }
     }
 
-    /// Has something of this member's own agreed on. Nobody waits for it, and it may be lost: a feature
-    /// looks whether it was applied, and proposes it again.
+    /// Proposes a request that this member makes itself. No client waits for it, and it may be
+    /// lost, so the caller repeats it until it is applied.
     #[doc(hidden)]
     pub fn propose_own(&mut self, request: &Request) {
         let (id, payload) = self.encode_own(request);
@@ -171,7 +171,7 @@ impl Member {
         self.propose_own(request);
     }
 
-    /// A request that no client has made, under a new number.
+    /// Encodes a request of the member itself, under a new id.
     pub(super) fn encode_own(&mut self, request: &Request) -> (RequestId, Bytes) {
         let id = self.requests.proposals.next_id();
         let header = Header { requester: self.core.config.id, id, identity: Some(member_itself()) };
@@ -192,8 +192,8 @@ impl Member {
         Ok(())
     }
 
-    /// Proposes, as the leader, what a client of another member wants written, or says that it will
-    /// not: the ticket is taken, so that no second copy can have an effect after that.
+    /// Proposes or refuses a forwarded write, as the leader. Its ticket is recorded already, so a
+    /// duplicate cannot take effect after a refusal.
     pub(super) fn take_forwarded(&mut self, from: NodeId, ticket: Ticket, payload: Bytes) {
         let core = &self.core;
         let proposed = if core.unwritten_bytes() >= core.config.max_unwritten_bytes {
@@ -201,7 +201,7 @@ impl Member {
         } else if is_write(&payload, &core.config) {
             self.propose(payload).map_err(Error::from)
         } else {
-            // Its sender speaks another version, or nonsense.
+            // The payload is malformed, or from another version.
             return;
         };
         if let Err(error) = proposed {
@@ -209,8 +209,8 @@ impl Member {
         }
     }
 
-    /// The log gets one more entry, unless another is on its way. A follower asks its leader for it. If it is
-    /// lost, it is asked for again.
+    /// Appends an empty entry, unless an uncommitted entry exists. A follower requests it from its
+    /// leader. The caller repeats the request if it is lost.
     pub(super) fn add_entry(&mut self) {
         let view = self.core.consensus.raft.view();
         if !self.core.consensus.leads() {
@@ -237,7 +237,7 @@ impl Member {
                     self.requests.reads.push_confirmed(self.core.state.applied.next(), read);
                 }
                 Read::Client(asked) if !asked.request.is_read_only() => {
-                    // By now it is known here whose token it brings, or that it is nobody's.
+                    // The read index is applied, so the write's token is now known or invalid.
                     let token = asked.token;
                     if let Err(error) = self.write(asked) {
                         self.reply(token, Err(error));
@@ -245,7 +245,7 @@ impl Member {
                 }
                 Read::Client(_) if budget.is_spent(self.store()) => {
                     self.requests.reads.push_confirmed(self.core.state.applied, read);
-                    // Reads of damaged records would otherwise keep each other, and the member, busy.
+                    // Reads that damage blocks must not keep the member spinning.
                     if blocked.is_empty() {
                         self.actions.continue_work();
                         self.carry_out_actions();
@@ -278,13 +278,13 @@ impl Member {
                 }
             }
         }
-        // They wait behind the others, until their records are repaired or their time is over.
+        // Blocked reads queue behind the others, until their records are repaired or they time out.
         for asked in blocked {
             self.requests.reads.push_confirmed(self.core.state.applied, Read::Client(asked));
         }
     }
 
-    /// An error if the store cannot be read, and there is no answer yet.
+    /// Answers a read, or returns the damage that blocks it.
     fn answer_read(&mut self, asked: &ClientRequest, disk: &dyn Disk) -> Result<(), Damage> {
         let Member { core, requests, .. } = self;
         let (request, most) = (&asked.request, core.config.max_answer_bytes);
@@ -333,7 +333,7 @@ impl Member {
         Ok(())
     }
 
-    /// Gives up what waits for too long, and asks again for what was not answered.
+    /// Times out overdue requests, and retries those that have no answer.
     pub(super) fn expire_requests(&mut self) {
         self.housekeeping = false;
         let now = self.core.now;
@@ -381,12 +381,11 @@ fn waits_for_long_write(read: &Read, state: &AppliedState) -> bool {
         }
 }
 
-/// Whether another member's payload is a request as this one would propose it. Once it is in the
-/// log, every member has to apply it.
+/// Whether a peer's payload is a valid write. Once it is in the log, every member has to apply it.
 fn is_write(payload: &Bytes, config: &Config) -> bool {
     payload.len() <= config.max_request_bytes
         && codec::decode(payload).is_ok_and(|(_, request)| {
-            // Only the leader itself proposes how long leases have left.
+            // Only the leader proposes checkpoints.
             let is_clients = !matches!(request, Request::Lease(LeaseRequest::Checkpoint(_)));
             is_clients && validate(&request, config).is_ok()
         })
@@ -402,7 +401,7 @@ pub(super) fn validate(request: &Request, config: &Config) -> Result<(), Error> 
         Request::Lease(lease) => lease.validate()?,
         Request::Members(members) => members.validate()?,
         Request::Auth(AuthRequest::Authenticate { checked: AuthRevision(0), .. }) => {
-            // An entry without a revision says that nobody was asked who they are.
+            // In an entry, auth revision 0 means that the request has no user.
             return Err(Error::Auth(AuthError::OldRevision));
         }
         Request::Compact(_)

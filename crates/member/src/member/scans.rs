@@ -12,8 +12,8 @@ use crate::reads::{ClientRequest, Read};
 use crate::request::{Request, RequestToken, Response, ResponseBody};
 use crate::scans::ClientScan;
 
-/// The largest work of a read that is answered at once, and so the size of the largest answer that a
-/// driver cannot stream.
+/// The largest work of a read that is answered at once, and so the size of the largest answer that
+/// a driver cannot stream.
 const MAX_WORK_AT_ONCE: u64 = 64 << 10;
 /// A sort holds as many bytes as this number of steps reads.
 const SORT_STEPS: u64 = 16;
@@ -26,10 +26,10 @@ impl Member {
         all.map(|client| (client.asked.token, client.scan.revision()))
     }
 
-    /// Hands the driver one of the [scans](Member::scans) that the last input has begun, with a response
-    /// that has only its header. The read is confirmed and permitted. The member will not reply to it,
-    /// and limits neither its time nor its size: the driver calls [`Member::continue_scan`] at its
-    /// client's pace, and drops the scan to end it.
+    /// Hands the driver one of the [scans](Member::scans) that the last input has begun, with a
+    /// response that has only its header. The read is confirmed and permitted. The member will not
+    /// reply to it, and limits neither its time nor its size: the driver calls
+    /// [`Member::continue_scan`] at its client's pace, and drops the scan to end it.
     pub fn take_scan(&mut self, token: RequestToken) -> Option<(Response, Scan)> {
         let running = &mut self.requests.scans.running;
         let is_it = |client: &ClientScan| client.asked.token == token && client.parts.is_none();
@@ -43,8 +43,8 @@ impl Member {
         Some((self.core.response(body), scan))
     }
 
-    /// Takes a step of a scan, and adds the keys that it finds to `parts`. Returns false if the scan
-    /// waits for the repair of a record: then it is to be continued in a moment.
+    /// Takes a step of a scan, and adds the keys that it finds to `parts`. Returns false if the
+    /// scan waits for the repair of a record: then it is to be continued in a moment.
     ///
     /// # Errors
     /// Those of [`Scan::step`].
@@ -75,7 +75,7 @@ impl Member {
         }
     }
 
-    /// Takes a read that is permitted, if it is too large to be answered at once.
+    /// Begins a scan if a permitted read is too large for one step. Returns false if it is not.
     pub(super) fn begin_scan(&mut self, asked: &ClientRequest) -> bool {
         let (store, work) =
             (&mut self.core.state.store, self.core.step_limit.min(MAX_WORK_AT_ONCE));
@@ -120,7 +120,8 @@ impl Member {
                 ResponseOp::Txn(txn) => ResponseBody::Txn(txn),
                 other => unreachable!("a scan answered with {other:?}"),
             }),
-            // A snapshot has replaced the store. The client has seen nothing yet, so its read begins anew.
+            // A snapshot has replaced the store. The client has seen nothing yet, so its read
+            // begins anew.
             Err(Error::Store(StoreError::Compacted)) if !scan.is_readable(self.store()) => {
                 let (reads, applied) = (&mut self.requests.reads, self.core.state.applied);
                 return reads.push_confirmed(applied, Read::Client(client.asked));

@@ -1,4 +1,4 @@
-//! A snapshot is durable: what its member goes on with.
+//! Compacts the log, or replaces the store, once a snapshot is durable.
 
 use quorate_mvcc::Damage;
 use quorate_raft::{Event, LogIndex, ProgressState, Snapshot};
@@ -13,13 +13,13 @@ use crate::opening::Opening;
 use crate::snapshots::Writing;
 
 impl Member {
-    /// Perhaps a snapshot is durable, so that the log can be shortened.
+    /// Compacts the log if the snapshot that was being written is durable.
     pub(super) fn finish_snapshot(&mut self, disk: &dyn Disk) {
         let Some(Writing { state, is_fetched, .. }) = self.snapshots.written(&self.core) else {
             return;
         };
         let (snapshot, core) = (state.snapshot.index, &mut self.core);
-        // The damage that held this member up may have been repaired meanwhile.
+        // The damage that blocked this member may have been repaired meanwhile.
         let known = core.state.applied.max(core.consensus.raft.view().snapshot.index);
         let replaces = *is_fetched && snapshot > known;
         if replaces && !self.opening.step(state, core, &mut self.actions, disk) {
@@ -27,8 +27,7 @@ impl Member {
         }
         self.opening = Opening::default();
         let state = self.snapshots.take_written().state;
-        // The leader has sent a newer one meanwhile. Until that is durable as well, this is the newest;
-        // then it is the one before.
+        // The leader has sent a newer snapshot meanwhile. This one is needed until that is durable.
         if snapshot <= self.core.consensus.raft.view().snapshot.index {
             self.snapshots.keep(state);
             return;
@@ -49,7 +48,7 @@ impl Member {
         self.snapshots.remove_unfinished(&mut self.core, disk);
     }
 
-    /// The leader's snapshot is durable. Returns whether it is opened, and the state from now on.
+    /// Loads the leader's durable snapshot for one step. Returns whether it has replaced the state.
     pub(super) fn restore(&mut self, snapshot: &Snapshot, disk: &dyn Disk) -> bool {
         let state = self.snapshots.installed();
         assert_eq!(state.snapshot, *snapshot, "it is the one that came last");
@@ -63,7 +62,7 @@ impl Member {
         true
     }
 
-    /// The store has become that of a snapshot, and the rest of the member follows.
+    /// Updates the rest of the member after a snapshot has replaced the store.
     fn adopt(&mut self, replacement: &StoredSnapshot, disk: &dyn Disk) {
         let state = &mut self.core.state;
         assert!(replacement.snapshot.index > state.applied, "a snapshot leads on");
@@ -79,8 +78,7 @@ impl Member {
 }
 
 impl Member {
-    /// Looks at the record that an earlier life has lost, before anything is taken in. Says what is damaged
-    /// if it still is lost.
+    /// Rechecks a record that was lost before the restart. Returns the damage if it is still lost.
     pub(crate) fn check_earlier_loss(
         &mut self,
         disk: &mut dyn Disk,
@@ -91,8 +89,8 @@ impl Member {
         lost
     }
 
-    /// A keys' file was written anew. It says the same, but in other bytes than the newest snapshot
-    /// names, to which it is damaged still: so another one is taken.
+    /// Schedules a snapshot after a keys file was rebuilt. The file has the same content in
+    /// different bytes, so it no longer matches the newest snapshot's checksum.
     #[doc(hidden)]
     pub fn replace_snapshot(&mut self) {
         self.snapshots.replace_newest();
@@ -103,8 +101,8 @@ impl Member {
     }
 }
 
-/// How many entries before an index a follower needs next that is about to get a snapshot. Without them it
-/// would need another one, and under steady writes never catch up.
+/// How many entries before `index` are needed by followers that are receiving a snapshot. Without
+/// them such a follower would need another snapshot, and under steady writes never catch up.
 fn needed_before(index: LogIndex, core: &Core) -> u64 {
     let view = core.consensus.raft.view();
     let arriving = view.progress.iter().filter_map(|progress| match progress.state {

@@ -1,4 +1,4 @@
-//! How a name comes to be held: etcd's Lock and Campaign.
+//! Acquires a lock or a leadership: etcd's Lock and Campaign.
 
 use std::fmt;
 
@@ -18,7 +18,7 @@ use crate::request::{Request, Response, ResponseBody};
 /// Acquires a name for a client: it asks and waits until the client holds the name, or never can.
 #[derive(Clone)]
 pub struct Acquisition {
-    /// Its revision is not known before the key is there.
+    /// `place.revision` is 0 until the key exists.
     place: Place,
     value: Bytes,
     state: State,
@@ -26,13 +26,13 @@ pub struct Acquisition {
 
 #[derive(Clone, Debug)]
 enum State {
-    /// The key has to be there.
+    /// Creates the key, unless it exists.
     Entering,
-    /// An earlier acquisition has written it, and it has to have this one's value.
+    /// Updates the value of a key that an earlier acquisition has created.
     Proclaiming,
-    /// Who is before it?
+    /// Reads the preceding key in the queue.
     Looking,
-    /// Somebody is.
+    /// Waits for the deletion of the preceding key.
     Waiting(WatchRequest),
     Over(Result<(), RecipeError>),
 }
@@ -47,13 +47,13 @@ impl fmt::Debug for Acquisition {
 }
 
 impl Acquisition {
-    /// For a lock. The holder of a lease has one place in the row, however often they ask.
+    /// Acquires a lock. A lease has one key in the queue, however often its holder tries.
     #[must_use]
     pub fn lock(name: Bytes, lease: LeaseId) -> Acquisition {
         Acquisition::campaign(name, lease, Bytes::new())
     }
 
-    /// For leadership, with what the candidate wants to proclaim.
+    /// Campaigns for leadership, with the value to proclaim.
     #[must_use]
     pub fn campaign(name: Bytes, lease: LeaseId, value: Bytes) -> Acquisition {
         let key = format!("{:x}", LeaseId::to_wire(Some(lease)));
@@ -75,7 +75,7 @@ impl Acquisition {
         }
     }
 
-    /// The key that stands for the place, whether it is there or not.
+    /// The client's key in the queue, which may not exist yet.
     #[must_use]
     pub fn key(&self) -> &Bytes {
         &self.place.key
@@ -84,7 +84,7 @@ impl Acquisition {
     /// Takes the answer to the last request.
     ///
     /// # Panics
-    /// If nothing was, or the answer is one to something else.
+    /// If no request is pending, or the answer is of another kind.
     pub fn answered(&mut self, result: Result<Response, Error>) {
         let answer = match definite_result(result) {
             None => return,
@@ -108,9 +108,8 @@ impl Acquisition {
         };
     }
 
-    /// The watch has an event, or has ended in whatever way. Who is before it now has to be found
-    /// out: the key that went may not have been the holder's, and a watch breaks while all
-    /// are still there.
+    /// Reports that the watch has an event or has ended. The queue is read again: the deleted key
+    /// may not have been the holder's, and a watch can break without any deletion.
     pub fn woken(&mut self) {
         if matches!(self.state, State::Waiting(_)) {
             self.state = State::Looking;
@@ -147,7 +146,7 @@ impl Acquisition {
         if own.value == self.value { State::Looking } else { State::Proclaiming }
     }
 
-    /// Reads, at one revision, who is right before it, and whether it is still there itself.
+    /// Reads the preceding key and the client's own key at one revision.
     fn look(&self) -> Request {
         let (key, range_end) = keys_under(&self.place.name);
         let before = RangeRequest {

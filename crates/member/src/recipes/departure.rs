@@ -1,4 +1,4 @@
-//! How a name is given back: etcd's Unlock and Resign.
+//! Releases a lock or a leadership: etcd's Unlock and Resign.
 
 use bytes::Bytes;
 use quorate_mvcc::{DeleteRangeRequest, RangeRequest, RequestOp, Revision, TxnRequest};
@@ -7,10 +7,10 @@ use super::{Place, RecipeError, Step, definite_result, exists_since};
 use crate::error::Error;
 use crate::request::{Request, Response, ResponseBody};
 
-/// Gives a place up, held or not.
+/// Leaves the queue for a name, whether the client holds the name or waits for it.
 ///
-/// A request of unknown outcome may take effect late, when the same lease has a place again under
-/// the same key. So what is deleted is the key as it was created then, and nothing else.
+/// A request of unknown outcome may take effect late, after the same lease has created the key
+/// again. So the delete is conditional on the key's create revision.
 #[derive(Clone, Debug)]
 pub struct Departure {
     key: Bytes,
@@ -19,14 +19,14 @@ pub struct Departure {
 
 #[derive(Clone, Copy, Debug)]
 enum State {
-    /// Since when is the key there?
+    /// Reads the key's create revision.
     Looking,
     Leaving(Revision),
     Over(Result<(), RecipeError>),
 }
 
 impl Departure {
-    /// Of a lock only the key is known.
+    /// Releases a lock, given only its key.
     #[must_use]
     pub fn unlock(key: Bytes) -> Departure {
         Departure { key, state: State::Looking }
@@ -61,7 +61,7 @@ impl Departure {
     /// Takes the answer to the last request.
     ///
     /// # Panics
-    /// If nothing was, or the answer is one to something else.
+    /// If no request is pending, or the answer is of another kind.
     pub fn answered(&mut self, result: Result<Response, Error>) {
         let Some(answer) = definite_result(result) else { return };
         self.state = match (self.state, answer) {
@@ -70,7 +70,7 @@ impl Departure {
                 Some(own) => State::Leaving(own.create_revision),
                 None => State::Over(Ok(())),
             },
-            // If it did not succeed, the place was gone.
+            // If the comparison failed, the key was gone already.
             (State::Leaving(_), Ok(ResponseBody::Txn(_))) => State::Over(Ok(())),
             (state, Ok(answer)) => panic!("{answer:?} answers nothing that was asked in {state:?}"),
         };

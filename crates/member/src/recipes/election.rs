@@ -1,4 +1,4 @@
-//! Elections add to locks a value that the leader proclaims, and observers who are told of it.
+//! Proclaims and observes the value of an election's leader.
 
 use bytes::Bytes;
 use quorate_mvcc::{
@@ -29,7 +29,7 @@ pub fn proclaim(place: &Place, value: Bytes) -> Request {
 /// Reads the answer to [`proclaim`].
 ///
 /// # Errors
-/// [`RecipeError::NotLeader`], and the value is what it was.
+/// [`RecipeError::NotLeader`]; the value is unchanged then.
 pub fn proclaimed(answer: &TxnResponse) -> Result<(), RecipeError> {
     if answer.succeeded { Ok(()) } else { Err(RecipeError::NotLeader) }
 }
@@ -56,13 +56,12 @@ pub fn led_by(answer: &quorate_mvcc::RangeResponse) -> Result<&KeyValue, RecipeE
     answer.kvs.first().ok_or(RecipeError::NoLeader)
 }
 
-/// Follows who leads and what they proclaim, for as long as somebody listens: each leader's latest
-/// word, though not every word.
+/// Observes an election: reports the current leader's latest value, and may skip earlier ones.
 #[derive(Clone, Debug)]
 pub struct Observation {
     name: Bytes,
-    /// When the leader of whom was told last came into the row, and when they said it. Leaders come
-    /// in the order of the row.
+    /// The create revision and mod revision of the last reported value. Leaders succeed each other
+    /// in the order of their create revisions.
     told: (Revision, Revision),
     state: State,
 }
@@ -75,7 +74,7 @@ enum State {
 }
 
 impl Observation {
-    /// Begins with who leads now.
+    /// Observes the election `name`, beginning with its current leader.
     #[must_use]
     pub fn of(name: Bytes) -> Observation {
         Observation { name, told: (Revision(0), Revision(0)), state: State::Looking }
@@ -91,10 +90,10 @@ impl Observation {
         }
     }
 
-    /// Takes the answer to the last request. Returns the value that a leader has proclaimed, if it is new.
+    /// Takes the answer to the last request. Returns the leader's value if it is new.
     ///
     /// # Panics
-    /// If the answer is one to something else.
+    /// If the answer is not a range.
     pub fn answered(&mut self, result: Result<Response, Error>) -> Option<KeyValue> {
         let answer = match definite_result(result)? {
             Ok(ResponseBody::Range(answer)) => answer,
@@ -121,7 +120,7 @@ impl Observation {
         is_news.then(|| word.clone())
     }
 
-    /// The watch has an event, or has ended in whatever way.
+    /// Reports that the watch has an event or has ended.
     pub fn woken(&mut self) {
         if matches!(self.state, State::Waiting(_)) {
             self.state = State::Looking;

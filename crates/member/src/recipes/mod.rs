@@ -1,24 +1,19 @@
-//! Coordination on top of the store: locks and elections, as etcd's v3lock and v3election define
-//! them.
+//! Locks and elections on top of the store, as etcd's v3lock and v3election define them.
 //!
-//! Owns what a client has to ask for and to wait for, in which order, so that a name is held by one
-//! at a time. Each recipe is a state machine: `next` says what to do, and its driver, which may be a
-//! client or a server that does it for one, says what came of it. None talks to anybody itself, and none
-//! keeps time: how long to wait before something is asked again is the driver's.
+//! Each recipe is a state machine: `next` returns the next step, and the driver (a client, or a
+//! server acting for one) reports its result. A recipe does no I/O and keeps no time, so the driver
+//! chooses the delay before a retry.
 //!
 //! # How a name is held
-//! A client that wants a name writes a key of its own under it, attached to its lease. The name is
-//! held by whose key was created first; everybody else waits for the end of the one key that is
-//! right before their own, so that each release wakes one. If a holder dies, its lease ends, and
-//! the key with it.
+//! A client writes its own key under the name, attached to its lease. The client with the oldest
+//! key holds the name. Every other client waits for the deletion of the key just before its own, so
+//! each release wakes one client. If a holder dies, its key expires with its lease.
 //!
-//! # Why it is safe to be told too little
-//! - Every request may be repeated, so that one of unknown outcome is: what it wanted to write is
-//!   there already, or what it wanted to delete is gone.
-//! - A wait that ends, for whatever reason, is never a reason to hold anything. It is a reason to
-//!   look again.
-//! - A hold ends with its lease, which its holder may learn late. So what relies on a hold says so
-//!   to the store: [`Place::is_held`] is a condition for its transactions.
+//! # Why lost answers and events are safe
+//! - Every request is idempotent, so the client repeats one whose outcome is unknown.
+//! - The end of a wait never grants the name. The client always reads the keys again.
+//! - A holder may learn late that its lease has expired. So its transactions should have
+//!   [`Place::is_held`] as a condition.
 
 mod acquisition;
 mod departure;
@@ -47,20 +42,21 @@ pub type Contest = Acquisition;
 /// The next step of a recipe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step<T> {
-    /// Ask any member for this, and hand in what came of it; again, if it is still what comes next.
+    /// Send this request to any member, and pass the result to `answered`.
     Ask(Request),
-    /// Watch this until there is an event, or until the watch ends in any other way, and say so.
+    /// Watch until there is an event or the watch ends, then call `woken`.
     Wait(WatchRequest),
-    /// Nothing: this came of it.
+    /// The recipe has finished with this result.
     Done(T),
 }
 
-/// A place in the row of those who want a name: etcd's leader key. Who has the first one holds it.
+/// A client's position in the queue for a name: etcd's leader key. The first in the queue holds the
+/// name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     /// The name.
     pub name: Bytes,
-    /// The key that stands for the place.
+    /// The client's key under the name.
     pub key: Bytes,
     /// The revision that created the key.
     pub revision: Revision,
@@ -68,30 +64,29 @@ pub struct Place {
     pub lease: LeaseId,
 }
 
-/// Why a recipe came to nothing.
+/// Why a recipe failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum RecipeError {
-    /// The lease is gone, and with it the place.
+    /// The lease is gone, and the key with it.
     SessionExpired,
-    /// Nobody leads.
+    /// The election has no leader.
     NoLeader,
-    /// Somebody else leads by now, or nobody.
+    /// The client is not the leader any more.
     NotLeader,
     /// A request was refused, and would be again.
     Refused(Error),
 }
 
 impl Place {
-    /// The condition that the name is still held by this place: what must only happen then, is to be
-    /// done by a transaction that has it.
+    /// A condition that is true while the holder still holds the name. It fences a transaction.
     #[must_use]
     pub fn is_held(&self) -> Compare {
         exists_since(&self.key, self.revision)
     }
 }
 
-/// That a key exists, and is the one which that revision created; with 0, that there is none.
+/// The condition that `key` was created at `revision`; with 0, that it does not exist.
 fn exists_since(key: &Bytes, revision: Revision) -> Compare {
     Compare {
         key: key.clone(),
@@ -101,7 +96,7 @@ fn exists_since(key: &Bytes, revision: Revision) -> Compare {
     }
 }
 
-/// All keys under a name: the first possible one, and the end behind the last.
+/// The range of all keys under a name.
 fn keys_under(name: &Bytes) -> (Bytes, Bytes) {
     let under = |next: u8| Bytes::from([&name[..], &[next]].concat());
     (under(b'/'), under(b'/' + 1))

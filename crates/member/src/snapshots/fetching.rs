@@ -1,4 +1,4 @@
-//! A snapshot that is fetched from another member, chunk by chunk.
+//! Fetches a peer's snapshot, chunk by chunk.
 
 use bytes::Bytes;
 use quorate_mvcc::{ChunkId, Incoming, Manifest, SegmentId};
@@ -16,27 +16,27 @@ use crate::io::BatchId;
 use crate::journal::StoredSnapshot;
 use crate::store_messages::StoreMessage;
 
-/// A transfer pauses while so many operations wait for the disk. Each holds about one chunk at most, and a
-/// network that is faster than the disk would otherwise fill the memory.
+/// A transfer pauses while this many operations wait for the disk. Each holds at most about one
+/// chunk, and a network that is faster than the disk would otherwise fill the memory.
 const MAX_QUEUED_OPERATIONS: usize = 32;
 
-/// A snapshot on its way to this disk.
+/// A snapshot that this member is fetching, or has fetched and not used yet.
 #[derive(Debug)]
 pub(super) struct Arriving {
     pub(super) source: Source,
     pub(super) index: LogIndex,
     pub(super) stage: Stage,
-    /// When something was asked for, or came, last.
+    /// When the transfer began, or last requested a chunk.
     pub(super) last_activity: Time,
 }
 
 #[derive(Debug)]
 pub(super) enum Stage {
-    /// Its chunks are asked for one after the other, once the batch `after` is durable: what earlier
-    /// transfers have left on the disk is of use, and still changes as long as their operations are on
-    /// their way. A transfer that has run ahead of the disk waits in the same way.
+    /// The member requests one chunk after another, once the batch `after` is durable. It reuses
+    /// the files of earlier transfers, which change until their operations are done. A transfer
+    /// that has run ahead of the disk waits in the same way.
     Fetching { segments: Box<Incoming>, after: Option<BatchId> },
-    /// All of it is here.
+    /// All chunks have arrived.
     Complete(Manifest),
 }
 
@@ -45,20 +45,20 @@ pub(super) enum Stage {
 pub(super) enum Source {
     /// The leader sent this message, and consensus decides on it.
     Leader(Message),
-    /// Damage holds this member up, and another one has offered its snapshot.
+    /// Damage blocks this member, and a peer has offered its snapshot.
     Offer {
         from: NodeId,
-        /// Of its last entry.
+        /// The term of the snapshot's last entry.
         term: Term,
-        /// How often in a row something had to be asked for again.
+        /// The number of consecutive retries.
         retries: u32,
     },
 }
 
-/// Another member's snapshot, as it was asked for.
+/// A peer's answer to a request for its snapshot.
 pub(crate) struct Offer<'a> {
     pub(crate) from: NodeId,
-    /// Its last entry, and that entry's term.
+    /// The index and term of the snapshot's last entry.
     pub(crate) last: (LogIndex, Term),
     pub(crate) manifest: &'a Bytes,
 }
@@ -73,7 +73,7 @@ impl Source {
 }
 
 impl Arriving {
-    /// All chunks are here: what is left is to give the files their names.
+    /// Completes the transfer, and returns the renames that give the files their final names.
     fn complete(self) -> (Arriving, Vec<DiskOp>) {
         let Stage::Fetching { segments, .. } = self.stage else {
             unreachable!("it is completed once")
@@ -97,15 +97,15 @@ impl Arriving {
     }
 }
 
-/// Whether an offer is still useful: damage still holds this store up, and the member that made the
-/// offer answers.
+/// Whether damage still blocks this member before `index`, and the offering peer still answers.
 fn is_offer_useful(index: LogIndex, retries: u32, core: &Core) -> bool {
     let is_held_up = core.consensus.apply_queue.held_up_since().is_some();
     is_held_up && index > core.state.applied && retries <= MOST_REPEATS
 }
 
 impl Snapshots {
-    /// A leader's message brings a snapshot. Where consensus may have a use for it, it is fetched first.
+    /// Handles a leader's snapshot message. Unless it is stale, the member fetches the segments
+    /// before Raft sees it.
     pub(crate) fn fetch_from_leader(
         &mut self,
         message: Message,
@@ -121,7 +121,7 @@ impl Snapshots {
             actions.push(Action::Step(Event::Message(message)));
             return;
         }
-        // A manifest that cannot be read is not taken: the leader sends it again.
+        // The member drops an unreadable manifest, and the leader sends it again.
         let [manifest] = payloads else { return };
         let Ok(manifest) = read_manifest(manifest) else { return };
         // Another leader may have the same snapshot in other segments.
@@ -141,7 +141,7 @@ impl Snapshots {
         self.fetch(begun, damaged, core, actions, disk);
     }
 
-    /// Begins to fetch what is not here of a snapshot. Damaged segments are fetched as well.
+    /// Begins to fetch the segments of a snapshot that are missing or damaged here.
     pub(super) fn fetch(
         &mut self,
         (source, index, manifest): (Source, LogIndex, Manifest),
@@ -157,7 +157,7 @@ impl Snapshots {
         self.resume_fetching(core, actions, disk);
     }
 
-    /// Asks for what is missing, or hands over what is complete.
+    /// Requests the next chunk, or hands the complete snapshot over.
     fn resume_fetching(&mut self, core: &mut Core, actions: &mut Actions, disk: &dyn Disk) {
         match self.ask_for_next_chunk(core, actions, disk) {
             Ok(true) => {}
@@ -166,7 +166,7 @@ impl Snapshots {
         }
     }
 
-    /// Whether there is something to wait for.
+    /// Returns whether the transfer now waits, for a chunk or for the disk.
     fn ask_for_next_chunk(
         &mut self,
         core: &mut Core,
@@ -196,7 +196,7 @@ impl Snapshots {
         Ok(false)
     }
 
-    /// A chunk came.
+    /// Writes a received chunk, and requests the next one.
     pub(crate) fn take_chunk(
         &mut self,
         index: LogIndex,
@@ -210,7 +210,7 @@ impl Snapshots {
         if arriving.index != index {
             return;
         }
-        // A chunk that is not taken is asked for again, here or after a while.
+        // A rejected chunk is requested again later.
         if let Ok(operations) = segments.accept(chunk, data) {
             if let Source::Offer { retries, .. } = &mut arriving.source {
                 *retries = 0;
@@ -220,7 +220,7 @@ impl Snapshots {
         }
     }
 
-    /// Does something to the files of the snapshot that arrives.
+    /// Queues operations on the files of an incoming snapshot.
     fn write_arrival(&mut self, operations: Vec<DiskOp>, core: &mut Core) {
         if !operations.is_empty() {
             core.consensus.journal.before_log(operations);
@@ -228,15 +228,15 @@ impl Snapshots {
         }
     }
 
-    /// A batch is durable, and with it perhaps all of a snapshot that has arrived. The store learns of its
-    /// files before anything else looks for those that nobody needs.
+    /// Registers a complete snapshot's files with the store once they are durable. This has to
+    /// precede any search for unused files.
     pub(crate) fn note_arrival(&mut self, batch: BatchId, core: &mut Core) {
         if self.last_arrival.is_some_and(|last| last <= batch) {
             core.state.store.note_arrival(&std::mem::take(&mut self.finishing));
         }
     }
 
-    /// A batch is durable: a transfer that waited for it begins, or goes on.
+    /// Continues a transfer that waited for `batch` to be durable.
     pub(crate) fn begin_fetching(
         &mut self,
         batch: BatchId,
@@ -250,7 +250,7 @@ impl Snapshots {
         }
     }
 
-    /// Asks again for what did not come.
+    /// Repeats an unanswered request for a chunk, or drops a transfer that has become useless.
     pub(crate) fn retry_fetching(
         &mut self,
         core: &mut Core,
@@ -260,7 +260,7 @@ impl Snapshots {
         let patience = core.config.snapshot_retry_ns / 4;
         let Some(arriving) = &mut self.arriving else { return };
         let is_of_use = match arriving.source {
-            // Or else the log has got there by itself.
+            // The log may have caught up without the snapshot.
             Source::Leader(_) => arriving.index > core.consensus.raft.view().commit,
             Source::Offer { retries, .. } => is_offer_useful(arriving.index, retries, core),
         };
@@ -285,7 +285,7 @@ impl Snapshots {
         self.resume_fetching(core, actions, disk);
     }
 
-    /// Perhaps all segments of a snapshot are here.
+    /// Installs or writes the incoming snapshot, if it is complete.
     pub(crate) fn hand_over(&mut self, core: &mut Core, actions: &mut Actions) {
         match self.arriving.as_ref().map(|arriving| &arriving.source) {
             Some(Source::Leader(_)) => self.hand_to_consensus(core, actions),
@@ -294,8 +294,8 @@ impl Snapshots {
         }
     }
 
-    /// A leader's snapshot is of committed entries, so that any leader of a later term would say the same
-    /// of it: the message is handed in as the present leader's.
+    /// Passes the message to Raft as if the current leader had sent it. That is safe because a
+    /// snapshot covers only committed entries, on which all later leaders agree.
     fn hand_to_consensus(&mut self, core: &Core, actions: &mut Actions) {
         let (Some(leader), term) = (core.consensus.raft.leader(), core.consensus.raft.term())
         else {
@@ -316,8 +316,7 @@ impl Snapshots {
         actions.push(Action::Install(message, StoredSnapshot { snapshot, manifest }));
     }
 
-    /// Removes what is here of snapshots that have arrived in part. Another transfer could go on with it,
-    /// but this member's store has got on without them.
+    /// Removes the files of abandoned transfers, since the store has advanced without them.
     pub(crate) fn remove_unfinished(&mut self, core: &mut Core, disk: &dyn Disk) {
         let is_quiet = self.last_arrival.is_none_or(|last| core.consensus.journal.is_durable(last));
         // Files that cannot be listed now are removed after the next snapshot.

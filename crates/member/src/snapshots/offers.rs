@@ -1,11 +1,10 @@
-//! Snapshots without consensus: a store that damage holds up becomes that of another member.
+//! Replaces a store that damage blocks by a peer's snapshot, without Raft.
 //!
-//! A record that an entry's outcome needs may be damaged here, and compacted away everywhere else:
-//! then nobody can repair it, and this store goes no further by itself. It need not: the others have
-//! applied that entry. So a member that is held up for too long asks them in turn for their
-//! newest snapshot, fetches what it lacks of it, and goes on from there as if it had taken it
-//! itself. Consensus is not asked, since nothing changes for it: only what is committed here is
-//! taken over, of which the log here says the same. A snapshot that consensus sends takes precedence.
+//! An entry may need a record that is damaged here and compacted away everywhere else. No peer can
+//! repair that record, but the peers have applied the entry. So a member that stays blocked asks
+//! them in turn for their newest snapshot, fetches the missing segments, and treats the snapshot as
+//! its own. Nothing changes for Raft, since the snapshot's last entry has to be committed in the
+//! local log, with the same term. A snapshot that Raft sends takes precedence.
 
 use quorate_mvcc::SegmentId;
 use quorate_raft::{LogIndex, NodeId, Snapshot};
@@ -20,20 +19,20 @@ use crate::core::Core;
 use crate::journal::StoredSnapshot;
 use crate::store_messages::StoreMessage;
 
-/// A member asks for a snapshot after it could have repeated a request for the damaged record so often.
+/// A blocked member waits this many retry intervals for a repair before it requests a snapshot.
 const PATIENCE: u64 = 8;
 
-/// The members that were asked while damage held this one up.
+/// A blocked member's requests for a snapshot.
 #[derive(Debug, Default)]
 pub(super) struct Asking {
-    /// When one was asked last.
+    /// When the last request was sent.
     asked: Option<Time>,
-    /// How often one was asked: the others take turns.
+    /// The number of requests so far, which selects the next peer.
     turns: usize,
 }
 
 impl Snapshots {
-    /// Asks another member for its store, if this one has been held up for too long.
+    /// Requests a peer's snapshot, if damage has blocked this member for too long.
     pub(crate) fn ask_for_snapshot(&mut self, core: &Core, actions: &mut Actions) {
         let Some(since) = core.consensus.apply_queue.held_up_since() else {
             self.asking.asked = None;
@@ -48,14 +47,14 @@ impl Snapshots {
         let others = core.consensus.others();
         self.asking.asked = Some(core.now);
         self.asking.turns += 1;
-        // Alone, it waits for a person.
+        // A member without peers needs an operator.
         let Some(to) = others.get(self.asking.turns % others.len().max(1)) else { return };
         let first = core.consensus.journal.newest_logged_snapshot();
         let after = core.state.applied.max(LogIndex(first.0.saturating_sub(1)));
         actions.send_to_store(core, *to, StoreMessage::WantSnapshot { after });
     }
 
-    /// Another member is held up behind an entry.
+    /// Offers the newest snapshot to a peer that is blocked at the applied index `after`.
     pub(crate) fn offer(
         &mut self,
         to: NodeId,
@@ -65,7 +64,7 @@ impl Snapshots {
     ) {
         let newest = self.kept.back();
         let Some(state) = newest.filter(|state| state.snapshot.index > after).cloned() else {
-            // It will ask again.
+            // The peer will repeat its request.
             self.needs_new |= core.state.applied > after;
             return;
         };
@@ -75,7 +74,7 @@ impl Snapshots {
         actions.send_to_store(core, to, StoreMessage::Offer { index, term, manifest });
     }
 
-    /// Another member's snapshot, as it was asked for.
+    /// Begins to fetch an offered snapshot, if this member still needs it.
     pub(crate) fn take_offer(
         &mut self,
         offer: Offer<'_>,
@@ -96,8 +95,8 @@ impl Snapshots {
         self.fetch((source, index, manifest), damaged, core, actions, disk);
     }
 
-    /// All of another member's snapshot is here. It is written as one of our own once our log says
-    /// as well that its last entry is committed, and no other is being written.
+    /// Writes a fetched snapshot as this member's own, once the local log has committed its last
+    /// entry and no other snapshot is being written.
     pub(super) fn take_over(&mut self, core: &mut Core) {
         let apply_queue = &core.consensus.apply_queue;
         let is_ready = |arriving: &mut Arriving| {

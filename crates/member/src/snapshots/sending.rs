@@ -1,4 +1,4 @@
-//! Snapshots that other members are being sent, chunk by chunk, as they ask for them.
+//! Serves the chunks of snapshots that peers are fetching.
 
 use bytes::Bytes;
 use quorate_mvcc::{ChunkId, SegmentInfo};
@@ -15,16 +15,16 @@ use crate::store_messages::StoreMessage;
 /// Repeated requests for one chunk suggest that our copy of it is damaged.
 pub(super) const MOST_REPEATS: u32 = 4;
 
-/// A snapshot that another member is being sent.
+/// A snapshot that a peer is fetching.
 #[derive(Debug)]
 pub(super) struct Sent {
     to: NodeId,
     state: StoredSnapshot,
-    /// When it was sent, or something of it was asked for, last.
+    /// When the manifest was sent, or the peer last requested a chunk.
     last_activity: Time,
-    /// The farthest that was asked for, as the segment's place in the manifest and the offset there,
-    /// and how often since then something was asked for that is not beyond it. A damaged record may
-    /// lie in two chunks, which are then asked for in turn.
+    /// The farthest requested position (segment number in the manifest, offset), and the number of
+    /// requests since then that did not go beyond it. A damaged record may span two chunks, which
+    /// the peer then requests in turn.
     asked: Option<((usize, u64), u32)>,
 }
 
@@ -35,7 +35,7 @@ impl Sent {
 }
 
 impl Snapshots {
-    /// Consensus sends a snapshot: what goes with it.
+    /// Registers a snapshot that Raft sends, and returns its encoded manifest.
     pub(crate) fn send(&mut self, snapshot: &Snapshot, to: NodeId, now: Time) -> Bytes {
         let states = self.kept.iter().chain(&self.being_installed);
         let state = states
@@ -49,14 +49,14 @@ impl Snapshots {
         data
     }
 
-    /// This member offers its newest snapshot.
+    /// Registers a snapshot that this member offers.
     pub(super) fn send_offered(&mut self, state: StoredSnapshot, to: NodeId, now: Time) {
         let index = state.snapshot.index;
         self.sent.retain(|sent| (sent.to, sent.state.snapshot.index) != (to, index));
         self.sent.push(Sent { to, state, last_activity: now, asked: None });
     }
 
-    /// Another member asks for a chunk of a snapshot that it was sent.
+    /// Answers a peer's request for a chunk.
     pub(crate) fn send_chunk(
         &mut self,
         to: NodeId,
@@ -77,8 +77,8 @@ impl Snapshots {
         };
         sent.asked = Some((farthest, repeats));
         if repeats >= MOST_REPEATS {
-            // The store repairs damage in the segments that it uses. This one may have been merged with
-            // others since: a new snapshot names these.
+            // The store repairs only the segments that it uses, and this one may have been merged
+            // away. A new snapshot names the current segments.
             self.needs_new = true;
             self.sent.retain(|sent| sent.to != to);
             actions.push(Action::Step(Event::SnapshotReport { to, delivered: false }));
@@ -90,7 +90,7 @@ impl Snapshots {
         }
     }
 
-    /// Gives up the snapshots of which nothing was heard for too long, so that they are sent anew.
+    /// Reports idle transfers to Raft as failed, so that it sends the snapshot again.
     pub(crate) fn give_up_sending(&mut self, core: &Core, actions: &mut Actions) {
         let before = core.now.0.checked_sub(core.config.snapshot_retry_ns);
         let Some(before) = before else { return };

@@ -1,18 +1,17 @@
-//! Space that merges have given up, and that only snapshots still keep.
+//! Frees the disk space of merged segments that only snapshots still name.
 //!
-//! Guarantees that this space is free again soon. A segment stays for as long as one of the last
-//! two snapshots names it; where much is written, the next ones come by themselves. Otherwise new
-//! ones are taken for this, as soon as they free enough: one that names the same entry as the last
-//! would be the same, so another entry is needed for each. A leader adds it, a follower asks its
-//! leader to. The same frees a log of what is damaged in it.
+//! A segment stays while one of the last two snapshots names it. A busy member soon takes new
+//! snapshots anyway; an idle one takes them as soon as that frees enough space. Each snapshot needs
+//! a new index, so a leader appends an empty entry, and a follower requests one. The same mechanism
+//! releases damaged log segments.
 
 use super::Snapshots;
 use crate::actions::{Action, Actions};
 use crate::core::Core;
 
 impl Snapshots {
-    /// Removes the segments that nobody needs. If the last snapshots keep many of them, new ones are
-    /// taken as soon as possible.
+    /// Removes the segments that nobody needs. If the last snapshots keep many of them, new ones
+    /// are taken as soon as possible.
     pub(crate) fn free_space(&mut self, core: &mut Core) {
         let arriving = self.arriving.as_ref().and_then(|arriving| arriving.segments());
         core.state.store.retain(&self.manifests(), arriving);
@@ -24,12 +23,12 @@ impl Snapshots {
         self.needs_new |= is_log_damaged || core.state.store.is_crowded_by(&kept);
     }
 
-    /// The newest snapshot names files that are damaged, or were written anew: another one is taken.
+    /// Schedules a snapshot, because the newest one names damaged or rebuilt files.
     pub(crate) fn replace_newest(&mut self) {
         self.needs_new = true;
     }
 
-    /// A follower wants a snapshot, and nothing was written since the last one: it needs an entry.
+    /// As a follower, requests an empty entry if a snapshot is due and the log has no new index.
     pub(crate) fn ask_for_entry(&self, core: &Core, actions: &mut Actions) {
         let raft = &core.consensus.raft;
         let follows = raft.leader().is_some_and(|leader| leader != core.config.id);

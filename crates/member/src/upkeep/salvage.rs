@@ -1,10 +1,9 @@
-//! Damage to the store of a member that has nobody to ask.
+//! Repairs the store of a member without peers, from other copies on its own disk.
 //!
-//! Owns what such a member does about it: it looks through its own disk for what else has the bytes
-//! that were lost. The log has the values that were put since the older snapshot, and that snapshot
-//! names segments which were merged since. Where nothing has them, the member does not go on: what it
-//! took from then on would be lost with a backup that a person restores. So it leaves a note, by which
-//! the next start knows without having to read all of the store, and stops.
+//! The log has the values that were put since the older snapshot, and that snapshot names segments
+//! that were merged since. If neither has the record, the member halts, because restoring a backup
+//! would lose any further writes. It first writes a marker file, so that the next start finds the
+//! loss without reading the whole store.
 
 use bytes::Bytes;
 use quorate_mvcc::{Damage, DamagedPart, RequestOp, SegmentId, TxnRequest};
@@ -20,13 +19,12 @@ use crate::io::{BatchId, HaltReason};
 use crate::request::Request;
 use crate::snapshots::Snapshots;
 
-/// The file, beside the store, that says which record is lost.
 const NOTE: &str = "lost-record";
-/// A keys' file that so many attempts have not brought back is beyond repair. More than one: what is
-/// read may come from another place.
+/// The member halts after this many failures to rebuild a keys file. One failure may be a
+/// misdirected read.
 const ATTEMPTS: u32 = 2;
 
-/// A record that this member has nowhere: it stops once it has noted that.
+/// A record without any copy. The member halts once the marker file is durable.
 #[derive(Debug)]
 pub(super) struct Lost {
     damage: Damage,
@@ -34,7 +32,7 @@ pub(super) struct Lost {
 }
 
 impl Upkeep {
-    /// Repairs what is damaged from what this disk has, or gives up.
+    /// Repairs the known damage from the member's own disk, or prepares to halt.
     pub(super) fn salvage(
         &mut self,
         core: &mut Core,
@@ -64,7 +62,7 @@ impl Upkeep {
             let damage = known.damage.clone();
             self.note_loss(damage, core);
         } else {
-            // Which keys there are is known to an older snapshot.
+            // A restart can recover the keys from an older snapshot.
             self.halt_if_lost(ATTEMPTS, actions);
         }
     }
@@ -97,7 +95,7 @@ impl Upkeep {
         }
     }
 
-    /// Nothing here has this record any more.
+    /// Writes the marker file for a record without any copy.
     fn note_loss(&mut self, damage: Damage, core: &mut Core) {
         let DamagedPart::Record { offset, .. } = damage.part else {
             unreachable!("a keys' file is written anew")
@@ -114,20 +112,20 @@ impl Upkeep {
         self.lost = Some(Lost { damage, noted_with: journal.next_batch() });
     }
 
-    /// Whether the member waits only for its note, and takes nothing in any more.
+    /// Whether the member ignores inputs, and only waits for the marker file to be durable.
     pub(crate) fn has_lost_a_record(&self) -> bool {
         self.lost.is_some()
     }
 
-    /// A batch is durable: perhaps with it the note.
+    /// Halts the member if `batch` has made the marker file durable.
     pub(crate) fn halt_if_noted(&mut self, batch: BatchId, actions: &mut Actions) {
         if let Some(lost) = self.lost.take_if(|lost| lost.noted_with <= batch) {
             actions.halt(HaltReason::NoCopy(lost.damage));
         }
     }
 
-    /// Looks at the record that an earlier life has lost, before anything is taken in. Says what is
-    /// damaged if it still is lost.
+    /// Rechecks the record that the marker file names, before the first input. Returns the damage
+    /// if the record is still lost.
     pub(crate) fn check_earlier_loss(
         &mut self,
         core: &mut Core,
@@ -158,7 +156,7 @@ impl Upkeep {
     }
 }
 
-/// Reads a note; `None` if its writing was interrupted.
+/// Parses the marker file; `None` if its write was interrupted.
 fn place(text: &[u8]) -> Option<(SegmentId, u32)> {
     let (segment, offset) = std::str::from_utf8(text).ok()?.strip_suffix('\n')?.split_once(' ')?;
     Some((SegmentId(u64::from_str_radix(segment, 16).ok()?), offset.parse().ok()?))

@@ -102,7 +102,11 @@ const LAYERED: &[&str] = &[
     "history/import",
     "judge",
     "member",
-    "member/snapshots",
+    "member/api",
+    "member/codec",
+    "member/features",
+    "member/features/snapshots",
+    "member/requests",
     "models",
     "mvcc",
     "record",
@@ -268,7 +272,7 @@ fn no_module_imports_one_that_imports_it() {
     for name in LAYERED {
         let (name, folder) = name.split_once('/').unwrap_or((name, ""));
         let source = root().join("crates").join(name).join("src");
-        let depth = usize::from(!folder.is_empty());
+        let depth = folder.split_terminator('/').count();
         let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for file in rust_files(&source.join(folder)) {
             let place = file.strip_prefix(&source).expect("it is below the source folder");

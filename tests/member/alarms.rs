@@ -2,8 +2,8 @@
 
 use quorate_raft::NodeId;
 
-use super::group::Group;
 use super::snapshots::{led, write_without};
+use super::test_cluster::Group;
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Request, ResponseBody};
 
 pub(super) const NO_SPACE: Alarm = Alarm { member: NodeId(2), kind: AlarmKind::NoSpace };

@@ -10,8 +10,8 @@ use quorate_mvcc::{
 };
 use quorate_raft::{Change, MembershipChange, NodeId};
 
-use super::group::{Group, SECOND, get, get_serializable, put, value};
 use super::snapshots::{led, write_without};
+use super::test_cluster::{Group, SECOND, get, get_serializable, put, value};
 use quorate_member::{
     Alarm, AlarmKind, AlarmRequest, Error, Input, LeaseRequest, Request, Response, ResponseBody,
     StreamRequest, Timer,
@@ -376,7 +376,7 @@ fn an_invented_token_delays_only_its_own_request_and_not_for_ever() {
         ask(&mut group, greedy, StreamRequest::Progress);
         waiting += 1;
     }
-    let room = super::group::config(0, 1, 1).max_waiting_requests;
+    let room = super::test_cluster::config(0, 1, 1).max_waiting_requests;
     assert!(waiting < room / 10, "one stream takes {waiting} places of {room}");
     assert_eq!(group.ended, [(0, greedy, Error::TooManyRequests)]);
     ask(&mut group, good, StreamRequest::Identify(alice));

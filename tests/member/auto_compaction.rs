@@ -2,7 +2,7 @@
 
 use quorate_member::{Retention, Timer};
 
-use super::group::{Group, SECOND, put};
+use super::test_cluster::{Group, SECOND, put};
 
 /// Lets a member write a key each minute for half an hour. Answers with its revision and its last
 /// compaction.

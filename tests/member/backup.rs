@@ -3,7 +3,7 @@
 use quorate_member::{Member, RecoveryError, Request, ResponseBody};
 use quorate_mvcc::{RangeRequest, Revision};
 
-use super::group::{Group, put};
+use super::test_cluster::{Group, put};
 
 #[test]
 fn a_cluster_that_begins_with_a_backup_answers_as_the_other_one_did() {

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use quorate_mvcc::{CompactRequest, HistoryReader, PutRequest, RangeRequest, Revision};
 use quorate_vfs::{DiskFailure, DiskOp, MemDisk};
 
-use super::group::{Group, config};
+use super::test_cluster::{Group, config};
 use quorate_member::{Config, Input, Member, Output, Request, RequestToken, Time, Timer};
 
 /// Small files and many snapshots, so that a short life has all of it.

@@ -5,7 +5,7 @@
 use quorate_mvcc::{RequestOp, Revision, TxnRequest};
 use quorate_raft::Role;
 
-use super::group::{Group, get, get_serializable, put, value};
+use super::test_cluster::{Group, get, get_serializable, put, value};
 use quorate_member::{PeerMessage, Request, ResponseBody};
 
 /// Both keys written at one revision.

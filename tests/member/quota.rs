@@ -8,7 +8,7 @@ use quorate_mvcc::{
 use quorate_raft::NodeId;
 
 use super::alarms::{NO_SPACE, ask};
-use super::group::{Group, get, put};
+use super::test_cluster::{Group, get, put};
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Config, Error, Request, Timer};
 
 const QUOTA: u64 = 30_000;

@@ -4,8 +4,8 @@ use quorate_mvcc::{
     CancelReason, CompactRequest, Revision, StreamId, WatchId, WatchNews, WatchRequest,
 };
 
-use super::group::{Group, put};
 use super::snapshots::{led, write, write_without};
+use super::test_cluster::{Group, put};
 use quorate_member::{Input, Request, StreamRequest, Timer};
 
 const STREAM: StreamId = StreamId(7);

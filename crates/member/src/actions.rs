@@ -8,12 +8,12 @@ use std::collections::VecDeque;
 use quorate_mvcc::Damage;
 use quorate_raft::{Event, Message, NodeId};
 
+use crate::api::error::Error;
+use crate::api::io::{HaltReason, Output, PeerMessage, Timer};
+use crate::api::request::{Request, RequestToken, ResponseBody};
+use crate::api::store_messages::StoreMessage;
+use crate::consensus::journal::StoredSnapshot;
 use crate::core::Core;
-use crate::error::Error;
-use crate::io::{HaltReason, Output, PeerMessage, Timer};
-use crate::journal::StoredSnapshot;
-use crate::request::{Request, RequestToken, ResponseBody};
-use crate::store_messages::StoreMessage;
 
 #[derive(Debug)]
 pub(crate) enum Action {

@@ -8,13 +8,13 @@ use quorate_mvcc::{Failure, HistoryReader, Lease, LeaseId, Part, Store};
 use quorate_raft::LogIndex;
 use quorate_vfs::{Disk, DiskError, DiskOp};
 
-use crate::authority::identify;
+use crate::api::error::Error;
+use crate::api::io::Output;
 use crate::config::{Config, Time};
 use crate::core::Core;
-use crate::error::Error;
-use crate::io::Output;
 use crate::member::Member;
 use crate::recovery::RecoveryError;
+use crate::requests::authentication::identify;
 
 /// The state of a member at the moment at which a backup begins. The changes are then read in
 /// steps.

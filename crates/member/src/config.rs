@@ -3,7 +3,7 @@
 use quorate_mvcc::Ttl;
 use quorate_raft::{NodeId, Options};
 
-use crate::members::{Attributes, Version};
+use crate::api::members::{Attributes, Version};
 
 /// A reading of the member's clock, in nanoseconds from an arbitrary origin. Only deadlines and
 /// leases depend on it. The clock may go back, which ends the read lease. It has to keep counting

@@ -1,12 +1,11 @@
 //! The state that all features share: configuration, time, consensus and the applied state.
 
-use quorate_mvcc::{Budget, Store};
-use quorate_raft::{Configuration, LogIndex};
+use quorate_mvcc::Budget;
 
-use crate::cluster_state::ClusterState;
+use crate::api::request::{Response, ResponseBody};
 use crate::config::{Config, Time};
 use crate::consensus::Consensus;
-use crate::request::{Response, ResponseBody};
+use crate::state::AppliedState;
 
 #[derive(Debug)]
 pub(crate) struct Core {
@@ -19,18 +18,6 @@ pub(crate) struct Core {
     pub(crate) step_limit: u64,
     pub(crate) consensus: Consensus,
     pub(crate) state: AppliedState,
-}
-
-/// The state that the applied entries have led to.
-#[derive(Debug)]
-pub(crate) struct AppliedState {
-    pub(crate) store: Store,
-    /// Alarms, users and roles, members.
-    pub(crate) cluster: ClusterState,
-    /// The last entry that `store` and `cluster` reflect.
-    pub(crate) applied: LogIndex,
-    /// The member has applied the read index that it requested when it started.
-    pub(crate) is_caught_up: bool,
 }
 
 impl Core {
@@ -56,16 +43,5 @@ impl Core {
         let gathers = u64::from(self.config.store.flush_bytes);
         let of_store = self.state.store.unwritten_bytes().saturating_sub(gathers);
         self.consensus.journal.unwritten_bytes() + of_store
-    }
-}
-
-impl AppliedState {
-    /// A response with the applied list of members and `configuration`.
-    pub(crate) fn members(&self, configuration: &Configuration) -> ResponseBody {
-        ResponseBody::Members {
-            revision: self.store.revision(),
-            configuration: configuration.clone(),
-            members: self.cluster.members().cloned().collect(),
-        }
     }
 }

@@ -27,76 +27,49 @@
 //! | [`recipes`] | locks and elections, which clients build from several requests |
 
 mod actions;
-mod activity;
-pub mod alarms;
-mod announcements;
-mod apply_queue;
-mod auth_wire;
-mod authority;
-mod auto_compaction;
+mod api;
 mod backup;
-mod cluster_state;
 mod codec;
 mod config;
 mod consensus;
 mod core;
-mod error;
-mod first_start;
-mod forwards;
-mod hashes;
-mod health;
-mod io;
-mod journal;
-pub mod leader_request_codec;
-mod lease_questions;
-mod lease_requests;
-mod leases;
-mod lessor;
-mod log_upkeep;
+mod features;
 mod member;
-mod member_changes;
-mod members;
-pub mod membership;
-mod opening;
-mod pending_requests;
-mod proposals;
-mod quota;
-mod read_lease;
-mod reads;
 pub mod recipes;
 mod recovery;
-mod request;
-mod scans;
-mod snapshots;
-mod store_messages;
-mod transfers;
-mod upkeep;
-mod watches;
-pub mod wire;
+mod requests;
+mod state;
+
+/// Alarms, and their conversion to and from etcd's messages.
+pub mod alarms {
+    pub use crate::api::alarms::{Alarm, AlarmKind, AlarmRequest};
+    pub use crate::codec::alarms::{from_request, to_member, to_request};
+    pub use crate::state::alarms::Alarms;
+}
 
 /// The old name of [`leader_request_codec`].
 #[doc(hidden)]
 #[deprecated(note = "it is called `leader_request_codec`")]
 pub mod for_leader {
-    pub use crate::leader_request_codec::{from_refusal, to_refusal};
+    pub use crate::codec::leader_requests::{from_refusal, to_refusal};
 }
 
-pub use activity::Activity;
-pub use alarms::{Alarm, AlarmKind, AlarmRequest};
-pub use backup::{BackupStart, write_out};
-pub use cluster_state::ClusterState;
-pub use config::{Config, Retention, Time};
-pub use error::Error;
-pub use first_start::FirstStartMessage;
-pub use forwards::Ticket;
-pub use health::Health;
-pub use io::{
-    BatchId, HaltReason, Input, Output, PeerMessage, StreamRequest, StreamResponse, Timer,
+pub use api::activity::Activity;
+pub use api::alarms::{Alarm, AlarmKind, AlarmRequest};
+pub use api::error::Error;
+pub use api::health::Health;
+pub use api::io::{
+    BatchId, HaltReason, Input, Output, PeerMessage, StreamRequest, StreamResponse, Ticket, Timer,
 };
-pub use journal::{Entry, EntryKind};
-pub use lease_requests::{LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
+pub use api::leases::{LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
+pub use api::members::{Attributes, KnownMember, MembersRequest, Version};
+pub use api::request::{Request, RequestToken, Response, ResponseBody};
+pub use api::store_messages::StoreMessage;
+pub use backup::{BackupStart, write_out};
+pub use codec::{conf_change as membership, kv as wire, leader_requests as leader_request_codec};
+pub use config::{Config, Retention, Time};
+pub use consensus::journal::{Entry, EntryKind};
+pub use features::membership::first_start::FirstStartMessage;
 pub use member::Member;
-pub use members::{Attributes, KnownMember, MembersRequest, Version};
 pub use recovery::{NothingLeft, Recovery, RecoveryError};
-pub use request::{Request, RequestToken, Response, ResponseBody};
-pub use store_messages::StoreMessage;
+pub use state::cluster::ClusterState;

@@ -3,7 +3,7 @@
 use quorate_mvcc::{GrantNumber, LeaseCheckpoint, LeaseId, LeaseRevokeRequest, Ttl};
 use quorate_proto::etcdserverpb as pb;
 
-use crate::lease_requests::{Checkpoint, LeaseRequest};
+use crate::api::leases::{Checkpoint, LeaseRequest};
 
 /// # Panics
 /// If the request does not go through the log.

@@ -8,15 +8,14 @@ use quorate_raft::{EntryRange, LogIndex, NodeId};
 use quorate_vfs::Disk;
 
 use super::Member;
-use crate::apply_queue::Next;
+use crate::api::error::Error;
+use crate::api::leases::{Checkpoint, LeaseRequest, LeaseResponse};
+use crate::api::request::{Request, RequestId, ResponseBody};
+use crate::codec::conf_change;
 use crate::codec::{self, Header};
-use crate::core::AppliedState;
-use crate::error::Error;
-use crate::journal::EntryKind;
-use crate::lease_requests::{Checkpoint, LeaseRequest, LeaseResponse};
-use crate::membership;
-use crate::proposals::RequestId;
-use crate::request::{Request, ResponseBody};
+use crate::consensus::apply_queue::Next;
+use crate::consensus::journal::EntryKind;
+use crate::state::AppliedState;
 
 /// The work of decoding and answering an entry, besides what the store does for it.
 const ENTRY_WORK: u64 = 512;
@@ -110,7 +109,7 @@ impl Member {
             let entry = self.core.consensus.journal.get(index);
             let entry = entry.expect("a committed entry is in the log");
             if entry.kind == EntryKind::Change {
-                let context = membership::context(&entry.payload);
+                let context = conf_change::context(&entry.payload);
                 let (_, configuration) = self.core.consensus.raft.membership().at(index);
                 self.core.state.applied = index;
                 self.core.state.cluster.members.follow(configuration, context.joining);
@@ -300,7 +299,10 @@ impl AppliedState {
         }
     }
 
-    pub(super) fn apply_alarm(&mut self, request: crate::alarms::AlarmRequest) -> ResponseBody {
+    pub(super) fn apply_alarm(
+        &mut self,
+        request: crate::api::alarms::AlarmRequest,
+    ) -> ResponseBody {
         let alarms = self.cluster.alarms.apply(request);
         ResponseBody::Alarm { revision: self.store.revision(), alarms }
     }

@@ -6,14 +6,12 @@ use quorate_raft::{Event, NodeId};
 
 use super::Member;
 use super::requests::validate;
+use crate::api::error::Error;
+use crate::api::io::{Output, PeerMessage, Ticket};
+use crate::api::request::{Request, RequestId, RequestToken};
+use crate::codec::conf_change;
+use crate::codec::leader_requests;
 use crate::config::Time;
-use crate::error::Error;
-use crate::forwards::Ticket;
-use crate::io::{Output, PeerMessage};
-use crate::leader_request_codec;
-use crate::membership;
-use crate::proposals::RequestId;
-use crate::request::{Request, RequestToken};
 
 impl Member {
     /// Proposes a client's membership change, or forwards it to the leader.
@@ -63,13 +61,13 @@ impl Member {
     fn pass_to_leader(&mut self, to: NodeId, id: RequestId, request: &Request) {
         let (from, term) = (self.core.config.id, self.core.consensus.raft.term());
         let ticket = Ticket { process: self.core.config.first_request_id, number: id.0 };
-        let payload = leader_request_codec::encode(request);
+        let payload = leader_requests::encode(request);
         self.outputs.push_back(Output::Send(PeerMessage::Ask { from, to, term, ticket, payload }));
     }
 
     /// Handles, as the leader, a request that a follower has forwarded in this term.
     pub(super) fn handle_leader_request(&mut self, from: NodeId, ticket: Ticket, payload: &Bytes) {
-        let Some(request) = leader_request_codec::decode(payload) else { return };
+        let Some(request) = leader_requests::decode(payload) else { return };
         let (raft, config) = (&self.core.consensus.raft, &self.core.config);
         if validate(&request, config).is_err()
             || !self.requests.forwards.accept(raft.term(), from, ticket)
@@ -114,7 +112,7 @@ impl Member {
             return Err(Error::NotLeader);
         }
         let (change, joining) = self.silences.check_change(request, &self.core)?;
-        let payload = membership::encode(Some(waiting), &change, joining.as_ref());
+        let payload = conf_change::encode(Some(waiting), &change, joining.as_ref());
         self.propose_change(change, payload).map_err(Error::from)
     }
 }

@@ -1,7 +1,7 @@
 //! Lets a driver speed up or cancel the long work for which clients wait.
 
 use super::Member;
-use crate::request::RequestToken;
+use crate::api::request::RequestToken;
 
 impl Member {
     /// Carries out the compactions so far at the disk's speed, without the usual pauses.

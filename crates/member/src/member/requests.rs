@@ -8,19 +8,18 @@ use quorate_vfs::Disk;
 
 use super::Member;
 use super::apply::refusal;
-use crate::authority::{identify, made_at, member_itself};
+use crate::api::error::Error;
+use crate::api::io::{Output, PeerMessage, Ticket};
+use crate::api::leases::{LeaseRequest, LeaseResponse};
+use crate::api::request::{Request, RequestId, RequestToken, ResponseBody};
 use crate::codec::{self, Header};
 use crate::config::{Config, Time};
-use crate::core::AppliedState;
-use crate::error::Error;
-use crate::forwards::Ticket;
-use crate::io::{Output, PeerMessage};
-use crate::lease_questions::About;
-use crate::lease_requests::{LeaseRequest, LeaseResponse};
-use crate::leases;
-use crate::proposals::{RequestId, Waiting};
-use crate::reads::{ClientRequest, Read};
-use crate::request::{Request, RequestToken, ResponseBody};
+use crate::features::leases;
+use crate::requests::authentication::{identify, made_at, member_itself};
+use crate::requests::lease_queries::About;
+use crate::requests::proposals::Waiting;
+use crate::requests::read_index::{ClientRequest, Read};
+use crate::state::AppliedState;
 
 impl Member {
     /// Checks by the applied state that the holder of a token is logged in, and has the role root

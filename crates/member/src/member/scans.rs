@@ -7,10 +7,10 @@ use quorate_mvcc::{
 use quorate_vfs::Disk;
 
 use super::Member;
-use crate::error::Error;
-use crate::reads::{ClientRequest, Read};
-use crate::request::{Request, RequestToken, Response, ResponseBody};
-use crate::scans::ClientScan;
+use crate::api::error::Error;
+use crate::api::request::{Request, RequestToken, Response, ResponseBody};
+use crate::requests::read_index::{ClientRequest, Read};
+use crate::requests::scans::ClientScan;
 
 /// The largest work of a read that is answered at once, and so the size of the largest answer that
 /// a driver cannot stream.

@@ -5,12 +5,12 @@ use quorate_raft::{Event, LogIndex, ProgressState, Snapshot};
 use quorate_vfs::{Disk, DiskError};
 
 use super::Member;
-use crate::cluster_state::ClusterState;
 use crate::config::Config;
+use crate::consensus::journal::StoredSnapshot;
 use crate::core::Core;
-use crate::journal::StoredSnapshot;
-use crate::opening::Opening;
-use crate::snapshots::Writing;
+use crate::features::snapshots::Writing;
+use crate::features::snapshots::loading::Opening;
+use crate::state::cluster::ClusterState;
 
 impl Member {
     /// Compacts the log if the snapshot that was being written is durable.

@@ -7,8 +7,8 @@ use quorate_mvcc::{
 };
 
 use super::{Place, RecipeError, Step, definite_result, keys_under};
-use crate::error::Error;
-use crate::request::{Request, Response, ResponseBody};
+use crate::api::error::Error;
+use crate::api::request::{Request, Response, ResponseBody};
 
 /// The request by which a leader proclaims another value. It may be repeated.
 #[must_use]

@@ -15,9 +15,9 @@
 //! - A holder may learn late that its lease has expired. So its transactions should have
 //!   [`Place::is_held`] as a condition.
 
-mod acquisition;
-mod departure;
+mod acquire;
 mod election;
+mod release;
 
 use std::fmt;
 
@@ -27,12 +27,12 @@ use quorate_mvcc::{
     Revision, WatchRequest,
 };
 
-use crate::error::Error;
-use crate::request::{Request, Response, ResponseBody};
+use crate::api::error::Error;
+use crate::api::request::{Request, Response, ResponseBody};
 
-pub use acquisition::Acquisition;
-pub use departure::Departure;
+pub use acquire::Acquisition;
 pub use election::{Observation, leader, led_by, proclaim, proclaimed};
+pub use release::Departure;
 
 /// The old name of [`Acquisition`].
 #[doc(hidden)]

@@ -1,0 +1,12 @@
+//! Conversions between the member's types and protobuf messages, which are mostly etcd's.
+
+pub(crate) mod alarms;
+mod auth;
+pub mod conf_change;
+mod entries;
+pub mod kv;
+pub mod leader_requests;
+mod leases;
+pub(crate) mod members;
+
+pub(crate) use entries::{Header, decode, encode};

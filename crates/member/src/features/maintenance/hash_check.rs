@@ -1,0 +1,329 @@
+//! Hashes the store, for clients and to detect members whose states differ.
+//!
+//! A hash reads the whole history from the disk, so it runs in steps between which the member
+//! serves requests. The leader starts a comparison periodically, and each member starts one after
+//! its own start. The initiator names a revision and a compacted revision, at which all members
+//! must have the same hash. It raises the alarm CORRUPT for each member that differs from the
+//! majority, or, like etcd, for member 0 if there is no majority.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use quorate_mvcc::{Failure, Hashing, KvHash, Revision};
+use quorate_raft::NodeId;
+use quorate_vfs::Disk;
+
+use crate::actions::Actions;
+use crate::api::alarms::{Alarm, AlarmKind, AlarmRequest};
+use crate::api::error::Error;
+use crate::api::request::{Request, RequestToken, ResponseBody};
+use crate::api::store_messages::StoreMessage;
+use crate::config::Time;
+use crate::core::Core;
+
+/// The member refuses a client's hash while this many are pending.
+const MOST_JOBS: usize = 32;
+
+/// The hashes and the comparison in progress.
+#[derive(Debug, Default)]
+pub(crate) struct Hashes {
+    jobs: VecDeque<Job>,
+    comparison: Option<Comparison>,
+    /// When this member last took part in a comparison.
+    compared: Option<Time>,
+}
+
+#[derive(Debug)]
+struct Job {
+    requester: Requester,
+    hashing: Hashing,
+}
+
+/// The receiver of a hash.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Requester {
+    /// A client that wants the hash of the keys at a revision, or at the newest one.
+    HashKv(RequestToken, Option<Revision>),
+    /// A client that wants the hash of the whole state; and the encoded state beside the keys when
+    /// the hash was begun, since the hash is of that moment.
+    Hash(RequestToken, Bytes),
+    /// A peer that has begun a comparison.
+    Member(NodeId),
+    /// The comparison that this member has begun.
+    Comparison,
+}
+
+impl Requester {
+    fn client(&self) -> Option<RequestToken> {
+        match self {
+            Requester::HashKv(token, _) | Requester::Hash(token, _) => Some(*token),
+            Requester::Member(_) | Requester::Comparison => None,
+        }
+    }
+}
+
+/// A comparison of all members' hashes, which this member has begun.
+#[derive(Debug)]
+struct Comparison {
+    revision: Revision,
+    compacted: Revision,
+    hashes: BTreeMap<NodeId, u64>,
+    begun: Time,
+    /// How long this member has worked towards its own hash.
+    own_ns: u64,
+    /// When the peers' hashes were last requested.
+    asked: Time,
+}
+
+/// A comparison waits this many retry intervals for the peers' hashes.
+const ROUNDS: u64 = 60;
+/// The peers also get this multiple of the time that this member's own hash took.
+const SLOWNESS_FACTOR: u64 = 4;
+
+impl Hashes {
+    /// Begins a hash for a client.
+    pub(crate) fn hash_for_client(
+        &mut self,
+        token: RequestToken,
+        request: &Request,
+        core: &Core,
+        actions: &mut Actions,
+    ) {
+        let (requester, revision) = match request {
+            Request::HashKv(revision) => (Requester::HashKv(token, *revision), *revision),
+            _ => (Requester::Hash(token, core.state.cluster.encode()), None),
+        };
+        if self.jobs.len() >= MOST_JOBS {
+            return actions.reply(core, token, Err(Error::TooManyRequests));
+        }
+        match Hashing::begin(&core.state.store, revision) {
+            Ok(hashing) => self.begin(requester, hashing, actions),
+            Err(error) => actions.reply(core, token, Err(error.into())),
+        }
+    }
+
+    fn begin(&mut self, requester: Requester, hashing: Hashing, actions: &mut Actions) {
+        // A client has a deadline, and so goes before comparisons.
+        let place = match requester.client() {
+            Some(_) => self.jobs.iter().take_while(|job| job.requester.client().is_some()).count(),
+            None => self.jobs.len(),
+        };
+        self.jobs.insert(place, Job { requester, hashing });
+        actions.continue_work();
+    }
+
+    /// Ends the hashes of the clients that have left.
+    pub(crate) fn cancel(
+        &mut self,
+        has_left: impl Fn(RequestToken) -> bool,
+        core: &Core,
+        actions: &mut Actions,
+    ) {
+        self.jobs.retain(|job| {
+            let left = job.requester.client().filter(|token| has_left(*token));
+            if let Some(token) = left {
+                actions.reply(core, token, Err(Error::TimedOut));
+            }
+            left.is_none()
+        });
+    }
+
+    /// Advances the first job by one step.
+    pub(crate) fn step(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {
+        let Some(mut job) = self.jobs.pop_front() else { return };
+        match job.hashing.step(&core.state.store, disk, core.config.upkeep_bytes) {
+            Ok(None) => {
+                self.jobs.push_front(job);
+                if let Some(comparison) = &mut self.comparison
+                    && !comparison.hashes.contains_key(&core.config.id)
+                {
+                    comparison.own_ns = core.now.0 - comparison.begun.0;
+                }
+            }
+            Ok(Some(hash)) => self.finish(job.requester, &hash, core, actions),
+            Err(Failure::Damaged(damage)) => {
+                actions.report_damage(damage);
+                // The job resumes at this record after the repair.
+                self.jobs.push_back(job);
+                return;
+            }
+            Err(Failure::Refused(_)) => self.begin_anew(job.requester, core, actions),
+            Err(Failure::TooLarge) => unreachable!("a hash is small"),
+        }
+        if !self.jobs.is_empty() {
+            actions.continue_work();
+        }
+    }
+
+    /// Restarts or drops a hash that a compaction has overtaken.
+    fn begin_anew(&mut self, requester: Requester, core: &Core, actions: &mut Actions) {
+        match requester {
+            Requester::HashKv(token, revision) => {
+                self.hash_for_client(token, &Request::HashKv(revision), core, actions);
+            }
+            Requester::Hash(token, _) => self.hash_for_client(token, &Request::Hash, core, actions),
+            // The hash would not be comparable any more.
+            Requester::Member(_) => {}
+            Requester::Comparison => self.comparison = None,
+        }
+    }
+
+    fn finish(&mut self, requester: Requester, hash: &KvHash, core: &Core, actions: &mut Actions) {
+        let &KvHash { hash_revision, compact_revision, .. } = hash;
+        match requester {
+            Requester::HashKv(token, _) => {
+                actions.reply(core, token, Ok(ResponseBody::HashKv(*hash)));
+            }
+            Requester::Hash(token, beside) => {
+                // Only the header's revision tells the client which state was hashed.
+                let (revision, hash) = (hash_revision, hash.and(&beside));
+                actions.reply(core, token, Ok(ResponseBody::Hash { revision, hash }));
+            }
+            Requester::Member(to) => {
+                let (revision, compacted, hash) = (hash_revision, compact_revision, hash.hash);
+                actions.send_to_store(core, to, StoreMessage::Hash { revision, compacted, hash });
+            }
+            Requester::Comparison => {
+                let (from, hash) = (core.config.id, hash.hash);
+                self.take_hash(from, (hash_revision, compact_revision), hash, core, actions);
+            }
+        }
+    }
+
+    /// Begins a comparison when one is due, repeats its requests, and ends it at its timeout.
+    pub(crate) fn compare_members(&mut self, core: &Core, actions: &mut Actions) {
+        let patience = core.config.read_retry_ns;
+        let Some(comparison) = &mut self.comparison else {
+            return self.begin_comparison(core, actions);
+        };
+        if comparison.begun.0 + SLOWNESS_FACTOR * comparison.own_ns + ROUNDS * patience
+            <= core.now.0
+        {
+            return self.finish_comparison(core, actions);
+        }
+        if comparison.asked.0 + patience > core.now.0 {
+            return;
+        }
+        comparison.asked = core.now;
+        let (revision, compacted) = (comparison.revision, comparison.compacted);
+        let others = core.consensus.others().into_iter();
+        for to in others.filter(|member| !comparison.hashes.contains_key(member)) {
+            actions.send_to_store(core, to, StoreMessage::WantHash { revision, compacted });
+        }
+    }
+
+    fn begin_comparison(&mut self, core: &Core, actions: &mut Actions) {
+        let every = core.config.compare_every_ns;
+        let is_due = match self.compared {
+            // The store may have changed on the disk since the member last ran.
+            None => true,
+            Some(last) => core.consensus.leads() && last.0 + every <= core.now.0,
+        };
+        let others = core.consensus.others();
+        let has_leader = core.consensus.raft.leader().is_some();
+        if !core.state.is_caught_up || !is_due || others.is_empty() || !has_leader {
+            return;
+        }
+        let store = &core.state.store;
+        let (revision, compacted) = (store.revision(), store.compact_revision());
+        let Ok(hashing) = Hashing::begin(store, Some(revision)) else { return };
+        self.begin(Requester::Comparison, hashing, actions);
+        self.compared = Some(core.now);
+        let (hashes, begun, asked) = (BTreeMap::new(), core.now, core.now);
+        self.comparison = Some(Comparison { revision, compacted, hashes, begun, own_ns: 0, asked });
+        for to in others {
+            actions.send_to_store(core, to, StoreMessage::WantHash { revision, compacted });
+        }
+    }
+
+    /// Begins a hash for a peer's comparison. If this member lags, it ignores the request, which
+    /// the peer repeats.
+    pub(crate) fn hash_for_member(
+        &mut self,
+        to: NodeId,
+        (revision, compacted): (Revision, Revision),
+        core: &Core,
+        actions: &mut Actions,
+    ) {
+        let requester = Requester::Member(to);
+        let (is_known, store) =
+            (self.jobs.iter().any(|job| job.requester == requester), &core.state.store);
+        if is_known || !core.state.is_caught_up || store.compact_revision() != compacted {
+            return;
+        }
+        if let Ok(hashing) = Hashing::begin(store, Some(revision)) {
+            self.compared = Some(core.now);
+            self.begin(requester, hashing, actions);
+        }
+    }
+
+    /// Records a peer's hash, or this member's own.
+    pub(crate) fn take_hash(
+        &mut self,
+        from: NodeId,
+        (revision, compacted): (Revision, Revision),
+        hash: u64,
+        core: &Core,
+        actions: &mut Actions,
+    ) {
+        let Some(comparison) = &mut self.comparison else { return };
+        if (comparison.revision, comparison.compacted) != (revision, compacted) {
+            return;
+        }
+        comparison.hashes.insert(from, hash);
+        let members = core.consensus.raft.view().configuration.members();
+        if members.iter().all(|member| comparison.hashes.contains_key(member)) {
+            self.finish_comparison(core, actions);
+        }
+    }
+
+    fn finish_comparison(&mut self, core: &Core, actions: &mut Actions) {
+        let Some(Comparison { hashes, .. }) = self.comparison.take() else { return };
+        let members = core.consensus.raft.view().configuration.members().len();
+        for member in differing(&hashes, members) {
+            let alarm = Alarm { member, kind: AlarmKind::Corrupt };
+            if !core.state.cluster.alarms.is_active(alarm) {
+                actions.propose(Request::Alarm(AlarmRequest::Activate(alarm)));
+                // The proposal may be lost, so another comparison follows soon.
+                self.compared = None;
+            }
+        }
+    }
+}
+
+/// The members whose hash differs from the majority's in a cluster of size `members`; member 0 if
+/// there is no majority.
+fn differing(hashes: &BTreeMap<NodeId, u64>, members: usize) -> Vec<NodeId> {
+    let mut first = hashes.values();
+    let one = first.next();
+    if first.all(|hash| Some(hash) == one) {
+        return Vec::new();
+    }
+    let count = |hash: &u64| hashes.values().filter(|other| *other == hash).count();
+    match hashes.values().find(|hash| count(hash) * 2 > members) {
+        Some(most) => {
+            let others = hashes.iter().filter(|(_, hash)| *hash != most);
+            others.map(|(member, _)| *member).collect()
+        }
+        None => vec![NodeId(0)],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_that_differ_from_the_majority_are_named() {
+        let of = |hashes: &[u64]| {
+            let ids = (1..).map(NodeId);
+            differing(&ids.zip(hashes.iter().copied()).collect(), 3)
+        };
+        assert_eq!(of(&[7, 7, 7]), []);
+        assert_eq!(of(&[7]), []);
+        assert_eq!(of(&[7, 8, 7]), [NodeId(2)]);
+        assert_eq!(of(&[8, 7, 7]), [NodeId(1)]);
+        assert_eq!(of(&[7, 8]), [NodeId(0)], "the third may have either");
+        assert_eq!(of(&[7, 8, 9]), [NodeId(0)]);
+    }
+}

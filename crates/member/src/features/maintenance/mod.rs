@@ -1,0 +1,7 @@
+//! Background work: compaction, scrubbing and repair, the quota, and the comparison of hashes.
+
+pub(crate) mod auto_compaction;
+pub(crate) mod hash_check;
+pub(crate) mod log_repair;
+pub(crate) mod quota;
+pub(crate) mod store;

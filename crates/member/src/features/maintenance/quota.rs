@@ -1,0 +1,68 @@
+//! Enforces the store's quota.
+//!
+//! The quota bounds the store's files and its index in memory together. A member that exceeds it
+//! refuses writes that need space, and raises the alarm NOSPACE through the log. From that entry on
+//! every member refuses such writes. So an entry's outcome depends only on the log, never on one
+//! member's disk.
+
+use crate::actions::Actions;
+use crate::api::alarms::{Alarm, AlarmKind, AlarmRequest};
+use crate::api::error::Error;
+use crate::api::request::Request;
+use crate::config::Time;
+use crate::core::Core;
+
+/// Tracks whether the alarm NOSPACE has to be raised.
+#[derive(Debug, Default)]
+pub(crate) struct Quota {
+    /// A write needed space while there was none. Without such a write a member stays full
+    /// silently, and a disarmed alarm stays away.
+    is_missed: bool,
+    /// When the alarm was last proposed. The proposal may have been lost.
+    raised: Option<Time>,
+}
+
+impl Quota {
+    /// Refuses a request that needs space where there is none.
+    pub(crate) fn check(
+        &mut self,
+        request: &Request,
+        core: &mut Core,
+        actions: &mut Actions,
+    ) -> Result<(), Error> {
+        if request.needs_space() && core.is_full() {
+            self.is_missed = true;
+            self.raise_alarm_if_full(core, actions);
+            return Err(Error::NoSpace);
+        }
+        Ok(())
+    }
+
+    /// Checks the quota after writes that need space were applied. Entries that are replayed after
+    /// a start do not count, or a disarmed alarm would come back.
+    pub(crate) fn writes_were_applied(&mut self, core: &mut Core, actions: &mut Actions) {
+        if core.state.is_caught_up && core.is_full() {
+            self.is_missed = true;
+            self.raise_alarm_if_full(core, actions);
+        }
+    }
+
+    /// Makes a full store free space eagerly, and proposes the alarm until it is active.
+    pub(crate) fn raise_alarm_if_full(&mut self, core: &mut Core, actions: &mut Actions) {
+        let alarm = Alarm { member: core.config.id, kind: AlarmKind::NoSpace };
+        let is_full = core.is_full();
+        core.state.store.save_space(is_full);
+        if !self.is_missed {
+            return;
+        }
+        if core.state.cluster.alarms.is_active(alarm) || !is_full {
+            *self = Quota::default();
+            return;
+        }
+        let patience = core.config.read_retry_ns;
+        if self.raised.is_none_or(|raised| raised.0 + patience <= core.now.0) {
+            self.raised = Some(core.now);
+            actions.propose(Request::Alarm(AlarmRequest::Activate(alarm)));
+        }
+    }
+}

@@ -1,0 +1,330 @@
+//! Fetches a peer's snapshot, chunk by chunk.
+
+use bytes::Bytes;
+use quorate_mvcc::{ChunkId, Incoming, Manifest, SegmentId};
+use quorate_raft::{Event, LogIndex, Message, NodeId, Term};
+use quorate_vfs::{Disk, DiskError, DiskOp};
+
+use super::Snapshots;
+use super::sending::MOST_REPEATS;
+use crate::actions::{Action, Actions};
+use crate::api::io::BatchId;
+use crate::api::store_messages::StoreMessage;
+use crate::config::Time;
+use crate::consensus::journal::StoredSnapshot;
+use crate::consensus::snapshot_of;
+use crate::core::Core;
+use crate::state::cluster::read_manifest;
+
+/// A transfer pauses while this many operations wait for the disk. Each holds at most about one
+/// chunk, and a network that is faster than the disk would otherwise fill the memory.
+const MAX_QUEUED_OPERATIONS: usize = 32;
+
+/// A snapshot that this member is fetching, or has fetched and not used yet.
+#[derive(Debug)]
+pub(super) struct Arriving {
+    pub(super) source: Source,
+    pub(super) index: LogIndex,
+    pub(super) stage: Stage,
+    /// When the transfer began, or last requested a chunk.
+    pub(super) last_activity: Time,
+}
+
+#[derive(Debug)]
+pub(super) enum Stage {
+    /// The member requests one chunk after another, once the batch `after` is durable. It reuses
+    /// the files of earlier transfers, which change until their operations are done. A transfer
+    /// that has run ahead of the disk waits in the same way.
+    Fetching { segments: Box<Incoming>, after: Option<BatchId> },
+    /// All chunks have arrived.
+    Complete(Manifest),
+}
+
+/// Why a snapshot is being fetched.
+#[derive(Debug)]
+pub(super) enum Source {
+    /// The leader sent this message, and consensus decides on it.
+    Leader(Message),
+    /// Damage blocks this member, and a peer has offered its snapshot.
+    Offer {
+        from: NodeId,
+        /// The term of the snapshot's last entry.
+        term: Term,
+        /// The number of consecutive retries.
+        retries: u32,
+    },
+}
+
+/// A peer's answer to a request for its snapshot.
+pub(crate) struct Offer<'a> {
+    pub(crate) from: NodeId,
+    /// The index and term of the snapshot's last entry.
+    pub(crate) last: (LogIndex, Term),
+    pub(crate) manifest: &'a Bytes,
+}
+
+impl Source {
+    fn from(&self) -> NodeId {
+        match self {
+            Source::Leader(message) => message.from,
+            Source::Offer { from, .. } => *from,
+        }
+    }
+}
+
+impl Arriving {
+    /// Completes the transfer, and returns the renames that give the files their final names.
+    fn complete(self) -> (Arriving, Vec<DiskOp>) {
+        let Stage::Fetching { segments, .. } = self.stage else {
+            unreachable!("it is completed once")
+        };
+        let (manifest, renames) = segments.finish();
+        (Arriving { stage: Stage::Complete(manifest), ..self }, renames)
+    }
+
+    pub(super) fn manifest(&self) -> Option<&Manifest> {
+        match &self.stage {
+            Stage::Fetching { .. } => None,
+            Stage::Complete(manifest) => Some(manifest),
+        }
+    }
+
+    pub(super) fn segments(&self) -> Option<&Incoming> {
+        match &self.stage {
+            Stage::Fetching { segments, .. } => Some(segments),
+            Stage::Complete(_) => None,
+        }
+    }
+}
+
+/// Whether damage still blocks this member before `index`, and the offering peer still answers.
+fn is_offer_useful(index: LogIndex, retries: u32, core: &Core) -> bool {
+    let is_held_up = core.consensus.apply_queue.held_up_since().is_some();
+    is_held_up && index > core.state.applied && retries <= MOST_REPEATS
+}
+
+impl Snapshots {
+    /// Handles a leader's snapshot message. Unless it is stale, the member fetches the segments
+    /// before Raft sees it.
+    pub(crate) fn fetch_from_leader(
+        &mut self,
+        message: Message,
+        payloads: &[Bytes],
+        damaged: &[SegmentId],
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let snapshot = snapshot_of(&message).expect("it brings one").clone();
+        let view = core.consensus.raft.view();
+        if message.term < view.term || snapshot.index <= view.commit {
+            actions.push(Action::Step(Event::Message(message)));
+            return;
+        }
+        // The member drops an unreadable manifest, and the leader sends it again.
+        let [manifest] = payloads else { return };
+        let Ok(manifest) = read_manifest(manifest) else { return };
+        // Another leader may have the same snapshot in other segments.
+        let is_same = |arriving: &Arriving| {
+            let Source::Leader(message) = &arriving.source else { return false };
+            snapshot_of(message) == Some(&snapshot)
+                && arriving.segments().is_none_or(|segments| *segments.manifest() == manifest)
+        };
+        if let Some(arriving) = self.arriving.as_mut().filter(|known| is_same(known)) {
+            arriving.source = Source::Leader(message);
+            return;
+        }
+        if self.being_installed.is_some() {
+            return;
+        }
+        let begun = (Source::Leader(message), snapshot.index, manifest);
+        self.fetch(begun, damaged, core, actions, disk);
+    }
+
+    /// Begins to fetch the segments of a snapshot that are missing or damaged here.
+    pub(super) fn fetch(
+        &mut self,
+        (source, index, manifest): (Source, LogIndex, Manifest),
+        damaged: &[SegmentId],
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let segments = core.state.store.receive(manifest, damaged, core.config.chunk_bytes);
+        let segments = Box::new(segments);
+        let stage = Stage::Fetching { segments, after: self.last_arrival };
+        self.arriving = Some(Arriving { source, index, stage, last_activity: core.now });
+        self.resume_fetching(core, actions, disk);
+    }
+
+    /// Requests the next chunk, or hands the complete snapshot over.
+    fn resume_fetching(&mut self, core: &mut Core, actions: &mut Actions, disk: &dyn Disk) {
+        match self.ask_for_next_chunk(core, actions, disk) {
+            Ok(true) => {}
+            Ok(false) => self.hand_over(core, actions),
+            Err(error) => actions.halt(error),
+        }
+    }
+
+    /// Returns whether the transfer now waits, for a chunk or for the disk.
+    fn ask_for_next_chunk(
+        &mut self,
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) -> Result<bool, DiskError> {
+        let Some(arriving) = &mut self.arriving else { return Ok(false) };
+        let Stage::Fetching { segments, after } = &mut arriving.stage else { return Ok(false) };
+        if core.consensus.journal.queued_operations() >= MAX_QUEUED_OPERATIONS {
+            *after = Some(core.consensus.journal.next_batch());
+        }
+        if after.is_some_and(|batch| !core.consensus.journal.is_durable(batch)) {
+            return Ok(true);
+        }
+        if let Some(chunk) = segments.next_missing(disk)? {
+            arriving.last_activity = core.now;
+            let (to, index) = (arriving.source.from(), arriving.index);
+            actions.send_to_store(core, to, StoreMessage::Fetch { index, chunk });
+            return Ok(true);
+        }
+        let mut operations = segments.remove_others(disk)?;
+        let (complete, renames) = self.arriving.take().expect("it arrives").complete();
+        self.arriving = Some(complete);
+        operations.extend_from_slice(&renames);
+        self.finishing = renames;
+        self.write_arrival(operations, core);
+        Ok(false)
+    }
+
+    /// Writes a received chunk, and requests the next one.
+    pub(crate) fn take_chunk(
+        &mut self,
+        index: LogIndex,
+        (chunk, data): (&ChunkId, &[u8]),
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let Some(arriving) = &mut self.arriving else { return };
+        let Stage::Fetching { segments, .. } = &mut arriving.stage else { return };
+        if arriving.index != index {
+            return;
+        }
+        // A rejected chunk is requested again later.
+        if let Ok(operations) = segments.accept(chunk, data) {
+            if let Source::Offer { retries, .. } = &mut arriving.source {
+                *retries = 0;
+            }
+            self.write_arrival(operations, core);
+            self.resume_fetching(core, actions, disk);
+        }
+    }
+
+    /// Queues operations on the files of an incoming snapshot.
+    fn write_arrival(&mut self, operations: Vec<DiskOp>, core: &mut Core) {
+        if !operations.is_empty() {
+            core.consensus.journal.before_log(operations);
+            self.last_arrival = Some(core.consensus.journal.next_batch());
+        }
+    }
+
+    /// Registers a complete snapshot's files with the store once they are durable. This has to
+    /// precede any search for unused files.
+    pub(crate) fn note_arrival(&mut self, batch: BatchId, core: &mut Core) {
+        if self.last_arrival.is_some_and(|last| last <= batch) {
+            core.state.store.note_arrival(&std::mem::take(&mut self.finishing));
+        }
+    }
+
+    /// Continues a transfer that waited for `batch` to be durable.
+    pub(crate) fn begin_fetching(
+        &mut self,
+        batch: BatchId,
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let waits = |arriving: &Arriving| matches!(arriving.stage, Stage::Fetching { after: Some(after), .. } if after == batch);
+        if self.arriving.as_ref().is_some_and(waits) {
+            self.resume_fetching(core, actions, disk);
+        }
+    }
+
+    /// Repeats an unanswered request for a chunk, or drops a transfer that has become useless.
+    pub(crate) fn retry_fetching(
+        &mut self,
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let patience = core.config.snapshot_retry_ns / 4;
+        let Some(arriving) = &mut self.arriving else { return };
+        let is_of_use = match arriving.source {
+            // The log may have caught up without the snapshot.
+            Source::Leader(_) => arriving.index > core.consensus.raft.view().commit,
+            Source::Offer { retries, .. } => is_offer_useful(arriving.index, retries, core),
+        };
+        if !is_of_use {
+            self.arriving = None;
+            return;
+        }
+        if arriving.last_activity.0 + patience > core.now.0 {
+            return;
+        }
+        if let Stage::Fetching { after: Some(batch), .. } = arriving.stage
+            && !core.consensus.journal.is_durable(batch)
+        {
+            // This member's own disk is slow, not the sender.
+            return;
+        }
+        if let (Source::Offer { retries, .. }, Stage::Fetching { .. }) =
+            (&mut arriving.source, &arriving.stage)
+        {
+            *retries += 1;
+        }
+        self.resume_fetching(core, actions, disk);
+    }
+
+    /// Installs or writes the incoming snapshot, if it is complete.
+    pub(crate) fn hand_over(&mut self, core: &mut Core, actions: &mut Actions) {
+        match self.arriving.as_ref().map(|arriving| &arriving.source) {
+            Some(Source::Leader(_)) => self.hand_to_consensus(core, actions),
+            Some(Source::Offer { .. }) => self.take_over(core),
+            None => {}
+        }
+    }
+
+    /// Passes the message to Raft as if the current leader had sent it. That is safe because a
+    /// snapshot covers only committed entries, on which all later leaders agree.
+    fn hand_to_consensus(&mut self, core: &Core, actions: &mut Actions) {
+        let (Some(leader), term) = (core.consensus.raft.leader(), core.consensus.raft.term())
+        else {
+            return;
+        };
+        let is_complete = |arriving: &mut Arriving| arriving.manifest().is_some();
+        let Some(arriving) = self.arriving.take_if(is_complete) else { return };
+        if leader == core.config.id {
+            return;
+        }
+        let Arriving { source: Source::Leader(message), stage: Stage::Complete(manifest), .. } =
+            arriving
+        else {
+            unreachable!("it is complete, and of a leader");
+        };
+        let snapshot = snapshot_of(&message).expect("it brought one").clone();
+        let message = Message { from: leader, term, ..message };
+        actions.push(Action::Install(message, StoredSnapshot { snapshot, manifest }));
+    }
+
+    /// Removes the files of abandoned transfers, since the store has advanced without them.
+    pub(crate) fn remove_unfinished(&mut self, core: &mut Core, disk: &dyn Disk) {
+        let is_quiet = self.last_arrival.is_none_or(|last| core.consensus.journal.is_durable(last));
+        // Files that cannot be listed now are removed after the next snapshot.
+        if self.arriving.is_none()
+            && is_quiet
+            && let Ok(unfinished) = core.state.store.remove_unfinished(disk)
+        {
+            self.write_arrival(unfinished, core);
+        }
+    }
+}

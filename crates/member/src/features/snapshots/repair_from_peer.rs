@@ -1,0 +1,126 @@
+//! Replaces a store that damage blocks by a peer's snapshot, without Raft.
+//!
+//! An entry may need a record that is damaged here and compacted away everywhere else. No peer can
+//! repair that record, but the peers have applied the entry. So a member that stays blocked asks
+//! them in turn for their newest snapshot, fetches the missing segments, and treats the snapshot as
+//! its own. Nothing changes for Raft, since the snapshot's last entry has to be committed in the
+//! local log, with the same term. A snapshot that Raft sends takes precedence.
+
+use quorate_mvcc::SegmentId;
+use quorate_raft::{LogIndex, NodeId, Snapshot};
+use quorate_vfs::Disk;
+
+use super::Snapshots;
+use super::fetching::{Arriving, Offer, Source, Stage};
+use crate::actions::Actions;
+use crate::api::store_messages::StoreMessage;
+use crate::config::Time;
+use crate::consensus::journal::StoredSnapshot;
+use crate::core::Core;
+use crate::state::cluster::read_manifest;
+
+/// A blocked member waits this many retry intervals for a repair before it requests a snapshot.
+const PATIENCE: u64 = 8;
+
+/// A blocked member's requests for a snapshot.
+#[derive(Debug, Default)]
+pub(super) struct Asking {
+    /// When the last request was sent.
+    asked: Option<Time>,
+    /// The number of requests so far, which selects the next peer.
+    turns: usize,
+}
+
+impl Snapshots {
+    /// Requests a peer's snapshot, if damage has blocked this member for too long.
+    pub(crate) fn ask_for_snapshot(&mut self, core: &Core, actions: &mut Actions) {
+        let Some(since) = core.consensus.apply_queue.held_up_since() else {
+            self.asking.asked = None;
+            return;
+        };
+        let patience = PATIENCE * core.config.read_retry_ns;
+        let since = self.asking.asked.unwrap_or(since).max(since);
+        let is_under_way = self.arriving.is_some() || self.being_written.is_some();
+        if is_under_way || since.0 + patience > core.now.0 {
+            return;
+        }
+        let others = core.consensus.others();
+        self.asking.asked = Some(core.now);
+        self.asking.turns += 1;
+        // A member without peers needs an operator.
+        let Some(to) = others.get(self.asking.turns % others.len().max(1)) else { return };
+        let first = core.consensus.journal.newest_logged_snapshot();
+        let after = core.state.applied.max(LogIndex(first.0.saturating_sub(1)));
+        actions.send_to_store(core, *to, StoreMessage::WantSnapshot { after });
+    }
+
+    /// Offers the newest snapshot to a peer that is blocked at the applied index `after`.
+    pub(crate) fn offer(
+        &mut self,
+        to: NodeId,
+        after: LogIndex,
+        core: &Core,
+        actions: &mut Actions,
+    ) {
+        let newest = self.kept.back();
+        let Some(state) = newest.filter(|state| state.snapshot.index > after).cloned() else {
+            // The peer will repeat its request.
+            self.needs_new |= core.state.applied > after;
+            return;
+        };
+        let Snapshot { index, term, .. } = state.snapshot;
+        let manifest = state.manifest.encode();
+        self.send_offered(state, to, core.now);
+        actions.send_to_store(core, to, StoreMessage::Offer { index, term, manifest });
+    }
+
+    /// Begins to fetch an offered snapshot, if this member still needs it.
+    pub(crate) fn take_offer(
+        &mut self,
+        offer: Offer<'_>,
+        damaged: &[SegmentId],
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let Offer { from, last: (index, term), manifest } = offer;
+        let is_newer =
+            index > core.state.applied && index >= core.consensus.journal.newest_logged_snapshot();
+        let is_useful = core.consensus.apply_queue.held_up_since().is_some() && is_newer;
+        if !is_useful || self.arriving.is_some() {
+            return;
+        }
+        let Ok(manifest) = read_manifest(manifest) else { return };
+        let source = Source::Offer { from, term, retries: 0 };
+        self.fetch((source, index, manifest), damaged, core, actions, disk);
+    }
+
+    /// Writes a fetched snapshot as this member's own, once the local log has committed its last
+    /// entry and no other snapshot is being written.
+    pub(super) fn take_over(&mut self, core: &mut Core) {
+        let apply_queue = &core.consensus.apply_queue;
+        let is_ready = |arriving: &mut Arriving| {
+            arriving.manifest().is_some() && apply_queue.reaches(arriving.index)
+        };
+        if self.being_written.is_some() {
+            return;
+        }
+        let Some(arriving) = self.arriving.take_if(is_ready) else { return };
+        let Arriving {
+            source: Source::Offer { term, .. },
+            index,
+            stage: Stage::Complete(manifest),
+            ..
+        } = arriving
+        else {
+            unreachable!("it is complete, and was offered");
+        };
+        let raft = &core.consensus.raft;
+        if index <= core.state.applied || raft.log().term(index) != Some(term) {
+            return;
+        }
+        let (_, configuration) = raft.membership().at(index);
+        let snapshot = Snapshot { index, term, configuration: configuration.clone() };
+        self.write(StoredSnapshot { snapshot, manifest }, true, core);
+    }
+}

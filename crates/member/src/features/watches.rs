@@ -1,0 +1,341 @@
+//! Serves clients' watch streams.
+//!
+//! A client never sees an event that a restart could take back: applied entries are committed and
+//! on this member's disk, and the member serves streams only once it has caught up (see
+//! [`Member`](crate::Member)). The store's [`Watches`](quorate_mvcc::Watches) track the watched
+//! keys and each watch's position.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use quorate_auth::{Error as AuthError, Identity, Tokens};
+use quorate_mvcc::{CancelReason, RangeRequest, StreamId, WatchRequest, Watches};
+use quorate_raft::LogIndex;
+use quorate_vfs::Disk;
+
+use crate::actions::Actions;
+use crate::api::error::Error;
+use crate::api::io::{Output, StreamRequest, StreamResponse, Timer};
+use crate::api::request::Request;
+use crate::config::Time;
+use crate::core::Core;
+use crate::requests::authentication::{identify, made_at};
+
+/// How many requests of one stream may wait, so that one stream cannot use up the shared limit.
+const MAX_DEFERRED_OF_STREAM: usize = 256;
+
+#[derive(Debug)]
+pub(crate) struct Streams {
+    pub(crate) watches: Watches,
+    /// The requests of streams that have to wait, until the member has caught up and knows their
+    /// users.
+    deferred: BTreeMap<StreamId, Deferred>,
+    /// The lowest applied index at which a deferred stream can be served.
+    ready_at: LogIndex,
+    /// The users of the streams that have sent a token.
+    users: BTreeMap<StreamId, StreamUser>,
+    /// Whether [`Timer::Watches`] is set.
+    timer_runs: bool,
+    /// When idle watches last got a progress notification.
+    progress_told: Time,
+}
+
+/// The requests of a stream that has to wait.
+#[derive(Debug)]
+struct Deferred {
+    requests: VecDeque<StreamRequest>,
+    /// When the stream times out.
+    deadline: Time,
+}
+
+/// The user of a stream.
+#[derive(Debug)]
+enum StreamUser {
+    /// The user of this token: it was not looked up yet, or is not known here.
+    Token(String),
+    /// The identified user, valid until it is deleted or gets a new password. The token itself may
+    /// expire, since a stream that only listens never uses it again.
+    Identity(Identity),
+}
+
+impl Streams {
+    pub(crate) fn new(watches: Watches) -> Streams {
+        Streams {
+            watches,
+            deferred: BTreeMap::new(),
+            ready_at: LogIndex::ZERO,
+            users: BTreeMap::new(),
+            timer_runs: false,
+            progress_told: Time(0),
+        }
+    }
+
+    /// Handles a request on a stream.
+    pub(crate) fn handle(
+        &mut self,
+        (stream, request): (StreamId, StreamRequest),
+        core: &Core,
+        tokens: &mut Tokens,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        match request {
+            StreamRequest::Room(bytes) => self.watches.make_room(stream, bytes),
+            StreamRequest::Close => self.close(stream),
+            // A stream's requests are served in their order.
+            request if self.deferred.contains_key(&stream) || self.must_wait(stream, core) => {
+                self.defer(stream, request, core, actions);
+            }
+            request => self.serve(stream, request, core, tokens, actions),
+        }
+        // A stream that waited for credit may have it now, and goes first.
+        self.catch_up(core, actions, disk);
+    }
+
+    /// Whether a stream has to wait: for the member to catch up, or to learn whose token it has
+    /// brought.
+    fn must_wait(&self, stream: StreamId, core: &Core) -> bool {
+        !core.state.is_caught_up || self.known_at(stream, core) > core.state.applied
+    }
+
+    /// The index that has to be applied before a stream's user is known: the client may have logged
+    /// in at a member that is ahead of this one. Zero while authentication is off.
+    fn known_at(&self, stream: StreamId, core: &Core) -> LogIndex {
+        match self.users.get(&stream) {
+            Some(StreamUser::Token(token)) if core.state.cluster.auth.is_enabled() => {
+                made_at(Some(token))
+            }
+            _ => LogIndex::ZERO,
+        }
+    }
+
+    fn defer(
+        &mut self,
+        stream: StreamId,
+        request: StreamRequest,
+        core: &Core,
+        actions: &mut Actions,
+    ) {
+        let known_at = self.known_at(stream, core);
+        let Streams { deferred, ready_at, .. } = self;
+        let waiting: usize = deferred.values().map(|deferred| deferred.requests.len()).sum();
+        *ready_at = if deferred.is_empty() { known_at } else { known_at.min(*ready_at) };
+        let deadline = Time(core.now.0 + core.config.request_timeout_ns);
+        let of_stream = deferred
+            .entry(stream)
+            .or_insert_with(|| Deferred { requests: VecDeque::new(), deadline });
+        of_stream.requests.push_back(request);
+        if waiting >= core.config.max_waiting_requests
+            || of_stream.requests.len() > MAX_DEFERRED_OF_STREAM
+        {
+            self.end(stream, Error::TooManyRequests, actions);
+        }
+    }
+
+    /// Serves the deferred streams that no longer have to wait.
+    pub(crate) fn serve_deferred(
+        &mut self,
+        core: &Core,
+        tokens: &mut Tokens,
+        actions: &mut Actions,
+    ) {
+        let waiting: Vec<_> = self.deferred.keys().copied().collect();
+        for stream in waiting {
+            // A request may end the stream, or name a user who is not known yet.
+            while !self.must_wait(stream, core)
+                && let Some(deferred) = self.deferred.get_mut(&stream)
+                && let Some(request) = deferred.requests.pop_front()
+            {
+                self.serve(stream, request, core, tokens, actions);
+            }
+        }
+        self.deferred.retain(|_, deferred| !deferred.requests.is_empty());
+        let left = self.deferred.keys().map(|stream| self.known_at(*stream, core));
+        self.ready_at = left.min().unwrap_or_default();
+    }
+
+    /// Ends the streams that have waited for too long.
+    fn expire_deferred(&mut self, core: &Core, actions: &mut Actions) {
+        let is_over = |deferred: &Deferred| deferred.deadline <= core.now;
+        let deferred = self.deferred.iter().filter(|(_, deferred)| is_over(deferred));
+        for stream in deferred.map(|(stream, _)| *stream).collect::<Vec<_>>() {
+            self.end(stream, Error::TimedOut, actions);
+        }
+    }
+
+    fn serve(
+        &mut self,
+        stream: StreamId,
+        request: StreamRequest,
+        core: &Core,
+        tokens: &mut Tokens,
+        actions: &mut Actions,
+    ) {
+        match request {
+            StreamRequest::Identify(token) => {
+                self.users.insert(stream, StreamUser::Token(token));
+                if !self.must_wait(stream, core) {
+                    // Looks the token up before it expires. If it is invalid, the first watch is
+                    // refused.
+                    let _ = self.identify(stream, core, tokens);
+                }
+            }
+            StreamRequest::Create(watch) => match self.permit(stream, &watch, core, tokens) {
+                Ok(()) => self.watches.create(stream, watch, &core.state.store),
+                Err(Error::Auth(error)) => self.watches.refuse(stream, refusal(error)),
+                Err(error) => self.end(stream, error, actions),
+            },
+            StreamRequest::Cancel(watch) => self.watches.cancel(stream, watch, CancelReason::Asked),
+            StreamRequest::Progress => self.watches.ask_progress(stream),
+            StreamRequest::Room(_) | StreamRequest::Close => {
+                unreachable!("neither has to wait for anything")
+            }
+        }
+    }
+
+    /// The user of a stream; `None` while authentication is off. The token is looked up once, and
+    /// later calls check that the user is unchanged.
+    fn identify(
+        &mut self,
+        stream: StreamId,
+        core: &Core,
+        tokens: &mut Tokens,
+    ) -> Result<Option<Identity>, AuthError> {
+        let auth = &core.state.cluster.auth;
+        match self.users.get(&stream).filter(|_| auth.is_enabled()) {
+            None => Ok(None),
+            Some(StreamUser::Identity(identity))
+                if auth.honours(&identity.user, identity.revision) =>
+            {
+                Ok(Some(Identity { user: identity.user.clone(), revision: auth.revision() }))
+            }
+            Some(StreamUser::Identity(_)) => Err(AuthError::InvalidToken),
+            Some(StreamUser::Token(token)) => {
+                let identity = identify(tokens, Some(token), core)?;
+                if let Some(identity) = identity.clone() {
+                    self.users.insert(stream, StreamUser::Identity(identity));
+                }
+                Ok(identity)
+            }
+        }
+    }
+
+    /// Checks that the stream's user may read the watched keys.
+    fn permit(
+        &mut self,
+        stream: StreamId,
+        watch: &WatchRequest,
+        core: &Core,
+        tokens: &mut Tokens,
+    ) -> Result<(), Error> {
+        let identity = self.identify(stream, core, tokens)?;
+        // A watch of the empty key begins with the first one that can exist.
+        let first = Bytes::from_static(&[0]);
+        let key = if watch.key.is_empty() { first } else { watch.key.clone() };
+        let range_end = watch.range_end.clone();
+        let read = RangeRequest { key, range_end, ..RangeRequest::default() };
+        core.state.check_request(identity.as_ref(), &Request::Range(read))
+    }
+
+    /// Rechecks all watches after a change of users, roles or alarms. Cancels a watch whose user
+    /// may no longer read its keys (etcd lets it go on). Ends a stream whose user is deleted or has
+    /// a new password.
+    pub(crate) fn recheck(&mut self, core: &Core, tokens: &mut Tokens, actions: &mut Actions) {
+        // A deferred stream may be ready now.
+        self.ready_at = LogIndex::ZERO;
+        let watches = self.watches.requests();
+        let watches: Vec<_> =
+            watches.map(|(stream, id, watch)| (stream, id, watch.clone())).collect();
+        let mut ended = None;
+        for (stream, id, watch) in watches {
+            if ended == Some(stream) {
+                continue;
+            }
+            match self.permit(stream, &watch, core, tokens) {
+                Ok(()) => {}
+                Err(Error::Auth(AuthError::PermissionDenied)) => {
+                    self.watches.cancel(stream, id, CancelReason::NotPermitted);
+                }
+                Err(error) => {
+                    self.end(stream, error, actions);
+                    ended = Some(stream);
+                }
+            }
+        }
+    }
+
+    fn close(&mut self, stream: StreamId) {
+        self.deferred.remove(&stream);
+        self.users.remove(&stream);
+        self.watches.close(stream);
+    }
+
+    fn end(&mut self, stream: StreamId, error: Error, actions: &mut Actions) {
+        self.close(stream);
+        actions.output(Output::Watch { stream, result: Err(error) });
+    }
+
+    /// Sends the events of the last transaction, or follows a snapshot that has replaced the store.
+    pub(crate) fn follow_store(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {
+        for damage in self.watches.follow(&core.state.store, disk) {
+            actions.report_damage(damage);
+        }
+        // The events go out before any response with a later revision.
+        self.send_events(core, actions);
+    }
+
+    /// One turn of the watches that are behind.
+    fn catch_up(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {
+        if self.watches.is_behind() {
+            for damage in self.watches.catch_up(&core.state.store, disk) {
+                actions.report_damage(damage);
+            }
+        }
+    }
+
+    pub(crate) fn timer_fired(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {
+        self.timer_runs = false;
+        self.catch_up(core, actions, disk);
+    }
+
+    /// Times out deferred streams, retries watches that damage blocks, and sends progress
+    /// notifications.
+    pub(crate) fn run_periodic_tasks(&mut self, core: &Core, actions: &mut Actions) {
+        self.expire_deferred(core, actions);
+        self.watches.retry();
+        if self.progress_told.0 + core.config.watch_progress_ns <= core.now.0 {
+            self.progress_told = core.now;
+            self.watches.tell_progress();
+        }
+    }
+
+    fn send_events(&mut self, core: &Core, actions: &mut Actions) {
+        let (member, term) = (core.config.id, core.consensus.raft.view().durable.term);
+        while let Some((stream, response)) = self.watches.poll() {
+            let result = Ok(StreamResponse { member, term, response });
+            actions.output(Output::Watch { stream, result });
+        }
+    }
+
+    /// After each input: serves the streams that had to wait and no longer do, and sends the
+    /// responses that are ready.
+    pub(crate) fn finish(&mut self, core: &Core, tokens: &mut Tokens, actions: &mut Actions) {
+        let is_due = core.state.is_caught_up && core.state.applied >= self.ready_at;
+        if is_due && !self.deferred.is_empty() {
+            self.serve_deferred(core, tokens, actions);
+        }
+        self.send_events(core, actions);
+        if self.watches.is_behind() && !self.timer_runs {
+            self.timer_runs = true;
+            actions.set_timer(Timer::Watches);
+        }
+    }
+}
+
+fn refusal(error: AuthError) -> CancelReason {
+    match error {
+        AuthError::InvalidToken => CancelReason::InvalidToken,
+        AuthError::UserEmpty => CancelReason::NoToken,
+        _ => CancelReason::NotPermitted,
+    }
+}

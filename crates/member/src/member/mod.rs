@@ -1,0 +1,481 @@
+//! The member: its parts, and the order in which they handle each input.
+//!
+//! No feature knows [`Member`]. The member calls each one with the shared [`Core`], and then
+//! carries out the [`Actions`] that the feature has queued.
+
+mod accessors;
+mod apply;
+mod leader_requests;
+mod maintenance;
+mod raft_effects;
+mod requests;
+mod scans;
+mod snapshots;
+
+use std::collections::VecDeque;
+
+use quorate_mvcc::{Store, Watches};
+use quorate_raft::{Event, LogIndex, NodeId, Raft, TimerKind};
+use quorate_vfs::Disk;
+
+use crate::actions::{Action, Actions};
+use crate::api::activity::Activity;
+use crate::api::io::{BatchId, HaltReason, Input, Output, PeerMessage, Timer};
+use crate::api::request::{Request, ResponseBody};
+use crate::api::store_messages::StoreMessage;
+use crate::config::{Config, Elapsed, Time};
+use crate::consensus::journal::{Journal, StoredSnapshot};
+use crate::consensus::read_lease::ReadLease;
+use crate::consensus::{Consensus, snapshot_of};
+use crate::core::Core;
+use crate::features::leases::lessor::Lessor;
+use crate::features::leases::{Leases, Proposal};
+use crate::features::maintenance::auto_compaction::AutoCompaction;
+use crate::features::maintenance::hash_check::Hashes;
+use crate::features::maintenance::log_repair::LogUpkeep;
+use crate::features::maintenance::quota::Quota;
+use crate::features::maintenance::store::Upkeep;
+use crate::features::membership::announcements::Announcements;
+use crate::features::membership::first_start::{FirstStart, FirstStartMessage};
+use crate::features::membership::strict_reconfiguration::Silences;
+use crate::features::snapshots::loading::Opening;
+use crate::features::snapshots::{Offer, Snapshots};
+use crate::features::watches::Streams;
+use crate::requests::PendingRequests;
+use crate::requests::read_index::{ClientRequest, Read};
+use crate::state::AppliedState;
+use crate::state::cluster::ClusterState;
+
+/// One member of a cluster.
+///
+/// After a start it does not know how much it had applied, and shown to clients, before. It
+/// therefore confirms one read index of its own before it answers even serializable reads: at one
+/// member, the revision never goes back (etcd's guarantee 11).
+#[derive(Debug)]
+pub struct Member {
+    pub(crate) core: Core,
+    /// Client requests that have no answer yet.
+    pub(crate) requests: PendingRequests,
+    leases: Leases,
+    watches: Streams,
+    pub(crate) snapshots: Snapshots,
+    opening: Opening,
+    upkeep: Upkeep,
+    log_upkeep: LogUpkeep,
+    quota: Quota,
+    hashes: Hashes,
+    auto_compaction: AutoCompaction,
+    silences: Silences,
+    announcements: Announcements,
+    activity: Activity,
+    first_start: FirstStart,
+    /// Empty whenever no feature is at work.
+    actions: Actions,
+    pub(crate) outputs: VecDeque<Output>,
+    elapsed: Elapsed,
+    /// Whether [`Timer::Housekeeping`] is set.
+    housekeeping: bool,
+    /// Long work can go on at once, and [`Timer::Compaction`] runs for it.
+    has_pending_work: bool,
+    halted: bool,
+}
+
+/// The store and the snapshots with which a member starts.
+#[derive(Debug)]
+pub(crate) struct Started {
+    pub(crate) store: Store,
+    /// The snapshots that have a file, oldest first: the store is at the last one.
+    pub(crate) kept: VecDeque<StoredSnapshot>,
+}
+
+impl Member {
+    /// The [limit of a step](Member::set_step_limit) unless another is set: about a millisecond.
+    pub const DEFAULT_STEP_LIMIT: u64 = 1 << 20;
+
+    /// Builds a member whose log continues from `state`.
+    pub(crate) fn assemble(
+        config: Config,
+        raft: Raft,
+        journal: Journal,
+        state: Started,
+        now: Time,
+        disk: &dyn Disk,
+    ) -> Member {
+        let first = config.first_request_id;
+        let Started { store, kept } = state;
+        let cluster = kept.back().map(|state| ClusterState::of(&state.manifest));
+        let applied = kept.back().map_or(LogIndex::ZERO, |state| state.snapshot.index);
+        let read_lease = ReadLease::new(config.election_timeout_ns, config.clock_drift_ppm);
+        let mut member = Member {
+            requests: PendingRequests::new(first),
+            leases: Leases::new(Lessor::new(&config), first),
+            watches: Streams::new(Watches::new(config.watches, &store)),
+            snapshots: Snapshots::new(kept),
+            opening: Opening::default(),
+            upkeep: Upkeep::default(),
+            log_upkeep: LogUpkeep::default(),
+            quota: Quota::default(),
+            hashes: Hashes::default(),
+            auto_compaction: AutoCompaction::default(),
+            silences: Silences::default(),
+            announcements: Announcements::default(),
+            activity: Activity::default(),
+            first_start: FirstStart::default(),
+            core: Core {
+                config,
+                now: Time(0),
+                is_reconfiguration_strict: true,
+                // A start applies all that its log says is committed: no peer waits for it yet.
+                step_limit: u64::MAX,
+                consensus: Consensus::new(raft, journal, read_lease),
+                state: AppliedState {
+                    store,
+                    cluster: cluster.unwrap_or_default(),
+                    applied,
+                    is_caught_up: false,
+                },
+            },
+            actions: Actions::default(),
+            outputs: VecDeque::new(),
+            elapsed: Elapsed::begin(now),
+            housekeeping: false,
+            has_pending_work: false,
+            halted: false,
+        };
+        member.outputs.push_back(Output::SetTimer(Timer::Upkeep));
+        member.carry_out_effects(LogIndex::ZERO, &[], None);
+        member.requests.reads.push(Read::CatchUp);
+        let view = member.core.consensus.raft.view();
+        if view.configuration.voters == [view.id] && view.configuration.outgoing.is_empty() {
+            // A single voter need not wait for an election timeout.
+            member.step(Event::Timer(TimerKind::Election));
+            member.step(Event::Timer(TimerKind::Jitter));
+        }
+        member.finish(disk);
+        member.set_step_limit(Member::DEFAULT_STEP_LIMIT);
+        member
+    }
+
+    /// Handles one input, at `now` on the member's own clock. [`Member::poll`] returns the outputs.
+    /// `disk` is the disk that the member was started from and that its batches go to; this call
+    /// only reads it.
+    ///
+    /// # Panics
+    /// If an invariant of ours is broken, or if a committed entry cannot be decoded.
+    pub fn handle(&mut self, now: Time, input: Input, disk: &dyn Disk) {
+        let is_of_disk = matches!(input, Input::Disk { .. });
+        if self.halted || self.upkeep.has_lost_a_record() && !is_of_disk {
+            return;
+        }
+        self.core.now = match self.elapsed.at(now) {
+            Ok(now) => now,
+            // The clock was set back, so the age of the read lease is unknown.
+            Err(now) => {
+                self.core.consensus.read_lease.forget();
+                now
+            }
+        };
+        self.leases.advance_clock(self.core.now);
+        match input {
+            // The message is for an earlier member at this address.
+            Input::Peer(message) if message.to() != self.core.config.id => {}
+            Input::Peer(PeerMessage::Raft { message, .. })
+                if !self.first_start.admits(&message, &self.core, &mut self.actions) => {}
+            Input::Peer(message) => match FirstStartMessage::of(&message) {
+                Some(said) => {
+                    self.first_start.handle(message.from(), said, &self.core, &mut self.actions);
+                }
+                None => self.handle_peer(message, disk),
+            },
+            Input::Request { token, credential, request } => {
+                let deadline = Time(self.core.now.0 + self.core.config.request_timeout_ns);
+                self.handle_request(ClientRequest { token, credential, request, deadline });
+            }
+            Input::Watch { stream, request } => {
+                let (tokens, actions) = (&mut self.requests.tokens, &mut self.actions);
+                self.watches.handle((stream, request), &self.core, tokens, actions, disk);
+            }
+            Input::Timer(timer) => self.handle_timer(timer, disk),
+            Input::Disk { batch, result: Ok(()) } => self.handle_durable(batch, disk),
+            Input::Disk { result: Err(error), .. } => {
+                // After a failed sync nobody knows which pages are on the disk, and a second sync
+                // would not say (fsyncgate).
+                self.halt(error);
+            }
+        }
+        self.carry_out_actions();
+        if !self.halted {
+            self.finish(disk);
+        }
+    }
+
+    /// Sets whether the member, as the leader, refuses membership changes that may leave no quorum
+    /// (etcd's `--strict-reconfig-check`). The default is true.
+    pub fn set_strict_reconfiguration(&mut self, is_strict: bool) {
+        self.core.is_reconfiguration_strict = is_strict;
+    }
+
+    /// Sets how much each kind of long work may do for one input, in the units of
+    /// [`Member::work_done`]. The rest goes on at [`Timer::Compaction`]. A step makes progress
+    /// however low the limit is, and the members of a cluster may have different limits.
+    pub fn set_step_limit(&mut self, work: u64) {
+        self.core.step_limit = work.max(1);
+    }
+
+    /// Whether long work can go on at once. The driver should then fire [`Timer::Compaction`] as
+    /// soon as due timers and waiting inputs have had their turn. If it waits for the timer's
+    /// delay, the work only takes longer.
+    #[must_use]
+    pub fn has_pending_work(&self) -> bool {
+        self.has_pending_work && !self.halted && !self.upkeep.has_lost_a_record()
+    }
+
+    /// How much work the member has done since its start: see [`Store::work_done`].
+    #[must_use]
+    pub fn work_done(&self) -> u64 {
+        self.core.state.store.work_done()
+    }
+
+    /// Takes the next output. The driver has to begin outputs in this order.
+    pub fn poll(&mut self) -> Option<Output> {
+        self.outputs.pop_front()
+    }
+
+    fn handle_peer(&mut self, message: PeerMessage, disk: &dyn Disk) {
+        match message {
+            PeerMessage::Raft { message, payloads } if snapshot_of(&message).is_some() => {
+                let (damaged, actions) = (self.upkeep.damaged_segments(), &mut self.actions);
+                let core = &mut self.core;
+                self.snapshots.fetch_from_leader(message, &payloads, &damaged, core, actions, disk);
+            }
+            PeerMessage::Raft { message, payloads } => {
+                self.step_with(Event::Message(message), &payloads, None);
+            }
+            PeerMessage::Store { from, message, .. } => {
+                self.handle_store_message(from, message, disk);
+            }
+            PeerMessage::Lease { from, question, message, .. } => {
+                let reads = &mut self.requests.reads;
+                self.leases.handle_message(from, question, message, &self.core, reads);
+            }
+            PeerMessage::Propose { from, term, ticket, payload, .. } => {
+                // Only the leader of that term accepts the write. Otherwise the client times out.
+                let leads = self.core.consensus.leads_in(term);
+                if leads && payload.is_empty() {
+                    self.add_entry();
+                } else if leads && self.requests.forwards.accept(term, from, ticket) {
+                    self.take_forwarded(from, ticket, payload);
+                }
+            }
+            PeerMessage::Ask { from, term, ticket, payload, .. } => {
+                if self.core.consensus.leads_in(term) {
+                    self.handle_leader_request(from, ticket, &payload);
+                }
+            }
+            PeerMessage::Refuse { number, error, .. } => self.handle_refusal(number, error),
+        }
+    }
+
+    fn handle_store_message(&mut self, from: NodeId, message: StoreMessage, disk: &dyn Disk) {
+        let (core, actions) = (&mut self.core, &mut self.actions);
+        match message {
+            StoreMessage::Fetch { index, chunk } => {
+                self.snapshots.send_chunk(from, (index, chunk), core, actions, disk);
+            }
+            StoreMessage::Chunk { index, chunk, data } => {
+                self.snapshots.take_chunk(index, (&chunk, &data), core, actions, disk);
+            }
+            StoreMessage::WantRecord { change } => {
+                match core.state.store.reader(disk).record_at(&change) {
+                    Ok(record) => {
+                        actions.send_to_store(core, from, StoreMessage::Record { change, record });
+                    }
+                    Err(damage) => self.upkeep.note_damage(damage),
+                }
+            }
+            StoreMessage::Record { change, record } => {
+                self.upkeep.repair(&change, record.as_deref(), core, disk);
+            }
+            StoreMessage::WantSnapshot { after } => {
+                self.snapshots.offer(from, after, core, actions);
+            }
+            StoreMessage::Offer { index, term, manifest } => {
+                let offer = Offer { from, last: (index, term), manifest: &manifest };
+                let damaged = self.upkeep.damaged_segments();
+                self.snapshots.take_offer(offer, &damaged, core, actions, disk);
+            }
+            StoreMessage::WantHash { revision, compacted } => {
+                self.hashes.hash_for_member(from, (revision, compacted), core, actions);
+            }
+            StoreMessage::Hash { revision, compacted, hash } => {
+                self.hashes.take_hash(from, (revision, compacted), hash, core, actions);
+            }
+        }
+    }
+
+    fn handle_timer(&mut self, timer: Timer, disk: &dyn Disk) {
+        match timer {
+            Timer::Election => {
+                self.silences.note(&self.core);
+                self.step(Event::Timer(TimerKind::Election));
+            }
+            Timer::Jitter => self.step(Event::Timer(TimerKind::Jitter)),
+            Timer::Heartbeat => self.step(Event::Timer(TimerKind::Heartbeat)),
+            Timer::Housekeeping => self.expire_requests(),
+            Timer::Compaction => {
+                self.has_pending_work = false;
+                self.continue_scans(disk);
+                self.core.consensus.apply_queue.is_paused = false;
+                self.opening.is_paused = false;
+                self.finish_snapshot(disk);
+                self.upkeep.carry_out_compactions(&mut self.core, &mut self.actions, disk);
+                self.hashes.step(&self.core, &mut self.actions, disk);
+            }
+            Timer::Upkeep => self.run_periodic_tasks(disk),
+            Timer::Watches => {
+                self.watches.timer_fired(&self.core, &mut self.actions, disk);
+            }
+        }
+    }
+
+    /// Continues the work that waited for a batch to be durable.
+    fn handle_durable(&mut self, batch: BatchId, disk: &dyn Disk) {
+        let Core { consensus, state, .. } = &mut self.core;
+        let written = consensus.journal.completed(batch, &mut state.store);
+        self.snapshots.note_arrival(batch, &mut self.core);
+        if let Some(written) = written {
+            self.step(Event::Persisted(written));
+            while let Some(message) = self.core.consensus.release(written) {
+                self.outputs.push_back(Output::Send(message));
+            }
+        }
+        if self.upkeep.is_awaited {
+            self.actions.continue_work();
+        }
+        self.finish_snapshot(disk);
+        self.snapshots.begin_fetching(batch, &mut self.core, &mut self.actions, disk);
+        self.carry_out_actions();
+        self.upkeep.halt_if_noted(batch, &mut self.actions);
+    }
+
+    /// Runs each feature's periodic tasks. Actions are carried out in between where a feature
+    /// depends on their results.
+    fn run_periodic_tasks(&mut self, disk: &dyn Disk) {
+        self.outputs.push_back(Output::SetTimer(Timer::Upkeep));
+        if let Some(proposal) = self.leases.run_periodic_tasks(&self.core) {
+            self.propose_about_leases(proposal);
+        }
+        let Member { core, actions, snapshots, .. } = self;
+        self.upkeep.run_periodic_tasks(core, snapshots, actions, disk);
+        self.carry_out_actions();
+        let Member { core, actions, snapshots, .. } = self;
+        self.log_upkeep.run_periodic_tasks(core, snapshots, disk);
+        snapshots.release_old(core);
+        snapshots.ask_for_entry(core, actions);
+        self.hashes.step(core, actions, disk);
+        self.quota.raise_alarm_if_full(core, actions);
+        self.watches.run_periodic_tasks(core, actions);
+        self.requests.scans.limit_delay(&mut core.state.store, core.now);
+        self.auto_compaction.run(core, actions);
+        self.announcements.announce(core, actions);
+        self.hashes.compare_members(core, actions);
+        snapshots.give_up_sending(core, actions);
+        snapshots.retry_fetching(core, actions, disk);
+        snapshots.hand_over(core, actions);
+        self.carry_out_actions();
+        self.snapshots.ask_for_snapshot(&self.core, &mut self.actions);
+    }
+
+    /// Runs after every input: applies entries, requests read indexes, answers confirmed reads, and
+    /// submits the next batch to the disk.
+    fn finish(&mut self, disk: &dyn Disk) {
+        self.apply_and_answer(disk);
+        let now = self.core.now;
+        if self.core.consensus.raft.leader().is_some()
+            && let Some(id) = self.requests.reads.retry_dropped(now)
+        {
+            self.ask_for_read_index(id);
+            self.apply_and_answer(disk);
+        }
+        while let Some(id) = self.requests.reads.next_request(now) {
+            self.ask_for_read_index(id);
+            self.apply_and_answer(disk);
+        }
+        for token in self.requests.transfers.done(self.core.consensus.raft.leader()) {
+            let revision = self.core.state.store.revision();
+            self.reply(token, Ok(ResponseBody::Transferred { revision }));
+        }
+        self.leases.follow_leadership(&self.core);
+        while let Some(proposal) = self.leases.next_expiry(&self.core)
+            && self.propose_about_leases(proposal)
+        {}
+        self.watches.finish(&self.core, &mut self.requests.tokens, &mut self.actions);
+        self.carry_out_actions();
+        self.snapshots.take_if_due(&mut self.core, &mut self.actions);
+        self.carry_out_actions();
+        let Core { consensus, state, .. } = &mut self.core;
+        if !consensus.raft.view().abstains {
+            consensus.journal.caught_up();
+        }
+        if let Some((batch, operations)) = consensus.journal.submit(&mut state.store) {
+            self.outputs.push_back(Output::Disk { batch, operations });
+        }
+        if self.waiting() > 0 && !self.housekeeping {
+            self.housekeeping = true;
+            self.outputs.push_back(Output::SetTimer(Timer::Housekeeping));
+        }
+    }
+
+    fn apply_and_answer(&mut self, disk: &dyn Disk) {
+        let before = self.core.state.applied;
+        self.apply_committed(disk);
+        let (log, applied) = (self.core.consensus.raft.log(), self.core.state.applied);
+        if applied != before && log.term(applied) != log.term(before) {
+            self.repeat_lost_writes();
+            self.apply_committed(disk);
+        }
+        self.answer_confirmed_reads(disk);
+    }
+
+    /// Carries out the queued actions in order.
+    fn carry_out_actions(&mut self) {
+        while let Some(action) = self.actions.pop() {
+            match action {
+                Action::Output(output) => self.outputs.push_back(output),
+                Action::Propose(request) => self.propose_own(&request),
+                Action::AddEntry => self.add_entry(),
+                Action::Step(event) => self.step(event),
+                Action::Install(message, state) => {
+                    self.step_with(Event::Message(message), &[], Some(state));
+                }
+                Action::ReportDamage(damage) => self.upkeep.note_damage(damage),
+                Action::ReplaceSnapshot => self.snapshots.replace_newest(),
+                Action::ContinueWork => {
+                    // Setting the timer again would delay it.
+                    if !std::mem::replace(&mut self.has_pending_work, true) {
+                        self.outputs.push_back(Output::SetTimer(Timer::Compaction));
+                    }
+                }
+                Action::Halt(reason) => self.halt(reason),
+            }
+        }
+    }
+
+    /// Returns whether Raft has accepted the proposal.
+    fn propose_about_leases(&mut self, proposal: Proposal) -> bool {
+        let Proposal { request, on_append } = proposal;
+        let (_, payload) = self.encode_own(&Request::Lease(request));
+        let result = self.propose(payload);
+        let is_taken = result.is_ok();
+        let entry = result.map(|()| self.core.consensus.raft.log().last_index());
+        let (reads, actions) = (&mut self.requests.reads, &mut self.actions);
+        self.leases.proposed(on_append, entry, &self.core, reads, actions);
+        self.carry_out_actions();
+        is_taken
+    }
+
+    fn halt(&mut self, reason: impl Into<HaltReason>) {
+        self.halted = true;
+        self.outputs.push_back(Output::Halt(reason.into()));
+    }
+}

@@ -1,0 +1,50 @@
+//! Clients' requests that a member has not answered yet.
+
+pub(crate) mod authentication;
+pub(crate) mod deduplication;
+pub(crate) mod leader_transfers;
+pub(crate) mod lease_queries;
+pub(crate) mod proposals;
+pub(crate) mod read_index;
+pub(crate) mod scans;
+
+use quorate_auth::Tokens;
+
+use crate::requests::deduplication::Forwards;
+use crate::requests::leader_transfers::Transfers;
+use crate::requests::proposals::Proposals;
+use crate::requests::read_index::Reads;
+use crate::requests::scans::Scans;
+
+#[derive(Debug)]
+pub(crate) struct PendingRequests {
+    /// Writes that go through the log.
+    pub(crate) proposals: Proposals,
+    /// Reads that are to be confirmed, or wait for an entry to be applied.
+    pub(crate) reads: Reads,
+    /// Reads that go on in steps.
+    pub(crate) scans: Scans,
+    /// Requests to hand leadership over.
+    pub(crate) transfers: Transfers,
+    /// The forwarded requests that this member has accepted as the leader.
+    pub(crate) forwards: Forwards,
+    /// The users who are logged in.
+    pub(crate) tokens: Tokens,
+}
+
+impl PendingRequests {
+    pub(crate) fn new(first_id: u64) -> PendingRequests {
+        PendingRequests {
+            proposals: Proposals::new(first_id),
+            reads: Reads::new(first_id),
+            scans: Scans::default(),
+            transfers: Transfers::default(),
+            forwards: Forwards::default(),
+            tokens: Tokens::default(),
+        }
+    }
+
+    pub(crate) fn waiting(&self) -> usize {
+        self.proposals.len() + self.reads.len() + self.scans.len() + self.transfers.len()
+    }
+}

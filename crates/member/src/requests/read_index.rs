@@ -1,0 +1,173 @@
+//! Reads that wait for a read index, or for that index to be applied.
+//!
+//! One ReadIndex request is sent at a time, and reads that arrive meanwhile share the next one. An
+//! unanswered request is repeated under a new id. A late answer still confirms the reads that
+//! arrived before its request, since on a slow network every answer is late. It never confirms
+//! later reads, for which it may be stale (etcd's issue 20418).
+
+use quorate_raft::{LogIndex, ReadId};
+
+use crate::api::leases::LeaseState;
+use crate::api::request::{Request, RequestToken};
+use crate::config::Time;
+use crate::requests::lease_queries::Question;
+
+/// A request that waits for a read index.
+#[derive(Debug)]
+pub(crate) enum Read {
+    /// A client's read, or a write whose token this member does not know yet.
+    Client(ClientRequest),
+    /// A lease query of a client or a peer.
+    Lease(Question),
+    /// A client's lease query, with the leader's answer.
+    LeaseAnswered(Question, Option<LeaseState>),
+    /// The member itself, once after each start (see [`crate::Member`]).
+    CatchUp,
+}
+
+/// A client's request.
+#[derive(Clone, Debug)]
+pub(crate) struct ClientRequest {
+    pub(crate) token: RequestToken,
+    /// The client's auth token.
+    pub(crate) credential: Option<String>,
+    pub(crate) request: Request,
+    pub(crate) deadline: Time,
+}
+
+/// Beyond this many unanswered requests the oldest is dropped, and its reads move to the next.
+const MOST_REQUESTS: usize = 64;
+
+#[derive(Debug)]
+struct Asked {
+    id: ReadId,
+    at: Time,
+    /// The reads that arrived between the previous request and this one.
+    reads: Vec<Read>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Reads {
+    next_id: u64,
+    /// The unanswered requests, oldest first.
+    asked: Vec<Asked>,
+    /// Raft has dropped the last request, because there was no leader.
+    dropped: bool,
+    /// Reads for the next read-index request.
+    unsent: Vec<Read>,
+    /// Confirmed; to be answered once the index is applied.
+    confirmed: Vec<(LogIndex, Vec<Read>)>,
+}
+
+impl Reads {
+    pub(crate) fn new(first_id: u64) -> Reads {
+        Reads {
+            next_id: first_id,
+            asked: Vec::new(),
+            dropped: false,
+            unsent: Vec::new(),
+            confirmed: Vec::new(),
+        }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        let asked = self.asked.iter().map(|asked| asked.reads.len());
+        let confirmed = self.confirmed.iter().map(|(_, reads)| reads.len());
+        self.unsent.len() + asked.chain(confirmed).sum::<usize>()
+    }
+
+    pub(crate) fn push(&mut self, read: Read) {
+        self.unsent.push(read);
+    }
+
+    /// Queues a read that needs no further confirmation, until `index` is applied.
+    pub(crate) fn push_confirmed(&mut self, index: LogIndex, read: Read) {
+        self.confirmed.push((index, vec![read]));
+    }
+
+    /// Begins a ReadIndex request if reads wait and none is in flight.
+    pub(crate) fn next_request(&mut self, now: Time) -> Option<ReadId> {
+        if !self.asked.is_empty() || self.unsent.is_empty() {
+            return None;
+        }
+        Some(self.ask(now))
+    }
+
+    /// Notes that Raft has dropped a request, because there was no leader.
+    pub(crate) fn dropped(&mut self, id: ReadId) {
+        self.dropped |= self.asked.last().is_some_and(|last| last.id == id);
+    }
+
+    /// Asks again, under a new id, if the last request was dropped and there is a leader now.
+    pub(crate) fn retry_dropped(&mut self, now: Time) -> Option<ReadId> {
+        if self.dropped { self.retry(now, now) } else { None }
+    }
+
+    /// Asks again, under a new id, if the last request was made at `before` or earlier.
+    pub(crate) fn retry(&mut self, now: Time, before: Time) -> Option<ReadId> {
+        if self.asked.last().is_none_or(|last| last.at > before) {
+            return None;
+        }
+        Some(self.ask(now))
+    }
+
+    fn ask(&mut self, now: Time) -> ReadId {
+        self.dropped = false;
+        let id = ReadId(self.next_id);
+        self.next_id += 1;
+        self.asked.push(Asked { id, at: now, reads: std::mem::take(&mut self.unsent) });
+        if self.asked.len() > MOST_REQUESTS {
+            let given_up = self.asked.remove(0);
+            self.asked[0].reads.extend(given_up.reads);
+        }
+        id
+    }
+
+    /// Confirms all reads that arrived before the request `id`.
+    pub(crate) fn confirm(&mut self, id: ReadId, index: LogIndex) {
+        let Some(position) = self.asked.iter().position(|asked| asked.id == id) else { return };
+        let served = self.asked.drain(..=position).flat_map(|asked| asked.reads).collect();
+        self.confirmed.push((index, served));
+        self.forget_answered();
+    }
+
+    /// Forgets the requests in flight if no read waits for them.
+    fn forget_answered(&mut self) {
+        if self.asked.iter().all(|asked| asked.reads.is_empty()) {
+            self.asked.clear();
+        }
+    }
+
+    /// The reads that may be answered once `applied` is applied.
+    pub(crate) fn ready(&mut self, applied: LogIndex) -> Vec<Read> {
+        if self.confirmed.iter().all(|(index, _)| *index > applied) {
+            return Vec::new();
+        }
+        let ready = self.confirmed.extract_if(.., |(index, _)| *index <= applied);
+        ready.flat_map(|(_, reads)| reads).collect()
+    }
+
+    /// Removes the reads whose deadline has passed, and returns their tokens.
+    pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
+        let mut expired = Vec::new();
+        let lists = self.asked.iter_mut().map(|asked| &mut asked.reads);
+        let lists = lists.chain(self.confirmed.iter_mut().map(|(_, reads)| reads));
+        for list in lists.chain([&mut self.unsent]) {
+            list.retain(|read| match read {
+                Read::Client(asked) if asked.deadline <= now => {
+                    expired.push(asked.token);
+                    false
+                }
+                Read::Lease(question) | Read::LeaseAnswered(question, _)
+                    if question.deadline <= now =>
+                {
+                    expired.extend(question.asker.client());
+                    false
+                }
+                _ => true,
+            });
+        }
+        self.forget_answered();
+        expired
+    }
+}

@@ -1,0 +1,199 @@
+//! Members have names and addresses, and what would cost the cluster its quorum is refused.
+
+use quorate_raft::NodeId;
+
+use super::test_cluster::{Group, SECOND, put};
+use quorate_member::{
+    Config, Error, KnownMember, MembersRequest, Request, ResponseBody, Timer, Version,
+};
+
+fn named(config: &mut Config) {
+    let id = config.id;
+    config.attributes.version = Some(Version::OURS);
+    config.attributes.name = format!("member {id}");
+    config.attributes.peer_urls = vec![url(id.0)];
+    config.attributes.client_urls = vec![format!("http://{id}:2379")];
+}
+
+fn url(id: u64) -> String {
+    format!("http://{id}:2380")
+}
+
+/// Everybody has told the others who it is.
+fn settled(size: usize) -> Group {
+    let mut group = Group::with(size, named);
+    group.campaign(0);
+    group.settle();
+    look_after(&mut group);
+    group
+}
+
+fn look_after(group: &mut Group) {
+    for _ in 0..4 {
+        group.now.0 += 1_000_000_000;
+        for index in 0..group.members.len() {
+            group.fire(index, Timer::Upkeep);
+        }
+        group.settle();
+        group.beat(0);
+    }
+}
+
+fn ask(group: &mut Group, at: usize, request: MembersRequest) -> Result<Vec<KnownMember>, Error> {
+    let token = group.ask(at, Request::Members(request));
+    group.settle();
+    group.beat(0);
+    match group.answer(token)?.body {
+        ResponseBody::Members { members, .. } => Ok(members),
+        other => panic!("{other:?} names no members"),
+    }
+}
+
+fn add(id: u64, is_learner: bool) -> MembersRequest {
+    MembersRequest::Add { id: NodeId(id), peer_urls: vec![url(id)], is_learner }
+}
+
+fn remove(id: u64) -> MembersRequest {
+    MembersRequest::Remove(NodeId(id))
+}
+
+#[test]
+fn members_publish_their_names_and_agree_on_a_version() {
+    let mut group = settled(3);
+    for at in 0..3 {
+        let members = ask(&mut group, at, MembersRequest::List).expect("there is a leader");
+        let names: Vec<_> = members.iter().map(|member| &*member.attributes.name).collect();
+        assert_eq!(names, ["member 1", "member 2", "member 3"]);
+        assert_eq!(members[2].attributes.peer_urls, [url(3)]);
+        assert_eq!(group.members[at].cluster_version(), Some(Version::OURS));
+    }
+    let entries = group.members[0].view().log.last_index();
+    look_after(&mut group);
+    assert_eq!(group.members[0].view().log.last_index(), entries, "it was said once");
+}
+
+#[test]
+fn a_member_is_reached_elsewhere_and_nobody_at_anothers_address() {
+    let mut group = settled(3);
+    let update = |id, peer_urls| MembersRequest::Update { id: NodeId(id), peer_urls };
+    let members = ask(&mut group, 1, update(3, vec![url(33)])).expect("it is free");
+    assert_eq!(members[2].attributes.peer_urls, [url(33)]);
+    for (request, error) in [
+        (update(3, vec![url(1)]), Error::PeerUrlsExist),
+        (update(9, vec![url(9)]), Error::MemberNotFound),
+        (update(9, vec![url(1)]), Error::MemberNotFound),
+        (update(3, vec![]), Error::BadUrls),
+        (update(3, vec!["somewhere".to_owned()]), Error::BadUrls),
+        (update(3, vec!["http://one:2380/path".to_owned()]), Error::BadUrls),
+    ] {
+        assert_eq!(ask(&mut group, 1, request.clone()), Err(error), "{request:?}");
+    }
+    // What it says of itself later does not bring the old address back.
+    look_after(&mut group);
+    let members = ask(&mut group, 0, MembersRequest::List).expect("there is a leader");
+    assert_eq!(members[2].attributes.peer_urls, [url(33)]);
+}
+
+#[test]
+fn a_learner_is_promoted_once_it_has_the_leaders_log() {
+    let mut group = settled(3);
+    group.write((0..40).map(|_| put("a", "1")));
+    let members = ask(&mut group, 1, add(4, true)).expect("there is room for one");
+    assert!(members[3].is_learner && members[3].attributes.name.is_empty());
+    assert_eq!(ask(&mut group, 0, add(5, true)), Err(Error::TooManyLearners));
+    assert_eq!(ask(&mut group, 0, add(4, true)), Err(Error::MemberExists));
+    let promote = || MembersRequest::Promote(NodeId(4));
+    // Nobody is there yet. The leader says so to whoever is asked.
+    for at in 0..3 {
+        assert_eq!(ask(&mut group, at, promote()), Err(Error::LearnerNotReady));
+    }
+    assert_eq!(
+        Error::LearnerNotReady.to_string(),
+        "etcdserver: can only promote a learner member which is in sync with leader"
+    );
+    group.join();
+    look_after(&mut group);
+    let members = ask(&mut group, 2, promote()).expect("it has the log");
+    assert!(!members[3].is_learner);
+    assert_eq!(members[3].attributes.name, "member 4");
+    assert_eq!(ask(&mut group, 2, promote()), Err(Error::NotLearner));
+    let unknown = MembersRequest::Promote(NodeId(9));
+    assert_eq!(ask(&mut group, 2, unknown), Err(Error::MemberNotFound));
+}
+
+#[test]
+fn a_change_that_leaves_no_quorum_of_started_members_is_refused() {
+    let mut group = settled(2);
+    ask(&mut group, 0, add(3, false)).expect("two of three have started");
+    assert_eq!(ask(&mut group, 0, add(4, false)), Err(Error::NotEnoughStarted), "two of four");
+    assert_eq!(ask(&mut group, 1, remove(2)), Err(Error::NotEnoughStarted), "one of two");
+    let members = ask(&mut group, 1, remove(3)).expect("it has never started");
+    assert_eq!(members.len(), 2);
+    assert_eq!(ask(&mut group, 1, remove(3)), Err(Error::MemberNotFound));
+}
+
+/// An election timeout of the leader, in which some members hear nothing, and so say nothing.
+fn pass(group: &mut Group, silent: &[NodeId]) {
+    group.now.0 += SECOND;
+    group.fire(0, Timer::Heartbeat);
+    group.settle_without(silent);
+    group.fire(0, Timer::Election);
+}
+
+/// What a member is answered while another one is silent.
+fn refusal(group: &mut Group, at: usize, request: MembersRequest, silent: NodeId) -> Error {
+    let token = group.ask(at, Request::Members(request));
+    group.settle_without(&[silent]);
+    group.answer(token).expect_err("it is refused")
+}
+
+#[test]
+fn no_voter_is_added_without_a_quorum_of_the_enlarged_group() {
+    let mut group = settled(3);
+    pass(&mut group, &[]);
+    pass(&mut group, &[NodeId(3)]);
+    for at in [0, 1] {
+        assert_eq!(refusal(&mut group, at, add(4, false), NodeId(3)), Error::Unhealthy);
+    }
+    for _ in 0..4 {
+        pass(&mut group, &[]);
+        assert_eq!(ask(&mut group, 0, add(4, false)), Err(Error::Unhealthy), "it may go again");
+    }
+    pass(&mut group, &[]);
+    ask(&mut group, 0, add(4, false)).expect("all have been there for five seconds");
+    // Three of five have started, and the fourth is not missed.
+    ask(&mut group, 0, add(5, false)).expect("three of five are there");
+    assert_eq!(ask(&mut group, 0, add(6, false)), Err(Error::NotEnoughStarted));
+}
+
+#[test]
+fn a_learner_is_added_while_a_voter_is_missing() {
+    let mut group = settled(3);
+    pass(&mut group, &[]);
+    pass(&mut group, &[NodeId(3)]);
+    let token = group.ask(0, Request::Members(add(4, true)));
+    group.settle_without(&[NodeId(3)]);
+    group.answer(token).expect("two of three are there");
+}
+
+#[test]
+fn a_healthy_member_is_removed_only_if_the_others_have_a_quorum() {
+    let mut group = settled(3);
+    pass(&mut group, &[]);
+    pass(&mut group, &[NodeId(3)]);
+    assert_eq!(refusal(&mut group, 1, remove(2), NodeId(3)), Error::Unhealthy, "one of two");
+    assert_eq!(
+        refusal(&mut group, 0, remove(1), NodeId(3)),
+        Error::Unhealthy,
+        "that is the leader"
+    );
+    ask(&mut group, 0, remove(3)).expect("who is gone is not missed");
+    ask(&mut group, 0, remove(2)).expect("one of one");
+}
+
+#[test]
+fn a_single_member_grows() {
+    let mut group = settled(1);
+    group.join();
+    ask(&mut group, 0, add(2, false)).expect("or nothing could ever grow");
+}

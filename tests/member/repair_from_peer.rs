@@ -1,0 +1,371 @@
+//! A store that damage holds up, where nobody can repair it, becomes another member's.
+
+use quorate_mvcc::{CompactRequest, PutRequest};
+use quorate_raft::{Body, LogIndex, NodeId, Role};
+use quorate_vfs::{DiskPath, ReadDisk};
+
+use super::test_cluster::{Group, SECOND, get, put, value};
+use quorate_member::{Error, Member, PeerMessage, Request, RequestToken, StoreMessage, Timer};
+
+/// Where the store is damaged.
+const HELD_UP: usize = 2;
+
+/// Keeps the value of a key: whoever applies it has to know what that is.
+fn keep_value(key: &'static str) -> Request {
+    let Request::Put(put) = put(key, "") else { unreachable!("it is a put") };
+    Request::Put(PutRequest { ignore_value: true, ..put })
+}
+
+/// A group in which one member meets, in an entry, a record that is damaged there and that the
+/// others have forgotten. The second result is that member's own request, for just this entry.
+fn held_up(snapshot_every: fn(&mut quorate_member::Config)) -> (Group, RequestToken) {
+    let mut group = Group::with(3, snapshot_every);
+    group.campaign(0);
+    group.settle();
+    group.write(["b", "a", "a", "a", "a", "a", "a", "a"].map(|key| put(key, "1")));
+    group.beat(0);
+    group.power_loss(HELD_UP);
+    group.rot(HELD_UP, &[".data"]);
+    group.beat(0);
+    let token = group.ask(HELD_UP, keep_value("b"));
+    group.settle();
+    forget_old_records(&mut group);
+    group.fire(HELD_UP, Timer::Upkeep);
+    group.settle();
+    assert!(is_held_up(&group), "nobody has the record any more");
+    (group, token)
+}
+
+/// A compaction, which the other members carry out.
+fn forget_old_records(group: &mut Group) {
+    let revision = group.members[0].store().revision();
+    group.write([Request::Compact(CompactRequest { revision }), put("a", "2")]);
+    group.beat(0);
+    for _ in 0..5 {
+        group.fire(0, Timer::Upkeep);
+        group.fire(1, Timer::Upkeep);
+        group.settle();
+    }
+}
+
+fn is_held_up(group: &Group) -> bool {
+    group.members[HELD_UP].applied() < group.members[HELD_UP].view().commit
+}
+
+/// Time passes, with all that follows, until the member is held up no more.
+fn wait(group: &mut Group, leader: usize) {
+    for _ in 0..40 {
+        if !is_held_up(group) {
+            return;
+        }
+        pass(group, leader);
+    }
+    panic!("it is held up for ever");
+}
+
+/// Carries everything out that waits, but messages that are lost.
+fn settle_without(group: &mut Group, mut is_lost: impl FnMut(&PeerMessage) -> bool) {
+    loop {
+        if let Some(index) = group.batches.iter().position(|batches| !batches.is_empty()) {
+            group.sync(index);
+        } else if let Some(message) = group.messages.pop_front() {
+            if !is_lost(&message) {
+                group.deliver(message);
+            }
+        } else {
+            return;
+        }
+    }
+}
+
+fn is_log_for_held_up(message: &PeerMessage) -> bool {
+    matches!(message, PeerMessage::Raft { message, .. } if message.to.0 == HELD_UP as u64 + 1)
+}
+
+fn pass(group: &mut Group, leader: usize) {
+    group.now.0 += SECOND;
+    for index in 0..3 {
+        group.fire(index, Timer::Upkeep);
+    }
+    group.settle();
+    group.beat(leader);
+}
+
+fn assert_whole(group: &Group, leader: usize) {
+    let (one, other) = (&group.members[HELD_UP], &group.members[(leader + 1) % 3]);
+    let other = if leader == HELD_UP { other } else { &group.members[leader] };
+    assert_eq!((one.applied(), one.store().digest()), (other.applied(), other.store().digest()));
+    assert_eq!(one.damage().count(), 0, "what was damaged is gone");
+    assert!(group.halted.is_empty());
+}
+
+fn often(config: &mut quorate_member::Config) {
+    (config.snapshot_every, config.snapshot_keep) = (5, 2);
+}
+
+fn seldom(config: &mut quorate_member::Config) {
+    (config.snapshot_every, config.snapshot_keep) = (8, 100);
+    config.chunk_bytes = 60;
+}
+
+#[test]
+fn a_member_that_cannot_be_repaired_takes_another_members_store() {
+    for snapshot_every in [often, seldom] {
+        let (mut group, token) = held_up(snapshot_every);
+        pass(&mut group, 0);
+        assert!(is_held_up(&group), "a repair may take a while");
+        let before = group.members[HELD_UP].applied();
+        wait(&mut group, 0);
+        assert_whole(&group, 0);
+        assert_eq!(group.members[HELD_UP].health().fetched, 1);
+        assert!(group.members[HELD_UP].view().snapshot.index > before);
+        // Nobody can say what the entries that it passed over came to.
+        group.now.0 += 60 * SECOND;
+        group.fire(HELD_UP, Timer::Housekeeping);
+        assert_eq!(group.answer(token), Err(Error::TimedOut));
+        // And it has all of it when it comes up again, and can lead.
+        group.power_loss(HELD_UP);
+        group.messages.clear();
+        group.campaign(HELD_UP);
+        group.settle();
+        let read = group.ask(HELD_UP, get("b"));
+        group.settle();
+        assert_eq!(value(group.answer(read)).as_deref(), Some(&b"1"[..]));
+    }
+}
+
+#[test]
+fn a_leader_that_is_held_up_takes_a_followers_store() {
+    let (mut group, _) = held_up(seldom);
+    group.campaign(HELD_UP);
+    group.settle();
+    assert_eq!(group.members[HELD_UP].view().role, Role::Leader);
+    wait(&mut group, HELD_UP);
+    assert_whole(&group, HELD_UP);
+    let token = group.ask(HELD_UP, put("c", "3"));
+    group.settle();
+    group.answer(token).expect("committed, and applied");
+}
+
+#[test]
+fn a_transfer_survives_a_loss_of_power_after_any_of_its_batches() {
+    let mut in_the_middle = 0;
+    for batches in 1.. {
+        let (mut group, _) = held_up(seldom);
+        let mut left = batches;
+        for _ in 0..20 {
+            group.now.0 += SECOND;
+            for index in 0..3 {
+                group.fire(index, Timer::Upkeep);
+            }
+            while left > 0 {
+                let waiting = group.batches.iter().position(|batches| !batches.is_empty());
+                if let Some(index) = waiting {
+                    group.sync(index);
+                    left -= u32::from(index == HELD_UP);
+                } else if let Some(message) = group.messages.pop_front() {
+                    group.deliver(message);
+                } else {
+                    break;
+                }
+            }
+        }
+        if left > 0 {
+            assert!(batches > 5 && in_the_middle > 5, "the transfer has many batches");
+            assert_eq!(group.members[HELD_UP].health().fetched, 1);
+            return;
+        }
+        in_the_middle += u32::from(group.members[HELD_UP].health().fetched == 0);
+        group.power_loss(HELD_UP);
+        group.settle();
+        group.beat(0);
+        wait(&mut group, 0);
+        group.beat(0);
+        assert_whole(&group, 0);
+    }
+}
+
+#[test]
+fn a_snapshot_of_consensus_replaces_an_offer() {
+    let (mut group, _) = held_up(often);
+    // An offer comes, and nothing of what is asked for then.
+    let mut offers = 0;
+    while offers == 0 {
+        group.now.0 += SECOND;
+        group.fire(HELD_UP, Timer::Upkeep);
+        settle_without(&mut group, |message| match message {
+            PeerMessage::Store { message, .. } => {
+                offers += u32::from(matches!(message, StoreMessage::Offer { .. }));
+                matches!(message, StoreMessage::Chunk { .. })
+            }
+            _ => false,
+        });
+    }
+    // Meanwhile the log goes on without it.
+    for _ in 0..20 {
+        group.ask(0, put("a", "3"));
+        settle_without(&mut group, is_log_for_held_up);
+    }
+    let last = group.members[HELD_UP].view().log.last_index();
+    assert!(group.members[0].view().log.base() > last, "only a snapshot leads there");
+    group.beat(0);
+    wait(&mut group, 0);
+    pass(&mut group, 0);
+    assert_whole(&group, 0);
+    assert_eq!(group.members[HELD_UP].health().fetched, 0);
+}
+
+#[test]
+fn an_offer_ahead_of_what_is_known_to_be_committed_waits() {
+    let (mut group, _) = held_up(often);
+    // It gets the entries, and does not hear that the last one is committed.
+    let is_newest = |group: &Group| {
+        let view = group.members[0].view();
+        view.snapshot.index == view.log.last_index()
+    };
+    while !is_newest(&group) {
+        group.ask(0, put("a", "3"));
+        settle_without(&mut group, |message| match message {
+            PeerMessage::Raft { message, .. } => {
+                message.to.0 == HELD_UP as u64 + 1 && matches!(message.body, Body::Commit { .. })
+            }
+            _ => false,
+        });
+    }
+    let index = group.members[0].view().snapshot.index;
+    let commit = group.members[HELD_UP].view().commit;
+    assert_eq!(group.members[HELD_UP].view().log.last_index(), index);
+    assert!(commit < index);
+    for _ in 0..20 {
+        group.now.0 += SECOND;
+        for index in 0..3 {
+            group.fire(index, Timer::Upkeep);
+        }
+        group.settle();
+    }
+    assert!(is_held_up(&group), "all is here, and its own log does not say so yet");
+    assert_eq!(group.members[HELD_UP].view().commit, commit);
+    group.beat(0);
+    wait(&mut group, 0);
+    assert_whole(&group, 0);
+    assert_eq!(group.members[HELD_UP].health().fetched, 1);
+    assert!(group.members[HELD_UP].applied() > commit);
+}
+
+#[test]
+fn an_offer_whose_sender_falls_silent_is_given_up() {
+    let (mut group, _) = held_up(often);
+    let mut silent = None;
+    for _ in 0..60 {
+        group.now.0 += 8 * SECOND;
+        for index in 0..3 {
+            group.fire(index, Timer::Upkeep);
+        }
+        settle_without(&mut group, |message| match message {
+            PeerMessage::Store { from, message, .. } => match message {
+                StoreMessage::Offer { .. } => *silent.get_or_insert(*from) != *from,
+                StoreMessage::Chunk { .. } => silent == Some(*from),
+                _ => false,
+            },
+            _ => false,
+        });
+        if silent.is_some() {
+            break;
+        }
+    }
+    let silent = silent.expect("somebody has made an offer");
+    for _ in 0..60 {
+        group.now.0 += 8 * SECOND;
+        for index in 0..3 {
+            group.fire(index, Timer::Upkeep);
+        }
+        settle_without(
+            &mut group,
+            |message| matches!(message, PeerMessage::Store { from, .. } if *from == silent),
+        );
+    }
+    assert!(!is_held_up(&group));
+    assert_whole(&group, 0);
+    assert_eq!(group.members[HELD_UP].health().fetched, 1);
+}
+
+/// Another member, which is held up behind an entry, asks for a snapshot.
+fn want_snapshot(group: &mut Group, from: usize, to: usize, after: LogIndex) {
+    let [from, to] = [from, to].map(|index| NodeId(index as u64 + 1));
+    let message = StoreMessage::WantSnapshot { after };
+    group.deliver(PeerMessage::Store { from, to, message });
+    group.settle();
+}
+
+/// A group in which one member's newest snapshot is damaged, and behind its older one an entry
+/// needs a record that is damaged there and that the others have forgotten. Their own snapshots are
+/// of entries between those two. The results beside it are the indices of both.
+fn with_damaged_snapshot() -> (Group, LogIndex, LogIndex) {
+    let mut group = Group::with(3, |config| {
+        config.snapshot_every = if config.id == NodeId(HELD_UP as u64 + 1) { 10 } else { 1000 };
+    });
+    group.campaign(0);
+    group.settle();
+    let newest = |group: &Group| group.members[HELD_UP].view().snapshot.index;
+    let write_until_snapshot = |group: &mut Group| {
+        let before = newest(group);
+        while newest(group) == before {
+            group.write([put("a", "1")]);
+            group.beat(0);
+        }
+        newest(group)
+    };
+    group.write([put("b", "1")]);
+    let older = write_until_snapshot(&mut group);
+    group.write([put("a", "1"), keep_value("b")]);
+    group.beat(0);
+    for other in [0, 1] {
+        want_snapshot(&mut group, HELD_UP, other, LogIndex::ZERO);
+        let between = group.members[other].view().snapshot.index;
+        assert!(between > older, "it has taken one for this");
+    }
+    let damaged = write_until_snapshot(&mut group);
+    forget_old_records(&mut group);
+    for other in [0, 1] {
+        assert!(group.members[other].view().snapshot.index < damaged);
+    }
+    assert_eq!(newest(&group), damaged);
+    let disk = &mut group.disks[HELD_UP];
+    let files = disk.list(&DiskPath::new("member/snap").expect("a valid name"));
+    let file = files.expect("it is there").into_iter().max().expect("it has two");
+    let bits = disk.durable_end(&file) * 8;
+    assert!(disk.flip_bit(&file, bits / 2));
+    group.rot(HELD_UP, &[".data"]);
+    (group, older, damaged)
+}
+
+#[test]
+fn a_member_that_is_held_up_before_its_damaged_snapshot_takes_none_until_it_is_past_that() {
+    let (mut group, older, damaged) = with_damaged_snapshot();
+    let recovery = group.power_loss(HELD_UP);
+    assert_eq!((recovery.snapshot, recovery.damaged_snapshots.len()), (Some(older), 1));
+    let applied = group.members[HELD_UP].applied();
+    assert!(older < applied && applied < damaged, "{older}, {applied}, {damaged}");
+    want_snapshot(&mut group, 1, HELD_UP, older);
+    assert_eq!(group.members[HELD_UP].view().snapshot.index, older);
+    // What the others have is of no use either: they take newer ones.
+    wait(&mut group, 0);
+    assert_whole(&group, 0);
+    assert_eq!(group.members[HELD_UP].health().fetched, 1);
+    let recovery = group.power_loss(HELD_UP);
+    assert!(recovery.snapshot >= Some(damaged), "{recovery:?}");
+    assert_eq!(recovery.damaged_snapshots, []);
+}
+
+#[test]
+fn a_member_starts_from_an_older_snapshot_however_often_it_is_to_take_one() {
+    let (mut group, older, damaged) = with_damaged_snapshot();
+    for _ in 0..3 {
+        let mut config = group.next_life(HELD_UP);
+        config.snapshot_every = 1;
+        let disk = &mut group.disks[HELD_UP];
+        let (member, recovery) = Member::start(config, disk, group.now).expect("it has others");
+        assert_eq!(recovery.snapshot, Some(older));
+        assert!(older < member.applied() && member.applied() < damaged);
+    }
+}

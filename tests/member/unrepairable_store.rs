@@ -1,0 +1,195 @@
+//! Damage to a store that no other member makes up for while it is open: there is none, or it does
+//! not know what to ask for.
+
+use std::collections::BTreeSet;
+
+use quorate_mvcc::Revision;
+use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
+
+use super::test_cluster::{Group, SECOND, get, put, value};
+use quorate_member::{Config, HaltReason, Member, RecoveryError, Timer};
+
+/// Small files, so that the log and the older snapshot soon do without what was written first.
+fn forgetful(config: &mut Config) {
+    config.snapshot_every = 5;
+    config.snapshot_keep = 2;
+    config.wal.segment_bytes = 1 << 10;
+    config.store.segment_bytes = 400;
+    config.store.flush_bytes = 100;
+}
+
+/// A member that is alone, or the last of several, and has written one key at first and another one
+/// many times since.
+fn aged(size: usize, adjust: fn(&mut Config)) -> Group {
+    let mut group = Group::with(size, adjust);
+    group.campaign(0);
+    group.settle();
+    group.write([put("first", "a value that is nowhere else")]);
+    group.write((0..60).map(|_| put("other", "the same again")));
+    group.beat(0);
+    group
+}
+
+/// Looks after the stores until a member halts; none if it does not.
+fn look_after(group: &mut Group, rounds: u64) -> Option<HaltReason> {
+    for _ in 0..rounds {
+        group.now.0 += SECOND;
+        for index in 0..group.members.len() {
+            group.fire(index, Timer::Upkeep);
+        }
+        group.settle();
+        if let Some((index, reason)) = group.halted.pop() {
+            assert_eq!(index, group.members.len() - 1);
+            return Some(reason);
+        }
+    }
+    None
+}
+
+fn store_files(disk: &MemDisk) -> BTreeSet<DiskPath> {
+    let files = disk.list(&DiskPath::new("member/store").expect("a path"));
+    files.expect("it is there").into_iter().collect()
+}
+
+#[test]
+fn a_single_member_restores_rotten_records_from_its_log() {
+    // The log reaches back to the beginning.
+    let mut group = aged(1, |config| config.snapshot_every = 5);
+    group.rot(0, &[".data"]);
+    assert_eq!(look_after(&mut group, 4), None);
+    let health = group.members[0].health();
+    assert!(health.found > 50 && health.repaired == health.found, "{health:?}");
+    // Also for the next life, whose cache is empty.
+    let recovery = group.power_loss(0);
+    assert!(recovery.snapshot.is_some());
+    group.settle();
+    let read = group.ask(0, get("first"));
+    group.settle();
+    let found = value(group.answer(read));
+    assert_eq!(found.as_deref(), Some(&b"a value that is nowhere else"[..]));
+    assert_eq!(group.members[0].store().revision(), Revision(62));
+    assert_eq!(look_after(&mut group, 4), None);
+    assert_eq!(group.members[0].health().found, 0);
+}
+
+#[test]
+fn a_single_member_that_lost_a_record_accepts_nothing_even_after_a_restart() {
+    let mut group = aged(1, forgetful);
+    let sound = group.disks[0].clone();
+    group.rot(0, &[".data"]);
+    // With the first look: what was taken in from now on would be lost with a backup.
+    group.now.0 += SECOND;
+    group.fire(0, Timer::Upkeep);
+    let late = group.ask(0, put("late", "1"));
+    group.settle();
+    assert!(!group.replies.contains_key(&late), "it is not taken");
+    let [(0, reason @ HaltReason::NoCopy(damage))] = &group.halted[..] else {
+        panic!("{:?}", group.halted);
+    };
+    let text = reason.to_string();
+    for part in ["b\"first\" at revision 2", "neither the log", "store verify", "backup"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    let damage = damage.clone();
+    for _ in 0..2 {
+        let config = group.next_life(0);
+        let refused = Member::start(config, &mut group.disks[0], group.now).map(|_| ());
+        let Err(RecoveryError::RecordLost(found)) = refused else { panic!("{refused:?}") };
+        assert_eq!((found.segment, found.part), (damage.segment, damage.part.clone()));
+    }
+    // Somebody brings the files of the store back.
+    for file in store_files(&sound) {
+        let bytes = sound.read(&file, 0, sound.len(&file).expect("there") as usize);
+        group.disks[0].write(&file, 0, &bytes.expect("there")).expect("room");
+    }
+    let config = group.next_life(0);
+    let (member, _) = Member::start(config, &mut group.disks[0], group.now).expect("it is whole");
+    assert_eq!(member.damage().count(), 0);
+    let data = DiskPath::new("member").expect("a path");
+    assert_eq!(group.disks[0].list(&data), Ok(Vec::new()), "the note is gone");
+}
+
+#[test]
+fn a_member_with_lost_keys_files_starts_from_an_older_snapshot() {
+    let mut group = aged(1, forgetful);
+    // A segment that is complete, and that only the newest snapshot names.
+    let id = loop {
+        group.write([put("x", "something new")]);
+        let member = &group.members[0];
+        let [older, newest] = &member.manifests()[..] else { panic!("it keeps two") };
+        let tail = member.store().segments().last().expect("it has some").id;
+        let is_new = |id| id != tail && older.segments.iter().all(|info| info.id != id);
+        if let Some(info) = newest.segments.iter().find(|info| is_new(info.id)) {
+            break info.id;
+        }
+    };
+    let revision = group.members[0].store().revision();
+    let dir = DiskPath::new("member/store").expect("a path");
+    for file in [id.data_file(&dir), id.keys_file(&dir)] {
+        for bit in (0..group.disks[0].durable_end(&file) * 8).step_by(64) {
+            group.disks[0].flip_bit(&file, bit);
+        }
+    }
+    let reason = look_after(&mut group, 10);
+    assert!(matches!(reason, Some(HaltReason::Unrepairable(_))), "{reason:?}");
+    let recovery = group.power_loss(0);
+    assert!(!recovery.set_aside.is_empty(), "the newest snapshot: {recovery:?}");
+    group.settle();
+    for key in ["first", "other", "x"] {
+        let read = group.ask(0, get(key));
+        group.settle();
+        assert!(value(group.answer(read)).is_some(), "{key}");
+    }
+    assert_eq!(group.members[0].store().revision(), revision);
+}
+
+#[test]
+fn a_member_that_cannot_name_its_damaged_records_halts() {
+    let mut group = aged(3, |config| config.snapshot_every = 5);
+    group.rot(2, &[".data", ".keys"]);
+    let reason = look_after(&mut group, 40);
+    assert!(matches!(reason, Some(HaltReason::Unrepairable(_))), "{reason:?}");
+}
+
+#[test]
+fn a_flipped_bit_of_the_log_costs_a_single_member_no_write() {
+    let mut group = aged(1, |_| {});
+    let log = DiskPath::new("member/wal").expect("a path");
+    let file = group.disks[0].list(&log).expect("a log").remove(0);
+    let bits = group.disks[0].durable_end(&file) * 8;
+    for bit in (0..bits).step_by(997) {
+        let mut disk = group.disks[0].clone();
+        disk.flip_bit(&file, bit);
+        let config = group.next_life(0);
+        let (_, recovery) = Member::start(config, &mut disk, group.now).expect("it is one bit");
+        assert_eq!((recovery.flipped_bits.len(), recovery.entries), (1, 63), "bit {bit}");
+        // The next one makes two, and is refused with what is damaged.
+        let mut disk = group.disks[0].clone();
+        disk.flip_bit(&file, bits / 2);
+        disk.flip_bit(&file, bits / 2 + 1);
+        let before = format!("{disk:?}");
+        let config = group.next_life(0);
+        let refused = Member::start(config, &mut disk, group.now).expect_err("it is two bits");
+        assert!(matches!(refused, RecoveryError::Alone { .. }), "{refused}");
+        let text = refused.to_string();
+        assert!(text.contains(file.name()) && text.contains("restore a backup"), "{text}");
+        assert_eq!(format!("{disk:?}"), before, "nothing was changed");
+    }
+}
+
+#[test]
+fn a_keys_file_that_a_start_wrote_anew_is_whole_for_the_next_start() {
+    for size in [1, 3] {
+        let mut group = aged(size, |config| config.store.flush_bytes = 100);
+        // The next snapshot is far away.
+        group.write((0..5).map(|_| put("other", "once more")));
+        group.members[0].replace_snapshot();
+        look_after(&mut group, 4);
+        group.rot(0, &[".keys"]);
+        assert!(!group.power_loss(0).store.rebuilt.is_empty(), "{size}: it was damaged");
+        group.campaign(0);
+        group.settle();
+        assert_eq!(look_after(&mut group, 4), None);
+        assert_eq!(group.power_loss(0).store.rebuilt, [], "{size}");
+    }
+}

@@ -38,8 +38,8 @@ impl Member {
     ///
     /// # Errors
     /// If that user is no administrator.
-    pub fn begin_backup(&mut self, shown: Option<&str>) -> Result<BackupStart, Error> {
-        let identity = identify(&mut self.requests.tokens, shown, &self.core)?;
+    pub fn begin_backup(&mut self, credential: Option<&str>) -> Result<BackupStart, Error> {
+        let identity = identify(&mut self.requests.tokens, credential, &self.core)?;
         self.core.state.cluster.auth.administrate(identity.as_ref())?;
         let history = HistoryReader::pinned(&mut self.core.state.store);
         Ok(BackupStart { history, ..self.backup() })

@@ -187,7 +187,7 @@ impl Config {
     /// The minimum TTL of a lease: one and a half election timeouts, so that its holder can renew
     /// it after a leader has failed.
     #[must_use]
-    pub fn least_lease_ttl(&self) -> Ttl {
+    pub fn min_lease_ttl(&self) -> Ttl {
         Ttl((self.election_timeout_ns + self.election_timeout_ns / 2).div_ceil(1_000_000_000))
     }
 }

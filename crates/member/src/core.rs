@@ -41,7 +41,7 @@ impl Core {
     /// The bytes that wait for the disk, not counting the store's write buffer.
     pub(crate) fn unwritten_bytes(&self) -> u64 {
         let gathers = u64::from(self.config.store.flush_bytes);
-        let of_store = self.state.store.unwritten_bytes().saturating_sub(gathers);
-        self.consensus.journal.unwritten_bytes() + of_store
+        let store_bytes = self.state.store.unwritten_bytes().saturating_sub(gathers);
+        self.consensus.journal.unwritten_bytes() + store_bytes
     }
 }

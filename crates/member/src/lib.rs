@@ -33,6 +33,7 @@ mod codec;
 mod config;
 mod consensus;
 mod core;
+mod deprecated;
 mod features;
 mod member;
 pub mod recipes;

@@ -177,7 +177,7 @@ impl Request {
     }
 
     /// Whether the request changes Raft's configuration.
-    pub(crate) fn is_of_consensus(&self) -> bool {
+    pub(crate) fn changes_membership(&self) -> bool {
         match self {
             Request::ChangeMembers(_) => true,
             Request::Members(members) => matches!(
@@ -189,7 +189,7 @@ impl Request {
     }
 
     /// Whether the request reads or writes keys or leases.
-    pub(crate) fn is_of_store(&self) -> bool {
+    pub(crate) fn uses_store(&self) -> bool {
         match self {
             Request::Range(_)
             | Request::Put(_)

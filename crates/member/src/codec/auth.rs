@@ -76,49 +76,49 @@ pub(crate) fn to_auth(
         Request::Disable
     } else if message.auth_status.is_some() {
         Request::Status
-    } else if let Some(asked) = message.authenticate {
+    } else if let Some(request) = message.authenticate {
         // The header names the user whose password was checked, and the auth revision of that
         // check.
         let checked = identity
-            .filter(|identity| identity.user == asked.name)
+            .filter(|identity| identity.user == request.name)
             .ok_or(Malformed::Authenticate)?;
         Request::Authenticate {
-            name: asked.name,
+            name: request.name,
             checked: checked.revision,
-            nonce: asked.simple_token,
+            nonce: request.simple_token,
         }
-    } else if let Some(asked) = message.auth_user_add {
-        let has_none = asked.options.is_some_and(|options| options.no_password);
-        let password = (!has_none).then_some(asked.hashed_password);
-        Request::UserAdd { name: asked.name, password }
-    } else if let Some(asked) = message.auth_user_delete {
-        Request::UserDelete { name: asked.name }
-    } else if let Some(asked) = message.auth_user_get {
-        Request::UserGet { name: asked.name }
+    } else if let Some(request) = message.auth_user_add {
+        let has_none = request.options.is_some_and(|options| options.no_password);
+        let password = (!has_none).then_some(request.hashed_password);
+        Request::UserAdd { name: request.name, password }
+    } else if let Some(request) = message.auth_user_delete {
+        Request::UserDelete { name: request.name }
+    } else if let Some(request) = message.auth_user_get {
+        Request::UserGet { name: request.name }
     } else if message.auth_user_list.is_some() {
         Request::UserList
-    } else if let Some(asked) = message.auth_user_change_password {
-        Request::UserChangePassword { name: asked.name, password: asked.hashed_password }
-    } else if let Some(asked) = message.auth_user_grant_role {
-        Request::UserGrantRole { name: asked.user, role: asked.role }
-    } else if let Some(asked) = message.auth_user_revoke_role {
-        Request::UserRevokeRole { name: asked.name, role: asked.role }
-    } else if let Some(asked) = message.auth_role_add {
-        Request::RoleAdd { name: asked.name }
-    } else if let Some(asked) = message.auth_role_delete {
-        Request::RoleDelete { name: asked.role }
-    } else if let Some(asked) = message.auth_role_get {
-        Request::RoleGet { name: asked.role }
+    } else if let Some(request) = message.auth_user_change_password {
+        Request::UserChangePassword { name: request.name, password: request.hashed_password }
+    } else if let Some(request) = message.auth_user_grant_role {
+        Request::UserGrantRole { name: request.user, role: request.role }
+    } else if let Some(request) = message.auth_user_revoke_role {
+        Request::UserRevokeRole { name: request.name, role: request.role }
+    } else if let Some(request) = message.auth_role_add {
+        Request::RoleAdd { name: request.name }
+    } else if let Some(request) = message.auth_role_delete {
+        Request::RoleDelete { name: request.role }
+    } else if let Some(request) = message.auth_role_get {
+        Request::RoleGet { name: request.role }
     } else if message.auth_role_list.is_some() {
         Request::RoleList
-    } else if let Some(asked) = message.auth_role_grant_permission {
-        let permission = asked.perm.map(|permission| {
+    } else if let Some(request) = message.auth_role_grant_permission {
+        let permission = request.perm.map(|permission| {
             let value = permission.perm_type;
             Permission::from_wire(permission).ok_or(Malformed::Permission { value })
         });
-        Request::RoleGrantPermission { name: asked.name, permission: permission.transpose()? }
-    } else if let Some(asked) = message.auth_role_revoke_permission {
-        let pb::AuthRoleRevokePermissionRequest { role: name, key, range_end } = asked;
+        Request::RoleGrantPermission { name: request.name, permission: permission.transpose()? }
+    } else if let Some(request) = message.auth_role_revoke_permission {
+        let pb::AuthRoleRevokePermissionRequest { role: name, key, range_end } = request;
         Request::RoleRevokePermission { name, key, range_end }
     } else {
         return Ok(None);

@@ -65,8 +65,9 @@ pub(crate) fn encode(
         ..Default::default()
     });
     let joining = joining.map(members::encode);
-    let says_more = header.is_some() || joining.is_some();
-    let context = says_more.then(|| Bytes::from(ChangeContext { header, joining }.encode_to_vec()));
+    let has_context = header.is_some() || joining.is_some();
+    let context =
+        has_context.then(|| Bytes::from(ChangeContext { header, joining }.encode_to_vec()));
     let message =
         ConfChangeV2 { transition: transition as i32, changes: changes.collect(), context };
     Bytes::from(message.encode_to_vec())

@@ -92,7 +92,7 @@ pub(crate) fn encode(header: Header, request: &Request) -> Bytes {
                     member_id: id.0,
                     member_attributes: Some(pb::Attributes { name, client_urls }),
                     peer_urls,
-                    version: members::words(version),
+                    version: members::encode_version(version),
                 });
             }
             MembersRequest::Speak(version) => {
@@ -106,7 +106,7 @@ pub(crate) fn encode(header: Header, request: &Request) -> Bytes {
         | Request::Hash
         | Request::ChangeMembers(_)
         | Request::TransferLeadership(_) => {
-            unreachable!("it is not a write to the store")
+            unreachable!("the request is not a write to the store")
         }
     }
     Bytes::from(message.encode_to_vec())

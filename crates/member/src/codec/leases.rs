@@ -27,7 +27,7 @@ pub(super) fn encode(request: &LeaseRequest, message: &mut pb::InternalRaftReque
             message.lease_checkpoint = Some(pb::LeaseCheckpointRequest { checkpoints });
         }
         LeaseRequest::KeepAlive(_) | LeaseRequest::TimeToLive { .. } | LeaseRequest::List => {
-            unreachable!("it does not go through the log")
+            unreachable!("the request does not go through the log")
         }
     }
 }

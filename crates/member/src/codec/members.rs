@@ -8,7 +8,7 @@ use crate::api::members::{Attributes, KnownMember, Version};
 pub(crate) fn encode(member: &KnownMember) -> pb::Member {
     let KnownMember { id: NodeId(id), is_learner, attributes } = member.clone();
     let Attributes { name, peer_urls, client_urls, version } = attributes;
-    pb::Member { id, name, peer_urls, client_urls, version: words(version), is_learner }
+    pb::Member { id, name, peer_urls, client_urls, version: encode_version(version), is_learner }
 }
 
 pub(crate) fn decode(member: pb::Member) -> KnownMember {
@@ -19,6 +19,6 @@ pub(crate) fn decode(member: pb::Member) -> KnownMember {
 }
 
 /// Empty if there is none yet.
-pub(crate) fn words(version: Option<Version>) -> String {
+pub(crate) fn encode_version(version: Option<Version>) -> String {
     version.map_or_else(String::new, |version| version.to_string())
 }

@@ -63,12 +63,12 @@ impl StoredSnapshot {
 
 /// The batch that the driver is writing.
 #[derive(Debug)]
-struct Submitted {
+struct InFlightBatch {
     batch: BatchId,
     /// Raft's last write in the batch.
     last: Option<IoId>,
     /// Whether the batch has operations of the store.
-    of_store: bool,
+    has_store_ops: bool,
     /// The end of the log after the batch.
     end: LogEnd,
     /// The bytes that the batch writes to the log.
@@ -93,7 +93,7 @@ pub(crate) struct Journal {
     after_log: Vec<DiskOp>,
     /// Raft's last write that is in no batch yet.
     unsubmitted: Option<IoId>,
-    submitted: Option<Submitted>,
+    submitted: Option<InFlightBatch>,
     batches: u64,
     /// The first entry that changed since an observer last asked.
     changed_from: Option<LogIndex>,
@@ -262,8 +262,8 @@ impl Journal {
 
     /// How many bytes of the log wait for the disk.
     pub(crate) fn unwritten_bytes(&self) -> u64 {
-        let under_way = self.submitted.as_ref().map_or(0, |submitted| submitted.log_bytes);
-        under_way + self.wal.pending_bytes()
+        let in_flight = self.submitted.as_ref().map_or(0, |submitted| submitted.log_bytes);
+        in_flight + self.wal.pending_bytes()
     }
 
     /// Whether a batch is in flight.
@@ -343,13 +343,13 @@ impl Journal {
         self.batches += 1;
         let batch = BatchId(self.batches);
         let mut operations = store.take_ops();
-        let of_store = !operations.is_empty();
+        let has_store_ops = !operations.is_empty();
         operations.append(&mut self.before_log);
         let log = self.wal.take_ops();
         let log_bytes = log.iter().map(DiskOp::written_bytes).sum();
         operations.extend(log);
         let (last, end) = (self.unsubmitted.take(), self.wal.end());
-        self.submitted = Some(Submitted { batch, last, of_store, end, log_bytes });
+        self.submitted = Some(InFlightBatch { batch, last, has_store_ops, end, log_bytes });
         operations.append(&mut self.after_log);
         Some((batch, operations))
     }
@@ -359,7 +359,7 @@ impl Journal {
         let submitted = self.submitted.take().expect("a batch completes after it was submitted");
         assert_eq!(submitted.batch, batch, "batches complete in order");
         self.durable = submitted.end;
-        if submitted.of_store {
+        if submitted.has_store_ops {
             store.ops_done();
         }
         submitted.last
@@ -372,8 +372,8 @@ impl Journal {
 
     /// Whether a batch that was handed out, or will be, is durable.
     pub(crate) fn is_durable(&self, batch: BatchId) -> bool {
-        let under_way = self.submitted.as_ref().map(|submitted| submitted.batch);
-        batch.0 <= self.batches && Some(batch) != under_way
+        let in_flight = self.submitted.as_ref().map(|submitted| submitted.batch);
+        batch.0 <= self.batches && Some(batch) != in_flight
     }
 
     fn note_change(&mut self, first: LogIndex) {
@@ -383,7 +383,7 @@ impl Journal {
     /// The position of `index` in `entries`.
     fn position(&self, index: LogIndex) -> usize {
         let position = index.0.checked_sub(self.base.0 + 1);
-        position.unwrap_or_else(|| panic!("entry {index} is forgotten")) as usize
+        position.unwrap_or_else(|| panic!("entry {index} is compacted")) as usize
     }
 }
 

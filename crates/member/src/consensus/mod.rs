@@ -64,7 +64,7 @@ impl Consensus {
         let log = self.raft.log();
         let mut changes = self.raft.membership().changes(range.first, range.last).peekable();
         let new = (range.first.0..=range.last.0).map(|index| {
-            let meta = log.meta(LogIndex(index)).expect("what is written is in the log");
+            let meta = log.meta(LogIndex(index)).expect("Raft persists only entries of its log");
             let brought = index.checked_sub(first.0).filter(|_| meta.size > 0);
             let payload =
                 brought.map_or(Bytes::new(), |position| payloads[position as usize].clone());

@@ -19,17 +19,17 @@ use crate::api::io::{Output, StreamRequest, StreamResponse, Timer};
 use crate::api::request::Request;
 use crate::config::Time;
 use crate::core::Core;
-use crate::requests::authentication::{identify, made_at};
+use crate::requests::authentication::{identify, issued_at};
 
 /// How many requests of one stream may wait, so that one stream cannot use up the shared limit.
-const MAX_DEFERRED_OF_STREAM: usize = 256;
+const MAX_DEFERRED_PER_STREAM: usize = 256;
 
 #[derive(Debug)]
-pub(crate) struct Streams {
+pub(crate) struct WatchStreams {
     pub(crate) watches: Watches,
     /// The requests of streams that have to wait, until the member has caught up and knows their
     /// users.
-    deferred: BTreeMap<StreamId, Deferred>,
+    deferred: BTreeMap<StreamId, DeferredRequests>,
     /// The lowest applied index at which a deferred stream can be served.
     ready_at: LogIndex,
     /// The users of the streams that have sent a token.
@@ -37,12 +37,12 @@ pub(crate) struct Streams {
     /// Whether [`Timer::Watches`] is set.
     timer_runs: bool,
     /// When idle watches last got a progress notification.
-    progress_told: Time,
+    progress_sent_at: Time,
 }
 
 /// The requests of a stream that has to wait.
 #[derive(Debug)]
-struct Deferred {
+struct DeferredRequests {
     requests: VecDeque<StreamRequest>,
     /// When the stream times out.
     deadline: Time,
@@ -58,15 +58,15 @@ enum StreamUser {
     Identity(Identity),
 }
 
-impl Streams {
-    pub(crate) fn new(watches: Watches) -> Streams {
-        Streams {
+impl WatchStreams {
+    pub(crate) fn new(watches: Watches) -> WatchStreams {
+        WatchStreams {
             watches,
             deferred: BTreeMap::new(),
             ready_at: LogIndex::ZERO,
             users: BTreeMap::new(),
             timer_runs: false,
-            progress_told: Time(0),
+            progress_sent_at: Time(0),
         }
     }
 
@@ -103,7 +103,7 @@ impl Streams {
     fn known_at(&self, stream: StreamId, core: &Core) -> LogIndex {
         match self.users.get(&stream) {
             Some(StreamUser::Token(token)) if core.state.cluster.auth.is_enabled() => {
-                made_at(Some(token))
+                issued_at(Some(token))
             }
             _ => LogIndex::ZERO,
         }
@@ -117,16 +117,16 @@ impl Streams {
         actions: &mut Actions,
     ) {
         let known_at = self.known_at(stream, core);
-        let Streams { deferred, ready_at, .. } = self;
+        let WatchStreams { deferred, ready_at, .. } = self;
         let waiting: usize = deferred.values().map(|deferred| deferred.requests.len()).sum();
         *ready_at = if deferred.is_empty() { known_at } else { known_at.min(*ready_at) };
         let deadline = Time(core.now.0 + core.config.request_timeout_ns);
         let of_stream = deferred
             .entry(stream)
-            .or_insert_with(|| Deferred { requests: VecDeque::new(), deadline });
+            .or_insert_with(|| DeferredRequests { requests: VecDeque::new(), deadline });
         of_stream.requests.push_back(request);
         if waiting >= core.config.max_waiting_requests
-            || of_stream.requests.len() > MAX_DEFERRED_OF_STREAM
+            || of_stream.requests.len() > MAX_DEFERRED_PER_STREAM
         {
             self.end(stream, Error::TooManyRequests, actions);
         }
@@ -156,7 +156,7 @@ impl Streams {
 
     /// Ends the streams that have waited for too long.
     fn expire_deferred(&mut self, core: &Core, actions: &mut Actions) {
-        let is_over = |deferred: &Deferred| deferred.deadline <= core.now;
+        let is_over = |deferred: &DeferredRequests| deferred.deadline <= core.now;
         let deferred = self.deferred.iter().filter(|(_, deferred)| is_over(deferred));
         for stream in deferred.map(|(stream, _)| *stream).collect::<Vec<_>>() {
             self.end(stream, Error::TimedOut, actions);
@@ -188,7 +188,7 @@ impl Streams {
             StreamRequest::Cancel(watch) => self.watches.cancel(stream, watch, CancelReason::Asked),
             StreamRequest::Progress => self.watches.ask_progress(stream),
             StreamRequest::Room(_) | StreamRequest::Close => {
-                unreachable!("neither has to wait for anything")
+                unreachable!("`handle` serves these requests at once")
             }
         }
     }
@@ -303,8 +303,8 @@ impl Streams {
     pub(crate) fn run_periodic_tasks(&mut self, core: &Core, actions: &mut Actions) {
         self.expire_deferred(core, actions);
         self.watches.retry();
-        if self.progress_told.0 + core.config.watch_progress_ns <= core.now.0 {
-            self.progress_told = core.now;
+        if self.progress_sent_at.0 + core.config.watch_progress_ns <= core.now.0 {
+            self.progress_sent_at = core.now;
             self.watches.tell_progress();
         }
     }

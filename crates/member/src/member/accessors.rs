@@ -144,26 +144,26 @@ impl Member {
 
     /// The damage to the store that is not repaired yet.
     pub fn damage(&self) -> impl Iterator<Item = &Damage> {
-        self.upkeep.damage()
+        self.maintenance.damage()
     }
 
     /// The last damage that was found in the log, repaired or not.
     #[must_use]
     pub fn log_damage(&self) -> Option<&Rot> {
-        self.log_upkeep.damage()
+        self.log_repair.damage()
     }
 
     /// How often its store, log and snapshots were damaged, and repaired.
     #[must_use]
     pub fn health(&self) -> Health {
         let Health { logs_damaged, logs_renewed, snapshots_rewritten, .. } =
-            self.log_upkeep.health();
+            self.log_repair.health();
         Health {
             fetched: self.snapshots.fetched,
             logs_damaged,
             logs_renewed,
             snapshots_rewritten,
-            ..self.upkeep.health()
+            ..self.maintenance.health()
         }
     }
 

@@ -13,7 +13,7 @@ use crate::api::leases::{Checkpoint, LeaseRequest, LeaseResponse};
 use crate::api::request::{Request, RequestId, ResponseBody};
 use crate::codec::conf_change;
 use crate::codec::{self, Header};
-use crate::consensus::apply_queue::Next;
+use crate::consensus::apply_queue::ApplyItem;
 use crate::consensus::journal::EntryKind;
 use crate::state::AppliedState;
 
@@ -43,33 +43,37 @@ impl Member {
             && let Some(next) = self.core.consensus.apply_queue.take_next()
         {
             match next {
-                Next::Snapshot(snapshot) => {
+                ApplyItem::Snapshot(snapshot) => {
                     if !self.restore(&snapshot, disk) {
-                        return self.core.consensus.apply_queue.put_back(Next::Snapshot(snapshot));
+                        return self
+                            .core
+                            .consensus
+                            .apply_queue
+                            .put_back(ApplyItem::Snapshot(snapshot));
                     }
                 }
-                Next::Entries(range) => {
+                ApplyItem::Entries(range) => {
                     let first = self.core.state.applied.next();
                     assert_eq!(range.first, first, "entries are applied in order");
                     if let Err(delay) = self.apply(range, budget, disk) {
                         let first = self.core.state.applied.next();
-                        return self.put_off(EntryRange { first, ..range }, delay);
+                        return self.requeue(EntryRange { first, ..range }, delay);
                     }
                 }
             }
         }
     }
 
-    fn put_off(&mut self, rest: EntryRange, delay: Delay) {
+    fn requeue(&mut self, rest: EntryRange, delay: Delay) {
         let queue = &mut self.core.consensus.apply_queue;
         match delay {
             Delay::Damage(damage) => {
-                queue.hold_up(rest, self.core.now);
-                self.upkeep.note_damage(damage);
+                queue.block(rest, self.core.now);
+                self.maintenance.note_damage(damage);
             }
-            Delay::Disk => queue.put_back(Next::Entries(rest)),
+            Delay::Disk => queue.put_back(ApplyItem::Entries(rest)),
             Delay::NextStep => {
-                queue.put_back(Next::Entries(rest));
+                queue.put_back(ApplyItem::Entries(rest));
                 self.pause_applying();
             }
         }
@@ -172,19 +176,19 @@ impl Member {
                 Ok(applied.map(|()| core.state.members(configuration)))
             }
             request => {
-                let most = core.config.max_answer_bytes;
+                let max_bytes = core.config.max_answer_bytes;
                 let store = &mut core.state.store;
                 if let Some(deletion) = deletion(request)
                     && store.is_long(deletion, core.step_limit)
                 {
                     let begun =
-                        store.applier(disk).answering_within(most).begin_long_write(deletion);
+                        store.applier(disk).answering_within(max_bytes).begin_long_write(deletion);
                     return match refusal(begun, Error::AnswerTooLarge { took_effect: false })? {
                         Ok(()) => Err(Delay::NextStep),
                         Err(refused) => Ok(Err(refused)),
                     };
                 }
-                let result = core.state.apply(request, is_awaited, most, disk);
+                let result = core.state.apply(request, is_awaited, max_bytes, disk);
                 if let (Ok(_), Request::Lease(lease)) = (&result, request) {
                     self.leases.was_applied(lease);
                 }
@@ -201,7 +205,7 @@ impl Member {
         disk: &dyn Disk,
     ) -> Result<Result<ResponseBody, Error>, Delay> {
         let Member { core, requests, .. } = self;
-        self.leases.put_off_expiries(core.consensus.raft.view().commit);
+        self.leases.delay_expiries(core.consensus.raft.view().commit);
         if core.state.store.is_ahead_of_disk() {
             return Err(Delay::Disk);
         }
@@ -270,7 +274,7 @@ impl AppliedState {
             | Request::Auth(_)
             | Request::ChangeMembers(_)
             | Request::TransferLeadership(_) => {
-                unreachable!("it is not applied to the store")
+                unreachable!("the request does not apply to the store")
             }
         }
     }
@@ -294,7 +298,7 @@ impl AppliedState {
                 Ok(LeaseResponse::Checkpointed { revision: self.store.revision() })
             }
             LeaseRequest::KeepAlive(_) | LeaseRequest::TimeToLive { .. } | LeaseRequest::List => {
-                unreachable!("it does not go through the log")
+                unreachable!("the request does not go through the log")
             }
         }
     }

@@ -25,7 +25,7 @@ impl Member {
         let id = self.requests.proposals.next_id();
         self.requests.proposals.wait(id, token, deadline);
         if leader != self.core.config.id {
-            self.pass_to_leader(leader, id, request);
+            self.forward_to_leader(leader, id, request);
             return Ok(());
         }
         let proposed = self.propose_members((leader, id), request);
@@ -50,7 +50,7 @@ impl Member {
         }
         if leader != own {
             let id = self.requests.proposals.next_id();
-            self.pass_to_leader(leader, id, &Request::TransferLeadership(to));
+            self.forward_to_leader(leader, id, &Request::TransferLeadership(to));
         } else if to != own {
             self.step(Event::Transfer { to });
         }
@@ -58,7 +58,7 @@ impl Member {
         Ok(())
     }
 
-    fn pass_to_leader(&mut self, to: NodeId, id: RequestId, request: &Request) {
+    fn forward_to_leader(&mut self, to: NodeId, id: RequestId, request: &Request) {
         let (from, term) = (self.core.config.id, self.core.consensus.raft.term());
         let ticket = Ticket { process: self.core.config.first_request_id, number: id.0 };
         let payload = leader_requests::encode(request);
@@ -70,7 +70,7 @@ impl Member {
         let Some(request) = leader_requests::decode(payload) else { return };
         let (raft, config) = (&self.core.consensus.raft, &self.core.config);
         if validate(&request, config).is_err()
-            || !self.requests.forwards.accept(raft.term(), from, ticket)
+            || !self.requests.accepted_tickets.accept(raft.term(), from, ticket)
         {
             return;
         }
@@ -111,7 +111,7 @@ impl Member {
         if !self.core.consensus.leads() {
             return Err(Error::NotLeader);
         }
-        let (change, joining) = self.silences.check_change(request, &self.core)?;
+        let (change, joining) = self.follower_health.check_change(request, &self.core)?;
         let payload = conf_change::encode(Some(waiting), &change, joining.as_ref());
         self.propose_change(change, payload).map_err(Error::from)
     }

@@ -7,7 +7,7 @@ impl Member {
     /// Carries out the compactions so far at the disk's speed, without the usual pauses.
     /// [`Store::has_carried_out`](quorate_mvcc::Store::has_carried_out) tells when one is done.
     pub fn hasten_compactions(&mut self) {
-        self.upkeep.is_awaited = true;
+        self.maintenance.is_awaited = true;
         self.actions.continue_work();
         self.carry_out_actions();
     }
@@ -24,7 +24,7 @@ impl Member {
     /// their usual pace.
     pub fn relax_compactions(&mut self) {
         self.core.state.store.cancel_defragmentation();
-        self.upkeep.is_awaited = false;
+        self.maintenance.is_awaited = false;
     }
 
     /// Ends the hashes whose clients have left, and answers them as timed out. A hash has no other

@@ -32,15 +32,15 @@ use crate::features::leases::lessor::Lessor;
 use crate::features::leases::{Leases, Proposal};
 use crate::features::maintenance::auto_compaction::AutoCompaction;
 use crate::features::maintenance::hash_check::Hashes;
-use crate::features::maintenance::log_repair::LogUpkeep;
+use crate::features::maintenance::log_repair::LogRepair;
 use crate::features::maintenance::quota::Quota;
-use crate::features::maintenance::store::Upkeep;
+use crate::features::maintenance::store::StoreMaintenance;
 use crate::features::membership::announcements::Announcements;
 use crate::features::membership::first_start::{FirstStart, FirstStartMessage};
-use crate::features::membership::strict_reconfiguration::Silences;
-use crate::features::snapshots::loading::Opening;
+use crate::features::membership::strict_reconfiguration::FollowerHealth;
+use crate::features::snapshots::loading::SnapshotLoader;
 use crate::features::snapshots::{Offer, Snapshots};
-use crate::features::watches::Streams;
+use crate::features::watches::WatchStreams;
 use crate::requests::PendingRequests;
 use crate::requests::read_index::{ClientRequest, Read};
 use crate::state::AppliedState;
@@ -57,15 +57,15 @@ pub struct Member {
     /// Client requests that have no answer yet.
     pub(crate) requests: PendingRequests,
     leases: Leases,
-    watches: Streams,
+    watches: WatchStreams,
     pub(crate) snapshots: Snapshots,
-    opening: Opening,
-    upkeep: Upkeep,
-    log_upkeep: LogUpkeep,
+    snapshot_loader: SnapshotLoader,
+    maintenance: StoreMaintenance,
+    log_repair: LogRepair,
     quota: Quota,
     hashes: Hashes,
     auto_compaction: AutoCompaction,
-    silences: Silences,
+    follower_health: FollowerHealth,
     announcements: Announcements,
     activity: Activity,
     first_start: FirstStart,
@@ -82,7 +82,7 @@ pub struct Member {
 
 /// The store and the snapshots with which a member starts.
 #[derive(Debug)]
-pub(crate) struct Started {
+pub(crate) struct InitialState {
     pub(crate) store: Store,
     /// The snapshots that have a file, oldest first: the store is at the last one.
     pub(crate) kept: VecDeque<StoredSnapshot>,
@@ -97,27 +97,27 @@ impl Member {
         config: Config,
         raft: Raft,
         journal: Journal,
-        state: Started,
+        state: InitialState,
         now: Time,
         disk: &dyn Disk,
     ) -> Member {
         let first = config.first_request_id;
-        let Started { store, kept } = state;
+        let InitialState { store, kept } = state;
         let cluster = kept.back().map(|state| ClusterState::of(&state.manifest));
         let applied = kept.back().map_or(LogIndex::ZERO, |state| state.snapshot.index);
         let read_lease = ReadLease::new(config.election_timeout_ns, config.clock_drift_ppm);
         let mut member = Member {
             requests: PendingRequests::new(first),
             leases: Leases::new(Lessor::new(&config), first),
-            watches: Streams::new(Watches::new(config.watches, &store)),
+            watches: WatchStreams::new(Watches::new(config.watches, &store)),
             snapshots: Snapshots::new(kept),
-            opening: Opening::default(),
-            upkeep: Upkeep::default(),
-            log_upkeep: LogUpkeep::default(),
+            snapshot_loader: SnapshotLoader::default(),
+            maintenance: StoreMaintenance::default(),
+            log_repair: LogRepair::default(),
             quota: Quota::default(),
             hashes: Hashes::default(),
             auto_compaction: AutoCompaction::default(),
-            silences: Silences::default(),
+            follower_health: FollowerHealth::default(),
             announcements: Announcements::default(),
             activity: Activity::default(),
             first_start: FirstStart::default(),
@@ -163,8 +163,8 @@ impl Member {
     /// # Panics
     /// If an invariant of ours is broken, or if a committed entry cannot be decoded.
     pub fn handle(&mut self, now: Time, input: Input, disk: &dyn Disk) {
-        let is_of_disk = matches!(input, Input::Disk { .. });
-        if self.halted || self.upkeep.has_lost_a_record() && !is_of_disk {
+        let is_disk_result = matches!(input, Input::Disk { .. });
+        if self.halted || self.maintenance.has_lost_a_record() && !is_disk_result {
             return;
         }
         self.core.now = match self.elapsed.at(now) {
@@ -182,8 +182,13 @@ impl Member {
             Input::Peer(PeerMessage::Raft { message, .. })
                 if !self.first_start.admits(&message, &self.core, &mut self.actions) => {}
             Input::Peer(message) => match FirstStartMessage::of(&message) {
-                Some(said) => {
-                    self.first_start.handle(message.from(), said, &self.core, &mut self.actions);
+                Some(first_start) => {
+                    self.first_start.handle(
+                        message.from(),
+                        first_start,
+                        &self.core,
+                        &mut self.actions,
+                    );
                 }
                 None => self.handle_peer(message, disk),
             },
@@ -227,7 +232,7 @@ impl Member {
     /// delay, the work only takes longer.
     #[must_use]
     pub fn has_pending_work(&self) -> bool {
-        self.has_pending_work && !self.halted && !self.upkeep.has_lost_a_record()
+        self.has_pending_work && !self.halted && !self.maintenance.has_lost_a_record()
     }
 
     /// How much work the member has done since its start: see [`Store::work_done`].
@@ -244,7 +249,7 @@ impl Member {
     fn handle_peer(&mut self, message: PeerMessage, disk: &dyn Disk) {
         match message {
             PeerMessage::Raft { message, payloads } if snapshot_of(&message).is_some() => {
-                let (damaged, actions) = (self.upkeep.damaged_segments(), &mut self.actions);
+                let (damaged, actions) = (self.maintenance.damaged_segments(), &mut self.actions);
                 let core = &mut self.core;
                 self.snapshots.fetch_from_leader(message, &payloads, &damaged, core, actions, disk);
             }
@@ -263,7 +268,7 @@ impl Member {
                 let leads = self.core.consensus.leads_in(term);
                 if leads && payload.is_empty() {
                     self.add_entry();
-                } else if leads && self.requests.forwards.accept(term, from, ticket) {
+                } else if leads && self.requests.accepted_tickets.accept(term, from, ticket) {
                     self.take_forwarded(from, ticket, payload);
                 }
             }
@@ -290,18 +295,18 @@ impl Member {
                     Ok(record) => {
                         actions.send_to_store(core, from, StoreMessage::Record { change, record });
                     }
-                    Err(damage) => self.upkeep.note_damage(damage),
+                    Err(damage) => self.maintenance.note_damage(damage),
                 }
             }
             StoreMessage::Record { change, record } => {
-                self.upkeep.repair(&change, record.as_deref(), core, disk);
+                self.maintenance.repair(&change, record.as_deref(), core, disk);
             }
             StoreMessage::WantSnapshot { after } => {
                 self.snapshots.offer(from, after, core, actions);
             }
             StoreMessage::Offer { index, term, manifest } => {
                 let offer = Offer { from, last: (index, term), manifest: &manifest };
-                let damaged = self.upkeep.damaged_segments();
+                let damaged = self.maintenance.damaged_segments();
                 self.snapshots.take_offer(offer, &damaged, core, actions, disk);
             }
             StoreMessage::WantHash { revision, compacted } => {
@@ -316,7 +321,7 @@ impl Member {
     fn handle_timer(&mut self, timer: Timer, disk: &dyn Disk) {
         match timer {
             Timer::Election => {
-                self.silences.note(&self.core);
+                self.follower_health.note(&self.core);
                 self.step(Event::Timer(TimerKind::Election));
             }
             Timer::Jitter => self.step(Event::Timer(TimerKind::Jitter)),
@@ -326,9 +331,9 @@ impl Member {
                 self.has_pending_work = false;
                 self.continue_scans(disk);
                 self.core.consensus.apply_queue.is_paused = false;
-                self.opening.is_paused = false;
+                self.snapshot_loader.is_paused = false;
                 self.finish_snapshot(disk);
-                self.upkeep.carry_out_compactions(&mut self.core, &mut self.actions, disk);
+                self.maintenance.carry_out_compactions(&mut self.core, &mut self.actions, disk);
                 self.hashes.step(&self.core, &mut self.actions, disk);
             }
             Timer::Upkeep => self.run_periodic_tasks(disk),
@@ -349,13 +354,13 @@ impl Member {
                 self.outputs.push_back(Output::Send(message));
             }
         }
-        if self.upkeep.is_awaited {
+        if self.maintenance.is_awaited {
             self.actions.continue_work();
         }
         self.finish_snapshot(disk);
-        self.snapshots.begin_fetching(batch, &mut self.core, &mut self.actions, disk);
+        self.snapshots.resume_after_batch(batch, &mut self.core, &mut self.actions, disk);
         self.carry_out_actions();
-        self.upkeep.halt_if_noted(batch, &mut self.actions);
+        self.maintenance.halt_if_marker_durable(batch, &mut self.actions);
     }
 
     /// Runs each feature's periodic tasks. Actions are carried out in between where a feature
@@ -366,12 +371,12 @@ impl Member {
             self.propose_about_leases(proposal);
         }
         let Member { core, actions, snapshots, .. } = self;
-        self.upkeep.run_periodic_tasks(core, snapshots, actions, disk);
+        self.maintenance.run_periodic_tasks(core, snapshots, actions, disk);
         self.carry_out_actions();
         let Member { core, actions, snapshots, .. } = self;
-        self.log_upkeep.run_periodic_tasks(core, snapshots, disk);
+        self.log_repair.run_periodic_tasks(core, snapshots, disk);
         snapshots.release_old(core);
-        snapshots.ask_for_entry(core, actions);
+        snapshots.request_empty_entry(core, actions);
         self.hashes.step(core, actions, disk);
         self.quota.raise_alarm_if_full(core, actions);
         self.watches.run_periodic_tasks(core, actions);
@@ -379,11 +384,11 @@ impl Member {
         self.auto_compaction.run(core, actions);
         self.announcements.announce(core, actions);
         self.hashes.compare_members(core, actions);
-        snapshots.give_up_sending(core, actions);
+        snapshots.expire_outgoing(core, actions);
         snapshots.retry_fetching(core, actions, disk);
         snapshots.hand_over(core, actions);
         self.carry_out_actions();
-        self.snapshots.ask_for_snapshot(&self.core, &mut self.actions);
+        self.snapshots.request_peer_snapshot(&self.core, &mut self.actions);
     }
 
     /// Runs after every input: applies entries, requests read indexes, answers confirmed reads, and
@@ -394,11 +399,11 @@ impl Member {
         if self.core.consensus.raft.leader().is_some()
             && let Some(id) = self.requests.reads.retry_dropped(now)
         {
-            self.ask_for_read_index(id);
+            self.request_read_index(id);
             self.apply_and_answer(disk);
         }
         while let Some(id) = self.requests.reads.next_request(now) {
-            self.ask_for_read_index(id);
+            self.request_read_index(id);
             self.apply_and_answer(disk);
         }
         for token in self.requests.transfers.done(self.core.consensus.raft.leader()) {
@@ -448,7 +453,7 @@ impl Member {
                 Action::Install(message, state) => {
                     self.step_with(Event::Message(message), &[], Some(state));
                 }
-                Action::ReportDamage(damage) => self.upkeep.note_damage(damage),
+                Action::ReportDamage(damage) => self.maintenance.note_damage(damage),
                 Action::ReplaceSnapshot => self.snapshots.replace_newest(),
                 Action::ContinueWork => {
                     // Setting the timer again would delay it.

@@ -68,8 +68,8 @@ impl Member {
             match effect {
                 Effect::Persist { id, snapshot: Some(snapshot), hard_state, entries } => {
                     assert!(entries.is_none(), "no entries come along with a snapshot");
-                    let state = arrived.take().expect("it has just arrived");
-                    assert_eq!(state.snapshot, *snapshot, "it is the one that has just arrived");
+                    let state = arrived.take().expect("the event came with a snapshot");
+                    assert_eq!(state.snapshot, *snapshot, "Raft persists the received snapshot");
                     consensus.journal.install(id, hard_state, &state);
                     consensus.apply_queue.forget_entries();
                     self.snapshots.install(state);

@@ -15,9 +15,9 @@ use crate::api::request::{Request, RequestId, RequestToken, ResponseBody};
 use crate::codec::{self, Header};
 use crate::config::{Config, Time};
 use crate::features::leases;
-use crate::requests::authentication::{identify, made_at, member_itself};
-use crate::requests::lease_queries::About;
-use crate::requests::proposals::Waiting;
+use crate::requests::authentication::{identify, internal_identity, issued_at};
+use crate::requests::lease_queries::QueryKind;
+use crate::requests::proposals::PendingWrite;
 use crate::requests::read_index::{ClientRequest, Read};
 use crate::state::AppliedState;
 
@@ -31,66 +31,66 @@ impl Member {
         needs_root: bool,
     ) -> Option<Result<(), Error>> {
         let state = &self.core.state;
-        if made_at(token) > state.applied && state.cluster.auth.is_enabled() {
+        if issued_at(token) > state.applied && state.cluster.auth.is_enabled() {
             return None;
         }
         let auth = &state.cluster.auth;
-        let judged = identify(&mut self.requests.tokens, token, &self.core).and_then(|identity| {
+        let checked = identify(&mut self.requests.tokens, token, &self.core).and_then(|identity| {
             match needs_root {
                 true => auth.administrate(identity.as_ref()),
                 false => auth.access(identity.as_ref()).map(drop),
             }
         });
-        Some(judged.map_err(Error::from))
+        Some(checked.map_err(Error::from))
     }
 
-    pub(super) fn handle_request(&mut self, asked: ClientRequest) {
-        let token = asked.token;
-        if let Err(error) = self.accept(asked) {
+    pub(super) fn handle_request(&mut self, client: ClientRequest) {
+        let token = client.token;
+        if let Err(error) = self.accept(client) {
             self.reply(token, Err(error));
         }
     }
 
-    fn accept(&mut self, mut asked: ClientRequest) -> Result<(), Error> {
-        if asked.request.logs_in() {
+    fn accept(&mut self, mut client: ClientRequest) -> Result<(), Error> {
+        if client.request.logs_in() {
             // etcd's clients send their old token even when they log in because it is invalid.
-            asked.credential = None;
+            client.credential = None;
         }
-        validate(&asked.request, &self.core.config)?;
+        validate(&client.request, &self.core.config)?;
         if self.waiting() >= self.core.config.max_waiting_requests {
             return Err(Error::TooManyRequests);
         }
-        let asked = self.leases.accept(asked, &self.core, &mut self.requests)?;
-        let Some(asked) = asked else { return Ok(()) };
-        let (request, state) = (&asked.request, &self.core.state);
+        let client = self.leases.accept(client, &self.core, &mut self.requests)?;
+        let Some(client) = client else { return Ok(()) };
+        let (request, state) = (&client.request, &self.core.state);
         // A token names the entry that issued it. If that entry is not applied here, it may be in
         // flight, or the token may be from another cluster or from before a restore. A read index
         // tells these apart, since it covers every token issued so far.
-        let is_early = made_at(asked.credential.as_deref()) > state.applied;
+        let is_early = issued_at(client.credential.as_deref()) > state.applied;
         if request.is_read_only() {
             // A read's permissions are checked later, against the state that it reads.
             let is_unknown = is_early && state.cluster.auth.is_enabled();
             if request.is_serializable() && state.is_caught_up && !is_unknown {
-                self.requests.reads.push_confirmed(state.applied, Read::Client(asked));
+                self.requests.reads.push_confirmed(state.applied, Read::Client(client));
             } else {
-                self.requests.reads.push(Read::Client(asked));
+                self.requests.reads.push(Read::Client(client));
             }
             return Ok(());
         }
         if is_early {
             // Even if authentication is off here: it may have been enabled before that entry.
-            self.requests.reads.push(Read::Client(asked));
+            self.requests.reads.push(Read::Client(client));
             return Ok(());
         }
-        self.write(asked)
+        self.write(client)
     }
 
     /// Identifies the user of a write, checks the limits, and proposes or forwards the write.
-    fn write(&mut self, asked: ClientRequest) -> Result<(), Error> {
-        let ClientRequest { token, credential, request, deadline } = asked;
+    fn write(&mut self, client: ClientRequest) -> Result<(), Error> {
+        let ClientRequest { token, credential, request, deadline } = client;
         let identity = identify(&mut self.requests.tokens, credential.as_deref(), &self.core)?;
         match &request {
-            Request::Members(_) | Request::ChangeMembers(_) if request.is_of_consensus() => {
+            Request::Members(_) | Request::ChangeMembers(_) if request.changes_membership() => {
                 self.core.state.permit(identity.as_ref(), &request)?;
                 return self.change_members(token, &request, deadline);
             }
@@ -144,7 +144,9 @@ impl Member {
         let raft = &self.core.consensus.raft;
         let applied = raft.log().term(self.core.state.applied);
         let (Some(applied), Some(_)) = (applied, raft.leader()) else { return };
-        for Waiting { token, deadline, payload, .. } in self.requests.proposals.take_lost(applied) {
+        for PendingWrite { token, deadline, payload, .. } in
+            self.requests.proposals.take_lost(applied)
+        {
             let (header, request) = codec::decode(&payload).expect("this member has encoded it");
             let id = self.requests.proposals.next_id();
             self.requests.proposals.wait(id, token, deadline);
@@ -173,7 +175,8 @@ impl Member {
     /// Encodes a request of the member itself, under a new id.
     pub(super) fn encode_own(&mut self, request: &Request) -> (RequestId, Bytes) {
         let id = self.requests.proposals.next_id();
-        let header = Header { requester: self.core.config.id, id, identity: Some(member_itself()) };
+        let header =
+            Header { requester: self.core.config.id, id, identity: Some(internal_identity()) };
         (id, codec::encode(header, request))
     }
 
@@ -220,7 +223,7 @@ impl Member {
         }
     }
 
-    pub(super) fn ask_for_read_index(&mut self, id: ReadId) {
+    pub(super) fn request_read_index(&mut self, id: ReadId) {
         let event = match self.core.consensus.read_lease.at(self.core.now) {
             Some(round) => Event::LeaseRead { id, round },
             None => Event::Read(id),
@@ -235,10 +238,10 @@ impl Member {
                 read if waits_for_long_write(&read, &self.core.state) => {
                     self.requests.reads.push_confirmed(self.core.state.applied.next(), read);
                 }
-                Read::Client(asked) if !asked.request.is_read_only() => {
+                Read::Client(client) if !client.request.is_read_only() => {
                     // The read index is applied, so the write's token is now known or invalid.
-                    let token = asked.token;
-                    if let Err(error) = self.write(asked) {
+                    let token = client.token;
+                    if let Err(error) = self.write(client) {
                         self.reply(token, Err(error));
                     }
                 }
@@ -250,23 +253,23 @@ impl Member {
                         self.carry_out_actions();
                     }
                 }
-                Read::Client(asked) => {
-                    if let Err(damage) = self.answer_read(&asked, disk) {
-                        self.upkeep.note_damage(damage);
-                        blocked.push(asked);
+                Read::Client(client) => {
+                    if let Err(damage) = self.answer_read(&client, disk) {
+                        self.maintenance.note_damage(damage);
+                        blocked.push(client);
                     }
                 }
-                Read::Lease(question) => {
+                Read::Lease(query) => {
                     let Member { core, requests, actions, .. } = self;
-                    let proposal = self.leases.answer_or_forward(question, core, requests, actions);
+                    let proposal = self.leases.answer_or_forward(query, core, requests, actions);
                     self.carry_out_actions();
                     if let Some(proposal) = proposal {
                         self.propose_about_leases(proposal);
                     }
                 }
-                Read::LeaseAnswered(question, state) => {
+                Read::LeaseAnswered(query, state) => {
                     let (tokens, actions) = (&mut self.requests.tokens, &mut self.actions);
-                    leases::answer_client(&question, state, &self.core, tokens, actions);
+                    leases::answer_client(&query, state, &self.core, tokens, actions);
                     self.carry_out_actions();
                 }
                 Read::CatchUp => {
@@ -278,37 +281,37 @@ impl Member {
             }
         }
         // Blocked reads queue behind the others, until their records are repaired or they time out.
-        for asked in blocked {
-            self.requests.reads.push_confirmed(self.core.state.applied, Read::Client(asked));
+        for client in blocked {
+            self.requests.reads.push_confirmed(self.core.state.applied, Read::Client(client));
         }
     }
 
     /// Answers a read, or returns the damage that blocks it.
-    fn answer_read(&mut self, asked: &ClientRequest, disk: &dyn Disk) -> Result<(), Damage> {
+    fn answer_read(&mut self, client: &ClientRequest, disk: &dyn Disk) -> Result<(), Damage> {
         let Member { core, requests, .. } = self;
-        let (request, most) = (&asked.request, core.config.max_answer_bytes);
+        let (request, max_bytes) = (&client.request, core.config.max_answer_bytes);
         let too_large = Error::AnswerTooLarge { took_effect: false };
-        let identity = identify(&mut requests.tokens, asked.credential.as_deref(), core);
+        let identity = identify(&mut requests.tokens, client.credential.as_deref(), core);
         let state = &mut core.state;
-        let judged = identity.map_err(Error::from).and_then(|identity| {
+        let checked = identity.map_err(Error::from).and_then(|identity| {
             state.check_request(identity.as_ref(), request).map(|()| identity)
         });
-        if judged.is_ok() && self.begin_scan(asked) {
+        if checked.is_ok() && self.begin_scan(client) {
             return Ok(());
         }
         let core = &mut self.core;
         let state = &mut core.state;
-        let result = match (judged, request) {
+        let result = match (checked, request) {
             (Err(refused), _) => Err(refused),
             (Ok(identity), Request::Auth(auth)) => {
                 state.read_auth(identity.as_ref(), auth).map_err(Error::from)
             }
             (Ok(_), Request::Range(range)) => {
-                let reader = state.store.reader(disk).answering_within(most);
+                let reader = state.store.reader(disk).answering_within(max_bytes);
                 refusal(reader.range(range).map(ResponseBody::Range), too_large)?
             }
             (Ok(_), Request::Txn(txn)) => {
-                let mut applier = state.store.applier(disk).answering_within(most);
+                let mut applier = state.store.applier(disk).answering_within(max_bytes);
                 refusal(applier.txn(txn).map(ResponseBody::Txn), too_large)?
             }
             (Ok(_), Request::Alarm(alarm)) => Ok(state.apply_alarm(*alarm)),
@@ -321,14 +324,14 @@ impl Member {
                 Ok(state.members(core.consensus.raft.view().configuration))
             }
             (Ok(_), Request::HashKv(_) | Request::Hash) => {
-                self.hashes.hash_for_client(asked.token, request, core, &mut self.actions);
+                self.hashes.hash_for_client(client.token, request, core, &mut self.actions);
                 self.carry_out_actions();
                 return Ok(());
             }
             _ => unreachable!("only reads are answered without the log"),
         };
         self.activity.count(request, &result, true);
-        self.reply(asked.token, result);
+        self.reply(client.token, result);
         Ok(())
     }
 
@@ -350,13 +353,13 @@ impl Member {
             self.reply(token, Err(Error::TimedOut));
         }
         self.repeat_lost_writes();
-        self.leases.ask_again(&self.core, &mut self.requests.reads, &mut self.actions);
+        self.leases.retry_queries(&self.core, &mut self.requests.reads, &mut self.actions);
         self.carry_out_actions();
         let before = now.0.checked_sub(self.core.config.read_retry_ns);
         let late = before.and_then(|before| self.requests.reads.retry(now, Time(before)));
         if let Some(id) = late {
             self.activity.slow_read_indexes += 1;
-            self.ask_for_read_index(id);
+            self.request_read_index(id);
         }
     }
 
@@ -369,13 +372,15 @@ impl Member {
 /// Whether a read would see a part of a long write: the keys of leases have no revisions, and both
 /// answers and permissions depend on them.
 fn waits_for_long_write(read: &Read, state: &AppliedState) -> bool {
-    let is_judged = || state.cluster.auth.is_enabled();
+    let needs_permission = || state.cluster.auth.is_enabled();
     state.store.is_in_long_write()
         && match read {
-            Read::Lease(question) | Read::LeaseAnswered(question, _) => {
-                is_judged() || question.about == About::TimeLeft { keys: true }
+            Read::Lease(query) | Read::LeaseAnswered(query, _) => {
+                needs_permission() || query.kind == QueryKind::TimeLeft { keys: true }
             }
-            Read::Client(asked) => is_judged() && matches!(asked.request, Request::Lease(_)),
+            Read::Client(client) => {
+                needs_permission() && matches!(client.request, Request::Lease(_))
+            }
             Read::CatchUp => false,
         }
 }

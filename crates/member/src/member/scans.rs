@@ -23,7 +23,7 @@ impl Member {
     pub fn scans(&self) -> impl Iterator<Item = (RequestToken, Revision)> {
         let scans = &self.requests.scans;
         let all = scans.running.iter().chain(&scans.blocked);
-        all.map(|client| (client.asked.token, client.scan.revision()))
+        all.map(|pending| (pending.client.token, pending.scan.revision()))
     }
 
     /// Hands the driver one of the [scans](Member::scans) that the last input has begun, with a
@@ -32,14 +32,15 @@ impl Member {
     /// [`Member::continue_scan`] at its client's pace, and drops the scan to end it.
     pub fn take_scan(&mut self, token: RequestToken) -> Option<(Response, Scan)> {
         let running = &mut self.requests.scans.running;
-        let is_it = |client: &ClientScan| client.asked.token == token && client.parts.is_none();
-        let ClientScan { asked, scan, .. } = running.remove(running.iter().position(is_it)?)?;
+        let is_match =
+            |pending: &ClientScan| pending.client.token == token && pending.parts.is_none();
+        let ClientScan { client, scan, .. } = running.remove(running.iter().position(is_match)?)?;
         let revision = scan.revision();
-        let body = match asked.request {
+        let body = match client.request {
             Request::Txn(_) => ResponseBody::Txn(TxnResponse { revision, ..Default::default() }),
             _ => ResponseBody::Range(RangeResponse { revision, ..Default::default() }),
         };
-        self.activity.count(&asked.request, &Ok(body.clone()), true);
+        self.activity.count(&client.request, &Ok(body.clone()), true);
         Some((self.core.response(body), scan))
     }
 
@@ -67,7 +68,7 @@ impl Member {
         match scan.step(self.store(), disk, budget, parts) {
             Ok(()) => Ok(true),
             Err(Failure::Damaged(damage)) => {
-                self.upkeep.note_damage(damage);
+                self.maintenance.note_damage(damage);
                 Ok(false)
             }
             Err(Failure::Refused(error)) => Err(error.into()),
@@ -76,10 +77,10 @@ impl Member {
     }
 
     /// Begins a scan if a permitted read is too large for one step. Returns false if it is not.
-    pub(super) fn begin_scan(&mut self, asked: &ClientRequest) -> bool {
+    pub(super) fn begin_scan(&mut self, client: &ClientRequest) -> bool {
         let (store, work) =
             (&mut self.core.state.store, self.core.step_limit.min(MAX_WORK_AT_ONCE));
-        let scan = match &asked.request {
+        let scan = match &client.request {
             Request::Range(range) if !store.range_fits(range, work) => store.scan_range(range),
             Request::Txn(txn) if !store.txn_fits(txn, work) => store.scan_txn(txn),
             _ => return false,
@@ -87,11 +88,11 @@ impl Member {
         match scan {
             Ok(mut scan) => {
                 scan.limit_sorts(self.core.step_limit.saturating_mul(SORT_STEPS));
-                let client = ClientScan { asked: asked.clone(), scan, parts: None };
-                self.requests.scans.running.push_back(client);
+                let pending = ClientScan { client: client.clone(), scan, parts: None };
+                self.requests.scans.running.push_back(pending);
                 self.resume_scans();
             }
-            Err(error) => self.reply(asked.token, Err(error.into())),
+            Err(error) => self.reply(client.token, Err(error.into())),
         }
         true
     }
@@ -100,21 +101,21 @@ impl Member {
     pub(super) fn continue_scans(&mut self, disk: &dyn Disk) {
         let budget = self.core.budget();
         while !budget.is_spent(self.store())
-            && let Some(client) = self.requests.scans.running.pop_front()
+            && let Some(pending) = self.requests.scans.running.pop_front()
         {
-            self.take_turn(client, budget, disk);
+            self.take_turn(pending, budget, disk);
         }
         self.resume_scans();
     }
 
-    fn take_turn(&mut self, mut client: ClientScan, budget: Budget, disk: &dyn Disk) {
-        let ClientScan { scan, parts, .. } = &mut client;
+    fn take_turn(&mut self, mut pending: ClientScan, budget: Budget, disk: &dyn Disk) {
+        let ClientScan { scan, parts, .. } = &mut pending;
         if parts.is_none() {
             scan.limit_answer(self.core.config.max_answer_bytes);
         }
         let result = match self.step_scan(scan, budget, parts.get_or_insert_default(), disk) {
-            Ok(false) => return self.requests.scans.blocked.push(client),
-            Ok(true) if !scan.is_done() => return self.requests.scans.running.push_back(client),
+            Ok(false) => return self.requests.scans.blocked.push(pending),
+            Ok(true) if !scan.is_done() => return self.requests.scans.running.push_back(pending),
             Ok(true) => Ok(match scan.response(parts.take().unwrap_or_default()) {
                 ResponseOp::Range(range) => ResponseBody::Range(range),
                 ResponseOp::Txn(txn) => ResponseBody::Txn(txn),
@@ -124,12 +125,12 @@ impl Member {
             // begins anew.
             Err(Error::Store(StoreError::Compacted)) if !scan.is_readable(self.store()) => {
                 let (reads, applied) = (&mut self.requests.reads, self.core.state.applied);
-                return reads.push_confirmed(applied, Read::Client(client.asked));
+                return reads.push_confirmed(applied, Read::Client(pending.client));
             }
             Err(error) => Err(error),
         };
-        self.activity.count(&client.asked.request, &result, true);
-        self.reply(client.asked.token, result);
+        self.activity.count(&pending.client.request, &result, true);
+        self.reply(pending.client.token, result);
     }
 
     pub(super) fn resume_scans(&mut self) {

@@ -8,24 +8,25 @@ use super::Member;
 use crate::config::Config;
 use crate::consensus::journal::StoredSnapshot;
 use crate::core::Core;
-use crate::features::snapshots::Writing;
-use crate::features::snapshots::loading::Opening;
+use crate::features::snapshots::PendingSnapshot;
+use crate::features::snapshots::loading::SnapshotLoader;
 use crate::state::cluster::ClusterState;
 
 impl Member {
     /// Compacts the log if the snapshot that was being written is durable.
     pub(super) fn finish_snapshot(&mut self, disk: &dyn Disk) {
-        let Some(Writing { state, is_fetched, .. }) = self.snapshots.written(&self.core) else {
+        let Some(PendingSnapshot { state, is_fetched, .. }) = self.snapshots.written(&self.core)
+        else {
             return;
         };
         let (snapshot, core) = (state.snapshot.index, &mut self.core);
         // The damage that blocked this member may have been repaired meanwhile.
         let known = core.state.applied.max(core.consensus.raft.view().snapshot.index);
         let replaces = *is_fetched && snapshot > known;
-        if replaces && !self.opening.step(state, core, &mut self.actions, disk) {
+        if replaces && !self.snapshot_loader.step(state, core, &mut self.actions, disk) {
             return self.carry_out_actions();
         }
-        self.opening = Opening::default();
+        self.snapshot_loader = SnapshotLoader::default();
         let state = self.snapshots.take_written().state;
         // The leader has sent a newer snapshot meanwhile. This one is needed until that is durable.
         if snapshot <= self.core.consensus.raft.view().snapshot.index {
@@ -51,8 +52,8 @@ impl Member {
     /// Loads the leader's durable snapshot for one step. Returns whether it has replaced the state.
     pub(super) fn restore(&mut self, snapshot: &Snapshot, disk: &dyn Disk) -> bool {
         let state = self.snapshots.installed();
-        assert_eq!(state.snapshot, *snapshot, "it is the one that came last");
-        if !self.opening.step(state, &mut self.core, &mut self.actions, disk) {
+        assert_eq!(state.snapshot, *snapshot, "Raft restores the last received snapshot");
+        if !self.snapshot_loader.step(state, &mut self.core, &mut self.actions, disk) {
             self.carry_out_actions();
             return false;
         }
@@ -65,12 +66,15 @@ impl Member {
     /// Updates the rest of the member after a snapshot has replaced the store.
     fn adopt(&mut self, replacement: &StoredSnapshot, disk: &dyn Disk) {
         let state = &mut self.core.state;
-        assert!(replacement.snapshot.index > state.applied, "a snapshot leads on");
+        assert!(
+            replacement.snapshot.index > state.applied,
+            "the snapshot is ahead of the applied index"
+        );
         state.cluster = ClusterState::of(&replacement.manifest);
         state.applied = replacement.snapshot.index;
         self.requests.proposals.skipped_entries();
         self.leases.stop_counting();
-        self.upkeep.store_was_replaced(&self.core);
+        self.maintenance.store_was_replaced(&self.core);
         self.watches.recheck(&self.core, &mut self.requests.tokens, &mut self.actions);
         self.watches.follow_store(&self.core, &mut self.actions, disk);
         self.carry_out_actions();
@@ -84,7 +88,7 @@ impl Member {
         disk: &mut dyn Disk,
     ) -> Result<Option<Damage>, DiskError> {
         let Member { core, snapshots, actions, .. } = self;
-        let lost = self.upkeep.check_earlier_loss(core, snapshots, actions, disk);
+        let lost = self.maintenance.check_earlier_loss(core, snapshots, actions, disk);
         self.carry_out_actions();
         lost
     }
@@ -97,7 +101,7 @@ impl Member {
     }
 
     pub(crate) fn report_damage(&mut self, damage: Damage) {
-        self.upkeep.note_damage(damage);
+        self.maintenance.note_damage(damage);
     }
 }
 
@@ -105,9 +109,9 @@ impl Member {
 /// them such a follower would need another snapshot, and under steady writes never catch up.
 fn needed_before(index: LogIndex, core: &Core) -> u64 {
     let view = core.consensus.raft.view();
-    let arriving = view.progress.iter().filter_map(|progress| match progress.state {
+    let incoming = view.progress.iter().filter_map(|progress| match progress.state {
         ProgressState::Snapshot { index } => Some(index),
         _ => None,
     });
-    arriving.min().map_or(0, |snapshot| index.0.saturating_sub(snapshot.0))
+    incoming.min().map_or(0, |snapshot| index.0.saturating_sub(snapshot.0))
 }

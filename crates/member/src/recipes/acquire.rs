@@ -94,7 +94,7 @@ impl Acquisition {
             }
             Some(Ok(ResponseBody::Txn(answer))) => answer,
             Some(Ok(other)) => {
-                panic!("a contest asks for transactions, and {other:?} answers none")
+                panic!("an acquisition expects a transaction's response, not {other:?}")
             }
         };
         self.state = match self.state {
@@ -104,7 +104,7 @@ impl Acquisition {
                 Err(_) => State::Over(Err(RecipeError::SessionExpired)),
             },
             State::Looking => self.looked(&answer),
-            State::Waiting(_) | State::Over(_) => panic!("nothing was asked"),
+            State::Waiting(_) | State::Over(_) => panic!("no request is pending"),
         };
     }
 

@@ -97,7 +97,7 @@ impl Observation {
     pub fn answered(&mut self, result: Result<Response, Error>) -> Option<KeyValue> {
         let answer = match definite_result(result)? {
             Ok(ResponseBody::Range(answer)) => answer,
-            Ok(other) => panic!("an observation asks for ranges, and {other:?} answers none"),
+            Ok(other) => panic!("an observation expects a range's response, not {other:?}"),
             Err(error) => {
                 self.state = State::Over(error);
                 return None;

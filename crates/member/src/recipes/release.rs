@@ -72,7 +72,7 @@ impl Departure {
             },
             // If the comparison failed, the key was gone already.
             (State::Leaving(_), Ok(ResponseBody::Txn(_))) => State::Over(Ok(())),
-            (state, Ok(answer)) => panic!("{answer:?} answers nothing that was asked in {state:?}"),
+            (state, Ok(answer)) => panic!("unexpected response {answer:?} in state {state:?}"),
         };
     }
 }

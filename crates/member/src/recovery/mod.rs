@@ -23,7 +23,7 @@ use quorate_wal::{Contents, FlippedBit, Recovered, SnapshotId, TornTail, Wal, Wa
 use crate::codec::conf_change::{self, ChangeDecodeError};
 use crate::config::{Config, Time};
 use crate::consensus::journal::{Entry, EntryKind, Journal, StoredSnapshot};
-use crate::member::{Member, Started};
+use crate::member::{InitialState, Member};
 use crate::state::cluster::read_manifest;
 
 /// Where etcd keeps what a member owns, below its root.
@@ -209,7 +209,7 @@ impl Member {
             false => None,
         };
         if let Some(contents) = &contents {
-            if is_of_etcd(contents) {
+            if is_written_by_etcd(contents) {
                 return Err(RecoveryError::OfEtcd);
             }
             let found =
@@ -231,7 +231,7 @@ impl Member {
             let wal = Wal::create(disk, &directory, metadata, config.wal)?;
             return start_new_member(config, disk, wal, &paths, now);
         };
-        let (start, recovered) = match find_start(&config, disk, &contents, &paths)? {
+        let (start, recovered) = match open_newest_store(&config, disk, &contents, &paths)? {
             Ok(start) => open_log(&config, disk, contents, start, &paths)?,
             Err(why) => start_over(&config, disk, contents, why, &paths)?,
         };
@@ -270,7 +270,7 @@ fn read_log(
 
 /// Whether etcd wrote a log, or its beginning. The format is the same, but etcd writes no seals,
 /// and changes the membership by another type of entry.
-fn is_of_etcd(contents: &Contents) -> bool {
+fn is_written_by_etcd(contents: &Contents) -> bool {
     let etcds = raftpb::EntryType::EntryConfChange as i32;
     !contents.is_sealed() || contents.entries().any(|entry| entry.r#type == etcds)
 }
@@ -295,8 +295,8 @@ struct Paths {
 }
 
 /// The opened store, and the damage that was found on the way to it.
-struct Start {
-    state: Started,
+struct OpenedStore {
+    state: InitialState,
     damaged: Vec<DamagedSnapshot>,
     damaged_stores: Vec<(LogIndex, OpenError)>,
     /// The snapshot files that are damaged, or whose stores are.
@@ -317,12 +317,12 @@ pub struct NothingLeft {
 
 /// The newest snapshot that the log continues and whose store can be opened. The one before it is
 /// kept as well.
-fn find_start(
+fn open_newest_store(
     config: &Config,
     disk: &mut dyn Disk,
     contents: &Contents,
     paths: &Paths,
-) -> Result<Result<Start, NothingLeft>, RecoveryError> {
+) -> Result<Result<OpenedStore, NothingLeft>, RecoveryError> {
     let mut damaged = Vec::new();
     let mut stores = Vec::new();
     let mut before = SnapshotId { term: u64::MAX, index: u64::MAX };
@@ -343,8 +343,8 @@ fn find_start(
                 let failed = stores.iter().map(|(id, _)| snap::file(&paths.snapshots, *id));
                 let passed_over =
                     failed.chain(damaged.iter().map(|snapshot| snapshot.file.clone())).collect();
-                return Ok(Ok(Start {
-                    state: Started { store, kept },
+                return Ok(Ok(OpenedStore {
+                    state: InitialState { store, kept },
                     damaged,
                     damaged_stores: by_index(stores),
                     passed_over,
@@ -370,7 +370,7 @@ fn find_start(
 fn nothing_left(
     snapshots: Vec<DamagedSnapshot>,
     stores: Vec<(SnapshotId, OpenError)>,
-) -> Result<Result<Start, NothingLeft>, RecoveryError> {
+) -> Result<Result<OpenedStore, NothingLeft>, RecoveryError> {
     let stores = by_index(stores);
     // Damage does not produce a store that no member can have written.
     let strange = stores.iter().find(|(_, error)| !matches!(error, OpenError::Lost { .. }));
@@ -491,9 +491,9 @@ fn open_log(
     config: &Config,
     disk: &mut dyn Disk,
     contents: Contents,
-    mut start: Start,
+    mut start: OpenedStore,
     paths: &Paths,
-) -> Result<(Start, Recovered), RecoveryError> {
+) -> Result<(OpenedStore, Recovered), RecoveryError> {
     let kept = &mut start.state.kept;
     let newest = kept.back().map_or(SnapshotId::BEGINNING, StoredSnapshot::id);
     let doubtful_up_to = contents.doubtful_up_to(newest);
@@ -531,7 +531,7 @@ fn start_over(
     contents: Contents,
     why: NothingLeft,
     paths: &Paths,
-) -> Result<(Start, Recovered), RecoveryError> {
+) -> Result<(OpenedStore, Recovered), RecoveryError> {
     let last = last_members(disk, &contents, paths)?;
     let members = members_to_note(config, last.clone(), &contents);
     if is_alone(config, last, &contents) {
@@ -544,8 +544,8 @@ fn start_over(
     recovered.set_aside.extend(snap::set_aside(disk, &paths.snapshots, &snapshots)?);
     let (store, opened) = Store::open(disk, &paths.store, None, config.store)
         .map_err(|error| RecoveryError::Store { index: LogIndex::ZERO, error })?;
-    let start = Start {
-        state: Started { store, kept: VecDeque::new() },
+    let start = OpenedStore {
+        state: InitialState { store, kept: VecDeque::new() },
         damaged: why.snapshots.clone(),
         damaged_stores: Vec::new(),
         passed_over: Vec::new(),
@@ -559,12 +559,12 @@ fn start_over(
 fn restart_member(
     config: Config,
     disk: &mut dyn Disk,
-    start: Start,
+    start: OpenedStore,
     recovered: Recovered,
     paths: Paths,
     now: Time,
 ) -> Result<(Member, Recovery), RecoveryError> {
-    let Start { state, damaged, damaged_stores, opened, started_over, .. } = start;
+    let OpenedStore { state, damaged, damaged_stores, opened, started_over, .. } = start;
     let Recovered { wal, hard_state, entries, repaired, .. } = recovered;
     let untouched = hard_state == raftpb::HardState::default() && entries.is_empty();
     if untouched && state.kept.is_empty() && recovered.doubtful_up_to == 0 {
@@ -643,12 +643,12 @@ fn start_new_member(
     let journal = Journal::new(SnapshotId::BEGINNING, entries, wal, snapshots);
     let (store, _) = Store::open(disk, &paths.store, None, config.store)
         .map_err(|error| RecoveryError::Store { index: LogIndex::ZERO, error })?;
-    let state = Started { store, kept: VecDeque::new() };
+    let state = InitialState { store, kept: VecDeque::new() };
     Ok((Member::assemble(config, raft, journal, state, now, disk), Recovery::default()))
 }
 
 /// The entries of a log, as consensus and the journal need them.
-struct Replayed {
+struct ReplayedLog {
     log: Log,
     changes: Vec<(LogIndex, MembershipChange)>,
     entries: VecDeque<Entry>,
@@ -657,7 +657,7 @@ struct Replayed {
 fn replay(
     snapshot: Option<&Snapshot>,
     records: Vec<raftpb::Entry>,
-) -> Result<Replayed, RecoveryError> {
+) -> Result<ReplayedLog, RecoveryError> {
     let mut log = snapshot.map_or(Log::new(), |state| Log::after(state.index, state.term));
     let mut changes = Vec::new();
     let mut entries = VecDeque::with_capacity(records.len());
@@ -684,7 +684,7 @@ fn replay(
         log.append(EntryMeta { term, size: payload.len() as u32 });
         entries.push_back(Entry { term, kind, payload });
     }
-    Ok(Replayed { log, changes, entries })
+    Ok(ReplayedLog { log, changes, entries })
 }
 
 fn from_record(record: raftpb::HardState) -> HardState {

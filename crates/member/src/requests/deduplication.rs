@@ -14,7 +14,7 @@ use crate::api::io::Ticket;
 
 /// The tickets that the leader of `term` has accepted.
 #[derive(Debug, Default)]
-pub(crate) struct Forwards {
+pub(crate) struct AcceptedTickets {
     term: Term,
     windows: BTreeMap<(NodeId, u64), Window>,
 }
@@ -26,11 +26,11 @@ struct Window {
     taken: u128,
 }
 
-impl Forwards {
+impl AcceptedTickets {
     /// Records a ticket, and returns whether it is new in this term.
     pub(crate) fn accept(&mut self, term: Term, from: NodeId, ticket: Ticket) -> bool {
         if term != self.term {
-            *self = Forwards { term, windows: BTreeMap::new() };
+            *self = AcceptedTickets { term, windows: BTreeMap::new() };
         }
         match self.windows.get_mut(&(from, ticket.process)) {
             Some(window) => window.accept(ticket.number),
@@ -71,31 +71,34 @@ mod tests {
 
     #[test]
     fn each_number_is_taken_once_in_whatever_order_they_come() {
-        let mut forwards = Forwards::default();
+        let mut accepted_tickets = AcceptedTickets::default();
         for number in [10, 12, 11, 200, 73] {
-            assert!(forwards.accept(Term(3), FOLLOWER, ticket(number)), "{number} is new");
+            assert!(accepted_tickets.accept(Term(3), FOLLOWER, ticket(number)), "{number} is new");
         }
         for number in [12, 73, 200, 10] {
-            assert!(!forwards.accept(Term(3), FOLLOWER, ticket(number)), "{number} was taken");
+            assert!(
+                !accepted_tickets.accept(Term(3), FOLLOWER, ticket(number)),
+                "{number} was taken"
+            );
         }
     }
 
     #[test]
     fn a_number_below_the_window_is_refused() {
-        let mut forwards = Forwards::default();
-        assert!(forwards.accept(Term(3), FOLLOWER, ticket(1_000)));
-        assert!(forwards.accept(Term(3), FOLLOWER, ticket(1_000 - 127)));
-        assert!(!forwards.accept(Term(3), FOLLOWER, ticket(1_000 - 128)));
-        assert!(forwards.accept(Term(3), FOLLOWER, ticket(u64::MAX)));
-        assert!(!forwards.accept(Term(3), FOLLOWER, ticket(1_000)));
+        let mut accepted_tickets = AcceptedTickets::default();
+        assert!(accepted_tickets.accept(Term(3), FOLLOWER, ticket(1_000)));
+        assert!(accepted_tickets.accept(Term(3), FOLLOWER, ticket(1_000 - 127)));
+        assert!(!accepted_tickets.accept(Term(3), FOLLOWER, ticket(1_000 - 128)));
+        assert!(accepted_tickets.accept(Term(3), FOLLOWER, ticket(u64::MAX)));
+        assert!(!accepted_tickets.accept(Term(3), FOLLOWER, ticket(1_000)));
     }
 
     #[test]
     fn processes_and_followers_count_apart() {
-        let mut forwards = Forwards::default();
-        assert!(forwards.accept(Term(3), FOLLOWER, ticket(5)));
-        assert!(forwards.accept(Term(3), NodeId(3), ticket(5)));
-        assert!(forwards.accept(Term(3), FOLLOWER, Ticket { process: 8, number: 5 }));
-        assert!(!forwards.accept(Term(3), FOLLOWER, ticket(5)));
+        let mut accepted_tickets = AcceptedTickets::default();
+        assert!(accepted_tickets.accept(Term(3), FOLLOWER, ticket(5)));
+        assert!(accepted_tickets.accept(Term(3), NodeId(3), ticket(5)));
+        assert!(accepted_tickets.accept(Term(3), FOLLOWER, Ticket { process: 8, number: 5 }));
+        assert!(!accepted_tickets.accept(Term(3), FOLLOWER, ticket(5)));
     }
 }

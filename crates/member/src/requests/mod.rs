@@ -10,7 +10,7 @@ pub(crate) mod scans;
 
 use quorate_auth::Tokens;
 
-use crate::requests::deduplication::Forwards;
+use crate::requests::deduplication::AcceptedTickets;
 use crate::requests::leader_transfers::Transfers;
 use crate::requests::proposals::Proposals;
 use crate::requests::read_index::Reads;
@@ -27,7 +27,7 @@ pub(crate) struct PendingRequests {
     /// Requests to hand leadership over.
     pub(crate) transfers: Transfers,
     /// The forwarded requests that this member has accepted as the leader.
-    pub(crate) forwards: Forwards,
+    pub(crate) accepted_tickets: AcceptedTickets,
     /// The users who are logged in.
     pub(crate) tokens: Tokens,
 }
@@ -39,7 +39,7 @@ impl PendingRequests {
             reads: Reads::new(first_id),
             scans: Scans::default(),
             transfers: Transfers::default(),
-            forwards: Forwards::default(),
+            accepted_tickets: AcceptedTickets::default(),
             tokens: Tokens::default(),
         }
     }

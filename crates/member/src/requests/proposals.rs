@@ -15,12 +15,12 @@ use crate::config::Time;
 #[derive(Debug)]
 pub(crate) struct Proposals {
     next_id: u64,
-    waiting: BTreeMap<RequestId, Waiting>,
+    waiting: BTreeMap<RequestId, PendingWrite>,
 }
 
 /// A write whose client waits.
 #[derive(Debug)]
-pub(crate) struct Waiting {
+pub(crate) struct PendingWrite {
     pub(crate) token: RequestToken,
     pub(crate) deadline: Time,
     /// The encoded write.
@@ -55,7 +55,8 @@ impl Proposals {
     }
 
     pub(crate) fn wait(&mut self, id: RequestId, token: RequestToken, deadline: Time) {
-        let waiting = Waiting { token, deadline, payload: Bytes::new(), attempt: Attempt::Final };
+        let waiting =
+            PendingWrite { token, deadline, payload: Bytes::new(), attempt: Attempt::Final };
         self.waiting.insert(id, waiting);
     }
 
@@ -82,7 +83,7 @@ impl Proposals {
     }
 
     /// Takes out the writes that will never be applied, now that an entry of this term was.
-    pub(crate) fn take_lost(&mut self, applied: Term) -> Vec<Waiting> {
+    pub(crate) fn take_lost(&mut self, applied: Term) -> Vec<PendingWrite> {
         self.take_all(|waiting| match waiting.attempt {
             Attempt::Sent(term) => term < applied,
             Attempt::Refused => true,
@@ -106,7 +107,7 @@ impl Proposals {
         expired.into_iter().map(|waiting| waiting.token).collect()
     }
 
-    fn take_all(&mut self, is_taken: impl Fn(&Waiting) -> bool) -> Vec<Waiting> {
+    fn take_all(&mut self, is_taken: impl Fn(&PendingWrite) -> bool) -> Vec<PendingWrite> {
         let taken = self.waiting.iter().filter(|(_, waiting)| is_taken(waiting));
         let ids: Vec<RequestId> = taken.map(|(id, _)| *id).collect();
         ids.iter().filter_map(|id| self.waiting.remove(id)).collect()

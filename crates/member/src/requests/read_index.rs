@@ -10,7 +10,7 @@ use quorate_raft::{LogIndex, ReadId};
 use crate::api::leases::LeaseState;
 use crate::api::request::{Request, RequestToken};
 use crate::config::Time;
-use crate::requests::lease_queries::Question;
+use crate::requests::lease_queries::LeaseQuery;
 
 /// A request that waits for a read index.
 #[derive(Debug)]
@@ -18,9 +18,9 @@ pub(crate) enum Read {
     /// A client's read, or a write whose token this member does not know yet.
     Client(ClientRequest),
     /// A lease query of a client or a peer.
-    Lease(Question),
+    Lease(LeaseQuery),
     /// A client's lease query, with the leader's answer.
-    LeaseAnswered(Question, Option<LeaseState>),
+    LeaseAnswered(LeaseQuery, Option<LeaseState>),
     /// The member itself, once after each start (see [`crate::Member`]).
     CatchUp,
 }
@@ -36,10 +36,10 @@ pub(crate) struct ClientRequest {
 }
 
 /// Beyond this many unanswered requests the oldest is dropped, and its reads move to the next.
-const MOST_REQUESTS: usize = 64;
+const MAX_READ_INDEX_REQUESTS: usize = 64;
 
 #[derive(Debug)]
-struct Asked {
+struct ReadIndexRequest {
     id: ReadId,
     at: Time,
     /// The reads that arrived between the previous request and this one.
@@ -50,7 +50,7 @@ struct Asked {
 pub(crate) struct Reads {
     next_id: u64,
     /// The unanswered requests, oldest first.
-    asked: Vec<Asked>,
+    sent: Vec<ReadIndexRequest>,
     /// Raft has dropped the last request, because there was no leader.
     dropped: bool,
     /// Reads for the next read-index request.
@@ -63,7 +63,7 @@ impl Reads {
     pub(crate) fn new(first_id: u64) -> Reads {
         Reads {
             next_id: first_id,
-            asked: Vec::new(),
+            sent: Vec::new(),
             dropped: false,
             unsent: Vec::new(),
             confirmed: Vec::new(),
@@ -71,9 +71,9 @@ impl Reads {
     }
 
     pub(crate) fn len(&self) -> usize {
-        let asked = self.asked.iter().map(|asked| asked.reads.len());
+        let sent = self.sent.iter().map(|sent| sent.reads.len());
         let confirmed = self.confirmed.iter().map(|(_, reads)| reads.len());
-        self.unsent.len() + asked.chain(confirmed).sum::<usize>()
+        self.unsent.len() + sent.chain(confirmed).sum::<usize>()
     }
 
     pub(crate) fn push(&mut self, read: Read) {
@@ -87,15 +87,15 @@ impl Reads {
 
     /// Begins a ReadIndex request if reads wait and none is in flight.
     pub(crate) fn next_request(&mut self, now: Time) -> Option<ReadId> {
-        if !self.asked.is_empty() || self.unsent.is_empty() {
+        if !self.sent.is_empty() || self.unsent.is_empty() {
             return None;
         }
-        Some(self.ask(now))
+        Some(self.begin_request(now))
     }
 
     /// Notes that Raft has dropped a request, because there was no leader.
     pub(crate) fn dropped(&mut self, id: ReadId) {
-        self.dropped |= self.asked.last().is_some_and(|last| last.id == id);
+        self.dropped |= self.sent.last().is_some_and(|last| last.id == id);
     }
 
     /// Asks again, under a new id, if the last request was dropped and there is a leader now.
@@ -105,36 +105,36 @@ impl Reads {
 
     /// Asks again, under a new id, if the last request was made at `before` or earlier.
     pub(crate) fn retry(&mut self, now: Time, before: Time) -> Option<ReadId> {
-        if self.asked.last().is_none_or(|last| last.at > before) {
+        if self.sent.last().is_none_or(|last| last.at > before) {
             return None;
         }
-        Some(self.ask(now))
+        Some(self.begin_request(now))
     }
 
-    fn ask(&mut self, now: Time) -> ReadId {
+    fn begin_request(&mut self, now: Time) -> ReadId {
         self.dropped = false;
         let id = ReadId(self.next_id);
         self.next_id += 1;
-        self.asked.push(Asked { id, at: now, reads: std::mem::take(&mut self.unsent) });
-        if self.asked.len() > MOST_REQUESTS {
-            let given_up = self.asked.remove(0);
-            self.asked[0].reads.extend(given_up.reads);
+        self.sent.push(ReadIndexRequest { id, at: now, reads: std::mem::take(&mut self.unsent) });
+        if self.sent.len() > MAX_READ_INDEX_REQUESTS {
+            let given_up = self.sent.remove(0);
+            self.sent[0].reads.extend(given_up.reads);
         }
         id
     }
 
     /// Confirms all reads that arrived before the request `id`.
     pub(crate) fn confirm(&mut self, id: ReadId, index: LogIndex) {
-        let Some(position) = self.asked.iter().position(|asked| asked.id == id) else { return };
-        let served = self.asked.drain(..=position).flat_map(|asked| asked.reads).collect();
+        let Some(position) = self.sent.iter().position(|sent| sent.id == id) else { return };
+        let served = self.sent.drain(..=position).flat_map(|sent| sent.reads).collect();
         self.confirmed.push((index, served));
         self.forget_answered();
     }
 
     /// Forgets the requests in flight if no read waits for them.
     fn forget_answered(&mut self) {
-        if self.asked.iter().all(|asked| asked.reads.is_empty()) {
-            self.asked.clear();
+        if self.sent.iter().all(|sent| sent.reads.is_empty()) {
+            self.sent.clear();
         }
     }
 
@@ -150,18 +150,16 @@ impl Reads {
     /// Removes the reads whose deadline has passed, and returns their tokens.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
         let mut expired = Vec::new();
-        let lists = self.asked.iter_mut().map(|asked| &mut asked.reads);
+        let lists = self.sent.iter_mut().map(|sent| &mut sent.reads);
         let lists = lists.chain(self.confirmed.iter_mut().map(|(_, reads)| reads));
         for list in lists.chain([&mut self.unsent]) {
             list.retain(|read| match read {
-                Read::Client(asked) if asked.deadline <= now => {
-                    expired.push(asked.token);
+                Read::Client(client) if client.deadline <= now => {
+                    expired.push(client.token);
                     false
                 }
-                Read::Lease(question) | Read::LeaseAnswered(question, _)
-                    if question.deadline <= now =>
-                {
-                    expired.extend(question.asker.client());
+                Read::Lease(query) | Read::LeaseAnswered(query, _) if query.deadline <= now => {
+                    expired.extend(query.requester.client());
                     false
                 }
                 _ => true,

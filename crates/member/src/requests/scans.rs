@@ -17,7 +17,7 @@ const MAX_COMPACTION_DELAY_NS: u64 = 300_000_000_000;
 
 #[derive(Debug)]
 pub(crate) struct ClientScan {
-    pub(crate) asked: ClientRequest,
+    pub(crate) client: ClientRequest,
     pub(crate) scan: Scan,
     /// The keys so far; `None` before the first step.
     pub(crate) parts: Option<Vec<ScanPart>>,
@@ -42,10 +42,10 @@ impl Scans {
     /// again.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
         self.running.extend(self.blocked.drain(..));
-        let is_over = |client: &ClientScan| client.asked.deadline <= now;
-        let expired = self.running.iter().filter(|client| is_over(client));
-        let expired = expired.map(|client| client.asked.token).collect();
-        self.running.retain(|client| !is_over(client));
+        let is_over = |pending: &ClientScan| pending.client.deadline <= now;
+        let expired = self.running.iter().filter(|pending| is_over(pending));
+        let expired = expired.map(|pending| pending.client.token).collect();
+        self.running.retain(|pending| !is_over(pending));
         expired
     }
 

@@ -52,7 +52,7 @@ impl ClusterState {
     /// The error with which an active alarm refuses `request`, if one does.
     pub(crate) fn refuses(&self, request: &Request) -> Option<Error> {
         let is_active = |kind| self.alarms.list(Some(kind)).next().is_some();
-        if request.is_of_store() && is_active(AlarmKind::Corrupt) {
+        if request.uses_store() && is_active(AlarmKind::Corrupt) {
             return Some(Error::Corrupt);
         }
         (request.needs_space() && is_active(AlarmKind::NoSpace)).then_some(Error::NoSpace)
@@ -78,7 +78,7 @@ impl ClusterState {
     /// # Panics
     /// If the state cannot be decoded. [`read_manifest`] checks manifests from files and peers.
     pub(crate) fn of(manifest: &Manifest) -> ClusterState {
-        ClusterState::decode(&manifest.beside).expect("it was looked at when the manifest was read")
+        ClusterState::decode(&manifest.beside).expect("read_manifest has checked the state")
     }
 }
 
@@ -87,6 +87,6 @@ pub(crate) fn read_manifest(data: &[u8]) -> Result<Manifest, ManifestError> {
     let manifest = Manifest::decode(data)?;
     match ClusterState::decode(&manifest.beside) {
         Some(_) => Ok(manifest),
-        None => Err(ManifestError::Incoherent("what lies beside the keys is no cluster's state")),
+        None => Err(ManifestError::Incoherent("the cluster state cannot be decoded")),
     }
 }

@@ -10,7 +10,7 @@ use quorate_raft::{Change, Configuration, NodeId};
 
 use crate::api::error::Error;
 use crate::api::members::{Attributes, KnownMember, MembersRequest, Version};
-use crate::codec::members::{decode, encode, words};
+use crate::codec::members::{decode, encode, encode_version};
 
 /// The replicated names and addresses of the members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -117,8 +117,8 @@ impl Members {
                     return Err(Error::PeerUrlsExist);
                 }
                 if *is_learner {
-                    let has_room = configuration.learners.len() < max_learners;
-                    return has_room
+                    let is_below_limit = configuration.learners.len() < max_learners;
+                    return is_below_limit
                         .then_some(Change::AddLearner(*id))
                         .ok_or(Error::TooManyLearners);
                 }
@@ -150,12 +150,12 @@ impl Members {
                 // The learner has the leader's log, so it has started.
                 if_quorum(self.started(voters) + 1, voters.len() + 1, Change::AddVoter(*id))
             }
-            _ => unreachable!("consensus has no part in it"),
+            _ => unreachable!("the request changes no membership"),
         }
     }
 
     pub(crate) fn encode(&self) -> (Vec<pb::Member>, String) {
-        (self.known.values().map(encode).collect(), words(self.version))
+        (self.known.values().map(encode).collect(), encode_version(self.version))
     }
 
     pub(crate) fn decode(members: Vec<pb::Member>, version: &str) -> Members {

@@ -38,15 +38,16 @@ impl AppliedState {
         request: &Request,
     ) -> Result<(), Error> {
         let auth = &self.cluster.auth;
-        let reach = || Ok(Reach { access: auth.access(identity)?, leases: self.store.leases() });
+        let check =
+            || Ok(PermissionCheck { access: auth.access(identity)?, leases: self.store.leases() });
         match request {
-            Request::Range(range) => reach()?.access.read(&range.key, &range.range_end),
-            Request::Put(put) => reach()?.put(put),
-            Request::DeleteRange(delete) => reach()?.delete(delete),
-            Request::Txn(txn) => reach()?.txn(txn),
-            Request::Lease(lease) => reach()?.lease(lease),
+            Request::Range(range) => check()?.access.read(&range.key, &range.range_end),
+            Request::Put(put) => check()?.put(put),
+            Request::DeleteRange(delete) => check()?.delete(delete),
+            Request::Txn(txn) => check()?.txn(txn),
+            Request::Lease(lease) => check()?.lease(lease),
             Request::Alarm(AlarmRequest::List(_)) | Request::Members(MembersRequest::List) => {
-                reach().map(drop)
+                check().map(drop)
             }
             Request::Compact(_)
             | Request::HashKv(_)
@@ -89,12 +90,12 @@ impl AppliedState {
 }
 
 /// A user's permissions, and the leases, through which requests reach keys that they do not name.
-struct Reach<'a> {
+struct PermissionCheck<'a> {
     access: Access<'a>,
     leases: &'a Leases,
 }
 
-impl Reach<'_> {
+impl PermissionCheck<'_> {
     fn put(&self, put: &PutRequest) -> Result<(), Error> {
         self.access.write(&put.key, &[])?;
         if let Some(lease) = put.lease {

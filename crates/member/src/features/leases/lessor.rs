@@ -19,7 +19,7 @@ use crate::config::{Config, Time};
 const SECOND: u64 = 1_000_000_000;
 
 /// The timers of a running member fire several times within this time.
-const LONGEST_GAP_NS: u64 = SECOND;
+const MAX_GAP_NS: u64 = SECOND;
 
 #[derive(Debug)]
 pub(crate) struct Lessor {
@@ -32,12 +32,12 @@ pub(crate) struct Lessor {
     /// How many entries about leases may be in the log without being applied.
     max_pending_entries: usize,
     /// `Some` while this member leads.
-    counting: Option<Counting>,
+    leader: Option<LeaderState>,
 }
 
 /// The deadlines, as the leader of one term counts them.
 #[derive(Debug)]
-struct Counting {
+struct LeaderState {
     term: Term,
     since: Time,
     /// Inherited leases up to this cursor have a deadline; `None` once all have.
@@ -46,7 +46,7 @@ struct Counting {
     /// `deadlines` ordered by time, without the leases whose revocation is in flight.
     queue: BTreeSet<(Time, LeaseId)>,
     /// For each lease, the last entry about it that is not applied yet.
-    under_way: BTreeMap<LeaseId, LogIndex>,
+    in_flight: BTreeMap<LeaseId, LogIndex>,
     entries: VecDeque<(LogIndex, LeaseId)>,
     /// `Ok`: the position in the current round of checkpoints. `Err`: when the next round begins.
     checkpoints: Result<Cursor, Time>,
@@ -70,14 +70,14 @@ impl Lessor {
             checkpoint_ns: config.lease_checkpoint_ns,
             leases_per_step: config.leases_a_step,
             max_pending_entries: config.max_ending_leases,
-            counting: None,
+            leader: None,
         }
     }
 
     /// Advances the lease clock to `now`. A gap of more than a second does not count.
     pub(crate) fn advance_clock(&mut self, now: Time) {
         let passed = now.0 - self.clock.seen.0;
-        if passed <= LONGEST_GAP_NS {
+        if passed <= MAX_GAP_NS {
             self.clock.now.0 += passed;
         }
         self.clock.seen = now;
@@ -86,13 +86,13 @@ impl Lessor {
     /// Starts counting. This member leads in `term`, and has applied all entries of earlier terms.
     pub(crate) fn begin(&mut self, term: Term) {
         let since = self.clock.now;
-        self.counting = Some(Counting {
+        self.leader = Some(LeaderState {
             term,
             since,
             adopting: Some(None),
             deadlines: BTreeMap::new(),
             queue: BTreeSet::new(),
-            under_way: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             entries: VecDeque::new(),
             checkpoints: Err(Time(since.0.saturating_add(self.checkpoint_ns))),
         });
@@ -100,27 +100,27 @@ impl Lessor {
 
     /// Drops all deadlines.
     pub(crate) fn stop(&mut self) {
-        self.counting = None;
+        self.leader = None;
     }
 
     /// Whether the lessor runs in `term`.
     pub(crate) fn counts_in(&self, term: Term) -> bool {
-        self.counting.as_ref().is_some_and(|counting| counting.term == term)
+        self.leader.as_ref().is_some_and(|leader| leader.term == term)
     }
 
     /// Gives a granted or renewed lease its full TTL.
     pub(crate) fn renew(&mut self, id: LeaseId, ttl: Ttl) {
         let deadline = self.deadline(self.clock.now, ttl);
-        if let Some(counting) = &mut self.counting {
-            counting.put_off(id, deadline);
+        if let Some(leader) = &mut self.leader {
+            leader.set_deadline(id, deadline);
         }
     }
 
     /// Drops the deadline of a revoked lease.
     pub(crate) fn forget(&mut self, id: LeaseId) {
-        let Some(counting) = &mut self.counting else { return };
-        if let Some(deadline) = counting.deadlines.remove(&id) {
-            counting.queue.remove(&(deadline, id));
+        let Some(leader) = &mut self.leader else { return };
+        if let Some(deadline) = leader.deadlines.remove(&id) {
+            leader.queue.remove(&(deadline, id));
         }
     }
 
@@ -131,31 +131,30 @@ impl Lessor {
 
     /// Notes that an entry about a lease is in flight.
     pub(crate) fn wait_for(&mut self, id: LeaseId, entry: LogIndex) {
-        if let Some(counting) = &mut self.counting {
-            counting.under_way.insert(id, entry);
-            counting.entries.push_back((entry, id));
+        if let Some(leader) = &mut self.leader {
+            leader.in_flight.insert(id, entry);
+            leader.entries.push_back((entry, id));
         }
     }
 
     /// The last entry about a lease that is not applied yet. The lease's state is undecided until
     /// then.
-    pub(crate) fn under_way(&self, id: LeaseId) -> Option<LogIndex> {
-        self.counting.as_ref()?.under_way.get(&id).copied()
+    pub(crate) fn in_flight(&self, id: LeaseId) -> Option<LogIndex> {
+        self.leader.as_ref()?.in_flight.get(&id).copied()
     }
 
     /// Notes that all entries up to `index` are applied.
     pub(crate) fn applied(&mut self, index: LogIndex) {
         let again = Time(self.clock.now.0.saturating_add(SECOND));
-        let Some(counting) = &mut self.counting else { return };
-        while let Some(&(entry, id)) = counting.entries.front().filter(|(entry, _)| *entry <= index)
-        {
-            counting.entries.pop_front();
-            if counting.under_way.get(&id) == Some(&entry) {
-                counting.under_way.remove(&id);
-                let deadline = counting.deadlines.get(&id).copied();
-                if deadline.is_some_and(|deadline| !counting.queue.contains(&(deadline, id))) {
+        let Some(leader) = &mut self.leader else { return };
+        while let Some(&(entry, id)) = leader.entries.front().filter(|(entry, _)| *entry <= index) {
+            leader.entries.pop_front();
+            if leader.in_flight.get(&id) == Some(&entry) {
+                leader.in_flight.remove(&id);
+                let deadline = leader.deadlines.get(&id).copied();
+                if deadline.is_some_and(|deadline| !leader.queue.contains(&(deadline, id))) {
                     // An alarm has refused the revocation, so it is repeated later.
-                    counting.put_off(id, again);
+                    leader.set_deadline(id, again);
                 }
             }
         }
@@ -163,18 +162,17 @@ impl Lessor {
 
     /// The lease whose deadline passed first, if its revocation may be proposed now.
     pub(crate) fn due(&self) -> Option<LeaseId> {
-        let counting = self.counting.as_ref()?;
-        let (deadline, id) = counting.queue.first()?;
-        let is_due =
-            *deadline <= self.clock.now && counting.entries.len() < self.max_pending_entries;
+        let leader = self.leader.as_ref()?;
+        let (deadline, id) = leader.queue.first()?;
+        let is_due = *deadline <= self.clock.now && leader.entries.len() < self.max_pending_entries;
         is_due.then_some(*id)
     }
 
     /// Notes the index of the entry that revokes an expired lease.
     pub(crate) fn expiry_proposed(&mut self, id: LeaseId, entry: LogIndex) {
-        if let Some(counting) = &mut self.counting {
-            let deadline = counting.deadlines[&id];
-            counting.queue.remove(&(deadline, id));
+        if let Some(leader) = &mut self.leader {
+            let deadline = leader.deadlines[&id];
+            leader.queue.remove(&(deadline, id));
         }
         self.wait_for(id, entry);
     }
@@ -182,28 +180,28 @@ impl Lessor {
     /// Gives deadlines to the next batch of inherited leases. A lease without a deadline does not
     /// expire.
     pub(crate) fn adopt(&mut self, leases: &Leases) {
-        let Some(counting) = &self.counting else { return };
-        let Some(cursor) = counting.adopting else { return };
-        let since = counting.since;
+        let Some(leader) = &self.leader else { return };
+        let Some(cursor) = leader.adopting else { return };
+        let since = leader.since;
         let mut last = None;
         for (id, lease) in leases.after(cursor).take(self.leases_per_step) {
             last = Some(id);
             let deadline = self.deadline(since, lease.remaining.unwrap_or(lease.ttl));
-            let counting = self.counting.as_mut().expect("it counts");
-            if !counting.deadlines.contains_key(&id) {
-                counting.put_off(id, deadline);
+            let leader = self.leader.as_mut().expect("the lessor runs");
+            if !leader.deadlines.contains_key(&id) {
+                leader.set_deadline(id, deadline);
             }
         }
-        let counting = self.counting.as_mut().expect("it counts");
-        counting.adopting = last.map(Some);
+        let leader = self.leader.as_mut().expect("the lessor runs");
+        leader.adopting = last.map(Some);
     }
 
     /// The next batch of checkpoints: for leases whose remaining TTL is at least one checkpoint
     /// interval below the replicated one.
     pub(crate) fn checkpoints(&mut self, leases: &Leases) -> Vec<LeaseCheckpoint> {
-        let Some(counting) = &self.counting else { return Vec::new() };
-        let room = self.max_pending_entries.saturating_sub(counting.entries.len());
-        let cursor = match counting.checkpoints {
+        let Some(leader) = &self.leader else { return Vec::new() };
+        let capacity = self.max_pending_entries.saturating_sub(leader.entries.len());
+        let cursor = match leader.checkpoints {
             Ok(cursor) => cursor,
             Err(next) if next <= self.clock.now => None,
             Err(_) => return Vec::new(),
@@ -211,7 +209,7 @@ impl Lessor {
         let mut checkpoints = Vec::new();
         let mut last = None;
         for (id, lease) in leases.after(cursor).take(self.leases_per_step) {
-            if checkpoints.len() == room {
+            if checkpoints.len() == capacity {
                 break;
             }
             last = Some(id);
@@ -223,9 +221,9 @@ impl Lessor {
             }
         }
         let next = Time(self.clock.now.0.saturating_add(self.checkpoint_ns));
-        let is_stuck = room == 0;
-        let counting = self.counting.as_mut().expect("it counts");
-        counting.checkpoints = match last {
+        let is_stuck = capacity == 0;
+        let leader = self.leader.as_mut().expect("the lessor runs");
+        leader.checkpoints = match last {
             Some(id) => Ok(Some(id)),
             None if is_stuck => Ok(cursor),
             None => Err(next),
@@ -234,11 +232,9 @@ impl Lessor {
     }
 
     fn left_ns(&self, id: LeaseId, lease: &Lease) -> u64 {
-        let deadline = self.counting.as_ref().map(|counting| {
-            let own = counting.deadlines.get(&id).copied();
-            own.unwrap_or_else(|| {
-                self.deadline(counting.since, lease.remaining.unwrap_or(lease.ttl))
-            })
+        let deadline = self.leader.as_ref().map(|leader| {
+            let own = leader.deadlines.get(&id).copied();
+            own.unwrap_or_else(|| self.deadline(leader.since, lease.remaining.unwrap_or(lease.ttl)))
         });
         deadline.unwrap_or_default().0.saturating_sub(self.clock.now.0)
     }
@@ -253,8 +249,8 @@ impl Lessor {
     }
 }
 
-impl Counting {
-    fn put_off(&mut self, id: LeaseId, deadline: Time) {
+impl LeaderState {
+    fn set_deadline(&mut self, id: LeaseId, deadline: Time) {
         if let Some(before) = self.deadlines.insert(id, deadline) {
             self.queue.remove(&(before, id));
         }

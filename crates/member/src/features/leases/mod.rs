@@ -33,7 +33,7 @@ use crate::core::Core;
 use crate::features::leases::lessor::Lessor;
 use crate::requests::PendingRequests;
 use crate::requests::authentication::identify;
-use crate::requests::lease_queries::{About, Asker, Question, Questions};
+use crate::requests::lease_queries::{ForwardedQueries, LeaseQuery, QueryKind, Requester};
 use crate::requests::proposals::Proposals;
 use crate::requests::read_index::{ClientRequest, Read, Reads};
 
@@ -42,7 +42,7 @@ pub(crate) struct Leases {
     lessor: Lessor,
     /// No lease expires before this entry is applied.
     expiries_from: LogIndex,
-    questions: Questions,
+    queries: ForwardedQueries,
 }
 
 /// An entry about leases that the leader proposes itself.
@@ -60,17 +60,21 @@ pub(crate) enum OnAppend {
     /// Renewals of these leases wait until the entry is applied.
     DelaysRenewals(Vec<LeaseId>),
     /// The leader answers this renewal once the entry is applied.
-    AnswersRenewal(Question),
+    AnswersRenewal(LeaseQuery),
 }
 
 impl Leases {
-    pub(crate) fn new(lessor: Lessor, first_question: u64) -> Leases {
-        Leases { lessor, expiries_from: LogIndex::ZERO, questions: Questions::new(first_question) }
+    pub(crate) fn new(lessor: Lessor, first_query: u64) -> Leases {
+        Leases {
+            lessor,
+            expiries_from: LogIndex::ZERO,
+            queries: ForwardedQueries::new(first_query),
+        }
     }
 
     /// How many forwarded queries have no answer yet.
     pub(crate) fn waiting(&self) -> usize {
-        self.questions.len()
+        self.queries.len()
     }
 
     /// Advances the lease clock to `now`.
@@ -87,31 +91,31 @@ impl Leases {
     /// grant filled in.
     pub(crate) fn accept(
         &mut self,
-        mut asked: ClientRequest,
+        mut client: ClientRequest,
         core: &Core,
         requests: &mut PendingRequests,
     ) -> Result<Option<ClientRequest>, Error> {
-        let Request::Lease(request) = &mut asked.request else { return Ok(Some(asked)) };
-        let (id, about) = match request {
+        let Request::Lease(request) = &mut client.request else { return Ok(Some(client)) };
+        let (id, kind) = match request {
             LeaseRequest::Grant { id, ttl } => {
-                *ttl = (*ttl).max(core.config.least_lease_ttl());
+                *ttl = (*ttl).max(core.config.min_lease_ttl());
                 if id.is_none() {
                     *id = Some(unused_lease_id(&mut requests.proposals));
                 }
-                return Ok(Some(asked));
+                return Ok(Some(client));
             }
             LeaseRequest::Revoke(_) | LeaseRequest::Checkpoint(_) | LeaseRequest::List => {
-                return Ok(Some(asked));
+                return Ok(Some(client));
             }
-            LeaseRequest::KeepAlive(id) => (*id, About::Renewal),
-            LeaseRequest::TimeToLive { id, keys } => (*id, About::TimeLeft { keys: *keys }),
+            LeaseRequest::KeepAlive(id) => (*id, QueryKind::Renewal),
+            LeaseRequest::TimeToLive { id, keys } => (*id, QueryKind::TimeLeft { keys: *keys }),
         };
         if core.consensus.raft.leader().is_none() {
             return Err(Error::NoLeader);
         }
-        let ClientRequest { token, credential, deadline, .. } = asked;
-        let asker = Asker::Client(token, credential);
-        enqueue_question(Question { asker, id, about, deadline }, core, &mut requests.reads);
+        let ClientRequest { token, credential, deadline, .. } = client;
+        let requester = Requester::Client(token, credential);
+        enqueue_query(LeaseQuery { requester, id, kind, deadline }, core, &mut requests.reads);
         Ok(None)
     }
 
@@ -119,45 +123,45 @@ impl Leases {
     /// or elected it since the query arrived. Returns a proposal if a renewal needs an entry first.
     pub(crate) fn answer_or_forward(
         &mut self,
-        question: Question,
+        query: LeaseQuery,
         core: &Core,
         requests: &mut PendingRequests,
         actions: &mut Actions,
     ) -> Option<Proposal> {
-        let is_renewal = question.about == About::Renewal;
-        if is_renewal && !permits(&question, core, &mut requests.tokens, actions) {
+        let is_renewal = query.kind == QueryKind::Renewal;
+        if is_renewal && !permits(&query, core, &mut requests.tokens, actions) {
             return None;
         }
         if !core.consensus.leads() {
-            self.ask_leader(question, core, actions);
+            self.forward_to_leader(query, core, actions);
             return None;
         }
         self.follow_leadership(core);
         if !self.lessor.counts_in(core.consensus.raft.term()) {
             // Decisions of earlier leaders may not be applied here yet.
-            requests.reads.push(Read::Lease(question));
+            requests.reads.push(Read::Lease(query));
             return None;
         }
-        let id = question.id;
+        let id = query.id;
         let Some(lease) = core.state.store.leases().get(id).copied() else {
-            send_answer(&question, None, core, &mut requests.tokens, actions);
+            send_answer(&query, None, core, &mut requests.tokens, actions);
             return None;
         };
         if is_renewal {
             self.lessor.renew(id, lease.ttl);
-            if let Some(entry) = self.lessor.under_way(id) {
-                requests.reads.push_confirmed(entry, Read::Lease(question));
+            if let Some(entry) = self.lessor.in_flight(id) {
+                requests.reads.push_confirmed(entry, Read::Lease(query));
                 return None;
             }
             if lease.remaining.is_some() {
                 let whole = LeaseCheckpoint { id, grant: lease.grant, remaining: None };
                 let request = LeaseRequest::Checkpoint(Checkpoint(vec![whole]));
-                return Some(Proposal { request, on_append: OnAppend::AnswersRenewal(question) });
+                return Some(Proposal { request, on_append: OnAppend::AnswersRenewal(query) });
             }
         }
         let remaining = self.lessor.remaining(id, &lease);
         let state = LeaseState { grant: lease.grant, remaining };
-        send_answer(&question, Some(state), core, &mut requests.tokens, actions);
+        send_answer(&query, Some(state), core, &mut requests.tokens, actions);
         None
     }
 
@@ -182,22 +186,22 @@ impl Leases {
             (OnAppend::DelaysRenewals(ids), Ok(entry)) => {
                 ids.into_iter().for_each(|id| self.lessor.wait_for(id, entry));
             }
-            (OnAppend::AnswersRenewal(question), Ok(entry)) => {
-                self.lessor.wait_for(question.id, entry);
-                reads.push_confirmed(entry, Read::Lease(question));
+            (OnAppend::AnswersRenewal(query), Ok(entry)) => {
+                self.lessor.wait_for(query.id, entry);
+                reads.push_confirmed(entry, Read::Lease(query));
             }
             // The lessor tries again later.
             (OnAppend::Expires(_) | OnAppend::DelaysRenewals(_), Err(_)) => {}
-            (OnAppend::AnswersRenewal(question), Err(reason)) => {
-                if let Some(token) = question.asker.client() {
+            (OnAppend::AnswersRenewal(query), Err(reason)) => {
+                if let Some(token) = query.requester.client() {
                     actions.reply(core, token, Err(reason.into()));
                 }
             }
         }
     }
 
-    fn ask_leader(&mut self, question: Question, core: &Core, actions: &mut Actions) {
-        let Some(token) = question.asker.client() else {
+    fn forward_to_leader(&mut self, query: LeaseQuery, core: &Core, actions: &mut Actions) {
+        let Some(token) = query.requester.client() else {
             // The peer will repeat its query to the new leader.
             return;
         };
@@ -205,33 +209,33 @@ impl Leases {
             actions.reply(core, token, Err(Error::NoLeader));
             return;
         };
-        let number = self.questions.next_number();
-        self.ask(leader, number, question, core, actions);
+        let number = self.queries.next_number();
+        self.send_query(leader, number, query, core, actions);
     }
 
     /// Repeats unanswered queries, so that no lease expires because of a lost message. A query
     /// keeps its number while a peer leads, so a late answer to the first attempt still counts.
-    pub(crate) fn ask_again(&mut self, core: &Core, reads: &mut Reads, actions: &mut Actions) {
+    pub(crate) fn retry_queries(&mut self, core: &Core, reads: &mut Reads, actions: &mut Actions) {
         let Some(before) = core.now.0.checked_sub(core.config.read_retry_ns) else { return };
         let leader = core.consensus.raft.leader().filter(|leader| *leader != core.config.id);
-        for (number, question) in self.questions.take_late(Time(before)) {
+        for (number, query) in self.queries.take_late(Time(before)) {
             match leader {
-                Some(leader) => self.ask(leader, number, question, core, actions),
-                None => enqueue_question(question, core, reads),
+                Some(leader) => self.send_query(leader, number, query, core, actions),
+                None => enqueue_query(query, core, reads),
             }
         }
     }
 
-    fn ask(
+    fn send_query(
         &mut self,
         leader: NodeId,
         number: u64,
-        question: Question,
+        query: LeaseQuery,
         core: &Core,
         actions: &mut Actions,
     ) {
-        send(leader, number, question.message(), core, actions);
-        self.questions.wait(number, question, core.now);
+        send(leader, number, query.message(), core, actions);
+        self.queries.wait(number, query, core.now);
     }
 
     pub(crate) fn handle_message(
@@ -248,14 +252,15 @@ impl Leases {
                 if !core.consensus.leads() || is_full {
                     return;
                 }
-                let about = if renews { About::Renewal } else { About::TimeLeft { keys: false } };
+                let kind =
+                    if renews { QueryKind::Renewal } else { QueryKind::TimeLeft { keys: false } };
                 let deadline = Time(core.now.0 + core.config.request_timeout_ns);
-                let asker = Asker::Member(from, number);
-                enqueue_question(Question { asker, id, about, deadline }, core, reads);
+                let requester = Requester::Member(from, number);
+                enqueue_query(LeaseQuery { requester, id, kind, deadline }, core, reads);
             }
             LeaseMessage::Tell { applied, state } => {
-                if let Some(question) = self.questions.take(number) {
-                    reads.push_confirmed(applied, Read::LeaseAnswered(question, state));
+                if let Some(query) = self.queries.take(number) {
+                    reads.push_confirmed(applied, Read::LeaseAnswered(query, state));
                 }
             }
         }
@@ -263,7 +268,7 @@ impl Leases {
 
     /// Removes the queries whose deadline has passed, and returns their tokens.
     pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
-        self.questions.expire(now)
+        self.queries.expire(now)
     }
 
     /// Updates the leader's deadlines after a grant or a revocation was applied.
@@ -277,7 +282,7 @@ impl Leases {
 
     /// Lets no lease expire until an entry is applied. Renewals wait behind a long write like other
     /// reads, and their holders must not lose their leases for that.
-    pub(crate) fn put_off_expiries(&mut self, until: LogIndex) {
+    pub(crate) fn delay_expiries(&mut self, until: LogIndex) {
         self.expiries_from = until;
     }
 
@@ -287,7 +292,7 @@ impl Leases {
             return None;
         }
         let id = self.lessor.due()?;
-        let lease = core.state.store.leases().get(id).expect("what has a deadline is there");
+        let lease = core.state.store.leases().get(id).expect("a lease with a deadline exists");
         let revoke = LeaseRevokeRequest { id, grant: Some(lease.grant) };
         Some(Proposal { request: LeaseRequest::Revoke(revoke), on_append: OnAppend::Expires(id) })
     }
@@ -324,11 +329,11 @@ impl Leases {
 
 /// Queues a query among the reads: a leader answers it once a quorum has confirmed its leadership,
 /// and a follower forwards it.
-fn enqueue_question(question: Question, core: &Core, reads: &mut Reads) {
+fn enqueue_query(query: LeaseQuery, core: &Core, reads: &mut Reads) {
     // A renewal's permission check has to see every entry that was committed before it arrived.
-    let is_judged = question.about == About::Renewal && core.state.cluster.auth.is_enabled();
-    let read = Read::Lease(question);
-    if core.consensus.leads() || is_judged {
+    let needs_permission = query.kind == QueryKind::Renewal && core.state.cluster.auth.is_enabled();
+    let read = Read::Lease(query);
+    if core.consensus.leads() || needs_permission {
         reads.push(read);
     } else {
         reads.push_confirmed(core.state.applied, read);
@@ -337,15 +342,15 @@ fn enqueue_question(question: Question, core: &Core, reads: &mut Reads) {
 
 /// Sends the leader's answer to a client of this member, or to the member that asked.
 fn send_answer(
-    question: &Question,
+    query: &LeaseQuery,
     state: Option<LeaseState>,
     core: &Core,
     tokens: &mut Tokens,
     actions: &mut Actions,
 ) {
-    match question.asker {
-        Asker::Client(..) => answer_client(question, state, core, tokens, actions),
-        Asker::Member(to, number) => {
+    match query.requester {
+        Requester::Client(..) => answer_client(query, state, core, tokens, actions),
+        Requester::Member(to, number) => {
             let message = LeaseMessage::Tell { applied: core.state.applied, state };
             send(to, number, message, core, actions);
         }
@@ -355,23 +360,23 @@ fn send_answer(
 /// Replies to a client with the leader's answer. This member has reached the leader's applied
 /// index.
 pub(crate) fn answer_client(
-    question: &Question,
+    query: &LeaseQuery,
     state: Option<LeaseState>,
     core: &Core,
     tokens: &mut Tokens,
     actions: &mut Actions,
 ) {
-    let Asker::Client(token, _) = &question.asker else { return };
-    if !permits(question, core, tokens, actions) {
+    let Requester::Client(token, _) = &query.requester else { return };
+    if !permits(query, core, tokens, actions) {
         return;
     }
-    let (id, about, store) = (question.id, question.about, &core.state.store);
+    let (id, kind, store) = (query.id, query.kind, &core.state.store);
     let (revision, leases) = (store.revision(), store.leases());
     // The lease may have been revoked since the leader answered.
     let found = leases.get(id).zip(state).filter(|(lease, state)| lease.grant == state.grant);
-    let response = found.map(|(lease, state)| match about {
-        About::Renewal => LeaseResponse::KeptAlive { revision, id, ttl: lease.ttl },
-        About::TimeLeft { keys } => {
+    let response = found.map(|(lease, state)| match kind {
+        QueryKind::Renewal => LeaseResponse::KeptAlive { revision, id, ttl: lease.ttl },
+        QueryKind::TimeLeft { keys } => {
             let attached = leases.keys(id).filter(|_| keys).map(Bytes::copy_from_slice);
             LeaseResponse::TimeToLive {
                 revision,
@@ -388,19 +393,19 @@ pub(crate) fn answer_client(
 
 /// Checks a client's query against the applied state, and replies with the error if it is refused.
 /// A peer has checked its own clients.
-fn permits(question: &Question, core: &Core, tokens: &mut Tokens, actions: &mut Actions) -> bool {
-    let Asker::Client(token, credential) = &question.asker else { return true };
+fn permits(query: &LeaseQuery, core: &Core, tokens: &mut Tokens, actions: &mut Actions) -> bool {
+    let Requester::Client(token, credential) = &query.requester else { return true };
     let identity = identify(tokens, credential.as_deref(), core).map_err(Error::from);
-    let judged = identity
-        .and_then(|identity| core.state.check_request(identity.as_ref(), &question.request()));
-    let Err(refused) = judged else { return true };
+    let checked =
+        identity.and_then(|identity| core.state.check_request(identity.as_ref(), &query.request()));
+    let Err(refused) = checked else { return true };
     actions.reply(core, *token, Err(refused));
     false
 }
 
-fn send(to: NodeId, question: u64, message: LeaseMessage, core: &Core, actions: &mut Actions) {
+fn send(to: NodeId, query: u64, message: LeaseMessage, core: &Core, actions: &mut Actions) {
     let from = core.config.id;
-    actions.output(Output::Send(PeerMessage::Lease { from, to, question, message }));
+    actions.output(Output::Send(PeerMessage::Lease { from, to, question: query, message }));
 }
 
 /// An id that no other member chooses.

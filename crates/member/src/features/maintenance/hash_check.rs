@@ -22,19 +22,19 @@ use crate::config::Time;
 use crate::core::Core;
 
 /// The member refuses a client's hash while this many are pending.
-const MOST_JOBS: usize = 32;
+const MAX_HASH_JOBS: usize = 32;
 
 /// The hashes and the comparison in progress.
 #[derive(Debug, Default)]
 pub(crate) struct Hashes {
-    jobs: VecDeque<Job>,
+    jobs: VecDeque<HashJob>,
     comparison: Option<Comparison>,
     /// When this member last took part in a comparison.
     compared: Option<Time>,
 }
 
 #[derive(Debug)]
-struct Job {
+struct HashJob {
     requester: Requester,
     hashing: Hashing,
 }
@@ -72,11 +72,11 @@ struct Comparison {
     /// How long this member has worked towards its own hash.
     own_ns: u64,
     /// When the peers' hashes were last requested.
-    asked: Time,
+    requested_at: Time,
 }
 
 /// A comparison waits this many retry intervals for the peers' hashes.
-const ROUNDS: u64 = 60;
+const COMPARISON_RETRIES: u64 = 60;
 /// The peers also get this multiple of the time that this member's own hash took.
 const SLOWNESS_FACTOR: u64 = 4;
 
@@ -93,7 +93,7 @@ impl Hashes {
             Request::HashKv(revision) => (Requester::HashKv(token, *revision), *revision),
             _ => (Requester::Hash(token, core.state.cluster.encode()), None),
         };
-        if self.jobs.len() >= MOST_JOBS {
+        if self.jobs.len() >= MAX_HASH_JOBS {
             return actions.reply(core, token, Err(Error::TooManyRequests));
         }
         match Hashing::begin(&core.state.store, revision) {
@@ -104,11 +104,11 @@ impl Hashes {
 
     fn begin(&mut self, requester: Requester, hashing: Hashing, actions: &mut Actions) {
         // A client has a deadline, and so goes before comparisons.
-        let place = match requester.client() {
+        let position = match requester.client() {
             Some(_) => self.jobs.iter().take_while(|job| job.requester.client().is_some()).count(),
             None => self.jobs.len(),
         };
-        self.jobs.insert(place, Job { requester, hashing });
+        self.jobs.insert(position, HashJob { requester, hashing });
         actions.continue_work();
     }
 
@@ -147,7 +147,7 @@ impl Hashes {
                 self.jobs.push_back(job);
                 return;
             }
-            Err(Failure::Refused(_)) => self.begin_anew(job.requester, core, actions),
+            Err(Failure::Refused(_)) => self.restart(job.requester, core, actions),
             Err(Failure::TooLarge) => unreachable!("a hash is small"),
         }
         if !self.jobs.is_empty() {
@@ -156,7 +156,7 @@ impl Hashes {
     }
 
     /// Restarts or drops a hash that a compaction has overtaken.
-    fn begin_anew(&mut self, requester: Requester, core: &Core, actions: &mut Actions) {
+    fn restart(&mut self, requester: Requester, core: &Core, actions: &mut Actions) {
         match requester {
             Requester::HashKv(token, revision) => {
                 self.hash_for_client(token, &Request::HashKv(revision), core, actions);
@@ -192,19 +192,19 @@ impl Hashes {
 
     /// Begins a comparison when one is due, repeats its requests, and ends it at its timeout.
     pub(crate) fn compare_members(&mut self, core: &Core, actions: &mut Actions) {
-        let patience = core.config.read_retry_ns;
+        let retry_ns = core.config.read_retry_ns;
         let Some(comparison) = &mut self.comparison else {
             return self.begin_comparison(core, actions);
         };
-        if comparison.begun.0 + SLOWNESS_FACTOR * comparison.own_ns + ROUNDS * patience
+        if comparison.begun.0 + SLOWNESS_FACTOR * comparison.own_ns + COMPARISON_RETRIES * retry_ns
             <= core.now.0
         {
             return self.finish_comparison(core, actions);
         }
-        if comparison.asked.0 + patience > core.now.0 {
+        if comparison.requested_at.0 + retry_ns > core.now.0 {
             return;
         }
-        comparison.asked = core.now;
+        comparison.requested_at = core.now;
         let (revision, compacted) = (comparison.revision, comparison.compacted);
         let others = core.consensus.others().into_iter();
         for to in others.filter(|member| !comparison.hashes.contains_key(member)) {
@@ -229,8 +229,9 @@ impl Hashes {
         let Ok(hashing) = Hashing::begin(store, Some(revision)) else { return };
         self.begin(Requester::Comparison, hashing, actions);
         self.compared = Some(core.now);
-        let (hashes, begun, asked) = (BTreeMap::new(), core.now, core.now);
-        self.comparison = Some(Comparison { revision, compacted, hashes, begun, own_ns: 0, asked });
+        let (hashes, begun, requested_at) = (BTreeMap::new(), core.now, core.now);
+        self.comparison =
+            Some(Comparison { revision, compacted, hashes, begun, own_ns: 0, requested_at });
         for to in others {
             actions.send_to_store(core, to, StoreMessage::WantHash { revision, compacted });
         }
@@ -301,8 +302,8 @@ fn differing(hashes: &BTreeMap<NodeId, u64>, members: usize) -> Vec<NodeId> {
     }
     let count = |hash: &u64| hashes.values().filter(|other| *other == hash).count();
     match hashes.values().find(|hash| count(hash) * 2 > members) {
-        Some(most) => {
-            let others = hashes.iter().filter(|(_, hash)| *hash != most);
+        Some(majority) => {
+            let others = hashes.iter().filter(|(_, hash)| *hash != majority);
             others.map(|(member, _)| *member).collect()
         }
         None => vec![NodeId(0)],

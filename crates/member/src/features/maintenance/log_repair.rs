@@ -14,7 +14,7 @@ use crate::features::snapshots::Snapshots;
 
 /// The log scrubber's position and findings.
 #[derive(Debug, Default)]
-pub(crate) struct LogUpkeep {
+pub(crate) struct LogRepair {
     scrubber: LogScrubber,
     /// Whether the log was damaged at the last check.
     is_damaged: bool,
@@ -22,7 +22,7 @@ pub(crate) struct LogUpkeep {
     health: Health,
 }
 
-impl LogUpkeep {
+impl LogRepair {
     /// The last damage that was found, repaired or not.
     pub(crate) fn damage(&self) -> Option<&Rot> {
         self.last.as_ref()
@@ -40,7 +40,7 @@ impl LogUpkeep {
         snapshots: &Snapshots,
         disk: &dyn Disk,
     ) {
-        let LogUpkeep { scrubber, is_damaged, last, health } = self;
+        let LogRepair { scrubber, is_damaged, last, health } = self;
         let journal = &mut core.consensus.journal;
         let rounds = scrubber.rounds();
         let rot = journal.scrub(scrubber, disk, core.config.scrub_bytes as u64);

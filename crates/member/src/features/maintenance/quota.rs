@@ -17,7 +17,7 @@ use crate::core::Core;
 pub(crate) struct Quota {
     /// A write needed space while there was none. Without such a write a member stays full
     /// silently, and a disarmed alarm stays away.
-    is_missed: bool,
+    needs_alarm: bool,
     /// When the alarm was last proposed. The proposal may have been lost.
     raised: Option<Time>,
 }
@@ -31,7 +31,7 @@ impl Quota {
         actions: &mut Actions,
     ) -> Result<(), Error> {
         if request.needs_space() && core.is_full() {
-            self.is_missed = true;
+            self.needs_alarm = true;
             self.raise_alarm_if_full(core, actions);
             return Err(Error::NoSpace);
         }
@@ -42,7 +42,7 @@ impl Quota {
     /// a start do not count, or a disarmed alarm would come back.
     pub(crate) fn writes_were_applied(&mut self, core: &mut Core, actions: &mut Actions) {
         if core.state.is_caught_up && core.is_full() {
-            self.is_missed = true;
+            self.needs_alarm = true;
             self.raise_alarm_if_full(core, actions);
         }
     }
@@ -52,15 +52,15 @@ impl Quota {
         let alarm = Alarm { member: core.config.id, kind: AlarmKind::NoSpace };
         let is_full = core.is_full();
         core.state.store.save_space(is_full);
-        if !self.is_missed {
+        if !self.needs_alarm {
             return;
         }
         if core.state.cluster.alarms.is_active(alarm) || !is_full {
             *self = Quota::default();
             return;
         }
-        let patience = core.config.read_retry_ns;
-        if self.raised.is_none_or(|raised| raised.0 + patience <= core.now.0) {
+        let retry_ns = core.config.read_retry_ns;
+        if self.raised.is_none_or(|raised| raised.0 + retry_ns <= core.now.0) {
             self.raised = Some(core.now);
             actions.propose(Request::Alarm(AlarmRequest::Activate(alarm)));
         }

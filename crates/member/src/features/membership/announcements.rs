@@ -16,8 +16,8 @@ impl Announcements {
     /// Proposes this member's attributes until they are applied. The leader also proposes the
     /// cluster version.
     pub(crate) fn announce(&mut self, core: &Core, actions: &mut Actions) {
-        let patience = core.config.read_retry_ns;
-        let waits = |last: Time| last.0 + patience > core.now.0;
+        let retry_ns = core.config.read_retry_ns;
+        let waits = |last: Time| last.0 + retry_ns > core.now.0;
         if !core.state.is_caught_up || self.last.is_some_and(waits) {
             return;
         }
@@ -45,6 +45,6 @@ fn announcement(core: &Core) -> Option<MembersRequest> {
     }
     // The leader waits until every member has published its version.
     let oldest = members.known().map(|member| member.attributes.version).min().flatten()?;
-    let is_news = members.version().is_none_or(|version| version < oldest);
-    (core.consensus.leads() && is_news).then_some(MembersRequest::Speak(oldest))
+    let is_newer = members.version().is_none_or(|version| version < oldest);
+    (core.consensus.leads() && is_newer).then_some(MembersRequest::Speak(oldest))
 }

@@ -2,7 +2,8 @@
 //!
 //! Raft refuses unsafe changes. This module refuses changes that could cost the cluster its quorum:
 //! promoting a lagging learner, or changing members while too many voters are unreachable. Raft
-//! knows only who has answered since the last quorum check; [`Silences`] remembers earlier checks.
+//! knows only who has answered since the last quorum check; [`FollowerHealth`] remembers earlier
+//! checks.
 
 use std::collections::BTreeMap;
 
@@ -16,11 +17,11 @@ use crate::core::Core;
 
 /// A learner needs nine tenths of the leader's log to be promoted, as in etcd. A tenth of a long
 /// log is large, so the learner may also lack at most this many entries.
-const MOST_BEHIND: u64 = 5_000;
+const MAX_LEARNER_LAG_ENTRIES: u64 = 5_000;
 
 /// The members that did not answer a leader in its term.
 #[derive(Debug, Default)]
-pub(crate) struct Silences {
+pub(crate) struct FollowerHealth {
     term: Term,
     by_member: BTreeMap<NodeId, Silence>,
 }
@@ -33,7 +34,7 @@ struct Silence {
     lasts: bool,
 }
 
-impl Silences {
+impl FollowerHealth {
     /// Records which followers are silent, before Raft's quorum check resets that.
     pub(crate) fn note(&mut self, core: &Core) {
         if !core.consensus.leads() {
@@ -41,7 +42,7 @@ impl Silences {
         }
         let view = core.consensus.raft.view();
         if self.term != view.term {
-            *self = Silences { term: view.term, by_member: BTreeMap::new() };
+            *self = FollowerHealth { term: view.term, by_member: BTreeMap::new() };
         }
         for follower in view.progress {
             if !follower.active {
@@ -84,7 +85,7 @@ impl Silences {
     fn check_health(&self, change: &MembershipChange, core: &Core) -> Result<(), Error> {
         let configuration = core.consensus.raft.view().configuration;
         let voters = &configuration.voters;
-        let there = || voters.iter().filter(|voter| self.in_contact(**voter, core).1).count();
+        let healthy = || voters.iter().filter(|voter| self.in_contact(**voter, core).1).count();
         let Some(change) = single(&change.changes, voters) else { return Ok(()) };
         let is_known = configuration.contains(change.member());
         let is_healthy = match change {
@@ -92,8 +93,10 @@ impl Silences {
             Change::AddVoter(_) if is_known => true,
             Change::AddLearner(id) if is_known => self.can_do_without(id, core),
             Change::Remove(id) => self.can_do_without(id, core),
-            Change::AddVoter(_) => there() == voters.len() || there() > voters.len().div_ceil(2),
-            Change::AddLearner(_) => there() > voters.len() / 2,
+            Change::AddVoter(_) => {
+                healthy() == voters.len() || healthy() > voters.len().div_ceil(2)
+            }
+            Change::AddLearner(_) => healthy() > voters.len() / 2,
         };
         if is_healthy { Ok(()) } else { Err(Error::Unhealthy) }
     }
@@ -105,9 +108,9 @@ impl Silences {
             return true;
         }
         let others = || configuration.voters.iter().filter(|voter| **voter != id);
-        let there = others().filter(|voter| self.in_contact(**voter, core).1).count();
+        let healthy = others().filter(|voter| self.in_contact(**voter, core).1).count();
         // Raft refuses a change that would leave no voter.
-        others().count() == 0 || there > others().count() / 2
+        others().count() == 0 || healthy > others().count() / 2
     }
 
     /// Whether the leader is in contact with a member now, and whether it has been for the whole
@@ -173,7 +176,7 @@ fn check_promotions(change: &MembershipChange, core: &Core) -> Result<(), Error>
     let last = view.log.last_index().0;
     let has_the_log = |progress: &Progress| {
         let matched = progress.matched.0;
-        matched * 10 >= last * 9 && matched + MOST_BEHIND >= last
+        matched * 10 >= last * 9 && matched + MAX_LEARNER_LAG_ENTRIES >= last
     };
     let is_ready = |id: NodeId| {
         let mut progress = view.progress.iter();

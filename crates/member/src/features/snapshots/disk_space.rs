@@ -13,8 +13,8 @@ impl Snapshots {
     /// Removes the segments that nobody needs. If the last snapshots keep many of them, new ones
     /// are taken as soon as possible.
     pub(crate) fn free_space(&mut self, core: &mut Core) {
-        let arriving = self.arriving.as_ref().and_then(|arriving| arriving.segments());
-        core.state.store.retain(&self.manifests(), arriving);
+        let incoming = self.incoming.as_ref().and_then(|incoming| incoming.segments());
+        core.state.store.retain(&self.manifests(), incoming);
         if self.being_written.is_some() || self.being_installed.is_some() {
             return;
         }
@@ -29,7 +29,7 @@ impl Snapshots {
     }
 
     /// As a follower, requests an empty entry if a snapshot is due and the log has no new index.
-    pub(crate) fn ask_for_entry(&self, core: &Core, actions: &mut Actions) {
+    pub(crate) fn request_empty_entry(&self, core: &Core, actions: &mut Actions) {
         let raft = &core.consensus.raft;
         let follows = raft.leader().is_some_and(|leader| leader != core.config.id);
         if follows && self.needs_new && raft.log().last_index() == raft.view().snapshot.index {

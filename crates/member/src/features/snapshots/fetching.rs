@@ -6,7 +6,7 @@ use quorate_raft::{Event, LogIndex, Message, NodeId, Term};
 use quorate_vfs::{Disk, DiskError, DiskOp};
 
 use super::Snapshots;
-use super::sending::MOST_REPEATS;
+use super::sending::MAX_CHUNK_RETRIES;
 use crate::actions::{Action, Actions};
 use crate::api::io::BatchId;
 use crate::api::store_messages::StoreMessage;
@@ -22,16 +22,16 @@ const MAX_QUEUED_OPERATIONS: usize = 32;
 
 /// A snapshot that this member is fetching, or has fetched and not used yet.
 #[derive(Debug)]
-pub(super) struct Arriving {
+pub(super) struct IncomingSnapshot {
     pub(super) source: Source,
     pub(super) index: LogIndex,
-    pub(super) stage: Stage,
+    pub(super) stage: FetchStage,
     /// When the transfer began, or last requested a chunk.
     pub(super) last_activity: Time,
 }
 
 #[derive(Debug)]
-pub(super) enum Stage {
+pub(super) enum FetchStage {
     /// The member requests one chunk after another, once the batch `after` is durable. It reuses
     /// the files of earlier transfers, which change until their operations are done. A transfer
     /// that has run ahead of the disk waits in the same way.
@@ -72,35 +72,35 @@ impl Source {
     }
 }
 
-impl Arriving {
+impl IncomingSnapshot {
     /// Completes the transfer, and returns the renames that give the files their final names.
-    fn complete(self) -> (Arriving, Vec<DiskOp>) {
-        let Stage::Fetching { segments, .. } = self.stage else {
-            unreachable!("it is completed once")
+    fn complete(self) -> (IncomingSnapshot, Vec<DiskOp>) {
+        let FetchStage::Fetching { segments, .. } = self.stage else {
+            unreachable!("a transfer completes only once")
         };
         let (manifest, renames) = segments.finish();
-        (Arriving { stage: Stage::Complete(manifest), ..self }, renames)
+        (IncomingSnapshot { stage: FetchStage::Complete(manifest), ..self }, renames)
     }
 
     pub(super) fn manifest(&self) -> Option<&Manifest> {
         match &self.stage {
-            Stage::Fetching { .. } => None,
-            Stage::Complete(manifest) => Some(manifest),
+            FetchStage::Fetching { .. } => None,
+            FetchStage::Complete(manifest) => Some(manifest),
         }
     }
 
     pub(super) fn segments(&self) -> Option<&Incoming> {
         match &self.stage {
-            Stage::Fetching { segments, .. } => Some(segments),
-            Stage::Complete(_) => None,
+            FetchStage::Fetching { segments, .. } => Some(segments),
+            FetchStage::Complete(_) => None,
         }
     }
 }
 
 /// Whether damage still blocks this member before `index`, and the offering peer still answers.
 fn is_offer_useful(index: LogIndex, retries: u32, core: &Core) -> bool {
-    let is_held_up = core.consensus.apply_queue.held_up_since().is_some();
-    is_held_up && index > core.state.applied && retries <= MOST_REPEATS
+    let is_blocked = core.consensus.apply_queue.blocked_since().is_some();
+    is_blocked && index > core.state.applied && retries <= MAX_CHUNK_RETRIES
 }
 
 impl Snapshots {
@@ -115,7 +115,7 @@ impl Snapshots {
         actions: &mut Actions,
         disk: &dyn Disk,
     ) {
-        let snapshot = snapshot_of(&message).expect("it brings one").clone();
+        let snapshot = snapshot_of(&message).expect("the message has a snapshot").clone();
         let view = core.consensus.raft.view();
         if message.term < view.term || snapshot.index <= view.commit {
             actions.push(Action::Step(Event::Message(message)));
@@ -125,13 +125,13 @@ impl Snapshots {
         let [manifest] = payloads else { return };
         let Ok(manifest) = read_manifest(manifest) else { return };
         // Another leader may have the same snapshot in other segments.
-        let is_same = |arriving: &Arriving| {
-            let Source::Leader(message) = &arriving.source else { return false };
+        let is_same = |incoming: &IncomingSnapshot| {
+            let Source::Leader(message) = &incoming.source else { return false };
             snapshot_of(message) == Some(&snapshot)
-                && arriving.segments().is_none_or(|segments| *segments.manifest() == manifest)
+                && incoming.segments().is_none_or(|segments| *segments.manifest() == manifest)
         };
-        if let Some(arriving) = self.arriving.as_mut().filter(|known| is_same(known)) {
-            arriving.source = Source::Leader(message);
+        if let Some(incoming) = self.incoming.as_mut().filter(|known| is_same(known)) {
+            incoming.source = Source::Leader(message);
             return;
         }
         if self.being_installed.is_some() {
@@ -152,14 +152,14 @@ impl Snapshots {
     ) {
         let segments = core.state.store.receive(manifest, damaged, core.config.chunk_bytes);
         let segments = Box::new(segments);
-        let stage = Stage::Fetching { segments, after: self.last_arrival };
-        self.arriving = Some(Arriving { source, index, stage, last_activity: core.now });
+        let stage = FetchStage::Fetching { segments, after: self.last_arrival };
+        self.incoming = Some(IncomingSnapshot { source, index, stage, last_activity: core.now });
         self.resume_fetching(core, actions, disk);
     }
 
     /// Requests the next chunk, or hands the complete snapshot over.
     fn resume_fetching(&mut self, core: &mut Core, actions: &mut Actions, disk: &dyn Disk) {
-        match self.ask_for_next_chunk(core, actions, disk) {
+        match self.request_next_chunk(core, actions, disk) {
             Ok(true) => {}
             Ok(false) => self.hand_over(core, actions),
             Err(error) => actions.halt(error),
@@ -167,14 +167,16 @@ impl Snapshots {
     }
 
     /// Returns whether the transfer now waits, for a chunk or for the disk.
-    fn ask_for_next_chunk(
+    fn request_next_chunk(
         &mut self,
         core: &mut Core,
         actions: &mut Actions,
         disk: &dyn Disk,
     ) -> Result<bool, DiskError> {
-        let Some(arriving) = &mut self.arriving else { return Ok(false) };
-        let Stage::Fetching { segments, after } = &mut arriving.stage else { return Ok(false) };
+        let Some(incoming) = &mut self.incoming else { return Ok(false) };
+        let FetchStage::Fetching { segments, after } = &mut incoming.stage else {
+            return Ok(false);
+        };
         if core.consensus.journal.queued_operations() >= MAX_QUEUED_OPERATIONS {
             *after = Some(core.consensus.journal.next_batch());
         }
@@ -182,14 +184,14 @@ impl Snapshots {
             return Ok(true);
         }
         if let Some(chunk) = segments.next_missing(disk)? {
-            arriving.last_activity = core.now;
-            let (to, index) = (arriving.source.from(), arriving.index);
+            incoming.last_activity = core.now;
+            let (to, index) = (incoming.source.from(), incoming.index);
             actions.send_to_store(core, to, StoreMessage::Fetch { index, chunk });
             return Ok(true);
         }
         let mut operations = segments.remove_others(disk)?;
-        let (complete, renames) = self.arriving.take().expect("it arrives").complete();
-        self.arriving = Some(complete);
+        let (complete, renames) = self.incoming.take().expect("a transfer is running").complete();
+        self.incoming = Some(complete);
         operations.extend_from_slice(&renames);
         self.finishing = renames;
         self.write_arrival(operations, core);
@@ -205,14 +207,14 @@ impl Snapshots {
         actions: &mut Actions,
         disk: &dyn Disk,
     ) {
-        let Some(arriving) = &mut self.arriving else { return };
-        let Stage::Fetching { segments, .. } = &mut arriving.stage else { return };
-        if arriving.index != index {
+        let Some(incoming) = &mut self.incoming else { return };
+        let FetchStage::Fetching { segments, .. } = &mut incoming.stage else { return };
+        if incoming.index != index {
             return;
         }
         // A rejected chunk is requested again later.
         if let Ok(operations) = segments.accept(chunk, data) {
-            if let Source::Offer { retries, .. } = &mut arriving.source {
+            if let Source::Offer { retries, .. } = &mut incoming.source {
                 *retries = 0;
             }
             self.write_arrival(operations, core);
@@ -237,15 +239,15 @@ impl Snapshots {
     }
 
     /// Continues a transfer that waited for `batch` to be durable.
-    pub(crate) fn begin_fetching(
+    pub(crate) fn resume_after_batch(
         &mut self,
         batch: BatchId,
         core: &mut Core,
         actions: &mut Actions,
         disk: &dyn Disk,
     ) {
-        let waits = |arriving: &Arriving| matches!(arriving.stage, Stage::Fetching { after: Some(after), .. } if after == batch);
-        if self.arriving.as_ref().is_some_and(waits) {
+        let waits = |incoming: &IncomingSnapshot| matches!(incoming.stage, FetchStage::Fetching { after: Some(after), .. } if after == batch);
+        if self.incoming.as_ref().is_some_and(waits) {
             self.resume_fetching(core, actions, disk);
         }
     }
@@ -257,28 +259,28 @@ impl Snapshots {
         actions: &mut Actions,
         disk: &dyn Disk,
     ) {
-        let patience = core.config.snapshot_retry_ns / 4;
-        let Some(arriving) = &mut self.arriving else { return };
-        let is_of_use = match arriving.source {
+        let retry_ns = core.config.snapshot_retry_ns / 4;
+        let Some(incoming) = &mut self.incoming else { return };
+        let is_useful = match incoming.source {
             // The log may have caught up without the snapshot.
-            Source::Leader(_) => arriving.index > core.consensus.raft.view().commit,
-            Source::Offer { retries, .. } => is_offer_useful(arriving.index, retries, core),
+            Source::Leader(_) => incoming.index > core.consensus.raft.view().commit,
+            Source::Offer { retries, .. } => is_offer_useful(incoming.index, retries, core),
         };
-        if !is_of_use {
-            self.arriving = None;
+        if !is_useful {
+            self.incoming = None;
             return;
         }
-        if arriving.last_activity.0 + patience > core.now.0 {
+        if incoming.last_activity.0 + retry_ns > core.now.0 {
             return;
         }
-        if let Stage::Fetching { after: Some(batch), .. } = arriving.stage
+        if let FetchStage::Fetching { after: Some(batch), .. } = incoming.stage
             && !core.consensus.journal.is_durable(batch)
         {
             // This member's own disk is slow, not the sender.
             return;
         }
-        if let (Source::Offer { retries, .. }, Stage::Fetching { .. }) =
-            (&mut arriving.source, &arriving.stage)
+        if let (Source::Offer { retries, .. }, FetchStage::Fetching { .. }) =
+            (&mut incoming.source, &incoming.stage)
         {
             *retries += 1;
         }
@@ -287,9 +289,9 @@ impl Snapshots {
 
     /// Installs or writes the incoming snapshot, if it is complete.
     pub(crate) fn hand_over(&mut self, core: &mut Core, actions: &mut Actions) {
-        match self.arriving.as_ref().map(|arriving| &arriving.source) {
+        match self.incoming.as_ref().map(|incoming| &incoming.source) {
             Some(Source::Leader(_)) => self.hand_to_consensus(core, actions),
-            Some(Source::Offer { .. }) => self.take_over(core),
+            Some(Source::Offer { .. }) => self.write_offered(core),
             None => {}
         }
     }
@@ -301,17 +303,20 @@ impl Snapshots {
         else {
             return;
         };
-        let is_complete = |arriving: &mut Arriving| arriving.manifest().is_some();
-        let Some(arriving) = self.arriving.take_if(is_complete) else { return };
+        let is_complete = |incoming: &mut IncomingSnapshot| incoming.manifest().is_some();
+        let Some(incoming) = self.incoming.take_if(is_complete) else { return };
         if leader == core.config.id {
             return;
         }
-        let Arriving { source: Source::Leader(message), stage: Stage::Complete(manifest), .. } =
-            arriving
+        let IncomingSnapshot {
+            source: Source::Leader(message),
+            stage: FetchStage::Complete(manifest),
+            ..
+        } = incoming
         else {
-            unreachable!("it is complete, and of a leader");
+            unreachable!("the snapshot is complete, and came from a leader");
         };
-        let snapshot = snapshot_of(&message).expect("it brought one").clone();
+        let snapshot = snapshot_of(&message).expect("the message has a snapshot").clone();
         let message = Message { from: leader, term, ..message };
         actions.push(Action::Install(message, StoredSnapshot { snapshot, manifest }));
     }
@@ -320,7 +325,7 @@ impl Snapshots {
     pub(crate) fn remove_unfinished(&mut self, core: &mut Core, disk: &dyn Disk) {
         let is_quiet = self.last_arrival.is_none_or(|last| core.consensus.journal.is_durable(last));
         // Files that cannot be listed now are removed after the next snapshot.
-        if self.arriving.is_none()
+        if self.incoming.is_none()
             && is_quiet
             && let Ok(unfinished) = core.state.store.remove_unfinished(disk)
         {

@@ -11,14 +11,14 @@ use crate::consensus::journal::StoredSnapshot;
 use crate::core::Core;
 
 #[derive(Debug, Default)]
-pub(crate) struct Opening {
+pub(crate) struct SnapshotLoader {
     /// The snapshot's index, and its store so far.
     next: Option<(LogIndex, Box<Replacement>)>,
     /// Loading has spent the budget of a step, and goes on with the next step of long work.
     pub(crate) is_paused: bool,
 }
 
-impl Opening {
+impl SnapshotLoader {
     /// Loads a durable snapshot for one step. Returns whether it has replaced the store.
     pub(crate) fn step(
         &mut self,

@@ -6,13 +6,13 @@
 //! learns of snapshots that this member has in full.
 //!
 //! A member can have one snapshot in each of the first three states at the same time:
-//! - **Incoming** ([`Arriving`]), until its last chunk is here. A leader's snapshot then goes to
-//!   Raft once a leader is known, and is installed or dropped. An [offered](repair_from_peer) one is written
-//!   once the local log has committed its last entry.
+//! - **Incoming** ([`IncomingSnapshot`]), until its last chunk is here. A leader's snapshot then
+//!   goes to Raft once a leader is known, and is installed or dropped. An
+//!   [offered](repair_from_peer) one is written once the local log has committed its last entry.
 //! - **Being installed**, until its file is durable and its store is loaded. It then replaces the
 //!   store and all other snapshots.
-//! - **Being written** ([`Writing`]), until its file is durable. The member then compacts the log.
-//!   A fetched snapshot also replaces the store.
+//! - **Being written** ([`PendingSnapshot`]), until its file is durable. The member then compacts
+//!   the log. A fetched snapshot also replaces the store.
 //! - **Kept**, until there are two newer ones. The member then removes its file, and the segments
 //!   that only it names.
 
@@ -28,10 +28,10 @@ use quorate_mvcc::Manifest;
 use quorate_raft::{LogIndex, Snapshot};
 use quorate_vfs::DiskOp;
 
-use self::fetching::Arriving;
+use self::fetching::IncomingSnapshot;
 pub(crate) use self::fetching::Offer;
-use self::repair_from_peer::Asking;
-use self::sending::Sent;
+use self::repair_from_peer::OfferRequests;
+use self::sending::OutgoingSnapshot;
 use crate::actions::{Action, Actions};
 use crate::api::io::BatchId;
 use crate::consensus::journal::StoredSnapshot;
@@ -42,27 +42,27 @@ pub(crate) struct Snapshots {
     /// The snapshots with a file, oldest first. The last one is Raft's, unless a leader's is being
     /// installed.
     kept: VecDeque<StoredSnapshot>,
-    being_written: Option<Writing>,
+    being_written: Option<PendingSnapshot>,
     /// The leader's snapshot, which has replaced Raft's log.
     being_installed: Option<StoredSnapshot>,
-    arriving: Option<Arriving>,
+    incoming: Option<IncomingSnapshot>,
     /// The last batch that touches the files of an incoming snapshot.
     last_arrival: Option<BatchId>,
     /// The renames that complete an incoming snapshot, until they are durable.
     finishing: Vec<DiskOp>,
     /// The snapshots that peers are fetching. Their segments must stay.
-    sent: Vec<Sent>,
+    outgoing: Vec<OutgoingSnapshot>,
     /// A new snapshot is due at once: a member needs a newer one, or the last ones keep dead or
     /// damaged files.
     needs_new: bool,
-    asking: Asking,
+    offer_requests: OfferRequests,
     /// How often a peer's snapshot replaced a store that could not be repaired.
     pub(crate) fetched: u64,
 }
 
 /// A snapshot at an index of this member's own log, whose file is being written.
 #[derive(Debug)]
-pub(crate) struct Writing {
+pub(crate) struct PendingSnapshot {
     batch: BatchId,
     pub(crate) state: StoredSnapshot,
     /// Whether it came from a peer.
@@ -75,7 +75,7 @@ impl Snapshots {
     }
 
     pub(crate) fn is_receiving(&self) -> bool {
-        self.arriving.is_some() || self.being_installed.is_some()
+        self.incoming.is_some() || self.being_installed.is_some()
     }
 
     /// Takes a snapshot if enough was applied since the last one.
@@ -105,7 +105,7 @@ impl Snapshots {
     pub(crate) fn take(&mut self, core: &mut Core) {
         self.needs_new = false;
         let (raft, index) = (&core.consensus.raft, core.state.applied);
-        let term = raft.log().term(index).expect("what was applied since then is there");
+        let term = raft.log().term(index).expect("the log has the last applied entry");
         let (_, configuration) = raft.membership().at(index);
         let snapshot = Snapshot { index, term, configuration: configuration.clone() };
         let manifest = core.state.store.checkpoint(core.state.cluster.encode());
@@ -115,23 +115,23 @@ impl Snapshots {
     fn write(&mut self, state: StoredSnapshot, is_fetched: bool, core: &mut Core) {
         core.consensus.journal.write_snapshot(&state);
         let batch = core.consensus.journal.next_batch();
-        self.being_written = Some(Writing { batch, state, is_fetched });
+        self.being_written = Some(PendingSnapshot { batch, state, is_fetched });
     }
 
     /// The snapshot that was being written, once it is durable.
-    pub(crate) fn written(&self, core: &Core) -> Option<&Writing> {
+    pub(crate) fn written(&self, core: &Core) -> Option<&PendingSnapshot> {
         self.being_written
             .as_ref()
             .filter(|writing| core.consensus.journal.is_durable(writing.batch))
     }
 
-    pub(crate) fn take_written(&mut self) -> Writing {
-        self.being_written.take().expect("it was written")
+    pub(crate) fn take_written(&mut self) -> PendingSnapshot {
+        self.being_written.take().expect("a snapshot is being written")
     }
 
     /// The leader's snapshot that is being installed.
     pub(crate) fn installed(&self) -> &StoredSnapshot {
-        self.being_installed.as_ref().expect("it came, and was written")
+        self.being_installed.as_ref().expect("a snapshot is being installed")
     }
 
     /// Notes that the leader's snapshot has replaced Raft's log.
@@ -141,7 +141,7 @@ impl Snapshots {
 
     /// Ends the installation of the leader's snapshot, and returns it.
     pub(crate) fn take_installed(&mut self) -> StoredSnapshot {
-        self.being_installed.take().expect("it came, and was written")
+        self.being_installed.take().expect("a snapshot is being installed")
     }
 
     /// Keeps this snapshot and removes all others, which the log no longer continues.
@@ -165,7 +165,7 @@ impl Snapshots {
     pub(crate) fn release_old(&mut self, core: &mut Core) {
         let journal = &mut core.consensus.journal;
         while self.kept.len() > 2 {
-            let old = self.kept.pop_front().expect("there are three");
+            let old = self.kept.pop_front().expect("more than two snapshots are kept");
             journal.remove_file(&old);
         }
         if let [older, _] = self.kept.make_contiguous() {
@@ -181,11 +181,11 @@ impl Snapshots {
 
     /// The manifests of all snapshots whose segments have to stay.
     pub(crate) fn manifests(&self) -> Vec<&Manifest> {
-        let sent = self.sent.iter().map(Sent::state);
+        let outgoing = self.outgoing.iter().map(OutgoingSnapshot::state);
         let written = self.being_written.iter().map(|writing| &writing.state);
-        let states = self.kept.iter().chain(sent).chain(written).chain(&self.being_installed);
-        let arriving = self.arriving.iter().filter_map(Arriving::manifest);
-        states.map(|state| &state.manifest).chain(arriving).collect()
+        let states = self.kept.iter().chain(outgoing).chain(written).chain(&self.being_installed);
+        let incoming = self.incoming.iter().filter_map(IncomingSnapshot::manifest);
+        states.map(|state| &state.manifest).chain(incoming).collect()
     }
 
     /// The manifests of the snapshots that recovery can start from.

@@ -11,7 +11,7 @@ use quorate_raft::{LogIndex, NodeId, Snapshot};
 use quorate_vfs::Disk;
 
 use super::Snapshots;
-use super::fetching::{Arriving, Offer, Source, Stage};
+use super::fetching::{FetchStage, IncomingSnapshot, Offer, Source};
 use crate::actions::Actions;
 use crate::api::store_messages::StoreMessage;
 use crate::config::Time;
@@ -20,35 +20,35 @@ use crate::core::Core;
 use crate::state::cluster::read_manifest;
 
 /// A blocked member waits this many retry intervals for a repair before it requests a snapshot.
-const PATIENCE: u64 = 8;
+const REPAIR_RETRIES: u64 = 8;
 
 /// A blocked member's requests for a snapshot.
 #[derive(Debug, Default)]
-pub(super) struct Asking {
+pub(super) struct OfferRequests {
     /// When the last request was sent.
-    asked: Option<Time>,
+    sent_at: Option<Time>,
     /// The number of requests so far, which selects the next peer.
-    turns: usize,
+    count: usize,
 }
 
 impl Snapshots {
     /// Requests a peer's snapshot, if damage has blocked this member for too long.
-    pub(crate) fn ask_for_snapshot(&mut self, core: &Core, actions: &mut Actions) {
-        let Some(since) = core.consensus.apply_queue.held_up_since() else {
-            self.asking.asked = None;
+    pub(crate) fn request_peer_snapshot(&mut self, core: &Core, actions: &mut Actions) {
+        let Some(since) = core.consensus.apply_queue.blocked_since() else {
+            self.offer_requests.sent_at = None;
             return;
         };
-        let patience = PATIENCE * core.config.read_retry_ns;
-        let since = self.asking.asked.unwrap_or(since).max(since);
-        let is_under_way = self.arriving.is_some() || self.being_written.is_some();
-        if is_under_way || since.0 + patience > core.now.0 {
+        let retry_ns = REPAIR_RETRIES * core.config.read_retry_ns;
+        let since = self.offer_requests.sent_at.unwrap_or(since).max(since);
+        let is_in_flight = self.incoming.is_some() || self.being_written.is_some();
+        if is_in_flight || since.0 + retry_ns > core.now.0 {
             return;
         }
         let others = core.consensus.others();
-        self.asking.asked = Some(core.now);
-        self.asking.turns += 1;
+        self.offer_requests.sent_at = Some(core.now);
+        self.offer_requests.count += 1;
         // A member without peers needs an operator.
-        let Some(to) = others.get(self.asking.turns % others.len().max(1)) else { return };
+        let Some(to) = others.get(self.offer_requests.count % others.len().max(1)) else { return };
         let first = core.consensus.journal.newest_logged_snapshot();
         let after = core.state.applied.max(LogIndex(first.0.saturating_sub(1)));
         actions.send_to_store(core, *to, StoreMessage::WantSnapshot { after });
@@ -86,8 +86,8 @@ impl Snapshots {
         let Offer { from, last: (index, term), manifest } = offer;
         let is_newer =
             index > core.state.applied && index >= core.consensus.journal.newest_logged_snapshot();
-        let is_useful = core.consensus.apply_queue.held_up_since().is_some() && is_newer;
-        if !is_useful || self.arriving.is_some() {
+        let is_useful = core.consensus.apply_queue.blocked_since().is_some() && is_newer;
+        if !is_useful || self.incoming.is_some() {
             return;
         }
         let Ok(manifest) = read_manifest(manifest) else { return };
@@ -97,23 +97,23 @@ impl Snapshots {
 
     /// Writes a fetched snapshot as this member's own, once the local log has committed its last
     /// entry and no other snapshot is being written.
-    pub(super) fn take_over(&mut self, core: &mut Core) {
+    pub(super) fn write_offered(&mut self, core: &mut Core) {
         let apply_queue = &core.consensus.apply_queue;
-        let is_ready = |arriving: &mut Arriving| {
-            arriving.manifest().is_some() && apply_queue.reaches(arriving.index)
+        let is_ready = |incoming: &mut IncomingSnapshot| {
+            incoming.manifest().is_some() && apply_queue.reaches(incoming.index)
         };
         if self.being_written.is_some() {
             return;
         }
-        let Some(arriving) = self.arriving.take_if(is_ready) else { return };
-        let Arriving {
+        let Some(incoming) = self.incoming.take_if(is_ready) else { return };
+        let IncomingSnapshot {
             source: Source::Offer { term, .. },
             index,
-            stage: Stage::Complete(manifest),
+            stage: FetchStage::Complete(manifest),
             ..
-        } = arriving
+        } = incoming
         else {
-            unreachable!("it is complete, and was offered");
+            unreachable!("the snapshot is complete, and was offered");
         };
         let raft = &core.consensus.raft;
         if index <= core.state.applied || raft.log().term(index) != Some(term) {

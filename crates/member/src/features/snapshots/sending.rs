@@ -13,11 +13,11 @@ use crate::consensus::journal::StoredSnapshot;
 use crate::core::Core;
 
 /// Repeated requests for one chunk suggest that our copy of it is damaged.
-pub(super) const MOST_REPEATS: u32 = 4;
+pub(super) const MAX_CHUNK_RETRIES: u32 = 4;
 
 /// A snapshot that a peer is fetching.
 #[derive(Debug)]
-pub(super) struct Sent {
+pub(super) struct OutgoingSnapshot {
     to: NodeId,
     state: StoredSnapshot,
     /// When the manifest was sent, or the peer last requested a chunk.
@@ -25,10 +25,10 @@ pub(super) struct Sent {
     /// The farthest requested position (segment number in the manifest, offset), and the number of
     /// requests since then that did not go beyond it. A damaged record may span two chunks, which
     /// the peer then requests in turn.
-    asked: Option<((usize, u64), u32)>,
+    farthest_request: Option<((usize, u64), u32)>,
 }
 
-impl Sent {
+impl OutgoingSnapshot {
     pub(super) fn state(&self) -> &StoredSnapshot {
         &self.state
     }
@@ -41,19 +41,30 @@ impl Snapshots {
         let state = states
             .rev()
             .find(|state| state.snapshot == *snapshot)
-            .expect("consensus sends what it was told of")
+            .expect("Raft sends only a snapshot that the member has")
             .clone();
         let data = state.manifest.encode();
-        self.sent.retain(|sent| sent.to != to);
-        self.sent.push(Sent { to, state, last_activity: now, asked: None });
+        self.outgoing.retain(|outgoing| outgoing.to != to);
+        self.outgoing.push(OutgoingSnapshot {
+            to,
+            state,
+            last_activity: now,
+            farthest_request: None,
+        });
         data
     }
 
     /// Registers a snapshot that this member offers.
     pub(super) fn send_offered(&mut self, state: StoredSnapshot, to: NodeId, now: Time) {
         let index = state.snapshot.index;
-        self.sent.retain(|sent| (sent.to, sent.state.snapshot.index) != (to, index));
-        self.sent.push(Sent { to, state, last_activity: now, asked: None });
+        self.outgoing
+            .retain(|outgoing| (outgoing.to, outgoing.state.snapshot.index) != (to, index));
+        self.outgoing.push(OutgoingSnapshot {
+            to,
+            state,
+            last_activity: now,
+            farthest_request: None,
+        });
     }
 
     /// Answers a peer's request for a chunk.
@@ -65,22 +76,26 @@ impl Snapshots {
         actions: &mut Actions,
         disk: &dyn Disk,
     ) {
-        let is_it = |sent: &&mut Sent| sent.to == to && sent.state.snapshot.index == index;
-        let Some(sent) = self.sent.iter_mut().find(is_it) else { return };
-        sent.last_activity = core.now;
-        let is_named = |info: &SegmentInfo| info.id == chunk.segment;
-        let Some(place) = sent.state.manifest.segments.iter().position(is_named) else { return };
-        let place = (place, chunk.offset);
-        let (farthest, repeats) = match sent.asked {
-            Some((farthest, repeats)) if place <= farthest => (farthest, repeats + 1),
-            _ => (place, 0),
+        let is_match = |outgoing: &&mut OutgoingSnapshot| {
+            outgoing.to == to && outgoing.state.snapshot.index == index
         };
-        sent.asked = Some((farthest, repeats));
-        if repeats >= MOST_REPEATS {
+        let Some(outgoing) = self.outgoing.iter_mut().find(is_match) else { return };
+        outgoing.last_activity = core.now;
+        let is_named = |info: &SegmentInfo| info.id == chunk.segment;
+        let Some(position) = outgoing.state.manifest.segments.iter().position(is_named) else {
+            return;
+        };
+        let position = (position, chunk.offset);
+        let (farthest, repeats) = match outgoing.farthest_request {
+            Some((farthest, repeats)) if position <= farthest => (farthest, repeats + 1),
+            _ => (position, 0),
+        };
+        outgoing.farthest_request = Some((farthest, repeats));
+        if repeats >= MAX_CHUNK_RETRIES {
             // The store repairs only the segments that it uses, and this one may have been merged
             // away. A new snapshot names the current segments.
             self.needs_new = true;
-            self.sent.retain(|sent| sent.to != to);
+            self.outgoing.retain(|outgoing| outgoing.to != to);
             actions.push(Action::Step(Event::SnapshotReport { to, delivered: false }));
             return;
         }
@@ -91,10 +106,12 @@ impl Snapshots {
     }
 
     /// Reports idle transfers to Raft as failed, so that it sends the snapshot again.
-    pub(crate) fn give_up_sending(&mut self, core: &Core, actions: &mut Actions) {
+    pub(crate) fn expire_outgoing(&mut self, core: &Core, actions: &mut Actions) {
         let before = core.now.0.checked_sub(core.config.snapshot_retry_ns);
         let Some(before) = before else { return };
-        for Sent { to, .. } in self.sent.extract_if(.., |sent| sent.last_activity.0 <= before) {
+        for OutgoingSnapshot { to, .. } in
+            self.outgoing.extract_if(.., |outgoing| outgoing.last_activity.0 <= before)
+        {
             actions.push(Action::Step(Event::SnapshotReport { to, delivered: false }));
         }
     }

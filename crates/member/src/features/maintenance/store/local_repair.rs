@@ -11,7 +11,7 @@ use quorate_proto::raftpb;
 use quorate_vfs::{Disk, DiskError, DiskOp};
 use quorate_wal::inspect::{self, What};
 
-use super::{KnownDamage, Upkeep};
+use super::{KnownDamage, StoreMaintenance};
 use crate::actions::Actions;
 use crate::api::io::{BatchId, HaltReason};
 use crate::api::request::Request;
@@ -22,16 +22,16 @@ use crate::features::snapshots::Snapshots;
 const NOTE: &str = "lost-record";
 /// The member halts after this many failures to rebuild a keys file. One failure may be a
 /// misdirected read.
-const ATTEMPTS: u32 = 2;
+const MAX_REBUILD_ATTEMPTS: u32 = 2;
 
 /// A record without any copy. The member halts once the marker file is durable.
 #[derive(Debug)]
-pub(super) struct Lost {
+pub(super) struct LostRecord {
     damage: Damage,
-    noted_with: BatchId,
+    marker_batch: BatchId,
 }
 
-impl Upkeep {
+impl StoreMaintenance {
     /// Repairs the known damage from the member's own disk, or prepares to halt.
     pub(super) fn salvage(
         &mut self,
@@ -60,10 +60,10 @@ impl Upkeep {
         };
         if let Some(known) = self.damaged.iter().find(is_lost) {
             let damage = known.damage.clone();
-            self.note_loss(damage, core);
+            self.write_loss_marker(damage, core);
         } else {
             // A restart can recover the keys from an older snapshot.
-            self.halt_if_lost(ATTEMPTS, actions);
+            self.halt_if_lost(MAX_REBUILD_ATTEMPTS, actions);
         }
     }
 
@@ -96,9 +96,9 @@ impl Upkeep {
     }
 
     /// Writes the marker file for a record without any copy.
-    fn note_loss(&mut self, damage: Damage, core: &mut Core) {
+    fn write_loss_marker(&mut self, damage: Damage, core: &mut Core) {
         let DamagedPart::Record { offset, .. } = damage.part else {
-            unreachable!("a keys' file is written anew")
+            unreachable!("a keys file is rebuilt, and never lost")
         };
         let journal = &mut core.consensus.journal;
         let (dir, text) = (journal.data_directory(), format!("{} {offset}\n", damage.segment));
@@ -109,7 +109,7 @@ impl Upkeep {
             DiskOp::Sync { file },
             DiskOp::SyncDir { dir },
         ]);
-        self.lost = Some(Lost { damage, noted_with: journal.next_batch() });
+        self.lost = Some(LostRecord { damage, marker_batch: journal.next_batch() });
     }
 
     /// Whether the member ignores inputs, and only waits for the marker file to be durable.
@@ -118,8 +118,8 @@ impl Upkeep {
     }
 
     /// Halts the member if `batch` has made the marker file durable.
-    pub(crate) fn halt_if_noted(&mut self, batch: BatchId, actions: &mut Actions) {
-        if let Some(lost) = self.lost.take_if(|lost| lost.noted_with <= batch) {
+    pub(crate) fn halt_if_marker_durable(&mut self, batch: BatchId, actions: &mut Actions) {
+        if let Some(lost) = self.lost.take_if(|lost| lost.marker_batch <= batch) {
             actions.halt(HaltReason::NoCopy(lost.damage));
         }
     }
@@ -140,7 +140,7 @@ impl Upkeep {
         }
         let text = disk.read(&file, 0, 64)?;
         let store = &core.state.store;
-        let damage = place(&text).and_then(|(id, offset)| store.damage_at(id, offset, disk));
+        let damage = parse_marker(&text).and_then(|(id, offset)| store.damage_at(id, offset, disk));
         if let Some(damage) = damage {
             self.note_damage(damage);
             if core.consensus.others().is_empty() {
@@ -157,7 +157,7 @@ impl Upkeep {
 }
 
 /// Parses the marker file; `None` if its write was interrupted.
-fn place(text: &[u8]) -> Option<(SegmentId, u32)> {
+fn parse_marker(text: &[u8]) -> Option<(SegmentId, u32)> {
     let (segment, offset) = std::str::from_utf8(text).ok()?.strip_suffix('\n')?.split_once(' ')?;
     Some((SegmentId(u64::from_str_radix(segment, 16).ok()?), offset.parse().ok()?))
 }

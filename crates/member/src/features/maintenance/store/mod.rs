@@ -18,7 +18,7 @@ use quorate_mvcc::{
 };
 use quorate_vfs::Disk;
 
-use self::local_repair::Lost;
+use self::local_repair::LostRecord;
 use crate::actions::{Action, Actions};
 use crate::api::health::Health;
 use crate::api::io::{HaltReason, Timer};
@@ -29,30 +29,30 @@ use crate::features::snapshots::Snapshots;
 
 /// The scrubbers' positions, and the damage that is not repaired yet.
 #[derive(Debug, Default)]
-pub(crate) struct Upkeep {
+pub(crate) struct StoreMaintenance {
     scrubber: Scrubber,
     /// Scrubs the segments that only snapshots name.
-    of_snapshots: KeptScrubber,
+    snapshot_scrubber: KeptScrubber,
     damaged: Vec<KnownDamage>,
     /// A record that a single-member cluster can recover from no file.
-    lost: Option<Lost>,
+    lost: Option<LostRecord>,
     health: Health,
     /// A client waits for the work that compactions have left.
     pub(crate) is_awaited: bool,
 }
 
 /// The scrubber pauses while this many damaged parts wait for repair.
-const MOST_KNOWN: usize = 256;
+const MAX_PENDING_REPAIRS: usize = 256;
 /// How many records are requested from peers at the same time.
-const ASKED_AT_ONCE: usize = 32;
+const MAX_RECORD_REQUESTS: usize = 32;
 /// The member halts after this many failures to rebuild a keys file.
-const ATTEMPTS: u32 = 8;
+const MAX_REBUILD_ATTEMPTS: u32 = 8;
 
 #[derive(Debug)]
 struct KnownDamage {
     damage: Damage,
     /// When the record was last requested from the peers.
-    asked: Option<Time>,
+    requested_at: Option<Time>,
     /// How often a local repair has failed.
     failures: u32,
 }
@@ -67,8 +67,8 @@ impl KnownDamage {
     }
 
     /// Whether the peers may still answer the last request.
-    fn waits(&self, now: Time, patience: u64) -> bool {
-        self.asked.is_some_and(|asked| asked.0 + patience > now.0)
+    fn waits(&self, now: Time, retry_ns: u64) -> bool {
+        self.requested_at.is_some_and(|requested_at| requested_at.0 + retry_ns > now.0)
     }
 
     /// Rebuilds the segment's keys file. Returns whether the damage is gone.
@@ -85,7 +85,7 @@ impl KnownDamage {
     }
 }
 
-impl Upkeep {
+impl StoreMaintenance {
     /// The damage to the store that is not repaired yet.
     pub(crate) fn damage(&self) -> impl Iterator<Item = &Damage> {
         self.damaged.iter().map(|known| &known.damage)
@@ -100,12 +100,12 @@ impl Upkeep {
     }
 
     pub(crate) fn note_damage(&mut self, damage: Damage) {
-        let is_it = |known: &KnownDamage| {
+        let is_match = |known: &KnownDamage| {
             (known.damage.segment, &known.damage.part) == (damage.segment, &damage.part)
         };
-        if !self.damaged.iter().any(is_it) {
+        if !self.damaged.iter().any(is_match) {
             self.health.found += 1;
-            self.damaged.push(KnownDamage { damage, asked: None, failures: 0 });
+            self.damaged.push(KnownDamage { damage, requested_at: None, failures: 0 });
         }
     }
 
@@ -139,14 +139,14 @@ impl Upkeep {
     ) {
         self.carry_out_compactions(core, actions, disk);
         let (store, budget) = (&core.state.store, core.config.scrub_bytes);
-        if self.damaged.len() < MOST_KNOWN {
+        if self.damaged.len() < MAX_PENDING_REPAIRS {
             for damage in self.scrubber.step(store, disk, budget) {
                 let before = self.health.found;
                 self.note_damage(damage);
                 self.health.found_by_scrubbing += self.health.found - before;
             }
         }
-        if self.of_snapshots.step(store, &snapshots.kept_manifests(), disk, budget) {
+        if self.snapshot_scrubber.step(store, &snapshots.kept_manifests(), disk, budget) {
             self.health.snapshots_replaced += 1;
             actions.push(Action::ReplaceSnapshot);
         }
@@ -170,9 +170,9 @@ impl Upkeep {
             return;
         }
         self.rewrite_keys(core, actions, disk);
-        let (now, patience) = (core.now, core.config.read_retry_ns);
-        let waiting = self.damaged.iter().filter(|known| known.waits(now, patience));
-        let mut asked = waiting.count();
+        let (now, retry_ns) = (core.now, core.config.read_retry_ns);
+        let waiting = self.damaged.iter().filter(|known| known.waits(now, retry_ns));
+        let mut in_flight = waiting.count();
         let mut wanted = Vec::new();
         let store = &mut core.state.store;
         let before = self.damaged.len();
@@ -180,14 +180,15 @@ impl Upkeep {
             let DamagedPart::Record { offset, change: Some(change) } = &known.damage.part else {
                 return true;
             };
-            if known.waits(now, patience) || asked >= ASKED_AT_ONCE {
+            if known.waits(now, retry_ns) || in_flight >= MAX_RECORD_REQUESTS {
                 return true;
             }
-            if known.asked.is_none() && store.look_again(known.damage.segment, *offset, disk) {
+            if known.requested_at.is_none() && store.look_again(known.damage.segment, *offset, disk)
+            {
                 return false;
             }
-            known.asked = Some(now);
-            asked += 1;
+            known.requested_at = Some(now);
+            in_flight += 1;
             wanted.push(change.clone());
             true
         });
@@ -198,7 +199,7 @@ impl Upkeep {
                 actions.send_to_store(core, *to, StoreMessage::WantRecord { change });
             }
         }
-        self.halt_if_lost(ATTEMPTS, actions);
+        self.halt_if_lost(MAX_REBUILD_ATTEMPTS, actions);
     }
 
     /// Rebuilds damaged keys files, which are needed to identify the change in a damaged record.
@@ -237,11 +238,11 @@ impl Upkeep {
         core: &mut Core,
         disk: &dyn Disk,
     ) {
-        let is_it = |known: &KnownDamage| match &known.damage.part {
+        let is_match = |known: &KnownDamage| match &known.damage.part {
             DamagedPart::Record { change: Some(damaged), .. } => damaged == change,
             _ => false,
         };
-        let Some(position) = self.damaged.iter().position(is_it) else { return };
+        let Some(position) = self.damaged.iter().position(is_match) else { return };
         let (known, store) = (&mut self.damaged[position], &mut core.state.store);
         let damage = &known.damage;
         let repaired = match record {
@@ -250,7 +251,7 @@ impl Upkeep {
                 Err(RepairError::Unknown) => {
                     // The keys file has to be repaired first.
                     let keys = Damage::of_keys(damage.segment, damage.what.clone());
-                    known.asked = Some(core.now);
+                    known.requested_at = Some(core.now);
                     self.note_damage(keys);
                     return;
                 }

@@ -53,7 +53,7 @@ pub(crate) struct Header {
 /// A write as the payload of an entry.
 ///
 /// # Panics
-/// If it is not a write to the store.
+/// If the request is not a write to the store.
 pub(crate) fn encode(header: Header, request: &Request) -> Bytes {
     let Header { requester, id, identity } = header;
     let identity = match request {

@@ -103,6 +103,11 @@ fn is_offer_useful(index: LogIndex, retries: u32, core: &Core) -> bool {
     is_blocked && index > core.state.applied && retries <= MAX_CHUNK_RETRIES
 }
 
+/// Whether a transfer still waits for the batch `after` to be durable.
+fn waits_for_disk(after: Option<BatchId>, core: &Core) -> bool {
+    after.is_some_and(|batch| !core.consensus.journal.is_durable(batch))
+}
+
 impl Snapshots {
     /// Handles a leader's snapshot message. Unless it is stale, the member fetches the segments
     /// before Raft sees it.
@@ -180,7 +185,7 @@ impl Snapshots {
         if core.consensus.journal.queued_operations() >= MAX_QUEUED_OPERATIONS {
             *after = Some(core.consensus.journal.next_batch());
         }
-        if after.is_some_and(|batch| !core.consensus.journal.is_durable(batch)) {
+        if waits_for_disk(*after, core) {
             return Ok(true);
         }
         if let Some(chunk) = segments.next_missing(disk)? {
@@ -246,8 +251,10 @@ impl Snapshots {
         actions: &mut Actions,
         disk: &dyn Disk,
     ) {
-        let waits = |incoming: &IncomingSnapshot| matches!(incoming.stage, FetchStage::Fetching { after: Some(after), .. } if after == batch);
-        if self.incoming.as_ref().is_some_and(waits) {
+        if let Some(incoming) = &self.incoming
+            && let FetchStage::Fetching { after, .. } = incoming.stage
+            && after == Some(batch)
+        {
             self.resume_fetching(core, actions, disk);
         }
     }
@@ -273,8 +280,8 @@ impl Snapshots {
         if incoming.last_activity.0 + retry_ns > core.now.0 {
             return;
         }
-        if let FetchStage::Fetching { after: Some(batch), .. } = incoming.stage
-            && !core.consensus.journal.is_durable(batch)
+        if let FetchStage::Fetching { after, .. } = incoming.stage
+            && waits_for_disk(after, core)
         {
             // This member's own disk is slow, not the sender.
             return;

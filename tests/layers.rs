@@ -40,8 +40,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "backup", "checker", "disk", "history", "judge", "models", "mvcc", "page", "proto",
-            "record", "run", "server", "sim", "spec", "vfs", "wal",
+            "backup", "checker", "disk", "history", "judge", "member", "models", "mvcc", "page",
+            "proto", "record", "run", "server", "sim", "spec", "vfs", "wal",
         ],
     ),
 ];

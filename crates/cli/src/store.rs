@@ -2,17 +2,18 @@
 //! chooses the snapshot and the remedy; the crate `mvcc` reads the files.
 
 use clap::{Args, Subcommand};
+use quorate_member::layout::Layout;
+use quorate_member::{RecoveryError, RecoveryPreview};
 use quorate_mvcc::inspect::{self, Survey};
 use quorate_mvcc::{Damage, DamagedPart, Manifest, SegmentInfo, SegmentUse};
 use quorate_vfs::DiskError;
-use quorate_wal::{SnapshotId, Wal, WalError, snap};
+use quorate_wal::{SnapshotId, WalError};
 use serde::Serialize;
 
+use crate::data_dir::{DataDir, DirArgs, TextVerdict};
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::group::Remedy;
 use crate::output::Output;
-use crate::place::{Beside, DirArgs, InWords, Place};
 use crate::units::plural;
 
 const EXAMPLES: &str = "\
@@ -20,26 +21,8 @@ Examples:
   quorate store verify /var/lib/quorate        is the store whole? if not: what, where, what to do
   quorate store inspect /var/lib/quorate       every segment, and how much of it still lives";
 
-const REWRITE: Remedy =
-    Remedy::same("start the member: it writes its keys' files anew from the data");
-const REPAIR: Remedy = Remedy {
-    shared: "start the member: it gets damaged records from its peers",
-    alone: "start the member: it looks for damaged records in its log and its older snapshot, and \
-            stops if one is nowhere: then restore a backup",
-};
-const RESTART: Remedy = Remedy {
-    shared: "start the member: it goes on from an older snapshot and its log if it can, and gets \
-             from its peers what it lacks",
-    alone: "start the member: it goes on from an older snapshot and its log if it can; if it does \
-            not start, restore a backup",
-};
-const LOST: Remedy = Remedy {
-    shared: "start the member: it gets everything from its peers",
-    alone: "bring the missing files back, or restore a backup",
-};
-
 /// Up to this many damaged records are listed one by one.
-const FEW: usize = 3;
+const MAX_LISTED_RECORDS: usize = 3;
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, arg_required_else_help = true)]
@@ -129,12 +112,16 @@ struct SegmentLine<'a> {
 
 pub(crate) fn run(args: &StoreArgs, output: &Output) -> Result<Exit, Error> {
     let (StoreCommand::Inspect(dir) | StoreCommand::Verify(dir)) = &args.command;
-    let place = Place::of_store(&dir.dir)?;
-    let found = Found::at(&place)?;
+    let data_dir = DataDir::of_store(&dir.dir)?;
+    let preview = data_dir.preview()?;
+    let found = StoreFiles::read(&data_dir, &preview)?;
     if let (StoreCommand::Inspect(_), Some(store)) = (&args.command, &found.store) {
         show_segments(store, output);
     }
-    let verdict = Verdict::of(&place, found);
+    let verdict = Verdict::of(&data_dir, found, &preview);
+    if let Err(error) = &preview.start {
+        output.warning(format_args!("the member would not start: {error}"));
+    }
     if output.is_json() {
         output.json(&verdict);
     } else {
@@ -145,95 +132,82 @@ pub(crate) fn run(args: &StoreArgs, output: &Output) -> Result<Exit, Error> {
 
 /// The files of a member's store, as far as they exist.
 #[derive(Default)]
-struct Found {
-    store: Option<Named>,
+struct StoreFiles {
+    store: Option<SurveyedStore>,
     /// The files that are missing.
-    missing: Option<Missing>,
+    missing: Option<String>,
     /// Newer snapshots than the one that names the store.
     damaged_snapshots: Vec<SnapshotLine>,
 }
 
 /// A store that a snapshot names.
-struct Named {
+struct SurveyedStore {
     snapshot_index: u64,
     manifest: Manifest,
     survey: Survey,
 }
 
-struct Missing {
-    what: String,
-    remedy: Remedy,
-}
-
-impl Found {
+impl StoreFiles {
     /// Reads all files of the snapshot that recovery tries first.
-    fn at(place: &Place) -> Result<Found, Error> {
+    fn read(data_dir: &DataDir, preview: &RecoveryPreview) -> Result<StoreFiles, Error> {
         let bad = |error: &dyn std::fmt::Display| Error::new(error.to_string());
-        let disk = place.disk();
-        let Some(Beside { snapshots, store }) = &place.beside else {
-            unreachable!("a store is found by what is beside it");
+        let disk = data_dir.disk();
+        let Some(Layout { store, .. }) = &data_dir.layout else {
+            unreachable!("`DataDir::of_store` finds a whole member directory");
         };
-        let loaded = snap::load_newest(disk, snapshots, |_| true).map_err(|error| bad(&error))?;
+        let loaded = preview.newest.clone();
         let damaged = loaded.damaged.into_iter().map(|snapshot| SnapshotLine {
             file: snapshot.file.to_string(),
             what: snapshot.damage.to_string(),
         });
-        let found = Found { damaged_snapshots: damaged.collect(), ..Found::default() };
+        let found = StoreFiles { damaged_snapshots: damaged.collect(), ..StoreFiles::default() };
         let files = match disk.list(store) {
             Err(DiskError::NotFound { .. }) => None,
             listed => Some(listed.map_err(|error| bad(&error))?),
         };
         let Some(snapshot) = loaded.snapshot else {
-            let what = missing_without_snapshot(place, files.is_some_and(|it| !it.is_empty()))?;
-            let missing = what.map(|what| Missing { what, remedy: LOST });
-            return Ok(Found { missing, ..found });
+            return Ok(StoreFiles { missing: missing_without_snapshot(preview), ..found });
         };
         let snapshot_index = snapshot.metadata.index;
         let manifest = Manifest::decode(&snapshot.data.unwrap_or_default());
         let manifest = manifest.map_err(|error| bad(&error))?;
         if files.is_none() {
             let what = format!("{store}, which the snapshot at entry {snapshot_index} names");
-            return Ok(Found { missing: Some(Missing { what, remedy: RESTART }), ..found });
+            return Ok(StoreFiles { missing: Some(what), ..found });
         }
         let survey = inspect::survey(disk, store, &manifest).map_err(|error| bad(&error))?;
-        Ok(Found { store: Some(Named { snapshot_index, manifest, survey }), ..found })
+        Ok(StoreFiles { store: Some(SurveyedStore { snapshot_index, manifest, survey }), ..found })
     }
 }
 
 /// Without a snapshot, everything has to be in the log. Returns what is missing there.
-fn missing_without_snapshot(place: &Place, has_files: bool) -> Result<Option<String>, Error> {
-    let contents = match Wal::read(place.disk(), &place.wal) {
-        Ok(contents) => contents,
-        Err(WalError::NoLog { .. }) if !has_files => return Ok(None),
-        Err(WalError::NoLog { dir }) => return Ok(Some(format!("an intact snapshot, and {dir}"))),
-        Err(error @ WalError::Disk(_)) => return Err(Error::new(error.to_string())),
-        Err(_) => {
-            let what =
-                "an intact snapshot, and the log cannot be read ('quorate wal verify' says why)";
-            return Ok(Some(what.to_owned()));
-        }
+fn missing_without_snapshot(preview: &RecoveryPreview) -> Option<String> {
+    let log = match &preview.log {
+        Err(_) if preview.start.is_ok() => return None,
+        Err(WalError::NoLog { dir }) => format!("and {dir}"),
+        Err(_) => "and the log cannot be read ('quorate wal verify' says why)".to_owned(),
+        Ok(contents) => match contents.preview_open(SnapshotId::BEGINNING).err()? {
+            WalError::EntriesMissing { first, .. } => {
+                format!("though the log begins only with entry {first}")
+            }
+            _ => "though the log does not begin with entry 1".to_owned(),
+        },
     };
-    Ok(match contents.preview_open(SnapshotId::BEGINNING) {
-        Ok(_) => None,
-        Err(WalError::EntriesMissing { first, .. }) => {
-            Some(format!("an intact snapshot, though the log begins only with entry {first}"))
-        }
-        Err(_) => Some("an intact snapshot, though the log does not begin with entry 1".to_owned()),
-    })
+    Some(format!("an intact snapshot, {log}"))
 }
 
 impl Verdict {
-    fn of(place: &Place, found: Found) -> Verdict {
-        let Found { store, missing, damaged_snapshots } = found;
-        let dir = place.name();
-        let advise = |remedy: Remedy| remedy.of(place.group());
-        let Some(Named { snapshot_index, manifest, survey }) = store else {
-            let remedy = match &missing {
-                Some(missing) => Some(missing.remedy),
-                None => (!damaged_snapshots.is_empty()).then_some(RESTART),
-            };
-            let verdict = if remedy.is_none() { "empty" } else { "damaged" };
-            let (missing, remedy) = (missing.map(|missing| missing.what), remedy.map(advise));
+    fn of(data_dir: &DataDir, found: StoreFiles, preview: &RecoveryPreview) -> Verdict {
+        let StoreFiles { store, missing, damaged_snapshots } = found;
+        let dir = data_dir.name();
+        let advise = |is_damaged: bool, damage: &[Damage]| {
+            let remedy = preview.store_remedy(damage).filter(|_| is_damaged);
+            remedy.map(|remedy| remedy.advice(preview.peers))
+        };
+        let Some(SurveyedStore { snapshot_index, manifest, survey }) = store else {
+            let is_damaged = missing.is_some() || !damaged_snapshots.is_empty();
+            let verdict = if is_damaged { "damaged" } else { "empty" };
+            let remedy = advise(is_damaged, &[]);
             let (store, damage) = (None, vec![]);
             return Verdict { dir, verdict, store, damage, missing, damaged_snapshots, remedy };
         };
@@ -257,22 +231,17 @@ impl Verdict {
             let what = format!("it is intact, but no store wrote it: {reason}");
             DamageLine::of_segment(id.to_string(), what)
         }));
-        let is_repairable = survey.lost.is_empty() && survey.incoherent.is_none();
-        let is_of_keys = |damage: &Damage| damage.part == DamagedPart::Keys;
-        let remedy = match (survey.is_whole(), is_repairable) {
-            (true, _) if damaged_snapshots.is_empty() => None,
-            (true, _) | (false, false) => Some(RESTART),
-            (false, true) if survey.damage.iter().all(is_of_keys) => Some(REWRITE),
-            (false, true) => Some(REPAIR),
-        };
-        let remedy = remedy.map(advise);
-        let verdict = if remedy.is_none() { "whole" } else { "damaged" };
+        let is_refused = !preview.damaged_stores.is_empty()
+            || matches!(preview.start, Err(RecoveryError::Store { .. }));
+        let is_damaged = is_refused || !survey.is_whole() || !damaged_snapshots.is_empty();
+        let verdict = if is_damaged { "damaged" } else { "whole" };
+        let remedy = advise(is_damaged, &survey.damage);
         let store = Some(store);
         Verdict { dir, verdict, store, damage, missing: None, damaged_snapshots, remedy }
     }
 
     fn is_whole(&self) -> bool {
-        self.remedy.is_none()
+        self.verdict != "damaged"
     }
 
     fn show(&self, output: &Output) {
@@ -304,7 +273,7 @@ impl Verdict {
         let Verdict { dir, verdict, remedy, .. } = self;
         let segments = self.store.as_ref().map_or(0, |store| store.segments as u64);
         let (is_whole, remedy) = (self.is_whole(), remedy.as_deref());
-        InWords { verdict, is_whole, dir, segments, lines, remedy }.show(output);
+        TextVerdict { verdict, is_whole, dir, segments, lines, remedy }.show(output);
     }
 }
 
@@ -318,7 +287,7 @@ impl DamageLine {
     /// One line for each of a few records, with its key; one line for all of them if there are
     /// more.
     fn of_alike(alike: &[Damage]) -> Vec<DamageLine> {
-        if alike.len() <= FEW {
+        if alike.len() <= MAX_LISTED_RECORDS {
             return alike.iter().map(DamageLine::of).collect();
         }
         let (mut offsets, mut revisions) = (Vec::new(), Vec::new());
@@ -375,7 +344,7 @@ impl DamageLine {
     }
 }
 
-fn show_segments(found: &Named, output: &Output) {
+fn show_segments(found: &SurveyedStore, output: &Output) {
     for (info, used) in found.manifest.segments.iter().zip(&found.survey.segments) {
         let (info, used): (&SegmentInfo, &SegmentUse) = (info, used);
         if output.is_json() {

@@ -7,15 +7,15 @@ mod verify;
 
 use clap::{Args, Subcommand};
 
+use crate::data_dir::{DataDir, DirArgs};
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::Output;
-use crate::place::{DirArgs, Place};
 
 const EXAMPLES: &str = "\
 Examples:
   quorate wal verify /var/lib/quorate          is the log whole? if not: what, where, what to do
-  quorate wal inspect /var/lib/quorate         every record, with its place in bytes
+  quorate wal inspect /var/lib/quorate         every record, with its offset in bytes
   quorate wal inspect member/wal --format json";
 
 #[derive(Debug, Args)]
@@ -35,7 +35,7 @@ enum WalCommand {
 
 pub(crate) fn run(args: &WalArgs, output: &Output) -> Result<Exit, Error> {
     match &args.command {
-        WalCommand::Inspect(args) => inspect::run(&Place::of_log(&args.dir)?, output),
-        WalCommand::Verify(args) => verify::run(&Place::of_log(&args.dir)?, output),
+        WalCommand::Inspect(args) => inspect::run(&DataDir::of_log(&args.dir)?, output),
+        WalCommand::Verify(args) => verify::run(&DataDir::of_log(&args.dir)?, output),
     }
 }

@@ -22,7 +22,7 @@
 //! | `requests` | pending requests: proposals, reads, scans, lease queries |
 //! | `features` | leases, watches, snapshots, membership, maintenance |
 //! | `member` | [`Member`]: dispatches inputs, applies entries, carries out actions |
-//! | `recovery` | [`Member::start`], and its read-only [`RecoveryPreview`] |
+//! | `recovery` | [`Member::start`], and its [`RecoveryPreview`] |
 //! | `backup` | reads a backup from a member, and founds a member from one |
 //! | [`recipes`] | locks and elections, which clients build from several requests |
 
@@ -35,6 +35,7 @@ mod consensus;
 mod core;
 mod deprecated;
 mod features;
+pub mod layout;
 mod member;
 pub mod recipes;
 mod recovery;
@@ -72,5 +73,7 @@ pub use config::{Config, Retention, Time};
 pub use consensus::journal::{Entry, EntryKind};
 pub use features::membership::first_start::FirstStartMessage;
 pub use member::Member;
-pub use recovery::{NothingLeft, Recovery, RecoveryError};
+pub use recovery::{
+    NothingLeft, Peers, Recovery, RecoveryError, RecoveryPreview, Remedy, StartFrom,
+};
 pub use state::cluster::ClusterState;

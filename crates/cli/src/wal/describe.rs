@@ -44,9 +44,9 @@ const REQUESTS: &[(u32, &str)] = &[
     (9900, "downgrade_version_test"),
 ];
 /// Fields that are not requests: the identifier and the header.
-const ENVELOPE: [u32; 2] = [1, 100];
+const ENVELOPE_FIELDS: [u32; 2] = [1, 100];
 /// Longer keys are cut after this many bytes.
-const KEY_BYTES: usize = 40;
+const MAX_KEY_BYTES: usize = 40;
 
 /// The name of an entry's request: `put`, `conf_change`, `empty`.
 pub(super) fn name(entry: &Entry) -> String {
@@ -64,7 +64,7 @@ pub(super) fn name(entry: &Entry) -> String {
 fn request(mut data: impl Buf) -> Option<String> {
     while data.has_remaining() {
         let (field, wire) = decode_key(&mut data).ok()?;
-        if wire == WireType::LengthDelimited && !ENVELOPE.contains(&field) {
+        if wire == WireType::LengthDelimited && !ENVELOPE_FIELDS.contains(&field) {
             let known = REQUESTS.iter().find(|(number, _)| *number == field);
             return Some(
                 known.map_or_else(|| format!("field_{field}"), |(_, name)| (*name).into()),
@@ -91,7 +91,8 @@ pub(super) fn details(entry: &Entry) -> String {
                 all.join(", ")
             },
         ),
-        _ => InternalRaftRequest::decode(data).map_or_else(|_| String::new(), |it| asked(&it)),
+        _ => InternalRaftRequest::decode(data)
+            .map_or_else(|_| String::new(), |it| request_details(&it)),
     }
 }
 
@@ -106,15 +107,15 @@ fn one_change(kind: i32, node: u64) -> String {
     format!("{kind} {node:x}")
 }
 
-fn asked(request: &InternalRaftRequest) -> String {
+fn request_details(request: &InternalRaftRequest) -> String {
     if let Some(put) = &request.put {
         return format!("{} = {} bytes", key(&put.key), put.value.len());
     }
     if let Some(delete) = &request.delete_range {
         return range(&delete.key, &delete.range_end);
     }
-    if let Some(asked) = &request.range {
-        return range(&asked.key, &asked.range_end);
+    if let Some(read) = &request.range {
+        return range(&read.key, &read.range_end);
     }
     if let Some(txn) = &request.txn {
         let (compare, then, els) = (txn.compare.len(), txn.success.len(), txn.failure.len());
@@ -125,8 +126,8 @@ fn asked(request: &InternalRaftRequest) -> String {
 }
 
 fn key(key: &[u8]) -> String {
-    let shown = key[..key.len().min(KEY_BYTES)].escape_ascii();
-    let more = if key.len() > KEY_BYTES { "…" } else { "" };
+    let shown = key[..key.len().min(MAX_KEY_BYTES)].escape_ascii();
+    let more = if key.len() > MAX_KEY_BYTES { "…" } else { "" };
     format!("\"{shown}{more}\"")
 }
 

@@ -4,22 +4,22 @@ use quorate_wal::inspect::{self, Found, Seal, Segment, What};
 use serde::Serialize;
 
 use super::{describe, verify};
+use crate::data_dir::DataDir;
 use crate::error::Error;
 use crate::exit::Exit;
 use crate::output::{Output, Paint};
-use crate::place::Place;
 
-pub(super) fn run(place: &Place, output: &Output) -> Result<Exit, Error> {
+pub(super) fn run(data_dir: &DataDir, output: &Output) -> Result<Exit, Error> {
     let (segments, aside) =
-        inspect::segments(place.disk(), &place.wal).map_err(|error| to_error(&error))?;
+        inspect::segments(data_dir.disk(), &data_dir.wal).map_err(|error| to_error(&error))?;
     let mut chain = None;
     for segment in &segments {
         announce(segment, output);
-        let shown = inspect::segment(place.disk(), segment, chain, |found| {
+        let shown = inspect::segment(data_dir.disk(), segment, chain, |found| {
             if output.is_json() {
                 output.json(&RecordLine::new(segment, &found));
             } else {
-                output.data(in_words(&found, output.paint()));
+                output.data(to_text(&found, output.paint()));
             }
         });
         chain = shown.map_err(|error| to_error(&error))?;
@@ -34,7 +34,7 @@ pub(super) fn run(place: &Place, output: &Output) -> Result<Exit, Error> {
             output.data(format_args!("{file}  set aside after damage; not read any more"));
         }
     }
-    verify::run(place, output)
+    verify::run(data_dir, output)
 }
 
 fn to_error(error: &quorate_wal::WalError) -> Error {
@@ -55,7 +55,7 @@ fn announce(segment: &Segment, output: &Output) {
     }
 }
 
-fn in_words(found: &Found, paint: Paint) -> String {
+fn to_text(found: &Found, paint: Paint) -> String {
     let (kind, text) = match &found.what {
         What::Chain(crc) => ("chain", format!("{crc:08x}")),
         What::Metadata(data) => ("metadata", describe::metadata(data)),

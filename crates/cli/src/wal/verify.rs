@@ -1,50 +1,21 @@
 //! `quorate wal verify`: prints the damage in a log, and what the member's recovery would do about
 //! it.
 
+use quorate_member::{RecoveryError, RecoveryPreview, StartFrom};
 use quorate_proto::raftpb;
-use quorate_wal::snap::{self, Loaded};
-use quorate_wal::{Contents, Outlook, SnapshotId, TornTail, Wal, WalError, inspect};
+use quorate_vfs::DiskPath;
+use quorate_wal::{Contents, Outlook, SnapshotId, TornTail, WalError, inspect};
 use serde::Serialize;
 
 use super::describe;
+use crate::data_dir::{DataDir, TextVerdict};
 use crate::error::Error;
 use crate::exit::Exit;
-use crate::group::{Group, Remedy};
 use crate::output::Output;
-use crate::place::{InWords, Place};
-
-const REPLACE: Remedy = Remedy {
-    shared: "remove this member, empty its data directory and add it anew",
-    alone: "restore a backup",
-};
-const PUT_BACK: Remedy = Remedy {
-    shared: "put the file back if it was moved away; otherwise remove this member, empty its data \
-             directory and add it anew",
-    alone: "put the file back if it was moved away; otherwise restore a backup",
-};
-const IN_DOUBT: Remedy = Remedy {
-    shared: "start the member: it keeps what is before the damage, and neither votes nor leads until \
-             it has the rest from its peers",
-    alone: "restore a backup",
-};
-const START_OVER: Remedy = Remedy {
-    shared: "start the member: it keeps its vote, gets everything else from its peers, and neither \
-             votes nor leads until then",
-    alone: "restore a backup",
-};
-const HARMLESS: Remedy = Remedy::same(
-    "start the member: nothing that counts is lost, and the damaged segments are set aside",
-);
-const FLIPPED: Remedy =
-    Remedy::same("start the member: it sets the bit right, and nothing is lost");
-const OLDER: Remedy = Remedy::same(
-    "start the member: it begins from an older snapshot; remove the damaged file when you do not \
-     want to look at it any more",
-);
 
 /// Judges the log, and prints the verdict.
-pub(super) fn run(place: &Place, output: &Output) -> Result<Exit, Error> {
-    let verdict = Verdict::of(place)?;
+pub(super) fn run(data_dir: &DataDir, output: &Output) -> Result<Exit, Error> {
+    let verdict = Verdict::of(data_dir)?;
     if output.is_json() {
         output.json(&verdict);
     } else {
@@ -97,28 +68,22 @@ struct Span {
 }
 
 impl Verdict {
-    fn of(place: &Place) -> Result<Verdict, Error> {
+    fn of(data_dir: &DataDir) -> Result<Verdict, Error> {
         let bad = |error: &WalError| Error::new(error.to_string());
         let (segments, _) =
-            inspect::segments(place.disk(), &place.wal).map_err(|error| bad(&error))?;
+            inspect::segments(data_dir.disk(), &data_dir.wal).map_err(|error| bad(&error))?;
         let mut verdict =
-            Verdict { dir: place.name(), segments: segments.len() as u64, ..Verdict::default() };
-        let group = place.group();
-        let read = match group {
-            Group::Alone => Wal::read_alone(place.disk(), &place.wal),
-            _ => Wal::read(place.disk(), &place.wal),
-        };
-        match read {
-            Err(error @ (WalError::Disk(_) | WalError::NoLog { .. })) => return Err(bad(&error)),
-            Err(error) => {
-                let remedy = match error {
-                    WalError::MissingSegment { .. } => PUT_BACK,
-                    _ => REPLACE,
-                };
-                verdict.refuse(place, &error, &remedy.of(group));
+            Verdict { dir: data_dir.name(), segments: segments.len() as u64, ..Verdict::default() };
+        let preview = data_dir.preview()?;
+        match &preview.log {
+            Err(error @ WalError::NoLog { .. }) => return Err(bad(error)),
+            Err(error) => verdict.add_log_error(data_dir, error),
+            Ok(contents) => {
+                verdict.add_log_damage(contents);
+                verdict.add_start(data_dir, contents, &preview);
             }
-            Ok(contents) => verdict.judge(place, &contents, group)?,
         }
+        verdict.remedy = preview.remedy().map(|remedy| remedy.advice(preview.peers));
         verdict.verdict = if verdict.is_whole() { "whole" } else { "damaged" };
         Ok(verdict)
     }
@@ -128,8 +93,7 @@ impl Verdict {
     }
 
     /// Adds damage after which no member can start from the log.
-    fn refuse(&mut self, place: &Place, error: &WalError, remedy: &str) {
-        self.remedy = Some(remedy.to_owned());
+    fn add_log_error(&mut self, data_dir: &DataDir, error: &WalError) {
         self.damage.push(match error {
             WalError::Corrupt { segment, offset, found, because } => Span {
                 file: segment.to_string(),
@@ -138,15 +102,11 @@ impl Verdict {
                 what: format!("{found}; {because}"),
                 lost: None,
             },
-            error => {
-                let file = place.wal.to_string();
-                let what = without_place_and_remedy(&error.to_string(), &file);
-                Span { file, start: 0, end: None, what, lost: None }
-            }
+            error => Span::of_refusal(&data_dir.wal, &error.to_string()),
         });
     }
 
-    fn judge(&mut self, place: &Place, contents: &Contents, group: Group) -> Result<(), Error> {
+    fn add_log_damage(&mut self, contents: &Contents) {
         self.torn_tail = contents.torn_tail().map(|TornTail { segment, offset, bytes }| Span {
             file: segment.to_string(),
             start: *offset,
@@ -162,7 +122,6 @@ impl Verdict {
                 what: "a single bit has flipped".to_owned(),
                 lost: None,
             });
-            self.remedy = Some(FLIPPED.of(group));
         }
         for damage in contents.damage() {
             self.damage.push(Span {
@@ -173,15 +132,38 @@ impl Verdict {
                 lost: damage.lost,
             });
         }
-        let start = self.start(place, contents, group)?;
+    }
+
+    /// Adds the snapshots that recovery passes over, and the state that the member starts with or
+    /// the reason why it has none.
+    fn add_start(&mut self, data_dir: &DataDir, contents: &Contents, preview: &RecoveryPreview) {
+        for snapshot in &preview.newest.damaged {
+            self.damage.push(Span::of_file(&snapshot.file, snapshot.damage.to_string()));
+        }
+        let (snapshots, store) = match &data_dir.layout {
+            Some(layout) => (&layout.snapshots, &layout.store),
+            None => (&data_dir.wal, &data_dir.wal),
+        };
+        for (index, error) in preview.damaged_stores.iter().cloned() {
+            let what = RecoveryError::Store { index, error }.to_string();
+            self.damage.push(Span::of_file(store, what));
+        }
+        let start = match &preview.start {
+            Ok(StartFrom::Snapshot(snapshot)) => *snapshot,
+            // The log's error then says which entries it lacks.
+            Ok(StartFrom::Peers) => SnapshotId::BEGINNING,
+            Err(error) => {
+                let message = error.to_string();
+                return self.damage.push(match error {
+                    RecoveryError::Store { .. } => Span::of_file(store, message),
+                    RecoveryError::Manifest { .. } => Span::of_file(snapshots, message),
+                    _ => Span::of_refusal(&data_dir.wal, &message),
+                });
+            }
+        };
         match contents.preview_open(start) {
-            Err(error) => self.refuse(place, &error, &START_OVER.of(group)),
-            Ok(Outlook { hard_state, last_index, doubtful_up_to, loses }) => {
-                if loses {
-                    self.remedy = Some(IN_DOUBT.of(group));
-                } else if !contents.damage().is_empty() {
-                    self.remedy = Some(HARMLESS.of(group));
-                }
+            Err(error) => self.add_log_error(data_dir, &error),
+            Ok(Outlook { hard_state, last_index, doubtful_up_to, .. }) => {
                 let raftpb::HardState { term, vote, commit } = hard_state;
                 self.contents = Some(Summary {
                     snapshot_index: start.index,
@@ -194,37 +176,6 @@ impl Verdict {
                 });
             }
         }
-        Ok(())
-    }
-
-    /// The snapshot that a member would start from: the newest one with an intact file. Without the
-    /// snapshots' directory, the newest one that the log mentions.
-    fn start(
-        &mut self,
-        place: &Place,
-        contents: &Contents,
-        group: Group,
-    ) -> Result<SnapshotId, Error> {
-        let Some(beside) = &place.beside else {
-            let newest = contents.snapshots().last();
-            return Ok(newest.map_or(SnapshotId::BEGINNING, |noted| SnapshotId {
-                term: noted.term,
-                index: noted.index,
-            }));
-        };
-        let loaded =
-            snap::load_newest(place.disk(), &beside.snapshots, |id| contents.continues(id));
-        let Loaded { snapshot, damaged } = loaded.map_err(|error| Error::new(error.to_string()))?;
-        for damaged in damaged {
-            let what = damaged.damage.to_string();
-            let file = damaged.file.to_string();
-            self.damage.push(Span { file, start: 0, end: None, what, lost: None });
-            self.remedy = Some(OLDER.of(group));
-        }
-        Ok(snapshot.map_or(SnapshotId::BEGINNING, |snapshot| SnapshotId {
-            term: snapshot.metadata.term,
-            index: snapshot.metadata.index,
-        }))
     }
 
     fn show(&self, output: &Output) {
@@ -242,17 +193,25 @@ impl Verdict {
         if doubtful > 0 {
             lines.push(format!("in doubt: entries up to {doubtful} may have been acknowledged"));
         }
-        lines.extend(self.torn_tail.iter().chain(&self.damage).map(Span::in_words));
+        lines.extend(self.torn_tail.iter().chain(&self.damage).map(Span::to_text));
         let Verdict { dir, verdict, segments, remedy, .. } = self;
         let (is_whole, remedy) = (self.is_whole(), remedy.as_deref());
-        InWords { verdict, is_whole, dir, segments: *segments, lines, remedy }.show(output);
+        TextVerdict { verdict, is_whole, dir, segments: *segments, lines, remedy }.show(output);
     }
 }
 
 impl Span {
-    fn in_words(&self) -> String {
+    fn of_file(file: &DiskPath, what: String) -> Span {
+        Span { file: file.to_string(), start: 0, end: None, what, lost: None }
+    }
+
+    fn of_refusal(wal: &DiskPath, message: &str) -> Span {
+        Span::of_file(wal, without_path_and_remedy(message, &wal.to_string()))
+    }
+
+    fn to_text(&self) -> String {
         let Span { file, start, end, what, lost } = self;
-        let place = match end {
+        let location = match end {
             Some(end) => format!("{file}: bytes {start} to {end}"),
             None if *start > 0 => format!("{file}: byte {start}"),
             None => file.clone(),
@@ -261,13 +220,13 @@ impl Span {
             true => format!("; entry {first} is lost"),
             false => format!("; entries {first} to {last} are lost, at most"),
         });
-        format!("{place}: {what}{lost}")
+        format!("{location}: {what}{lost}")
     }
 }
 
 /// Strips the leading path and the remedy after the last semicolon from an error message. The
 /// verdict shows both separately.
-fn without_place_and_remedy(message: &str, place: &str) -> String {
+fn without_path_and_remedy(message: &str, path: &str) -> String {
     let what = message.rsplit_once("; ").map_or(message, |(what, _)| what);
-    what.strip_prefix(place).and_then(|what| what.strip_prefix(": ")).unwrap_or(what).to_owned()
+    what.strip_prefix(path).and_then(|what| what.strip_prefix(": ")).unwrap_or(what).to_owned()
 }

@@ -1,4 +1,4 @@
-//! Tests `quorate store`: it verifies intact stores, and shows damage with its place.
+//! Tests `quorate store`: it verifies intact stores, and shows damage with its location.
 #![expect(clippy::disallowed_methods, reason = "a test that makes and damages files")]
 
 use std::fs;
@@ -7,18 +7,19 @@ use std::path::Path;
 use prost::bytes::Bytes;
 use quorate_disk::FsDisk;
 use quorate_mvcc::{PutRequest, SegmentId, Store, StoreOptions};
-use quorate_proto::raftpb;
+use quorate_proto::{raftpb, walpb};
 use quorate_vfs::{Disk, DiskOp, DiskPath};
 use quorate_wal::{Wal, WalOptions, snap};
 
 use crate::common::run;
 
 /// A member's data directory whose newest snapshot, at entry 40, names a store of several segments.
+/// The log has all entries, and also records a snapshot at entry 41, which has no file.
 pub(crate) fn member(folder: &Path) {
     let mut disk = FsDisk::open(folder).expect("nobody else has it");
     let path = |name| DiskPath::new(name).expect("a valid name");
-    disk.create_dir(&path("member")).expect("there is room");
-    snap::prepare(&mut disk, &path("member/snap")).expect("there is room");
+    disk.create_dir(&path("member")).expect("a healthy disk");
+    snap::prepare(&mut disk, &path("member/snap")).expect("a healthy disk");
     let options = StoreOptions { segment_bytes: 2000, ..StoreOptions::default() };
     let opened = Store::open(&mut disk, &path("member/store"), None, options);
     let mut store = opened.expect("it is empty").0;
@@ -28,18 +29,27 @@ pub(crate) fn member(folder: &Path) {
         store.applier(&disk).put(&put).expect("it is valid");
     }
     let manifest = store.checkpoint(Bytes::new());
-    DiskOp::execute_all(&store.take_ops(), &mut disk).expect("there is room");
+    DiskOp::execute_all(&store.take_ops(), &mut disk).expect("a healthy disk");
     let metadata = raftpb::SnapshotMetadata { index: 40, term: 2, ..Default::default() };
     let snapshot = raftpb::Snapshot { data: Some(manifest.encode()), metadata };
     let operations = snap::write_ops(&path("member/snap"), &snapshot);
-    DiskOp::execute_all(&operations, &mut disk).expect("there is room");
+    DiskOp::execute_all(&operations, &mut disk).expect("a healthy disk");
+    let options = WalOptions { segment_bytes: 8192 };
+    let mut wal =
+        Wal::create(&mut disk, &path("member/wal"), Bytes::new(), options).expect("a new log");
+    let entries = (1..=41).map(|index| raftpb::Entry { index, term: 2, ..Default::default() });
+    wal.append(Some(raftpb::HardState { term: 2, vote: 0, commit: 41 }), entries);
+    for index in [40, 41] {
+        wal.append_snapshot(&walpb::Snapshot { index, term: 2, conf_state: None });
+    }
+    DiskOp::execute_all(&wal.take_ops(), &mut disk).expect("a healthy disk");
 }
 
 pub(crate) fn flip(folder: &Path, file: &str, byte: usize) {
     let path = folder.join("member/store").join(file);
     let mut bytes = fs::read(&path).expect("it is there");
     bytes[byte] ^= 4;
-    fs::write(&path, bytes).expect("there is room");
+    fs::write(&path, bytes).expect("a healthy disk");
 }
 
 #[test]
@@ -73,7 +83,7 @@ fn an_intact_store_is_listed_and_verified() {
 }
 
 #[test]
-fn damage_is_shown_with_its_place_and_what_to_do() {
+fn damage_is_shown_with_its_location_and_what_to_do() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     member(folder.path());
     let verify = || run([Path::new("store"), Path::new("verify"), folder.path()]);
@@ -106,7 +116,7 @@ fn damaged_snapshots_are_named() {
     let bytes = fs::read(&newest).expect("it is there");
     // A newer snapshot is damaged, and the other one is intact.
     fs::write(snapshots.join("0000000000000002-0000000000000029.snap"), &bytes[1..])
-        .expect("there is room");
+        .expect("a healthy disk");
     let verify = |code| {
         run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(code).stdout
     };
@@ -114,7 +124,8 @@ fn damaged_snapshots_are_named() {
     for part in ["0000000000000029.snap:", "damaged", "as of entry 40", "older snapshot"] {
         assert!(said.contains(part), "{part}: {said}");
     }
-    fs::write(&newest, &bytes[1..]).expect("there is room");
+    fs::write(&newest, &bytes[1..]).expect("a healthy disk");
+    fs::remove_dir_all(folder.path().join("member/wal")).expect("it is there");
     let said = verify(1);
     assert!(said.contains("missing: an intact snapshot, and member/wal"), "{said}");
 }
@@ -133,16 +144,17 @@ fn a_missing_store_counts_as_damage() {
     fs::remove_dir_all(&store).expect("it is there");
     verify(1, &["missing: member/store, which the snapshot at entry 40 names", "help:"]);
     fs::remove_dir_all(folder.path().join("member/snap")).expect("it is there");
+    fs::remove_dir_all(folder.path().join("member/wal")).expect("it is there");
     // Without snapshots, the first entry of the log decides.
     let log = DiskPath::new("member/wal").expect("a valid name");
     let options = WalOptions { segment_bytes: 1024 };
     let mut disk = FsDisk::open(folder.path()).expect("nobody else has it");
-    let mut wal = Wal::create(&mut disk, &log, Bytes::new(), options).expect("there is room");
+    let mut wal = Wal::create(&mut disk, &log, Bytes::new(), options).expect("a healthy disk");
     for index in 1..=30 {
         let data = Some(Bytes::from(vec![1; 100]));
         let state = raftpb::HardState { term: 1, vote: 1, commit: index };
         wal.append(Some(state), [&raftpb::Entry { index, term: 1, data, ..Default::default() }]);
-        DiskOp::execute_all(&wal.take_ops(), &mut disk).expect("there is room");
+        DiskOp::execute_all(&wal.take_ops(), &mut disk).expect("a healthy disk");
     }
     drop(disk);
     verify(0, &["everything is in the log"]);
@@ -181,10 +193,38 @@ fn a_directory_without_a_store_is_bad_input() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let said = run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(2);
     assert!(said.stderr.contains("no store here"), "{}", said.stderr);
-    fs::create_dir_all(folder.path().join("member/store")).expect("there is room");
+    fs::create_dir_all(folder.path().join("member/store")).expect("a healthy disk");
     let said = run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(0);
     assert!(said.stdout.contains("everything is in the log"), "{}", said.stdout);
     let _held = FsDisk::open(folder.path()).expect("nobody else has it");
     let said = run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(2);
     assert!(said.stderr.contains("in use by a member"), "{}", said.stderr);
+}
+
+#[test]
+fn a_snapshot_that_the_log_does_not_record_is_ignored() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    member(folder.path());
+    let mut disk = FsDisk::open(folder.path()).expect("nobody else has it");
+    let dir = DiskPath::new("member/snap").expect("a valid name");
+    let loaded = snap::load_newest(&disk, &dir, |_| true).expect("a healthy disk");
+    let mut snapshot = loaded.snapshot.expect("an intact snapshot");
+    snapshot.metadata.index = 50;
+    DiskOp::execute_all(&snap::write_ops(&dir, &snapshot), &mut disk).expect("a healthy disk");
+    drop(disk);
+    let said = run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(0);
+    assert!(said.stdout.contains("as of entry 40"), "{said:?}");
+}
+
+#[test]
+fn without_a_log_the_remedy_is_not_to_start_the_member() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    member(folder.path());
+    fs::remove_dir_all(folder.path().join("member/wal")).expect("it is there");
+    let verify = || run([Path::new("store"), Path::new("verify"), folder.path()]);
+    let said = verify().expect_code(0);
+    assert!(said.stderr.contains("the member would not start"), "{said:?}");
+    flip(folder.path(), &format!("{}.data", SegmentId(1)), 100);
+    let said = verify().expect_code(1);
+    assert!(said.stdout.contains("put the file back"), "{said:?}");
 }

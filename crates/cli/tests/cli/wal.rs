@@ -8,17 +8,24 @@ use std::path::{Path, PathBuf};
 use prost::Message as _;
 use prost::bytes::Bytes;
 use quorate_disk::FsDisk;
+use quorate_mvcc::{SegmentId, Store, StoreOptions};
 use quorate_proto::etcdserverpb::{InternalRaftRequest, Metadata, PutRequest};
-use quorate_proto::raftpb::{Entry, HardState, Snapshot, SnapshotMetadata};
+use quorate_proto::raftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetadata};
 use quorate_proto::walpb;
 use quorate_vfs::{Disk, DiskOp, DiskPath};
 use quorate_wal::{Wal, WalOptions, snap};
 use tempfile::TempDir;
 
 use crate::common::{Run, run};
+use crate::store;
 
 /// Thirty puts in several segments, a snapshot of the twelfth noted behind the fifteenth.
 pub(crate) fn data_directory() -> TempDir {
+    with_voters(&[])
+}
+
+/// The [`data_directory`] of member `abc`, whose snapshot names these voters.
+fn with_voters(voters: &[u64]) -> TempDir {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mut disk = FsDisk::open(folder.path()).expect("nobody else has it");
     let path = |name| DiskPath::new(name).expect("a valid name");
@@ -35,8 +42,12 @@ pub(crate) fn data_directory() -> TempDir {
         let state = HardState { term: 3, vote: 0xabc, commit: index - 1 };
         wal.append(Some(state), [Entry { term: 3, index, data, ..Entry::default() }]);
         if index == 15 {
-            let metadata = SnapshotMetadata { index: 12, term: 3, ..SnapshotMetadata::default() };
-            let file = Snapshot { data: Some(Bytes::from("state")), metadata };
+            let conf_state = ConfState { voters: voters.to_vec(), ..ConfState::default() };
+            let metadata = SnapshotMetadata { index: 12, term: 3, conf_state };
+            let opened =
+                Store::open(&mut disk, &path("member/store"), None, StoreOptions::default());
+            let manifest = opened.expect("an empty store").0.checkpoint(Bytes::new());
+            let file = Snapshot { data: Some(manifest.encode()), metadata };
             let ops = snap::write_ops(&path("member/snap"), &file);
             DiskOp::execute_all(&ops, &mut disk).expect("a healthy disk");
             wal.append_snapshot(&walpb::Snapshot { index: 12, term: 3, conf_state: None });
@@ -247,4 +258,48 @@ fn a_log_of_real_etcd_is_shown() {
     ] {
         assert!(run.stdout.contains(part), "{part}: {}", run.stdout);
     }
+}
+
+#[test]
+fn lost_entries_stop_a_member_only_if_it_is_itself_the_only_member() {
+    // A member that has just joined knows a group without itself.
+    for (voters, starts) in [(&[0xabc][..], false), (&[0xdef], true), (&[0xabc, 0xdef], true)] {
+        let folder = with_voters(voters);
+        let files = segments(folder.path());
+        for at in 700..708 {
+            damage(&files[files.len() - 2], at);
+        }
+        let json = wal("verify", folder.path(), &["--format", "json"]).expect_code(1);
+        let verdict = &json.json_lines()[0];
+        assert_eq!(verdict["contents"].is_object(), starts, "{verdict}");
+        let remedy = verdict["remedy"].as_str().expect("a remedy");
+        let expected = if starts { "start the member" } else { "restore a backup" };
+        assert!(remedy.starts_with(expected), "{verdict}");
+    }
+}
+
+#[test]
+fn a_snapshot_is_passed_over_if_its_store_cannot_be_opened() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    store::member(folder.path());
+    // Recovery rebuilds a keys file, which `verify` must not do on the disk.
+    store::flip(folder.path(), &format!("{}.keys", SegmentId(1)), 50);
+    let before = everything(folder.path());
+    let run = wal("verify", folder.path(), &[]).expect_code(0);
+    assert!(run.stdout.contains("starts from the snapshot at entry 40"), "{run:?}");
+    assert_eq!(everything(folder.path()), before, "nothing was changed");
+    store::flip(folder.path(), &format!("{}.data", SegmentId(1)), 100);
+    let run = wal("verify", folder.path(), &[]).expect_code(1);
+    for part in ["starts from the beginning", "the store as of entry 40 cannot be opened"] {
+        assert!(run.stdout.contains(part), "{part}: {run:?}");
+    }
+}
+
+#[test]
+fn a_log_without_its_snapshots_and_store_is_judged_by_itself() {
+    let folder = data_directory();
+    let copy = folder.path().join("copy");
+    fs::rename(folder.path().join("member/wal"), &copy).expect("a healthy disk");
+    let run = wal("verify", &copy, &[]).expect_code(0);
+    assert!(run.stdout.contains("starts from the snapshot at entry 12"), "{run:?}");
 }

@@ -323,12 +323,12 @@ impl Journal {
         }
     }
 
-    /// The directories of the member's files.
+    /// The log's directory.
     pub(crate) fn directory(&self) -> &DiskPath {
         self.wal.directory()
     }
 
-    /// Where log, snapshots and store are.
+    /// The directory that holds log, snapshots and store.
     pub(crate) fn data_directory(&self) -> DiskPath {
         self.snapshots.parent_dir().expect("a member has a directory of its own")
     }

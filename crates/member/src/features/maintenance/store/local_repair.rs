@@ -18,8 +18,8 @@ use crate::api::request::Request;
 use crate::codec;
 use crate::core::Core;
 use crate::features::snapshots::Snapshots;
+use crate::layout::LOST_RECORD_FILE;
 
-const NOTE: &str = "lost-record";
 /// The member halts after this many failures to rebuild a keys file. One failure may be a
 /// misdirected read.
 const MAX_REBUILD_ATTEMPTS: u32 = 2;
@@ -102,7 +102,7 @@ impl StoreMaintenance {
         };
         let journal = &mut core.consensus.journal;
         let (dir, text) = (journal.data_directory(), format!("{} {offset}\n", damage.segment));
-        let file = dir.join(NOTE);
+        let file = dir.join(LOST_RECORD_FILE);
         journal.before_log(vec![
             DiskOp::Create { file: file.clone() },
             DiskOp::Write { file: file.clone(), offset: 0, data: Bytes::from(text) },
@@ -134,7 +134,7 @@ impl StoreMaintenance {
         disk: &mut dyn Disk,
     ) -> Result<Option<Damage>, DiskError> {
         let dir = core.consensus.journal.data_directory();
-        let file = dir.join(NOTE);
+        let file = dir.join(LOST_RECORD_FILE);
         if !disk.list(&dir)?.contains(&file) {
             return Ok(None);
         }

@@ -6,11 +6,12 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_disk::{OpenError, ReadOnlyDisk};
+use quorate_disk::{OpenError, Overlay, ReadOnlyDisk};
+use quorate_member::RecoveryPreview;
+use quorate_member::layout::{Layout, MEMBER_DIR, SNAPSHOT_DIR, STORE_DIR, WAL_DIR};
 use quorate_vfs::{Disk, DiskPath};
 
 use crate::error::Error;
-use crate::group::Group;
 use crate::output::Output;
 use crate::units::plural;
 
@@ -22,28 +23,24 @@ pub(crate) struct DirArgs {
 }
 
 /// A stopped member's files, locked for reading.
-pub(crate) struct Place {
+pub(crate) struct DataDir {
     /// The path as the user gave it.
     given: PathBuf,
+    /// The directory that `disk` shows.
+    root: PathBuf,
     disk: ReadOnlyDisk,
     /// The log's directory on the disk.
     pub(crate) wal: DiskPath,
-    /// The directories of the snapshots and the store; `None` for a log that stands alone.
-    pub(crate) beside: Option<Beside>,
+    /// `None` for a log that was copied without snapshots and store.
+    pub(crate) layout: Option<Layout>,
 }
 
-/// The files that a member has beside its log.
-pub(crate) struct Beside {
-    pub(crate) snapshots: DiskPath,
-    pub(crate) store: DiskPath,
-}
-
-impl Place {
+impl DataDir {
     /// Finds the log that a user names.
-    pub(crate) fn of_log(given: &Path) -> Result<Place, Error> {
+    pub(crate) fn of_log(given: &Path) -> Result<DataDir, Error> {
         let there = canonical(given)?;
         if let Some(member) = member_directory(&there, has_log) {
-            return Place::open(given, &member);
+            return DataDir::open(given, &member);
         }
         if !holds(&there, ".wal") {
             let what = format!("{}: no write-ahead log here", given.display());
@@ -52,14 +49,16 @@ impl Place {
             return Err(Error::with_remedy(what, remedy));
         }
         let (given, disk) = (given.to_owned(), lock(&there)?);
-        Ok(Place { given, disk, wal: DiskPath::root(), beside: None })
+        Ok(DataDir { given, root: there, disk, wal: DiskPath::root(), layout: None })
     }
 
     /// Finds the store that a user names, even if the store is gone and only its snapshots are
     /// there.
-    pub(crate) fn of_store(given: &Path) -> Result<Place, Error> {
+    pub(crate) fn of_store(given: &Path) -> Result<DataDir, Error> {
         let has_store = |member: &Path| {
-            member.join("store").is_dir() || holds(&member.join("snap"), ".snap") || has_log(member)
+            member.join(STORE_DIR).is_dir()
+                || holds(&member.join(SNAPSHOT_DIR), ".snap")
+                || has_log(member)
         };
         let Some(member) = member_directory(&canonical(given)?, has_store) else {
             let what = format!("{}: no store here", given.display());
@@ -67,19 +66,18 @@ impl Place {
                           directory member, or the store's own in it";
             return Err(Error::with_remedy(what, remedy));
         };
-        Place::open(given, &member)
+        DataDir::open(given, &member)
     }
 
     /// Locks the data directory, the same one that a running member locks.
-    fn open(given: &Path, member: &Path) -> Result<Place, Error> {
-        let data = member.parent().filter(|_| is_named(member, "member"));
-        let (root, member) = match data {
-            Some(data) => (data, DiskPath::root().join("member")),
-            None => (member, DiskPath::root()),
+    fn open(given: &Path, member: &Path) -> Result<DataDir, Error> {
+        let data = member.parent().filter(|_| is_named(member, MEMBER_DIR));
+        let (root, layout) = match data {
+            Some(data) => (data, Layout::default()),
+            None => (member, Layout::at(DiskPath::root())),
         };
-        let beside = Beside { snapshots: member.join("snap"), store: member.join("store") };
-        let (given, disk) = (given.to_owned(), lock(root)?);
-        Ok(Place { given, disk, wal: member.join("wal"), beside: Some(beside) })
+        let (given, disk, wal) = (given.to_owned(), lock(root)?, layout.wal.clone());
+        Ok(DataDir { given, root: root.to_owned(), disk, wal, layout: Some(layout) })
     }
 
     pub(crate) fn disk(&self) -> &dyn Disk {
@@ -90,15 +88,20 @@ impl Place {
         self.given.display().to_string()
     }
 
-    /// Whether the member belongs to a cluster with others.
-    pub(crate) fn group(&self) -> Group {
-        let snapshots = self.beside.as_ref().map(|beside| &beside.snapshots);
-        Group::of(self.disk(), &self.wal, snapshots)
+    /// What the member's recovery would decide about these files.
+    pub(crate) fn preview(&self) -> Result<RecoveryPreview, Error> {
+        let preview = match &self.layout {
+            Some(layout) => {
+                RecoveryPreview::of(self.disk(), &mut Overlay::over(lock(&self.root)?), layout)
+            }
+            None => RecoveryPreview::of_log(self.disk(), &self.wal),
+        };
+        preview.map_err(|error| Error::new(error.to_string()))
     }
 }
 
 /// A verdict as text for people.
-pub(crate) struct InWords<'a> {
+pub(crate) struct TextVerdict<'a> {
     pub(crate) verdict: &'a str,
     pub(crate) is_whole: bool,
     /// The files that were judged.
@@ -109,7 +112,7 @@ pub(crate) struct InWords<'a> {
     pub(crate) remedy: Option<&'a str>,
 }
 
-impl InWords<'_> {
+impl TextVerdict<'_> {
     pub(crate) fn show(&self, output: &Output) {
         let paint = output.paint();
         let verdict = match self.is_whole {
@@ -138,9 +141,9 @@ fn canonical(given: &Path) -> Result<PathBuf, Error> {
 /// The directory with a member's log, snapshots and store that a path stands for: the path itself,
 /// a directory in it, or one above it.
 fn member_directory(there: &Path, is_it: impl Fn(&Path) -> bool) -> Option<PathBuf> {
-    let is_part = ["wal", "snap", "store"].iter().any(|name| is_named(there, name));
+    let is_part = [WAL_DIR, SNAPSHOT_DIR, STORE_DIR].iter().any(|name| is_named(there, name));
     let above = there.parent().filter(|_| is_part).map(Path::to_owned);
-    [Some(there.join("member")), Some(there.to_owned()), above]
+    [Some(there.join(MEMBER_DIR)), Some(there.to_owned()), above]
         .into_iter()
         .flatten()
         .find(|dir| is_it(dir))
@@ -151,7 +154,7 @@ fn is_named(path: &Path, name: &str) -> bool {
 }
 
 fn has_log(member: &Path) -> bool {
-    holds(&member.join("wal"), ".wal")
+    holds(&member.join(WAL_DIR), ".wal")
 }
 
 /// Whether a directory has a file with such a name: two numbers of sixteen digits, and the ending.

@@ -1,0 +1,218 @@
+//! The reasons why a member does not start, and their messages.
+
+use std::fmt;
+
+use quorate_mvcc::{Damage, ManifestError, OpenError};
+use quorate_raft::{InvalidState, LogIndex, NodeId, Term};
+use quorate_vfs::{DiskError, DiskPath};
+use quorate_wal::WalError;
+use quorate_wal::snap::DamagedSnapshot;
+
+use crate::codec::conf_change::ChangeDecodeError;
+
+/// Why a member does not start.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RecoveryError {
+    /// The log cannot be read.
+    Wal(WalError),
+    /// The log begins with something else than a member's metadata.
+    Metadata(prost::DecodeError),
+    /// etcd wrote the log.
+    OfEtcd,
+    /// The disk belongs to another member, or another cluster.
+    Foreign {
+        /// The cluster and the member that wrote it.
+        found: (u64, u64),
+        /// The cluster and the member that wants to start from it.
+        expected: (u64, u64),
+    },
+    /// There is no log, though an earlier run has left other files. The member's votes and
+    /// acknowledged entries are unknown.
+    LogMissing {
+        /// One of those files.
+        found: DiskPath,
+        /// Where the log should be.
+        directory: DiskPath,
+    },
+    /// The entries do not begin at index 1 or leave a gap.
+    Gap {
+        /// Where an entry was expected.
+        expected: LogIndex,
+        /// The index of the entry found there.
+        found: LogIndex,
+    },
+    /// An entry's term is 0, or lower than that of the entry before it.
+    TermGoesBack {
+        /// The entry's index.
+        index: LogIndex,
+        /// Its term.
+        term: Term,
+        /// The term of the entry before it.
+        last_term: Term,
+    },
+    /// The member is not among its configured founders.
+    NotAFounder(NodeId),
+    /// An entry is of a type that no member of this version writes.
+    EntryType {
+        /// The entry's index.
+        index: LogIndex,
+        /// Its type's number.
+        kind: i32,
+    },
+    /// An entry should change the membership, and cannot be decoded.
+    Change {
+        /// The entry's index.
+        index: LogIndex,
+        /// The cause.
+        error: ChangeDecodeError,
+    },
+    /// A snapshot's file is intact, but does not hold the manifest of a store.
+    Manifest {
+        /// The snapshot's index.
+        index: LogIndex,
+        /// The cause.
+        error: ManifestError,
+    },
+    /// The store cannot be opened, and no older snapshot helps.
+    Store {
+        /// The snapshot's index; 0 for an empty store.
+        index: LogIndex,
+        /// The cause.
+        error: OpenError,
+    },
+    /// The log has lost entries, and the member has no peer to get them from.
+    Alone {
+        /// The damage; empty if the entries were lost before an earlier start.
+        damage: Vec<quorate_wal::Damage>,
+        /// The highest index of an entry that may have been acknowledged and is lost.
+        doubtful_up_to: u64,
+    },
+    /// There is nothing to start from, and no other member from which to get everything.
+    NothingLeft(Box<NothingLeft>),
+    /// An earlier run has lost a record of the store, and there is still no copy of it.
+    RecordLost(Damage),
+    /// Consensus cannot have written such a state.
+    State(InvalidState),
+}
+
+/// Why a member has nothing to start from: its log neither continues a usable snapshot nor begins
+/// at index 1.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NothingLeft {
+    /// The snapshots whose files are damaged.
+    pub snapshots: Vec<DamagedSnapshot>,
+    /// The index and the error of each snapshot whose store is damaged.
+    pub stores: Vec<(LogIndex, OpenError)>,
+}
+
+impl fmt::Display for NothingLeft {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for DamagedSnapshot { file, damage, .. } in &self.snapshots {
+            write!(f, "{file} is damaged: {damage}; ")?;
+        }
+        for (index, error) in &self.stores {
+            write!(f, "the store as of entry {index} cannot be opened: {error}; ")?;
+        }
+        write!(
+            f,
+            "the log goes on from no other snapshot, and does not reach back to its beginning"
+        )
+    }
+}
+
+impl From<WalError> for RecoveryError {
+    fn from(error: WalError) -> RecoveryError {
+        RecoveryError::Wal(error)
+    }
+}
+
+impl From<DiskError> for RecoveryError {
+    fn from(error: DiskError) -> RecoveryError {
+        RecoveryError::Wal(WalError::from(error))
+    }
+}
+
+impl fmt::Display for RecoveryError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            RecoveryError::Wal(error) => error.fmt(f),
+            RecoveryError::Metadata(error) => {
+                write!(f, "the log does not begin with a member's metadata: {error}")
+            }
+            RecoveryError::OfEtcd => write!(
+                f,
+                "this is a data directory of etcd's own, which no member starts from; nothing was \
+                 changed"
+            ),
+            RecoveryError::Foreign { found, expected } => write!(
+                f,
+                "the disk belongs to member {:x} of cluster {:x}, not to member {:x} of cluster \
+                 {:x}: start the member with its own data directory",
+                found.1, found.0, expected.1, expected.0
+            ),
+            RecoveryError::LogMissing { found, directory } => write!(
+                f,
+                "{found} is there, but {directory} has no file of a log: bring the log's files \
+                 back; if they are lost, remove the member from its cluster, and add it anew with \
+                 an empty data directory"
+            ),
+            RecoveryError::Gap { expected, found } => {
+                write!(f, "the log has entry {found} where entry {expected} belongs")
+            }
+            RecoveryError::TermGoesBack { index, term, last_term } => write!(
+                f,
+                "the log has entry {index} of term {term} after one of term {last_term}: it was not \
+                 written by consensus; restore the member from its peers"
+            ),
+            RecoveryError::NotAFounder(id) => write!(
+                f,
+                "member {id} is not among the founders of the cluster: name it there, or let it \
+                 join the cluster"
+            ),
+            RecoveryError::EntryType { index, kind } => write!(
+                f,
+                "entry {index} of the log has type {kind}, which no member of this version writes"
+            ),
+            RecoveryError::Change { index, error } => {
+                write!(f, "entry {index} of the log changes the membership, but it is {error}")
+            }
+            RecoveryError::Manifest { index, error } => write!(
+                f,
+                "the snapshot at entry {index} is intact, but what it holds is not what this \
+                 version keeps there: {error}"
+            ),
+            RecoveryError::Store { index, error } => {
+                write!(f, "the store as of entry {index} cannot be opened: {error}")
+            }
+            RecoveryError::Alone { damage, doubtful_up_to } => {
+                write!(
+                    f,
+                    "the log has lost entries that may have been acknowledged, up to entry "
+                )?;
+                write!(f, "{doubtful_up_to}")?;
+                for damage in damage {
+                    write!(f, "; {damage}")?;
+                }
+                write!(
+                    f,
+                    "; there is no other member to get them from, so nothing was changed: restore a \
+                     backup"
+                )
+            }
+            RecoveryError::NothingLeft(why) => write!(
+                f,
+                "{why}; there is no other member to get everything from, so nothing was changed: \
+                 restore a backup"
+            ),
+            RecoveryError::RecordLost(damage) => write!(
+                f,
+                "the store is damaged ({damage}): neither the log nor an older snapshot has it, and \
+                 there is no other member to repair it from; restore the data directory from a backup"
+            ),
+            RecoveryError::State(error) => error.fmt(f),
+        }
+    }
+}
+
+impl std::error::Error for RecoveryError {}

@@ -1,0 +1,128 @@
+//! Finds out from a member's files, which may be damaged, whether it has peers to repair them from.
+
+use std::collections::BTreeSet;
+
+use quorate_proto::raftpb;
+use quorate_raft::{Change, NodeId};
+use quorate_vfs::Disk;
+use quorate_wal::{Contents, snap};
+
+use super::error::RecoveryError;
+use crate::codec::conf_change;
+use crate::config::Config;
+use crate::layout::Layout;
+
+/// Whether a member has peers, according to its files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Peers {
+    /// The member is the only one in its cluster.
+    Absent,
+    /// The cluster has other members.
+    Present,
+    /// The files do not say. Recovery then waits for peers.
+    Unknown,
+}
+
+impl Peers {
+    pub(super) fn of(
+        config: &Config,
+        last: Option<(u64, raftpb::ConfState)>,
+        contents: &Contents,
+    ) -> Peers {
+        if !knows_founders(config, last.is_some(), contents) {
+            return Peers::Unknown;
+        }
+        match known_members(config, last, contents) {
+            members if members.is_empty() => Peers::Unknown,
+            members if members == BTreeSet::from([config.id]) => Peers::Absent,
+            _ => Peers::Present,
+        }
+    }
+}
+
+/// Whether this is the only member, according to [`known_members`].
+pub(super) fn is_alone(
+    config: &Config,
+    last: Option<(u64, raftpb::ConfState)>,
+    contents: &Contents,
+) -> bool {
+    Peers::of(config, last, contents) == Peers::Absent
+}
+
+/// The index and configuration of the newest snapshot that the log records or that has an intact
+/// file.
+pub(super) fn last_members(
+    disk: &dyn Disk,
+    contents: &Contents,
+    layout: &Layout,
+) -> Result<Option<(u64, raftpb::ConfState)>, RecoveryError> {
+    let noted = contents.snapshots().iter();
+    let noted = noted.filter_map(|noted| Some((noted.index, noted.conf_state.clone()?)));
+    let newest = snap::load_newest(disk, &layout.snapshots, |_| true)?.snapshot;
+    let file =
+        newest.map(|raftpb::Snapshot { metadata, .. }| (metadata.index, metadata.conf_state));
+    Ok(noted.chain(file).max_by_key(|(index, _)| *index))
+}
+
+/// Whether the membership at the log's beginning is known: from a snapshot, the configured
+/// founders, or the first entry.
+pub(super) fn knows_founders(config: &Config, has_snapshot: bool, contents: &Contents) -> bool {
+    has_snapshot || config.founders.is_some() || contents.entries().any(|entry| entry.index == 1)
+}
+
+/// The members to record in a log that starts over. The dropped entries may be all that names the
+/// peers. Without this record the member would consider itself alone at its next start, and refuse.
+pub(super) fn members_to_note(
+    config: &Config,
+    last: Option<(u64, raftpb::ConfState)>,
+    contents: &Contents,
+) -> Option<raftpb::ConfState> {
+    if !knows_founders(config, last.is_some(), contents) {
+        // A partial record would be taken for the whole group.
+        return None;
+    }
+    let mut noted = last.as_ref().map(|(_, state)| state.clone());
+    let named = base_members(config, last.as_ref());
+    for joined in known_members(config, last, contents).into_iter().filter(|id| !named.contains(id))
+    {
+        let voters = named.iter().map(|id| id.0);
+        let state = noted.get_or_insert_with(|| raftpb::ConfState {
+            voters: voters.collect(),
+            ..Default::default()
+        });
+        // Nothing reads the roles from this note.
+        state.learners.push(joined.0);
+    }
+    noted
+}
+
+/// The [`base_members`], with the changes of all later intact entries applied.
+fn known_members(
+    config: &Config,
+    last: Option<(u64, raftpb::ConfState)>,
+    contents: &Contents,
+) -> BTreeSet<NodeId> {
+    let newest = last.as_ref().map_or(0, |(index, _)| *index);
+    let mut members = BTreeSet::from_iter(base_members(config, last.as_ref()));
+    for entry in contents.entries().filter(|entry| entry.index > newest) {
+        if entry.r#type != raftpb::EntryType::EntryConfChangeV2 as i32 {
+            continue;
+        }
+        let change = conf_change::decode(&entry.data.clone().unwrap_or_default());
+        for change in change.map_or_else(|_| Vec::new(), |change| change.changes) {
+            match change {
+                Change::AddVoter(id) | Change::AddLearner(id) => members.insert(id),
+                Change::Remove(id) => members.remove(&id),
+            };
+        }
+    }
+    members
+}
+
+/// The [members of the last snapshot](last_members), or else the configured founders.
+fn base_members(config: &Config, last: Option<&(u64, raftpb::ConfState)>) -> Vec<NodeId> {
+    match last {
+        Some((_, state)) => conf_change::from_conf_state(state.clone()).members(),
+        None => config.founders.clone().unwrap_or_default(),
+    }
+}

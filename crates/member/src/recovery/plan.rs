@@ -1,0 +1,237 @@
+//! Decides whether a member starts, and from which snapshot.
+//!
+//! It changes neither the log nor a snapshot. Its only writes are the repairs of [`Store::open`].
+
+use quorate_mvcc::{OpenError, Opened, Store};
+use quorate_proto::raftpb;
+use quorate_raft::LogIndex;
+use quorate_vfs::{Disk, DiskError, DiskPath};
+use quorate_wal::snap::{DamagedSnapshot, Loaded};
+use quorate_wal::{Contents, SnapshotId, Wal, snap};
+
+use super::error::{NothingLeft, RecoveryError};
+use super::peers::{is_alone, knows_founders, last_members, members_to_note};
+use crate::codec::conf_change;
+use crate::config::Config;
+use crate::consensus::journal::StoredSnapshot;
+use crate::layout::Layout;
+use crate::member::InitialState;
+use crate::state::cluster::read_manifest;
+
+pub(super) const MAX_SNAPSHOT_ID: SnapshotId = SnapshotId { term: u64::MAX, index: u64::MAX };
+
+/// How a member with a log starts.
+pub(super) enum Plan {
+    /// The member continues its log from this store.
+    Resume(Box<OpenedStore>),
+    /// The member begins an empty log that records `members`, and gets everything from its peers.
+    StartOver { why: NothingLeft, members: Option<raftpb::ConfState> },
+}
+
+/// The opened store, and the damage that was found on the way to it.
+pub(super) struct OpenedStore {
+    pub(super) state: InitialState,
+    pub(super) damaged: Vec<DamagedSnapshot>,
+    pub(super) damaged_stores: Vec<(LogIndex, OpenError)>,
+    /// The snapshot files that are damaged, or whose stores are.
+    pub(super) passed_over: Vec<DiskPath>,
+    pub(super) opened: Opened,
+    pub(super) started_over: Option<NothingLeft>,
+}
+
+impl OpenedStore {
+    /// The snapshot that the store was opened from, or the log's beginning.
+    pub(super) fn snapshot(&self) -> SnapshotId {
+        self.state.kept.back().map_or(SnapshotId::BEGINNING, StoredSnapshot::id)
+    }
+}
+
+pub(super) fn plan(
+    config: &Config,
+    disk: &mut dyn Disk,
+    contents: &Contents,
+    layout: &Layout,
+) -> Result<Plan, RecoveryError> {
+    match open_newest_store(config, disk, contents, layout)? {
+        Ok(start) => {
+            check_lost_entries(config, disk, contents, start.snapshot(), layout)?;
+            Ok(Plan::Resume(Box::new(start)))
+        }
+        Err(why) => plan_start_over(config, disk, contents, why, layout),
+    }
+}
+
+/// Refuses a log that has lost entries after `snapshot`, if no peer can have them.
+pub(super) fn check_lost_entries(
+    config: &Config,
+    disk: &dyn Disk,
+    contents: &Contents,
+    snapshot: SnapshotId,
+    layout: &Layout,
+) -> Result<(), RecoveryError> {
+    let doubtful_up_to = contents.doubtful_up_to(snapshot);
+    if doubtful_up_to > 0 && is_alone(config, last_members(disk, contents, layout)?, contents) {
+        return Err(RecoveryError::Alone { damage: contents.damage().to_vec(), doubtful_up_to });
+    }
+    Ok(())
+}
+
+/// Lets a member without a usable snapshot start over, unless it has no peer.
+pub(super) fn plan_start_over(
+    config: &Config,
+    disk: &dyn Disk,
+    contents: &Contents,
+    why: NothingLeft,
+    layout: &Layout,
+) -> Result<Plan, RecoveryError> {
+    let last = last_members(disk, contents, layout)?;
+    let members = members_to_note(config, last.clone(), contents);
+    if is_alone(config, last, contents) {
+        return Err(RecoveryError::NothingLeft(Box::new(why)));
+    }
+    Ok(Plan::StartOver { why, members })
+}
+
+/// Refuses a disk without a log, if an earlier run has left a snapshot or a store on it.
+pub(super) fn check_is_new(disk: &dyn Disk, layout: &Layout) -> Result<(), RecoveryError> {
+    for dir in [&layout.snapshots, &layout.store] {
+        let files = match disk.list(dir) {
+            Err(DiskError::NotFound { .. }) => continue,
+            files => files?,
+        };
+        if let Some(found) = files.into_iter().next() {
+            return Err(RecoveryError::LogMissing { found, directory: layout.wal.clone() });
+        }
+    }
+    Ok(())
+}
+
+/// Reads a damaged log again with flipped bits corrected, if the member has no peer to repair it
+/// from.
+pub(super) fn correct_if_alone(
+    config: &Config,
+    disk: &dyn Disk,
+    contents: Contents,
+    layout: &Layout,
+) -> Result<Contents, RecoveryError> {
+    if contents.damage().is_empty() {
+        return Ok(contents);
+    }
+    let last = last_members(disk, &contents, layout)?;
+    if !knows_founders(config, last.is_some(), &contents) {
+        // The damage may hide the very entry that says that the member is alone.
+        let corrected = Wal::read_alone(disk, &layout.wal)?;
+        let is_alone = is_alone(config, last_members(disk, &corrected, layout)?, &corrected);
+        return Ok(if is_alone { corrected } else { contents });
+    }
+    if is_alone(config, last, &contents) {
+        return Ok(Wal::read_alone(disk, &layout.wal)?);
+    }
+    Ok(contents)
+}
+
+/// Whether etcd wrote a log, or its beginning. The format is the same, but etcd writes no seals,
+/// and changes the membership by another type of entry.
+pub(super) fn is_written_by_etcd(contents: &Contents) -> bool {
+    let etcds = raftpb::EntryType::EntryConfChange as i32;
+    !contents.is_sealed() || contents.entries().any(|entry| entry.r#type == etcds)
+}
+
+/// The newest snapshot that the log continues and whose store can be opened. The one before it is
+/// kept as well.
+fn open_newest_store(
+    config: &Config,
+    disk: &mut dyn Disk,
+    contents: &Contents,
+    layout: &Layout,
+) -> Result<Result<OpenedStore, NothingLeft>, RecoveryError> {
+    let mut damaged = Vec::new();
+    let mut stores = Vec::new();
+    let mut before = MAX_SNAPSHOT_ID;
+    loop {
+        let candidate = load_snapshot(disk, contents, layout, before, &mut damaged)?;
+        if candidate.is_none() && !contents.continues(SnapshotId::BEGINNING) {
+            return nothing_left(damaged, stores);
+        }
+        let manifest = candidate.as_ref().map(|state| &state.manifest);
+        let index = candidate.as_ref().map_or(LogIndex::ZERO, |state| state.snapshot.index);
+        let error = match Store::open(disk, &layout.store, manifest, config.store) {
+            Ok((store, opened)) => {
+                let older = match &candidate {
+                    Some(newest) => {
+                        load_snapshot(disk, contents, layout, newest.id(), &mut damaged)?
+                    }
+                    None => None,
+                };
+                let kept = older.into_iter().chain(candidate).collect();
+                let failed = stores.iter().map(|(id, _)| snap::file(&layout.snapshots, *id));
+                let passed_over =
+                    failed.chain(damaged.iter().map(|snapshot| snapshot.file.clone())).collect();
+                return Ok(Ok(OpenedStore {
+                    state: InitialState { store, kept },
+                    damaged,
+                    damaged_stores: by_index(stores),
+                    passed_over,
+                    opened,
+                    started_over: None,
+                }));
+            }
+            Err(error) => error,
+        };
+        match candidate {
+            // An I/O error is no evidence of damage, and a later start may succeed.
+            Some(newest) if !matches!(error, OpenError::Disk(_)) => {
+                before = newest.id();
+                stores.push((before, error));
+            }
+            _ => return Err(RecoveryError::Store { index, error }),
+        }
+    }
+}
+
+/// Decides between starting over and refusing, when no snapshot is usable and the log lacks its
+/// beginning.
+fn nothing_left(
+    snapshots: Vec<DamagedSnapshot>,
+    stores: Vec<(SnapshotId, OpenError)>,
+) -> Result<Result<OpenedStore, NothingLeft>, RecoveryError> {
+    let stores = by_index(stores);
+    // Damage does not produce a store that no member can have written.
+    let strange = stores.iter().find(|(_, error)| !matches!(error, OpenError::Lost { .. }));
+    match strange.cloned() {
+        Some((index, error)) => Err(RecoveryError::Store { index, error }),
+        None => Ok(Err(NothingLeft { snapshots, stores })),
+    }
+}
+
+fn by_index(stores: Vec<(SnapshotId, OpenError)>) -> Vec<(LogIndex, OpenError)> {
+    stores.into_iter().map(|(id, error)| (LogIndex(id.index), error)).collect()
+}
+
+/// Decodes the [`newest_snapshot_file`], and adds the damaged newer files to `damaged`.
+fn load_snapshot(
+    disk: &dyn Disk,
+    contents: &Contents,
+    layout: &Layout,
+    before: SnapshotId,
+    damaged: &mut Vec<DamagedSnapshot>,
+) -> Result<Option<StoredSnapshot>, RecoveryError> {
+    let loaded = newest_snapshot_file(disk, contents, layout, before)?;
+    damaged.extend(loaded.damaged);
+    let Some(raftpb::Snapshot { data, metadata }) = loaded.snapshot else { return Ok(None) };
+    let snapshot = conf_change::from_metadata(metadata);
+    let index = snapshot.index;
+    let manifest = read_manifest(&data.unwrap_or_default())
+        .map_err(|error| RecoveryError::Manifest { index, error })?;
+    Ok(Some(StoredSnapshot { snapshot, manifest }))
+}
+
+/// The newest intact snapshot before `before` that the log continues.
+pub(super) fn newest_snapshot_file(
+    disk: &dyn Disk,
+    contents: &Contents,
+    layout: &Layout,
+    before: SnapshotId,
+) -> Result<Loaded, DiskError> {
+    snap::load_newest(disk, &layout.snapshots, |id| id < before && contents.continues(id))
+}

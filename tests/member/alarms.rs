@@ -1,15 +1,15 @@
-//! What is replicated beside the keys: the same at all members, and in what they restart from.
+//! Alarms are the same at all members, and survive snapshots and restarts.
 
 use quorate_raft::NodeId;
 
+use super::in_memory_group::Group;
 use super::snapshots::{led, write_without};
-use super::test_cluster::Group;
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Request, ResponseBody};
 
 pub(super) const NO_SPACE: Alarm = Alarm { member: NodeId(2), kind: AlarmKind::NoSpace };
 const CORRUPT: Alarm = Alarm { member: NodeId(3), kind: AlarmKind::Corrupt };
 
-/// What a member answers to a request about alarms.
+/// A member's answer to an alarm request.
 pub(super) fn ask(group: &mut Group, at: usize, request: AlarmRequest) -> Vec<Alarm> {
     let token = group.ask(at, Request::Alarm(request));
     group.settle();
@@ -45,7 +45,7 @@ fn a_snapshot_holds_what_is_replicated_beside_the_keys() {
         group.members[2].cluster_state().alarms().is_active(NO_SPACE),
         "it came with the store"
     );
-    // No entry behind the snapshot speaks of it.
+    // No entry after the snapshot mentions the alarm.
     let recovery = group.power_loss(2);
     assert!(recovery.snapshot.is_some());
     assert!(group.members[2].cluster_state().alarms().is_active(NO_SPACE));

@@ -10,8 +10,8 @@ use quorate_mvcc::{
 };
 use quorate_raft::{Change, MembershipChange, NodeId};
 
+use super::in_memory_group::{Group, SECOND, get, get_serializable, put, value};
 use super::snapshots::{led, write_without};
-use super::test_cluster::{Group, SECOND, get, get_serializable, put, value};
 use quorate_member::{
     Alarm, AlarmKind, AlarmRequest, Error, Input, LeaseRequest, Request, Response, ResponseBody,
     StreamRequest, Timer,
@@ -226,8 +226,8 @@ fn a_login_at_one_member_is_known_at_the_others() {
     assert_eq!(refused(late), Some(AuthError::InvalidToken));
 }
 
-/// Of another cluster, or of this one before a backup was restored: etcd's clients log in again
-/// when they hear that their token is invalid, and at nothing else.
+/// The token is from another cluster, or from before a restore. etcd's clients log in again only if
+/// the error says that their token is invalid.
 #[test]
 fn a_token_of_an_entry_that_never_comes_is_refused_at_once_or_ignored_without_authentication() {
     let stale = Some("of-elsewhere.999999999999");
@@ -242,7 +242,7 @@ fn a_token_of_an_entry_that_never_comes_is_refused_at_once_or_ignored_without_au
             group.settle();
             assert_eq!(refused(group.answer(token)), Some(AuthError::InvalidToken), "{shown}");
         }
-        // They show it then as well.
+        // Clients send the old token with the login as well.
         let (name, nonce) = ("alice".to_owned(), format!("again-{at}"));
         let password = AuthRequest::Password { name: name.clone() };
         for request in [password, AuthRequest::Authenticate { name, checked, nonce }] {
@@ -264,7 +264,7 @@ fn a_token_of_an_entry_that_never_comes_is_refused_at_once_or_ignored_without_au
     }
 }
 
-/// Etcd's bug 14571: a member that had come up again judged otherwise than the others.
+/// etcd's bug 14571: a restarted member checked permissions differently from its peers.
 #[test]
 fn guarantee_34_a_member_that_goes_on_from_a_snapshot_judges_as_the_others_do() {
     let (mut group, root, _) = guarded(3);
@@ -294,7 +294,7 @@ fn a_members_own_requests_are_never_refused() {
     assert!(group.members[0].cluster_state().alarms().is_active(alarm));
 }
 
-/// What a stream of the first member was told, a line for each response.
+/// The responses on a stream of the first member, one line each.
 fn told(group: &mut Group, stream: StreamId) -> Vec<String> {
     let told = group.told.remove(&(0, stream)).unwrap_or_default().into_iter();
     let line = |response: quorate_mvcc::WatchResponse| match response.news {
@@ -308,7 +308,7 @@ fn watch(key: &'static str) -> StreamRequest {
     StreamRequest::Create(WatchRequest { key: key.into(), ..WatchRequest::default() })
 }
 
-/// A token is forgotten that is not shown for five minutes, and who only listens shows none.
+/// A token expires after five minutes without use, and a stream that only listens never uses it.
 #[test]
 fn a_stream_outlives_its_token_but_not_its_user() {
     let (mut group, _, alice) = guarded(1);
@@ -360,7 +360,7 @@ fn a_watch_without_a_user_is_refused_and_its_stream_stays_open() {
     assert_eq!(group.ended, []);
 }
 
-/// It names an entry that never comes.
+/// The token names an entry that never arrives.
 #[test]
 fn an_invented_token_delays_only_its_own_request_and_not_for_ever() {
     let (mut group, _, alice) = guarded(1);
@@ -376,7 +376,7 @@ fn an_invented_token_delays_only_its_own_request_and_not_for_ever() {
         ask(&mut group, greedy, StreamRequest::Progress);
         waiting += 1;
     }
-    let room = super::test_cluster::config(0, 1, 1).max_waiting_requests;
+    let room = super::in_memory_group::config(0, 1, 1).max_waiting_requests;
     assert!(waiting < room / 10, "one stream takes {waiting} places of {room}");
     assert_eq!(group.ended, [(0, greedy, Error::TooManyRequests)]);
     ask(&mut group, good, StreamRequest::Identify(alice));
@@ -389,7 +389,7 @@ fn an_invented_token_delays_only_its_own_request_and_not_for_ever() {
         group.fire(0, Timer::Upkeep);
     }
     assert_eq!(group.ended, [(0, made_up, Error::TimedOut)]);
-    // Without authentication nobody has to say who they are, nor to wait for that.
+    // Without authentication a stream needs no user, and does not wait for one.
     ask(&mut group, made_up, identify());
     ask(&mut group, made_up, watch("a"));
     assert_eq!(told(&mut group, made_up), [""; 0]);
@@ -400,7 +400,7 @@ fn an_invented_token_delays_only_its_own_request_and_not_for_ever() {
     assert_eq!([made_up, greedy].map(|stream| told(&mut group, stream)), [["0: Created"]; 2]);
 }
 
-/// A watch tells of keys as long as they may be read. (In etcd it goes on afterwards.)
+/// A watch ends when its user may no longer read the keys. (In etcd it goes on.)
 #[test]
 fn guarantee_34_a_watch_ends_with_the_permission_to_read_its_keys() {
     let (mut group, root, alice) = guarded(1);

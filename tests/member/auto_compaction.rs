@@ -1,8 +1,8 @@
-//! Compactions that nobody asks for.
+//! Automatic compaction, by time and by number of revisions.
 
 use quorate_member::{Retention, Timer};
 
-use super::test_cluster::{Group, SECOND, put};
+use super::in_memory_group::{Group, SECOND, put};
 
 /// Lets a member write a key each minute for half an hour. Answers with its revision and its last
 /// compaction.

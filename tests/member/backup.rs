@@ -1,9 +1,9 @@
-//! Members whose cluster begins with the history of another one.
+//! Members that are restored from another cluster's backup.
 
 use quorate_member::{Member, RecoveryError, Request, ResponseBody};
 use quorate_mvcc::{RangeRequest, Revision};
 
-use super::test_cluster::{Group, put};
+use super::in_memory_group::{Group, put};
 
 #[test]
 fn a_cluster_that_begins_with_a_backup_answers_as_the_other_one_did() {

@@ -10,11 +10,11 @@ use quorate_mvcc::{
 };
 use quorate_raft::NodeId;
 
-use super::test_cluster::{Group, SECOND, get_serializable, value};
+use super::in_memory_group::{Group, SECOND, get_serializable, value};
 
 const KEYS: usize = 60;
 /// Enough for two or three changes.
-const LIMIT: u64 = 2_500;
+const STEP_LIMIT: u64 = 2_500;
 
 fn lease(id: i64) -> LeaseId {
     LeaseId::from_wire(id).expect("it is not zero")
@@ -61,7 +61,7 @@ fn deletions() -> [Request; 3] {
     ]
 }
 
-/// Lets a member take up to so many steps of long work, and returns how many it took.
+/// Lets a member take a limited number of steps of long work, and returns how many it took.
 fn work(group: &mut Group, member: usize, most: usize) -> usize {
     let mut steps = 0;
     group.settle();
@@ -69,7 +69,7 @@ fn work(group: &mut Group, member: usize, most: usize) -> usize {
         let before = group.members[member].work_done();
         group.fire(member, Timer::Compaction);
         let done = group.members[member].work_done() - before;
-        assert!(done < 4 * LIMIT, "a step has done {done}");
+        assert!(done < 4 * STEP_LIMIT, "a step has done {done}");
         group.settle();
         steps += 1;
     }
@@ -79,10 +79,10 @@ fn work(group: &mut Group, member: usize, most: usize) -> usize {
 #[test]
 fn a_deletion_in_steps_has_the_answer_and_leaves_the_store_of_one_in_a_single_step() {
     for request in deletions() {
-        let [whole, stepped] = [1 << 30, LIMIT].map(|limit| {
+        let [whole, stepped] = [1 << 30, STEP_LIMIT].map(|limit| {
             let mut group = filled(limit);
             let token = group.ask(0, request.clone());
-            assert_eq!(work(&mut group, 0, usize::MAX) > 10, limit == LIMIT);
+            assert_eq!(work(&mut group, 0, usize::MAX) > 10, limit == STEP_LIMIT);
             let manifest = group.members[0].store().clone().checkpoint(Bytes::new());
             (group.answer(token).expect("it is applied").body, manifest)
         });
@@ -108,7 +108,7 @@ fn readers_and_watchers_see_all_of_a_deletion_or_nothing() {
         .collect()
     };
     for request in deletions() {
-        let mut group = filled(LIMIT);
+        let mut group = filled(STEP_LIMIT);
         let hash = |group: &Group| group.members[0].store().reader(&group.disks[0]).hash_kv(None);
         let before = hash(&group);
         watch(&mut group, 1);
@@ -129,7 +129,7 @@ fn readers_and_watchers_see_all_of_a_deletion_or_nothing() {
 fn a_deletion_that_a_loss_of_power_interrupts_is_applied_again() {
     for request in deletions() {
         let mut group = filled(1 << 30);
-        group.members[1].set_step_limit(LIMIT);
+        group.members[1].set_step_limit(STEP_LIMIT);
         group.write([request]);
         work(&mut group, 1, 8);
         assert!(group.members[1].store().is_in_long_write());
@@ -141,7 +141,7 @@ fn a_deletion_that_a_loss_of_power_interrupts_is_applied_again() {
 
 #[test]
 fn a_deletion_waits_for_a_slow_disk_instead_of_filling_memory() {
-    let (mut group, [delete, ..]) = (filled(LIMIT), deletions());
+    let (mut group, [delete, ..]) = (filled(STEP_LIMIT), deletions());
     let token = group.ask(0, delete);
     group.settle();
     while group.members[0].has_pending_work() {
@@ -154,7 +154,7 @@ fn a_deletion_waits_for_a_slow_disk_instead_of_filling_memory() {
 
 #[test]
 fn a_lease_whose_renewal_waits_behind_a_deletion_does_not_expire() {
-    let (mut group, [delete, ..]) = (filled(LIMIT), deletions());
+    let (mut group, [delete, ..]) = (filled(STEP_LIMIT), deletions());
     group.write([grant(2, 5)]);
     group.ask(0, delete);
     work(&mut group, 0, 2);
@@ -172,7 +172,7 @@ fn a_lease_whose_renewal_waits_behind_a_deletion_does_not_expire() {
 fn a_backlog_is_applied_in_steps() {
     let mut group = Group::led(1);
     group.write([grant(1, 1_000)]);
-    group.members[0].set_step_limit(LIMIT);
+    group.members[0].set_step_limit(STEP_LIMIT);
     let tokens: Vec<_> = puts().map(|put| group.ask(0, put)).collect();
     assert!(work(&mut group, 0, usize::MAX) > 10);
     assert!(tokens.into_iter().all(|token| group.answer(token).is_ok()));
@@ -181,7 +181,7 @@ fn a_backlog_is_applied_in_steps() {
 #[test]
 fn a_member_takes_entries_while_it_opens_a_snapshot_in_steps() {
     let mut group = filled(1 << 30);
-    group.members[2].set_step_limit(LIMIT);
+    group.members[2].set_step_limit(STEP_LIMIT);
     let applied = group.members[2].applied();
     for put in puts() {
         group.ask(0, put);

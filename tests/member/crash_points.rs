@@ -1,14 +1,14 @@
-//! Power that goes after every single operation of a member's disk: log, store, snapshots and what
-//! they leave behind. Likewise a failure of every single sync.
+//! A power loss after each single disk operation of log, store and snapshots, and a failure of each
+//! single sync.
 
 use bytes::Bytes;
 use quorate_mvcc::{CompactRequest, HistoryReader, PutRequest, RangeRequest, Revision};
 use quorate_vfs::{DiskFailure, DiskOp, MemDisk};
 
-use super::test_cluster::{Group, config};
+use super::in_memory_group::{Group, config};
 use quorate_member::{Config, Input, Member, Output, Request, RequestToken, Time, Timer};
 
-/// Small files and many snapshots, so that a short life has all of it.
+/// Small files and frequent snapshots, so that a short run has every kind of operation.
 fn busy(config: &mut Config) {
     config.snapshot_every = 6;
     config.snapshot_keep = 3;
@@ -72,7 +72,7 @@ fn a_member_comes_back_with_all_that_was_acknowledged_wherever_the_power_goes() 
             for operation in &operations {
                 operation.execute(&mut group.disks[0]).expect("the disk is sound");
                 points += 1;
-                // Of what was not durable nothing is left, all, and every other piece.
+                // None, all, or every second one of the unsynced writes survive.
                 for pattern in [0b00, 0b11, 0b01, 0b10] {
                     let mut disk = group.disks[0].clone();
                     let mut piece = 0;

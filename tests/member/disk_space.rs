@@ -1,11 +1,11 @@
-//! What compactions free is free on the disk, soon and without anybody's help.
+//! The disk space that a compaction frees is released soon, without an operator.
 
 use bytes::Bytes;
 use quorate_mvcc::{CompactRequest, PutRequest};
 use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, ReadDisk};
 
-use super::test_cluster::Group;
+use super::in_memory_group::Group;
 use quorate_member::{Config, Request, Timer};
 
 const KEYS: u64 = 100;
@@ -45,7 +45,7 @@ fn store_bytes(group: &Group, index: usize) -> u64 {
     files.iter().map(|file| disk.len(file).expect("it is there")).sum()
 }
 
-/// Some tenths of a second in which nobody asks for anything.
+/// Lets some tenths of a second pass without requests.
 fn idle(group: &mut Group) {
     for index in 0..group.members.len() {
         for _ in 0..10 {

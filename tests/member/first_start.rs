@@ -4,7 +4,7 @@ use quorate_member::{Config, HaltReason, Member, Timer};
 use quorate_raft::{NodeId, Role};
 use quorate_vfs::MemDisk;
 
-use crate::test_cluster::{Group, get, put, value};
+use crate::in_memory_group::{Group, get, put, value};
 
 fn named(config: &mut Config) {
     config.attributes.name = format!("m{}", config.id.0);

@@ -5,7 +5,7 @@
 use quorate_mvcc::{RequestOp, Revision, TxnRequest};
 use quorate_raft::Role;
 
-use super::test_cluster::{Group, get, get_serializable, put, value};
+use super::in_memory_group::{Group, get, get_serializable, put, value};
 use quorate_member::{PeerMessage, Request, ResponseBody};
 
 /// Both keys written at one revision.
@@ -97,7 +97,7 @@ fn guarantee_05_a_serializable_read_answers_a_committed_prefix() {
             assert_eq!(value(Ok(answer)).as_deref(), Some(expected.as_bytes()));
         }
     }
-    // Who only compares has not said that an old answer would do.
+    // A transaction that only compares has not opted in to a stale answer.
     let compares = group.ask(2, Request::Txn(TxnRequest::default()));
     assert!(!group.replies.contains_key(&compares));
 }

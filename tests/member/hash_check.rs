@@ -4,7 +4,7 @@ use quorate_mvcc::{CompactRequest, Revision};
 use quorate_raft::NodeId;
 
 use super::alarms::ask;
-use super::test_cluster::{Group, put};
+use super::in_memory_group::{Group, put};
 use quorate_member::{
     Alarm, AlarmKind, AlarmRequest, Config, Error, PeerMessage, Request, RequestToken,
     ResponseBody, StoreMessage, Timer,
@@ -25,7 +25,7 @@ fn led() -> Group {
     group
 }
 
-/// Goes on with everything, for so many rounds, and does to messages what `change` does.
+/// Runs the cluster for some rounds, and passes each message through `change`.
 fn go_on(group: &mut Group, rounds: usize, change: impl Fn(&mut PeerMessage)) {
     for _ in 0..rounds {
         group.now.0 += 100_000_000;
@@ -133,7 +133,7 @@ fn members_that_agree_raise_no_alarm_and_one_that_differs_is_named() {
     let mut group = led();
     go_on(&mut group, 400, |_| {});
     assert_eq!(ask(&mut group, 0, AlarmRequest::List(None)), []);
-    // What the third member says is not what it holds.
+    // The third member reports a wrong hash.
     go_on(&mut group, 400, |message| {
         if let PeerMessage::Store {
             from: NodeId(3),

@@ -3,13 +3,13 @@
 use quorate_mvcc::{Error as StoreError, LeaseId, LeaseRevokeRequest, PutRequest, Ttl};
 use quorate_raft::{NodeId, Role};
 
-use super::test_cluster::{Group, SECOND, get, put, value};
+use super::in_memory_group::{Group, SECOND, get, put, value};
 use quorate_member::{
     Error, LeaseRequest, LeaseResponse, PeerMessage, Request, RequestToken, Response, ResponseBody,
     Time, Timer,
 };
 
-const STEP: u64 = SECOND / 4;
+const TICK_NS: u64 = SECOND / 4;
 
 pub(super) fn id(number: i64) -> LeaseId {
     LeaseId::from_wire(number).expect("not zero")
@@ -41,7 +41,7 @@ fn of_lease(response: Result<Response, Error>) -> LeaseResponse {
     }
 }
 
-/// Carries everything out, but nobody hears one member, nor does it hear anybody.
+/// Runs the cluster while one member is partitioned from the others.
 fn settle_without(group: &mut Group, cut_off: Option<usize>) {
     let gone = cut_off.map(|index| NodeId(index as u64 + 1));
     loop {
@@ -60,8 +60,8 @@ fn settle_without(group: &mut Group, cut_off: Option<usize>) {
 
 /// Lets time pass at all members, while one of them may be cut off.
 fn pass(group: &mut Group, time: u64, cut_off: Option<usize>) {
-    for _ in 0..time.div_ceil(STEP) {
-        group.now = Time(group.now.0 + STEP);
+    for _ in 0..time.div_ceil(TICK_NS) {
+        group.now = Time(group.now.0 + TICK_NS);
         for index in 0..group.members.len() {
             group.fire(index, Timer::Upkeep);
         }
@@ -261,7 +261,7 @@ fn the_number_of_leases_ending_at_once_is_bounded() {
     }
     let mut steps = 0;
     while !group.members[0].store().leases().is_empty() {
-        group.now = Time(group.now.0 + STEP);
+        group.now = Time(group.now.0 + TICK_NS);
         group.fire(0, Timer::Upkeep);
         loop {
             let view = group.members[0].view();

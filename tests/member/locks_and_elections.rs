@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use quorate_mvcc::{KeyValue, Revision, WatchRequest};
 
+use super::in_memory_group::{Group, get, value};
 use super::leases::{grant, id, revoke};
-use super::test_cluster::{Group, get, value};
 use quorate_member::recipes::{
     Acquisition, Departure, Observation, Place, RecipeError, Step, leader, led_by, proclaim,
     proclaimed,
@@ -45,7 +45,7 @@ fn held(group: &mut Group, acquisition: &mut Acquisition) -> Place {
     }
 }
 
-/// The key for whose end it waits.
+/// The key for whose deletion the acquisition waits.
 fn waits_for(group: &mut Group, acquisition: &mut Acquisition) -> Bytes {
     match go_on(group, acquisition) {
         Step::Wait(watch) => {
@@ -86,7 +86,7 @@ fn one_client_holds_the_lock_and_each_other_waits_for_the_one_before_it() {
     assert_eq!((&place.key[..], place.lease), (&b"name/1"[..], id(1)));
     assert_eq!(waits_for(&mut group, &mut second), place.key);
     assert_eq!(waits_for(&mut group, &mut third), *second.key());
-    // Who is right before goes, and the name is still held.
+    // The preceding waiter leaves, while the name is still held.
     leave(&mut group, Departure::unlock(second.key().clone()));
     third.woken();
     assert_eq!(waits_for(&mut group, &mut third), place.key);
@@ -195,7 +195,7 @@ fn an_observer_receives_each_leaders_latest_value_once() {
     assert_eq!(hear(&mut group).0, None, "that is no news");
     ask(&mut group, proclaim(&first, "more".into())).expect("it leads");
     assert_eq!(hear(&mut group).0, Some("more".into()));
-    // The next leader's word is older than the last one's.
+    // The next leader's value is older than the previous leader's.
     leave(&mut group, Departure::resign(&first));
     assert_eq!(hear(&mut group).0, Some("two".into()));
 }

@@ -1,13 +1,13 @@
-//! What rots in the log or in a snapshot's file while a member runs does not stand in the way of
-//! its next start, even if there is nobody to ask.
+//! A running member repairs rot in its log and its snapshot files, so that it can restart even
+//! without peers.
 
 use quorate_vfs::{DiskPath, ReadDisk};
 
+use super::in_memory_group::{Group, get, put, value};
 use super::snapshots::{led, write};
-use super::test_cluster::{Group, get, put, value};
 use quorate_member::Timer;
 
-/// All that a member has in a directory rots: one bit in each file, as far as it is durable.
+/// Flips one durable bit in each file of a member's directory.
 fn rot(group: &mut Group, index: usize, directory: &str) {
     let disk = &mut group.disks[index];
     let files = disk.list(&DiskPath::new(directory).expect("a valid name")).expect("it is there");

@@ -1,8 +1,8 @@
-//! Members have names and addresses, and what would cost the cluster its quorum is refused.
+//! Members have names and URLs, and the leader refuses changes that would cost the quorum.
 
 use quorate_raft::NodeId;
 
-use super::test_cluster::{Group, SECOND, put};
+use super::in_memory_group::{Group, SECOND, put};
 use quorate_member::{
     Config, Error, KnownMember, MembersRequest, Request, ResponseBody, Timer, Version,
 };
@@ -19,7 +19,7 @@ fn url(id: u64) -> String {
     format!("http://{id}:2380")
 }
 
-/// Everybody has told the others who it is.
+/// All members have published their attributes.
 fn settled(size: usize) -> Group {
     let mut group = Group::with(size, named);
     group.campaign(0);
@@ -88,7 +88,7 @@ fn a_member_is_reached_elsewhere_and_nobody_at_anothers_address() {
     ] {
         assert_eq!(ask(&mut group, 1, request.clone()), Err(error), "{request:?}");
     }
-    // What it says of itself later does not bring the old address back.
+    // The member's later announcements do not bring the old URL back.
     look_after(&mut group);
     let members = ask(&mut group, 0, MembersRequest::List).expect("there is a leader");
     assert_eq!(members[2].attributes.peer_urls, [url(33)]);
@@ -103,7 +103,7 @@ fn a_learner_is_promoted_once_it_has_the_leaders_log() {
     assert_eq!(ask(&mut group, 0, add(5, true)), Err(Error::TooManyLearners));
     assert_eq!(ask(&mut group, 0, add(4, true)), Err(Error::MemberExists));
     let promote = || MembersRequest::Promote(NodeId(4));
-    // Nobody is there yet. The leader says so to whoever is asked.
+    // The new member has not started. The leader's refusal reaches a client of any member.
     for at in 0..3 {
         assert_eq!(ask(&mut group, at, promote()), Err(Error::LearnerNotReady));
     }
@@ -140,7 +140,7 @@ fn pass(group: &mut Group, silent: &[NodeId]) {
     group.fire(0, Timer::Election);
 }
 
-/// What a member is answered while another one is silent.
+/// The answer at one member while another is unreachable.
 fn refusal(group: &mut Group, at: usize, request: MembersRequest, silent: NodeId) -> Error {
     let token = group.ask(at, Request::Members(request));
     group.settle_without(&[silent]);

@@ -1,9 +1,9 @@
-//! Who belongs to the cluster, who leads it, and for how long it is sure of that.
+//! Membership changes, leadership transfers, and the leader's read lease.
 
 use quorate_mvcc::Revision;
 use quorate_raft::{Body, Change, ChangeError, MembershipChange, NodeId, Role, Transition};
 
-use super::test_cluster::{Group, get, put, value};
+use super::in_memory_group::{Group, get, put, value};
 use quorate_member::{Error, PeerMessage, Request, RequestToken, ResponseBody, Timer};
 
 fn change(group: &mut Group, changes: &[Change]) -> RequestToken {
@@ -125,7 +125,7 @@ fn leadership_is_transferred() {
     assert_eq!(group.members[2].view().role, Role::Leader);
     let token = group.ask(2, Request::TransferLeadership(NodeId(7)));
     assert_eq!(group.answer(token).unwrap_err(), Error::BadTransferee);
-    // One that cannot be reached: the leader gives up, and tells whoever waits.
+    // The transferee is unreachable: the leader gives up, and the client gets an error.
     let token = group.ask(2, Request::TransferLeadership(NodeId(2)));
     group.messages.clear();
     let write = group.ask(2, put("a", "1"));
@@ -156,7 +156,7 @@ fn a_leader_with_a_lease_answers_reads_alone() {
     assert!(!group.replies.contains_key(&read), "it asks the others first");
     group.settle();
     group.answer(read).expect("they confirm it");
-    // Whoever was asked to stand may be voted for by everybody.
+    // Any member may vote for a transferee, in spite of the lease.
     group.beat(0);
     group.ask(0, Request::TransferLeadership(NodeId(2)));
     let asked = |message: &PeerMessage| matches!(message, PeerMessage::Raft { message, .. } if message.body == Body::TimeoutNow);

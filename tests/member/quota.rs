@@ -1,5 +1,5 @@
-//! Guarantee 32: past the quota of one member writes that need space are refused at all, and
-//! nothing else is. Guarantee 33: a cluster whose members differ serves nobody.
+//! Guarantee 32: once one member exceeds its quota, all refuse writes that need space, and only
+//! those. Guarantee 33: a cluster whose members differ serves no client.
 
 use bytes::Bytes;
 use quorate_mvcc::{
@@ -8,14 +8,14 @@ use quorate_mvcc::{
 use quorate_raft::NodeId;
 
 use super::alarms::{NO_SPACE, ask};
-use super::test_cluster::{Group, get, put};
+use super::in_memory_group::{Group, get, put};
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Config, Error, Request, Timer};
 
-const QUOTA: u64 = 30_000;
+const QUOTA_BYTES: u64 = 30_000;
 
 /// Only the second member has a quota.
 fn limited(config: &mut Config) {
-    config.quota_bytes = (config.id == NO_SPACE.member).then_some(QUOTA);
+    config.quota_bytes = (config.id == NO_SPACE.member).then_some(QUOTA_BYTES);
     config.store.segment_bytes = 4 << 10;
     config.store.flush_bytes = 1 << 10;
     (config.snapshot_every, config.snapshot_keep) = (20, 5);
@@ -33,23 +33,23 @@ fn large(number: u64) -> Request {
     Request::Put(PutRequest { key, value, ..PutRequest::default() })
 }
 
-/// What comes of a request at a member.
+/// The result of a request at a member.
 fn result(group: &mut Group, at: usize, request: Request) -> Result<(), Error> {
     let token = group.ask(at, request);
     group.settle();
     group.answer(token).map(|_| ())
 }
 
-/// Writes until somebody refuses to.
+/// Writes until a write is refused.
 fn fill(group: &mut Group) {
-    for number in 0..QUOTA / 1000 + 2 {
+    for number in 0..QUOTA_BYTES / 1000 + 2 {
         match result(group, 0, large(number)) {
             Ok(()) => {}
             Err(Error::NoSpace) => return,
             Err(other) => panic!("{other}"),
         }
     }
-    panic!("a member takes more than {QUOTA} bytes, and nobody minds");
+    panic!("a member takes more than {QUOTA_BYTES} bytes, and nobody minds");
 }
 
 fn delete_everything() -> Request {
@@ -80,7 +80,7 @@ fn guarantee_32_past_one_members_quota_writes_are_refused_everywhere_until_disar
         assert_eq!(result(&mut group, at, Request::Txn(txn.clone())), Err(Error::NoSpace), "{at}");
         assert_eq!(result(&mut group, at, get("a")), Ok(()));
     }
-    // What makes room works, and is worth it once the alarm is disarmed.
+    // Requests that free space succeed, and writes do so again once the alarm is disarmed.
     assert_eq!(result(&mut group, 0, delete_everything()), Ok(()));
     let revision = group.members[0].store().revision();
     assert_eq!(result(&mut group, 1, Request::Compact(CompactRequest { revision })), Ok(()));
@@ -95,7 +95,7 @@ fn guarantee_32_past_one_members_quota_writes_are_refused_everywhere_until_disar
 
 #[test]
 fn guarantee_32_who_was_refused_for_want_of_space_sees_the_alarm() {
-    let mut group = Group::with(1, |config| config.quota_bytes = Some(QUOTA));
+    let mut group = Group::with(1, |config| config.quota_bytes = Some(QUOTA_BYTES));
     group.campaign(0);
     group.settle();
     let alarm = Alarm { member: NodeId(1), kind: AlarmKind::NoSpace };
@@ -112,7 +112,7 @@ fn guarantee_32_little_that_was_deleted_everywhere_makes_room_too() {
     let mut group = led();
     fill(&mut group);
     // One record in each segment or so.
-    for number in (0..QUOTA / 1000).step_by(4) {
+    for number in (0..QUOTA_BYTES / 1000).step_by(4) {
         let key = format!("large {number}").into();
         let delete = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
         assert_eq!(result(&mut group, 0, Request::DeleteRange(delete)), Ok(()));
@@ -140,7 +140,7 @@ fn guarantee_32_an_alarm_that_was_disarmed_too_early_comes_back_with_the_next_wr
 #[test]
 fn guarantee_32_an_alarm_that_nobody_heard_is_raised_again() {
     let mut group = led();
-    for number in 0..QUOTA / 1000 + 2 {
+    for number in 0..QUOTA_BYTES / 1000 + 2 {
         let token = group.ask(0, large(number));
         // Nothing that the full member passes on arrives.
         while let Some(at) = group.batches.iter().position(|batches| !batches.is_empty()) {

@@ -1,4 +1,4 @@
-//! Starting from what a disk holds.
+//! A member restarts from its own files, and refuses foreign ones.
 
 use quorate_mvcc::Revision;
 use quorate_proto::raftpb::Entry;
@@ -6,7 +6,7 @@ use quorate_raft::{NodeId, Role};
 use quorate_vfs::{Disk, DiskOp, DiskPath, MemDisk, ReadDisk};
 use quorate_wal::{Wal, WalOptions};
 
-use super::test_cluster::{Group, config, get, put, value};
+use super::in_memory_group::{Group, config, get, put, value};
 use quorate_member::{Member, RecoveryError, Time, Timer};
 
 #[test]
@@ -126,7 +126,7 @@ fn a_data_directory_of_etcd_is_refused_and_nothing_is_written_to_it() {
     );
     const SNAPSHOT: &[u8] =
         include_bytes!("../../crates/wal/testdata/etcd-3.4/0000000000000002-0000000000000009.snap");
-    // Told to be the member that wrote it, and another one.
+    // With the id of the member that wrote the log, and with another one.
     let mut same = config(0, 1, 1);
     same.id = NodeId(0x2e12_59d4_15f2_a040);
     same.cluster_id = 0x0482_76a8_f75b_6a87;

@@ -1,4 +1,4 @@
-//! Members with nothing left on their disks that they could start from.
+//! Members that have neither a usable snapshot nor the beginning of their log.
 
 use quorate_mvcc::Revision;
 use quorate_raft::{Change, LogIndex, MembershipChange, NodeId, Role, Transition};
@@ -6,8 +6,8 @@ use quorate_vfs::{CutOff, Disk, DiskPath, MemDisk, ReadDisk};
 use quorate_wal::WalError;
 use quorate_wal::inspect::{self, What};
 
+use super::in_memory_group::{Group, config, get, put, value};
 use super::snapshots::{led, often, write};
-use super::test_cluster::{Group, config, get, put, value};
 use quorate_member::{Member, RecoveryError, Request, Time};
 
 fn files(disk: &MemDisk, dir: &str, suffix: &str) -> Vec<DiskPath> {
@@ -45,7 +45,7 @@ fn shortened() -> Group {
     group
 }
 
-/// What a member has on its disk, by name.
+/// The files on a member's disk, by name.
 fn image(disk: &MemDisk) -> Vec<(DiskPath, Vec<u8>)> {
     let dirs = ["member/wal", "member/snap", "member/store"];
     let files = dirs.iter().flat_map(|dir| files(disk, dir, ""));
@@ -84,7 +84,7 @@ fn a_member_without_a_snapshot_that_can_be_read_starts_over_and_is_brought_back(
     let why = recovery.started_over.expect("there was nothing to start from");
     assert_eq!((why.snapshots.len(), why.stores.len()), (2, 0));
     assert!(why.to_string().contains(snapshots[0].as_str()), "{why}");
-    // All of log and snapshots is there still, under other names.
+    // The old log and snapshots still exist, under other names.
     for (file, bytes) in before {
         let aside = DiskPath::new(&format!("{file}.damaged")).expect("a path");
         let is_of_store = file.as_str().contains("/store/");
@@ -96,7 +96,7 @@ fn a_member_without_a_snapshot_that_can_be_read_starts_over_and_is_brought_back(
     assert_eq!((view.term, view.vote), (term, vote), "it has not forgotten its vote");
     assert_eq!((view.commit, view.log.last_index()), (LogIndex::ZERO, LogIndex::ZERO));
     assert_eq!(group.members[2].store().revision(), Revision::INITIAL);
-    // Neither does a restart make it forget what it may have acknowledged.
+    // The member still abstains after a restart.
     let recovery = group.power_loss(2);
     assert_eq!((recovery.started_over, recovery.set_aside), (None, vec![]));
     assert!(group.members[2].view().abstains && last_index > LogIndex::ZERO);
@@ -166,7 +166,7 @@ fn a_single_member_without_a_readable_snapshot_does_not_start() {
     assert_eq!(image(&group.disks[0]), before);
 }
 
-/// Has all but the first member leave, or others join.
+/// Removes all members but the first, or adds others.
 fn change(group: &mut Group, changes: Vec<Change>) {
     let change = MembershipChange { changes, transition: Transition::Auto };
     let token = group.ask(0, Request::ChangeMembers(change));
@@ -304,7 +304,8 @@ fn a_snapshot_that_was_passed_over_is_never_chosen_again() {
     assert_eq!(recovery.set_aside, std::slice::from_ref(&aside));
     assert!(!files(&group.disks[2], "member/snap", ".snap").contains(&newest));
     assert!(files(&group.disks[2], "member/snap", ".damaged").contains(&aside));
-    // What it stands for goes, with the next snapshot; so it must not be found once more.
+    // The next snapshot releases the entries that this one needs, so recovery must not find it
+    // again.
     write(&mut group, 10);
     group.beat(0);
     assert_eq!(group.members[2].applied(), group.members[0].applied());
@@ -315,7 +316,7 @@ fn a_snapshot_that_was_passed_over_is_never_chosen_again() {
 fn an_entry_of_a_later_leader_ends_doubt_beyond_its_log() {
     let mut group = Group::led(3);
     write(&mut group, 3);
-    // The leader appends what nobody else ever gets.
+    // The leader appends entries that no follower receives.
     for _ in 0..6 {
         group.ask(0, put("a", "2"));
     }

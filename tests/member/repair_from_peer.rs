@@ -1,16 +1,16 @@
-//! A store that damage holds up, where nobody can repair it, becomes another member's.
+//! A member takes a peer's snapshot when a record that no peer has blocks it.
 
 use quorate_mvcc::{CompactRequest, PutRequest};
 use quorate_raft::{Body, LogIndex, NodeId, Role};
 use quorate_vfs::{DiskPath, ReadDisk};
 
-use super::test_cluster::{Group, SECOND, get, put, value};
+use super::in_memory_group::{Group, SECOND, get, put, value};
 use quorate_member::{Error, Member, PeerMessage, Request, RequestToken, StoreMessage, Timer};
 
-/// Where the store is damaged.
-const HELD_UP: usize = 2;
+/// The member whose store is damaged.
+const BLOCKED_MEMBER: usize = 2;
 
-/// Keeps the value of a key: whoever applies it has to know what that is.
+/// A put that keeps the key's value, so that applying it has to read that value.
 fn keep_value(key: &'static str) -> Request {
     let Request::Put(put) = put(key, "") else { unreachable!("it is a put") };
     Request::Put(PutRequest { ignore_value: true, ..put })
@@ -24,13 +24,13 @@ fn held_up(snapshot_every: fn(&mut quorate_member::Config)) -> (Group, RequestTo
     group.settle();
     group.write(["b", "a", "a", "a", "a", "a", "a", "a"].map(|key| put(key, "1")));
     group.beat(0);
-    group.power_loss(HELD_UP);
-    group.rot(HELD_UP, &[".data"]);
+    group.power_loss(BLOCKED_MEMBER);
+    group.rot(BLOCKED_MEMBER, &[".data"]);
     group.beat(0);
-    let token = group.ask(HELD_UP, keep_value("b"));
+    let token = group.ask(BLOCKED_MEMBER, keep_value("b"));
     group.settle();
     forget_old_records(&mut group);
-    group.fire(HELD_UP, Timer::Upkeep);
+    group.fire(BLOCKED_MEMBER, Timer::Upkeep);
     group.settle();
     assert!(is_held_up(&group), "nobody has the record any more");
     (group, token)
@@ -49,10 +49,10 @@ fn forget_old_records(group: &mut Group) {
 }
 
 fn is_held_up(group: &Group) -> bool {
-    group.members[HELD_UP].applied() < group.members[HELD_UP].view().commit
+    group.members[BLOCKED_MEMBER].applied() < group.members[BLOCKED_MEMBER].view().commit
 }
 
-/// Time passes, with all that follows, until the member is held up no more.
+/// Runs the cluster until the member is no longer blocked.
 fn wait(group: &mut Group, leader: usize) {
     for _ in 0..40 {
         if !is_held_up(group) {
@@ -79,7 +79,7 @@ fn settle_without(group: &mut Group, mut is_lost: impl FnMut(&PeerMessage) -> bo
 }
 
 fn is_log_for_held_up(message: &PeerMessage) -> bool {
-    matches!(message, PeerMessage::Raft { message, .. } if message.to.0 == HELD_UP as u64 + 1)
+    matches!(message, PeerMessage::Raft { message, .. } if message.to.0 == BLOCKED_MEMBER as u64 + 1)
 }
 
 fn pass(group: &mut Group, leader: usize) {
@@ -92,8 +92,8 @@ fn pass(group: &mut Group, leader: usize) {
 }
 
 fn assert_whole(group: &Group, leader: usize) {
-    let (one, other) = (&group.members[HELD_UP], &group.members[(leader + 1) % 3]);
-    let other = if leader == HELD_UP { other } else { &group.members[leader] };
+    let (one, other) = (&group.members[BLOCKED_MEMBER], &group.members[(leader + 1) % 3]);
+    let other = if leader == BLOCKED_MEMBER { other } else { &group.members[leader] };
     assert_eq!((one.applied(), one.store().digest()), (other.applied(), other.store().digest()));
     assert_eq!(one.damage().count(), 0, "what was damaged is gone");
     assert!(group.halted.is_empty());
@@ -114,21 +114,21 @@ fn a_member_that_cannot_be_repaired_takes_another_members_store() {
         let (mut group, token) = held_up(snapshot_every);
         pass(&mut group, 0);
         assert!(is_held_up(&group), "a repair may take a while");
-        let before = group.members[HELD_UP].applied();
+        let before = group.members[BLOCKED_MEMBER].applied();
         wait(&mut group, 0);
         assert_whole(&group, 0);
-        assert_eq!(group.members[HELD_UP].health().fetched, 1);
-        assert!(group.members[HELD_UP].view().snapshot.index > before);
-        // Nobody can say what the entries that it passed over came to.
+        assert_eq!(group.members[BLOCKED_MEMBER].health().fetched, 1);
+        assert!(group.members[BLOCKED_MEMBER].view().snapshot.index > before);
+        // The member does not know the outcomes of the entries that it skipped.
         group.now.0 += 60 * SECOND;
-        group.fire(HELD_UP, Timer::Housekeeping);
+        group.fire(BLOCKED_MEMBER, Timer::Housekeeping);
         assert_eq!(group.answer(token), Err(Error::TimedOut));
-        // And it has all of it when it comes up again, and can lead.
-        group.power_loss(HELD_UP);
+        // The member keeps this state across a restart, and can lead.
+        group.power_loss(BLOCKED_MEMBER);
         group.messages.clear();
-        group.campaign(HELD_UP);
+        group.campaign(BLOCKED_MEMBER);
         group.settle();
-        let read = group.ask(HELD_UP, get("b"));
+        let read = group.ask(BLOCKED_MEMBER, get("b"));
         group.settle();
         assert_eq!(value(group.answer(read)).as_deref(), Some(&b"1"[..]));
     }
@@ -137,12 +137,12 @@ fn a_member_that_cannot_be_repaired_takes_another_members_store() {
 #[test]
 fn a_leader_that_is_held_up_takes_a_followers_store() {
     let (mut group, _) = held_up(seldom);
-    group.campaign(HELD_UP);
+    group.campaign(BLOCKED_MEMBER);
     group.settle();
-    assert_eq!(group.members[HELD_UP].view().role, Role::Leader);
-    wait(&mut group, HELD_UP);
-    assert_whole(&group, HELD_UP);
-    let token = group.ask(HELD_UP, put("c", "3"));
+    assert_eq!(group.members[BLOCKED_MEMBER].view().role, Role::Leader);
+    wait(&mut group, BLOCKED_MEMBER);
+    assert_whole(&group, BLOCKED_MEMBER);
+    let token = group.ask(BLOCKED_MEMBER, put("c", "3"));
     group.settle();
     group.answer(token).expect("committed, and applied");
 }
@@ -162,7 +162,7 @@ fn a_transfer_survives_a_loss_of_power_after_any_of_its_batches() {
                 let waiting = group.batches.iter().position(|batches| !batches.is_empty());
                 if let Some(index) = waiting {
                     group.sync(index);
-                    left -= u32::from(index == HELD_UP);
+                    left -= u32::from(index == BLOCKED_MEMBER);
                 } else if let Some(message) = group.messages.pop_front() {
                     group.deliver(message);
                 } else {
@@ -172,11 +172,11 @@ fn a_transfer_survives_a_loss_of_power_after_any_of_its_batches() {
         }
         if left > 0 {
             assert!(batches > 5 && in_the_middle > 5, "the transfer has many batches");
-            assert_eq!(group.members[HELD_UP].health().fetched, 1);
+            assert_eq!(group.members[BLOCKED_MEMBER].health().fetched, 1);
             return;
         }
-        in_the_middle += u32::from(group.members[HELD_UP].health().fetched == 0);
-        group.power_loss(HELD_UP);
+        in_the_middle += u32::from(group.members[BLOCKED_MEMBER].health().fetched == 0);
+        group.power_loss(BLOCKED_MEMBER);
         group.settle();
         group.beat(0);
         wait(&mut group, 0);
@@ -188,11 +188,11 @@ fn a_transfer_survives_a_loss_of_power_after_any_of_its_batches() {
 #[test]
 fn a_snapshot_of_consensus_replaces_an_offer() {
     let (mut group, _) = held_up(often);
-    // An offer comes, and nothing of what is asked for then.
+    // An offer arrives, but none of its chunks do.
     let mut offers = 0;
     while offers == 0 {
         group.now.0 += SECOND;
-        group.fire(HELD_UP, Timer::Upkeep);
+        group.fire(BLOCKED_MEMBER, Timer::Upkeep);
         settle_without(&mut group, |message| match message {
             PeerMessage::Store { message, .. } => {
                 offers += u32::from(matches!(message, StoreMessage::Offer { .. }));
@@ -206,13 +206,13 @@ fn a_snapshot_of_consensus_replaces_an_offer() {
         group.ask(0, put("a", "3"));
         settle_without(&mut group, is_log_for_held_up);
     }
-    let last = group.members[HELD_UP].view().log.last_index();
+    let last = group.members[BLOCKED_MEMBER].view().log.last_index();
     assert!(group.members[0].view().log.base() > last, "only a snapshot leads there");
     group.beat(0);
     wait(&mut group, 0);
     pass(&mut group, 0);
     assert_whole(&group, 0);
-    assert_eq!(group.members[HELD_UP].health().fetched, 0);
+    assert_eq!(group.members[BLOCKED_MEMBER].health().fetched, 0);
 }
 
 #[test]
@@ -227,14 +227,15 @@ fn an_offer_ahead_of_what_is_known_to_be_committed_waits() {
         group.ask(0, put("a", "3"));
         settle_without(&mut group, |message| match message {
             PeerMessage::Raft { message, .. } => {
-                message.to.0 == HELD_UP as u64 + 1 && matches!(message.body, Body::Commit { .. })
+                message.to.0 == BLOCKED_MEMBER as u64 + 1
+                    && matches!(message.body, Body::Commit { .. })
             }
             _ => false,
         });
     }
     let index = group.members[0].view().snapshot.index;
-    let commit = group.members[HELD_UP].view().commit;
-    assert_eq!(group.members[HELD_UP].view().log.last_index(), index);
+    let commit = group.members[BLOCKED_MEMBER].view().commit;
+    assert_eq!(group.members[BLOCKED_MEMBER].view().log.last_index(), index);
     assert!(commit < index);
     for _ in 0..20 {
         group.now.0 += SECOND;
@@ -244,12 +245,12 @@ fn an_offer_ahead_of_what_is_known_to_be_committed_waits() {
         group.settle();
     }
     assert!(is_held_up(&group), "all is here, and its own log does not say so yet");
-    assert_eq!(group.members[HELD_UP].view().commit, commit);
+    assert_eq!(group.members[BLOCKED_MEMBER].view().commit, commit);
     group.beat(0);
     wait(&mut group, 0);
     assert_whole(&group, 0);
-    assert_eq!(group.members[HELD_UP].health().fetched, 1);
-    assert!(group.members[HELD_UP].applied() > commit);
+    assert_eq!(group.members[BLOCKED_MEMBER].health().fetched, 1);
+    assert!(group.members[BLOCKED_MEMBER].applied() > commit);
 }
 
 #[test]
@@ -286,7 +287,7 @@ fn an_offer_whose_sender_falls_silent_is_given_up() {
     }
     assert!(!is_held_up(&group));
     assert_whole(&group, 0);
-    assert_eq!(group.members[HELD_UP].health().fetched, 1);
+    assert_eq!(group.members[BLOCKED_MEMBER].health().fetched, 1);
 }
 
 /// Another member, which is held up behind an entry, asks for a snapshot.
@@ -302,11 +303,12 @@ fn want_snapshot(group: &mut Group, from: usize, to: usize, after: LogIndex) {
 /// of entries between those two. The results beside it are the indices of both.
 fn with_damaged_snapshot() -> (Group, LogIndex, LogIndex) {
     let mut group = Group::with(3, |config| {
-        config.snapshot_every = if config.id == NodeId(HELD_UP as u64 + 1) { 10 } else { 1000 };
+        config.snapshot_every =
+            if config.id == NodeId(BLOCKED_MEMBER as u64 + 1) { 10 } else { 1000 };
     });
     group.campaign(0);
     group.settle();
-    let newest = |group: &Group| group.members[HELD_UP].view().snapshot.index;
+    let newest = |group: &Group| group.members[BLOCKED_MEMBER].view().snapshot.index;
     let write_until_snapshot = |group: &mut Group| {
         let before = newest(group);
         while newest(group) == before {
@@ -320,7 +322,7 @@ fn with_damaged_snapshot() -> (Group, LogIndex, LogIndex) {
     group.write([put("a", "1"), keep_value("b")]);
     group.beat(0);
     for other in [0, 1] {
-        want_snapshot(&mut group, HELD_UP, other, LogIndex::ZERO);
+        want_snapshot(&mut group, BLOCKED_MEMBER, other, LogIndex::ZERO);
         let between = group.members[other].view().snapshot.index;
         assert!(between > older, "it has taken one for this");
     }
@@ -330,29 +332,29 @@ fn with_damaged_snapshot() -> (Group, LogIndex, LogIndex) {
         assert!(group.members[other].view().snapshot.index < damaged);
     }
     assert_eq!(newest(&group), damaged);
-    let disk = &mut group.disks[HELD_UP];
+    let disk = &mut group.disks[BLOCKED_MEMBER];
     let files = disk.list(&DiskPath::new("member/snap").expect("a valid name"));
     let file = files.expect("it is there").into_iter().max().expect("it has two");
     let bits = disk.durable_end(&file) * 8;
     assert!(disk.flip_bit(&file, bits / 2));
-    group.rot(HELD_UP, &[".data"]);
+    group.rot(BLOCKED_MEMBER, &[".data"]);
     (group, older, damaged)
 }
 
 #[test]
 fn a_member_that_is_held_up_before_its_damaged_snapshot_takes_none_until_it_is_past_that() {
     let (mut group, older, damaged) = with_damaged_snapshot();
-    let recovery = group.power_loss(HELD_UP);
+    let recovery = group.power_loss(BLOCKED_MEMBER);
     assert_eq!((recovery.snapshot, recovery.damaged_snapshots.len()), (Some(older), 1));
-    let applied = group.members[HELD_UP].applied();
+    let applied = group.members[BLOCKED_MEMBER].applied();
     assert!(older < applied && applied < damaged, "{older}, {applied}, {damaged}");
-    want_snapshot(&mut group, 1, HELD_UP, older);
-    assert_eq!(group.members[HELD_UP].view().snapshot.index, older);
-    // What the others have is of no use either: they take newer ones.
+    want_snapshot(&mut group, 1, BLOCKED_MEMBER, older);
+    assert_eq!(group.members[BLOCKED_MEMBER].view().snapshot.index, older);
+    // The peers' snapshots are too old as well, so they take newer ones.
     wait(&mut group, 0);
     assert_whole(&group, 0);
-    assert_eq!(group.members[HELD_UP].health().fetched, 1);
-    let recovery = group.power_loss(HELD_UP);
+    assert_eq!(group.members[BLOCKED_MEMBER].health().fetched, 1);
+    let recovery = group.power_loss(BLOCKED_MEMBER);
     assert!(recovery.snapshot >= Some(damaged), "{recovery:?}");
     assert_eq!(recovery.damaged_snapshots, []);
 }
@@ -361,9 +363,9 @@ fn a_member_that_is_held_up_before_its_damaged_snapshot_takes_none_until_it_is_p
 fn a_member_starts_from_an_older_snapshot_however_often_it_is_to_take_one() {
     let (mut group, older, damaged) = with_damaged_snapshot();
     for _ in 0..3 {
-        let mut config = group.next_life(HELD_UP);
+        let mut config = group.next_life(BLOCKED_MEMBER);
         config.snapshot_every = 1;
-        let disk = &mut group.disks[HELD_UP];
+        let disk = &mut group.disks[BLOCKED_MEMBER];
         let (member, recovery) = Member::start(config, disk, group.now).expect("it has others");
         assert_eq!(recovery.snapshot, Some(older));
         assert!(older < member.applied() && member.applied() < damaged);

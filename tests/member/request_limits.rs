@@ -1,8 +1,8 @@
-//! Guarantees 30 and 31: what is larger than a request may be is refused before it goes anywhere.
+//! Guarantees 30 and 31: a member refuses an oversized request before it proposes it.
 
 use quorate_mvcc::{MAX_TXN_DEPTH, PutRequest, RangeRequest, RequestOp, TxnRequest};
 
-use super::test_cluster::Group;
+use super::in_memory_group::Group;
 use quorate_member::{Error, Request};
 
 fn put(bytes: usize) -> Request {

@@ -3,7 +3,7 @@
 use quorate_member::{Error, Request, RequestToken, ResponseBody, Time, Timer};
 use quorate_mvcc::{CompactRequest, Error as StoreError, RangeRequest};
 
-use super::test_cluster::{Group, put};
+use super::in_memory_group::{Group, put};
 
 /// A member that has begun to list three large keys. Then they were overwritten, and compacted.
 fn overtaken<T>(when_begun: impl FnOnce(&mut Group, RequestToken) -> T) -> (Group, T) {

@@ -1,4 +1,4 @@
-//! Logs are shortened, and whoever needs what is gone gets the state itself.
+//! Members compact their logs, and send a snapshot to a follower that needs compacted entries.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use quorate_raft::{LogIndex, NodeId, Role};
 use quorate_vfs::{DiskOp, DiskPath, ReadDisk};
 use quorate_wal::inspect::{self, What};
 
-use super::test_cluster::{Group, get, put, value};
+use super::in_memory_group::{Group, get, put, value};
 use quorate_member::{Config, Member, PeerMessage, Request, StoreMessage, Time, Timer};
 
 pub(super) fn often(config: &mut Config) {
@@ -89,7 +89,7 @@ fn a_restart_begins_with_the_newest_snapshot() {
     let mut group = led(1);
     write(&mut group, 23);
     let snapshot = group.members[0].view().snapshot.index;
-    let mut config = super::test_cluster::config(0, 1, 9);
+    let mut config = super::in_memory_group::config(0, 1, 9);
     often(&mut config);
     let (member, recovery) =
         Member::start(config, &mut group.disks[0], Time(0)).expect("it was written by a member");
@@ -111,7 +111,7 @@ fn a_follower_that_is_far_behind_gets_the_state() {
     assert_eq!(group.members[2].applied(), group.members[0].applied());
     assert!(group.members[2].view().snapshot.index > LogIndex::ZERO);
     assert_eq!(group.members[2].store().revision(), group.members[0].store().revision());
-    // And it can lead from there, also after it has lost its power.
+    // The member can then lead, also after a power loss.
     group.power_loss(2);
     group.messages.clear();
     group.campaign(2);
@@ -315,7 +315,7 @@ fn a_transfer_waits_until_the_last_ones_file_operations_are_done() {
     ask_without(&mut group, 2, &changes_nothing);
     group.fire(0, Timer::Heartbeat);
     let last_chunk = deliver_up_to_last_chunk(&mut group);
-    // All is here, but who would take it follows nobody, and its disk is slow.
+    // All chunks have arrived, but the receiver knows no leader, and its disk is slow.
     group.fire(2, Timer::Election);
     group.deliver(last_chunk);
     let slow = std::mem::take(&mut group.batches[2]);

@@ -1,15 +1,15 @@
-//! Damage to a store that no other member makes up for while it is open: there is none, or it does
-//! not know what to ask for.
+//! Damage that no peer can repair in an open store: the member is alone, or cannot identify the
+//! damaged record.
 
 use std::collections::BTreeSet;
 
 use quorate_mvcc::Revision;
 use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
 
-use super::test_cluster::{Group, SECOND, get, put, value};
+use super::in_memory_group::{Group, SECOND, get, put, value};
 use quorate_member::{Config, HaltReason, Member, RecoveryError, Timer};
 
-/// Small files, so that the log and the older snapshot soon do without what was written first.
+/// Small files, so that the log and the older snapshot soon drop the first write.
 fn forgetful(config: &mut Config) {
     config.snapshot_every = 5;
     config.snapshot_keep = 2;
@@ -30,7 +30,7 @@ fn aged(size: usize, adjust: fn(&mut Config)) -> Group {
     group
 }
 
-/// Looks after the stores until a member halts; none if it does not.
+/// Runs maintenance until a member halts; `None` if none does.
 fn look_after(group: &mut Group, rounds: u64) -> Option<HaltReason> {
     for _ in 0..rounds {
         group.now.0 += SECOND;
@@ -59,7 +59,7 @@ fn a_single_member_restores_rotten_records_from_its_log() {
     assert_eq!(look_after(&mut group, 4), None);
     let health = group.members[0].health();
     assert!(health.found > 50 && health.repaired == health.found, "{health:?}");
-    // Also for the next life, whose cache is empty.
+    // The repair survives a restart, which empties the cache.
     let recovery = group.power_loss(0);
     assert!(recovery.snapshot.is_some());
     group.settle();
@@ -77,7 +77,7 @@ fn a_single_member_that_lost_a_record_accepts_nothing_even_after_a_restart() {
     let mut group = aged(1, forgetful);
     let sound = group.disks[0].clone();
     group.rot(0, &[".data"]);
-    // With the first look: what was taken in from now on would be lost with a backup.
+    // The member halts at once, since restoring a backup would lose any further write.
     group.now.0 += SECOND;
     group.fire(0, Timer::Upkeep);
     let late = group.ask(0, put("late", "1"));

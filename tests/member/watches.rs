@@ -4,8 +4,8 @@ use quorate_mvcc::{
     CancelReason, CompactRequest, Revision, StreamId, WatchId, WatchNews, WatchRequest,
 };
 
+use super::in_memory_group::{Group, put};
 use super::snapshots::{led, write, write_without};
-use super::test_cluster::{Group, put};
 use quorate_member::{Input, Request, StreamRequest, Timer};
 
 const STREAM: StreamId = StreamId(7);
@@ -20,8 +20,8 @@ fn watch(group: &mut Group, index: usize, start: Option<i64>) {
     ask(group, index, StreamRequest::Create(request));
 }
 
-/// The revisions that a stream was told of since the last call, and the oldest that is left if it
-/// was canceled for a compaction.
+/// The revisions that a stream has received since the last call, and the compacted revision if its
+/// watch was canceled.
 fn told(group: &mut Group, index: usize) -> (Vec<i64>, Option<i64>) {
     let (mut revisions, mut compacted) = (Vec::new(), None);
     for response in group.told.remove(&(index, STREAM)).unwrap_or_default() {

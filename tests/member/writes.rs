@@ -1,8 +1,8 @@
-//! Writes: where they go, and what is said of them.
+//! How writes are proposed, forwarded, refused and answered.
 
 use quorate_mvcc::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, Revision, TxnRequest};
 
-use super::test_cluster::{Group, SECOND, get, put, value};
+use super::in_memory_group::{Group, SECOND, get, put, value};
 use quorate_member::{Error, HaltReason, Input, PeerMessage, Request, Time, Timer};
 
 #[test]
@@ -97,7 +97,7 @@ fn an_invalid_request_costs_no_log_entry() {
 #[test]
 fn too_many_waiting_requests_are_refused_and_memory_is_bounded() {
     let mut group = Group::led(3);
-    let limit = super::test_cluster::config(0, 3, 1).max_waiting_requests;
+    let limit = super::in_memory_group::config(0, 3, 1).max_waiting_requests;
     for _ in 0..limit {
         group.ask(0, put("a", "1"));
     }
@@ -165,7 +165,7 @@ fn answers_that_would_take_too_much_memory_are_refused_with_what_to_do() {
     );
     let page = RangeRequest { limit: 1, ..all.clone() };
     assert!(ask(&mut group, Request::Range(page)).is_ok());
-    // Before anything is deleted: it is known what there is.
+    // A delete is refused in advance, since the size of its answer is known.
     let delete = DeleteRangeRequest { key: "a".into(), range_end: "z".into(), prev_kv: true };
     let refused = ask(&mut group, Request::DeleteRange(delete)).expect_err("it is too large");
     assert!(refused.is_definite());
@@ -181,7 +181,7 @@ fn answers_that_would_take_too_much_memory_are_refused_with_what_to_do() {
 
 #[test]
 fn writes_are_refused_while_too_much_waits_for_the_disk() {
-    // The other two are quick: what the leader's disk has not taken is committed all the same.
+    // The two followers commit entries that the leader's slow disk has not written.
     let mut group = Group::with(3, |config| config.max_unwritten_bytes = 20_000);
     group.campaign(0);
     group.settle();

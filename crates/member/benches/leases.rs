@@ -17,8 +17,8 @@ use quorate_raft::NodeId;
 use quorate_vfs::{DiskOp, MemDisk};
 
 const SECOND: u64 = 1_000_000_000;
-/// So many requests arrive together.
-const TOGETHER: i64 = 500;
+/// The number of requests that arrive together.
+const BATCH_REQUESTS: i64 = 500;
 
 struct Machine {
     member: Member,
@@ -72,7 +72,7 @@ impl Machine {
             let request = Request::Lease(request(id.expect("not zero")));
             let token = RequestToken(number as u64);
             self.input(Input::Request { token, credential: None, request });
-            if number % TOGETHER == 0 {
+            if number % BATCH_REQUESTS == 0 {
                 self.carry_out();
             }
         }

@@ -230,8 +230,8 @@ pub enum HaltReason {
     NoCopy(Damage),
     /// The member's log is empty, though this other member knows that it has run before.
     #[error(
-        "this member has already been bootstrapped, as member {:x} knows, but its data are gone: it \
-         has forgotten its votes and the writes that it acknowledged",
+        "this member has already been bootstrapped, as member {:x} knows, but its data are gone: \
+         it has forgotten its votes and the writes that it acknowledged",
         .0.0
     )]
     AlreadyStarted(NodeId),

@@ -375,7 +375,9 @@ mod tests {
         }
 
         #[test]
-        fn no_payload_makes_the_decoder_panic(payload in prop::collection::vec(any::<u8>(), 0..60)) {
+        fn no_payload_makes_the_decoder_panic(
+            payload in prop::collection::vec(any::<u8>(), 0..60),
+        ) {
             let _ = decode(&Bytes::from(payload));
         }
     }

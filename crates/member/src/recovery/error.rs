@@ -162,8 +162,8 @@ impl fmt::Display for RecoveryError {
             }
             RecoveryError::TermGoesBack { index, term, last_term } => write!(
                 f,
-                "the log has entry {index} of term {term} after one of term {last_term}: it was not \
-                 written by consensus; restore the member from its peers"
+                "the log has entry {index} of term {term} after one of term {last_term}: it was \
+                 not written by consensus; restore the member from its peers"
             ),
             RecoveryError::NotAFounder(id) => write!(
                 f,
@@ -196,8 +196,8 @@ impl fmt::Display for RecoveryError {
                 }
                 write!(
                     f,
-                    "; there is no other member to get them from, so nothing was changed: restore a \
-                     backup"
+                    "; there is no other member to get them from, so nothing was changed: restore \
+                     a backup"
                 )
             }
             RecoveryError::NothingLeft(why) => write!(
@@ -207,8 +207,9 @@ impl fmt::Display for RecoveryError {
             ),
             RecoveryError::RecordLost(damage) => write!(
                 f,
-                "the store is damaged ({damage}): neither the log nor an older snapshot has it, and \
-                 there is no other member to repair it from; restore the data directory from a backup"
+                "the store is damaged ({damage}): neither the log nor an older snapshot has it, \
+                 and there is no other member to repair it from; restore the data directory from a \
+                 backup"
             ),
             RecoveryError::State(error) => error.fmt(f),
         }

@@ -23,7 +23,7 @@ pub(super) struct Group {
     /// Messages under way.
     pub(super) messages: VecDeque<PeerMessage>,
     pub(super) replies: BTreeMap<RequestToken, Result<Response, Error>>,
-    /// What each stream of each member was told.
+    /// The responses on each stream of each member.
     pub(super) told: BTreeMap<(usize, StreamId), Vec<WatchResponse>>,
     /// Streams that members ended, and why.
     pub(super) ended: Vec<(usize, StreamId, Error)>,
@@ -39,7 +39,7 @@ pub(super) fn config(index: usize, size: usize, life: u64) -> Config {
     let founders = (1..=size as u64).map(NodeId).collect();
     let first_request_id = (index as u64) << 48 | life << 32;
     let config = Config::new(NodeId(index as u64 + 1), 7, Some(founders), first_request_id);
-    // They have nothing to tell of themselves, which would be more entries.
+    // The members publish no attributes, which would add entries.
     Config { attributes: Attributes::default(), ..config }
 }
 
@@ -120,7 +120,7 @@ impl Group {
         self.collect(index);
     }
 
-    /// Lets everybody but the leader lose patience with it, and one of them stand for election.
+    /// Fires the election timeout of all followers, and lets one of them stand for election.
     pub(super) fn campaign(&mut self, index: usize) {
         for other in 0..self.members.len() {
             if other != index && self.members[other].view().role != Role::Leader {
@@ -151,7 +151,7 @@ impl Group {
         self.ask_as(index, None, request)
     }
 
-    /// Asks as somebody who has logged in.
+    /// Sends a request with an auth token.
     pub(super) fn ask_as(
         &mut self,
         index: usize,
@@ -183,18 +183,18 @@ impl Group {
 
     pub(super) fn deliver(&mut self, message: PeerMessage) {
         let to = message.to();
-        // Nobody may be there yet.
+        // The receiver may not exist yet.
         if to.0 as usize <= self.members.len() {
             self.input(to.0 as usize - 1, Input::Peer(message));
         }
     }
 
-    /// Carries everything out that waits, for as long as there is something.
+    /// Delivers messages and completes batches until none is left.
     pub(super) fn settle(&mut self) {
         while self.sync_or_deliver() {}
     }
 
-    /// The same, while these members hear nothing.
+    /// The same, but drops the messages to these members.
     pub(super) fn settle_without(&mut self, deaf: &[NodeId]) {
         loop {
             self.messages.retain(|message| !deaf.contains(&message.to()));
@@ -204,7 +204,7 @@ impl Group {
         }
     }
 
-    /// Carries one thing out, if there is something.
+    /// Delivers one message or completes one batch, if any waits.
     pub(super) fn sync_or_deliver(&mut self) -> bool {
         if let Some(index) = self.batches.iter().position(|batches| !batches.is_empty()) {
             self.sync(index);
@@ -229,7 +229,7 @@ impl Group {
         recovery
     }
 
-    /// All that a member's store has in files of these kinds rots.
+    /// Damages all store files of these kinds at a member.
     pub(super) fn rot(&mut self, index: usize, kinds: &[&str]) {
         let store = DiskPath::new("member/store").expect("a valid name");
         let disk = &mut self.disks[index];
@@ -244,7 +244,7 @@ impl Group {
         assert!(flipped > 0, "it has taken a snapshot");
     }
 
-    /// What the member starts with the next time.
+    /// The member's configuration for its next start.
     pub(super) fn next_life(&mut self, index: usize) -> Config {
         self.lives[index] += 1;
         let mut config = config(index, self.members.len(), self.lives[index]);

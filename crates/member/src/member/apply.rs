@@ -1,31 +1,30 @@
 //! Applies committed entries to the store, and to the state that is replicated beside it.
 //!
-//! A step applies entries until its budget is spent. An entry that deletes more keys than fit a step
-//! becomes a long write of the store, and counts as applied once that has ended.
+//! A step applies entries until its budget is spent. An entry that deletes more keys than fit a
+//! step becomes a long write of the store, and counts as applied once that has ended.
 
 use quorate_mvcc::{Budget, Damage, Deleted, Deletion, Failure, LeaseGrantRequest};
 use quorate_raft::{EntryRange, LogIndex, NodeId};
 use quorate_vfs::Disk;
 
 use super::Member;
-use crate::apply_queue::Next;
+use crate::api::error::Error;
+use crate::api::leases::{Checkpoint, LeaseRequest, LeaseResponse};
+use crate::api::request::{Request, RequestId, ResponseBody};
+use crate::codec::conf_change;
 use crate::codec::{self, Header};
-use crate::core::AppliedState;
-use crate::error::Error;
-use crate::journal::EntryKind;
-use crate::lease_requests::{Checkpoint, LeaseRequest, LeaseResponse};
-use crate::membership;
-use crate::proposals::RequestId;
-use crate::request::{Request, ResponseBody};
+use crate::consensus::apply_queue::ApplyItem;
+use crate::consensus::journal::EntryKind;
+use crate::state::AppliedState;
 
 /// The work of decoding and answering an entry, besides what the store does for it.
 const ENTRY_WORK: u64 = 512;
 
 /// Why an entry is not applied yet.
 enum Delay {
-    /// The step has done enough.
+    /// The step's budget is spent.
     NextStep,
-    /// The disk has to take more of a long write first.
+    /// A long write waits for the disk to catch up.
     Disk,
     Damage(Damage),
 }
@@ -44,33 +43,37 @@ impl Member {
             && let Some(next) = self.core.consensus.apply_queue.take_next()
         {
             match next {
-                Next::Snapshot(snapshot) => {
+                ApplyItem::Snapshot(snapshot) => {
                     if !self.restore(&snapshot, disk) {
-                        return self.core.consensus.apply_queue.put_back(Next::Snapshot(snapshot));
+                        return self
+                            .core
+                            .consensus
+                            .apply_queue
+                            .put_back(ApplyItem::Snapshot(snapshot));
                     }
                 }
-                Next::Entries(range) => {
+                ApplyItem::Entries(range) => {
                     let first = self.core.state.applied.next();
                     assert_eq!(range.first, first, "entries are applied in order");
                     if let Err(delay) = self.apply(range, budget, disk) {
                         let first = self.core.state.applied.next();
-                        return self.put_off(EntryRange { first, ..range }, delay);
+                        return self.requeue(EntryRange { first, ..range }, delay);
                     }
                 }
             }
         }
     }
 
-    fn put_off(&mut self, rest: EntryRange, delay: Delay) {
+    fn requeue(&mut self, rest: EntryRange, delay: Delay) {
         let queue = &mut self.core.consensus.apply_queue;
         match delay {
             Delay::Damage(damage) => {
-                queue.hold_up(rest, self.core.now);
-                self.upkeep.note_damage(damage);
+                queue.block(rest, self.core.now);
+                self.maintenance.note_damage(damage);
             }
-            Delay::Disk => queue.put_back(Next::Entries(rest)),
+            Delay::Disk => queue.put_back(ApplyItem::Entries(rest)),
             Delay::NextStep => {
-                queue.put_back(Next::Entries(rest));
+                queue.put_back(ApplyItem::Entries(rest));
                 self.pause_applying();
             }
         }
@@ -83,7 +86,7 @@ impl Member {
         self.carry_out_actions();
     }
 
-    /// An error if an entry cannot be applied yet; those before it were.
+    /// Applies entries up to the first one that has to wait, and returns the reason for that.
     fn apply(&mut self, range: EntryRange, budget: Budget, disk: &dyn Disk) -> Result<(), Delay> {
         let mut needed_space = false;
         let applied = self.apply_entries(range, budget, &mut needed_space, disk);
@@ -110,7 +113,7 @@ impl Member {
             let entry = self.core.consensus.journal.get(index);
             let entry = entry.expect("a committed entry is in the log");
             if entry.kind == EntryKind::Change {
-                let context = membership::context(&entry.payload);
+                let context = conf_change::context(&entry.payload);
                 let (_, configuration) = self.core.consensus.raft.membership().at(index);
                 self.core.state.applied = index;
                 self.core.state.cluster.members.follow(configuration, context.joining);
@@ -142,9 +145,9 @@ impl Member {
         Ok(())
     }
 
-    /// Every member applies every entry alike: what is refused here is refused everywhere. Only the
-    /// answer is left out where nobody waits for it: a record that only it would say may be
-    /// damaged, and the peers may have compacted it away meanwhile.
+    /// Every member applies or refuses an entry alike. It builds the response only if a client
+    /// waits here: a record that only the response needs may be damaged, and the peers may have
+    /// compacted it away.
     fn apply_request(
         &mut self,
         index: LogIndex,
@@ -173,19 +176,19 @@ impl Member {
                 Ok(applied.map(|()| core.state.members(configuration)))
             }
             request => {
-                let most = core.config.max_answer_bytes;
+                let max_bytes = core.config.max_answer_bytes;
                 let store = &mut core.state.store;
                 if let Some(deletion) = deletion(request)
                     && store.is_long(deletion, core.step_limit)
                 {
                     let begun =
-                        store.applier(disk).answering_within(most).begin_long_write(deletion);
+                        store.applier(disk).answering_within(max_bytes).begin_long_write(deletion);
                     return match refusal(begun, Error::AnswerTooLarge { took_effect: false })? {
                         Ok(()) => Err(Delay::NextStep),
                         Err(refused) => Ok(Err(refused)),
                     };
                 }
-                let result = core.state.apply(request, is_awaited, most, disk);
+                let result = core.state.apply(request, is_awaited, max_bytes, disk);
                 if let (Ok(_), Request::Lease(lease)) = (&result, request) {
                     self.leases.was_applied(lease);
                 }
@@ -202,7 +205,7 @@ impl Member {
         disk: &dyn Disk,
     ) -> Result<Result<ResponseBody, Error>, Delay> {
         let Member { core, requests, .. } = self;
-        self.leases.put_off_expiries(core.consensus.raft.view().commit);
+        self.leases.delay_expiries(core.consensus.raft.view().commit);
         if core.state.store.is_ahead_of_disk() {
             return Err(Delay::Disk);
         }
@@ -229,7 +232,7 @@ impl Member {
         }))
     }
 
-    /// The change at the entry that was applied last is in force, and committed.
+    /// Replies to the client of the membership change that was just applied, if it waits here.
     fn answer_change(&mut self, waiting: Option<(NodeId, RequestId)>) {
         let core = &self.core;
         let Some((_, id)) = waiting.filter(|(member, _)| *member == core.config.id) else {
@@ -271,7 +274,7 @@ impl AppliedState {
             | Request::Auth(_)
             | Request::ChangeMembers(_)
             | Request::TransferLeadership(_) => {
-                unreachable!("it is not applied to the store")
+                unreachable!("the request does not apply to the store")
             }
         }
     }
@@ -295,12 +298,15 @@ impl AppliedState {
                 Ok(LeaseResponse::Checkpointed { revision: self.store.revision() })
             }
             LeaseRequest::KeepAlive(_) | LeaseRequest::TimeToLive { .. } | LeaseRequest::List => {
-                unreachable!("it does not go through the log")
+                unreachable!("the request does not go through the log")
             }
         }
     }
 
-    pub(super) fn apply_alarm(&mut self, request: crate::alarms::AlarmRequest) -> ResponseBody {
+    pub(super) fn apply_alarm(
+        &mut self,
+        request: crate::api::alarms::AlarmRequest,
+    ) -> ResponseBody {
         let alarms = self.cluster.alarms.apply(request);
         ResponseBody::Alarm { revision: self.store.revision(), alarms }
     }
@@ -316,7 +322,7 @@ fn deletion(request: &Request) -> Option<Deletion<'_>> {
     }
 }
 
-/// Separates what every member answers alike from damage, which only this one has.
+/// Separates refusals, which are the same at every member, from local damage.
 pub(super) fn refusal<T>(
     result: Result<T, Failure>,
     too_large: Error,

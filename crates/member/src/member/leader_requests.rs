@@ -1,21 +1,20 @@
-//! Requests that only the leader can carry out: changes of the membership, and transfers of leadership.
+//! Requests that only the leader can carry out: changes of the membership, and transfers of
+//! leadership.
 
 use bytes::Bytes;
 use quorate_raft::{Event, NodeId};
 
 use super::Member;
 use super::requests::validate;
+use crate::api::error::Error;
+use crate::api::io::{Output, PeerMessage, Ticket};
+use crate::api::request::{Request, RequestId, RequestToken};
+use crate::codec::conf_change;
+use crate::codec::leader_requests;
 use crate::config::Time;
-use crate::error::Error;
-use crate::forwards::Ticket;
-use crate::io::{Output, PeerMessage};
-use crate::leader_request_codec;
-use crate::membership;
-use crate::proposals::RequestId;
-use crate::request::{Request, RequestToken};
 
 impl Member {
-    /// A client wants the membership changed.
+    /// Proposes a client's membership change, or forwards it to the leader.
     pub(super) fn change_members(
         &mut self,
         token: RequestToken,
@@ -26,18 +25,18 @@ impl Member {
         let id = self.requests.proposals.next_id();
         self.requests.proposals.wait(id, token, deadline);
         if leader != self.core.config.id {
-            self.pass_to_leader(leader, id, request);
+            self.forward_to_leader(leader, id, request);
             return Ok(());
         }
         let proposed = self.propose_members((leader, id), request);
         if proposed.is_err() {
-            // It has no effect.
+            // The change is not in the log, so no entry will answer it.
             self.requests.proposals.take(id);
         }
         proposed
     }
 
-    /// A client wants another member to lead.
+    /// Begins a client's leadership transfer, or forwards it to the leader.
     pub(super) fn transfer_leadership(
         &mut self,
         token: RequestToken,
@@ -51,7 +50,7 @@ impl Member {
         }
         if leader != own {
             let id = self.requests.proposals.next_id();
-            self.pass_to_leader(leader, id, &Request::TransferLeadership(to));
+            self.forward_to_leader(leader, id, &Request::TransferLeadership(to));
         } else if to != own {
             self.step(Event::Transfer { to });
         }
@@ -59,19 +58,19 @@ impl Member {
         Ok(())
     }
 
-    fn pass_to_leader(&mut self, to: NodeId, id: RequestId, request: &Request) {
+    fn forward_to_leader(&mut self, to: NodeId, id: RequestId, request: &Request) {
         let (from, term) = (self.core.config.id, self.core.consensus.raft.term());
         let ticket = Ticket { process: self.core.config.first_request_id, number: id.0 };
-        let payload = leader_request_codec::encode(request);
+        let payload = leader_requests::encode(request);
         self.outputs.push_back(Output::Send(PeerMessage::Ask { from, to, term, ticket, payload }));
     }
 
-    /// A follower has passed something on, to the leader of this term.
+    /// Handles, as the leader, a request that a follower has forwarded in this term.
     pub(super) fn handle_leader_request(&mut self, from: NodeId, ticket: Ticket, payload: &Bytes) {
-        let Some(request) = leader_request_codec::decode(payload) else { return };
+        let Some(request) = leader_requests::decode(payload) else { return };
         let (raft, config) = (&self.core.consensus.raft, &self.core.config);
         if validate(&request, config).is_err()
-            || !self.requests.forwards.accept(raft.term(), from, ticket)
+            || !self.requests.accepted_tickets.accept(raft.term(), from, ticket)
         {
             return;
         }
@@ -86,13 +85,13 @@ impl Member {
         }
     }
 
-    /// Tells a follower, as the leader, that what it has passed on has no effect.
+    /// Notifies a follower that its forwarded request has no effect.
     pub(super) fn refuse(&mut self, to: NodeId, ticket: Ticket, error: Error) {
         let (from, number) = (self.core.config.id, ticket.number);
         self.outputs.push_back(Output::Send(PeerMessage::Refuse { from, to, number, error }));
     }
 
-    /// The leader has refused what was passed on to it, so that it has no effect.
+    /// Handles the leader's refusal of a forwarded request.
     pub(super) fn handle_refusal(&mut self, number: u64, error: Error) {
         // The leader is handing over, and its successor gets the write.
         if error == Error::NoLeader && self.requests.proposals.refused(RequestId(number)) {
@@ -112,8 +111,8 @@ impl Member {
         if !self.core.consensus.leads() {
             return Err(Error::NotLeader);
         }
-        let (change, joining) = self.silences.check_change(request, &self.core)?;
-        let payload = membership::encode(Some(waiting), &change, joining.as_ref());
+        let (change, joining) = self.follower_health.check_change(request, &self.core)?;
+        let payload = conf_change::encode(Some(waiting), &change, joining.as_ref());
         self.propose_change(change, payload).map_err(Error::from)
     }
 }

@@ -1,4 +1,4 @@
-//! A client's request: refused, handed to consensus or to the leader, or answered from the store.
+//! Handles client requests: validates them, proposes or forwards writes, and answers reads.
 
 use bytes::Bytes;
 use quorate_auth::{AuthRevision, Error as AuthError, Request as AuthRequest};
@@ -8,90 +8,89 @@ use quorate_vfs::Disk;
 
 use super::Member;
 use super::apply::refusal;
-use crate::authority::{identify, made_at, member_itself};
+use crate::api::error::Error;
+use crate::api::io::{Output, PeerMessage, Ticket};
+use crate::api::leases::{LeaseRequest, LeaseResponse};
+use crate::api::request::{Request, RequestId, RequestToken, ResponseBody};
 use crate::codec::{self, Header};
 use crate::config::{Config, Time};
-use crate::core::AppliedState;
-use crate::error::Error;
-use crate::forwards::Ticket;
-use crate::io::{Output, PeerMessage};
-use crate::lease_questions::About;
-use crate::lease_requests::{LeaseRequest, LeaseResponse};
-use crate::leases;
-use crate::proposals::{RequestId, Waiting};
-use crate::reads::{ClientRequest, Read};
-use crate::request::{Request, RequestToken, ResponseBody};
+use crate::features::leases;
+use crate::requests::authentication::{identify, internal_identity, issued_at};
+use crate::requests::lease_queries::QueryKind;
+use crate::requests::proposals::PendingWrite;
+use crate::requests::read_index::{ClientRequest, Read};
+use crate::state::AppliedState;
 
 impl Member {
-    /// Checks by the applied state that the holder of a token is logged in, and has the role root if that is
-    /// needed. It is for requests that a driver answers itself, also without a quorum. `None`: the entry that
-    /// made the token is not applied yet.
+    /// Checks by the applied state that the holder of a token is logged in, and has the role root
+    /// if that is needed. It is for requests that a driver answers itself, also without a quorum.
+    /// `None`: the entry that made the token is not applied yet.
     pub fn authorize(
         &mut self,
         token: Option<&str>,
         needs_root: bool,
     ) -> Option<Result<(), Error>> {
         let state = &self.core.state;
-        if made_at(token) > state.applied && state.cluster.auth.is_enabled() {
+        if issued_at(token) > state.applied && state.cluster.auth.is_enabled() {
             return None;
         }
         let auth = &state.cluster.auth;
-        let judged = identify(&mut self.requests.tokens, token, &self.core).and_then(|identity| {
+        let checked = identify(&mut self.requests.tokens, token, &self.core).and_then(|identity| {
             match needs_root {
                 true => auth.administrate(identity.as_ref()),
                 false => auth.access(identity.as_ref()).map(drop),
             }
         });
-        Some(judged.map_err(Error::from))
+        Some(checked.map_err(Error::from))
     }
 
-    pub(super) fn handle_request(&mut self, asked: ClientRequest) {
-        let token = asked.token;
-        if let Err(error) = self.accept(asked) {
+    pub(super) fn handle_request(&mut self, client: ClientRequest) {
+        let token = client.token;
+        if let Err(error) = self.accept(client) {
             self.reply(token, Err(error));
         }
     }
 
-    fn accept(&mut self, mut asked: ClientRequest) -> Result<(), Error> {
-        if asked.request.logs_in() {
-            // Etcd's clients show their last token all the same, which may be why they log in again.
-            asked.credential = None;
+    fn accept(&mut self, mut client: ClientRequest) -> Result<(), Error> {
+        if client.request.logs_in() {
+            // etcd's clients send their old token even when they log in because it is invalid.
+            client.credential = None;
         }
-        validate(&asked.request, &self.core.config)?;
+        validate(&client.request, &self.core.config)?;
         if self.waiting() >= self.core.config.max_waiting_requests {
             return Err(Error::TooManyRequests);
         }
-        let asked = self.leases.accept(asked, &self.core, &mut self.requests)?;
-        let Some(asked) = asked else { return Ok(()) };
-        let (request, state) = (&asked.request, &self.core.state);
-        // A token names the entry that made it. One that is not applied here may be on its way, or may
-        // never come: the token is of another cluster, or of before a backup was restored. A read index
-        // tells these apart, since every entry that has made a token by now is below it.
-        let is_early = made_at(asked.credential.as_deref()) > state.applied;
+        let client = self.leases.accept(client, &self.core, &mut self.requests)?;
+        let Some(client) = client else { return Ok(()) };
+        let (request, state) = (&client.request, &self.core.state);
+        // A token names the entry that issued it. If that entry is not applied here, it may be in
+        // flight, or the token may be from another cluster or from before a restore. A read index
+        // tells these apart, since it covers every token issued so far.
+        let is_early = issued_at(client.credential.as_deref()) > state.applied;
         if request.is_read_only() {
-            // It is judged by the state that it reads.
+            // A read's permissions are checked later, against the state that it reads.
             let is_unknown = is_early && state.cluster.auth.is_enabled();
             if request.is_serializable() && state.is_caught_up && !is_unknown {
-                self.requests.reads.push_confirmed(state.applied, Read::Client(asked));
+                self.requests.reads.push_confirmed(state.applied, Read::Client(client));
             } else {
-                self.requests.reads.push(Read::Client(asked));
+                self.requests.reads.push(Read::Client(client));
             }
             return Ok(());
         }
         if is_early {
             // Even if authentication is off here: it may have been enabled before that entry.
-            self.requests.reads.push(Read::Client(asked));
+            self.requests.reads.push(Read::Client(client));
             return Ok(());
         }
-        self.write(asked)
+        self.write(client)
     }
 
-    /// Hands a write on its way, together with its user.
-    fn write(&mut self, asked: ClientRequest) -> Result<(), Error> {
-        let ClientRequest { token, credential, request, deadline } = asked;
+    /// Identifies the user of a write, checks the limits, and proposes or forwards the write.
+    fn write(&mut self, client: ClientRequest) -> Result<(), Error> {
+        let ClientRequest { token, credential, request, deadline } = client;
         let identity = identify(&mut self.requests.tokens, credential.as_deref(), &self.core)?;
         match &request {
-            Request::Members(_) | Request::ChangeMembers(_) if request.is_of_consensus() => {
+            Request::Members(_) | Request::ChangeMembers(_) if request.changes_membership() => {
                 self.core.state.permit(identity.as_ref(), &request)?;
                 return self.change_members(token, &request, deadline);
             }
@@ -123,8 +122,8 @@ impl Member {
         self.propose_for_client(id, payload)
     }
 
-    /// Hands a write for which a client waits to the leader. If the leader is handing over, the write waits
-    /// for its successor.
+    /// Hands a write for which a client waits to the leader. If the leader is handing over, the
+    /// write waits for its successor.
     fn propose_for_client(&mut self, id: RequestId, payload: Bytes) -> Result<(), Error> {
         let raft = &self.core.consensus.raft;
         let is_led = raft.leader().is_some();
@@ -132,7 +131,7 @@ impl Member {
         match self.propose_or_forward(id, payload) {
             Err(Error::NoLeader) if is_led && self.requests.proposals.refused(id) => Ok(()),
             Err(error) => {
-                // It has no effect.
+                // The write is not in the log, so no entry will answer it.
                 self.requests.proposals.take(id);
                 Err(error)
             }
@@ -145,7 +144,9 @@ impl Member {
         let raft = &self.core.consensus.raft;
         let applied = raft.log().term(self.core.state.applied);
         let (Some(applied), Some(_)) = (applied, raft.leader()) else { return };
-        for Waiting { token, deadline, payload, .. } in self.requests.proposals.take_lost(applied) {
+        for PendingWrite { token, deadline, payload, .. } in
+            self.requests.proposals.take_lost(applied)
+        {
             let (header, request) = codec::decode(&payload).expect("this member has encoded it");
             let id = self.requests.proposals.next_id();
             self.requests.proposals.wait(id, token, deadline);
@@ -156,8 +157,8 @@ impl Member {
         }
     }
 
-    /// Has something of this member's own agreed on. Nobody waits for it, and it may be lost: a feature
-    /// looks whether it was applied, and proposes it again.
+    /// Proposes a request that this member makes itself. No client waits for it, and it may be
+    /// lost, so the caller repeats it until it is applied.
     #[doc(hidden)]
     pub fn propose_own(&mut self, request: &Request) {
         let (id, payload) = self.encode_own(request);
@@ -171,10 +172,11 @@ impl Member {
         self.propose_own(request);
     }
 
-    /// A request that no client has made, under a new number.
+    /// Encodes a request of the member itself, under a new id.
     pub(super) fn encode_own(&mut self, request: &Request) -> (RequestId, Bytes) {
         let id = self.requests.proposals.next_id();
-        let header = Header { requester: self.core.config.id, id, identity: Some(member_itself()) };
+        let header =
+            Header { requester: self.core.config.id, id, identity: Some(internal_identity()) };
         (id, codec::encode(header, request))
     }
 
@@ -192,8 +194,8 @@ impl Member {
         Ok(())
     }
 
-    /// Proposes, as the leader, what a client of another member wants written, or says that it will
-    /// not: the ticket is taken, so that no second copy can have an effect after that.
+    /// Proposes or refuses a forwarded write, as the leader. Its ticket is recorded already, so a
+    /// duplicate cannot take effect after a refusal.
     pub(super) fn take_forwarded(&mut self, from: NodeId, ticket: Ticket, payload: Bytes) {
         let core = &self.core;
         let proposed = if core.unwritten_bytes() >= core.config.max_unwritten_bytes {
@@ -201,7 +203,7 @@ impl Member {
         } else if is_write(&payload, &core.config) {
             self.propose(payload).map_err(Error::from)
         } else {
-            // Its sender speaks another version, or nonsense.
+            // The payload is malformed, or from another version.
             return;
         };
         if let Err(error) = proposed {
@@ -209,8 +211,8 @@ impl Member {
         }
     }
 
-    /// The log gets one more entry, unless another is on its way. A follower asks its leader for it. If it is
-    /// lost, it is asked for again.
+    /// Appends an empty entry, unless an uncommitted entry exists. A follower requests it from its
+    /// leader. The caller repeats the request if it is lost.
     pub(super) fn add_entry(&mut self) {
         let view = self.core.consensus.raft.view();
         if !self.core.consensus.leads() {
@@ -221,7 +223,7 @@ impl Member {
         }
     }
 
-    pub(super) fn ask_for_read_index(&mut self, id: ReadId) {
+    pub(super) fn request_read_index(&mut self, id: ReadId) {
         let event = match self.core.consensus.read_lease.at(self.core.now) {
             Some(round) => Event::LeaseRead { id, round },
             None => Event::Read(id),
@@ -236,38 +238,38 @@ impl Member {
                 read if waits_for_long_write(&read, &self.core.state) => {
                     self.requests.reads.push_confirmed(self.core.state.applied.next(), read);
                 }
-                Read::Client(asked) if !asked.request.is_read_only() => {
-                    // By now it is known here whose token it brings, or that it is nobody's.
-                    let token = asked.token;
-                    if let Err(error) = self.write(asked) {
+                Read::Client(client) if !client.request.is_read_only() => {
+                    // The read index is applied, so the write's token is now known or invalid.
+                    let token = client.token;
+                    if let Err(error) = self.write(client) {
                         self.reply(token, Err(error));
                     }
                 }
                 Read::Client(_) if budget.is_spent(self.store()) => {
                     self.requests.reads.push_confirmed(self.core.state.applied, read);
-                    // Reads of damaged records would otherwise keep each other, and the member, busy.
+                    // Reads that damage blocks must not keep the member spinning.
                     if blocked.is_empty() {
                         self.actions.continue_work();
                         self.carry_out_actions();
                     }
                 }
-                Read::Client(asked) => {
-                    if let Err(damage) = self.answer_read(&asked, disk) {
-                        self.upkeep.note_damage(damage);
-                        blocked.push(asked);
+                Read::Client(client) => {
+                    if let Err(damage) = self.answer_read(&client, disk) {
+                        self.maintenance.note_damage(damage);
+                        blocked.push(client);
                     }
                 }
-                Read::Lease(question) => {
+                Read::Lease(query) => {
                     let Member { core, requests, actions, .. } = self;
-                    let proposal = self.leases.answer_or_forward(question, core, requests, actions);
+                    let proposal = self.leases.answer_or_forward(query, core, requests, actions);
                     self.carry_out_actions();
                     if let Some(proposal) = proposal {
                         self.propose_about_leases(proposal);
                     }
                 }
-                Read::LeaseAnswered(question, state) => {
+                Read::LeaseAnswered(query, state) => {
                     let (tokens, actions) = (&mut self.requests.tokens, &mut self.actions);
-                    leases::answer_client(&question, state, &self.core, tokens, actions);
+                    leases::answer_client(&query, state, &self.core, tokens, actions);
                     self.carry_out_actions();
                 }
                 Read::CatchUp => {
@@ -278,38 +280,38 @@ impl Member {
                 }
             }
         }
-        // They wait behind the others, until their records are repaired or their time is over.
-        for asked in blocked {
-            self.requests.reads.push_confirmed(self.core.state.applied, Read::Client(asked));
+        // Blocked reads queue behind the others, until their records are repaired or they time out.
+        for client in blocked {
+            self.requests.reads.push_confirmed(self.core.state.applied, Read::Client(client));
         }
     }
 
-    /// An error if the store cannot be read, and there is no answer yet.
-    fn answer_read(&mut self, asked: &ClientRequest, disk: &dyn Disk) -> Result<(), Damage> {
+    /// Answers a read, or returns the damage that blocks it.
+    fn answer_read(&mut self, client: &ClientRequest, disk: &dyn Disk) -> Result<(), Damage> {
         let Member { core, requests, .. } = self;
-        let (request, most) = (&asked.request, core.config.max_answer_bytes);
+        let (request, max_bytes) = (&client.request, core.config.max_answer_bytes);
         let too_large = Error::AnswerTooLarge { took_effect: false };
-        let identity = identify(&mut requests.tokens, asked.credential.as_deref(), core);
+        let identity = identify(&mut requests.tokens, client.credential.as_deref(), core);
         let state = &mut core.state;
-        let judged = identity.map_err(Error::from).and_then(|identity| {
+        let checked = identity.map_err(Error::from).and_then(|identity| {
             state.check_request(identity.as_ref(), request).map(|()| identity)
         });
-        if judged.is_ok() && self.begin_scan(asked) {
+        if checked.is_ok() && self.begin_scan(client) {
             return Ok(());
         }
         let core = &mut self.core;
         let state = &mut core.state;
-        let result = match (judged, request) {
+        let result = match (checked, request) {
             (Err(refused), _) => Err(refused),
             (Ok(identity), Request::Auth(auth)) => {
                 state.read_auth(identity.as_ref(), auth).map_err(Error::from)
             }
             (Ok(_), Request::Range(range)) => {
-                let reader = state.store.reader(disk).answering_within(most);
+                let reader = state.store.reader(disk).answering_within(max_bytes);
                 refusal(reader.range(range).map(ResponseBody::Range), too_large)?
             }
             (Ok(_), Request::Txn(txn)) => {
-                let mut applier = state.store.applier(disk).answering_within(most);
+                let mut applier = state.store.applier(disk).answering_within(max_bytes);
                 refusal(applier.txn(txn).map(ResponseBody::Txn), too_large)?
             }
             (Ok(_), Request::Alarm(alarm)) => Ok(state.apply_alarm(*alarm)),
@@ -322,18 +324,18 @@ impl Member {
                 Ok(state.members(core.consensus.raft.view().configuration))
             }
             (Ok(_), Request::HashKv(_) | Request::Hash) => {
-                self.hashes.hash_for_client(asked.token, request, core, &mut self.actions);
+                self.hashes.hash_for_client(client.token, request, core, &mut self.actions);
                 self.carry_out_actions();
                 return Ok(());
             }
             _ => unreachable!("only reads are answered without the log"),
         };
         self.activity.count(request, &result, true);
-        self.reply(asked.token, result);
+        self.reply(client.token, result);
         Ok(())
     }
 
-    /// Gives up what waits for too long, and asks again for what was not answered.
+    /// Times out overdue requests, and retries those that have no answer.
     pub(super) fn expire_requests(&mut self) {
         self.housekeeping = false;
         let now = self.core.now;
@@ -351,13 +353,13 @@ impl Member {
             self.reply(token, Err(Error::TimedOut));
         }
         self.repeat_lost_writes();
-        self.leases.ask_again(&self.core, &mut self.requests.reads, &mut self.actions);
+        self.leases.retry_queries(&self.core, &mut self.requests.reads, &mut self.actions);
         self.carry_out_actions();
         let before = now.0.checked_sub(self.core.config.read_retry_ns);
         let late = before.and_then(|before| self.requests.reads.retry(now, Time(before)));
         if let Some(id) = late {
             self.activity.slow_read_indexes += 1;
-            self.ask_for_read_index(id);
+            self.request_read_index(id);
         }
     }
 
@@ -370,23 +372,24 @@ impl Member {
 /// Whether a read would see a part of a long write: the keys of leases have no revisions, and both
 /// answers and permissions depend on them.
 fn waits_for_long_write(read: &Read, state: &AppliedState) -> bool {
-    let is_judged = || state.cluster.auth.is_enabled();
+    let needs_permission = || state.cluster.auth.is_enabled();
     state.store.is_in_long_write()
         && match read {
-            Read::Lease(question) | Read::LeaseAnswered(question, _) => {
-                is_judged() || question.about == About::TimeLeft { keys: true }
+            Read::Lease(query) | Read::LeaseAnswered(query, _) => {
+                needs_permission() || query.kind == QueryKind::TimeLeft { keys: true }
             }
-            Read::Client(asked) => is_judged() && matches!(asked.request, Request::Lease(_)),
+            Read::Client(client) => {
+                needs_permission() && matches!(client.request, Request::Lease(_))
+            }
             Read::CatchUp => false,
         }
 }
 
-/// Whether another member's payload is a request as this one would propose it. Once it is in the
-/// log, every member has to apply it.
+/// Whether a peer's payload is a valid write. Once it is in the log, every member has to apply it.
 fn is_write(payload: &Bytes, config: &Config) -> bool {
     payload.len() <= config.max_request_bytes
         && codec::decode(payload).is_ok_and(|(_, request)| {
-            // Only the leader itself proposes how long leases have left.
+            // Only the leader proposes checkpoints.
             let is_clients = !matches!(request, Request::Lease(LeaseRequest::Checkpoint(_)));
             is_clients && validate(&request, config).is_ok()
         })
@@ -402,7 +405,7 @@ pub(super) fn validate(request: &Request, config: &Config) -> Result<(), Error> 
         Request::Lease(lease) => lease.validate()?,
         Request::Members(members) => members.validate()?,
         Request::Auth(AuthRequest::Authenticate { checked: AuthRevision(0), .. }) => {
-            // An entry without a revision says that nobody was asked who they are.
+            // In an entry, auth revision 0 means that the request has no user.
             return Err(Error::Auth(AuthError::OldRevision));
         }
         Request::Compact(_)

@@ -1,0 +1,419 @@
+//! Serves lease requests, and expires leases.
+//!
+//! Grants and revocations are ordinary writes. Only the leader knows a lease's remaining TTL, so
+//! followers forward renewals and TTL queries. The leader answers them like reads, after a quorum
+//! has confirmed its leadership. The follower replies to its client once it has reached the
+//! leader's applied index.
+//!
+//! # Why no lease expires early
+//! - The leader expires a lease by an entry of its own term. If it was deposed without knowing,
+//!   only a successor that has the entry can commit it.
+//! - A new leader applies all inherited entries before it answers its first renewal. So no earlier
+//!   decision undoes an answered renewal.
+//! - A renewal waits for any entry about its lease that is in flight.
+//! - A new leader starts counting after its election, and the old leader's renewals were confirmed
+//!   before that.
+//! - If the log has a checkpoint of a lease, a renewal first clears it through the log, so that the
+//!   next leader does not count from it.
+
+pub(crate) mod lessor;
+
+use bytes::Bytes;
+use quorate_auth::Tokens;
+use quorate_mvcc::{Error as StoreError, LeaseCheckpoint, LeaseId, LeaseRevokeRequest, Ttl};
+use quorate_raft::{DropReason, LogIndex, NodeId};
+
+use crate::actions::Actions;
+use crate::api::error::Error;
+use crate::api::io::{Output, PeerMessage};
+use crate::api::leases::{Checkpoint, LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
+use crate::api::request::{Request, RequestToken, ResponseBody};
+use crate::config::Time;
+use crate::core::Core;
+use crate::features::leases::lessor::Lessor;
+use crate::requests::PendingRequests;
+use crate::requests::authentication::identify;
+use crate::requests::lease_queries::{ForwardedQueries, LeaseQuery, QueryKind, Requester};
+use crate::requests::proposals::Proposals;
+use crate::requests::read_index::{ClientRequest, Read, Reads};
+
+#[derive(Debug)]
+pub(crate) struct Leases {
+    lessor: Lessor,
+    /// No lease expires before this entry is applied.
+    expiries_from: LogIndex,
+    queries: ForwardedQueries,
+}
+
+/// An entry about leases that the leader proposes itself.
+#[derive(Debug)]
+pub(crate) struct Proposal {
+    pub(crate) request: LeaseRequest,
+    pub(crate) on_append: OnAppend,
+}
+
+/// The effect of a proposal on its leases, once the entry is in the leader's log.
+#[derive(Debug)]
+pub(crate) enum OnAppend {
+    /// The entry revokes this expired lease.
+    Expires(LeaseId),
+    /// Renewals of these leases wait until the entry is applied.
+    DelaysRenewals(Vec<LeaseId>),
+    /// The leader answers this renewal once the entry is applied.
+    AnswersRenewal(LeaseQuery),
+}
+
+impl Leases {
+    pub(crate) fn new(lessor: Lessor, first_query: u64) -> Leases {
+        Leases {
+            lessor,
+            expiries_from: LogIndex::ZERO,
+            queries: ForwardedQueries::new(first_query),
+        }
+    }
+
+    /// How many forwarded queries have no answer yet.
+    pub(crate) fn waiting(&self) -> usize {
+        self.queries.len()
+    }
+
+    /// Advances the lease clock to `now`.
+    pub(crate) fn advance_clock(&mut self, now: Time) {
+        self.lessor.advance_clock(now);
+    }
+
+    /// Drops all deadlines, because a snapshot has replaced the store and its leases.
+    pub(crate) fn stop_counting(&mut self) {
+        self.lessor.stop();
+    }
+
+    /// Queues a renewal or a TTL query. Returns any other request, with the id and minimum TTL of a
+    /// grant filled in.
+    pub(crate) fn accept(
+        &mut self,
+        mut client: ClientRequest,
+        core: &Core,
+        requests: &mut PendingRequests,
+    ) -> Result<Option<ClientRequest>, Error> {
+        let Request::Lease(request) = &mut client.request else { return Ok(Some(client)) };
+        let (id, kind) = match request {
+            LeaseRequest::Grant { id, ttl } => {
+                *ttl = (*ttl).max(core.config.min_lease_ttl());
+                if id.is_none() {
+                    *id = Some(unused_lease_id(&mut requests.proposals));
+                }
+                return Ok(Some(client));
+            }
+            LeaseRequest::Revoke(_) | LeaseRequest::Checkpoint(_) | LeaseRequest::List => {
+                return Ok(Some(client));
+            }
+            LeaseRequest::KeepAlive(id) => (*id, QueryKind::Renewal),
+            LeaseRequest::TimeToLive { id, keys } => (*id, QueryKind::TimeLeft { keys: *keys }),
+        };
+        if core.consensus.raft.leader().is_none() {
+            return Err(Error::NoLeader);
+        }
+        let ClientRequest { token, credential, deadline, .. } = client;
+        let requester = Requester::Client(token, credential);
+        enqueue_query(LeaseQuery { requester, id, kind, deadline }, core, &mut requests.reads);
+        Ok(None)
+    }
+
+    /// Answers a query as the leader, or forwards it. If this member leads, a quorum has confirmed
+    /// or elected it since the query arrived. Returns a proposal if a renewal needs an entry first.
+    pub(crate) fn answer_or_forward(
+        &mut self,
+        query: LeaseQuery,
+        core: &Core,
+        requests: &mut PendingRequests,
+        actions: &mut Actions,
+    ) -> Option<Proposal> {
+        let is_renewal = query.kind == QueryKind::Renewal;
+        if is_renewal && !permits(&query, core, &mut requests.tokens, actions) {
+            return None;
+        }
+        if !core.consensus.leads() {
+            self.forward_to_leader(query, core, actions);
+            return None;
+        }
+        self.follow_leadership(core);
+        if !self.lessor.counts_in(core.consensus.raft.term()) {
+            // Decisions of earlier leaders may not be applied here yet.
+            requests.reads.push(Read::Lease(query));
+            return None;
+        }
+        let id = query.id;
+        let Some(lease) = core.state.store.leases().get(id).copied() else {
+            send_answer(&query, None, core, &mut requests.tokens, actions);
+            return None;
+        };
+        if is_renewal {
+            self.lessor.renew(id, lease.ttl);
+            if let Some(entry) = self.lessor.in_flight(id) {
+                requests.reads.push_confirmed(entry, Read::Lease(query));
+                return None;
+            }
+            if lease.remaining.is_some() {
+                let whole = LeaseCheckpoint { id, grant: lease.grant, remaining: None };
+                let request = LeaseRequest::Checkpoint(Checkpoint(vec![whole]));
+                return Some(Proposal { request, on_append: OnAppend::AnswersRenewal(query) });
+            }
+        }
+        let remaining = self.lessor.remaining(id, &lease);
+        let state = LeaseState { grant: lease.grant, remaining };
+        send_answer(&query, Some(state), core, &mut requests.tokens, actions);
+        None
+    }
+
+    /// The time that a lease has left, if this member counts it.
+    pub(crate) fn time_left(&self, core: &Core, id: LeaseId) -> Option<Ttl> {
+        let lease = core.state.store.leases().get(id)?;
+        let counts = self.lessor.counts_in(core.consensus.raft.term());
+        counts.then(|| self.lessor.remaining(id, lease))
+    }
+
+    /// Handles the result of a proposal: the entry's index, or the reason why Raft dropped it.
+    pub(crate) fn proposed(
+        &mut self,
+        on_append: OnAppend,
+        result: Result<LogIndex, DropReason>,
+        core: &Core,
+        reads: &mut Reads,
+        actions: &mut Actions,
+    ) {
+        match (on_append, result) {
+            (OnAppend::Expires(id), Ok(entry)) => self.lessor.expiry_proposed(id, entry),
+            (OnAppend::DelaysRenewals(ids), Ok(entry)) => {
+                ids.into_iter().for_each(|id| self.lessor.wait_for(id, entry));
+            }
+            (OnAppend::AnswersRenewal(query), Ok(entry)) => {
+                self.lessor.wait_for(query.id, entry);
+                reads.push_confirmed(entry, Read::Lease(query));
+            }
+            // The lessor tries again later.
+            (OnAppend::Expires(_) | OnAppend::DelaysRenewals(_), Err(_)) => {}
+            (OnAppend::AnswersRenewal(query), Err(reason)) => {
+                if let Some(token) = query.requester.client() {
+                    actions.reply(core, token, Err(reason.into()));
+                }
+            }
+        }
+    }
+
+    fn forward_to_leader(&mut self, query: LeaseQuery, core: &Core, actions: &mut Actions) {
+        let Some(token) = query.requester.client() else {
+            // The peer will repeat its query to the new leader.
+            return;
+        };
+        let Some(leader) = core.consensus.raft.leader() else {
+            actions.reply(core, token, Err(Error::NoLeader));
+            return;
+        };
+        let number = self.queries.next_number();
+        self.send_query(leader, number, query, core, actions);
+    }
+
+    /// Repeats unanswered queries, so that no lease expires because of a lost message. A query
+    /// keeps its number while a peer leads, so a late answer to the first attempt still counts.
+    pub(crate) fn retry_queries(&mut self, core: &Core, reads: &mut Reads, actions: &mut Actions) {
+        let Some(before) = core.now.0.checked_sub(core.config.read_retry_ns) else { return };
+        let leader = core.consensus.raft.leader().filter(|leader| *leader != core.config.id);
+        for (number, query) in self.queries.take_late(Time(before)) {
+            match leader {
+                Some(leader) => self.send_query(leader, number, query, core, actions),
+                None => enqueue_query(query, core, reads),
+            }
+        }
+    }
+
+    fn send_query(
+        &mut self,
+        leader: NodeId,
+        number: u64,
+        query: LeaseQuery,
+        core: &Core,
+        actions: &mut Actions,
+    ) {
+        send(leader, number, query.message(), core, actions);
+        self.queries.wait(number, query, core.now);
+    }
+
+    pub(crate) fn handle_message(
+        &mut self,
+        from: NodeId,
+        number: u64,
+        message: LeaseMessage,
+        core: &Core,
+        reads: &mut Reads,
+    ) {
+        match message {
+            LeaseMessage::Ask { id, renews } => {
+                let is_full = reads.len() >= core.config.max_waiting_requests;
+                if !core.consensus.leads() || is_full {
+                    return;
+                }
+                let kind =
+                    if renews { QueryKind::Renewal } else { QueryKind::TimeLeft { keys: false } };
+                let deadline = Time(core.now.0 + core.config.request_timeout_ns);
+                let requester = Requester::Member(from, number);
+                enqueue_query(LeaseQuery { requester, id, kind, deadline }, core, reads);
+            }
+            LeaseMessage::Tell { applied, state } => {
+                if let Some(query) = self.queries.take(number) {
+                    reads.push_confirmed(applied, Read::LeaseAnswered(query, state));
+                }
+            }
+        }
+    }
+
+    /// Removes the queries whose deadline has passed, and returns their tokens.
+    pub(crate) fn expire(&mut self, now: Time) -> Vec<RequestToken> {
+        self.queries.expire(now)
+    }
+
+    /// Updates the leader's deadlines after a grant or a revocation was applied.
+    pub(crate) fn was_applied(&mut self, request: &LeaseRequest) {
+        match request {
+            LeaseRequest::Grant { id: Some(id), ttl } => self.lessor.renew(*id, *ttl),
+            LeaseRequest::Revoke(revoke) => self.lessor.forget(revoke.id),
+            _ => {}
+        }
+    }
+
+    /// Lets no lease expire until an entry is applied. Renewals wait behind a long write like other
+    /// reads, and their holders must not lose their leases for that.
+    pub(crate) fn delay_expiries(&mut self, until: LogIndex) {
+        self.expiries_from = until;
+    }
+
+    /// The revocation of the lease whose deadline passed first, if this member leads.
+    pub(crate) fn next_expiry(&mut self, core: &Core) -> Option<Proposal> {
+        if core.state.applied < self.expiries_from {
+            return None;
+        }
+        let id = self.lessor.due()?;
+        let lease = core.state.store.leases().get(id).expect("a lease with a deadline exists");
+        let revoke = LeaseRevokeRequest { id, grant: Some(lease.grant) };
+        Some(Proposal { request: LeaseRequest::Revoke(revoke), on_append: OnAppend::Expires(id) })
+    }
+
+    /// As the leader, gives deadlines to inherited leases, and returns the checkpoints that are
+    /// due.
+    pub(crate) fn run_periodic_tasks(&mut self, core: &Core) -> Option<Proposal> {
+        self.follow_leadership(core);
+        self.lessor.adopt(core.state.store.leases());
+        let checkpoints = self.lessor.checkpoints(core.state.store.leases());
+        if checkpoints.is_empty() {
+            return None;
+        }
+        let ids = checkpoints.iter().map(|checkpoint| checkpoint.id).collect();
+        let request = LeaseRequest::Checkpoint(Checkpoint(checkpoints));
+        Some(Proposal { request, on_append: OnAppend::DelaysRenewals(ids) })
+    }
+
+    /// Starts or stops the lessor. It runs once this member leads and has applied an entry of its
+    /// own term, after which no decision of an earlier leader can follow.
+    pub(crate) fn follow_leadership(&mut self, core: &Core) {
+        let (raft, applied) = (&core.consensus.raft, core.state.applied);
+        let (term, leads) = (raft.term(), core.consensus.leads());
+        if leads && self.lessor.counts_in(term) {
+            self.lessor.applied(applied);
+            return;
+        }
+        self.lessor.stop();
+        if leads && raft.log().term(applied) == Some(term) {
+            self.lessor.begin(term);
+        }
+    }
+}
+
+/// Queues a query among the reads: a leader answers it once a quorum has confirmed its leadership,
+/// and a follower forwards it.
+fn enqueue_query(query: LeaseQuery, core: &Core, reads: &mut Reads) {
+    // A renewal's permission check has to see every entry that was committed before it arrived.
+    let needs_permission = query.kind == QueryKind::Renewal && core.state.cluster.auth.is_enabled();
+    let read = Read::Lease(query);
+    if core.consensus.leads() || needs_permission {
+        reads.push(read);
+    } else {
+        reads.push_confirmed(core.state.applied, read);
+    }
+}
+
+/// Sends the leader's answer to a client of this member, or to the member that asked.
+fn send_answer(
+    query: &LeaseQuery,
+    state: Option<LeaseState>,
+    core: &Core,
+    tokens: &mut Tokens,
+    actions: &mut Actions,
+) {
+    match query.requester {
+        Requester::Client(..) => answer_client(query, state, core, tokens, actions),
+        Requester::Member(to, number) => {
+            let message = LeaseMessage::Tell { applied: core.state.applied, state };
+            send(to, number, message, core, actions);
+        }
+    }
+}
+
+/// Replies to a client with the leader's answer. This member has reached the leader's applied
+/// index.
+pub(crate) fn answer_client(
+    query: &LeaseQuery,
+    state: Option<LeaseState>,
+    core: &Core,
+    tokens: &mut Tokens,
+    actions: &mut Actions,
+) {
+    let Requester::Client(token, _) = &query.requester else { return };
+    if !permits(query, core, tokens, actions) {
+        return;
+    }
+    let (id, kind, store) = (query.id, query.kind, &core.state.store);
+    let (revision, leases) = (store.revision(), store.leases());
+    // The lease may have been revoked since the leader answered.
+    let found = leases.get(id).zip(state).filter(|(lease, state)| lease.grant == state.grant);
+    let response = found.map(|(lease, state)| match kind {
+        QueryKind::Renewal => LeaseResponse::KeptAlive { revision, id, ttl: lease.ttl },
+        QueryKind::TimeLeft { keys } => {
+            let attached = leases.keys(id).filter(|_| keys).map(Bytes::copy_from_slice);
+            LeaseResponse::TimeToLive {
+                revision,
+                id,
+                granted: lease.ttl,
+                remaining: state.remaining,
+                keys: attached.collect(),
+            }
+        }
+    });
+    let result = response.map(ResponseBody::Lease).ok_or(Error::Store(StoreError::LeaseNotFound));
+    actions.reply(core, *token, result);
+}
+
+/// Checks a client's query against the applied state, and replies with the error if it is refused.
+/// A peer has checked its own clients.
+fn permits(query: &LeaseQuery, core: &Core, tokens: &mut Tokens, actions: &mut Actions) -> bool {
+    let Requester::Client(token, credential) = &query.requester else { return true };
+    let identity = identify(tokens, credential.as_deref(), core).map_err(Error::from);
+    let checked =
+        identity.and_then(|identity| core.state.check_request(identity.as_ref(), &query.request()));
+    let Err(refused) = checked else { return true };
+    actions.reply(core, *token, Err(refused));
+    false
+}
+
+fn send(to: NodeId, query: u64, message: LeaseMessage, core: &Core, actions: &mut Actions) {
+    let from = core.config.id;
+    actions.output(Output::Send(PeerMessage::Lease { from, to, question: query, message }));
+}
+
+/// An id that no other member chooses.
+fn unused_lease_id(proposals: &mut Proposals) -> LeaseId {
+    loop {
+        let id = proposals.next_id().0 & i64::MAX as u64;
+        if let Some(id) = LeaseId::from_wire(id as i64) {
+            return id;
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! Serves the chunks of snapshots that peers are fetching.
+
+use bytes::Bytes;
+use quorate_mvcc::{ChunkId, SegmentInfo};
+use quorate_raft::{Event, LogIndex, NodeId, Snapshot};
+use quorate_vfs::Disk;
+
+use super::Snapshots;
+use crate::actions::{Action, Actions};
+use crate::api::store_messages::StoreMessage;
+use crate::config::Time;
+use crate::consensus::journal::StoredSnapshot;
+use crate::core::Core;
+
+/// Repeated requests for one chunk suggest that our copy of it is damaged.
+pub(super) const MAX_CHUNK_RETRIES: u32 = 4;
+
+/// A snapshot that a peer is fetching.
+#[derive(Debug)]
+pub(super) struct OutgoingSnapshot {
+    to: NodeId,
+    state: StoredSnapshot,
+    /// When the manifest was sent, or the peer last requested a chunk.
+    last_activity: Time,
+    /// The farthest requested position (segment number in the manifest, offset), and the number of
+    /// requests since then that did not go beyond it. A damaged record may span two chunks, which
+    /// the peer then requests in turn.
+    farthest_request: Option<((usize, u64), u32)>,
+}
+
+impl OutgoingSnapshot {
+    pub(super) fn state(&self) -> &StoredSnapshot {
+        &self.state
+    }
+}
+
+impl Snapshots {
+    /// Registers a snapshot that Raft sends, and returns its encoded manifest.
+    pub(crate) fn send(&mut self, snapshot: &Snapshot, to: NodeId, now: Time) -> Bytes {
+        let states = self.kept.iter().chain(&self.being_installed);
+        let state = states
+            .rev()
+            .find(|state| state.snapshot == *snapshot)
+            .expect("Raft sends only a snapshot that the member has")
+            .clone();
+        let data = state.manifest.encode();
+        self.outgoing.retain(|outgoing| outgoing.to != to);
+        self.outgoing.push(OutgoingSnapshot {
+            to,
+            state,
+            last_activity: now,
+            farthest_request: None,
+        });
+        data
+    }
+
+    /// Registers a snapshot that this member offers.
+    pub(super) fn send_offered(&mut self, state: StoredSnapshot, to: NodeId, now: Time) {
+        let index = state.snapshot.index;
+        self.outgoing
+            .retain(|outgoing| (outgoing.to, outgoing.state.snapshot.index) != (to, index));
+        self.outgoing.push(OutgoingSnapshot {
+            to,
+            state,
+            last_activity: now,
+            farthest_request: None,
+        });
+    }
+
+    /// Answers a peer's request for a chunk.
+    pub(crate) fn send_chunk(
+        &mut self,
+        to: NodeId,
+        (index, chunk): (LogIndex, ChunkId),
+        core: &Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let is_match = |outgoing: &&mut OutgoingSnapshot| {
+            outgoing.to == to && outgoing.state.snapshot.index == index
+        };
+        let Some(outgoing) = self.outgoing.iter_mut().find(is_match) else { return };
+        outgoing.last_activity = core.now;
+        let is_named = |info: &SegmentInfo| info.id == chunk.segment;
+        let Some(position) = outgoing.state.manifest.segments.iter().position(is_named) else {
+            return;
+        };
+        let position = (position, chunk.offset);
+        let (farthest, repeats) = match outgoing.farthest_request {
+            Some((farthest, repeats)) if position <= farthest => (farthest, repeats + 1),
+            _ => (position, 0),
+        };
+        outgoing.farthest_request = Some((farthest, repeats));
+        if repeats >= MAX_CHUNK_RETRIES {
+            // The store repairs only the segments that it uses, and this one may have been merged
+            // away. A new snapshot names the current segments.
+            self.needs_new = true;
+            self.outgoing.retain(|outgoing| outgoing.to != to);
+            actions.push(Action::Step(Event::SnapshotReport { to, delivered: false }));
+            return;
+        }
+        // A chunk that cannot be read is not sent. The scrubber will find the damage.
+        if let Ok(data) = core.state.store.reader(disk).chunk(&chunk) {
+            actions.send_to_store(core, to, StoreMessage::Chunk { index, chunk, data });
+        }
+    }
+
+    /// Reports idle transfers to Raft as failed, so that it sends the snapshot again.
+    pub(crate) fn expire_outgoing(&mut self, core: &Core, actions: &mut Actions) {
+        let before = core.now.0.checked_sub(core.config.snapshot_retry_ns);
+        let Some(before) = before else { return };
+        for OutgoingSnapshot { to, .. } in
+            self.outgoing.extract_if(.., |outgoing| outgoing.last_activity.0 <= before)
+        {
+            actions.push(Action::Step(Event::SnapshotReport { to, delivered: false }));
+        }
+    }
+}

@@ -103,13 +103,19 @@ const LAYERED: &[&str] = &[
     "backup",
     "checker",
     "checker/etcd",
+    "checker/evidence",
+    "checker/linearizability",
     "checker/reasons",
     "checker/search",
     "checker/transactions",
     "cli",
+    "cli/campaign",
+    "cli/commands",
     "engine",
     "history",
     "history/import",
+    "history/models",
+    "history/reader",
     "judge",
     "member",
     "member/api",
@@ -295,15 +301,21 @@ fn no_module_imports_one_that_imports_it() {
         let depth = folder.split_terminator('/').count();
         let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for file in rust_files(&source.join(folder)) {
-            let place = file.strip_prefix(&source).expect("it is below the source folder");
-            let place = place.with_extension("");
-            let module = place.iter().map(|part| part.to_string_lossy().into_owned());
+            let path = file.strip_prefix(&source).expect("it is below the source folder");
+            let path = path.with_extension("");
+            let module = path.iter().map(|part| part.to_string_lossy().into_owned());
             let module: Vec<String> = module.filter(|part| part != "mod").collect();
             let is_test = module.last().is_some_and(|name| name == "tests");
             let Some(of_module) = module.get(depth).filter(|_| !is_test) else { continue };
             let text = std::fs::read_to_string(&file).expect("a source file is readable");
             let of_module = imports.entry(of_module.clone()).or_default();
             let mut imported = imported(&module, &text);
+            // A workload's file belongs to the module that includes it.
+            let paths = text.split("#[path = \"").skip(1).filter_map(|rest| rest.split('"').next());
+            for path in paths.filter(|path| path.contains("workloads/")) {
+                let text = std::fs::read_to_string(file.with_file_name(path));
+                imported.extend(self::imported(&module, &text.expect("a source file is readable")));
+            }
             imported.retain(|path| path[..depth.min(path.len())] == module[..depth]);
             of_module.extend(imported.into_iter().filter_map(|path| path.get(depth).cloned()));
         }

@@ -25,9 +25,9 @@ fn a_cluster_that_begins_with_a_backup_answers_as_the_other_one_did() {
     let mut new = Group::on_disks(3, |config, disk| {
         let made = Member::found_from(config, disk, start.auth.clone(), |store, _| {
             for change in changes.clone() {
-                store.enter(change, compacted).expect("a store had it");
+                store.import(change, compacted).expect("a store had it");
             }
-            store.finish_entering(compacted, &[]).expect("there is no lease");
+            store.finish_import(compacted, &[]).expect("there is no lease");
             Ok::<_, RecoveryError>(())
         });
         made.expect("the disk is empty");

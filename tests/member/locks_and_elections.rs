@@ -6,7 +6,7 @@ use quorate_mvcc::{KeyValue, Revision, WatchRequest};
 use super::in_memory_group::{Group, get, value};
 use super::leases::{grant, id, revoke};
 use quorate_member::recipes::{
-    Acquisition, Departure, Observation, Place, RecipeError, Step, leader, led_by, proclaim,
+    Acquisition, Departure, LockKey, Observation, RecipeError, Step, leader, led_by, proclaim,
     proclaimed,
 };
 use quorate_member::{Error, Request, Response, ResponseBody};
@@ -29,7 +29,7 @@ fn ask(group: &mut Group, request: Request) -> Result<Response, Error> {
 }
 
 /// Carries out the requests of an acquisition until it has to wait, or is over.
-fn go_on(group: &mut Group, acquisition: &mut Acquisition) -> Step<Result<Place, RecipeError>> {
+fn go_on(group: &mut Group, acquisition: &mut Acquisition) -> Step<Result<LockKey, RecipeError>> {
     loop {
         match acquisition.next() {
             Step::Ask(request) => acquisition.answered(ask(group, request)),
@@ -38,7 +38,7 @@ fn go_on(group: &mut Group, acquisition: &mut Acquisition) -> Step<Result<Place,
     }
 }
 
-fn held(group: &mut Group, acquisition: &mut Acquisition) -> Place {
+fn held(group: &mut Group, acquisition: &mut Acquisition) -> LockKey {
     match go_on(group, acquisition) {
         Step::Done(Ok(place)) => place,
         step => panic!("it does not hold the name: {step:?}"),

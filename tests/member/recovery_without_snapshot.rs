@@ -4,7 +4,7 @@ use quorate_mvcc::Revision;
 use quorate_raft::{Change, LogIndex, MembershipChange, NodeId, Role, Transition};
 use quorate_vfs::{CutOff, Disk, DiskPath, MemDisk, ReadDisk};
 use quorate_wal::WalError;
-use quorate_wal::inspect::{self, What};
+use quorate_wal::inspect::{self, ItemKind};
 
 use super::in_memory_group::{Group, config, get, put, value};
 use super::snapshots::{led, often, write};
@@ -118,7 +118,7 @@ fn a_member_starts_over_if_its_log_continues_no_snapshot() {
     let mut notes = Vec::new();
     for segment in &segments {
         let looked = inspect::segment(&group.disks[2], segment, None, |found| {
-            if let What::Snapshot(_) = found.what {
+            if let ItemKind::Snapshot(_) = found.what {
                 notes.push((segment.file.clone(), found.offset as usize));
             }
         });

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_mvcc::{ChunkId, DeleteRangeRequest, Revision};
 use quorate_raft::{LogIndex, NodeId, Role};
 use quorate_vfs::{DiskOp, DiskPath, ReadDisk};
-use quorate_wal::inspect::{self, What};
+use quorate_wal::inspect::{self, ItemKind};
 
 use super::in_memory_group::{Group, get, put, value};
 use quorate_member::{Config, Member, PeerMessage, Request, StoreMessage, Time, Timer};
@@ -72,8 +72,8 @@ fn the_log_never_notes_a_snapshot_that_its_own_commit_index_does_not_cover() {
         let (segments, _) = inspect::segments(disk, &dir).unwrap();
         for segment in &segments {
             inspect::segment(disk, segment, None, |found| match found.what {
-                What::Snapshot(snapshot) => noted = snapshot.index,
-                What::HardState(state) => commit = state.commit,
+                ItemKind::Snapshot(snapshot) => noted = snapshot.index,
+                ItemKind::HardState(state) => commit = state.commit,
                 _ => {}
             })
             .unwrap();

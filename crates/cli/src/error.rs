@@ -9,7 +9,7 @@ use std::path::Path;
 use quorate_sim::campaign::RecordError;
 use quorate_sim::repro::ReproError;
 use quorate_sim::scenario::ScenarioError;
-use quorate_sim::{DocumentError, Place};
+use quorate_sim::{DocumentError, Location};
 
 /// Why a command could not do its work. It is shown as `error: …`, the wrong line of a file if
 /// there is one, and `help: …`.
@@ -122,7 +122,7 @@ pub(crate) struct Excerpt {
 impl Excerpt {
     /// Reads the line from the file; `None` if there is no such line, or no file, as for a built-in
     /// scenario.
-    fn of(place: &Place) -> Option<Self> {
+    fn of(place: &Location) -> Option<Self> {
         let file = BufReader::new(File::open(Path::new(&place.file)).ok()?);
         let text: Result<String, IoError> = file.lines().nth(place.line.checked_sub(1)?)?;
         Some(Self { line: place.line, column: place.column, text: text.ok()? })

@@ -10,12 +10,12 @@ use quorate_sim::cluster::FailureKind;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Exit {
-    /// All is well.
-    Well = 0,
+    /// The command did its work and found nothing wrong.
+    Success = 0,
     /// A violation was found.
     Violation = 1,
     /// Bad usage, bad input, or an internal error.
-    Bad = 2,
+    Error = 2,
     /// Undecided: a limit was reached, or the user pressed ^C.
     Undecided = 3,
     /// Nothing wrong was answered, but the cluster did not recover in time.
@@ -27,19 +27,19 @@ impl Exit {
     /// then come the violations.
     pub(crate) fn and(self, other: Self) -> Self {
         const BY_SEVERITY: [Exit; 4] =
-            [Exit::Bad, Exit::Violation, Exit::Liveness, Exit::Undecided];
+            [Exit::Error, Exit::Violation, Exit::Liveness, Exit::Undecided];
         let either = |exit: &Exit| self == *exit || other == *exit;
-        BY_SEVERITY.into_iter().find(either).unwrap_or(Exit::Well)
+        BY_SEVERITY.into_iter().find(either).unwrap_or(Exit::Success)
     }
 
     /// The outcome of a campaign.
     pub(crate) fn of_campaign(report: &Report) -> Self {
         let kinds = report.failures.iter().map(|finding| Exit::from(finding.kind));
-        let failed = kinds.fold(Exit::Well, Exit::and);
+        let failed = kinds.fold(Exit::Success, Exit::and);
         // The requested seeds or marks are incomplete, so the campaign has no verdict yet.
         let unfinished = matches!(report.ended, Ended::Stopped | Ended::InPart);
         let open = unfinished || !shortcomings(report).is_empty();
-        failed.and(if open { Exit::Undecided } else { Exit::Well })
+        failed.and(if open { Exit::Undecided } else { Exit::Success })
     }
 }
 
@@ -66,7 +66,7 @@ impl From<FailureKind> for Exit {
 impl From<Outcome> for Exit {
     fn from(outcome: Outcome) -> Self {
         match outcome {
-            Outcome::Sound => Self::Well,
+            Outcome::Sound => Self::Success,
             Outcome::Violated => Self::Violation,
             Outcome::Undecided => Self::Undecided,
         }
@@ -84,14 +84,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_weightier_outcome_counts_in_either_order() {
+    fn the_more_severe_outcome_counts_in_either_order() {
         for (one, other, both) in [
-            (Exit::Well, Exit::Well, Exit::Well),
-            (Exit::Well, Exit::Undecided, Exit::Undecided),
+            (Exit::Success, Exit::Success, Exit::Success),
+            (Exit::Success, Exit::Undecided, Exit::Undecided),
             (Exit::Undecided, Exit::Violation, Exit::Violation),
             (Exit::Liveness, Exit::Violation, Exit::Violation),
             (Exit::Liveness, Exit::Undecided, Exit::Liveness),
-            (Exit::Bad, Exit::Violation, Exit::Bad),
+            (Exit::Error, Exit::Violation, Exit::Error),
         ] {
             assert_eq!((one.and(other), other.and(one)), (both, both), "{one:?} {other:?}");
         }

@@ -57,7 +57,7 @@ fn main() -> ExitCode {
     let line = with_help_flag(env::args_os().collect());
     if let Some(version) = etcd_flags::version(&line) {
         Output::new(Format::default(), ColorWhen::default()).data(version);
-        return Exit::Well.into();
+        return Exit::Success.into();
     }
     let translated = etcd_flags::read_all(line.clone(), env::vars_os());
     let log_format = match &translated {
@@ -75,7 +75,7 @@ fn main() -> ExitCode {
             Ok(parsed) => parsed,
             Err(error) => {
                 output.error(&error);
-                return Exit::Bad.into();
+                return Exit::Error.into();
             }
         };
     let output = Output::new(cli.format(), cli.global.color).with_log_format(log_format);
@@ -88,19 +88,19 @@ fn main() -> ExitCode {
         Ok(Ok(exit)) => exit,
         Ok(Err(error)) => {
             output.error(&error);
-            Exit::Bad
+            Exit::Error
         }
         Err(_) => {
             let what = "this is a bug in quorate: see the panic message above";
             output.error(&Error::with_remedy(what, "please report it with the command line"));
-            Exit::Bad
+            Exit::Error
         }
     };
     match output.close() {
         Ok(()) => exit.into(),
         Err(error) => {
             output.error(&error);
-            exit.and(Exit::Bad).into()
+            exit.and(Exit::Error).into()
         }
     }
 }
@@ -150,7 +150,7 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
         Command::Completions(args) => Ok(completions(args, output)),
         Command::EtcdClient(args) => etcd_client::run(args),
         Command::Manual { dir } => match clap_mangen::generate_to(Cli::command(), dir) {
-            Ok(()) => Ok(Exit::Well),
+            Ok(()) => Ok(Exit::Success),
             Err(error) => Err(Error::new(format!("{}: {error}", dir.display()))),
         },
     }
@@ -160,7 +160,7 @@ fn completions(args: &CompletionsArgs, output: &Output) -> Exit {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Cli::command(), "quorate", &mut script);
     output.data(String::from_utf8_lossy(&script));
-    Exit::Well
+    Exit::Success
 }
 
 /// Turns `quorate help sim` into `quorate sim --help`.

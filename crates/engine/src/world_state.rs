@@ -9,7 +9,7 @@ mod trigger;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use quorate_vfs::{DiskError, DiskOp, Struck};
+use quorate_vfs::{DiskError, DiskOp, FaultCounts};
 
 use self::connections::ConnectionWatch;
 use self::intercept::Intercept;
@@ -25,7 +25,7 @@ use crate::network::{Delivery, Link, NetworkConfig, Noise};
 use crate::random_stream::{NameTable, NoiseSeed, Stream};
 use crate::time::{Nanos, WorldTime};
 use crate::timers::{TimerEntry, TimerWakeup, Timers};
-use crate::trace::{DiskFate, Kind, Recorder, SentMessage, TraceEvent, TraceHash};
+use crate::trace::{DiskOutcome, Kind, Recorder, SentMessage, TraceEvent, TraceHash};
 
 /// Which copy of a message this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -417,7 +417,7 @@ impl<M: Clone> WorldState<M> {
     pub(crate) fn change_disk<T>(
         &mut self,
         node: NodeId,
-        outcome: Option<DiskFate>,
+        outcome: Option<DiskOutcome>,
         change: impl FnOnce(&mut Self) -> T,
     ) -> T {
         let disk = self.processes[node.index()].disk.as_ref().filter(|_| self.recorder.is_some());
@@ -476,7 +476,7 @@ impl<M: Clone> WorldState<M> {
         let Some(disk) = &mut self.processes[node.index()].disk else { return };
         disk.disarm_misdirected_reads();
         let struck = disk.contents_mut().take_struck();
-        if struck == Struck::default() {
+        if struck == FaultCounts::default() {
             return;
         }
         for _ in 0..struck.operations {

@@ -5,7 +5,9 @@ use std::fmt::{self, Display};
 use quorate_checker::isolation::IsolationReport;
 use quorate_checker::{Guarantee, Verdict};
 use quorate_history::units::ExactNanos;
-use quorate_history::{Effect, EventKind, History, Model, OperationId, Place, Remarks, Time};
+use quorate_history::{
+    Effect, EventKind, EventLocation, History, Model, OperationId, Remarks, Time,
+};
 use quorate_page::Finding;
 use serde::Serialize;
 
@@ -238,14 +240,14 @@ pub(crate) struct ValidUntil {
     pub(crate) operation: OperationId,
     pub(crate) time: Time,
     #[serde(skip)]
-    pub(crate) place: Option<Place>,
+    pub(crate) place: Option<EventLocation>,
 }
 
 impl ValidUntil {
     pub(crate) fn of(history: &History, events: usize) -> Option<Self> {
         let event = &history.events()[events];
         let EventKind::Operation { id: operation, .. } = event.kind else { return None };
-        let (place, events) = (history.place(events), history.in_file(events));
+        let (place, events) = (history.location(events), history.in_file(events));
         Some(Self { events, operation, time: event.time, place })
     }
 
@@ -253,11 +255,11 @@ impl ValidUntil {
     fn in_words(&self) -> String {
         let events = plural(self.events as u64, "event");
         let time = match self.place {
-            Some(Place { is_timed: false, .. }) => String::new(),
+            Some(EventLocation { is_timed: false, .. }) => String::new(),
             _ => format!(", at {}", ExactNanos(self.time.0)),
         };
         match self.place {
-            Some(Place { line, .. }) => format!("{events}, before line {line}{time}"),
+            Some(EventLocation { line, .. }) => format!("{events}, before line {line}{time}"),
             None => format!("{events}, before operation {}'s answer{time}", self.operation),
         }
     }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_history::units::TimeUnit;
-use quorate_history::{EventKind, History, Op, OperationId, Place, Step};
+use quorate_history::{EventKind, EventLocation, History, Op, OperationId, Step};
 use quorate_page::Wording;
 use serde::Serialize;
 
@@ -94,10 +94,10 @@ pub(crate) fn rows(history: &History, chosen: &[OperationId]) -> Vec<Row> {
     for (operation, OperationEvents { start, op, end }) in found {
         let event = |at: usize| &history.events()[at];
         let EventKind::Operation { client, .. } = event(start).kind else { continue };
-        let place = history.place(start);
+        let place = history.location(start);
         let answered = end.filter(|(_, step)| !matches!(step, Step::Info(_)));
-        let answer_place = answered.and_then(|(at, _)| history.place(at));
-        let index = |place: Option<Place>| place.and_then(|place| place.index);
+        let answer_place = answered.and_then(|(at, _)| history.location(at));
+        let index = |place: Option<EventLocation>| place.and_then(|place| place.index);
         let row = Row {
             operation,
             client: match wording {
@@ -113,7 +113,7 @@ pub(crate) fn rows(history: &History, chosen: &[OperationId]) -> Vec<Row> {
             micro_ops: wording.micro_ops(op, end.map(|(_, step)| step)),
             has_failed: matches!(end, Some((_, Step::Fail(_)))),
             is_timed: place.is_none_or(|place| place.is_timed),
-            is_start: place.is_none() && history.has_places(),
+            is_start: place.is_none() && history.has_locations(),
             invoked: event(start).time.0,
             completed: answered.map(|(at, _)| event(at).time.0),
         };

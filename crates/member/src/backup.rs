@@ -4,7 +4,7 @@
 //! roles.
 
 use quorate_auth::AuthStore;
-use quorate_mvcc::{Failure, HistoryReader, Lease, LeaseId, Part, Store};
+use quorate_mvcc::{Failure, HistoryPart, HistoryReader, Lease, LeaseId, Store};
 use quorate_raft::LogIndex;
 use quorate_vfs::{Disk, DiskError, DiskOp};
 
@@ -70,7 +70,7 @@ impl Member {
         history: &mut HistoryReader,
         budget: usize,
         disk: &dyn Disk,
-    ) -> Result<Option<Part>, Error> {
+    ) -> Result<Option<HistoryPart>, Error> {
         match history.next(self.store(), disk, budget) {
             Ok(part) => Ok(Some(part)),
             Err(Failure::Damaged(damage)) => {

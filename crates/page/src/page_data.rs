@@ -157,7 +157,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
         notes,
         members: timeline_lanes::members(page.events),
         until: page.events.last().map_or(0, |event| event.time),
-        is_timed: history.place(0).is_none_or(|place| place.is_timed),
+        is_timed: history.location(0).is_none_or(|place| place.is_timed),
     }
 }
 
@@ -177,7 +177,7 @@ fn to_columns(
     for (id, HistoryOperation { at, client, op, end }) in operations {
         let begun = history.events()[*at].time.0;
         let is_watch = matches!(op, Op::Etcd(EtcdOp::Watch(_)));
-        let line = history.place(*at).map_or(0, |place| i64::from(place.line));
+        let line = history.location(*at).map_or(0, |place| i64::from(place.line));
         columns.id.push((id.0 as i64).wrapping_sub(last.0));
         columns.line.push(line - last.1);
         last = (id.0 as i64, line);

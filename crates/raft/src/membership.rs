@@ -30,6 +30,7 @@ impl Membership {
 
     /// The configuration in force.
     #[must_use]
+    #[inline]
     pub fn current(&self) -> &Configuration {
         self.changes.last().map_or(&self.base.1, |changed| &changed.configuration)
     }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_engine::trace::{DiskFate, DiskOperation, Kind, TraceEvent};
+use quorate_engine::trace::{DiskOperation, DiskOutcome, Kind, TraceEvent};
 use quorate_engine::{NodeId, WorldTime};
 
 use crate::DATA_DIRECTORY;
@@ -54,7 +54,8 @@ impl Trace {
         operation: DiskOperation,
         has_failed: bool,
     ) {
-        let operation = if has_failed { operation.with_fate(DiskFate::Failed) } else { operation };
+        let operation =
+            if has_failed { operation.with_outcome(DiskOutcome::Failed) } else { operation };
         self.step(now, node, Kind::Run, |step| step.disk.push(operation));
     }
 }

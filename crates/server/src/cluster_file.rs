@@ -6,6 +6,7 @@
 //! differ.
 
 use prost::Message as _;
+use quorate_member::layout::Layout;
 use quorate_proto::quoratepb::{Acquaintance, Introduced};
 use quorate_raft::NodeId;
 use quorate_vfs::{Disk, DiskError, DiskPath, ReadDisk};
@@ -13,7 +14,6 @@ use sha1::{Digest, Sha1};
 
 use crate::options::InitialMember;
 
-const DIRECTORY: &str = "member";
 const FILE: &str = "cluster";
 /// The file is written under this name and then renamed, so that no reader sees half of it.
 const TEMPORARY_FILE: &str = "cluster.unfinished";
@@ -33,7 +33,7 @@ pub(crate) fn write(
         peer_urls: member.peer_urls.iter().map(ToString::to_string).collect(),
     });
     let message = Introduced { cluster_id, members: members.collect() }.encode_to_vec();
-    let directory = DiskPath::root().join(DIRECTORY);
+    let directory = Layout::default().member;
     let unfinished = directory.join(TEMPORARY_FILE);
     disk.create_dir(&directory)?;
     disk.sync_dir(&DiskPath::root())?;
@@ -50,7 +50,7 @@ pub(crate) fn write(
 /// Reads the members. Returns `None` if the file is damaged, belongs to another cluster, or is
 /// missing, as in the directories of older versions.
 pub(crate) fn read(disk: &impl ReadDisk, cluster_id: u64) -> Option<Vec<InitialMember>> {
-    let file = DiskPath::root().join(DIRECTORY).join(FILE);
+    let file = Layout::default().member.join(FILE);
     let len = usize::try_from(disk.len(&file).ok()?).ok()?;
     let bytes = disk.read(&file, 0, len).ok()?;
     let (sum, message) = bytes.split_at_checked(CHECKSUM_BYTES)?;
@@ -84,7 +84,7 @@ mod tests {
         write(&mut disk, 7, &members("one")).expect("there is space");
         assert_eq!(read(&disk, 7), Some(members("one")));
         assert_eq!(read(&disk, 8), None, "it is of another cluster");
-        let file = DiskPath::root().join(DIRECTORY).join(FILE);
+        let file = Layout::default().member.join(FILE);
         disk.write(&file, CHECKSUM_BYTES as u64 + 3, b"x").expect("there is space");
         assert_eq!(read(&disk, 7), None);
     }

@@ -6,12 +6,12 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use quorate_backup::{Backup, BackupError, Beside, Writer};
+use quorate_backup::{Backup, BackupError, Metadata, Writer};
 use quorate_disk::{Overlay, ReadOnlyDisk};
 use quorate_member::{
     BackupStart, Config, Input, Member, Output, PeerMessage, RecoveryError, Time,
 };
-use quorate_mvcc::Part;
+use quorate_mvcc::HistoryPart;
 use quorate_raft::{Body, List, Message, Term};
 use quorate_vfs::{Disk, DiskOp};
 
@@ -57,12 +57,12 @@ pub fn backup_of(data_dir: &Path) -> Result<Backup, OfflineError> {
     complete_disk_writes(&mut member, &mut disk);
     commit_everything(&mut member, &mut disk);
     let BackupStart { mut history, leases, auth, applied, voters } = member.backup();
-    let beside = Beside { compacted: history.compacted(), leases, auth, applied, voters };
+    let beside = Metadata { compacted: history.compacted(), leases, auth, applied, voters };
     let mut writer: Writer<File> = Writer::begin(tempfile::tempfile_in(data_dir)?, beside)?;
     loop {
         let part = member.read_history(&mut history, READ_STEP_BYTES, &disk);
         let part = part.expect("nobody compacts it meanwhile");
-        let Part { changes, is_last } = part.ok_or(OfflineError::Damaged)?;
+        let HistoryPart { changes, is_last } = part.ok_or(OfflineError::Damaged)?;
         changes.iter().try_for_each(|change| writer.add(change))?;
         if is_last {
             return Ok(Backup::open(writer.finish()?)?);

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use quorate_member::layout::Layout;
 use quorate_member::{Attributes, Config, Retention, Version};
 use quorate_raft::NodeId;
 
@@ -330,7 +331,7 @@ impl Options {
     /// peers.
     #[must_use]
     pub fn has_data(&self) -> bool {
-        self.data_dir.join("member/wal").exists()
+        self.data_dir.join(Layout::default().wal.as_str()).exists()
     }
 
     /// Derives the identity of a member that has no data yet.

@@ -6,6 +6,7 @@ use std::io;
 use std::pin::{Pin, pin};
 
 use quorate_member::HaltReason;
+use quorate_member::layout::MEMBER_DIR;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing::{info, warn};
 
@@ -138,7 +139,7 @@ async fn serve_once(
         && matches!(ran, Err(RunError::Halted { reason: HaltReason::AlreadyStarted(_), .. }))
     {
         // Empties the directory again, so that the member can join from it under a new id.
-        let _ = std::fs::remove_dir_all(settings.options.data_dir.join("member"));
+        let _ = std::fs::remove_dir_all(settings.options.data_dir.join(MEMBER_DIR));
     }
     Ok(ran?)
 }

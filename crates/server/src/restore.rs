@@ -13,14 +13,15 @@ use std::path::{Path, PathBuf};
 
 use quorate_backup::{Backup, BackupError};
 use quorate_disk::{FsDisk, OpenError};
+use quorate_member::layout::{Layout, MEMBER_DIR};
 use quorate_member::{Member, RecoveryError, write_out};
 use quorate_mvcc::Revision;
 use quorate_proto::raftpb::{Entry, HardState};
-use quorate_vfs::{Disk, DiskOp, DiskPath};
+use quorate_vfs::{Disk, DiskOp};
 use quorate_wal::{Wal, WalError, WalOptions};
 
 pub use self::etcd_dir::{MigrateError, backup_of_etcd};
-use self::staging::{MEMBER, Staging, UNFINISHED, unwritable};
+use self::staging::{Staging, UNFINISHED, unwritable};
 use crate::cluster_file;
 use crate::ids;
 use crate::options::{Identity, Options, OptionsError};
@@ -126,10 +127,10 @@ pub fn restore(options: &Options, backup: &Backup) -> Result<Restored, RestoreEr
     let was_interrupted = dir.join(UNFINISHED).exists();
     let staging = Staging::begin(dir)?;
     match write_member(options, identity, backup, staging.path()) {
-        Ok(restored) => staging.publish(&dir.join(MEMBER)).map(|()| restored),
+        Ok(restored) => staging.publish(&dir.join(MEMBER_DIR)).map(|()| restored),
         Err(error) => {
             // Rolls the directory back. Errors in doing so would only hide the first one.
-            let _ = staging::remove_all(&staging.path().join(MEMBER));
+            let _ = staging::remove_all(&staging.path().join(MEMBER_DIR));
             if !was_interrupted {
                 let _ = staging::remove_all(staging.path());
             }
@@ -163,14 +164,14 @@ pub(crate) fn write_member(
         backup.each_change(|change| {
             let at = change.kv.mod_revision.0;
             store
-                .enter(change, compacted)
+                .import(change, compacted)
                 .map_err(|reason| BackupError::History { revision: at, reason })?;
             changes += 1;
             // The store buffers records up to a size, so most of these calls write nothing.
             write_out(store, disk).map_err(unwritable(dir))
         })?;
         store
-            .finish_entering(compacted, backup.leases())
+            .finish_import(compacted, backup.leases())
             .map_err(|error| BackupError::Damaged(format!("its leases: {error}")))?;
         revision = store.revision();
         Ok::<_, RestoreError>(())
@@ -190,7 +191,7 @@ pub(crate) fn write_member(
 /// so a member whose snapshot is damaged must not fall back on the log's beginning: it would serve
 /// an empty store.
 fn begin_log_at_snapshot(disk: &mut dyn Disk, options: WalOptions) -> Result<(), WalError> {
-    let directory = DiskPath::root().join(MEMBER).join("wal");
+    let directory = Layout::default().wal;
     let contents = Wal::read(disk, &directory)?;
     let snapshot = contents.snapshots().last().expect("the founder has taken a snapshot");
     for file in disk.list(&directory)? {

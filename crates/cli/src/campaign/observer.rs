@@ -52,7 +52,7 @@ pub(crate) struct Observer<'a, S> {
     /// The campaign's wall time at the last save.
     saved_at_ns: u64,
     has_reported_error: bool,
-    /// [`Exit::Bad`] once a failure's files or the final results could not be written.
+    /// [`Exit::Error`] once a failure's files or the final results could not be written.
     exit: Exit,
 }
 
@@ -72,7 +72,7 @@ impl<'a, S: Subject> Observer<'a, S> {
             file: campaign.file.clone(),
             saved_at_ns: campaign.report.wall_ns,
             has_reported_error: false,
-            exit: Exit::Well,
+            exit: Exit::Success,
         }
     }
 
@@ -197,7 +197,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         if let Err(error) = written
             && !found.failure.is_hang()
         {
-            self.exit = Exit::Bad;
+            self.exit = Exit::Error;
             self.report_write_error(&error);
         }
     }
@@ -230,12 +230,12 @@ impl<'a, S: Subject> Observer<'a, S> {
         Ok(())
     }
 
-    /// Saves the results and says how to resume. Returns [`Exit::Bad`] if files were not written.
+    /// Saves the results and says how to resume. Returns [`Exit::Error`] if files were not written.
     pub(crate) fn finish(mut self, report: &Report) -> Exit {
         if self.has_results(report)
             && let Err(error) = self.write(report)
         {
-            self.exit = Exit::Bad;
+            self.exit = Exit::Error;
             self.report_write_error(&error);
         }
         drop(self.progress);

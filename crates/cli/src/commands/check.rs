@@ -247,8 +247,8 @@ impl Tally {
     }
 
     fn exit(&self) -> Exit {
-        let when = |number, exit| if number > 0 { exit } else { Exit::Well };
-        when(self.bad, Exit::Bad)
+        let when = |number, exit| if number > 0 { exit } else { Exit::Success };
+        when(self.bad, Exit::Error)
             .and(when(self.invalid, Exit::Violation))
             .and(when(self.unknown, Exit::Undecided))
     }

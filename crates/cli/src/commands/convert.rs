@@ -44,12 +44,12 @@ pub(crate) fn run(args: &ConvertArgs, output: &Output) -> Result<Exit, Error> {
         let mut text = Vec::new();
         history.write(&mut text).expect("writing to a Vec cannot fail");
         output.data(String::from_utf8(text).expect("JSON is UTF-8"));
-        return Ok(Exit::Well);
+        return Ok(Exit::Success);
     };
     write(&history, out).map_err(|error| Error::unwritable(out, &error))?;
     let operations = plural(history.operations() as u64, "operation");
     output.message(format_args!("{}: {operations} of model {}", out.display(), history.model()));
-    Ok(Exit::Well)
+    Ok(Exit::Success)
 }
 
 fn write(history: &History, out: &Path) -> std::io::Result<()> {

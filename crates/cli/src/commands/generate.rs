@@ -114,13 +114,13 @@ pub(crate) fn run(args: &GenerateArgs, output: &Output) -> Result<Exit, Error> {
     };
     let Some(out) = &args.out else {
         print(&header, events, output);
-        return Ok(Exit::Well);
+        return Ok(Exit::Success);
     };
     let written = File::create(out).and_then(|file| write(&header, events, BufWriter::new(file)));
     written.map_err(|error| Error::unwritable(out, &error))?;
     let operations = plural(args.operations, "operation");
     output.message(format_args!("{}: {operations} of model {}", out.display(), workload.model));
-    Ok(Exit::Well)
+    Ok(Exit::Success)
 }
 
 fn write(header: &Header, events: Generated, mut out: impl Write) -> io::Result<()> {

@@ -202,7 +202,7 @@ fn create_data_dir(
             "member_id": format!("{member_id:x}"),
             "cluster_id": format!("{cluster_id:x}"),
         }));
-        return Ok(Exit::Well);
+        return Ok(Exit::Success);
     }
     output.data(format_args!(
         "restored: {dir}, at revision {}: {} and {}; member {member_id:x} ({}) of cluster {cluster_id:x}",
@@ -213,5 +213,5 @@ fn create_data_dir(
     ));
     // A different name or peer address would make it another member.
     output.data(format_args!("start it with: {}", args.serve_command(&dir)));
-    Ok(Exit::Well)
+    Ok(Exit::Success)
 }

@@ -127,7 +127,7 @@ pub(crate) fn run(args: &StoreArgs, output: &Output) -> Result<Exit, Error> {
     } else {
         verdict.show(output);
     }
-    Ok(if verdict.is_whole() { Exit::Well } else { Exit::Violation })
+    Ok(if verdict.is_whole() { Exit::Success } else { Exit::Violation })
 }
 
 /// The files of a member's store, as far as they exist.
@@ -336,7 +336,7 @@ impl DamageLine {
                 });
                 (Some(*offset), change.map(|change| change.revision.0), what)
             }
-            DamagedPart::Keys => (None, None, "the keys' file".to_owned()),
+            DamagedPart::Keys => (None, None, "the keys file".to_owned()),
         };
         let what = format!("{what} is damaged: {}", damage.what);
         let line = DamageLine::of_segment(damage.segment.to_string(), what);

@@ -9,7 +9,9 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use quorate_page::trace::{Kind, TraceEvent};
-use quorate_spec::trace::{Body, End, Event, Group, Message, Role, Run, ServerId, Shown, Voters};
+use quorate_spec::trace::{
+    Body, End, Event, Group, Message, Role, Run, ServerId, ServerState, Voters,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -43,16 +45,16 @@ enum TraceCommand {
 /// Checks each trace, and goes on after a bad one.
 pub(crate) fn run(args: &TraceArgs, output: &Output) -> Exit {
     let TraceCommand::Validate { files } = &args.command;
-    let mut exit = Exit::Well;
+    let mut exit = Exit::Success;
     for file in files {
         let result = match validate(file) {
             Ok(result) => {
                 report(file, &result, output);
-                if result.divergence.is_some() { Exit::Violation } else { Exit::Well }
+                if result.divergence.is_some() { Exit::Violation } else { Exit::Success }
             }
             Err(error) => {
                 output.error(&error);
-                Exit::Bad
+                Exit::Error
             }
         };
         exit = exit.and(result);
@@ -170,7 +172,9 @@ fn to_event(kind: &Kind) -> Event {
 
 /// The member's state on this line, its configuration, and the index of that configuration's entry.
 /// `None` for a line without a member's state, such as a client's.
-fn member_state(line: &TraceEvent) -> Result<Option<(Shown, Voters, u64)>, serde_json::Error> {
+fn member_state(
+    line: &TraceEvent,
+) -> Result<Option<(ServerState, Voters, u64)>, serde_json::Error> {
     let Some(state) = line.state.as_ref().filter(|state| state.get("last_index").is_some()) else {
         return Ok(None);
     };
@@ -185,7 +189,7 @@ fn member_state(line: &TraceEvent) -> Result<Option<(Shown, Voters, u64)>, serde
         "candidate" => Role::Candidate,
         _ => Role::Follower,
     };
-    let member_state = Shown {
+    let member_state = ServerState {
         term: state.term,
         vote: state.vote,
         role,

@@ -60,7 +60,7 @@ struct VerifyLine {
 
 /// Checks every certificate in the files.
 pub(crate) fn run(args: &VerifyArgs, output: &Output) -> Result<Exit, Error> {
-    let mut exit = Exit::Well;
+    let mut exit = Exit::Success;
     for path in &args.files {
         for (index, line) in Proof::read(path)?.enumerate() {
             let certificate = format!("{}:{}", path.display(), index + 1);

@@ -313,7 +313,7 @@ fn harmless_damage_is_reported_as_harmless() {
     for part in [
         "; nothing that the member needs was in it\n",
         "set aside: member/wal/0000000000000000-0000000000000000.wal.damaged\n",
-        "its keys' file was damaged, and is written anew from its data\n",
+        "its keys file was damaged, and is written anew from its data\n",
     ] {
         assert!(said.contains(part), "{part}: {said}");
     }

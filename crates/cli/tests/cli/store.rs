@@ -98,10 +98,10 @@ fn damage_is_shown_with_its_location_and_what_to_do() {
     let said = verify().expect_code(1);
     assert!(said.stdout.contains("both of its files are damaged"), "{}", said.stdout);
     assert!(said.stdout.contains("goes on from an older snapshot"), "{}", said.stdout);
-    // The data also contains everything that the keys' file has.
+    // The data also contains everything that the keys file has.
     flip(folder.path(), &data, 100);
     let said = verify().expect_code(1);
-    assert!(said.stdout.contains("writes its keys' files anew"), "{}", said.stdout);
+    assert!(said.stdout.contains("writes its keys files anew"), "{}", said.stdout);
     flip(folder.path(), &format!("{}.keys", SegmentId(1)), 50);
     verify().expect_code(0);
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_vfs::{DiskOp, DiskPath, MemDisk, ReadDisk as _};
 
-use super::{DiskAction, DiskFate, DiskOperation};
+use super::{DiskAction, DiskOperation, DiskOutcome};
 
 pub(super) fn describe(operation: &DiskOp) -> DiskOperation {
     let on_path = |action| DiskOperation::new(action, operation.path());
@@ -26,7 +26,7 @@ pub(super) fn describe(operation: &DiskOp) -> DiskOperation {
 #[must_use]
 pub fn lost_at_power_loss(before: &MemDisk, after: &MemDisk) -> Vec<DiskOperation> {
     let lost = disk_changes(after, before).into_iter();
-    lost.map(|operation| operation.with_fate(DiskFate::Lost)).collect()
+    lost.map(|operation| operation.with_outcome(DiskOutcome::Lost)).collect()
 }
 
 /// Operations that turn one disk's files into the other's. A file has at most one write, from the
@@ -91,6 +91,9 @@ mod tests {
         assert_eq!(disk_changes(&before, &disk), []);
         disk.power_loss(|_| false);
         let lost = [DiskOperation::write(log, 4, 4), DiskOperation::new(DiskAction::Create, new)];
-        assert_eq!(lost_at_power_loss(&before, &disk), lost.map(|it| it.with_fate(DiskFate::Lost)));
+        assert_eq!(
+            lost_at_power_loss(&before, &disk),
+            lost.map(|it| it.with_outcome(DiskOutcome::Lost))
+        );
     }
 }

@@ -6,7 +6,7 @@ use quorate_vfs::{DiskOp, MemDisk};
 use serde_json::Value;
 
 use super::disks::{describe, disk_changes, lost_at_power_loss};
-use super::{DiskFate, DiskOperation, Fate, Kind, Sent, TraceEvent};
+use super::{DiskOperation, DiskOutcome, Kind, SendOutcome, Sent, TraceEvent};
 use crate::ids::{NodeId, TimerId};
 use crate::network::Delivery;
 use crate::step::{Cause, Step};
@@ -59,7 +59,7 @@ impl NodeRecord {
     fn cancel(&mut self, undone: u64) -> Vec<DiskOperation> {
         let all: Vec<_> = self.queued.drain(..).flat_map(|batch| batch.operations).collect();
         let done = all.len().saturating_sub(undone as usize);
-        all.into_iter().skip(done).map(|it| it.with_fate(DiskFate::Cancelled)).collect()
+        all.into_iter().skip(done).map(|it| it.with_outcome(DiskOutcome::Cancelled)).collect()
     }
 }
 
@@ -173,7 +173,7 @@ impl<M> Recorder<M> {
         if undone > 0 {
             record.queued.push_front(batch);
             operations = record.cancel(undone);
-            operations.iter_mut().take(1).for_each(|first| first.fate = Some(DiskFate::Failed));
+            operations.iter_mut().take(1).for_each(|first| first.fate = Some(DiskOutcome::Failed));
         }
         record.completed.push_back(Batch { token, submitted_in, operations });
     }
@@ -195,27 +195,29 @@ impl<M> Recorder<M> {
         node: NodeId,
         before: &MemDisk,
         after: &MemDisk,
-        fate: Option<DiskFate>,
+        fate: Option<DiskOutcome>,
     ) {
         let taken = &mut self.nodes.entry(node).or_default().taken;
         match fate {
-            Some(DiskFate::Lost) => taken.extend(lost_at_power_loss(before, after)),
+            Some(DiskOutcome::Lost) => taken.extend(lost_at_power_loss(before, after)),
             Some(fate) => {
-                taken.extend(disk_changes(before, after).into_iter().map(|it| it.with_fate(fate)));
+                taken.extend(
+                    disk_changes(before, after).into_iter().map(|it| it.with_outcome(fate)),
+                );
             }
             None => drop(self.current().disk.splice(..0, disk_changes(before, after))),
         }
     }
 }
 
-fn to_trace(delivery: Option<Delivery>) -> Fate {
+fn to_trace(delivery: Option<Delivery>) -> SendOutcome {
     match delivery {
-        None => Fate::Blocked,
-        Some(Delivery { arrives: None, .. }) => Fate::Lost,
-        Some(Delivery { replay: Some(_), .. }) => Fate::ReplayedLater,
-        Some(Delivery { duplicate: Some(_), .. }) => Fate::Duplicated,
-        Some(Delivery { held_back: true, .. }) => Fate::HeldBack,
-        Some(_) => Fate::Sent,
+        None => SendOutcome::Blocked,
+        Some(Delivery { arrives: None, .. }) => SendOutcome::Lost,
+        Some(Delivery { replay: Some(_), .. }) => SendOutcome::ReplayedLater,
+        Some(Delivery { duplicate: Some(_), .. }) => SendOutcome::Duplicated,
+        Some(Delivery { held_back: true, .. }) => SendOutcome::HeldBack,
+        Some(_) => SendOutcome::Sent,
     }
 }
 

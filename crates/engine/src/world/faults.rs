@@ -12,7 +12,7 @@ use crate::ids::NodeId;
 use crate::step::Cause;
 use crate::system::{System, View};
 use crate::time::{Nanos, SignedNanos};
-use crate::trace::{DiskFate, Kind};
+use crate::trace::{DiskOutcome, Kind};
 use crate::world_state::Event;
 
 impl<S: System> World<S> {
@@ -264,7 +264,7 @@ impl<S: System> World<S> {
 
     /// Lets a fault destroy durable data.
     pub(super) fn damage<T>(&mut self, node: NodeId, fault: impl FnOnce(&mut NodeDisk) -> T) -> T {
-        self.state.change_disk(node, Some(DiskFate::Damaged), |state| fault(state.disk(node)))
+        self.state.change_disk(node, Some(DiskOutcome::Damaged), |state| fault(state.disk(node)))
     }
 
     /// Reports a damaged disk to the system's invariants; no process is notified.
@@ -347,7 +347,7 @@ impl<S: System> World<S> {
     /// Drops a random part of the unsynced data of a machine that has lost power.
     pub(super) fn lose_unsynced(&mut self, node: NodeId) {
         if self.state.processes[node.index()].disk.is_some() {
-            let lost = Some(DiskFate::Lost);
+            let lost = Some(DiskOutcome::Lost);
             let loss = self.state.change_disk(node, lost, |state| state.disk(node).power_loss());
             self.state.counters.add(Count::UnsyncedWriteLost, loss.lost);
             self.state.counters.add(Count::DirectoryEntryLost, loss.names_lost);

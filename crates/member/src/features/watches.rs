@@ -80,7 +80,7 @@ impl WatchStreams {
         disk: &dyn Disk,
     ) {
         match request {
-            StreamRequest::Room(bytes) => self.watches.make_room(stream, bytes),
+            StreamRequest::Room(bytes) => self.watches.add_credit(stream, bytes),
             StreamRequest::Close => self.close(stream),
             // A stream's requests are served in their order.
             request if self.deferred.contains_key(&stream) || self.must_wait(stream, core) => {
@@ -186,7 +186,7 @@ impl WatchStreams {
                 Err(error) => self.end(stream, error, actions),
             },
             StreamRequest::Cancel(watch) => self.watches.cancel(stream, watch, CancelReason::Asked),
-            StreamRequest::Progress => self.watches.ask_progress(stream),
+            StreamRequest::Progress => self.watches.request_progress(stream),
             StreamRequest::Room(_) | StreamRequest::Close => {
                 unreachable!("`handle` serves these requests at once")
             }
@@ -305,7 +305,7 @@ impl WatchStreams {
         self.watches.retry();
         if self.progress_sent_at.0 + core.config.watch_progress_ns <= core.now.0 {
             self.progress_sent_at = core.now;
-            self.watches.tell_progress();
+            self.watches.notify_progress();
         }
     }
 

@@ -105,7 +105,7 @@ impl Member {
         checked?;
         let Member { core, requests, .. } = self;
         if let Request::DeleteRange(delete) = &request
-            && core.state.store.answers_beyond(delete, core.config.max_answer_bytes)
+            && core.state.store.prev_kvs_exceed(delete, core.config.max_answer_bytes)
         {
             core.state.permit(identity.as_ref(), &request)?;
             return Err(Error::AnswerTooLarge { took_effect: false });

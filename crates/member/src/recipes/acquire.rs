@@ -9,7 +9,7 @@ use quorate_mvcc::{
 };
 
 use super::{
-    Place, RecipeError, Step, definite_result, exists_since, keys_under, proclaim, proclaimed,
+    LockKey, RecipeError, Step, definite_result, exists_since, keys_under, proclaim, proclaimed,
     ranges,
 };
 use crate::api::error::Error;
@@ -19,7 +19,7 @@ use crate::api::request::{Request, Response, ResponseBody};
 #[derive(Clone)]
 pub struct Acquisition {
     /// `place.revision` is 0 until the key exists.
-    place: Place,
+    place: LockKey,
     value: Bytes,
     state: State,
 }
@@ -58,14 +58,14 @@ impl Acquisition {
     pub fn campaign(name: Bytes, lease: LeaseId, value: Bytes) -> Acquisition {
         let key = format!("{:x}", LeaseId::to_wire(Some(lease)));
         let key = Bytes::from([&keys_under(&name).0[..], key.as_bytes()].concat());
-        let place = Place { name, key, revision: Revision(0), lease };
+        let place = LockKey { name, key, revision: Revision(0), lease };
         Acquisition { place, value, state: State::Entering }
     }
 
     /// The next step. Giving up is a [`Departure`](super::Departure) from the
     /// [`key`](Acquisition::key).
     #[must_use]
-    pub fn next(&self) -> Step<Result<Place, RecipeError>> {
+    pub fn next(&self) -> Step<Result<LockKey, RecipeError>> {
         match &self.state {
             State::Entering => Step::Ask(self.enter()),
             State::Proclaiming => Step::Ask(proclaim(&self.place, self.value.clone())),

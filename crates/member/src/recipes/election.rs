@@ -6,13 +6,13 @@ use quorate_mvcc::{
     TxnResponse, WatchRequest,
 };
 
-use super::{Place, RecipeError, Step, definite_result, keys_under};
+use super::{LockKey, RecipeError, Step, definite_result, keys_under};
 use crate::api::error::Error;
 use crate::api::request::{Request, Response, ResponseBody};
 
 /// The request by which a leader proclaims another value. It may be repeated.
 #[must_use]
-pub fn proclaim(place: &Place, value: Bytes) -> Request {
+pub fn proclaim(place: &LockKey, value: Bytes) -> Request {
     let put = PutRequest {
         key: place.key.clone(),
         value,

@@ -13,7 +13,7 @@
 //! - Every request is idempotent, so the client repeats one whose outcome is unknown.
 //! - The end of a wait never grants the name. The client always reads the keys again.
 //! - A holder may learn late that its lease has expired. So its transactions should have
-//!   [`Place::is_held`] as a condition.
+//!   [`LockKey::is_held`] as a condition.
 
 mod acquire;
 mod election;
@@ -53,7 +53,7 @@ pub enum Step<T> {
 /// A client's position in the queue for a name: etcd's leader key. The first in the queue holds the
 /// name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct LockKey {
     /// The name.
     pub name: Bytes,
     /// The client's key under the name.
@@ -63,6 +63,10 @@ pub struct Place {
     /// The lease that the key is attached to.
     pub lease: LeaseId,
 }
+
+/// The former name of [`LockKey`].
+#[deprecated(note = "use `LockKey`")]
+pub type Place = LockKey;
 
 /// Why a recipe failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -78,7 +82,7 @@ pub enum RecipeError {
     Refused(Error),
 }
 
-impl Place {
+impl LockKey {
     /// A condition that is true while the holder still holds the name. It fences a transaction.
     #[must_use]
     pub fn is_held(&self) -> Compare {

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use quorate_mvcc::{DeleteRangeRequest, RangeRequest, RequestOp, Revision, TxnRequest};
 
-use super::{Place, RecipeError, Step, definite_result, exists_since};
+use super::{LockKey, RecipeError, Step, definite_result, exists_since};
 use crate::api::error::Error;
 use crate::api::request::{Request, Response, ResponseBody};
 
@@ -34,7 +34,7 @@ impl Departure {
 
     /// Gives leadership up.
     #[must_use]
-    pub fn resign(place: &Place) -> Departure {
+    pub fn resign(place: &LockKey) -> Departure {
         Departure { key: place.key.clone(), state: State::Leaving(place.revision) }
     }
 

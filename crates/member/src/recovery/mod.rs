@@ -20,7 +20,7 @@ use quorate_raft::{
     EntryMeta, HardState, Log, LogIndex, MembershipChange, NodeId, Raft, Restored, Snapshot, Term,
 };
 use quorate_vfs::{Disk, DiskOp, DiskPath};
-use quorate_wal::inspect::{self, What};
+use quorate_wal::inspect::{self, ItemKind};
 use quorate_wal::snap::DamagedSnapshot;
 use quorate_wal::{Contents, FlippedBit, Recovered, SnapshotId, TornTail, Wal, WalError, snap};
 
@@ -70,7 +70,7 @@ impl Member {
         let (segments, _) = inspect::segments(disk, &Layout::default().wal).ok()?;
         let mut owner = None;
         inspect::segment(disk, segments.first()?, None, |found| {
-            if let What::Metadata(metadata) = found.what {
+            if let ItemKind::Metadata(metadata) = found.what {
                 owner = owner.take().or_else(|| Metadata::decode(metadata).ok());
             }
         })

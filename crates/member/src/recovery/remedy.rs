@@ -80,7 +80,7 @@ impl Remedy {
                 ("start the member: it corrects the bit, and nothing is lost", None)
             }
             Remedy::RebuildKeys => {
-                ("start the member: it writes its keys' files anew from the data", None)
+                ("start the member: it writes its keys files anew from the data", None)
             }
             Remedy::RepairRecords => (
                 "start the member: it gets damaged records from its peers",

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use quorate_vfs::Disk;
-use quorate_wal::flip;
+use quorate_wal::bit_flip;
 
 use crate::manifest::Manifest;
 use crate::range::serve_range;
@@ -113,6 +113,6 @@ impl Repairer<'_> {
         if crc32c::crc32c(&body) == entry.body_crc {
             return Some(body);
         }
-        flip::set_right(&body, entry.body_crc).map(Bytes::from)
+        bit_flip::correct(&body, entry.body_crc).map(Bytes::from)
     }
 }

@@ -4,7 +4,7 @@
 pub struct ResponseHeader {
     #[prost(uint64, tag = "1")]
     pub cluster_id: u64,
-    /// Who answered.
+    /// The member that answered.
     #[prost(uint64, tag = "2")]
     pub member_id: u64,
     /// The store's revision when the request was applied.
@@ -22,7 +22,7 @@ pub struct RangeRequest {
     /// all keys from `key` on.
     #[prost(bytes = "bytes", tag = "2")]
     pub range_end: ::prost::bytes::Bytes,
-    /// At most so many pairs; 0 for all.
+    /// The maximum number of pairs; 0 for no limit.
     #[prost(int64, tag = "3")]
     pub limit: i64,
     /// The revision to read at; 0 or less for the newest.
@@ -195,7 +195,7 @@ pub struct DeleteRangeRequest {
 pub struct DeleteRangeResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-    /// How many keys there were.
+    /// The number of deleted keys.
     #[prost(int64, tag = "2")]
     pub deleted: i64,
     #[prost(message, repeated, tag = "3")]
@@ -221,7 +221,7 @@ pub mod request_op {
         RequestTxn(super::TxnRequest),
     }
 }
-/// The answer to the RequestOp at the same place.
+/// The answer to the RequestOp at the same position.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ResponseOp {
     #[prost(oneof = "response_op::Response", tags = "1, 2, 3, 4")]
@@ -408,8 +408,8 @@ pub struct LeaseGrantRequest {
 pub struct LeaseRevokeRequest {
     #[prost(int64, tag = "1")]
     pub id: i64,
-    /// Ours alone, and only in the log: the lease's time is over, and it goes only
-    /// if it is still the one that came from this grant.
+    /// Specific to quorate, and only in the log: the lease has expired, and is revoked only if it
+    /// still stems from this grant.
     #[prost(uint64, optional, tag = "1000")]
     pub grant: ::core::option::Option<u64>,
 }
@@ -417,10 +417,10 @@ pub struct LeaseRevokeRequest {
 pub struct LeaseCheckpoint {
     #[prost(int64, tag = "1")]
     pub id: i64,
-    /// In seconds; 0: all of its time.
+    /// In seconds; 0: the full TTL.
     #[prost(int64, tag = "2")]
     pub remaining_ttl: i64,
-    /// Ours alone: it concerns the lease that came from this grant.
+    /// Specific to quorate: the checkpoint applies only to the lease of this grant.
     #[prost(uint64, tag = "1000")]
     pub grant: u64,
 }
@@ -435,7 +435,7 @@ pub struct AuthEnableRequest {}
 pub struct AuthDisableRequest {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuthStatusRequest {}
-/// How a successful authentication travels in the log.
+/// The log entry of a successful authentication.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct InternalAuthenticateRequest {
     #[prost(string, tag = "1")]
@@ -539,7 +539,7 @@ pub struct AuthenticateRequest {
 pub struct AuthenticateResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-    /// Shown with every request from now on.
+    /// The client sends it with every later request.
     #[prost(string, tag = "2")]
     pub token: ::prost::alloc::string::String,
 }
@@ -656,8 +656,8 @@ pub struct ClusterMemberAttrSetRequest {
     /// Left out where only the peer URLs change.
     #[prost(message, optional, tag = "2")]
     pub member_attributes: ::core::option::Option<Attributes>,
-    /// Ours, which etcd passes over: it has these from changes of the membership
-    /// and from the members themselves.
+    /// Our extension, which etcd ignores: it learns these from membership changes and from the
+    /// members.
     #[prost(string, repeated, tag = "100")]
     pub peer_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, tag = "101")]
@@ -667,7 +667,7 @@ pub struct ClusterMemberAttrSetRequest {
 pub struct AlarmRequest {
     #[prost(enumeration = "alarm_request::AlarmAction", tag = "1")]
     pub action: i32,
-    /// Whose alarm; without meaning for GET.
+    /// The member of the alarm; ignored for GET.
     #[prost(uint64, tag = "2")]
     pub member_id: u64,
     /// NONE: all, for GET.
@@ -727,7 +727,7 @@ pub struct AlarmMember {
 pub struct AlarmResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-    /// Those that the request is about, and that are active or were until then.
+    /// The matching alarms that are active, or were until this request.
     #[prost(message, repeated, tag = "2")]
     pub alarms: ::prost::alloc::vec::Vec<AlarmMember>,
 }
@@ -737,10 +737,10 @@ pub struct StatusRequest {}
 pub struct StatusResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-    /// Of etcd: by it clients know what they may ask for.
+    /// The etcd version from which clients infer the supported features.
     #[prost(string, tag = "2")]
     pub version: ::prost::alloc::string::String,
-    /// What the store takes of the disk, in bytes.
+    /// The store's size on disk, in bytes.
     #[prost(int64, tag = "3")]
     pub db_size: i64,
     /// 0: nobody leads.
@@ -754,7 +754,7 @@ pub struct StatusResponse {
     pub raft_applied_index: u64,
     #[prost(string, repeated, tag = "8")]
     pub errors: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// What of dbSize is in use.
+    /// The bytes of dbSize that are in use.
     #[prost(int64, tag = "9")]
     pub db_size_in_use: i64,
     #[prost(bool, tag = "10")]
@@ -795,7 +795,7 @@ pub struct HashKvResponse {
     /// The last compaction.
     #[prost(int64, tag = "3")]
     pub compact_revision: i64,
-    /// Up to which revision it is.
+    /// The last revision that the hash covers.
     #[prost(int64, tag = "4")]
     pub hash_revision: i64,
 }
@@ -805,7 +805,7 @@ pub struct SnapshotRequest {}
 pub struct SnapshotResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
-    /// Of the database, after this part of it.
+    /// The bytes of the database that follow this chunk.
     #[prost(uint64, tag = "2")]
     pub remaining_bytes: u64,
     #[prost(bytes = "bytes", tag = "3")]
@@ -824,14 +824,14 @@ pub struct MoveLeaderResponse {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<ResponseHeader>,
 }
-/// What is wrong with a member.
+/// The kinds of alarms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum AlarmType {
     None = 0,
-    /// It has no space left for writes.
+    /// The member has no space left for writes.
     Nospace = 1,
-    /// Its state differs from the others'.
+    /// The member's state differs from the others'.
     Corrupt = 2,
 }
 impl AlarmType {
@@ -940,7 +940,7 @@ pub struct InternalRaftRequest {
     #[prost(message, optional, tag = "1301")]
     pub cluster_member_attr_set: ::core::option::Option<ClusterMemberAttrSetRequest>,
 }
-/// Whose log this is.
+/// Identifies the log's owner.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Metadata {
     #[prost(uint64, required, tag = "1")]
@@ -954,7 +954,7 @@ pub struct LeaseGrantResponse {
     pub header: ::core::option::Option<ResponseHeader>,
     #[prost(int64, tag = "2")]
     pub id: i64,
-    /// In seconds: what the server gives, which may be more than was asked for.
+    /// The granted TTL in seconds, which may exceed the requested one.
     #[prost(int64, tag = "3")]
     pub ttl: i64,
     #[prost(string, tag = "4")]
@@ -994,7 +994,7 @@ pub struct LeaseTimeToLiveResponse {
     pub header: ::core::option::Option<ResponseHeader>,
     #[prost(int64, tag = "2")]
     pub id: i64,
-    /// What it has left, in seconds. -1: there is no such lease (any more).
+    /// The remaining TTL, in seconds. -1: there is no such lease (any more).
     #[prost(int64, tag = "3")]
     pub ttl: i64,
     #[prost(int64, tag = "4")]
@@ -1124,7 +1124,7 @@ pub struct WatchCreateRequest {
     /// The first revision whose events are wanted. 0: from now on.
     #[prost(int64, tag = "3")]
     pub start_revision: i64,
-    /// Whether a watch that has nothing to tell says now and then how far it is.
+    /// Whether an idle watch gets periodic progress notifications.
     #[prost(bool, tag = "4")]
     pub progress_notify: bool,
     #[prost(enumeration = "watch_create_request::FilterType", repeated, tag = "5")]
@@ -1132,7 +1132,7 @@ pub struct WatchCreateRequest {
     /// Whether events come with the key as it was before.
     #[prost(bool, tag = "6")]
     pub prev_kv: bool,
-    /// The watch's name on its stream. 0: the server chooses one.
+    /// The watch's id on its stream. 0: the server chooses one.
     #[prost(int64, tag = "7")]
     pub watch_id: i64,
     /// Whether a large response may come in parts.
@@ -1141,7 +1141,7 @@ pub struct WatchCreateRequest {
 }
 /// Nested message and enum types in `WatchCreateRequest`.
 pub mod watch_create_request {
-    /// What is left out.
+    /// The kinds of events to leave out.
     #[derive(
         Clone,
         Copy,
@@ -1184,7 +1184,7 @@ pub struct WatchCancelRequest {
     #[prost(int64, tag = "1")]
     pub watch_id: i64,
 }
-/// Asks how far all watches of the stream are.
+/// Requests a progress notification for all watches of the stream.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WatchProgressRequest {}
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1198,7 +1198,7 @@ pub struct WatchResponse {
     pub created: bool,
     #[prost(bool, tag = "4")]
     pub canceled: bool,
-    /// If the watch needed what is compacted: the oldest revision that can be watched.
+    /// If the watch needed a compacted revision: the oldest revision that can be watched.
     #[prost(int64, tag = "5")]
     pub compact_revision: i64,
     #[prost(string, tag = "6")]

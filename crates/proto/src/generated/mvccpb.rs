@@ -29,7 +29,7 @@ pub struct Event {
     /// `mod_revision`, the revision of the deletion.
     #[prost(message, optional, tag = "2")]
     pub kv: ::core::option::Option<KeyValue>,
-    /// The pair before the event, for those who asked for it.
+    /// The pair before the event, if the watch asked for it.
     #[prost(message, optional, tag = "3")]
     pub prev_kv: ::core::option::Option<KeyValue>,
 }

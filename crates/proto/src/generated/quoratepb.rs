@@ -19,10 +19,10 @@ pub struct AuthImage {
 pub struct AuthUser {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-    /// The hash; missing for who does not log in by a password.
+    /// The password's hash; missing if the user has no password.
     #[prost(string, optional, tag = "2")]
     pub password: ::core::option::Option<::prost::alloc::string::String>,
-    /// The revision at which the user came to be, or got this password.
+    /// The revision at which the user was created, or got this password.
     #[prost(uint64, tag = "3")]
     pub since: u64,
     #[prost(string, repeated, tag = "4")]
@@ -37,10 +37,10 @@ pub struct AuthRole {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ClusterState {
-    /// Those that are active, in ascending order.
+    /// The active alarms, in ascending order.
     #[prost(message, repeated, tag = "1")]
     pub alarms: ::prost::alloc::vec::Vec<super::etcdserverpb::AlarmMember>,
-    /// Who may do what.
+    /// Users, roles and permissions.
     #[prost(message, optional, tag = "2")]
     pub auth: ::core::option::Option<AuthImage>,
     /// In ascending order of their ids.
@@ -60,23 +60,23 @@ pub struct Member {
     pub peer_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     #[prost(string, repeated, tag = "4")]
     pub client_urls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Which version it can speak; empty if it has not said yet.
+    /// The version that the member supports; empty until it has published one.
     #[prost(string, tag = "5")]
     pub version: ::prost::alloc::string::String,
     #[prost(bool, tag = "6")]
     pub is_learner: bool,
 }
-/// What an entry says that changes the membership, besides the change.
+/// The context of an entry that changes the membership.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ChangeContext {
-    /// Who waits for it.
+    /// Identifies the request that waits for the change.
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<super::etcdserverpb::RequestHeader>,
-    /// Who joins, if that is known already.
+    /// The joining member, if it is known already.
     #[prost(message, optional, tag = "2")]
     pub joining: ::core::option::Option<Member>,
 }
-/// What a follower passes on that only the leader can do.
+/// A request that only the leader can carry out, forwarded by a follower.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaderRequest {
     #[prost(oneof = "leader_request::Request", tags = "1, 2, 3, 4, 5")]
@@ -95,7 +95,7 @@ pub mod leader_request {
         Remove(u64),
         #[prost(uint64, tag = "4")]
         Promote(u64),
-        /// Who leads from then on.
+        /// The id of the next leader.
         #[prost(uint64, tag = "5")]
         Transfer(u64),
     }
@@ -133,7 +133,7 @@ pub mod frame {
         Refusal(super::Refusal),
     }
 }
-/// Who speaks to whom.
+/// Identifies the sender and the receiver.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Hello {
     #[prost(uint64, tag = "1")]
@@ -153,8 +153,7 @@ pub struct Forward {
     /// The term in which the follower takes the receiver for the leader.
     #[prost(uint64, tag = "3")]
     pub term: u64,
-    /// The follower's process and the write's number in it, by which a second copy
-    /// is known.
+    /// The follower's process and the write's number in it, which identify duplicates.
     #[prost(uint64, tag = "4")]
     pub process: u64,
     #[prost(uint64, tag = "5")]
@@ -162,27 +161,27 @@ pub struct Forward {
     /// An etcdserverpb.InternalRaftRequest.
     #[prost(bytes = "bytes", tag = "6")]
     pub payload: ::prost::bytes::Bytes,
-    /// The payload is a LeaderRequest instead: what only the leader can do.
+    /// The payload is a LeaderRequest instead.
     #[prost(bool, tag = "7")]
     pub for_leader: bool,
 }
-/// The leader refuses what was passed on to it.
+/// The leader refuses a forwarded request.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Refusal {
     #[prost(uint64, tag = "1")]
     pub from: u64,
     #[prost(uint64, tag = "2")]
     pub to: u64,
-    /// Of what was passed on.
+    /// The number of the forwarded request.
     #[prost(uint64, tag = "3")]
     pub number: u64,
-    /// Why, by the numbers that members call it, and what else there is to say.
+    /// The code of the reason, and its details.
     #[prost(uint32, tag = "4")]
     pub reason: u32,
     #[prost(uint64, tag = "5")]
     pub detail: u64,
 }
-/// What one member's store wants of another one's.
+/// A message between the stores of two members.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Store {
     #[prost(uint64, tag = "1")]
@@ -217,7 +216,7 @@ pub mod store {
 /// A part of a segment's data.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ChunkId {
-    /// The segment, by its name at who sends the chunk.
+    /// The segment's name at the chunk's sender.
     #[prost(uint64, tag = "1")]
     pub segment: u64,
     #[prost(uint64, tag = "2")]
@@ -265,7 +264,7 @@ pub struct Record {
     #[prost(bytes = "bytes", optional, tag = "2")]
     pub record: ::core::option::Option<::prost::bytes::Bytes>,
 }
-/// Damage holds a member's store up behind an entry.
+/// Damage keeps a member from applying further entries, so it requests a snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WantSnapshot {
     #[prost(uint64, tag = "1")]
@@ -281,14 +280,14 @@ pub struct Offer {
     #[prost(bytes = "bytes", tag = "3")]
     pub manifest: ::prost::bytes::Bytes,
 }
-/// What only the leader knows of a lease: how much time it has left.
+/// A query or an answer about a lease's remaining TTL, which only the leader knows.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Lease {
     #[prost(uint64, tag = "1")]
     pub from: u64,
     #[prost(uint64, tag = "2")]
     pub to: u64,
-    /// The asker's number of its question.
+    /// The requester's number for the query.
     #[prost(uint64, tag = "3")]
     pub question: u64,
     #[prost(oneof = "lease::Message", tags = "4, 5")]
@@ -308,13 +307,13 @@ pub mod lease {
 pub struct LeaseQuestion {
     #[prost(int64, tag = "1")]
     pub id: i64,
-    /// The lease's time begins anew.
+    /// Renews the lease.
     #[prost(bool, tag = "2")]
     pub renews: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeaseAnswer {
-    /// What the leader had applied when it looked.
+    /// The leader's applied index when it answered.
     #[prost(uint64, tag = "1")]
     pub applied: u64,
     /// Missing if there was no such lease.
@@ -330,7 +329,7 @@ pub struct LeaseState {
     #[prost(uint64, tag = "2")]
     pub remaining: u64,
 }
-/// Members compare what they hold up to a revision, after the same compaction.
+/// Requests the hash of the store up to a revision, after the same compaction.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WantHash {
     #[prost(int64, tag = "1")]
@@ -352,7 +351,7 @@ pub struct Hash {
 pub struct Delivered {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Introduction {}
-/// Who belongs to the cluster, as far as the asked member knows.
+/// The members of the cluster, as the answering member knows them.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Introduced {
     #[prost(uint64, tag = "1")]

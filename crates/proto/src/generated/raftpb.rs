@@ -14,7 +14,7 @@ pub struct Entry {
     #[prost(bytes = "bytes", optional, tag = "4")]
     pub data: ::core::option::Option<::prost::bytes::Bytes>,
 }
-/// What a snapshot stands for.
+/// The log position and configuration of a snapshot.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SnapshotMetadata {
     /// The configuration as of `index`.
@@ -75,7 +75,7 @@ pub struct Message {
     #[prost(message, repeated, tag = "14")]
     pub responses: ::prost::alloc::vec::Vec<Message>,
 }
-/// What a member must have on disk before it answers in a term.
+/// The state that a member must have on disk before it answers in a term.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HardState {
     #[prost(uint64, required, tag = "1")]

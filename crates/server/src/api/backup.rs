@@ -7,9 +7,9 @@ use std::io::{self, Seek, Write};
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_backup::{Beside, Layout, Stream, Writer};
+use quorate_backup::{Layout, Metadata, Stream, Writer};
 use quorate_member::BackupStart;
-use quorate_mvcc::{HistoryReader, Part};
+use quorate_mvcc::{HistoryPart, HistoryReader};
 use quorate_proto::etcdserverpb as pb;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
@@ -33,7 +33,7 @@ pub(super) async fn send(
     answers: ResponseSender,
 ) -> Result<(), Status> {
     let BackupStart { history, leases, auth, applied, voters } = start;
-    let beside = Beside { compacted: history.compacted(), leases, auth, applied, voters };
+    let beside = Metadata { compacted: history.compacted(), leases, auth, applied, voters };
 
     let mut pass = Pass::begin(Layout::default(), history.clone(), beside.clone())?;
     while !pass.is_done {
@@ -68,7 +68,7 @@ struct Pass<W> {
 }
 
 impl<W: Write + Seek + Send + 'static> Pass<W> {
-    fn begin(file: W, history: HistoryReader, beside: Beside) -> Result<Pass<W>, Status> {
+    fn begin(file: W, history: HistoryReader, beside: Metadata) -> Result<Pass<W>, Status> {
         Ok(Pass { history, writer: Writer::begin(file, beside).map_err(failed)?, is_done: false })
     }
 
@@ -83,7 +83,7 @@ impl<W: Write + Seek + Send + 'static> Pass<W> {
         if part.is_none() {
             sleep(REPAIR_POLL_INTERVAL).await;
         }
-        let Part { changes, is_last } = part.unwrap_or_default();
+        let HistoryPart { changes, is_last } = part.unwrap_or_default();
         blocking(move || {
             changes.iter().try_for_each(|change| writer.add(change))?;
             let taken = take(writer.file_mut());

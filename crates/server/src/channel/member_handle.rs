@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_member::{
     BackupStart, Config, Error, Input, Request, Response, StreamRequest, StreamResponse,
 };
-use quorate_mvcc::{HistoryReader, Part, Revision, Scan, ScanPart, StreamId};
+use quorate_mvcc::{HistoryPart, HistoryReader, Revision, Scan, ScanPart, StreamId};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -75,7 +75,10 @@ pub(crate) enum Event {
     /// A caller with this token begins a backup.
     BeginBackup(Option<String>, oneshot::Sender<Result<BackupStart, Error>>),
     /// A backup reads more of its changes.
-    ReadHistory(HistoryReader, oneshot::Sender<(HistoryReader, Result<Option<Part>, Error>)>),
+    ReadHistory(
+        HistoryReader,
+        oneshot::Sender<(HistoryReader, Result<Option<HistoryPart>, Error>)>,
+    ),
 }
 
 /// The member's end of a watch stream.
@@ -308,7 +311,7 @@ impl MemberHandle {
     pub(crate) async fn read_history(
         &self,
         history: HistoryReader,
-    ) -> Result<(HistoryReader, Option<Part>), Refusal> {
+    ) -> Result<(HistoryReader, Option<HistoryPart>), Refusal> {
         let (answer, answered) = oneshot::channel();
         let event = Event::ReadHistory(history, answer);
         self.events.send(event).await.map_err(|_| Refusal::Stopped)?;

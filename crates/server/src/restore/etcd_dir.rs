@@ -10,16 +10,16 @@ use std::path::Path;
 use prost::Message as _;
 use quorate_backup::{Backup, BackupError};
 use quorate_disk::ReadOnlyDisk;
+use quorate_member::layout::{MEMBER_DIR, WAL_DIR};
 use quorate_proto::etcdserverpb::Metadata;
 use quorate_proto::raftpb::{ConfChange, ConfChangeType, Entry, EntryType};
 use quorate_raft::NodeId;
 use quorate_vfs::DiskPath;
 use quorate_wal::WalError;
-use quorate_wal::inspect::{self, What};
+use quorate_wal::inspect::{self, ItemKind};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
-use super::staging::MEMBER;
 use crate::options::{Identity, InitialMember};
 
 /// The path of etcd's store below its data directory.
@@ -117,20 +117,20 @@ pub(crate) struct EtcdLog {
 impl EtcdLog {
     pub(crate) fn read(data_dir: &Path) -> Result<EtcdLog, MigrateError> {
         // The caller may hold the lock of the data directory itself.
-        let disk = ReadOnlyDisk::open(data_dir.join(MEMBER))
+        let disk = ReadOnlyDisk::open(data_dir.join(MEMBER_DIR))
             .map_err(|error| MigrateError::Log(error.to_string()))?;
-        let failed = |error: WalError| MigrateError::Log(format!("{MEMBER}/{error}"));
+        let failed = |error: WalError| MigrateError::Log(format!("{MEMBER_DIR}/{error}"));
         let (segments, _) =
-            inspect::segments(&disk, &DiskPath::root().join("wal")).map_err(failed)?;
+            inspect::segments(&disk, &DiskPath::root().join(WAL_DIR)).map_err(failed)?;
         let (mut log, mut chain) = (EtcdLog::default(), None);
         for segment in &segments {
             chain = inspect::segment(&disk, segment, chain, |found| match found.what {
-                What::Metadata(metadata) => log.owner = Metadata::decode(metadata).ok(),
-                What::Entry(entry) => log.add(&entry),
-                What::Snapshot(snapshot) => log.snapshot = log.snapshot.max(snapshot.index),
-                What::Seal(_) | What::SealOfDamaged(_) => log.is_sealed = true,
-                What::Undecodable(why) | What::Unreadable { found: why, .. } => {
-                    let location = format!("{MEMBER}/{}, byte {}", segment.file, found.offset);
+                ItemKind::Metadata(metadata) => log.owner = Metadata::decode(metadata).ok(),
+                ItemKind::Entry(entry) => log.add(&entry),
+                ItemKind::Snapshot(snapshot) => log.snapshot = log.snapshot.max(snapshot.index),
+                ItemKind::Seal(_) | ItemKind::SealOfDamaged(_) => log.is_sealed = true,
+                ItemKind::Undecodable(why) | ItemKind::Unreadable { found: why, .. } => {
+                    let location = format!("{MEMBER_DIR}/{}, byte {}", segment.file, found.offset);
                     log.unreadable.get_or_insert(format!("{location}: {why}"));
                 }
                 _ => {}

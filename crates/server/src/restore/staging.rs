@@ -7,10 +7,11 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use quorate_member::layout::MEMBER_DIR;
+
 use super::RestoreError;
 
-/// The directory with a member's files, in a data directory.
-pub(crate) const MEMBER: &str = "member";
+/// The staging directory's name, in a data directory.
 pub(crate) const UNFINISHED: &str = ".unfinished";
 
 /// Unfinished files in a data directory, whose lock the caller holds.
@@ -25,7 +26,7 @@ impl Staging {
     pub(crate) fn begin(data_dir: &Path) -> Result<Staging, RestoreError> {
         let path = data_dir.join(UNFINISHED);
         drop(quorate_disk::FsDisk::open(&path)?);
-        remove_all(&path.join(MEMBER))?;
+        remove_all(&path.join(MEMBER_DIR))?;
         Ok(Staging { path })
     }
 
@@ -36,7 +37,7 @@ impl Staging {
 
     /// Moves the member's files, which have to be durable, to their place in the data directory.
     pub(crate) fn publish(self, to: &Path) -> Result<(), RestoreError> {
-        rename(&self.path.join(MEMBER), to)?;
+        rename(&self.path.join(MEMBER_DIR), to)?;
         remove_all(&self.path)
     }
 }

@@ -121,7 +121,7 @@ fn no_member_starts_from_an_interrupted_restore_and_the_next_one_completes_it() 
 
 /// A backup that opens, and whose second change cannot follow its first.
 fn damaged_backup() -> Backup {
-    let beside = quorate_backup::Beside {
+    let beside = quorate_backup::Metadata {
         compacted: Revision::NEVER_COMPACTED,
         leases: Vec::new(),
         auth: quorate_auth::AuthStore::new(),
@@ -192,7 +192,7 @@ fn what_etcdutl_has_restored_is_converted_with_its_ids_and_keeps_etcds_files() {
     assert_eq!(owner, Some((0xcdf8_1819_4e3a_8c32, NodeId(0x8e9e_05c5_2164_694d))));
 
     // A second restore by etcdutl does not overwrite the files of the first.
-    fs::remove_dir_all(dir.join(MEMBER)).expect("it is there");
+    fs::remove_dir_all(dir.join(MEMBER_DIR)).expect("it is there");
     copy(&testdata("restored"), dir);
     assert_eq!(revision(dir), 1_003);
     for kept in ["member.etcd", "member.etcd.2"] {
@@ -220,7 +220,7 @@ fn converted_founders_know_each_other_whatever_their_options_say() {
 fn a_conversion_that_is_interrupted_at_any_rename_is_completed_by_the_next_start() {
     let converted = copy_of("restored");
     prepare(&options(converted.path())).expect("it is converted");
-    let (ours, etcds) = (converted.path().join(MEMBER), testdata("restored/member"));
+    let (ours, etcds) = (converted.path().join(MEMBER_DIR), testdata("restored/member"));
     for (ours_at, etcds_at) in [
         (".unfinished/member", "member"),
         ("member.converted", "member"),

@@ -7,6 +7,7 @@
 
 use bytes::Bytes;
 use prost::Message as _;
+use quorate_member::layout::Layout;
 use quorate_member::{Member, RecoveryError, membership};
 use quorate_proto::raftpb::{
     ConfChangeSingle, ConfChangeType, ConfChangeV2, Entry, EntryType, HardState, SnapshotMetadata,
@@ -44,7 +45,7 @@ pub(crate) fn apply(settings: &Settings, disk: &mut dyn Disk) -> Result<(), Star
 }
 
 fn apply_once(is_set: bool, disk: &mut dyn Disk) -> Result<(), ForceError> {
-    let directory = DiskPath::root().join("member");
+    let Layout { member: directory, wal, .. } = Layout::default();
     let marker = directory.join("forced");
     let was_set = match disk.len(&marker) {
         Err(DiskError::NotFound { .. }) => false,
@@ -59,7 +60,7 @@ fn apply_once(is_set: bool, disk: &mut dyn Disk) -> Result<(), ForceError> {
         ),
         (false, true) => {
             if let Some((_, id)) = Member::owner_of(disk) {
-                remove_others(id, disk, &directory.join("wal"))?;
+                remove_others(id, disk, &wal)?;
             }
             disk.create(&marker)?;
         }

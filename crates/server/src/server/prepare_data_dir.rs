@@ -12,12 +12,13 @@
 use std::path::{Path, PathBuf};
 
 use quorate_member::RecoveryError;
+use quorate_member::layout::MEMBER_DIR;
 use tracing::info;
 
 use crate::error::StartError;
 use crate::options::Options;
 use crate::restore::etcd_dir::{DATABASE, EtcdLog, MigrateError, backup_of_etcd};
-use crate::restore::staging::{self, MEMBER, Staging, UNFINISHED};
+use crate::restore::staging::{self, Staging, UNFINISHED};
 use crate::restore::{RestoreError, write_member};
 
 /// The converted files, until etcd's have been moved away.
@@ -29,7 +30,7 @@ const ETCD_FILES_DIR: &str = "member.etcd";
 pub(crate) fn prepare(options: &Options) -> Result<(), StartError> {
     let dir = &options.data_dir;
     let failed = |error| StartError::Restore { data_dir: dir.display().to_string(), error };
-    let (member, converted) = (dir.join(MEMBER), dir.join(CONVERTED_DIR));
+    let (member, converted) = (dir.join(MEMBER_DIR), dir.join(CONVERTED_DIR));
     if dir.join(DATABASE).exists() && convert(options).map_err(failed)? == DirFormat::Etcd {
         let data_dir = dir.display().to_string();
         return Err(StartError::Recovery { data_dir, error: RecoveryError::OfEtcd });
@@ -71,7 +72,8 @@ fn convert(options: &Options) -> Result<DirFormat, RestoreError> {
         Err(_) => return Ok(DirFormat::Etcd),
     };
     info!("converts what etcdutl has restored into {}", dir.display());
-    let (member, converted, etcds) = (dir.join(MEMBER), dir.join(CONVERTED_DIR), free_name(dir));
+    let (member, converted, etcds) =
+        (dir.join(MEMBER_DIR), dir.join(CONVERTED_DIR), free_name(dir));
     staging::remove_all(&converted)?;
     let staging = Staging::begin(dir)?;
     let restored = write_member(options, identity, &backup, staging.path())

@@ -9,7 +9,7 @@ use quorate_member::Member;
 use quorate_mvcc::SegmentId;
 use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk, SECTOR_BYTES};
-use quorate_wal::inspect::{self, Segment, What};
+use quorate_wal::inspect::{self, ItemKind, Segment};
 
 use crate::engine::{Exposed, FileKind, MAX_ROTTEN_BITS_AT_LOG_END};
 
@@ -144,7 +144,7 @@ impl LastBatch {
     fn of(disk: &MemDisk, segment: &Segment) -> LastBatch {
         let (mut begin, mut last) = (Some(0), LastBatch::default());
         let shown = inspect::segment(disk, segment, None, |found| {
-            if found.what == What::FlippedBit {
+            if found.what == ItemKind::FlippedBit {
                 last.seal_is_damaged = true;
                 return;
             }
@@ -152,11 +152,11 @@ impl LastBatch {
                 last.seal.end = found.offset;
             }
             let begins = *begin.get_or_insert(found.offset);
-            if matches!(found.what, What::Seal(_) | What::SealOfDamaged(_)) {
+            if matches!(found.what, ItemKind::Seal(_) | ItemKind::SealOfDamaged(_)) {
                 last = LastBatch {
                     frames: begins..found.offset,
                     seal: found.offset..found.offset,
-                    is_damaged: matches!(found.what, What::SealOfDamaged(_)),
+                    is_damaged: matches!(found.what, ItemKind::SealOfDamaged(_)),
                     seal_is_damaged: false,
                 };
                 begin = None;
@@ -173,7 +173,7 @@ pub(crate) fn doubtful(disk: &MemDisk) -> LogIndex {
     let mut doubtful = 0;
     for segment in &log_segments(disk) {
         let looked = inspect::segment(disk, segment, None, |found| {
-            if let What::Seal(seal) = found.what {
+            if let ItemKind::Seal(seal) = found.what {
                 doubtful = seal.statement.doubtful_up_to;
             }
         });

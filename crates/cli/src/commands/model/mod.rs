@@ -104,7 +104,7 @@ pub(crate) struct ModelArgs {
 pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
     let Some(name) = &args.name else {
         list(output);
-        return Ok(Exit::Well);
+        return Ok(Exit::Success);
     };
     let sizes = [
         (Parameter::Servers, args.servers),
@@ -133,7 +133,7 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
         let address = bound.unwrap_or(address);
         output.message(format_args!("exploring {name} at http://{address}; ^C ends it"));
         explore(name, &options, address).map_err(to_error)?;
-        return Ok(Exit::Well);
+        return Ok(Exit::Success);
     }
     let interrupt = Interrupt::listen()?;
     let start = Instant::now();

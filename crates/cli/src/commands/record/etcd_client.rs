@@ -54,7 +54,7 @@ pub(crate) fn run(args: &EtcdClientArgs) -> Result<Exit, Error> {
     (process.number, process.start) = (args.number, args.start);
     process.quorum_only = args.quorum_only;
     run_client(args.access.access()?, workload, process, print_event, print_status)?;
-    Ok(Exit::Well)
+    Ok(Exit::Success)
 }
 
 /// Prints an event without its time, in one write. Exits if the write fails, since the client must
@@ -65,7 +65,7 @@ fn print_event(kind: EventKind) {
     let fields = line.strip_prefix(br#"{"time":0,"#).expect("the time comes first");
     if let Err(error) = io::stdout().write_all(&[b"{", fields].concat()) {
         print_status(&format!("error: cannot write to standard output: {error}"));
-        process::exit(Exit::Bad as i32);
+        process::exit(Exit::Error as i32);
     }
 }
 

@@ -100,7 +100,7 @@ pub(crate) fn run(args: &RecordArgs, output: &Output) -> Result<Exit, Error> {
     // The first ^C only ends the recording; the check still runs.
     let (interrupt, exit) = match interrupt.is_raised() {
         true => (Interrupt::default(), Exit::Undecided),
-        false => (interrupt, Exit::Well),
+        false => (interrupt, Exit::Success),
     };
     let exit = if has_recovered { exit } else { Exit::Liveness };
     let verdict = check_with_defaults(&path, doubt, &interrupt, output)?;

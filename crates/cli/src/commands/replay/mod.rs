@@ -171,7 +171,7 @@ fn replay<S: Subject<Schedule: DeserializeOwned>>(
             ("its history, its trace and a smaller schedule", S::Schedule::SUBJECT);
         output.message(format_args!("for {files}: quorate {command} {name} --seed {seed}"));
     }
-    Ok(outcome.failure.map_or(Exit::Well, |failure| Exit::from(failure.kind)))
+    Ok(outcome.failure.map_or(Exit::Success, |failure| Exit::from(failure.kind)))
 }
 
 /// A replay, and the outcome that it is compared with.

@@ -38,7 +38,7 @@ pub(super) fn run(args: &ReplayArgs, time: Duration, output: &Output) -> Result<
             .map(|(program, core)| json!({ "program": program, "core": core }))
             .collect();
         output.json(&json!({ "virtual_ns": stopped, "folder": folder, "cores": cores }));
-        return Ok(Exit::Well);
+        return Ok(Exit::Success);
     }
     let how = if stopped < time { "the run has ended" } else { "stopped" };
     output.data(format_args!(
@@ -48,7 +48,7 @@ pub(super) fn run(args: &ReplayArgs, time: Duration, output: &Output) -> Result<
     for (program, core) in cores {
         output.data(format_args!("  gdb {} {}", quoted(&program), quoted(&core)));
     }
-    Ok(Exit::Well)
+    Ok(Exit::Success)
 }
 
 /// Quotes a path for a shell, if necessary.

@@ -227,11 +227,11 @@ pub(crate) fn run(args: &ServeArgs, output: &Output) -> Result<Exit, Error> {
     };
     let ready = |about: &About| announce(about, &settings.options, output);
     match quorate_server::serve_with(&settings, started, ready) {
-        Ok(()) => Ok(Exit::Well),
+        Ok(()) => Ok(Exit::Success),
         // The member was removed from its cluster, as its operator wanted.
         Err(ServeError::Run(error @ RunError::Removed)) => {
             output.message(format_args!("{error}; {}", error.remedy().unwrap_or_default()));
-            Ok(Exit::Well)
+            Ok(Exit::Success)
         }
         Err(error) => Err(to_error(&error)),
     }
@@ -436,7 +436,7 @@ fn warn(about: &About, output: &Output) {
     }
     for segment in &recovery.store.rebuilt {
         output.warning(format_args!(
-            "segment {segment} of the store: its keys' file was damaged, and is written \
+            "segment {segment} of the store: its keys file was damaged, and is written \
              anew from its data"
         ));
     }

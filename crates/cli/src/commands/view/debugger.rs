@@ -61,7 +61,7 @@ pub(super) fn serve(repro: &Path, address: SocketAddr, output: &Output) -> Resul
             Err(wrong) => request.respond(Response::from_string(wrong).with_status_code(400)),
         };
     }
-    Ok(Exit::Well)
+    Ok(Exit::Success)
 }
 
 fn answer(

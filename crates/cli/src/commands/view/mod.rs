@@ -103,7 +103,7 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
         let record = Record::read(&file).map_err(|error| Error::new(error.to_string()))?;
         let from = out.parent().unwrap_or(Path::new(""));
         write(&file, out, campaign_page::page(&record, from).as_bytes(), output)?;
-        return Ok(Exit::Well);
+        return Ok(Exit::Success);
     }
     let is_bare = run.is_dir() && !history.is_file() && !input::is_report(run);
     if is_bare || !run.exists() && run != Path::new("-") {
@@ -125,5 +125,5 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
         false => judge.file(file).ok(),
     };
     draw_as(args.kind, file, run, args.from, judgement.as_ref(), out, output)?;
-    Ok(Exit::Well)
+    Ok(Exit::Success)
 }

@@ -1,6 +1,6 @@
 //! `quorate wal inspect`: prints every record of a log, then its final state.
 
-use quorate_wal::inspect::{self, Found, Seal, Segment, What};
+use quorate_wal::inspect::{self, ItemKind, Seal, Segment, SegmentItem};
 use serde::Serialize;
 
 use super::{describe, verify};
@@ -24,7 +24,7 @@ pub(super) fn run(data_dir: &DataDir, output: &Output) -> Result<Exit, Error> {
         });
         chain = shown.map_err(|error| to_error(&error))?;
         if output.reader_gone() {
-            return Ok(Exit::Well);
+            return Ok(Exit::Success);
         }
     }
     for file in aside {
@@ -55,28 +55,30 @@ fn announce(segment: &Segment, output: &Output) {
     }
 }
 
-fn to_text(found: &Found, paint: Paint) -> String {
+fn to_text(found: &SegmentItem, paint: Paint) -> String {
     let (kind, text) = match &found.what {
-        What::Chain(crc) => ("chain", format!("{crc:08x}")),
-        What::Metadata(data) => ("metadata", describe::metadata(data)),
-        What::Entry(entry) => {
+        ItemKind::Chain(crc) => ("chain", format!("{crc:08x}")),
+        ItemKind::Metadata(data) => ("metadata", describe::metadata(data)),
+        ItemKind::Entry(entry) => {
             let (name, details) = (describe::name(entry), describe::details(entry));
             let bytes = entry.data.as_ref().map_or(0, |data| data.len());
             let text = format!("{} term {}  {name} {details}", entry.index, entry.term);
             ("entry", format!("{}  ({bytes} bytes)", text.trim_end()))
         }
-        What::HardState(state) => ("state", describe::hard_state(state)),
-        What::Snapshot(snapshot) => ("snapshot", describe::snapshot(snapshot)),
-        What::Undecodable(found) => ("record", paint.bold_red(found)),
-        What::Seal(seal) => ("seal", paint.dim(sealed(seal))),
-        What::FlippedBit => {
+        ItemKind::HardState(state) => ("state", describe::hard_state(state)),
+        ItemKind::Snapshot(snapshot) => ("snapshot", describe::snapshot(snapshot)),
+        ItemKind::Undecodable(found) => ("record", paint.bold_red(found)),
+        ItemKind::Seal(seal) => ("seal", paint.dim(sealed(seal))),
+        ItemKind::FlippedBit => {
             ("flipped", paint.yellow("a bit of this seal; the member sets it right"))
         }
-        What::SealOfDamaged(seal) => ("seal", paint.yellow(format!("damaged: {}", sealed(seal)))),
-        What::Unreadable { end, found } => {
+        ItemKind::SealOfDamaged(seal) => {
+            ("seal", paint.yellow(format!("damaged: {}", sealed(seal))))
+        }
+        ItemKind::Unreadable { end, found } => {
             ("damaged", paint.bold_red(format_args!("up to byte {end}: {found}")))
         }
-        What::End => ("end", paint.dim("only zeros behind")),
+        ItemKind::End => ("end", paint.dim("only zeros behind")),
         _ => ("other", format!("{:?}", found.what)),
     };
     format!("{:>10}  {kind:<8}  {text}", found.offset)
@@ -138,18 +140,18 @@ struct RecordLine<'a> {
 }
 
 impl<'a> RecordLine<'a> {
-    fn new(segment: &'a Segment, found: &Found) -> RecordLine<'a> {
+    fn new(segment: &'a Segment, found: &SegmentItem) -> RecordLine<'a> {
         let line =
             RecordLine { segment: segment.file.as_str(), offset: found.offset, ..Self::default() };
         match &found.what {
-            What::Chain(crc) => {
+            ItemKind::Chain(crc) => {
                 RecordLine { record: "chain", what: Some(format!("{crc:08x}")), ..line }
             }
-            What::Metadata(data) => {
+            ItemKind::Metadata(data) => {
                 let (what, bytes) = (Some(describe::metadata(data)), Some(data.len() as u64));
                 RecordLine { record: "metadata", what, bytes, ..line }
             }
-            What::Entry(entry) => RecordLine {
+            ItemKind::Entry(entry) => RecordLine {
                 record: "entry",
                 index: Some(entry.index),
                 term: Some(entry.term),
@@ -157,26 +159,26 @@ impl<'a> RecordLine<'a> {
                 what: Some(describe::name(entry)),
                 ..line
             },
-            What::HardState(state) => line.with_state("state", state),
-            What::Snapshot(snapshot) => RecordLine {
+            ItemKind::HardState(state) => line.with_state("state", state),
+            ItemKind::Snapshot(snapshot) => RecordLine {
                 record: "snapshot",
                 index: Some(snapshot.index),
                 term: Some(snapshot.term),
                 ..line
             },
-            What::Undecodable(found) => {
+            ItemKind::Undecodable(found) => {
                 RecordLine { record: "undecodable", what: Some(found.to_string()), ..line }
             }
-            What::Seal(seal) => line.with_seal("seal", seal),
-            What::SealOfDamaged(seal) => line.with_seal("seal_of_damaged", seal),
-            What::Unreadable { end, found } => RecordLine {
+            ItemKind::Seal(seal) => line.with_seal("seal", seal),
+            ItemKind::SealOfDamaged(seal) => line.with_seal("seal_of_damaged", seal),
+            ItemKind::Unreadable { end, found } => RecordLine {
                 record: "damaged",
                 end: Some(*end),
                 what: Some(found.to_string()),
                 ..line
             },
-            What::FlippedBit => RecordLine { record: "flipped_bit", ..line },
-            What::End => RecordLine { record: "end", ..line },
+            ItemKind::FlippedBit => RecordLine { record: "flipped_bit", ..line },
+            ItemKind::End => RecordLine { record: "end", ..line },
             other => RecordLine { record: "other", what: Some(format!("{other:?}")), ..line },
         }
     }

@@ -4,7 +4,7 @@
 use quorate_member::{RecoveryError, RecoveryPreview, StartFrom};
 use quorate_proto::raftpb;
 use quorate_vfs::DiskPath;
-use quorate_wal::{Contents, Outlook, SnapshotId, TornTail, WalError, inspect};
+use quorate_wal::{Contents, OpenPreview, SnapshotId, TornTail, WalError, inspect};
 use serde::Serialize;
 
 use super::describe;
@@ -22,7 +22,7 @@ pub(super) fn run(data_dir: &DataDir, output: &Output) -> Result<Exit, Error> {
         verdict.show(output);
     }
     Ok(match verdict.is_whole() {
-        true => Exit::Well,
+        true => Exit::Success,
         false => Exit::Violation,
     })
 }
@@ -163,7 +163,7 @@ impl Verdict {
         };
         match contents.preview_open(start) {
             Err(error) => self.add_log_error(data_dir, &error),
-            Ok(Outlook { hard_state, last_index, doubtful_up_to, .. }) => {
+            Ok(OpenPreview { hard_state, last_index, doubtful_up_to, .. }) => {
                 let raftpb::HardState { term, vote, commit } = hard_state;
                 self.contents = Some(Summary {
                     snapshot_index: start.index,

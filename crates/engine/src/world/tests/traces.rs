@@ -2,7 +2,7 @@
 
 use super::disks::{create, exact, sync, write};
 use super::*;
-use crate::trace::{DiskAction, DiskFate, Kind, TraceEvent};
+use crate::trace::{DiskAction, DiskOutcome, Kind, TraceEvent};
 
 /// Writes a sector each 10 ms, and syncs it or not.
 fn record(syncs: bool, fault: Fault, at: Nanos) -> Vec<TraceEvent> {
@@ -29,7 +29,7 @@ fn record(syncs: bool, fault: Fault, at: Nanos) -> Vec<TraceEvent> {
     events
 }
 
-fn struck(events: &[TraceEvent]) -> Vec<(&Kind, DiskAction, DiskFate)> {
+fn struck(events: &[TraceEvent]) -> Vec<(&Kind, DiskAction, DiskOutcome)> {
     let all = events.iter().flat_map(|event| event.disk.iter().map(move |it| (&event.kind, it)));
     all.filter_map(|(kind, operation)| Some((kind, operation.action, operation.fate?))).collect()
 }
@@ -57,15 +57,18 @@ fn a_fault_lists_the_disk_operations_that_it_took() {
     let events = record(true, crash(n(0), 20), just_submitted);
     assert_eq!(
         struck(&events).last(),
-        Some(&(&Kind::Crash, DiskAction::Sync, DiskFate::Cancelled))
+        Some(&(&Kind::Crash, DiskAction::Sync, DiskOutcome::Cancelled))
     );
 
     let events = record(true, Fault::SyncError { node: n(0) }, ms(55));
-    assert_eq!(struck(&events), [(&Kind::Disk { token: 0 }, DiskAction::Sync, DiskFate::Failed)]);
+    assert_eq!(
+        struck(&events),
+        [(&Kind::Disk { token: 0 }, DiskAction::Sync, DiskOutcome::Failed)]
+    );
     assert_eq!(events.iter().filter(|event| event.error.is_some()).count(), 1);
 
     let power_loss = || Fault::PowerLoss { nodes: vec![n(0)], down_for: ms(20) };
     assert_eq!(struck(&record(true, power_loss(), ms(158))), []);
     let events = record(false, power_loss(), ms(158));
-    assert!(struck(&events).contains(&(&Kind::PowerLoss, DiskAction::Write, DiskFate::Lost)));
+    assert!(struck(&events).contains(&(&Kind::PowerLoss, DiskAction::Write, DiskOutcome::Lost)));
 }

@@ -5,7 +5,7 @@ use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use nix::errno::Errno;
-use quorate_engine::trace::{DiskAction, DiskFate, DiskOperation, Kind};
+use quorate_engine::trace::{DiskAction, DiskOperation, DiskOutcome, Kind};
 use quorate_engine::{Count, Fault, Nanos, NodeId, Stream};
 use quorate_vfs::{MemFile, SECTOR_BYTES};
 
@@ -160,7 +160,7 @@ impl Kernel {
         self.count(Count::DirectoryEntryLost, names);
         self.count(Count::UnsyncedWriteLost, lost.len() as u64);
         self.count(Count::TornWrite, torn);
-        let lost = lost.into_iter().map(|operation| operation.with_fate(DiskFate::Lost));
+        let lost = lost.into_iter().map(|operation| operation.with_outcome(DiskOutcome::Lost));
         self.trace.step(self.now, node, Kind::PowerLoss, |step| step.disk.extend(lost));
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use quorate_engine::trace::{self, Kind, Sent};
-use quorate_engine::{Count, Fate, Fault, Nanos, NodeId, Noise, Stream};
+use quorate_engine::{Count, Delivery, Fault, Nanos, NodeId, Noise, Stream};
 
 use crate::kernel::{Kernel, Moment};
 
@@ -43,9 +43,9 @@ impl Kernel {
     }
 
     /// Draws the outcome of the next packet on a link, given the active faults.
-    pub(super) fn packet_outcome(&mut self, from: NodeId, to: NodeId) -> Fate {
+    pub(super) fn packet_outcome(&mut self, from: NodeId, to: NodeId) -> Delivery {
         if from == to {
-            let mut outcome = Fate::default();
+            let mut outcome = Delivery::default();
             outcome.arrives = Some(Nanos::ZERO);
             return outcome;
         }
@@ -61,7 +61,7 @@ impl Kernel {
         self.note_effect(|fault| noise_of(fault).is_some());
         let noise = self.active_faults().filter_map(noise_of).fold(Noise::default(), Noise::plus);
         let bits = self.link_chance(from, to).next_u128();
-        let outcome = self.config.network.fate(bits, noise);
+        let outcome = self.config.network.delivery(bits, noise);
         self.count(Count::MessageLost, outcome.arrives.is_none().into());
         outcome
     }
@@ -85,8 +85,10 @@ impl Kernel {
         link.sent += 1;
         if from != to {
             self.reach(from, Moment::Send);
-            let sent =
-                self.trace.is_on().then(|| Sent::new(to.0, number, trace::Fate::Sent, text(self)));
+            let sent = self
+                .trace
+                .is_on()
+                .then(|| Sent::new(to.0, number, trace::SendOutcome::Sent, text(self)));
             self.trace.step(self.now, from, Kind::Run, |step| step.sent.extend(sent));
         }
         number

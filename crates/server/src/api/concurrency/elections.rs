@@ -2,7 +2,7 @@
 
 use quorate_member::ResponseBody;
 use quorate_member::recipes::{
-    Acquisition, Departure, Observation, Place, RecipeError, Step, leader, led_by, proclaim,
+    Acquisition, Departure, LockKey, Observation, RecipeError, Step, leader, led_by, proclaim,
     proclaimed,
 };
 use quorate_mvcc::{KeyValue, LeaseId, Revision};
@@ -17,15 +17,15 @@ use crate::net::stubs::v3electionpb::election_server::Election;
 #[derive(Clone, Debug)]
 pub(crate) struct ElectionService(pub(crate) Api);
 
-fn to_place(leader: Option<pb::LeaderKey>) -> Result<Place, Status> {
+fn to_lock_key(leader: Option<pb::LeaderKey>) -> Result<LockKey, Status> {
     let leader = leader.ok_or_else(|| Status::unknown("\"leader\" field must be provided"))?;
     let lease = LeaseId::from_wire(leader.lease);
     let lease = lease.ok_or_else(|| from_recipe(RecipeError::NotLeader))?;
-    Ok(Place { name: leader.name, key: leader.key, revision: Revision(leader.rev), lease })
+    Ok(LockKey { name: leader.name, key: leader.key, revision: Revision(leader.rev), lease })
 }
 
-fn from_place(place: Place) -> pb::LeaderKey {
-    let Place { name, key, revision, lease } = place;
+fn from_lock_key(place: LockKey) -> pb::LeaderKey {
+    let LockKey { name, key, revision, lease } = place;
     pb::LeaderKey { name, key, rev: revision.0, lease: LeaseId::to_wire(Some(lease)) }
 }
 
@@ -43,7 +43,7 @@ impl Election for ElectionService {
         let (header, place) = self.0.run_recipe(&caller, &mut acquisition).await?;
         let place = place.map_err(from_recipe)?;
         guard.disarm();
-        Ok(Response::new(pb::CampaignResponse { header, leader: Some(from_place(place)) }))
+        Ok(Response::new(pb::CampaignResponse { header, leader: Some(from_lock_key(place)) }))
     }
 
     async fn proclaim(
@@ -51,7 +51,7 @@ impl Election for ElectionService {
         request: Request<pb::ProclaimRequest>,
     ) -> Result<Response<pb::ProclaimResponse>, Status> {
         let (metadata, _, message) = request.into_parts();
-        let request = proclaim(&to_place(message.leader)?, message.value);
+        let request = proclaim(&to_lock_key(message.leader)?, message.value);
         match self.0.call(&metadata, request).await? {
             (header, ResponseBody::Txn(answer)) => {
                 proclaimed(&answer).map_err(from_recipe)?;
@@ -111,7 +111,7 @@ impl Election for ElectionService {
         request: Request<pb::ResignRequest>,
     ) -> Result<Response<pb::ResignResponse>, Status> {
         let (metadata, _, message) = request.into_parts();
-        let mut departure = Departure::resign(&to_place(message.leader)?);
+        let mut departure = Departure::resign(&to_lock_key(message.leader)?);
         let (header, left) = self.0.run_recipe(&Caller::of(&metadata), &mut departure).await?;
         left.map_err(from_recipe)?;
         Ok(Response::new(pb::ResignResponse { header }))

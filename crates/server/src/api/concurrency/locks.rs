@@ -1,6 +1,6 @@
 //! The Lock service: one client at a time holds a named lock, for as long as its lease lasts.
 
-use quorate_member::recipes::{Acquisition, Departure, Place, RecipeError, Step};
+use quorate_member::recipes::{Acquisition, Departure, LockKey, RecipeError, Step};
 use quorate_member::{Error, Response as Answer};
 use quorate_proto::v3lockpb as pb;
 use tonic::{Request, Response, Status};
@@ -13,7 +13,7 @@ use crate::net::stubs::v3lockpb::lock_server::Lock;
 pub(crate) struct LockService(pub(crate) Api);
 
 impl Recipe for Acquisition {
-    type Outcome = Result<Place, RecipeError>;
+    type Outcome = Result<LockKey, RecipeError>;
 
     fn next(&self) -> Step<Self::Outcome> {
         Acquisition::next(self)

@@ -113,8 +113,8 @@ pub mod kv_client {
             req.extensions_mut().insert(GrpcMethod::new("etcdserverpb.KV", "Range"));
             self.inner.unary(req, path, codec).await
         }
-        /// The same in parts, so that nobody has to hold a large range at once: the
-        /// last one has the header, `more` and `count`.
+        /// Like Range, in parts, so that nobody has to hold a large range at once: the last one has the
+        /// header, `more` and `count`.
         pub async fn range_stream(
             &mut self,
             request: impl tonic::IntoRequest<::quorate_proto::etcdserverpb::RangeRequest>,
@@ -214,7 +214,7 @@ pub mod kv_client {
             req.extensions_mut().insert(GrpcMethod::new("etcdserverpb.KV", "Txn"));
             self.inner.unary(req, path, codec).await
         }
-        /// Gives up the history below a revision.
+        /// Discards the history below a revision.
         pub async fn compact(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -271,8 +271,8 @@ pub mod kv_server {
             >
             + std::marker::Send
             + 'static;
-        /// The same in parts, so that nobody has to hold a large range at once: the
-        /// last one has the header, `more` and `count`.
+        /// Like Range, in parts, so that nobody has to hold a large range at once: the last one has the
+        /// header, `more` and `count`.
         async fn range_stream(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::RangeRequest>,
@@ -304,7 +304,7 @@ pub mod kv_server {
             tonic::Response<::quorate_proto::etcdserverpb::TxnResponse>,
             tonic::Status,
         >;
-        /// Gives up the history below a revision.
+        /// Discards the history below a revision.
         async fn compact(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::CompactionRequest>,
@@ -810,7 +810,7 @@ pub mod auth_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// From now on everybody has to log in.
+        /// Turns authentication on.
         pub async fn auth_enable(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -837,7 +837,7 @@ pub mod auth_client {
                 .insert(GrpcMethod::new("etcdserverpb.Auth", "AuthEnable"));
             self.inner.unary(req, path, codec).await
         }
-        /// From now on nobody has to.
+        /// Turns authentication off.
         pub async fn auth_disable(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -864,7 +864,7 @@ pub mod auth_client {
                 .insert(GrpcMethod::new("etcdserverpb.Auth", "AuthDisable"));
             self.inner.unary(req, path, codec).await
         }
-        /// Whether everybody has to.
+        /// Returns whether authentication is on.
         pub async fn auth_status(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -891,7 +891,7 @@ pub mod auth_client {
                 .insert(GrpcMethod::new("etcdserverpb.Auth", "AuthStatus"));
             self.inner.unary(req, path, codec).await
         }
-        /// Gives a token for a password.
+        /// Issues a token for a password.
         pub async fn authenticate(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -1276,7 +1276,7 @@ pub mod auth_server {
     /// Generated trait containing gRPC methods that should be implemented for use with AuthServer.
     #[async_trait]
     pub trait Auth: std::marker::Send + std::marker::Sync + 'static {
-        /// From now on everybody has to log in.
+        /// Turns authentication on.
         async fn auth_enable(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::AuthEnableRequest>,
@@ -1284,7 +1284,7 @@ pub mod auth_server {
             tonic::Response<::quorate_proto::etcdserverpb::AuthEnableResponse>,
             tonic::Status,
         >;
-        /// From now on nobody has to.
+        /// Turns authentication off.
         async fn auth_disable(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::AuthDisableRequest>,
@@ -1292,7 +1292,7 @@ pub mod auth_server {
             tonic::Response<::quorate_proto::etcdserverpb::AuthDisableResponse>,
             tonic::Status,
         >;
-        /// Whether everybody has to.
+        /// Returns whether authentication is on.
         async fn auth_status(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::AuthStatusRequest>,
@@ -1300,7 +1300,7 @@ pub mod auth_server {
             tonic::Response<::quorate_proto::etcdserverpb::AuthStatusResponse>,
             tonic::Status,
         >;
-        /// Gives a token for a password.
+        /// Issues a token for a password.
         async fn authenticate(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::AuthenticateRequest>,
@@ -2496,7 +2496,7 @@ pub mod lease_client {
                 .insert(GrpcMethod::new("etcdserverpb.Lease", "LeaseRevoke"));
             self.inner.unary(req, path, codec).await
         }
-        /// Gives leases all of their time again, each time that one is named.
+        /// Renews the lease of each request to its full TTL.
         pub async fn lease_keep_alive(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
@@ -2554,7 +2554,7 @@ pub mod lease_client {
                 .insert(GrpcMethod::new("etcdserverpb.Lease", "LeaseTimeToLive"));
             self.inner.unary(req, path, codec).await
         }
-        /// Which leases there are.
+        /// Lists all leases.
         pub async fn lease_leases(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -2622,7 +2622,7 @@ pub mod lease_server {
             >
             + std::marker::Send
             + 'static;
-        /// Gives leases all of their time again, each time that one is named.
+        /// Renews the lease of each request to its full TTL.
         async fn lease_keep_alive(
             &self,
             request: tonic::Request<
@@ -2642,7 +2642,7 @@ pub mod lease_server {
             tonic::Response<::quorate_proto::etcdserverpb::LeaseTimeToLiveResponse>,
             tonic::Status,
         >;
-        /// Which leases there are.
+        /// Lists all leases.
         async fn lease_leases(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::LeaseLeasesRequest>,
@@ -3127,7 +3127,7 @@ pub mod maintenance_client {
                 .insert(GrpcMethod::new("etcdserverpb.Maintenance", "Alarm"));
             self.inner.unary(req, path, codec).await
         }
-        /// What the member is, and how far.
+        /// Returns the member's status.
         pub async fn status(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -3154,7 +3154,7 @@ pub mod maintenance_client {
                 .insert(GrpcMethod::new("etcdserverpb.Maintenance", "Status"));
             self.inner.unary(req, path, codec).await
         }
-        /// Gives space back. Members do so by themselves.
+        /// Frees disk space. Members also do so by themselves.
         pub async fn defragment(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -3313,7 +3313,7 @@ pub mod maintenance_server {
             tonic::Response<::quorate_proto::etcdserverpb::AlarmResponse>,
             tonic::Status,
         >;
-        /// What the member is, and how far.
+        /// Returns the member's status.
         async fn status(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::StatusRequest>,
@@ -3321,7 +3321,7 @@ pub mod maintenance_server {
             tonic::Response<::quorate_proto::etcdserverpb::StatusResponse>,
             tonic::Status,
         >;
-        /// Gives space back. Members do so by themselves.
+        /// Frees disk space. Members also do so by themselves.
         async fn defragment(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::DefragmentRequest>,
@@ -3913,7 +3913,7 @@ pub mod cluster_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Who belongs to the cluster.
+        /// Lists the members.
         pub async fn member_list(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -3940,7 +3940,7 @@ pub mod cluster_client {
                 .insert(GrpcMethod::new("etcdserverpb.Cluster", "MemberList"));
             self.inner.unary(req, path, codec).await
         }
-        /// Has another one join, which is started afterwards.
+        /// Adds a member, which is started afterwards.
         pub async fn member_add(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -3967,7 +3967,7 @@ pub mod cluster_client {
                 .insert(GrpcMethod::new("etcdserverpb.Cluster", "MemberAdd"));
             self.inner.unary(req, path, codec).await
         }
-        /// Has one leave.
+        /// Removes a member.
         pub async fn member_remove(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -3994,7 +3994,7 @@ pub mod cluster_client {
                 .insert(GrpcMethod::new("etcdserverpb.Cluster", "MemberRemove"));
             self.inner.unary(req, path, codec).await
         }
-        /// Says where one is reached by the others.
+        /// Changes a member's peer URLs.
         pub async fn member_update(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -4021,7 +4021,7 @@ pub mod cluster_client {
                 .insert(GrpcMethod::new("etcdserverpb.Cluster", "MemberUpdate"));
             self.inner.unary(req, path, codec).await
         }
-        /// Gives a learner a vote.
+        /// Promotes a learner to a voter.
         pub async fn member_promote(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -4064,7 +4064,7 @@ pub mod cluster_server {
     /// Generated trait containing gRPC methods that should be implemented for use with ClusterServer.
     #[async_trait]
     pub trait Cluster: std::marker::Send + std::marker::Sync + 'static {
-        /// Who belongs to the cluster.
+        /// Lists the members.
         async fn member_list(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::MemberListRequest>,
@@ -4072,7 +4072,7 @@ pub mod cluster_server {
             tonic::Response<::quorate_proto::etcdserverpb::MemberListResponse>,
             tonic::Status,
         >;
-        /// Has another one join, which is started afterwards.
+        /// Adds a member, which is started afterwards.
         async fn member_add(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::MemberAddRequest>,
@@ -4080,7 +4080,7 @@ pub mod cluster_server {
             tonic::Response<::quorate_proto::etcdserverpb::MemberAddResponse>,
             tonic::Status,
         >;
-        /// Has one leave.
+        /// Removes a member.
         async fn member_remove(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::MemberRemoveRequest>,
@@ -4088,7 +4088,7 @@ pub mod cluster_server {
             tonic::Response<::quorate_proto::etcdserverpb::MemberRemoveResponse>,
             tonic::Status,
         >;
-        /// Says where one is reached by the others.
+        /// Changes a member's peer URLs.
         async fn member_update(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::MemberUpdateRequest>,
@@ -4096,7 +4096,7 @@ pub mod cluster_server {
             tonic::Response<::quorate_proto::etcdserverpb::MemberUpdateResponse>,
             tonic::Status,
         >;
-        /// Gives a learner a vote.
+        /// Promotes a learner to a voter.
         async fn member_promote(
             &self,
             request: tonic::Request<::quorate_proto::etcdserverpb::MemberPromoteRequest>,
@@ -4553,7 +4553,7 @@ pub mod watch_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Tells of changes to keys. One stream has any number of watches.
+        /// Streams changes to keys. One stream has any number of watches.
         pub async fn watch(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
@@ -4604,7 +4604,7 @@ pub mod watch_server {
             >
             + std::marker::Send
             + 'static;
-        /// Tells of changes to keys. One stream has any number of watches.
+        /// Streams changes to keys. One stream has any number of watches.
         async fn watch(
             &self,
             request: tonic::Request<

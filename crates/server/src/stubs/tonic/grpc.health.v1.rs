@@ -115,7 +115,7 @@ pub mod health_client {
                 .insert(GrpcMethod::new("grpc.health.v1.Health", "Check"));
             self.inner.unary(req, path, codec).await
         }
-        /// Answers at once, and whenever that changes.
+        /// Answers at once, and whenever the status changes.
         pub async fn watch(
             &mut self,
             request: impl tonic::IntoRequest<::quorate_proto::health::HealthCheckRequest>,
@@ -174,7 +174,7 @@ pub mod health_server {
             >
             + std::marker::Send
             + 'static;
-        /// Answers at once, and whenever that changes.
+        /// Answers at once, and whenever the status changes.
         async fn watch(
             &self,
             request: tonic::Request<::quorate_proto::health::HealthCheckRequest>,

@@ -91,8 +91,8 @@ pub mod peer_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Everything that one member has to say to another, in order, for as long as
-        /// the connection lasts. The first frame is a Hello.
+        /// Carries all messages from one member to another, in order, for as long as the connection lasts.
+        /// The first frame is a Hello.
         pub async fn deliver(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
@@ -116,7 +116,7 @@ pub mod peer_client {
             req.extensions_mut().insert(GrpcMethod::new("quoratepb.Peer", "Deliver"));
             self.inner.client_streaming(req, path, codec).await
         }
-        /// Asked by a member that is to join, before it has anything else.
+        /// A joining member calls this first, to learn the cluster's members.
         pub async fn introduce(
             &mut self,
             request: impl tonic::IntoRequest<::quorate_proto::quoratepb::Introduction>,
@@ -154,8 +154,8 @@ pub mod peer_server {
     /// Generated trait containing gRPC methods that should be implemented for use with PeerServer.
     #[async_trait]
     pub trait Peer: std::marker::Send + std::marker::Sync + 'static {
-        /// Everything that one member has to say to another, in order, for as long as
-        /// the connection lasts. The first frame is a Hello.
+        /// Carries all messages from one member to another, in order, for as long as the connection lasts.
+        /// The first frame is a Hello.
         async fn deliver(
             &self,
             request: tonic::Request<tonic::Streaming<::quorate_proto::quoratepb::Frame>>,
@@ -163,7 +163,7 @@ pub mod peer_server {
             tonic::Response<::quorate_proto::quoratepb::Delivered>,
             tonic::Status,
         >;
-        /// Asked by a member that is to join, before it has anything else.
+        /// A joining member calls this first, to learn the cluster's members.
         async fn introduce(
             &self,
             request: tonic::Request<::quorate_proto::quoratepb::Introduction>,

@@ -118,7 +118,7 @@ pub mod election_client {
                 .insert(GrpcMethod::new("v3electionpb.Election", "Campaign"));
             self.inner.unary(req, path, codec).await
         }
-        /// Says something else as the leader.
+        /// Updates the leader's value.
         pub async fn proclaim(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -145,7 +145,7 @@ pub mod election_client {
                 .insert(GrpcMethod::new("v3electionpb.Election", "Proclaim"));
             self.inner.unary(req, path, codec).await
         }
-        /// Who leads.
+        /// Returns the current leader.
         pub async fn leader(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -172,7 +172,7 @@ pub mod election_client {
                 .insert(GrpcMethod::new("v3electionpb.Election", "Leader"));
             self.inner.unary(req, path, codec).await
         }
-        /// Who leads, from now on.
+        /// Streams the current leader and each change.
         pub async fn observe(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -201,7 +201,7 @@ pub mod election_client {
                 .insert(GrpcMethod::new("v3electionpb.Election", "Observe"));
             self.inner.server_streaming(req, path, codec).await
         }
-        /// Leads no longer.
+        /// Gives up leadership.
         pub async fn resign(
             &mut self,
             request: impl tonic::IntoRequest<
@@ -252,7 +252,7 @@ pub mod election_server {
             tonic::Response<::quorate_proto::v3electionpb::CampaignResponse>,
             tonic::Status,
         >;
-        /// Says something else as the leader.
+        /// Updates the leader's value.
         async fn proclaim(
             &self,
             request: tonic::Request<::quorate_proto::v3electionpb::ProclaimRequest>,
@@ -260,7 +260,7 @@ pub mod election_server {
             tonic::Response<::quorate_proto::v3electionpb::ProclaimResponse>,
             tonic::Status,
         >;
-        /// Who leads.
+        /// Returns the current leader.
         async fn leader(
             &self,
             request: tonic::Request<::quorate_proto::v3electionpb::LeaderRequest>,
@@ -277,12 +277,12 @@ pub mod election_server {
             >
             + std::marker::Send
             + 'static;
-        /// Who leads, from now on.
+        /// Streams the current leader and each change.
         async fn observe(
             &self,
             request: tonic::Request<::quorate_proto::v3electionpb::LeaderRequest>,
         ) -> std::result::Result<tonic::Response<Self::ObserveStream>, tonic::Status>;
-        /// Leads no longer.
+        /// Gives up leadership.
         async fn resign(
             &self,
             request: tonic::Request<::quorate_proto::v3electionpb::ResignRequest>,

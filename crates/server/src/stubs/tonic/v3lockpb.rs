@@ -91,7 +91,7 @@ pub mod lock_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Waits until the name is held, for as long as the lease lasts.
+        /// Waits for the lock, and holds it as long as the lease lasts.
         pub async fn lock(
             &mut self,
             request: impl tonic::IntoRequest<::quorate_proto::v3lockpb::LockRequest>,
@@ -113,7 +113,7 @@ pub mod lock_client {
             req.extensions_mut().insert(GrpcMethod::new("v3lockpb.Lock", "Lock"));
             self.inner.unary(req, path, codec).await
         }
-        /// Gives it back.
+        /// Releases the lock.
         pub async fn unlock(
             &mut self,
             request: impl tonic::IntoRequest<::quorate_proto::v3lockpb::UnlockRequest>,
@@ -151,7 +151,7 @@ pub mod lock_server {
     /// Generated trait containing gRPC methods that should be implemented for use with LockServer.
     #[async_trait]
     pub trait Lock: std::marker::Send + std::marker::Sync + 'static {
-        /// Waits until the name is held, for as long as the lease lasts.
+        /// Waits for the lock, and holds it as long as the lease lasts.
         async fn lock(
             &self,
             request: tonic::Request<::quorate_proto::v3lockpb::LockRequest>,
@@ -159,7 +159,7 @@ pub mod lock_server {
             tonic::Response<::quorate_proto::v3lockpb::LockResponse>,
             tonic::Status,
         >;
-        /// Gives it back.
+        /// Releases the lock.
         async fn unlock(
             &self,
             request: tonic::Request<::quorate_proto::v3lockpb::UnlockRequest>,

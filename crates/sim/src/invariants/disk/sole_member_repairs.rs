@@ -11,7 +11,7 @@ use quorate_member::{Config, Member, RecoveryError, Time};
 use quorate_mvcc::{ChangeId, Damage, DamagedPart, KvHash, RangeRequest, Reader};
 use quorate_proto::etcdserverpb::PutRequest;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
-use quorate_wal::inspect::{self, Segment, What};
+use quorate_wal::inspect::{self, ItemKind, Segment};
 
 use super::recovery_drills::near_the_end;
 use super::scrubber_finds_rot::{self, IsolatedMember};
@@ -179,7 +179,7 @@ impl DamagedCopy<'_> {
         let Some(segment) = segments.iter().find(|segment| segment.file == *file) else { return 0 };
         let mut length = 0;
         let shown = inspect::segment(&self.disk, segment, None, |found| {
-            if let What::Seal(seal) = found.what
+            if let ItemKind::Seal(seal) = found.what
                 && (found.offset.saturating_sub(u64::from(seal.batch_bytes))..found.offset)
                     .contains(&byte)
             {

@@ -4,7 +4,7 @@
 
 use quorate_member::Member;
 use quorate_raft as raft;
-use quorate_spec::trace::{self, End, Group, Run, ServerId, Shown};
+use quorate_spec::trace::{self, End, Group, Run, ServerId, ServerState};
 
 use crate::consensus::quorum;
 use crate::invariants::{Checked, Context, Event, Invariant, MemberStep, Violation};
@@ -43,10 +43,10 @@ fn violation(divergence: impl ToString) -> Violation {
     Violation { invariant: NAME, message: divergence.to_string() }
 }
 
-fn shown(member: &Member) -> Shown {
+fn shown(member: &Member) -> ServerState {
     let view = member.view();
     let end = End { term: view.log.last_term().0, index: view.log.last_index().0 };
-    Shown {
+    ServerState {
         term: view.term.0,
         vote: view.vote.map(|vote| to_node(vote).0),
         role: match view.role {

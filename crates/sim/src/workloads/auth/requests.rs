@@ -14,7 +14,7 @@ pub(super) fn to_request(action: &AuthAction, knowledge: &Knowledge) -> Request 
     let hash = |user: &str, changes| {
         // The salt need not be secret, and two salts may be the same.
         let salt = format!("salt of {user} {}", knowledge.revision);
-        passwords::hash(&password(user, changes), salt.as_bytes(), Cost::LEAST)
+        passwords::hash(&password(user, changes), salt.as_bytes(), Cost::MIN)
     };
     match action.clone() {
         AuthAction::Enable => Request::Enable,

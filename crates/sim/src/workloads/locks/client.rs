@@ -15,7 +15,7 @@ use quorate_history::{
     ClientId, Data, EtcdOp, EtcdResponse, EtcdResult, LockResponse, MemberId, OperationId, Term,
     Time,
 };
-use quorate_member::recipes::{Acquisition, Departure, Observation, Place, Step, proclaim};
+use quorate_member::recipes::{Acquisition, Departure, LockKey, Observation, Step, proclaim};
 use quorate_member::{
     Error, LeaseRequest, Request, Response, ResponseBody, StreamRequest, StreamResponse,
 };
@@ -114,7 +114,7 @@ enum TurnState {
 
 #[derive(Debug)]
 struct Hold {
-    place: Place,
+    place: LockKey,
     /// How many writes are left.
     writes: u32,
     /// Whether the outcome of the last write is unknown.
@@ -432,7 +432,7 @@ impl LockerNode {
         Bytes::from(format!("{}.{}{again}.{number}", self.index, self.turns))
     }
 
-    fn hold(&mut self, place: Place, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn hold(&mut self, place: LockKey, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         io.mark("lock-held");
         if self.reacquired_from.is_some_and(|before| before != place.revision) {
             let (key, requested_at) = (place.key.clone(), self.requested_at);

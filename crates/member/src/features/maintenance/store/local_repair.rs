@@ -9,7 +9,7 @@ use bytes::Bytes;
 use quorate_mvcc::{Damage, DamagedPart, RequestOp, SegmentId, TxnRequest};
 use quorate_proto::raftpb;
 use quorate_vfs::{Disk, DiskError, DiskOp};
-use quorate_wal::inspect::{self, What};
+use quorate_wal::inspect::{self, ItemKind};
 
 use super::{KnownDamage, StoreMaintenance};
 use crate::actions::Actions;
@@ -48,7 +48,7 @@ impl StoreMaintenance {
                 return true;
             };
             let damage = &known.damage;
-            let is_sound = store.look_again(damage.segment, offset, disk)
+            let is_sound = store.recheck_record(damage.segment, offset, disk)
                 || store.give_up(damage, disk)
                 || store.salvage(damage, &manifests, disk);
             !is_sound
@@ -86,7 +86,7 @@ impl StoreMaintenance {
         for segment in segments.iter().rev() {
             // Records that cannot be read are passed over.
             let _ = inspect::segment(disk, segment, None, |found| {
-                if let What::Entry(entry) = found.what
+                if let ItemKind::Entry(entry) = found.what
                     && is_looking
                 {
                     each_value(&entry, &mut |key, value| is_looking &= try_value(key, value));

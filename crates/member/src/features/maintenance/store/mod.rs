@@ -14,7 +14,7 @@ mod local_repair;
 use std::collections::BTreeSet;
 
 use quorate_mvcc::{
-    ChangeId, Damage, DamagedPart, KeptScrubber, RepairError, Scrubber, SegmentId, Store,
+    ChangeId, Damage, DamagedPart, RepairError, Scrubber, SegmentId, SnapshotScrubber, Store,
 };
 use quorate_vfs::Disk;
 
@@ -32,7 +32,7 @@ use crate::features::snapshots::Snapshots;
 pub(crate) struct StoreMaintenance {
     scrubber: Scrubber,
     /// Scrubs the segments that only snapshots name.
-    snapshot_scrubber: KeptScrubber,
+    snapshot_scrubber: SnapshotScrubber,
     damaged: Vec<KnownDamage>,
     /// A record that a single-member cluster can recover from no file.
     lost: Option<LostRecord>,
@@ -183,7 +183,8 @@ impl StoreMaintenance {
             if known.waits(now, retry_ns) || in_flight >= MAX_RECORD_REQUESTS {
                 return true;
             }
-            if known.requested_at.is_none() && store.look_again(known.damage.segment, *offset, disk)
+            if known.requested_at.is_none()
+                && store.recheck_record(known.damage.segment, *offset, disk)
             {
                 return false;
             }

@@ -266,6 +266,9 @@ impl ClientNode {
             if !run.counts.probers_done[member.index()] || !self.recovery.is_done() {
                 return false;
             }
+        } else if run.phase == Phase::Corruption {
+            // Deletes and compactions would erase the altered values, and excuse a missing alarm.
+            return true;
         }
         if run.phase.is_quiet() {
             io.set_timer(NEXT, QUIET_POLL_INTERVAL);

@@ -208,10 +208,7 @@ fn the_newest_snapshot_and_not_the_founders_says_whether_a_member_is_alone() {
 fn a_member_that_starts_over_remembers_who_joined_after_its_last_snapshot() {
     let mut group = led(1);
     write(&mut group, 40);
-    let alone_at = group.members[0].view().snapshot.index;
-    while group.members[0].view().snapshot.index == alone_at {
-        write(&mut group, 1);
-    }
+    write_until_snapshot(&mut group);
     group.join();
     change(&mut group, vec![Change::AddLearner(NodeId(2))]);
     assert_eq!(group.members[0].view().snapshot.configuration.members(), [NodeId(1)]);
@@ -221,6 +218,62 @@ fn a_member_that_starts_over_remembers_who_joined_after_its_last_snapshot() {
         let (member, recovery) = started.expect("another member is there");
         assert_eq!(recovery.started_over.is_some(), life == 0);
         assert!(member.view().abstains);
+    }
+}
+
+/// Two members in a joint configuration whose new part is the first member alone.
+fn shrinking(is_in_snapshot: bool) -> Group {
+    let mut group = led(2);
+    write(&mut group, 40);
+    write_until_snapshot(&mut group);
+    let changes = vec![Change::Remove(NodeId(2))];
+    let change = MembershipChange { changes, transition: Transition::JointExplicit };
+    group.write([Request::ChangeMembers(change)]);
+    if is_in_snapshot {
+        write_until_snapshot(&mut group);
+    }
+    assert_eq!(group.members[0].view().snapshot.configuration.is_joint(), is_in_snapshot);
+    group
+}
+
+fn write_until_snapshot(group: &mut Group) {
+    let before = group.members[0].view().snapshot.index;
+    while group.members[0].view().snapshot.index == before {
+        write(group, 1);
+    }
+}
+
+#[test]
+fn an_outgoing_voter_is_a_peer_while_the_configuration_is_joint() {
+    for is_in_snapshot in [false, true] {
+        let mut group = shrinking(is_in_snapshot);
+        damage_snapshots(&mut group.disks[0]);
+        assert!(group.power_loss(0).started_over.is_some());
+        assert_eq!(group.power_loss(0).started_over, None);
+    }
+}
+
+#[test]
+fn an_outgoing_voter_is_no_peer_after_the_joint_configuration() {
+    for is_in_snapshot in [false, true] {
+        let mut group = shrinking(is_in_snapshot);
+        change(&mut group, Vec::new());
+        damage_snapshots(&mut group.disks[0]);
+        let refusal = Member::start(group.next_life(0), &mut group.disks[0], group.now).err();
+        assert!(matches!(refusal, Some(RecoveryError::NothingLeft(_))), "{refusal:?}");
+    }
+}
+
+#[test]
+fn a_member_corrects_a_flipped_bit_in_the_entry_that_left_it_alone() {
+    for is_in_snapshot in [false, true] {
+        let mut group = shrinking(is_in_snapshot);
+        let log = files(&group.disks[0], "member/wal", ".wal").pop().expect("a segment");
+        let entry = group.disks[0].data_end(&log).expect("a segment");
+        change(&mut group, Vec::new());
+        assert!(group.disks[0].flip_bit(&log, (entry + 24) * 8));
+        assert_eq!(group.power_loss(0).flipped_bits.len(), 1);
+        assert!(!group.members[0].view().abstains);
     }
 }
 

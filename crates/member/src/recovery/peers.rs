@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::raftpb;
-use quorate_raft::{Change, NodeId};
+use quorate_raft::{Change, Configuration, MembershipChange, NodeId};
 use quorate_vfs::Disk;
 use quorate_wal::{Contents, snap};
 
@@ -66,7 +66,7 @@ pub(super) fn last_members(
 
 /// Whether the membership at the log's beginning is known: from a snapshot, the configured
 /// founders, or the first entry.
-pub(super) fn knows_founders(config: &Config, has_snapshot: bool, contents: &Contents) -> bool {
+fn knows_founders(config: &Config, has_snapshot: bool, contents: &Contents) -> bool {
     has_snapshot || config.founders.is_some() || contents.entries().any(|entry| entry.index == 1)
 }
 
@@ -96,12 +96,18 @@ pub(super) fn members_to_note(
     noted
 }
 
-/// The [`base_members`], with the changes of all later intact entries applied.
+/// The [`base_members`], with the changes of all later intact entries applied. A voter that a joint
+/// configuration removes stays a member until that configuration ends.
 fn known_members(
     config: &Config,
     last: Option<(u64, raftpb::ConfState)>,
     contents: &Contents,
 ) -> BTreeSet<NodeId> {
+    // Lost entries can make Raft reject a later change, so this only tells the outgoing voters.
+    let mut group = match &last {
+        Some((1.., state)) => conf_change::from_conf_state(state.clone()),
+        _ => Configuration::of_voters(config.founders.iter().flatten().copied()),
+    };
     let newest = last.as_ref().map_or(0, |(index, _)| *index);
     let mut members = BTreeSet::from_iter(base_members(config, last.as_ref()));
     for entry in contents.entries().filter(|entry| entry.index > newest) {
@@ -109,13 +115,21 @@ fn known_members(
             continue;
         }
         let change = conf_change::decode(&entry.data.clone().unwrap_or_default());
-        for change in change.map_or_else(|_| Vec::new(), |change| change.changes) {
+        let Ok(change) = change else { continue };
+        // Every change either ends a joint configuration or follows its end.
+        if let Ok(next) = group.changed_by(&MembershipChange::leave()) {
+            members.retain(|id| next.contains(*id) || !group.contains(*id));
+            group = next;
+        }
+        group = group.changed_by(&change).unwrap_or(group);
+        for change in change.changes {
             match change {
                 Change::AddVoter(id) | Change::AddLearner(id) => members.insert(id),
                 Change::Remove(id) => members.remove(&id),
             };
         }
     }
+    members.extend(group.outgoing);
     members
 }
 

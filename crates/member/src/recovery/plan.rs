@@ -10,7 +10,7 @@ use quorate_wal::snap::{DamagedSnapshot, Loaded};
 use quorate_wal::{Contents, SnapshotId, Wal, snap};
 
 use super::error::{NothingLeft, RecoveryError};
-use super::peers::{is_alone, knows_founders, last_members, members_to_note};
+use super::peers::{is_alone, last_members, members_to_note};
 use crate::codec::conf_change;
 use crate::config::Config;
 use crate::consensus::journal::StoredSnapshot;
@@ -118,16 +118,13 @@ pub(super) fn correct_if_alone(
         return Ok(contents);
     }
     let last = last_members(disk, &contents, layout)?;
-    if !knows_founders(config, last.is_some(), &contents) {
-        // The damage may hide the very entry that says that the member is alone.
-        let corrected = Wal::read_alone(disk, &layout.wal)?;
-        let is_alone = is_alone(config, last_members(disk, &corrected, layout)?, &corrected);
-        return Ok(if is_alone { corrected } else { contents });
-    }
     if is_alone(config, last, &contents) {
         return Ok(Wal::read_alone(disk, &layout.wal)?);
     }
-    Ok(contents)
+    // The damage may hide the very entry that says that the member is alone.
+    let Ok(corrected) = Wal::read_alone(disk, &layout.wal) else { return Ok(contents) };
+    let is_alone = is_alone(config, last_members(disk, &corrected, layout)?, &corrected);
+    Ok(if is_alone { corrected } else { contents })
 }
 
 /// Whether etcd wrote a log, or its beginning. The format is the same, but etcd writes no seals,

@@ -376,12 +376,7 @@ fn parts_of_a_snapshot_that_is_no_longer_needed_are_removed() {
         group.beat(1);
         assert_eq!(group.members[1].view().role, Role::Leader);
         assert_eq!(group.members[2].applied(), group.members[1].applied());
-        group.fire(2, Timer::Upkeep);
-        if !is_all_here {
-            // Another transfer could go on with it, until this member takes a snapshot itself.
-            write(&mut group, 10);
-            group.beat(1);
-        }
+        // No client writes, so the member takes no further snapshot.
         for _ in 0..3 {
             group.fire(2, Timer::Upkeep);
             group.settle();

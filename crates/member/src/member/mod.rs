@@ -376,6 +376,7 @@ impl Member {
         let Member { core, actions, snapshots, .. } = self;
         self.log_repair.run_periodic_tasks(core, snapshots, disk);
         snapshots.release_old(core);
+        snapshots.remove_unfinished(core, disk);
         snapshots.request_empty_entry(core, actions);
         self.hashes.step(core, actions, disk);
         self.quota.raise_alarm_if_full(core, actions);

@@ -46,7 +46,6 @@ impl Member {
         self.step(Event::Compact { snapshot, through });
         self.core.consensus.journal.compact(through);
         self.snapshots.release_old(&mut self.core);
-        self.snapshots.remove_unfinished(&mut self.core, disk);
     }
 
     /// Loads the leader's durable snapshot for one step. Returns whether it has replaced the state.

@@ -157,6 +157,7 @@ impl Snapshots {
     ) {
         let segments = core.state.store.receive(manifest, damaged, core.config.chunk_bytes);
         let segments = Box::new(segments);
+        self.unfinished_removed = false;
         let stage = FetchStage::Fetching { segments, after: self.last_arrival };
         self.incoming = Some(IncomingSnapshot { source, index, stage, last_activity: core.now });
         self.resume_fetching(core, actions, disk);
@@ -328,14 +329,18 @@ impl Snapshots {
         actions.push(Action::Install(message, StoredSnapshot { snapshot, manifest }));
     }
 
-    /// Removes the files of abandoned transfers, since the store has advanced without them.
+    /// Removes the files of abandoned transfers, once the member has caught up without them. Until
+    /// then another transfer may resume from them.
     pub(crate) fn remove_unfinished(&mut self, core: &mut Core, disk: &dyn Disk) {
-        let is_quiet = self.last_arrival.is_none_or(|last| core.consensus.journal.is_durable(last));
-        // Files that cannot be listed now are removed after the next snapshot.
-        if self.incoming.is_none()
-            && is_quiet
-            && let Ok(unfinished) = core.state.store.remove_unfinished(disk)
-        {
+        let may_resume = self.incoming.is_some()
+            || !core.state.is_caught_up
+            || core.consensus.apply_queue.blocked_since().is_some();
+        if self.unfinished_removed || may_resume || waits_for_disk(self.last_arrival, core) {
+            return;
+        }
+        // If the files cannot be listed now, the next call tries again.
+        if let Ok(unfinished) = core.state.store.remove_unfinished(disk) {
+            self.unfinished_removed = true;
             self.write_arrival(unfinished, core);
         }
     }

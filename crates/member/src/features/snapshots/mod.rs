@@ -50,6 +50,8 @@ pub(crate) struct Snapshots {
     last_arrival: Option<BatchId>,
     /// The renames that complete an incoming snapshot, until they are durable.
     finishing: Vec<DiskOp>,
+    /// No transfer has begun since the member removed the files of abandoned ones.
+    unfinished_removed: bool,
     /// The snapshots that peers are fetching. Their segments must stay.
     outgoing: Vec<OutgoingSnapshot>,
     /// A new snapshot is due at once: a member needs a newer one, or the last ones keep dead or

@@ -5,7 +5,7 @@
 //! Then the absent members return, and within the same bound all members have to recover.
 
 use quorate_member::{Attributes, Member};
-use quorate_mvcc::Revision;
+use quorate_mvcc::{Revision, SegmentId};
 use quorate_raft::{LogIndex, NodeId as RaftId, Role};
 use serde_json::json;
 
@@ -16,7 +16,7 @@ use super::{PhaseResult, quiet_phases};
 use crate::engine::{Nanos, NodeId, World};
 use crate::exceptions::Exception;
 use crate::nodes::settings::attributes;
-use crate::nodes::{ClusterNode, to_node};
+use crate::nodes::{ClusterNode, rot_to_repair, to_node};
 use crate::phase::Phase;
 use crate::schedule::Schedule;
 
@@ -96,7 +96,23 @@ fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Phase
             applied = leader(world).map(Member::applied);
             deadline.extend(Exception::FollowerBehind, world.now() + MAX_FOLLOWER_LAG);
         }
-        missing_at_members(world, applied)
+        missing_at_members(world, applied).or_else(|| rot_in_replaced_segment(world))
+    })
+}
+
+/// Names rot in a segment that a repaired store no longer uses. Such a file stays until two new
+/// snapshots have released it, and RotRepaired would report it if the run ended before that.
+fn rot_in_replaced_segment(world: &World<Cluster>) -> Option<String> {
+    let group = leader(world)?.view().configuration;
+    running(world).find_map(|(node, member)| {
+        let is_damaged = world.system().shadow().members[node.index()].damage.is_some();
+        if is_damaged || !group.contains(member.view().id) {
+            return None;
+        }
+        let is_replaced = |id| member.store().segments().iter().all(|segment| segment.id != id);
+        let (file, byte) = rot_to_repair(member, world.view().disk(node)?)
+            .find(|(file, _)| SegmentId::of_file(file.name()).is_some_and(is_replaced))?;
+        Some(format!("{node} still keeps the replaced file {file}, whose byte {byte} has rotted"))
     })
 }
 

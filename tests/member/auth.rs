@@ -389,6 +389,9 @@ fn an_invented_token_delays_only_its_own_request_and_not_for_ever() {
         group.fire(0, Timer::Upkeep);
     }
     assert_eq!(group.ended, [(0, made_up, Error::TimedOut)]);
+    for stream in [made_up, greedy] {
+        ask(&mut group, stream, StreamRequest::Close);
+    }
     // Without authentication a stream needs no user, and does not wait for one.
     ask(&mut group, made_up, identify());
     ask(&mut group, made_up, watch("a"));

@@ -120,3 +120,19 @@ fn a_stream_without_room_costs_a_position_and_goes_on_from_there() {
     group.write([put("a", "2")]);
     assert_eq!(told(&mut group, 0), ((2..=32).collect(), None));
 }
+
+#[test]
+fn requests_that_follow_an_error_do_not_open_the_stream_again() {
+    // Without a leader, the stream's requests wait until they are too many.
+    let mut group = Group::new(3);
+    while group.ended.is_empty() {
+        watch(&mut group, 0, None);
+    }
+    ask(&mut group, 0, StreamRequest::Room(1 << 20));
+    watch(&mut group, 0, None);
+    group.campaign(0);
+    group.settle();
+    group.write([put("a", "1")]);
+    assert_eq!(group.told.get(&(0, STREAM)), None);
+    assert_eq!(group.members[0].watches().stream_count(), 0);
+}

@@ -61,7 +61,7 @@ pub enum StreamRequest {
     /// Adds bytes of flow-control credit. A stream begins with none. The driver returns the
     /// [size](WatchResponse::size) of each response once that has left its memory.
     Room(u64),
-    /// Closes the stream, because the client is gone.
+    /// Closes the stream, because the client is gone or an error has ended it.
     Close,
 }
 
@@ -92,7 +92,8 @@ pub enum Output {
     Watch {
         /// The stream.
         stream: StreamId,
-        /// The response. An error ends the stream, and all its watches.
+        /// The response. An error ends the stream, and all its watches. The member then ignores
+        /// the stream's requests until [`StreamRequest::Close`].
         result: Result<StreamResponse, Error>,
     },
     /// Start a timer, or restart it with its full duration.

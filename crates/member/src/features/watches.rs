@@ -5,7 +5,7 @@
 //! [`Member`](crate::Member)). The store's [`Watches`](quorate_mvcc::Watches) track the watched
 //! keys and each watch's position.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use quorate_auth::{Error as AuthError, Identity, Tokens};
@@ -34,6 +34,9 @@ pub(crate) struct WatchStreams {
     ready_at: LogIndex,
     /// The users of the streams that have sent a token.
     users: BTreeMap<StreamId, StreamUser>,
+    /// The streams that an error has ended, until the driver closes them. Requests that were
+    /// already on their way must not open them again.
+    ended: BTreeSet<StreamId>,
     /// Whether [`Timer::Watches`] is set.
     timer_runs: bool,
     /// When idle watches last got a progress notification.
@@ -65,6 +68,7 @@ impl WatchStreams {
             deferred: BTreeMap::new(),
             ready_at: LogIndex::ZERO,
             users: BTreeMap::new(),
+            ended: BTreeSet::new(),
             timer_runs: false,
             progress_sent_at: Time(0),
         }
@@ -80,8 +84,9 @@ impl WatchStreams {
         disk: &dyn Disk,
     ) {
         match request {
-            StreamRequest::Room(bytes) => self.watches.add_credit(stream, bytes),
             StreamRequest::Close => self.close(stream),
+            _ if self.ended.contains(&stream) => {}
+            StreamRequest::Room(bytes) => self.watches.add_credit(stream, bytes),
             // A stream's requests are served in their order.
             request if self.deferred.contains_key(&stream) || self.must_wait(stream, core) => {
                 self.defer(stream, request, core, actions);
@@ -267,11 +272,13 @@ impl WatchStreams {
     fn close(&mut self, stream: StreamId) {
         self.deferred.remove(&stream);
         self.users.remove(&stream);
+        self.ended.remove(&stream);
         self.watches.close(stream);
     }
 
     fn end(&mut self, stream: StreamId, error: Error, actions: &mut Actions) {
         self.close(stream);
+        self.ended.insert(stream);
         actions.output(Output::Watch { stream, result: Err(error) });
     }
 

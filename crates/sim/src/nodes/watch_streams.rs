@@ -237,7 +237,8 @@ impl Streams {
     ) {
         let mut open = self.open.iter_mut();
         let Some((&watcher, open)) = open.find(|(_, it)| it.stream == stream) else { return };
-        open.has_ended |= result.is_err();
+        assert!(!open.has_ended, "a member sends nothing on a stream that it has ended");
+        open.has_ended = result.is_err();
         open.send(watcher, Frame::Tell(Box::new(result)), io);
     }
 }

@@ -35,3 +35,22 @@ fn auto_compaction_keeps_the_configured_history() {
     let (_, compacted) = after_half_an_hour(led(|_| {}));
     assert!(compacted <= 0, "{compacted}: nobody has asked for it");
 }
+
+#[test]
+fn a_compaction_that_raft_drops_is_proposed_again_at_the_next_tick() {
+    let mut group = led(|config| {
+        config.retention = Some(Retention::Time(600 * SECOND));
+        config.raft.max_uncommitted_bytes = 1;
+    });
+    let compacted_after = |group: &mut Group, seconds: u64| {
+        group.now.0 += seconds * SECOND;
+        group.fire(0, Timer::Upkeep);
+        group.settle();
+        group.members[0].store().compact_revision().0
+    };
+    group.write([put("a", "1")]);
+    compacted_after(&mut group, 60);
+    group.ask(0, put("a", "2"));
+    assert!(compacted_after(&mut group, 600) <= 0, "the uncommitted write leaves no room");
+    assert_eq!(compacted_after(&mut group, 1), 2);
+}

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use quorate_mvcc::Damage;
+use quorate_mvcc::{CompactRequest, Damage};
 use quorate_raft::{Event, Message, NodeId};
 
 use crate::api::error::Error;
@@ -22,6 +22,8 @@ pub(crate) enum Action {
     /// Proposes a request that this member makes itself. The proposal may be lost, so the feature
     /// repeats it until it is applied.
     Propose(Request),
+    /// Proposes an automatic compaction, as the leader. It stays due if Raft drops it.
+    Compact(CompactRequest),
     /// Appends an empty entry, so that there is a new index for a snapshot.
     AddEntry,
     /// Passes an event to Raft.

@@ -448,6 +448,12 @@ impl Member {
             match action {
                 Action::Output(output) => self.outputs.push_back(output),
                 Action::Propose(request) => self.propose_own(&request),
+                Action::Compact(request) => {
+                    let (_, payload) = self.encode_own(&Request::Compact(request));
+                    if self.propose(payload).is_ok() {
+                        self.auto_compaction.begin_period(self.core.now);
+                    }
+                }
                 Action::AddEntry => self.add_entry(),
                 Action::Step(event) => self.step(event),
                 Action::Install(message, state) => {

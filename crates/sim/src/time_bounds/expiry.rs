@@ -98,7 +98,7 @@ impl Expiry {
         if config.retention.is_none() {
             return;
         }
-        // A leader that drops its own proposal tries again only in the next period.
+        // The time counts only while Raft would accept the leader's proposal.
         let uncommitted = view.log.bytes(view.commit.next(), view.log.last_index());
         let limit = config.raft.max_uncommitted_bytes.saturating_sub(MAX_COMPACTION_BYTES);
         let may_drop = uncommitted > limit || view.transfer.is_some();

@@ -7,8 +7,7 @@ use std::collections::VecDeque;
 
 use quorate_mvcc::{CompactRequest, Revision};
 
-use crate::actions::Actions;
-use crate::api::request::Request;
+use crate::actions::{Action, Actions};
 use crate::config::{Retention, Time};
 use crate::core::Core;
 
@@ -24,7 +23,7 @@ const SAMPLES_PER_PERIOD: u64 = 10;
 pub(crate) struct AutoCompaction {
     /// Samples of the store's revision, oldest first.
     seen: VecDeque<(Time, Revision)>,
-    /// When the last compaction was due.
+    /// When the current period began. A compaction is due at its end.
     last: Option<Time>,
 }
 
@@ -54,10 +53,17 @@ impl AutoCompaction {
         if last.get_or_insert(now).0 + every > now.0 {
             return;
         }
-        *last = Some(now);
         if core.consensus.leads() && target > core.state.store.compact_revision().0 {
             let revision = Revision(target);
-            actions.propose(Request::Compact(CompactRequest { revision }));
+            actions.push(Action::Compact(CompactRequest { revision }));
+        } else {
+            self.begin_period(now);
         }
+    }
+
+    /// Begins the next period. A dropped proposal begins none, since other periodic work may fill
+    /// the leader's log at the same moment of each period.
+    pub(crate) fn begin_period(&mut self, now: Time) {
+        self.last = Some(now);
     }
 }

@@ -6,6 +6,7 @@
 mod corruption_phase;
 mod deadline;
 mod liveness;
+mod log_watch;
 mod quiet_phases;
 mod rewind;
 mod slow_clients;
@@ -194,6 +195,7 @@ fn into_outcome(
     for (mark, count) in world.system().shadow().exceptions.marks() {
         *marks.entry(mark).or_default() += count;
     }
+    let changes = world.system().invariants.committed_changes();
     let mut outcome = Outcome {
         failure,
         trace_hash: world.trace_hash(),
@@ -212,7 +214,7 @@ fn into_outcome(
     };
     outcome.empty = missed_floor(schedule, &outcome);
     if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Liveness) {
-        let judged = panics::catch(|| judge_history(&mut outcome, schedule));
+        let judged = panics::catch(|| decide_history(&mut outcome, schedule, &changes));
         let judged = judged.unwrap_or_else(|panic| Some(Failure::of_panic(panic)));
         let judged = judged.map(|it| it.at(WorldTime::ZERO + outcome.lived, outcome.events));
         // An invalid history outranks a liveness failure, which outranks an undecided history.
@@ -222,6 +224,21 @@ fn into_outcome(
         }
     }
     outcome
+}
+
+/// Judges the history, with the help of the [log](log_watch) if the checker cannot decide without.
+fn decide_history(
+    outcome: &mut Outcome,
+    schedule: &Schedule,
+    changes: &[quorate_mvcc::Event],
+) -> Option<Failure> {
+    let failure = judge_history(outcome, schedule)?;
+    if failure.kind != FailureKind::Undecided {
+        return Some(failure);
+    }
+    outcome.marks.insert("history-judged-with-the-log", 1);
+    outcome.history = log_watch::append(&outcome.history, changes, outcome.lived);
+    judge_history(outcome, schedule)
 }
 
 fn judge_history(outcome: &mut Outcome, schedule: &Schedule) -> Option<Failure> {

@@ -5,6 +5,7 @@ use quorate_vfs::MemDisk;
 use super::shadow::{Change, ShadowCluster};
 use crate::consensus::Violation;
 use crate::engine::Step;
+use crate::model::Model;
 use crate::nodes::{ClusterNode, ClusterView, MemberNode};
 use crate::schedule::Schedule;
 
@@ -26,6 +27,11 @@ pub(super) trait Invariant {
 
     fn on(&mut self, _: Event<'_>, _: &Context<'_>) -> Checked {
         Ok(())
+    }
+
+    /// The reference model, if this invariant keeps it.
+    fn model(&self) -> Option<&Model> {
+        None
     }
 }
 
@@ -94,5 +100,9 @@ impl<A: Invariant, B: Invariant> Invariant for (A, B) {
     #[inline(always)]
     fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
         self.0.on(event, run).and_then(|()| self.1.on(event, run))
+    }
+
+    fn model(&self) -> Option<&Model> {
+        self.0.model().or(self.1.model())
     }
 }

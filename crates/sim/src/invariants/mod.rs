@@ -162,6 +162,11 @@ impl Invariants {
         self.all.borrow_mut().on(event, &self.context(seen))
     }
 
+    /// All changes of keys that the reference model has derived from the committed log.
+    pub(crate) fn committed_changes(&self) -> Vec<quorate_mvcc::Event> {
+        self.all.borrow().model().expect("AsDocumented keeps the model").events.clone()
+    }
+
     fn context<'a>(&'a self, seen: Observation<'a>) -> Context<'a> {
         let Observation { step, cluster, history } = seen;
         Context { step, schedule: &self.schedule, shadow: &self.shadow, cluster, history }

@@ -62,6 +62,7 @@ pub use message::Message;
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
 pub(crate) use read_index_messages::Confirmation;
 pub(crate) use settings::{MAX_REQUEST_BYTES, store_segment_bytes};
+pub(crate) use translate::{to_watch, to_watch_event};
 pub use watch_streams::{Connection, Frame};
 pub(crate) use watcher::WatcherNode;
 

@@ -36,7 +36,7 @@ pub(crate) struct Cluster {
     phase: Phase,
     pub(super) schedule: Arc<Schedule>,
     recorder: Recorder,
-    invariants: Invariants,
+    pub(super) invariants: Invariants,
     pub(super) counts: ClientCounts,
     pub(super) alarm_is_active: bool,
     /// The members to which watchers and lockers connect.

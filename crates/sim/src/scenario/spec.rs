@@ -100,6 +100,7 @@ const MARKS: &[&str] = &[
     "configuration-rolled-back",
     "corruption-noticed",
     "flipped-bit-set-right",
+    "history-judged-with-the-log",
     "identity-outdated",
     "joint-entered",
     "joint-left",

@@ -87,6 +87,10 @@ impl Invariant for AsDocumented {
             compared.map_err(|wrong| violation(node, &wrong))
         })
     }
+
+    fn model(&self) -> Option<&Model> {
+        Some(&self.model)
+    }
 }
 
 fn violation(node: NodeId, wrong: &str) -> Violation {

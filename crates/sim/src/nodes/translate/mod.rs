@@ -23,7 +23,8 @@ use crate::model::{Part, Route, any_part};
 pub(super) use any_request::AnyRequest;
 use kv::{END_KEY, FIRST_KEY};
 pub(super) use kv::{KEY_RANGES, to_request};
-pub(super) use watches::{key_range, to_watch, to_watch_response};
+pub(super) use watches::{key_range, to_watch_response};
+pub(crate) use watches::{to_watch, to_watch_event};
 
 use super::auth;
 

@@ -44,7 +44,7 @@ pub(crate) fn to_watch_response(
         WatchNews::Created
         | WatchNews::Canceled(CancelReason::Asked | CancelReason::NotPermitted) => base,
         WatchNews::Events { events, is_fragment } => history::WatchResponse {
-            events: events.iter().map(|event| from_event(request, event)).collect(),
+            events: events.iter().map(|event| to_watch_event(request, event)).collect(),
             fragment: *is_fragment,
             ..base
         },
@@ -58,7 +58,11 @@ pub(crate) fn to_watch_response(
     }
 }
 
-fn from_event(request: &mvcc::WatchRequest, event: &mvcc::Event) -> history::WatchEvent {
+/// Converts an event for the history.
+pub(crate) fn to_watch_event(
+    request: &mvcc::WatchRequest,
+    event: &mvcc::Event,
+) -> history::WatchEvent {
     let (kind, kv) = match event.kind {
         mvcc::EventKind::Put => (history::WatchEventKind::Put, key_value(&event.kv)),
         // A watch's response says nothing else about a deleted key.

@@ -41,6 +41,8 @@ pub struct Raft {
     pub(crate) leader_silent: bool,
     /// The member has asked for pre-votes since it last heard a leader.
     pub(crate) has_stood: bool,
+    /// This learner's log keeps a candidate from winning, so it stands when its jitter is over.
+    pub(crate) blocks_candidate: bool,
     /// The election timeout is over, and the jitter timer runs.
     pub(crate) jitter: bool,
 
@@ -109,6 +111,7 @@ impl Raft {
             snapshot,
             leader_silent: fresh,
             has_stood: false,
+            blocks_candidate: false,
             jitter: false,
             log,
             outbox: Outbox::default(),

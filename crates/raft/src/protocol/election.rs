@@ -50,6 +50,7 @@ impl Raft {
             return;
         }
         self.has_stood = true;
+        self.blocks_candidate = false;
         self.role = RoleState::PreCandidate { votes: Votes::default() };
         let body = Body::PreVote {
             last_index: self.log.last_index(),
@@ -65,10 +66,23 @@ impl Raft {
     /// Whether this member is a voter, or was one before changes that may not be committed yet. If
     /// only its own log has such a change, the other voters still need its vote, and do not get it,
     /// since its log is more up to date than theirs. Then only this member can finish the change
-    /// (dissertation 4.2.2). It does not count its own vote.
+    /// (dissertation 4.2.2). It does not count its own vote. Nor does a learner, which stands only
+    /// if it [blocks a candidate](Self::blocks_as_learner).
     fn may_stand(&self) -> bool {
         let is_voter = |configuration: &Configuration| configuration.is_voter(self.id);
-        !self.abstains() && self.membership.since(self.commit).any(is_voter)
+        let is_needed = self.blocks_candidate || self.membership.since(self.commit).any(is_voter);
+        !self.abstains() && is_needed
+    }
+
+    /// Whether this member is a learner that has to refuse a candidate whose log ends at `last`,
+    /// though that log may have all committed entries. The candidate then goes by a promotion that
+    /// a later leader has dropped. It may need this vote, and itself refuse all voters that are up,
+    /// so that only the learner can win. The learner resigns once it has committed an entry.
+    fn blocks_as_learner(&self, last: (Term, LogIndex)) -> bool {
+        let own_last = (self.log.last_term(), self.log.last_index());
+        self.configuration().learners.contains(&self.id)
+            && last < own_last
+            && self.log.term(self.commit).is_some_and(|term| (term, self.commit) <= last)
     }
 
     /// Whether its disk has lost entries that a quorum may count on. Such a member takes no part in
@@ -132,8 +146,8 @@ impl Raft {
         self.send(from, Need::Term, Body::AppendReply(outcome));
     }
 
-    /// Says whether this member would vote for the sender. It changes no state, and promises
-    /// nothing.
+    /// Says whether this member would vote for the sender. It changes neither term nor vote, and
+    /// promises nothing.
     pub(crate) fn handle_pre_vote(
         &mut self,
         from: NodeId,
@@ -156,6 +170,9 @@ impl Raft {
             && !self.abstains()
             && !matches!(self.role, RoleState::Leader(_));
         self.send(from, Need::Term, Body::PreVoteReply { campaign, granted });
+        if self.leader_silent && !self.may_stand() {
+            self.blocks_candidate = self.blocks_as_learner(last);
+        }
     }
 
     pub(crate) fn handle_pre_vote_reply(&mut self, from: NodeId, campaign: Term, granted: bool) {

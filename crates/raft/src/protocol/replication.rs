@@ -159,6 +159,7 @@ impl Raft {
         }
         self.leader_silent = false;
         self.has_stood = false;
+        self.blocks_candidate = false;
         self.reset_election_timer();
     }
 

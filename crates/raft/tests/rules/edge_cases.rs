@@ -2,9 +2,10 @@
 //! break their contract, and panics.
 
 use super::disk::Disk;
-use super::harness::{Group, N1, N2, N3, N4, append, to, vote_reply};
+use super::harness::{Group, N1, N2, N3, N4, append, is_append, to, vote_reply};
 use quorate_raft::{
-    AppendOutcome, Body, Change, Event, IoId, LogIndex, Options, Role, Term, Transition,
+    AppendOutcome, Body, Change, Event, IoId, LogIndex, MembershipChange, Options, Role, Term,
+    Transition,
 };
 
 /// A driver completes a write in two steps: it reaches the disk, and the core hears of it.
@@ -100,6 +101,34 @@ fn learners_and_leaders_ignore_a_request_to_stand() {
     let before = group.raft(N1).clone();
     group.stand(N1, N2);
     assert_eq!(group.raft(N1), &before);
+}
+
+/// Only N1 has the promotion of N4, so it needs N4, whose log is newer. N3 needs N1, whose log is
+/// newer than N3's.
+#[test]
+fn a_learner_that_blocks_the_only_candidate_stands_and_hands_over() {
+    let mut group = Group::founded_with_leader(3, 1, Options::default());
+    group.changed(N1, &[Change::AddLearner(N4)], Transition::Auto);
+    group.isolate(&[N1]);
+    group.change(N1, MembershipChange::single(Change::AddVoter(N4)));
+    group.run_until_idle();
+    group.crash(N1, 0);
+    group.campaign(N2);
+    group.run_until_idle_with(|group| {
+        group.take_where(|message| message.to == N3 && is_append(message));
+    });
+    assert_eq!(group.log_terms(N4), group.log_terms(N2));
+    group.crash(N2, 0);
+    group.heal();
+    group.restart(N1);
+    for id in [N4, N3, N1, N3, N1] {
+        group.campaign(id);
+        group.run_until_idle();
+        assert_eq!(group.leaders(), [], "after the campaign of {id}");
+    }
+    group.campaign(N4);
+    group.run_until_idle();
+    assert!(matches!(group.leaders()[..], [N1 | N3]), "{:?}", group.leaders());
 }
 
 /// A snapshot from the leader may have replaced the log while the driver took its own snapshot.

@@ -56,9 +56,9 @@ pub(crate) fn check(shadow: &ShadowCluster) -> Checked {
 fn electable(shadow: &ShadowCluster, member: usize) -> Option<Candidate> {
     let replica = &shadow.members[member];
     // A voter whose removal is not committed campaigns too, though its own vote does not count
-    // (dissertation 4.2.2).
+    // (dissertation 4.2.2). So may a learner.
     let mut groups = shadow.possible_groups(replica);
-    if replica.abstains() || !groups.any(|group| group.electorate().contains(member)) {
+    if replica.abstains() || !groups.any(|group| group.contains(member)) {
         return None;
     }
     let (group, willing) = (shadow.group(member), shadow.willing_voters(replica));

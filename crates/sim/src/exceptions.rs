@@ -17,6 +17,9 @@ macro_rules! exceptions {
 exceptions! {
     /// Fault model: damage does not strike, since the other members could not repair it.
     DamageLeftOut,
+    /// Fault model: the operator reuses ids, which a server never does. A new machine without a
+    /// leader does not hear that its id has run before from a peer that has missed the removal.
+    AnswerAboutFormerMachine,
     /// StartsAgain: only the log holds the vote, so a member may refuse to start if it is damaged.
     RefusesDamagedLog,
     /// StartsAgain: a damaged member whose log names no peer cannot fetch what it lost.

@@ -118,6 +118,15 @@ impl ShadowCluster {
         })
     }
 
+    /// Whether `member` has a new machine, and the log of `peer` lacks the old one's removal.
+    pub(crate) fn knows_former_machine(&self, peer: usize, member: usize) -> bool {
+        let is_in = |at: usize| self.groups.get(self.committed[at].group).group.contains(member);
+        let removal = (1..self.committed.len()).rfind(|at| is_in(at - 1) && !is_in(*at));
+        let log = self.members[peer].current_log();
+        self.members[member].was_replaced
+            && removal.is_some_and(|at| log.get(at) != self.committed.get(at))
+    }
+
     /// Whether wiped and lagging members could elect a wiped member while it receives `log` again.
     /// Only the last entry of each group matters: a shorter log wins fewer votes.
     fn elects_anew(&self, member: usize, log: &[Slot]) -> bool {

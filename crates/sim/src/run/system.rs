@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_history::{ClientId, EtcdOp, History, Model, Recorder};
+use quorate_member::{FirstStartMessage, Member};
 use quorate_mvcc::Revision;
 use quorate_raft::{Configuration, LogIndex};
 use quorate_vfs::DiskPath;
@@ -19,6 +20,7 @@ use crate::engine::{
     Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, Stop, System, TimerId, View, World,
     WorldTime,
 };
+use crate::exceptions::Exception;
 use crate::invariants::{Event, Invariants, Observation, ShadowCluster};
 use crate::nodes::descriptions::{self, MemberState};
 use crate::nodes::{
@@ -215,6 +217,22 @@ impl Cluster {
         ClientContext { phase, recorder, counts, members, alarm_is_active, left_behind }
     }
 
+    /// Whether a member gets a message that the network has delivered to its node.
+    fn reaches(&mut self, member: &Member, from: NodeId, message: &Message) -> bool {
+        match message {
+            Message::Request { id, .. } => self.arrives_first(from, *id),
+            Message::Peer(message)
+                if FirstStartMessage::of(message) == Some(FirstStartMessage::HasStarted) =>
+            {
+                let (view, shadow) = (member.view(), self.shadow());
+                let is_misled = view.leader.is_none()
+                    && shadow.knows_former_machine(from.index(), to_node(view.id).index());
+                !shadow.exceptions.allow(Exception::AnswerAboutFormerMachine, is_misled)
+            }
+            _ => true,
+        }
+    }
+
     /// Whether a request arrives for the first time, and its connection is open.
     fn arrives_first(&mut self, client: NodeId, id: u32) -> bool {
         if self.operator() == Some(client) {
@@ -279,8 +297,8 @@ impl System for Cluster {
         }
         match node {
             ClusterNode::Member(member) => {
-                if let Input::Message { from, message: Message::Request { id, .. } } = &input
-                    && !self.arrives_first(*from, *id)
+                if let Input::Message { from, message } = &input
+                    && !self.reaches(&member.member, *from, message)
                 {
                     member.clear_activity();
                     return;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_mvcc::{ChunkId, DeleteRangeRequest, Revision};
+use quorate_mvcc::{ChunkId, CompactRequest, DeleteRangeRequest, Revision};
 use quorate_raft::{LogIndex, NodeId, Role};
 use quorate_vfs::{DiskOp, DiskPath, ReadDisk};
 use quorate_wal::inspect::{self, ItemKind};
@@ -222,6 +222,38 @@ fn a_leader_takes_another_snapshot_if_the_last_one_cannot_be_sent_whole() {
         vec![ChunkId { len, ..*chunk }, ChunkId { offset: chunk.offset + u64::from(len), ..*chunk }]
     });
     assert!(after > before, "{before}");
+}
+
+#[test]
+fn a_leader_that_cannot_commit_sends_its_store_in_place_of_a_damaged_snapshot() {
+    let mut group = Group::with(3, |config| {
+        often(config);
+        config.snapshot_every = 1;
+        config.store.segment_bytes = 256;
+    });
+    group.campaign(0);
+    group.settle();
+    write_without(&mut group, 2);
+    let revision = group.members[0].store().revision();
+    group.ask(0, Request::Compact(CompactRequest { revision }));
+    group.settle_without(&[NodeId(3)]);
+    let applied = group.members[0].applied();
+    assert_eq!(group.members[0].view().snapshot.index, applied);
+
+    // The compaction drops the first segment from the store, so the leader never repairs it.
+    let first = DiskPath::new("member/store/0000000000000001.data").expect("a valid name");
+    let bit = group.disks[0].durable_end(&first) * 4;
+    assert!(group.disks[0].flip_bit(&first, bit));
+    let deaf = [NodeId(2), NodeId(3)];
+    for round in 0..40 {
+        group.now = Time(group.now.0 + 1_000_000_000);
+        group.fire(0, Timer::Upkeep);
+        group.fire(0, Timer::Heartbeat);
+        group.fire(2, Timer::Upkeep);
+        group.settle_without(if round < 10 { &deaf } else { &deaf[..1] });
+    }
+    assert!(group.members[2].applied() > applied);
+    assert_eq!(group.members[2].store().digest(), group.members[0].store().digest());
 }
 
 fn is_snapshot(message: &PeerMessage) -> bool {

@@ -106,7 +106,7 @@ impl Member {
     fn send(&mut self, message: Message, after: Option<IoId>) {
         let payloads = match &message.body {
             Body::Snapshot(snapshot) => {
-                vec![self.snapshots.send(snapshot, message.to, self.core.now)]
+                vec![self.snapshots.send(snapshot, message.to, &mut self.core)]
             }
             _ => self.core.consensus.payloads(&message),
         };

@@ -36,19 +36,25 @@ impl OutgoingSnapshot {
 
 impl Snapshots {
     /// Registers a snapshot that Raft sends, and returns its encoded manifest.
-    pub(crate) fn send(&mut self, snapshot: &Snapshot, to: NodeId, now: Time) -> Bytes {
+    pub(crate) fn send(&mut self, snapshot: &Snapshot, to: NodeId, core: &mut Core) -> Bytes {
         let states = self.kept.iter().chain(&self.being_installed);
-        let state = states
+        let mut state = states
             .rev()
             .find(|state| state.snapshot == *snapshot)
             .expect("Raft sends only a snapshot that the member has")
             .clone();
+        // The snapshot may name damaged files. A new one needs a new index, which the leader may
+        // be unable to commit without this follower. Until then the store has the same state.
+        let store = &mut core.state.store;
+        if self.needs_new && core.state.applied == snapshot.index && !store.is_in_long_write() {
+            state.manifest = store.checkpoint(core.state.cluster.encode());
+        }
         let data = state.manifest.encode();
         self.outgoing.retain(|outgoing| outgoing.to != to);
         self.outgoing.push(OutgoingSnapshot {
             to,
             state,
-            last_activity: now,
+            last_activity: core.now,
             farthest_request: None,
         });
         data

@@ -165,7 +165,7 @@ impl<T: Quantity> Within<T> {
     fn read(text: &str) -> Result<Within<T>, String> {
         let value = |part: &str| {
             T::read(part).ok_or_else(|| {
-                format!("'{}' is not what belongs here; write {}, or a range", part.trim(), T::HOW)
+                format!("'{}' is not what belongs here; write {}", part.trim(), T::HOW)
             })
         };
         let (least, most) = match text.split_once("..") {

@@ -147,7 +147,7 @@ fn damage_before_the_snapshot_is_reported_as_harmless() {
     let folder = data_directory();
     damage(&segments(folder.path())[0], 700);
     let run = wal("verify", folder.path(), &[]).expect_code(1);
-    assert!(run.stdout.contains("nothing that counts is lost"), "{run:?}");
+    assert!(run.stdout.contains("it needs none of the damaged records"), "{run:?}");
     assert!(!run.stdout.contains("in doubt"), "{run:?}");
 }
 

@@ -68,7 +68,7 @@ impl Remedy {
                 Some("restore a backup"),
             ),
             Remedy::SetSegmentsAside => (
-                "start the member: nothing that counts is lost, and the damaged segments are set \
+                "start the member: it needs none of the damaged records, and sets their segments \
                  aside",
                 None,
             ),

@@ -10,7 +10,7 @@ use std::convert::Infallible;
 use crate::common::generate::{GeneratedOp, Outcome, Shape};
 use crate::common::reference_store::{COMPACTED, FUTURE};
 use crate::common::{Random, brute_force, first_seed, generate};
-use crate::reasons;
+use crate::wrong_answer_explanations;
 use quorate_checker::{
     Options, ValidPrefix, Verdict, Violation, certify, check, check_while_reading,
     longest_valid_prefix,
@@ -239,9 +239,10 @@ fn compare(model: Model, generate: fn(&Shape, &mut Random) -> Vec<GeneratedOp>, 
                 panic!("QUORATE_SEED={seed}: {what}, of\n{}", text(&history));
             });
             if model != Model::Etcd && !is_multi_key {
-                let is_explained = reasons::are_true(&history, violation).unwrap_or_else(|what| {
-                    panic!("QUORATE_SEED={seed}: {what}, of\n{}", text(&history));
-                });
+                let is_explained = wrong_answer_explanations::are_true(&history, violation)
+                    .unwrap_or_else(|what| {
+                        panic!("QUORATE_SEED={seed}: {what}, of\n{}", text(&history));
+                    });
                 looked_at += 1;
                 explained += u64::from(is_explained);
             }

@@ -20,5 +20,5 @@ mod jepsen_workloads;
 mod large_histories;
 mod limits;
 mod minimize;
-mod reasons;
 mod streaming;
+mod wrong_answer_explanations;

@@ -7,7 +7,7 @@ mod backup;
 mod bounded_steps;
 mod crash_points;
 mod disk_space;
-mod durability;
+mod durable_before_sending;
 mod first_start;
 mod guarantees;
 mod hash_check;

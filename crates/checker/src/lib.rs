@@ -11,7 +11,7 @@
 //!
 //! | modules | job |
 //! | --- | --- |
-//! | `checks`, `dispatch`, `verdict` | the entry points and their results |
+//! | `entry_points`, `dispatch`, `verdict` | the entry points and their results |
 //! | `linearizability` | registers, counters and texts |
 //! | `search`, [`object`] | the linearizability search, and its interface for your own models |
 //! | `etcd` | stores with revisions, leases, watches, locks and permissions |
@@ -24,10 +24,10 @@
 //! | `budget`, `delta_debugging`, `hash_table` | shared tools |
 
 mod budget;
-mod checks;
 mod delta_debugging;
 mod deprecated;
 mod dispatch;
+mod entry_points;
 mod etcd;
 mod evidence;
 mod generate;
@@ -44,8 +44,8 @@ mod window_buffer;
 mod workloads;
 
 pub use budget::Options;
-pub use checks::{StreamingReport, check, check_each, check_while_reading};
 pub use deprecated::*;
+pub use entry_points::{StreamingReport, check, check_each, check_while_reading};
 pub use evidence::certify::certify;
 pub use evidence::minimize::minimize;
 pub use evidence::valid_prefix::{ValidPrefix, longest_valid_prefix};

@@ -12,7 +12,7 @@
 //! | part | modules |
 //! | --- | --- |
 //! | a system's interface | `system`, `process_io`, `step`, `ids` |
-//! | the event loop | `world`, `world_state`, `event_queue`, `config` |
+//! | the event loop | `world`, `environment`, `event_queue`, `config` |
 //! | simulated hardware | `network`, `disk`, `clock`, `timers`, `time` |
 //! | randomness and faults | `seed`, `random_stream`, `fault`, [`nemesis`] |
 //! | the record of a run | [`trace`], `digest`, `counters` |
@@ -28,6 +28,7 @@ mod deprecated;
 mod digest;
 mod disk;
 pub mod document;
+mod environment;
 mod event_queue;
 mod fault;
 pub mod files;
@@ -50,7 +51,6 @@ mod timers;
 pub mod trace;
 pub mod workload;
 mod world;
-mod world_state;
 
 pub use clock::{Clock, DriftPpm};
 pub use config::{ConfigError, NodeConfig, WorldConfig};

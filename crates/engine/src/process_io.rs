@@ -6,10 +6,10 @@
 use quorate_history::Time;
 use quorate_vfs::{DiskOp, MemDisk};
 
+use crate::environment::WorldState;
 use crate::ids::{NodeId, TimerId};
 use crate::random_stream::Stream;
 use crate::time::{LocalTime, Nanos};
-use crate::world_state::WorldState;
 
 /// All that a process can do and see during one call.
 pub struct Io<'a, M> {
@@ -135,7 +135,7 @@ impl<'a, M: Clone> Io<'a, M> {
         assert!(!process.between_machines, "the machine of {node} is being replaced already");
         process.between_machines = true;
         let now = self.state.now;
-        self.state.queue.push(now, crate::world_state::Event::Replace { node, takes });
+        self.state.queue.push(now, crate::environment::Event::Replace { node, takes });
     }
 
     /// The node's own stream of draws for `purpose`. It runs on across restarts.

@@ -9,12 +9,12 @@ use std::fmt;
 use quorate_vfs::{DiskError, DiskPath, MemDisk};
 
 use crate::digest::digest_of_text;
+use crate::environment::WorldState;
 use crate::fault::{Exposed, FileKind};
 use crate::ids::{NodeId, TimerId};
 use crate::process_io::Io;
 use crate::step::Step;
 use crate::time::{LocalTime, WorldTime};
-use crate::world_state::WorldState;
 
 /// An input that a process has to handle.
 #[derive(Clone, Debug)]

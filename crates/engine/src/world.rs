@@ -15,6 +15,7 @@ use serde_json::Value;
 use crate::config::{ConfigError, WorldConfig};
 use crate::counters::{Count, Counters};
 use crate::disk::Completion;
+use crate::environment::{Envelope, Event, FaultEntry, PendingInput, WorldState};
 use crate::fault::{Fault, FaultError, ScheduledFault};
 use crate::ids::NodeId;
 use crate::process_io::Io;
@@ -23,7 +24,6 @@ use crate::system::{Input, NoStart, System, View};
 use crate::time::{Nanos, WorldTime};
 use crate::timers::TimerStatus;
 use crate::trace::{self, Kind, Recorder, TraceEvent, TraceHash};
-use crate::world_state::{Envelope, Event, FaultEntry, PendingInput, WorldState};
 
 /// How long a process stays down after it stopped, or failed to start, because of its disk: the
 /// time that service managers wait by default.

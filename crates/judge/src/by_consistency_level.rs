@@ -6,13 +6,13 @@ use quorate_history::{Certificate, Consistency, History, WorkloadKind};
 
 use crate::anomalies::Levels;
 use crate::by_model::{self, WantedEvidence};
+use crate::certificate_files::Proof;
 use crate::counterexample::Counterexample;
 use crate::error::Error;
 use crate::evidence::{self, Evidence};
 use crate::explain::Explanation;
 use crate::judgement::{Judgement, ValidUntil};
 use crate::limits::Limits;
-use crate::proof::Proof;
 
 /// Finding the valid prefix takes many further checks, and an anomaly is clear without it. So
 /// longer histories skip it.

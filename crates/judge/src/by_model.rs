@@ -6,12 +6,12 @@ use quorate_checker::{
 };
 use quorate_history::{Certificate, History};
 
+use crate::certificate_files::Proof;
 use crate::counterexample::Counterexample;
 use crate::evidence::{self, Evidence};
 use crate::explain::Explanation;
 use crate::judgement::{Judgement, ValidUntil};
 use crate::limits::Limits;
-use crate::proof::Proof;
 
 /// The evidence that the caller wants besides the verdict and its explanation.
 #[derive(Clone, Copy, Default)]

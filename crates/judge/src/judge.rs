@@ -11,13 +11,13 @@ use quorate_history::{Consistency, FileFormat, History, Model, Remarks, Value, W
 
 use crate::by_consistency_level;
 use crate::by_model::{self, WantedEvidence};
-use crate::coverage::Coverage;
 use crate::error::Error;
 use crate::input::{self, name_of};
 use crate::judgement::Judgement;
 use crate::limits::Limits;
 use crate::memory_budget::MemoryBudget;
 use crate::streaming;
+use crate::verdict_scope::Coverage;
 
 /// Judges histories. Its options are those of `quorate check`; `None` stands for an option's
 /// default.

@@ -12,13 +12,13 @@ use quorate_page::Finding;
 use serde::Serialize;
 
 use crate::anomalies::Levels;
+use crate::certificate_files::Proof;
 use crate::counterexample::Counterexample;
-use crate::coverage::Coverage;
 use crate::explain::Explanation;
 use crate::guarantees;
 use crate::notes::notes;
-use crate::proof::Proof;
 use crate::text::{Paint, plural, sentence};
+use crate::verdict_scope::Coverage;
 
 /// The result for one history. It displays as the report of `quorate check`, and serializes as the
 /// fields of its JSON.

@@ -26,15 +26,15 @@
 //! | options | `judge`, `limits`, `memory_budget` |
 //! | reading | [`input`], `encoding`, `error` |
 //! | checking | `streaming`, `by_model`, `by_consistency_level` |
-//! | certificates | `evidence`, `proof` |
-//! | result | `judgement`, `json`, `coverage`, `notes` |
+//! | certificates | `evidence`, `certificate_files` |
+//! | result | `judgement`, `json`, `verdict_scope`, `notes` |
 //! | report | `explain`, `anomalies`, `guarantees`, `counterexample`, `timeline`, [`text`] |
 
 mod anomalies;
 mod by_consistency_level;
 mod by_model;
+mod certificate_files;
 mod counterexample;
-mod coverage;
 mod encoding;
 mod error;
 mod evidence;
@@ -47,15 +47,15 @@ mod judgement;
 mod limits;
 mod memory_budget;
 mod notes;
-mod proof;
 mod streaming;
 pub mod text;
 mod timeline;
+mod verdict_scope;
 
+pub use certificate_files::Proof;
 pub use error::Error;
 pub use judge::Judge;
 pub use judgement::Judgement;
-pub use proof::Proof;
 pub use quorate_checker::Verdict;
 /// The types of histories and their recorder, so that a user needs no dependency but this crate.
 pub use quorate_history as history;

@@ -56,10 +56,9 @@ pub mod for_leader {
     pub use crate::codec::leader_requests::{from_refusal, to_refusal};
 }
 
-pub use api::activity::Activity;
 pub use api::alarms::{Alarm, AlarmKind, AlarmRequest};
+pub use api::damage_counters::Health;
 pub use api::error::Error;
-pub use api::health::Health;
 pub use api::io::{
     BatchId, HaltReason, Input, Output, PeerMessage, StreamRequest, StreamResponse, Ticket, Timer,
 };
@@ -67,6 +66,7 @@ pub use api::leases::{LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
 pub use api::members::{Attributes, KnownMember, MembersRequest, Version};
 pub use api::request::{Request, RequestToken, Response, ResponseBody};
 pub use api::store_messages::StoreMessage;
+pub use api::work_counters::Activity;
 pub use backup::{BackupStart, write_out};
 pub use codec::{conf_change as membership, kv as wire, leader_requests as leader_request_codec};
 pub use config::{Config, Retention, Time};

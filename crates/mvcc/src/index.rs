@@ -23,9 +23,9 @@ use bytes::Bytes;
 
 use crate::index::key_index::{Generation, KeyIndex, KeyMetadata, KeyState, VisibleWrite};
 use crate::key_range::KeyRange;
-use crate::meter::{CHANGE_WORK, KEY_WORK, Meter};
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::{Location, Record};
+use crate::work_meter::{CHANGE_WORK, KEY_WORK, Meter};
 
 mod chunk;
 pub(crate) mod key_index;

@@ -31,7 +31,7 @@
 //! | `revision_log` | the records on the disk: segments, their formats, the cache |
 //! | `lease` | lease requests, and the table of leases |
 //! | `request`, `response`, `error`, `validate` | etcd's KV messages as types, and their rules |
-//! | `meter`, `budget`, `response_limit` | the bounds on a step's work and a response's memory |
+//! | `work_meter`, `budget`, `response_limit` | the bounds on a step's work and a response's memory |
 //! | `revision`, `key_range`, `options`, `fingerprint`, `varint` | shared types and functions |
 
 mod budget;
@@ -46,7 +46,6 @@ mod keyspace;
 mod lease;
 mod long_write;
 pub mod manifest;
-mod meter;
 mod options;
 mod range;
 mod repair;
@@ -62,6 +61,7 @@ mod txn;
 mod validate;
 mod varint;
 mod watch;
+mod work_meter;
 
 pub use budget::Budget;
 pub use compaction::Progress;
@@ -93,7 +93,7 @@ pub use snapshot::incoming::{ChunkError, ChunkId, Incoming};
 pub use snapshot::open::{OpenError, Opened, Replacement};
 pub use store::Store;
 pub use store::hash::Hashing;
-pub use store::history::{Change, HistoryPart, HistoryReader};
+pub use store::history_export::{Change, HistoryPart, HistoryReader};
 pub use store::reads::Reader;
 pub use store::scan::{Scan, ScanPart};
 pub use store::writes::Applier;

@@ -21,7 +21,6 @@ use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
 use crate::keyspace::writer::Writer;
 use crate::lease::{LeaseRevokeRequest, LeaseRevokeResponse};
-use crate::meter::CHANGE_WORK;
 use crate::request::{DeleteRangeRequest, PutRequest, RequestOp, TxnRequest};
 use crate::response::{DeleteRangeResponse, ResponseOp, TxnResponse};
 use crate::response_limit::ResponseLimit;
@@ -29,6 +28,7 @@ use crate::revision::LeaseId;
 use crate::revision_log::damage::Damage;
 use crate::txn::{assemble, execute_one, operations_of};
 use crate::validate::validate_delete_range;
+use crate::work_meter::CHANGE_WORK;
 
 /// A request that may delete many keys.
 #[derive(Clone, Copy, Debug)]

@@ -21,7 +21,6 @@ use crate::index::VisibleKey;
 use crate::index::key_index::KeyMetadata;
 use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
-use crate::meter::RECORD_WORK;
 use crate::range::sort::Sort;
 use crate::range::view::{RemainingKeys, View, WalkControl};
 use crate::request::{DeleteRangeRequest, RangeRequest, SortOrder, SortTarget};
@@ -29,6 +28,7 @@ use crate::response::{KeyValue, RangeResponse};
 use crate::response_limit::{KEY_VALUE_BYTES, ResponseLimit};
 use crate::revision::Revision;
 use crate::validate::validate_range;
+use crate::work_meter::RECORD_WORK;
 
 /// Validates and reads a range outside a transaction.
 pub(crate) fn serve_range(

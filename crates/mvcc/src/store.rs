@@ -13,7 +13,7 @@
 //! [`Store::new`] has no directory and keeps everything in memory.
 
 pub(crate) mod hash;
-pub(crate) mod history;
+pub(crate) mod history_export;
 mod maintenance;
 pub(crate) mod reads;
 pub(crate) mod scan;

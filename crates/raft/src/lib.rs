@@ -41,7 +41,7 @@
 //! # Modules
 //! | modules | contents |
 //! | --- | --- |
-//! | `message`, `restored`, `view`, `types`, `small_list` | the types of the interface |
+//! | `message`, `initial_state`, `view`, `types`, `small_list` | the types of the interface |
 //! | `raft`, `leader_state` | the state, and the dispatch of events |
 //! | `protocol` | the rules: one file for each subject, such as elections or replication |
 //! | `outbox`, `pending_writes` | effects that wait for the driver, and for a write |
@@ -87,6 +87,7 @@
 //! *dissertation 6.4*.
 
 mod configuration;
+mod initial_state;
 mod leader_state;
 mod log;
 mod membership;
@@ -97,7 +98,6 @@ mod progress;
 mod protocol;
 pub mod quorum;
 mod raft;
-mod restored;
 mod small_list;
 mod types;
 mod view;
@@ -106,6 +106,7 @@ mod votes;
 pub use configuration::{
     Change, ChangeError, Configuration, MembershipChange, Snapshot, Transition,
 };
+pub use initial_state::{InvalidState, Options, Restored};
 pub use log::Log;
 pub use membership::Membership;
 pub use message::{
@@ -113,7 +114,6 @@ pub use message::{
 };
 pub use progress::{Inflight, Progress, ProgressState, Window};
 pub use raft::Raft;
-pub use restored::{InvalidState, Options, Restored};
 pub use small_list::List;
 pub use types::{HardState, IoId, LogIndex, NodeId, ReadId, Round, Term};
 pub use view::{ProtocolView, Role};

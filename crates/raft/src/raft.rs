@@ -1,6 +1,7 @@
 //! The state machine: its state, its two methods `handle` and `poll`, and the order of its effects.
 
 use crate::configuration::{Configuration, Snapshot};
+use crate::initial_state::{InvalidState, Options, Restored};
 use crate::leader_state::Leadership;
 use crate::log::Log;
 use crate::membership::Membership;
@@ -8,7 +9,6 @@ use crate::message::{Body, DropReason, Effect, EntryMeta, EntryRange, Event, Mes
 use crate::outbox::{Outbox, Write};
 use crate::pending_writes::{Need, PendingWrites};
 use crate::progress::Window;
-use crate::restored::{InvalidState, Options, Restored};
 use crate::types::{HardState, LogIndex, NodeId, Term};
 use crate::view::{ProtocolView, Role};
 use crate::votes::Votes;

@@ -8,12 +8,12 @@ use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::task::JoinSet;
 
-use crate::client::{Client, RunContext};
 use crate::connections::Cluster;
 use crate::error::Error;
 use crate::event_log::EventLog;
 use crate::requester::{Requester, RequiredEndpoints};
 use crate::settings::{Access, Feature, Workload};
+use crate::shared_state::{Client, RunContext};
 use crate::watcher::{self, Watcher};
 
 /// The identity and options of a client process.

@@ -16,7 +16,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::error::Error;
-use crate::failure::{Failure, FailureKind};
+use crate::error_classification::{Failure, FailureKind};
 use crate::grpc::{Connection, Stream};
 use crate::settings::Access;
 use crate::tls;

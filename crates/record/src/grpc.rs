@@ -11,7 +11,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinHandle;
 use tonic::{Code, Status};
 
-use crate::failure::Failure;
+use crate::error_classification::Failure;
 
 /// A message begins with a byte that says whether it is compressed, and four for its length.
 const PREFIX_BYTES: usize = 5;

@@ -5,18 +5,17 @@
 //! of several. [`Recorder`] runs all clients in one process, against a cluster that others may use
 //! too (`setup_and_cleanup`, `prefix_projection`). All clients of a process share one thread.
 //!
-//! The seed gives the run's `operation_mix`. Each `client` has a `requester`, which sends the
+//! The seed gives the run's `operation_mix`. Each `shared_state` has a `requester`, which sends the
 //! requests of its `generator` one at a time, and some `watcher`s, each with a stream of watches.
 //! They reach members through `connections`, and record to the `event_log`. `wire` translates
-//! between the history's types and etcd's messages, and `failure` decides whether a failed request
+//! between the history's types and etcd's messages, and `error_classification` decides whether a failed request
 //! may have had an effect.
 
-mod client;
 mod client_process;
 mod connections;
 mod error;
+mod error_classification;
 mod event_log;
-mod failure;
 mod generator;
 mod grpc;
 mod keys;
@@ -28,6 +27,7 @@ mod recorder;
 mod requester;
 mod settings;
 mod setup_and_cleanup;
+mod shared_state;
 mod tls;
 mod watcher;
 mod wire;

@@ -11,7 +11,6 @@ use tokio::runtime::Runtime;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::client::{Client, RunContext};
 use crate::connections::Cluster;
 use crate::error::Error;
 use crate::event_log::EventLog;
@@ -20,6 +19,7 @@ use crate::prefix_projection::{Projection, excuse_compactions, shown_revision};
 use crate::requester::{Requester, RequiredEndpoints};
 use crate::settings::{Access, Workload};
 use crate::setup_and_cleanup;
+use crate::shared_state::{Client, RunContext};
 use crate::watcher::{self, Watcher};
 
 /// How often the recorder checks the stop flag.

@@ -9,11 +9,11 @@ use quorate_history::{ClientId, EtcdOp, EtcdResponse, EtcdResult, Range, Revisio
 use rand::RngExt as _;
 use tokio::time::{sleep, timeout};
 
-use crate::client::{Client, Route};
 use crate::connections::Connections;
-use crate::failure::{Failure, FailureKind};
+use crate::error_classification::{Failure, FailureKind};
 use crate::generator::{Action, Generator};
 use crate::operation_mix::{RequestKind, Rng, around};
+use crate::shared_state::{Client, Route};
 use crate::wire;
 
 const MAX_BURST_REQUESTS: u32 = 40;

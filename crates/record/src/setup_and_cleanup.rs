@@ -13,7 +13,7 @@ use quorate_proto::etcdserverpb::{ResponseHeader, TxnResponse};
 
 use crate::connections::{Cluster, Connections};
 use crate::error::Error;
-use crate::failure::{Failure, FailureKind};
+use crate::error_classification::{Failure, FailureKind};
 use crate::keys::Keys;
 use crate::wire;
 

@@ -53,7 +53,6 @@ mod api;
 mod channel;
 #[cfg(not(madsim))]
 pub mod client;
-mod cluster_file;
 mod credentials;
 mod driver;
 mod error;
@@ -61,6 +60,7 @@ mod fault_injection;
 #[cfg_attr(madsim, path = "simulated/frontend.rs")]
 mod frontend;
 mod ids;
+mod initial_cluster_file;
 mod join_handle;
 mod member_registry;
 mod member_status;

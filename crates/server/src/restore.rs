@@ -22,8 +22,8 @@ use quorate_wal::{Wal, WalError, WalOptions};
 
 pub use self::etcd_dir::{MigrateError, backup_of_etcd};
 use self::staging::{Staging, UNFINISHED, unwritable};
-use crate::cluster_file;
 use crate::ids;
+use crate::initial_cluster_file;
 use crate::options::{Identity, Options, OptionsError};
 
 /// Entries that do not count as data: a file system's `lost+found`, the lock file on NFS, and the
@@ -154,7 +154,7 @@ pub(crate) fn write_member(
         identity.cluster_id = ids::restored_cluster_id(identity.cluster_id, &backup.digest()?);
     }
     let mut disk = FsDisk::open(dir)?;
-    cluster_file::write(&mut disk, identity.cluster_id, &identity.members)
+    initial_cluster_file::write(&mut disk, identity.cluster_id, &identity.members)
         .map_err(unwritable(dir))?;
     let (mut changes, mut revision) = (0, Revision::INITIAL);
     let compacted = backup.compacted();

@@ -5,11 +5,11 @@
 
 mod corruption_phase;
 mod deadline;
+mod deadline_extensions;
 mod liveness;
 mod log_watch;
 mod quiet_phases;
-mod rewind;
-mod slow_clients;
+mod state_at_step;
 mod system;
 
 use std::collections::BTreeMap;
@@ -30,7 +30,7 @@ use crate::nodes::ClientCounts;
 use crate::panics;
 use crate::schedule::Schedule;
 
-pub use self::rewind::rewind;
+pub use self::state_at_step::rewind;
 use self::system::Cluster;
 
 /// The outcome of a run.

@@ -2,14 +2,14 @@
 //!
 //! A [`Certificate`] justifies a verdict: with a linearization for a valid history, and with a few
 //! operations whose answers contradict each other for an invalid one. The [`Verifier`] executes the
-//! order on its own models (`store`), or confirms the contradiction (`refutation`); `isolation`
+//! order on its own models (`models`), or confirms the contradiction (`refutation`); `isolation`
 //! does both for consistency levels. The verifier works on the JSON of operations and answers, and
 //! is short enough to audit in one reading.
 
 mod budget;
 mod isolation;
+mod models;
 mod refutation;
-mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -121,7 +121,7 @@ impl Verifier {
 
     /// Whether everything may have taken effect in this order.
     fn follow(&self, order: &[Effect]) -> Result<(), String> {
-        let (mut store, mut placed) = (store::Store::default(), BTreeSet::new());
+        let (mut store, mut placed) = (models::Store::default(), BTreeSet::new());
         // By key, the latest invocation so far and the current value. No later operation in the
         // order may have completed before that invocation. All keys of an etcd store share one
         // entry.
@@ -155,7 +155,7 @@ impl Verifier {
             let fits = if is_etcd {
                 store.carry_out(op, answer)
             } else {
-                store::step(held, op, answer).map(|after| *held = after).is_some()
+                models::step(held, op, answer).map(|after| *held = after).is_some()
             };
             if !fits {
                 return Err(format!("{name} would have been answered otherwise"));
@@ -200,7 +200,7 @@ impl Verifier {
 /// Whether an operation of an etcd store may be answered from an earlier state.
 fn may_be_stale(op: &Json) -> bool {
     let old = ["lease_keep_alive", "lease_time_to_live", "compact", "watch"];
-    let mut parts = store::list(&op["then"]).iter().chain(store::list(&op["else"]));
+    let mut parts = models::list(&op["then"]).iter().chain(models::list(&op["else"]));
     op["serializable"] == true
         || old.iter().any(|old| op["f"] == *old)
         || op["f"] == "txn" && parts.all(|op| op["serializable"] == true)

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_history::Data;
 use serde_json::{Value as Json, json};
 
-use crate::store::{Store, data, fits, list, number, only_says_key_existed, step, written};
+use crate::models::{Store, data, fits, list, number, only_says_key_existed, step, written};
 use crate::{Budget, Call, may_be_stale};
 
 /// The search gives up when its configurations, times the named operations, exceed this.

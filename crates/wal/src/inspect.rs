@@ -8,10 +8,10 @@ use prost::Message;
 use quorate_proto::raftpb::{Entry, HardState};
 use quorate_proto::walpb;
 
+use crate::batch_reader::{HEADER, Item, Resume, Scan};
 use crate::disk::{DiskPath, ReadDisk};
 use crate::error::{Corruption, WalError};
 use crate::record::RecordType;
-use crate::scan::{HEADER, Item, Resume, Scan};
 use crate::segment::{self, SegmentName};
 use crate::writer::Wal;
 

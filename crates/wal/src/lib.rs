@@ -9,7 +9,7 @@
 //! | --- | --- |
 //! | `record`, `segment`, [`snap`] | the formats of records, seals, segments and snapshot files |
 //! | `writer`, `entry_range` | appending, and which entries the log holds |
-//! | `reader`, `scan` | reading a segment by frames, and by batches |
+//! | `frame_reader`, `batch_reader` | reading a segment by frames, and by batches |
 //! | `recovery`, `recovery_table`, `replay` | opening a log after a crash or damage |
 //! | `scrub`, [`inspect`], [`bit_flip`] | finding rot, listing records, locating a flipped bit |
 //!
@@ -35,17 +35,17 @@
 //! # Ok::<(), quorate_wal::WalError>(())
 //! ```
 
+mod batch_reader;
 pub mod bit_flip;
 mod deprecated;
 mod entry_range;
 mod error;
+mod frame_reader;
 pub mod inspect;
-mod reader;
 mod record;
 mod recovery;
 mod recovery_table;
 mod replay;
-mod scan;
 mod scrub;
 mod segment;
 pub mod snap;

@@ -6,9 +6,9 @@
 
 use std::cmp::Ordering;
 
+use crate::batch_reader::{Cursor, Item, Scan};
 use crate::disk::{DiskError, DiskPath, ReadDisk};
 use crate::error::Corruption;
-use crate::scan::{Cursor, Item, Scan};
 use crate::segment::SegmentName;
 use crate::writer::{LogEnd, Wal};
 

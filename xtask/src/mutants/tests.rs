@@ -258,7 +258,8 @@ fn the_tests_of_a_mutants_crate_run_until_one_fails() {
     };
     let programs = [("raft-unit", 0), ("wal-unit", 3), ("member", 2)].map(program).into();
     let tests = Tests { programs, out: folder.path().to_owned() };
-    let failure = |number| tests.first_failure(number, "crates/wal/src/scan.rs").expect("they run");
+    let failure =
+        |number| tests.first_failure(number, "crates/wal/src/batch_reader.rs").expect("they run");
     assert_eq!(failure(1), None);
     assert_eq!(failure(2).as_deref(), Some("member log::torn"));
     assert_eq!(failure(3).as_deref(), Some("wal-unit log::torn"));

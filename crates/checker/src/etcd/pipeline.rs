@@ -5,7 +5,7 @@ use quorate_history::{Effect, EtcdOp};
 use super::constraints::real_time::RealTimeBounds;
 use super::constraints::{compaction, locks, permissions};
 use super::model::by_revision::ByRevision;
-use super::model::calls::Call;
+use super::model::ranked_requests::Call;
 use super::model::store::Checkpoint;
 use super::prepare::indexed_history::{IndexedHistory, InitialState};
 use super::replay::Replay;

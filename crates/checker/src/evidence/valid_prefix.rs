@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use quorate_history::{Event, EventKind, History, Model, OperationId, Step};
 
 use crate::budget::Options;
-use crate::checks::check_events;
+use crate::entry_points::check_events;
 use crate::etcd::blame;
 use crate::operations::Operations;
 use crate::verdict::{Verdict, Violation};

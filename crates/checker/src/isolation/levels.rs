@@ -4,7 +4,7 @@
 use quorate_history::{Consistency, Effect, History};
 
 use crate::budget::{Budget, Exhausted, Options};
-use crate::checks::check;
+use crate::entry_points::check;
 use crate::linearizability::witness::order_by_key;
 use crate::transactions::{Anomaly, Decision, Hierarchy, Transactions, no_valid_order};
 use crate::verdict::Verdict;

@@ -9,7 +9,7 @@ use quorate_history::{Consistency, Isolation, Precedence};
 use super::accesses::Txn;
 use super::anomaly::DependencyKind::{self, Process, ReadWrite, RealTime, WriteRead, WriteWrite};
 use super::graph::{Adjacency, Node};
-use super::observation::{Key, Observation, Read, Status};
+use super::version_order::{Key, Observation, Read, Status};
 use crate::hash_table::Table;
 
 /// With more readers and more writers than this, their edges pass through an auxiliary node.

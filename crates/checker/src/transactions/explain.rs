@@ -7,9 +7,9 @@ use super::accesses::{Txn, printable};
 use super::anomaly::{Anomaly, AnomalyKind, Dependency, DependencyKind};
 use super::cycles;
 use super::dependencies::{Dependencies, Edge};
-use super::observation::{Key, Observation, Status};
 use super::search::{Solution, solve};
 use super::topological_order::Order;
+use super::version_order::{Key, Observation, Status};
 use crate::budget::Budget;
 use crate::delta_debugging::shrink_while;
 

@@ -4,8 +4,8 @@ use quorate_history::Data;
 
 use super::accesses::{self, Action, KeyAccesses, printable};
 use super::anomaly::{Anomaly, AnomalyKind};
-use super::findings::Findings;
-use super::observation::{Key, Observation, Status, Transaction};
+use super::single_key_anomalies::Findings;
+use super::version_order::{Key, Observation, Status, Transaction};
 use super::{lists, registers};
 use crate::operations::{Operation, Outcome};
 

@@ -4,8 +4,8 @@
 
 use super::accesses::{Access, Action, KeyAccesses, Txn, printable};
 use super::anomaly::AnomalyKind;
-use super::findings::Findings;
-use super::observation::{Key, Read, Status, Version};
+use super::single_key_anomalies::Findings;
+use super::version_order::{Key, Read, Status, Version};
 
 /// The position of an access among those of the key. That of an append stands for its element.
 type Index = usize;

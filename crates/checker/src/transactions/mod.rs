@@ -13,15 +13,15 @@ mod anomaly;
 mod cycles;
 mod dependencies;
 mod explain;
-mod findings;
 mod graph;
 mod inference;
 mod lists;
-mod observation;
 mod registers;
 mod search;
+mod single_key_anomalies;
 mod solver;
 mod topological_order;
+mod version_order;
 
 use std::cell::OnceCell;
 
@@ -35,8 +35,8 @@ use crate::operations::Operation;
 use crate::verdict::{Guarantee, Violation};
 use dependencies::Dependencies;
 use inference::{Inference, infer};
-use observation::Status;
 use search::Solution;
+use version_order::Status;
 
 /// The search gets this many extra steps for each transaction, since it has to order the writes of
 /// registers even where that is easy.

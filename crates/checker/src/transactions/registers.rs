@@ -3,8 +3,8 @@
 
 use super::accesses::{Access, Action, Item, KeyAccesses, printable};
 use super::anomaly::AnomalyKind;
-use super::findings::Findings;
-use super::observation::{AmbiguousRead, Key, Read, Status, Version};
+use super::single_key_anomalies::Findings;
+use super::version_order::{AmbiguousRead, Key, Read, Status, Version};
 
 pub(super) fn infer<'a>(accesses: &KeyAccesses<'a>, findings: &mut Findings<'_>) -> Key<'a> {
     let mut key = Key::new(accesses.name, accesses.initial, false);

@@ -8,10 +8,10 @@ use super::accesses::Txn;
 use super::anomaly::DependencyKind;
 use super::dependencies::{Dependencies, Events};
 use super::graph::{Adjacency, Node};
-use super::observation::{Key, Observation, Read, Status};
 use super::solver::Atom::{Before, ReadsFrom};
 use super::solver::{Constraint, Solver, UnsatisfiableCore};
 use super::topological_order::Order;
+use super::version_order::{Key, Observation, Read, Status};
 use crate::budget::{Budget, Exhausted};
 use crate::hash_table::Table;
 

@@ -1,8 +1,8 @@
 //! Begins campaigns and resumes them, for any kind of [`Subject`]. The engine carries out and
 //! judges the runs.
 
+mod live_reporting;
 mod merge;
-mod observer;
 mod summary;
 
 use std::collections::BTreeSet;
@@ -19,8 +19,8 @@ use quorate_sim::engine::campaign::{
     self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Shard, ShardError,
 };
 
-pub(crate) use self::observer::format_failure;
-use self::observer::{Campaign, Observer};
+pub(crate) use self::live_reporting::format_failure;
+use self::live_reporting::{Campaign, Observer};
 use crate::build_info;
 use crate::error::Error;
 use crate::exit::Exit;

@@ -7,13 +7,13 @@ use super::{Stop, World};
 use crate::clock::DriftPpm;
 use crate::counters::Count;
 use crate::disk::NodeDisk;
+use crate::environment::Event;
 use crate::fault::{Exposed, Fault, FileKind};
 use crate::ids::NodeId;
 use crate::step::Cause;
 use crate::system::{System, View};
 use crate::time::{Nanos, SignedNanos};
 use crate::trace::{DiskOutcome, Kind};
-use crate::world_state::Event;
 
 impl<S: System> World<S> {
     /// Heals everything: see [`World::heal`].

@@ -1,11 +1,11 @@
 //! The types that a member exchanges with its driver, its clients and its peers.
 
-pub(crate) mod activity;
 pub(crate) mod alarms;
+pub(crate) mod damage_counters;
 pub(crate) mod error;
-pub(crate) mod health;
 pub(crate) mod io;
 pub(crate) mod leases;
 pub(crate) mod members;
 pub(crate) mod request;
 pub(crate) mod store_messages;
+pub(crate) mod work_counters;

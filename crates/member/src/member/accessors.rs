@@ -5,9 +5,9 @@ use quorate_raft::{LogIndex, ProtocolView};
 use quorate_wal::Rot;
 
 use super::Member;
-use crate::api::activity::Activity;
-use crate::api::health::Health;
+use crate::api::damage_counters::Health;
 use crate::api::members::{KnownMember, Version};
+use crate::api::work_counters::Activity;
 use crate::codec::conf_change;
 use crate::config::Time;
 use crate::consensus::journal::Entry;

@@ -5,8 +5,8 @@
 
 mod accessors;
 mod apply;
-mod leader_requests;
-mod maintenance;
+mod long_work_control;
+mod membership_and_transfer;
 mod raft_effects;
 mod requests;
 mod scans;
@@ -19,10 +19,10 @@ use quorate_raft::{Event, LogIndex, NodeId, Raft, TimerKind};
 use quorate_vfs::Disk;
 
 use crate::actions::{Action, Actions};
-use crate::api::activity::Activity;
 use crate::api::io::{BatchId, HaltReason, Input, Output, PeerMessage, Timer};
 use crate::api::request::{Request, ResponseBody};
 use crate::api::store_messages::StoreMessage;
+use crate::api::work_counters::Activity;
 use crate::config::{Config, Elapsed, Time};
 use crate::consensus::journal::{Journal, StoredSnapshot};
 use crate::consensus::read_lease::ReadLease;

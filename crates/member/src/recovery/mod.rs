@@ -1,10 +1,10 @@
 //! Starts a member, from an empty disk or from the files of an earlier run.
 //!
-//! `plan` decides where the member starts from, with `peers` for whether it is alone. This module
+//! `plan` decides where the member starts from, with `known_peers` for whether it is alone. This module
 //! carries the plan out, and `preview` reports it without changing the disk.
 
 mod error;
-mod peers;
+mod known_peers;
 mod plan;
 mod preview;
 mod remedy;
@@ -25,7 +25,7 @@ use quorate_wal::snap::DamagedSnapshot;
 use quorate_wal::{Contents, FlippedBit, Recovered, SnapshotId, TornTail, Wal, WalError, snap};
 
 pub use self::error::{NothingLeft, RecoveryError};
-pub use self::peers::Peers;
+pub use self::known_peers::Peers;
 use self::plan::{OpenedStore, Plan, check_is_new, correct_if_alone, is_written_by_etcd, plan};
 pub use self::preview::{RecoveryPreview, StartFrom};
 pub use self::remedy::Remedy;

@@ -10,7 +10,7 @@ use quorate_wal::snap::{DamagedSnapshot, Loaded};
 use quorate_wal::{Contents, SnapshotId, Wal, snap};
 
 use super::error::{NothingLeft, RecoveryError};
-use super::peers::{is_alone, last_members, members_to_note};
+use super::known_peers::{is_alone, last_members, members_to_note};
 use crate::codec::conf_change;
 use crate::config::Config;
 use crate::consensus::journal::StoredSnapshot;

@@ -9,7 +9,7 @@ use quorate_wal::snap::{self, Loaded};
 use quorate_wal::{Contents, SnapshotId, Wal, WalError};
 
 use super::error::{NothingLeft, RecoveryError};
-use super::peers::{Peers, last_members};
+use super::known_peers::{Peers, last_members};
 use super::plan::{self, MAX_SNAPSHOT_ID, Plan};
 use crate::config::Config;
 use crate::layout::Layout;

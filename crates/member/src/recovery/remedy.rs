@@ -4,7 +4,7 @@ use quorate_mvcc::{Damage, DamagedPart};
 use quorate_wal::WalError;
 
 use super::error::RecoveryError;
-use super::peers::Peers;
+use super::known_peers::Peers;
 use super::preview::{RecoveryPreview, StartFrom};
 
 /// The remedy for damage to a member's files.

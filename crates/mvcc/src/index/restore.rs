@@ -2,9 +2,9 @@
 
 use super::{Index, Position};
 use crate::index::key_index::{KeyIndex, KeyState};
-use crate::meter::CHANGE_WORK;
 use crate::revision::Revision;
 use crate::revision_log::{Location, Record};
+use crate::work_meter::CHANGE_WORK;
 
 impl Index {
     /// Adds a stored record of a store that was compacted at `compacted`. The disk may still hold

@@ -6,9 +6,9 @@
 
 use crate::index::chunk::Chunk;
 use crate::index::{Index, Position};
-use crate::meter::KEY_WORK;
 use crate::revision::Revision;
 use crate::revision_log::Location;
+use crate::work_meter::KEY_WORK;
 
 /// The key at which a sweep continues. The default is the beginning.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

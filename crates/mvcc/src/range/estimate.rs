@@ -3,10 +3,10 @@
 use crate::index::VisibleKey;
 use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
-use crate::meter::{KEY_WORK, RECORD_WORK};
 use crate::range::{fetch_work, is_plain, limit};
 use crate::request::{RangeRequest, RequestOp, SortOrder, TxnRequest};
 use crate::revision::Revision;
+use crate::work_meter::{KEY_WORK, RECORD_WORK};
 
 pub(crate) fn range_fits(keyspace: &Keyspace, request: &RangeRequest, work: u64) -> bool {
     Estimate { keyspace, left: work }.range(request).is_some()

@@ -13,9 +13,9 @@ use super::view::{RemainingKeys, View, WalkControl};
 use super::{is_filtered, limit, passes};
 use crate::error::Failure;
 use crate::index::VisibleKey;
-use crate::meter::RECORD_WORK;
 use crate::request::{RangeRequest, SortOrder, SortTarget};
 use crate::response_limit::KEY_VALUE_BYTES;
+use crate::work_meter::RECORD_WORK;
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {

@@ -11,12 +11,12 @@ use crate::index::VisibleKey;
 use crate::index::key_index::KeyMetadata;
 use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
-use crate::meter::{KEY_WORK, RECORD_WORK};
 use crate::request::RangeRequest;
 use crate::response::KeyValue;
 use crate::revision::Revision;
 use crate::revision_log::Location;
 use crate::revision_log::damage::Damage;
+use crate::work_meter::{KEY_WORK, RECORD_WORK};
 
 /// The keys that a walk has yet to visit, in etcd's convention.
 #[derive(Debug)]

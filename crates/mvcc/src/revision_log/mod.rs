@@ -34,9 +34,9 @@ pub(crate) use self::record::Record;
 use self::record::{FrameHeader, HEADER_BYTES};
 use self::segment::{Extent, Segment, SegmentId, SegmentInfo, SegmentUse};
 pub(crate) use self::walk::WalkPosition;
-use crate::meter::{CHANGE_WORK, Meter, RECORD_WORK};
 use crate::options::StoreOptions;
 use crate::revision::{ChangeRevision, Revision};
+use crate::work_meter::{CHANGE_WORK, Meter, RECORD_WORK};
 
 /// The directory and the options of a log on a disk.
 #[derive(Clone, Debug)]

@@ -9,8 +9,8 @@ use super::damage::{Damage, Defect};
 use super::record::{FrameHeader, HEADER_BYTES, Record};
 use super::segment::{Segment, SegmentId};
 use super::{RevisionLog, Slot, UnwrittenRecord};
-use crate::meter::RECORD_WORK;
 use crate::revision::{ChangeRevision, Revision};
+use crate::work_meter::RECORD_WORK;
 
 /// The size of one disk read.
 const READ_BYTES: usize = 256 << 10;

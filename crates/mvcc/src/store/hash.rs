@@ -9,7 +9,7 @@ use crate::fingerprint::Fingerprint;
 use crate::response::KvHash;
 use crate::revision::Revision;
 use crate::store::Store;
-use crate::store::history::HistoryReader;
+use crate::store::history_export::HistoryReader;
 
 impl KvHash {
     /// Combines this hash with the owner's other replicated state.

@@ -11,7 +11,6 @@ use quorate_vfs::Disk;
 use crate::budget::Budget;
 use crate::compaction::pins::Pin;
 use crate::error::{Error, Failure};
-use crate::meter::KEY_WORK;
 use crate::range::RangeRead;
 use crate::range::view::{RemainingKeys, View, WalkControl};
 use crate::request::{CompareTarget, RangeRequest, RequestOp, SortTarget, TxnRequest};
@@ -20,6 +19,7 @@ use crate::response_limit::ResponseLimit;
 use crate::revision::Revision;
 use crate::store::Store;
 use crate::txn::{branch, compare};
+use crate::work_meter::KEY_WORK;
 
 /// A read in progress. Until it is dropped, later compactions [free
 /// nothing](Store::delayed_compaction).

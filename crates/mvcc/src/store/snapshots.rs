@@ -15,7 +15,7 @@ use crate::snapshot::incoming::{Incoming, remove_unfinished};
 use crate::snapshot::open::{self, OpenError, Opened, Replacement};
 use crate::snapshot::retention;
 use crate::store::Store;
-use crate::store::history::Change;
+use crate::store::history_export::Change;
 
 impl Store {
     /// Opens the store in `dir`, and creates that directory if necessary; its parent must exist.

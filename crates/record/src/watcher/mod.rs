@@ -16,11 +16,11 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::client::{Client, Route};
 use crate::connections::Connections;
-use crate::failure::Failure;
+use crate::error_classification::Failure;
 use crate::operation_mix::{Rng, around, choose};
 use crate::settings::Feature;
+use crate::shared_state::{Client, Route};
 use crate::wire;
 use stream::WatchStream;
 

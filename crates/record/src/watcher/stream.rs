@@ -11,9 +11,9 @@ use quorate_history::{
 use quorate_proto::etcdserverpb::watch_request::RequestUnion;
 use quorate_proto::etcdserverpb::{self as pb, WatchCancelRequest, WatchProgressRequest};
 
-use crate::client::Client;
+use crate::error_classification::{Failure, FailureKind};
 use crate::event_log::Invocation;
-use crate::failure::{Failure, FailureKind};
+use crate::shared_state::Client;
 use crate::wire;
 
 /// The id in the answer to a progress request, which is for all watches of the stream.

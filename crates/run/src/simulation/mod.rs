@@ -1,12 +1,12 @@
 //! One run of a plan: the nodes start, the clients work while faults strike, and then the system
 //! has to recover.
 
-mod actions;
 mod clients;
 mod faults;
 mod history;
 mod jobs;
 mod nodes;
+mod operator_actions;
 mod workload;
 
 use std::collections::BTreeMap;
@@ -19,12 +19,12 @@ use quorate_engine::stopwatch::{self, CpuStopwatch};
 use quorate_engine::trace::Kind;
 use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
 
-use self::actions::StepId;
 use self::clients::Client;
 use self::faults::PendingTrigger;
 use self::history::HistoryLines;
 use self::jobs::{Job, Role};
 use self::nodes::Node;
+use self::operator_actions::StepId;
 use self::workload::Workload;
 use crate::early_exit::EarlyExit;
 use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};

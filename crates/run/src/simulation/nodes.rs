@@ -4,8 +4,8 @@ use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Nanos, NodeId};
 use regex_lite::Regex;
 
-use super::actions::StepId;
 use super::jobs::{Job, Role};
+use super::operator_actions::StepId;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::EarlyExit;
 use crate::kernel::{ExitStatus, JobId};

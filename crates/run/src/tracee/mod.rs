@@ -7,7 +7,7 @@
 pub(crate) mod core_dump;
 mod launch;
 mod memory;
-mod spin;
+mod spin_loops;
 mod tracer;
 mod vdso;
 mod watchdog;

@@ -11,10 +11,10 @@
 
 mod bad_input;
 mod linux;
+mod operator_procedures;
 mod planted_mistakes;
-mod probes;
-mod procedures;
-mod store;
+mod sample_store;
+mod syscall_probes;
 mod transactions;
 
 use std::path::Path;
@@ -28,18 +28,18 @@ use quorate_run::Cluster;
 fn main() {
     let arguments: &[String] = Vec::leak(std::env::args().collect());
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[1..] {
-        ["@store", id, mistake] => store::serve(id == "0", mistake),
-        ["@client"] => store::client(),
+        ["@store", id, mistake] => sample_store::serve(id == "0", mistake),
+        ["@client"] => sample_store::client(),
         ["@database", isolation] => transactions::serve(isolation),
         ["@database-client"] => transactions::client(),
-        ["@probe", name] => probes::run(name),
+        ["@probe", name] => syscall_probes::run(name),
         _ => {
             let forbidden = quorate_run::check_machine().err();
             forbidden.iter().for_each(|reason| eprintln!("these tests did not run: {reason}"));
             let tests = [
                 planted_mistakes::tests(),
                 linux::tests(),
-                procedures::tests(),
+                operator_procedures::tests(),
                 transactions::tests(),
                 bad_input::tests(),
             ]

@@ -13,7 +13,7 @@ use quorate_engine::campaign::{RunOptions, Schedule as _, Subject as _, repro, s
 use quorate_run::{Cluster, Plan};
 use serde_json::{Value, json};
 
-use crate::store::{ask, connect};
+use crate::sample_store::{ask, connect};
 use crate::{cluster, run, tests};
 
 const WORKLOADS: [&str; 2] = ["list-append", "rw-register"];

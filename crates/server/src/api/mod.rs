@@ -18,7 +18,7 @@ pub(crate) mod list;
 pub(crate) mod maintenance;
 mod pending_request;
 mod range_stream;
-mod services;
+mod shared_state;
 pub(crate) mod watch;
 
 use std::sync::Arc;
@@ -39,7 +39,7 @@ use tonic::metadata::MetadataMap;
 use self::list::ListBudget;
 pub(crate) use self::pending_request::PendingRequest;
 use self::pending_request::RequestStage;
-pub(crate) use self::services::Services;
+pub(crate) use self::shared_state::Services;
 use crate::channel::{
     ConnectionId, MemberHandle, MemberStopped, PendingResponse, Refusal, ScanSender, WatchStream,
 };

@@ -207,7 +207,11 @@ fn converted_founders_know_each_other_whatever_their_options_say() {
         assert_eq!(revision(folder.path()), 3);
         let disk = FsDisk::open(folder.path()).expect("nobody uses it");
         let (cluster_id, id) = Member::owner_of(&disk).expect("it has a log");
-        (id.0, cluster_id, cluster_file::read(&disk, cluster_id).expect("it names the founders"))
+        (
+            id.0,
+            cluster_id,
+            initial_cluster_file::read(&disk, cluster_id).expect("it names the founders"),
+        )
     });
     assert_eq!((one.0, two.0), (0x7539_2d68_d7f7_b804, 0x2114_64ca_5e73_e2c8));
     assert_eq!((one.1, &one.2), (two.1, &two.2));

@@ -11,7 +11,7 @@ use crate::error::StartError;
 use crate::net::Certificates;
 use crate::options::{Identity, InitialMember, Options, Url};
 use crate::peer::{KnownCluster, introduce};
-use crate::{cluster_file, ids};
+use crate::{ids, initial_cluster_file};
 
 /// Determines the member's identity. A member that has run before reads it from its disk, a founder
 /// derives it from the options, and a joining member queries its peers.
@@ -22,7 +22,7 @@ pub(super) async fn identify(
 ) -> Result<Identity, StartError> {
     if let Some((cluster_id, id)) = Member::owner_of(disk) {
         let first = || options.first_identity().ok().filter(|first| first.cluster_id == cluster_id);
-        let members = cluster_file::read(disk, cluster_id)
+        let members = initial_cluster_file::read(disk, cluster_id)
             .or_else(|| first().map(|first| first.members))
             .unwrap_or_default();
         // A founder that died before it wrote the log's first entry has yet to found the cluster.
@@ -40,7 +40,7 @@ pub(super) async fn identify(
             introduce(&urls(own), &urls(others), certificates).await?;
         identity = Identity { id, cluster_id, members, joins: true };
     }
-    let written = cluster_file::write(disk, identity.cluster_id, &identity.members);
+    let written = initial_cluster_file::write(disk, identity.cluster_id, &identity.members);
     written.map_err(|error| StartError::Recovery {
         data_dir: options.data_dir.display().to_string(),
         error: error.into(),

@@ -7,7 +7,6 @@
 
 mod alarm_recovery;
 mod coverage_marks;
-pub(crate) mod descriptions;
 mod disk_layout;
 mod member;
 mod message;
@@ -15,6 +14,7 @@ mod read_index_messages;
 mod session;
 pub(crate) mod settings;
 mod spec_messages;
+pub(crate) mod step_descriptions;
 mod translate;
 mod trigger_moments;
 mod watch_streams;

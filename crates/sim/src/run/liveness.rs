@@ -10,7 +10,7 @@ use quorate_raft::{LogIndex, NodeId as RaftId, Role};
 use serde_json::json;
 
 use super::deadline::Deadline;
-use super::slow_clients::SlowClients;
+use super::deadline_extensions::SlowClients;
 use super::system::Cluster;
 use super::{PhaseResult, quiet_phases};
 use crate::engine::{Nanos, NodeId, World};

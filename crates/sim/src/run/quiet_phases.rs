@@ -14,8 +14,8 @@ use quorate_mvcc::{LeaseId, Revision};
 
 use super::PhaseResult;
 use super::deadline::{Deadline, Progress};
+use super::deadline_extensions::SlowClients;
 use super::liveness::{leader, missing_at_members, running};
-use super::slow_clients::SlowClients;
 use super::system::Cluster;
 use crate::engine::{Nanos, NodeId, ScheduledFault, World};
 use crate::exceptions::Exception;

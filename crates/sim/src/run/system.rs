@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 
 use super::Stopped;
 use super::corruption_phase;
-use super::rewind::RewindRequest;
+use super::state_at_step::RewindRequest;
 use crate::consensus::Violation;
 use crate::engine::{
     Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, Stop, System, TimerId, View, World,
@@ -22,7 +22,7 @@ use crate::engine::{
 };
 use crate::exceptions::Exception;
 use crate::invariants::{Event, Invariants, Observation, ShadowCluster};
-use crate::nodes::descriptions::{self, MemberState};
+use crate::nodes::step_descriptions::{self, MemberState};
 use crate::nodes::{
     ClientContext, ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message,
     OperatorContext, OperatorNode, WatcherNode, directory, exposed, from_timer_id, to_node,
@@ -260,7 +260,7 @@ impl System for Cluster {
             let booted = MemberNode::boot(&self.schedule, founds, io);
             return match booted {
                 Ok(member) => {
-                    io.note(|| descriptions::of_start(&member.member).into());
+                    io.note(|| step_descriptions::of_start(&member.member).into());
                     Ok(ClusterNode::Member(Box::new(member)))
                 }
                 Err((NoStart::Refused, reason)) => {
@@ -307,7 +307,7 @@ impl System for Cluster {
                 let before = io.is_traced().then(|| MemberState::of(&member.member));
                 member.handle(input, acknowledged, io);
                 if let Some(before) = before {
-                    descriptions::note_step(&before, member, io);
+                    step_descriptions::note_step(&before, member, io);
                 }
             }
             ClusterNode::Client(client) => client.handle(input, &mut self.client_context(), io),
@@ -388,7 +388,7 @@ impl System for Cluster {
     }
 
     fn message_text(&self, message: &Message) -> Option<String> {
-        Some(descriptions::of_message(message))
+        Some(step_descriptions::of_message(message))
     }
 
     fn node_name(&self, node: NodeId) -> Option<String> {

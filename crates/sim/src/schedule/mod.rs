@@ -5,12 +5,12 @@
 //! Those draws are keyed, so removing an entry leaves the others unchanged. A `repro.toml` holds a
 //! schedule, and so survives a change of the generators.
 
+mod buffer_sizes;
 mod cluster;
 mod message_kind;
-mod step_limit;
 mod syntax;
 mod trigger_moment;
-mod tuning;
+mod work_per_step;
 
 #[path = "../workloads/auth/plan.rs"]
 mod auth;
@@ -43,10 +43,10 @@ pub use leases::{Lease, LeaseAction};
 pub use locks::{Ending, LockerPlan, Turn, Wants};
 pub use membership::{ChangeTextError, MemberChange, OperatorAction, OperatorPlan, PlannedChange};
 pub(crate) use message_kind::MessageKind;
-pub(crate) use step_limit::{FORMAT_WITHOUT_STEPS, StepsPlan};
 use syntax::Word;
 pub use trigger_moment::Moment;
 pub use watches::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
+pub(crate) use work_per_step::{FORMAT_WITHOUT_STEPS, StepsPlan};
 
 /// The version of the schedule format. A change of meaning raises it.
 ///

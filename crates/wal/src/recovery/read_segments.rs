@@ -5,14 +5,14 @@
 
 use quorate_proto::walpb;
 
+use crate::batch_reader::{HEADER, Item, Resume, Scan};
 use crate::disk::{DiskError, DiskPath, ReadDisk};
 use crate::error::{Corruption, Damage, WalError, corrupt};
-use crate::reader::Reader;
+use crate::frame_reader::Reader;
 use crate::record::seal::{Batch, LocatedSeal, Statement};
 use crate::recovery::{Contents, FlippedBit, TornTail};
 use crate::recovery_table::{self, Decision, Evidence, Region, Rest, Row, Tear, Witness};
 use crate::replay::{RecordError, Replay};
-use crate::scan::{HEADER, Item, Resume, Scan};
 use crate::segment::SegmentName;
 use crate::writer::Wal;
 

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use quorate_history::{Data, EtcdOp, EtcdResponse};
 
-use crate::etcd::model::calls::Call;
+use crate::etcd::model::ranked_requests::Call;
 use crate::etcd::prepare::indexed_history::{IndexedHistory, Item};
 use crate::etcd::report::findings::Finding;
 

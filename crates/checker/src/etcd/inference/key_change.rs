@@ -2,7 +2,7 @@
 
 use quorate_history::{CompareTarget, Relation};
 
-use crate::etcd::model::calls::{Call, Span};
+use crate::etcd::model::ranked_requests::{Call, Span};
 
 /// A put or a delete of one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -15,7 +15,7 @@ use super::key_change::KeyChange;
 use super::key_facts::{KeyFacts, ObservedVersion, RequiredChange};
 use crate::budget::{Budget, Exhausted};
 use crate::etcd::model::by_revision::ByRevision;
-use crate::etcd::model::calls::{Call, Span, TxnCall};
+use crate::etcd::model::ranked_requests::{Call, Span, TxnCall};
 use crate::etcd::model::store::Version;
 use crate::etcd::prepare::indexed_history::IndexedHistory;
 

@@ -9,7 +9,7 @@ use quorate_history::{
 
 use smallvec::SmallVec;
 
-use super::calls::{Call, Span, TxnCall};
+use super::ranked_requests::{Call, Span, TxnCall};
 use crate::etcd::report::findings::Difference;
 
 /// One version of a key.

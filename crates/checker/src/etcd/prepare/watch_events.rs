@@ -12,7 +12,7 @@ use quorate_history::{
     Data, KeyValue, OperationId, Watch, WatchEvent, WatchEventKind, WatchFilter, WatchResponse,
 };
 
-use crate::etcd::model::calls::Span;
+use crate::etcd::model::ranked_requests::Span;
 use crate::etcd::model::store::{Mismatch, Store};
 use crate::etcd::report::findings::{Difference, Finding, WatchFault};
 

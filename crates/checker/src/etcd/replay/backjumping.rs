@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Choice, Failure, Replay};
-use crate::etcd::model::calls::{Call, Span};
+use crate::etcd::model::ranked_requests::{Call, Span};
 
 /// The earlier choices that may have caused a contradiction.
 #[derive(Default)]

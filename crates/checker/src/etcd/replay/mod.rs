@@ -23,7 +23,7 @@ use super::inference::key_change::KeyChange;
 use super::inference::revision_gaps::GapFacts;
 use super::inference::search_heuristic::likely_changes;
 use super::model::by_revision::ByRevision;
-use super::model::calls::Call;
+use super::model::ranked_requests::Call;
 use super::model::store::{Checkpoint, Mismatch, Store};
 use super::prepare::indexed_history::{IndexedHistory, Item};
 use super::report::findings::{

@@ -26,7 +26,7 @@ use quorate_history::{
 
 use super::contradictions;
 use crate::budget::{Budget, Options};
-use crate::etcd::model::calls::Call;
+use crate::etcd::model::ranked_requests::Call;
 use crate::etcd::model::store::{Checkpoint, EMPTY, Snapshot};
 use crate::etcd::model::writes::{Writes, writes};
 use crate::etcd::pipeline::{Linearization, linearize};

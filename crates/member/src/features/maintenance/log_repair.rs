@@ -8,7 +8,7 @@
 use quorate_vfs::Disk;
 use quorate_wal::{LogScrubber, Rot};
 
-use crate::api::health::Health;
+use crate::api::damage_counters::Health;
 use crate::core::Core;
 use crate::features::snapshots::Snapshots;
 

@@ -325,7 +325,7 @@ mod tests {
     use super::*;
     use crate::model::Model;
     use crate::model::validation::validate;
-    use crate::nodes::{Message, descriptions};
+    use crate::nodes::{Message, step_descriptions};
 
     #[test]
     fn each_kind_draws_a_request_of_that_kind() {
@@ -343,7 +343,7 @@ mod tests {
             let (request, credential) =
                 AnyRequest::new(Key(1), "v".into(), id, &knowledge).draw(None);
             let message = Message::Request { id, credential, request: Box::new(request) };
-            assert!(!descriptions::of_message(&message).is_empty(), "{message:?}");
+            assert!(!step_descriptions::of_message(&message).is_empty(), "{message:?}");
         }
     }
 

@@ -20,7 +20,7 @@ use quorate_vfs::Disk;
 
 use self::local_repair::LostRecord;
 use crate::actions::{Action, Actions};
-use crate::api::health::Health;
+use crate::api::damage_counters::Health;
 use crate::api::io::{HaltReason, Timer};
 use crate::api::store_messages::StoreMessage;
 use crate::config::Time;

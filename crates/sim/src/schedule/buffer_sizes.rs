@@ -1,5 +1,5 @@
 //! Varies each member's buffers, queues and background work. Like the [step
-//! limit](super::step_limit) they follow from the seed, so a change needs a new format.
+//! limit](super::work_per_step) they follow from the seed, so a change needs a new format.
 
 use quorate_member::Config;
 

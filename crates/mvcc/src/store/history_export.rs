@@ -7,11 +7,11 @@ use quorate_vfs::Disk;
 
 use crate::compaction::pins::Pin;
 use crate::error::{Error, Failure};
-use crate::meter::{CHANGE_WORK, RECORD_WORK};
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, Revision};
 use crate::revision_log::{Record, WalkPosition};
 use crate::store::Store;
+use crate::work_meter::{CHANGE_WORK, RECORD_WORK};
 
 /// One change of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use crate::disk::{DiskError, DiskPath, ReadDisk};
 use crate::error::Corruption;
-use crate::reader::{Frame, Reader};
+use crate::frame_reader::{Frame, Reader};
 use crate::record::seal::{self, Batch, LocatedSeal, Seal};
 use crate::record::{LENGTH_BYTES, RecordType};
 use crate::segment::SegmentName;

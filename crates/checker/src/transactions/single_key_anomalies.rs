@@ -4,7 +4,7 @@ use quorate_history::OperationId;
 
 use super::accesses::Txn;
 use super::anomaly::{Anomaly, AnomalyKind};
-use super::observation::{Status, Transaction};
+use super::version_order::{Status, Transaction};
 
 pub(super) struct Findings<'t> {
     transactions: &'t [Transaction],

@@ -23,9 +23,12 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
 
 /// Reads a positive size in bytes.
 pub(crate) fn parse_bytes(text: &str) -> Result<u64, String> {
-    units::parse_bytes(text, Syntax::Lenient).filter(|&bytes| bytes > 0).ok_or_else(|| {
-        format!("'{text}' is not a size: write bytes with a unit, as in 800MB, 512MiB or 2GiB")
-    })
+    let problem = match units::parse_bytes(text, Syntax::Lenient) {
+        Some(0) => "is too small",
+        Some(bytes) => return Ok(bytes),
+        None => "is not a size",
+    };
+    Err(format!("'{text}' {problem}: write bytes with a unit, as in 800MB, 512MiB or 2GiB"))
 }
 
 /// Reads a share, in parts per million.

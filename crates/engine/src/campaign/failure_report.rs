@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use quorate_history::units::TimeUnit;
+use quorate_judge::text::{count, plural};
 use serde_json::{Value, json};
 
 use super::{Artifacts, Failure, FailureKind, Program, Schedule};
@@ -135,19 +136,18 @@ impl<S: Schedule> FailureReport<S> {
     fn write_schedule(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (before, now) = (self.before, self.schedule.size());
         // Most subjects plan nothing but faults.
-        let words =
-            |Size { faults, changes, operations }, [one, two, three]: [&str; 3]| match before
-                .changes
-                + before.operations
-            {
-                0 => format!("{faults}{one}"),
-                _ => format!("{faults}{one}, {changes}{two} and {operations}{three}"),
-            };
-        let had = words(before, [" faults", " changes", " operations"]);
+        let only_faults = before.changes + before.operations == 0;
+        let list = |size: Size, word: fn(u64, &str) -> String| {
+            let [faults, changes, operations] =
+                [(size.faults, "fault"), (size.changes, "change"), (size.operations, "operation")]
+                    .map(|(number, noun)| word(number as u64, noun));
+            if only_faults { faults } else { format!("{faults}, {changes} and {operations}") }
+        };
+        let (had, has) = (list(before, plural), list(now, |number, _| count(number)));
         match self.reruns {
             // The one run only repeated the failure.
             0 | 1 => writeln!(f, "Not shrunk: {had}:")?,
-            runs => writeln!(f, "Shrunk in {runs} runs from {had} to {}:", words(now, [""; 3]))?,
+            runs => writeln!(f, "Shrunk in {runs} runs from {had} to {has}:")?,
         }
         self.schedule.describe().iter().try_for_each(|line| writeln!(f, "  {line}"))
     }

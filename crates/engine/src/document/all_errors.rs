@@ -25,6 +25,12 @@ pub struct Misfit {
     pub remedy: String,
 }
 
+impl Misfit {
+    fn paths(&self) -> impl Iterator<Item = &str> {
+        std::iter::once(&self.path[..]).chain(self.compared.iter().copied())
+    }
+}
+
 /// Refuses the value at `path`.
 ///
 /// # Errors
@@ -78,7 +84,9 @@ pub fn read_all<T: DeserializeOwned>(
                 Ok(()) => break,
                 Err(misfit) => {
                     let next = draft.without_misfit(&misfit);
+                    let written = draft.entry_of(&misfit);
                     let Misfit { path, what, remedy, .. } = misfit;
+                    let path = written.map_or(path, |entry| entry.path);
                     (error_at(file, &draft.text, &path, what, remedy), next)
                 }
             },
@@ -176,12 +184,14 @@ impl Draft {
         }
     }
 
+    /// The first of a misfit's values that the document sets. The others may be defaults.
+    fn entry_of(&self, misfit: &Misfit) -> Option<Entry> {
+        misfit.paths().find_map(|path| self.entries().into_iter().find(|entry| entry.path == path))
+    }
+
     fn without_misfit(&self, misfit: &Misfit) -> Continuation {
-        let mut paths = std::iter::once(&misfit.path[..]).chain(misfit.compared.iter().copied());
-        let is_genuine = !paths.clone().any(|path| self.has_changed(path));
-        let entries = self.entries();
-        let written = paths.find_map(|path| entries.iter().find(|entry| entry.path == path));
-        let draft = written.and_then(|entry| {
+        let is_genuine = !misfit.paths().any(|path| self.has_changed(path));
+        let draft = self.entry_of(misfit).as_ref().and_then(|entry| {
             let line = self.line_of(entry.name.start);
             match self.stand_ins.iter().position(|added| added.line == line) {
                 Some(place) => self.with_next_value(place),

@@ -167,6 +167,11 @@ fn mistakes(text: &str) -> Vec<(usize, String)> {
 }
 
 #[test]
+fn a_conflict_with_a_default_points_at_the_written_value() {
+    assert_eq!(mistakes("about = ''\n[phases]\nfault_time = '50m'")[0].0, 3);
+}
+
+#[test]
 fn a_mistake_hides_no_other_and_causes_no_other() {
     let wrong_table = "about = ''\n[phases]\nfault_time=\"8\"\n[faults.prtition]\ncount = 3\nlasts = '1s'\n\
                        [cluster]\nmembers = 99\n";

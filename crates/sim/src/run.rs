@@ -25,7 +25,7 @@ use crate::engine::{
     WorldConfig, WorldTime, campaign, trace,
 };
 use crate::exceptions::Exception;
-use crate::invariants::{self, fault_model};
+use crate::invariants::{self, Invariants, fault_model};
 use crate::nodes::ClientCounts;
 use crate::panics;
 use crate::schedule::Schedule;
@@ -103,9 +103,10 @@ pub fn run(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Outcome, Str
 
 fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<Failure> {
     Failure::of_phase(world, from_violation, |world| {
-        run_with_faults(world, schedule, WorldTime::ZERO + schedule.phases.heal_at)?;
+        let healed = WorldTime::ZERO + schedule.phases.heal_at;
+        run_with_faults(world, schedule, healed)?;
         if let Some(missing) = liveness::run(world, schedule)? {
-            return Ok(Some(liveness_failure(schedule, &missing)));
+            return Ok(Some(liveness_failure(world.now().since(healed), &missing)));
         }
         Cluster::check(world, invariants::Event::End)?;
         let invariant = invariants::store::corruption_alarm::NAME;
@@ -179,10 +180,10 @@ fn run_with_faults(
     world.run_until(until)
 }
 
-fn liveness_failure(schedule: &Schedule, missing: &str) -> Failure {
+fn liveness_failure(waited: Nanos, missing: &str) -> Failure {
     let statement = "once the faults are over, every member serves every kind of request, and all \
                      reach the same state, within a bound";
-    let message = format!("after {} without faults, {missing}", schedule.phases.live_within);
+    let message = format!("after {waited} without faults, {missing}");
     Failure::new(FailureKind::Liveness, "Liveness", statement, message)
 }
 
@@ -195,7 +196,7 @@ fn into_outcome(
     for (mark, count) in world.system().shadow().exceptions.marks() {
         *marks.entry(mark).or_default() += count;
     }
-    let changes = world.system().invariants.committed_changes();
+    let (history, invariants);
     let mut outcome = Outcome {
         failure,
         trace_hash: world.trace_hash(),
@@ -210,11 +211,14 @@ fn into_outcome(
         trace: world.take_trace(),
         took_effect: world.faults().map(|(_, took_effect)| took_effect).collect(),
         refusals: world.system().refusals.clone(),
-        history: world.into_system().into_history(),
+        history: {
+            (history, invariants) = world.into_system().into_parts();
+            history
+        },
     };
     outcome.empty = missed_floor(schedule, &outcome);
     if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Liveness) {
-        let judged = panics::catch(|| decide_history(&mut outcome, schedule, &changes));
+        let judged = panics::catch(|| decide_history(&mut outcome, schedule, &invariants));
         let judged = judged.unwrap_or_else(|panic| Some(Failure::of_panic(panic)));
         let judged = judged.map(|it| it.at(WorldTime::ZERO + outcome.lived, outcome.events));
         // An invalid history outranks a liveness failure, which outranks an undecided history.
@@ -230,14 +234,15 @@ fn into_outcome(
 fn decide_history(
     outcome: &mut Outcome,
     schedule: &Schedule,
-    changes: &[quorate_mvcc::Event],
+    invariants: &Invariants,
 ) -> Option<Failure> {
     let failure = judge_history(outcome, schedule)?;
     if failure.kind != FailureKind::Undecided {
         return Some(failure);
     }
     outcome.marks.insert("history-judged-with-the-log", 1);
-    outcome.history = log_watch::append(&outcome.history, changes, outcome.lived);
+    let changes = invariants.committed_changes();
+    outcome.history = log_watch::append(&outcome.history, &changes, outcome.lived);
     judge_history(outcome, schedule)
 }
 

@@ -4,7 +4,7 @@
 
 use std::io;
 
-use quorate_member::{HaltReason, RecoveryError};
+use quorate_member::{HaltReason, Peers, RecoveryError, Remedy};
 use quorate_mvcc::OpenError;
 use quorate_vfs::DiskError;
 use quorate_wal::WalError;
@@ -12,8 +12,6 @@ use quorate_wal::WalError;
 use super::{RunError, StartError};
 use crate::peer::JoinError;
 
-const REPLACE_MEMBER_REMEDY: &str = "in a cluster, remove this member, empty its data directory \
-    and add it anew; alone, restore a backup";
 const FREE_SPACE_REMEDY: &str = "free some space, then start it again";
 
 impl StartError {
@@ -53,27 +51,27 @@ impl StartError {
                     .to_owned(),
             ),
             StartError::DataDir(error) => error.remedy().map(str::to_owned),
-            StartError::Recovery { error, .. } => of_recovery(error).map(str::to_owned),
+            StartError::Recovery { error, .. } => of_recovery(error),
         }
     }
 }
 
-fn of_recovery(error: &RecoveryError) -> Option<&'static str> {
+fn of_recovery(error: &RecoveryError) -> Option<String> {
     match error {
         RecoveryError::Wal(WalError::Disk(DiskError::NoSpace { .. }))
         | RecoveryError::Store { error: OpenError::Disk(DiskError::NoSpace { .. }), .. } => {
-            Some(FREE_SPACE_REMEDY)
+            Some(FREE_SPACE_REMEDY.to_owned())
         }
-        RecoveryError::OfEtcd => {
-            Some("choose another --data-dir, and move the data there with 'quorate migrate'")
-        }
+        RecoveryError::OfEtcd => Some(
+            "choose another --data-dir, and move the data there with 'quorate migrate'".to_owned(),
+        ),
         RecoveryError::Metadata(_)
         | RecoveryError::Gap { .. }
         | RecoveryError::EntryType { .. }
         | RecoveryError::Change { .. }
         | RecoveryError::Manifest { .. }
         | RecoveryError::Store { error: OpenError::Incoherent { .. }, .. }
-        | RecoveryError::State(_) => Some(REPLACE_MEMBER_REMEDY),
+        | RecoveryError::State(_) => Some(Remedy::ReplaceMember.advice(Peers::Unknown)),
         // These messages name the remedy themselves.
         _ => None,
     }

@@ -219,7 +219,7 @@ pub(crate) fn every_key() -> RangeRequest {
 
 /// A member's files of these kinds.
 pub(crate) fn files(disk: &MemDisk, kinds: &[FileKind]) -> impl Iterator<Item = DiskPath> {
-    kinds.iter().flat_map(|kind| disk.list(&directory(*kind)).unwrap_or_default())
+    kinds.iter().flat_map(|kind| disk.list(directory(*kind)).unwrap_or_default())
 }
 
 fn is_leader(role: Role) -> bool {

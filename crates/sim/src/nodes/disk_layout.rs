@@ -4,8 +4,10 @@
 //! entries are in doubt. It does not decide when a file rots.
 
 use std::ops::Range;
+use std::sync::LazyLock;
 
 use quorate_member::Member;
+use quorate_member::layout::Layout;
 use quorate_mvcc::SegmentId;
 use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk, SECTOR_BYTES};
@@ -14,15 +16,12 @@ use quorate_wal::inspect::{self, ItemKind, Segment};
 use crate::engine::{Exposed, FileKind, MAX_ROTTEN_BITS_AT_LOG_END};
 
 /// The directory in which a member keeps files of a kind.
-pub(crate) fn directory(files: FileKind) -> DiskPath {
-    DiskPath::new(name(files)).expect("a member's directories have valid names")
-}
-
-fn name(files: FileKind) -> &'static str {
+pub(crate) fn directory(files: FileKind) -> &'static DiskPath {
+    static LAYOUT: LazyLock<Layout> = LazyLock::new(Layout::default);
     match files {
-        FileKind::Log | FileKind::LogEnd | FileKind::LogSeal => "member/wal",
-        FileKind::Store => "member/store",
-        FileKind::Snapshot => "member/snap",
+        FileKind::Log | FileKind::LogEnd | FileKind::LogSeal => &LAYOUT.wal,
+        FileKind::Store => &LAYOUT.store,
+        FileKind::Snapshot => &LAYOUT.snapshots,
     }
 }
 
@@ -35,8 +34,8 @@ pub(crate) fn is_set_aside(file: &DiskPath) -> bool {
 /// and a 32-bit checksum as a five-byte varint, whose last byte has unused bits. And a member
 /// verifies the checksums of files from another member's store before it uses them.
 fn may_rot_unnoticed(file: &DiskPath, byte: u64) -> bool {
-    let is_arriving = file.is_in(&directory(FileKind::Store)) && file.name().starts_with("in-");
-    is_arriving || byte == 5 && file.is_in(&directory(FileKind::Snapshot))
+    let is_arriving = file.is_in(directory(FileKind::Store)) && file.name().starts_with("in-");
+    is_arriving || byte == 5 && file.is_in(directory(FileKind::Snapshot))
 }
 
 /// The bytes that have rotted on a member's disk, and that the member has to notice.
@@ -61,7 +60,7 @@ fn lies_behind_all_snapshots(member: &Member, file: &DiskPath, byte: u64) -> boo
     let named = member.manifests().into_iter().flat_map(|manifest| &manifest.segments);
     let lengths = named
         .filter(|info| info.id == id)
-        .map(|info| if *file == id.keys_file(&dir) { info.keys.len } else { info.data.len });
+        .map(|info| if *file == id.keys_file(dir) { info.keys.len } else { info.data.len });
     lengths.max().is_some_and(|longest| byte >= longest)
         && member.store().segments().iter().all(|segment| segment.id != id)
 }
@@ -70,7 +69,7 @@ fn lies_behind_all_snapshots(member: &Member, file: &DiskPath, byte: u64) -> boo
 /// repeats it. Nor need files that were set aside as damaged, which are never read again.
 pub(crate) fn log_is_durable(disk: &MemDisk) -> bool {
     let matters = |file: &DiskPath| !is_set_aside(file);
-    let durable = |files| disk.is_clean_below(name(files), matters);
+    let durable = |files| disk.is_clean_below(directory(files).as_str(), matters);
     durable(FileKind::Log) && durable(FileKind::Snapshot)
 }
 
@@ -84,7 +83,7 @@ pub(crate) fn exposed(disk: &MemDisk, files: FileKind) -> Vec<Exposed> {
     let whole = |file: DiskPath| Exposed { bytes: 0..disk.durable_end(&file), file };
     let parts: Vec<Exposed> = match files {
         FileKind::Store | FileKind::Snapshot => {
-            disk.list(&dir).unwrap_or_default().into_iter().map(whole).collect()
+            disk.list(dir).unwrap_or_default().into_iter().map(whole).collect()
         }
         // Until the log is durable, any of its newest batches may end up as the last.
         FileKind::Log | FileKind::LogEnd | FileKind::LogSeal if !log_is_durable(disk) => Vec::new(),
@@ -185,7 +184,7 @@ pub(crate) fn doubtful(disk: &MemDisk) -> LogIndex {
 }
 
 fn log_segments(disk: &MemDisk) -> Vec<Segment> {
-    inspect::segments(disk, &directory(FileKind::Log)).map_or(Vec::new(), |found| found.0)
+    inspect::segments(disk, directory(FileKind::Log)).map_or(Vec::new(), |found| found.0)
 }
 
 #[cfg(test)]

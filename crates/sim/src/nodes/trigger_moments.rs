@@ -30,7 +30,7 @@ pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_>) {
         Output::Disk { operations, .. } => {
             let creates = |files| {
                 operations.iter().any(|op| match op {
-                    DiskOp::Create { file } => file.is_below(&directory(files)),
+                    DiskOp::Create { file } => file.is_below(directory(files)),
                     _ => false,
                 })
             };

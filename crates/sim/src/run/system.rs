@@ -194,8 +194,8 @@ impl Cluster {
         self.recorder.info(at, operation, "members compact by themselves");
     }
 
-    pub(crate) fn into_history(self) -> History {
-        self.history.unwrap_or_else(|| self.recorder.into_history())
+    pub(crate) fn into_parts(self) -> (History, Invariants) {
+        (self.history.unwrap_or_else(|| self.recorder.into_history()), self.invariants)
     }
 
     /// Notes a member's committed configuration, if it is the newest so far.
@@ -356,7 +356,7 @@ impl System for Cluster {
     }
 
     fn directory(&self, node: NodeId, files: FileKind) -> Option<DiskPath> {
-        self.is_member(node).then(|| directory(files))
+        self.is_member(node).then(|| directory(files).clone())
     }
 
     fn exposed(

@@ -35,7 +35,7 @@ pub(crate) fn check(
 /// written yet, but the member corrects the log as it reads it.
 pub(crate) fn check_log(member: usize, disk: &MemDisk) -> Checked {
     let log = directory(FileKind::Log);
-    refuse(member, harmful_rot(disk).find(|(file, _)| file.is_in(&log)))
+    refuse(member, harmful_rot(disk).find(|(file, _)| file.is_in(log)))
 }
 
 fn refuse(member: usize, left: Option<(&DiskPath, u64)>) -> Checked {

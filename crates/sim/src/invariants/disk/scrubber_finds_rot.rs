@@ -92,7 +92,7 @@ impl IsolatedMember<'_> {
 /// Enough steps for two scrubs, since the first may have begun before the rot. A scrub reads one
 /// log file a step and then the snapshots, and rereads a file that looks damaged.
 pub(crate) fn steps(disk: &MemDisk) -> usize {
-    2 * disk.list(&directory(FileKind::Log)).map_or(0, |files| files.len()) + 4
+    2 * disk.list(directory(FileKind::Log)).map_or(0, |files| files.len()) + 4
 }
 
 /// Scrubs, flips a bit, and scrubs again. `begun` are batches that are written, but whose

@@ -170,7 +170,7 @@ impl DamagedCopy<'_> {
     }
 
     fn log_segments(&self) -> Vec<Segment> {
-        inspect::segments(&self.disk, &directory(FileKind::Log)).map_or(Vec::new(), |found| found.0)
+        inspect::segments(&self.disk, directory(FileKind::Log)).map_or(Vec::new(), |found| found.0)
     }
 
     /// The length of the log batch that contains `byte`; 0 if it is in a seal or another file.

@@ -70,7 +70,7 @@ pub(crate) fn check(
 /// Whether an intact record of the log names another member that has stayed since: a snapshot's
 /// record names the whole group, and an entry the members that it adds.
 fn names_another_member(shadow: &ShadowCluster, member: usize, disk: &MemDisk) -> bool {
-    let Ok(intact) = Wal::read(disk, &directory(FileKind::Log)) else { return false };
+    let Ok(intact) = Wal::read(disk, directory(FileKind::Log)) else { return false };
     let log = &shadow.members[member].durable;
     let group_at = |index| slot_at(log, index).map(|slot| shadow.groups.get(slot.group).group);
     let entries = intact.entries().map(|entry| {
@@ -104,7 +104,7 @@ pub(crate) fn check_snapshots(
 
 /// A start must repair the log fully, or new records would follow damaged ones.
 pub(crate) fn check_repairs(member: usize, disk: &MemDisk) -> Checked {
-    let left = match Wal::read(disk, &directory(FileKind::Log)) {
+    let left = match Wal::read(disk, directory(FileKind::Log)) {
         Err(error) => error.to_string(),
         Ok(log) => match (log.torn_tail(), log.damage().first()) {
             (Some(torn), _) => format!("{} is torn at byte {}", torn.segment, torn.offset),

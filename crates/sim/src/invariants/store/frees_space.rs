@@ -40,9 +40,9 @@ fn snapshots_and_log(disk: &MemDisk) -> Option<String> {
         return Some(format!("{files} files of snapshots, of which it needs two"));
     }
     let dir = directory(FileKind::Snapshot);
-    let snapshots = snap::later_than(disk, &dir, SnapshotId::BEGINNING).ok()?;
+    let snapshots = snap::later_than(disk, dir, SnapshotId::BEGINNING).ok()?;
     let [_, SnapshotId { index: older, .. }] = snapshots[..] else { return None };
-    let (segments, _) = inspect::segments(disk, &directory(FileKind::Log)).ok()?;
+    let (segments, _) = inspect::segments(disk, directory(FileKind::Log)).ok()?;
     let needed = segments.iter().rposition(|segment| segment.first_index <= older)?;
     (needed > 0).then(|| {
         let file = segments[0].file.name();

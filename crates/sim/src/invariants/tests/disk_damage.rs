@@ -196,7 +196,7 @@ fn a_member_that_was_alone_may_refuse_only_if_it_has_lost_the_entry_that_adds_an
         let mut disk = MemDisk::new();
         let log = directory(FileKind::Log);
         disk.create_dir(&log.parent_dir().expect("it has one")).expect("the disk is sound");
-        let created = Wal::create(&mut disk, &log, "n0".into(), WalOptions::default());
+        let created = Wal::create(&mut disk, log, "n0".into(), WalOptions::default());
         let mut wal = created.expect("the disk is sound");
         wal.append(None, (1..=entries).map(|index| Entry { term: 1, index, ..Entry::default() }));
         DiskOp::execute_all(&wal.take_ops(), &mut disk).expect("the disk is sound");
@@ -290,14 +290,14 @@ fn a_member_that_knows_of_no_damage_has_no_rotten_byte_on_its_disk() {
     let log = directory(FileKind::Log);
     let member = log.parent_dir().expect("it is below the member's");
     let file = log.join("1.log");
-    for (dir, parent) in [(&member, DiskPath::root()), (&log, member.clone())] {
+    for (dir, parent) in [(&member, DiskPath::root()), (log, member.clone())] {
         disk.create_dir(dir).expect("there is none");
         disk.sync_dir(&parent).expect("the disk is sound");
     }
     disk.create(&file).expect("there is none");
     disk.write(&file, 0, &[7; 100]).expect("the disk is sound");
     disk.sync(&file).expect("the disk is sound");
-    disk.sync_dir(&log).expect("the disk is sound");
+    disk.sync_dir(log).expect("the disk is sound");
     let mut shadow = shadow(&[&[1]]);
     let check = |shadow: &ShadowCluster, disk: &MemDisk| {
         rot_repaired::check(shadow, 0, disk.rotten_bytes().next())

@@ -11,7 +11,7 @@ mod network;
 mod quorate;
 mod raft_rs;
 mod report;
-mod segments;
+mod segmented_vec;
 mod workload;
 
 use std::error::Error;

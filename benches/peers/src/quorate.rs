@@ -11,7 +11,7 @@ use quorate_raft::{
 };
 
 use crate::network::Network;
-use crate::segments::Segments;
+use crate::segmented_vec::Segments;
 use crate::workload::{Applied, Group};
 
 /// A message, with the payload of each entry that it announces.

@@ -5,7 +5,7 @@ use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
 use raft::storage::MemStorage;
 use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 
-use crate::segments::Segments;
+use crate::segmented_vec::Segments;
 
 /// A log that raft-rs reads and its driver writes.
 pub(crate) trait Store: Storage {

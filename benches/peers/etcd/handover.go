@@ -24,7 +24,7 @@ const (
 	putTimeout  = 3 * time.Second
 )
 
-// Measures the longest gap between a follower's answers to puts while the leader of three members stops.
+// Measures the longest gap between a follower's responses to puts while the leader shuts down.
 func handover(quorate, etcd, dir string) {
 	servers := []struct {
 		name    string
@@ -46,25 +46,25 @@ func handover(quorate, etcd, dir string) {
 	}
 }
 
-// One round with a new cluster. Returns the longest gap from the signal on, and how many puts failed.
+// Runs one round on a new cluster. Returns the longest gap after SIGTERM, and how many puts failed.
 func stopLeader(command []string, dir string) (longest time.Duration, failed int) {
 	members, stop := startThree(command, dir)
 	defer stop()
 	leader := slices.IndexFunc(members, func(member clusterMember) bool {
-		status, err := pb.NewMaintenanceClient(member.connection).Status(within(time.Minute), &pb.StatusRequest{})
-		must("asks for the status", err)
+		status, err := pb.NewMaintenanceClient(member.connection).Status(withTimeout(time.Minute), &pb.StatusRequest{})
+		must("get a member's status", err)
 		return status.Leader == status.Header.MemberId
 	})
 	follower := pb.NewKVClient(members[(leader+1)%3].connection)
 
 	var lock sync.Mutex
 	var puts sync.WaitGroup
-	begun := time.Now()
-	signalled, answered := begun.Add(time.Second), begun
+	startTime := time.Now()
+	signalled, lastResponse := startTime.Add(time.Second), startTime
 	time.AfterFunc(time.Until(signalled), func() { _ = members[leader].process.Process.Signal(syscall.SIGTERM) })
 	for ; time.Since(signalled) < putTimeout; time.Sleep(putInterval) {
 		puts.Go(func() {
-			_, err := follower.Put(within(putTimeout), &pb.PutRequest{Key: []byte("key")})
+			_, err := follower.Put(withTimeout(putTimeout), &pb.PutRequest{Key: []byte("key")})
 			lock.Lock()
 			defer lock.Unlock()
 			if err != nil {
@@ -72,14 +72,14 @@ func stopLeader(command []string, dir string) (longest time.Duration, failed int
 				return
 			}
 			if time.Now().After(signalled) {
-				longest = max(longest, time.Since(answered))
+				longest = max(longest, time.Since(lastResponse))
 			}
-			answered = time.Now()
+			lastResponse = time.Now()
 		})
 	}
 	// The last gap counts too, in case the cluster has not come back.
 	lock.Lock()
-	longest = max(longest, time.Since(answered))
+	longest = max(longest, time.Since(lastResponse))
 	lock.Unlock()
 	puts.Wait()
 	return longest, failed
@@ -93,23 +93,23 @@ type clusterMember struct {
 // Starts three members with default settings, and waits until each has answered a put.
 func startThree(command []string, dir string) (members []clusterMember, stop func()) {
 	dir, err := os.MkdirTemp(dir, "cluster")
-	must("makes a directory", err)
+	must("create a directory", err)
 	addresses := freeAddresses(6)
 	clients, peers := addresses[:3], addresses[3:]
-	var founders []string
+	var initialCluster []string
 	for i, peer := range peers {
-		founders = append(founders, fmt.Sprintf("m%d=http://%s", i, peer))
+		initialCluster = append(initialCluster, fmt.Sprintf("m%d=http://%s", i, peer))
 	}
 	for i := range peers {
 		client, peer := "http://"+clients[i], "http://"+peers[i]
 		process := exec.Command(command[0], slices.Concat(command[1:], []string{
 			"--name", fmt.Sprint("m", i), "--data-dir", fmt.Sprint(dir, "/m", i),
-			"--initial-cluster", strings.Join(founders, ","),
+			"--initial-cluster", strings.Join(initialCluster, ","),
 			"--listen-client-urls", client, "--advertise-client-urls", client,
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer})...)
-		must("runs "+command[0], process.Start())
+		must("run "+command[0], process.Start())
 		connection, err := grpc.NewClient(clients[i], grpc.WithTransportCredentials(insecure.NewCredentials()))
-		must("connects", err)
+		must("connect", err)
 		members = append(members, clusterMember{process, connection})
 	}
 	stop = func() {
@@ -126,7 +126,7 @@ func startThree(command []string, dir string) (members []clusterMember, stop fun
 		put := &pb.PutRequest{Key: []byte("key")}
 		if _, err := pb.NewKVClient(member.connection).Put(ctx, put, grpc.WaitForReady(true)); err != nil {
 			stop()
-			must("waits for "+command[0], err)
+			must("wait for "+command[0], err)
 		}
 	}
 	return members, stop
@@ -135,7 +135,7 @@ func startThree(command []string, dir string) (members []clusterMember, stop fun
 func freeAddresses(count int) (addresses []string) {
 	for range count {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		must("finds a free port", err)
+		must("find a free port", err)
 		defer listener.Close()
 		addresses = append(addresses, listener.Addr().String())
 	}

@@ -1,4 +1,4 @@
-// Asks a member of quorate and one of etcd the same, and compares their answers.
+// Sends the same requests to quorate and etcd, and compares their responses.
 package main
 
 import (
@@ -16,100 +16,100 @@ import (
 )
 
 func main() {
-	quorate := flag.String("quorate", "", "the program to compare")
-	seed := flag.Int64("seed", 0, "what the requests are drawn from; 0: a fresh one")
-	count := flag.Int("requests", 20000, "how many requests both get")
-	shown := flag.Int("show", 10, "how many differences to show")
-	fast := flag.Bool("speed", false, "measure what each needs, instead of comparing answers")
-	moves := flag.Bool("move", false, "move a store to quorate and back, instead of comparing answers")
-	nothing := flag.String("nothing", "", "with -speed: the program of ../nothing, to measure it as well")
-	beside := flag.String("handover", "", "measure the gap when a leader stops, beside this program of etcd's")
-	etcd := flag.String("serve-etcd", "", "serve etcd from this directory, for another process of this program")
+	quorate := flag.String("quorate", "", "the path of the quorate binary")
+	seed := flag.Int64("seed", 0, "the seed of the random requests; 0 picks a new one")
+	count := flag.Int("requests", 20000, "how many requests to send to each server")
+	maxShown := flag.Int("show", 10, "how many differences to show")
+	measureSpeed := flag.Bool("speed", false, "measure processor time, latency and memory, instead of comparing answers")
+	migrate := flag.Bool("move", false, "move a store to quorate and back, instead of comparing answers")
+	nothing := flag.String("nothing", "", "with -speed: also measure this binary of ../nothing, the gRPC baseline")
+	etcdBinary := flag.String("handover", "", "measure the gap when a leader stops, and compare with this etcd binary")
+	etcdDir := flag.String("serve-etcd", "", "internal: run the embedded etcd in this directory")
 	flag.Parse()
-	if *etcd != "" {
-		serveEtcd(*etcd)
+	if *etcdDir != "" {
+		serveEtcd(*etcdDir)
 		return
 	}
 	if *quorate == "" {
 		fmt.Fprintln(os.Stderr, "usage: beside-etcd -quorate PATH [-seed N] [-requests N] [-move | -speed [-nothing PATH] | -handover PATH]")
 		os.Exit(2)
 	}
-	if *fast {
+	if *measureSpeed {
 		dir, err := os.MkdirTemp("", "beside-etcd")
-		must("makes a directory", err)
+		must("create a directory", err)
 		defer os.RemoveAll(dir)
 		speed(*quorate, *nothing, dir)
 		return
 	}
-	if *beside != "" {
+	if *etcdBinary != "" {
 		dir, err := os.MkdirTemp("", "beside-etcd")
-		must("makes a directory", err)
+		must("create a directory", err)
 		defer os.RemoveAll(dir)
-		handover(*quorate, *beside, dir)
+		handover(*quorate, *etcdBinary, dir)
 		return
 	}
 	if *seed == 0 {
 		*seed = time.Now().UnixNano() % 1_000_000_000
 	}
-	if *moves {
+	if *migrate {
 		dir, err := os.MkdirTemp("", "beside-etcd")
-		must("makes a directory", err)
-		result := move(*quorate, *seed, *count, dir)
+		must("create a directory", err)
+		result := checkMigration(*quorate, *seed, *count, dir)
 		_ = os.RemoveAll(dir)
 		os.Exit(result)
 	}
-	os.Exit(compare(*quorate, *seed, *count, *shown))
+	os.Exit(compare(*quorate, *seed, *count, *maxShown))
 }
 
-func compare(program string, seed int64, count, shown int) int {
+func compare(program string, seed int64, count, maxShown int) int {
 	dir, err := os.MkdirTemp("", "beside-etcd")
-	must("makes a directory", err)
+	must("create a directory", err)
 	defer os.RemoveAll(dir)
 	theirs, stopTheirs := startEtcd(dir)
 	defer stopTheirs()
 	ours := startQuorate(program, dir)
 	defer ours.stop()
 
-	sides := [2]*side{newSide("etcd", theirs), newSide("quorate", ours.address)}
-	draw := &draw{Rand: rand.New(rand.NewSource(seed)), revision: 1}
-	differ := 0
+	endpoints := [2]*endpoint{newEndpoint("etcd", theirs), newEndpoint("quorate", ours.address)}
+	gen := &generator{Rand: rand.New(rand.NewSource(seed)), revision: 1}
+	differences := 0
 	for number := 0; number < count; number++ {
-		ask := draw.request()
-		answers := [2]answer{ask.of(sides[0]), ask.of(sides[1])}
-		draw.note(answers[0])
+		request := gen.request()
+		answers := [2]answer{request.sendTo(endpoints[0]), request.sendTo(endpoints[1])}
+		gen.observe(answers[0])
 		if answers[0].text == answers[1].text {
 			continue
 		}
-		differ++
-		if differ <= shown {
-			fmt.Printf("request %d: %s\n  etcd:    %s\n  quorate: %s\n", number, ask, answers[0].text, answers[1].text)
+		differences++
+		if differences <= maxShown {
+			fmt.Printf("request %d: %s\n  etcd:    %s\n  quorate: %s\n", number, request, answers[0].text, answers[1].text)
 		}
 		if answers[0].revision != answers[1].revision && answers[0].revision*answers[1].revision != 0 {
-			fmt.Println("  one of them has written, and the other has not: the rest is not compared")
+			fmt.Println("  the revisions have diverged, so the remaining requests are skipped")
 			break
 		}
 	}
-	differ += compareWatches(sides, shown)
-	fmt.Printf("%d requests from seed %d, revision %d: %d answers differ\n", count, seed, draw.revision, differ)
-	if differ > 0 {
+	differences += compareWatches(endpoints, maxShown)
+	fmt.Printf("%d requests from seed %d, revision %d: %d answers differ\n", count, seed, gen.revision, differences)
+	if differences > 0 {
 		return 1
 	}
 	return 0
 }
 
-// One of the two, and everything that is asked of it.
-type side struct {
+// The gRPC clients of one of the two servers.
+type endpoint struct {
 	name    string
 	kv      pb.KVClient
 	lease   pb.LeaseClient
 	alarms  pb.MaintenanceClient
-	watches *watching
+	watches *watchRecorder
 }
 
-func newSide(name, address string) *side {
+func newEndpoint(name, address string) *endpoint {
 	connection, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	must("connects to "+name, err)
-	return &side{
+	must("connect to "+name, err)
+	return &endpoint{
 		name:    name,
 		kv:      pb.NewKVClient(connection),
 		lease:   pb.NewLeaseClient(connection),
@@ -118,14 +118,14 @@ func newSide(name, address string) *side {
 	}
 }
 
-func must(what string, err error) {
+func must(action string, err error) {
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "%s: %v\n", what, err)
+		fmt.Fprintf(os.Stderr, "cannot %s: %v\n", action, err)
 		os.Exit(2)
 	}
 }
 
-func within(limit time.Duration) context.Context {
+func withTimeout(limit time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	time.AfterFunc(limit, cancel)
 	return ctx

@@ -15,40 +15,40 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 )
 
-// An etcd of one member in this process.
+// Starts a single-member etcd in this process. Returns its address and a function that stops it.
 func startEtcd(dir string) (string, func()) {
 	config := embed.NewConfig()
 	config.Dir = filepath.Join(dir, "etcd")
 	config.LogLevel = "panic"
-	any, err := url.Parse("http://127.0.0.1:0")
-	must("parses a URL", err)
-	config.ListenClientUrls, config.ListenPeerUrls = []url.URL{*any}, []url.URL{*any}
-	config.AdvertiseClientUrls, config.AdvertisePeerUrls = []url.URL{*any}, []url.URL{*any}
+	anyPort, err := url.Parse("http://127.0.0.1:0")
+	must("parse a URL", err)
+	config.ListenClientUrls, config.ListenPeerUrls = []url.URL{*anyPort}, []url.URL{*anyPort}
+	config.AdvertiseClientUrls, config.AdvertisePeerUrls = []url.URL{*anyPort}, []url.URL{*anyPort}
 	config.InitialCluster = config.InitialClusterFromName(config.Name)
 	server, err := embed.StartEtcd(config)
-	must("starts etcd", err)
+	must("start etcd", err)
 	select {
 	case <-server.Server.ReadyNotify():
 	case <-time.After(time.Minute):
-		must("starts etcd", os.ErrDeadlineExceeded)
+		must("start etcd", os.ErrDeadlineExceeded)
 	}
 	return server.Clients[0].Addr().String(), server.Close
 }
 
-// What a server is told that says where it serves.
+// The JSON line that a server prints once it is listening.
 type ready struct {
 	ClientURLs []string `json:"client_urls"`
 }
 
-// Serves etcd until the process is told to stop, and says where.
+// Starts etcd, prints its address, and serves until SIGINT or SIGTERM.
 func serveEtcd(dir string) {
 	address, stop := startEtcd(dir)
 	line, err := json.Marshal(ready{[]string{"http://" + address}})
-	must("says where etcd serves", err)
+	must("encode etcd's address", err)
 	fmt.Println(string(line))
-	told := make(chan os.Signal, 1)
-	signal.Notify(told, os.Interrupt, syscall.SIGTERM, syscall.SIGTERM)
-	<-told
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGTERM)
+	<-signals
 	stop()
 }
 
@@ -63,14 +63,14 @@ func start(program string, arguments ...string) *process {
 	command := exec.Command(program, arguments...)
 	command.Stderr = os.Stderr
 	out, err := command.StdoutPipe()
-	must("runs "+program, err)
-	must("runs "+program, command.Start())
+	must("run "+program, err)
+	must("run "+program, command.Start())
 	line, err := bufio.NewReader(out).ReadBytes('\n')
-	must("waits for "+program, err)
+	must("wait for "+program, err)
 	var ready ready
-	must("reads where "+program+" serves", json.Unmarshal(line, &ready))
+	must("read the address of "+program, json.Unmarshal(line, &ready))
 	address, err := url.Parse(ready.ClientURLs[0])
-	must("reads where "+program+" serves", err)
+	must("read the address of "+program, err)
 	return &process{command.Process.Pid, address.Host, func() {
 		_ = command.Process.Signal(syscall.SIGTERM)
 		_ = command.Wait()
@@ -78,14 +78,14 @@ func start(program string, arguments ...string) *process {
 }
 
 func startQuorate(program, dir string) *process {
-	any := "http://127.0.0.1:0"
+	anyPort := "http://127.0.0.1:0"
 	return start(program, "serve", "--format", "json", "--log-level", "warn", "--data-dir", filepath.Join(dir, "quorate"),
-		"--listen-client-urls", any, "--listen-peer-urls", any)
+		"--listen-client-urls", anyPort, "--listen-peer-urls", anyPort)
 }
 
-// This program again, as an etcd.
-func startItself(dir string) *process {
+// Runs the embedded etcd in a child process, so that it can be measured apart from the clients.
+func startEtcdProcess(dir string) *process {
 	program, err := os.Executable()
-	must("finds itself", err)
+	must("find this executable", err)
 	return start(program, "-serve-etcd", dir)
 }

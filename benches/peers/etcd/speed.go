@@ -18,14 +18,13 @@ import (
 )
 
 const (
-	clients     = 1000
-	connections = 100
-	rounds      = 5
-	// So many requests each round.
-	requests = keyCount / 2
-	writes   = 500
-	alone    = 2_000
-	keyCount = 100_000
+	clients          = 1000
+	connections      = 100
+	rounds           = 5
+	requestsPerRound = keyCount / 2
+	watchedPuts      = 500
+	sequentialPuts   = 2_000
+	keyCount         = 100_000
 )
 
 // A server under load, in a process of its own.
@@ -33,38 +32,38 @@ type peer struct {
 	name        string
 	process     int
 	connections []*grpc.ClientConn
-	figures     map[string][]float64
+	metrics     map[string][]float64
 }
 
-// How the processor's time is counted: a hundredth of a second, everywhere on Linux.
-const tick = 10 * time.Millisecond
+// Linux reports processor time in hundredths of a second.
+const clockTick = 10 * time.Millisecond
 
 func (p *peer) processorTime() time.Duration {
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.process))
-	must("reads what "+p.name+" has used", err)
-	// Its name, which may hold anything, stands in brackets.
+	must("read the processor time of "+p.name, err)
+	// The process name is in parentheses and may contain spaces, so the fields start after it.
 	fields := strings.Fields(string(line[strings.LastIndexByte(string(line), ')')+1:]))
 	user, err := strconv.Atoi(fields[11])
-	must("reads what "+p.name+" has used", err)
+	must("read the processor time of "+p.name, err)
 	system, err := strconv.Atoi(fields[12])
-	must("reads what "+p.name+" has used", err)
-	return time.Duration(user+system) * tick
+	must("read the processor time of "+p.name, err)
+	return time.Duration(user+system) * clockTick
 }
 
-func (p *peer) resident() float64 {
+func (p *peer) residentMB() float64 {
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.process))
-	must("reads what "+p.name+" holds", err)
+	must("read the memory usage of "+p.name, err)
 	pages, err := strconv.Atoi(strings.Fields(string(line))[1])
-	must("reads what "+p.name+" holds", err)
+	must("read the memory usage of "+p.name, err)
 	return float64(pages*os.Getpagesize()) / 1e6
 }
 
-func (p *peer) note(what string, value float64) {
-	p.figures[what] = append(p.figures[what], value)
+func (p *peer) record(metric string, value float64) {
+	p.metrics[metric] = append(p.metrics[metric], value)
 }
 
-// Lets all clients ask, and notes the processor's time of the server for each request, in microseconds.
-func (p *peer) load(what string, round int, ask func(context.Context, pb.KVClient, uint32) error) {
+// Sends requests from all clients, and records the server's processor time per request in µs.
+func (p *peer) load(metric string, round int, send func(context.Context, pb.KVClient, uint32) error) {
 	var next atomic.Uint32
 	var all sync.WaitGroup
 	before := p.processorTime()
@@ -73,13 +72,13 @@ func (p *peer) load(what string, round int, ask func(context.Context, pb.KVClien
 		all.Add(1)
 		go func() {
 			defer all.Done()
-			for number := next.Add(1); number <= requests; number = next.Add(1) {
-				must(what+" at "+p.name, ask(context.Background(), kv, uint32(round)*requests+number))
+			for number := next.Add(1); number <= requestsPerRound; number = next.Add(1) {
+				must("measure "+metric+" at "+p.name, send(context.Background(), kv, uint32(round)*requestsPerRound+number))
 			}
 		}()
 	}
 	all.Wait()
-	p.note(what, float64((p.processorTime()-before).Nanoseconds())/1e3/requests)
+	p.record(metric, float64((p.processorTime()-before).Nanoseconds())/1e3/requestsPerRound)
 }
 
 func key(number uint32) []byte {
@@ -98,42 +97,42 @@ func get(ctx context.Context, kv pb.KVClient, number uint32) error {
 	return err
 }
 
-// How long one client waits for a put, in microseconds.
+// Records the median latency of a single client's puts in µs.
 func (p *peer) latency() {
 	kv := pb.NewKVClient(p.connections[0])
-	times := make([]float64, 0, alone)
-	for number := range uint32(alone) {
-		begun := time.Now()
-		must("puts at "+p.name, put(context.Background(), kv, number))
-		times = append(times, float64(time.Since(begun).Nanoseconds())/1e3)
+	times := make([]float64, 0, sequentialPuts)
+	for number := range uint32(sequentialPuts) {
+		startTime := time.Now()
+		must("put at "+p.name, put(context.Background(), kv, number))
+		times = append(times, float64(time.Since(startTime).Nanoseconds())/1e3)
 	}
-	p.note("one client's put, latency", median(times))
+	p.record("one client's put, latency", median(times))
 }
 
-// Lets a thousand watch one key, and notes the processor's time for each event that one of them gets.
+// Watches one key from all clients, and records the processor time and latency per event.
 func (p *peer) deliveries() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var created, done sync.WaitGroup
 	created.Add(clients)
 	done.Add(clients)
-	begun, delays := time.Now(), make([]float64, clients*writes)
+	startTime, delays := time.Now(), make([]float64, clients*watchedPuts)
 	for client := range clients {
 		stream, err := pb.NewWatchClient(p.connections[client%connections]).Watch(ctx)
-		must("watches at "+p.name, err)
+		must("watch at "+p.name, err)
 		create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("watched")}}
-		must("watches at "+p.name, stream.Send(&pb.WatchRequest{RequestUnion: create}))
+		must("watch at "+p.name, stream.Send(&pb.WatchRequest{RequestUnion: create}))
 		go func() {
 			defer done.Done()
-			for seen := 0; seen < writes; {
+			for seen := 0; seen < watchedPuts; {
 				response, err := stream.Recv()
-				must("watches at "+p.name, err)
+				must("watch at "+p.name, err)
 				if response.Created {
 					created.Done()
 				}
 				for _, event := range response.Events {
 					sent := time.Duration(binary.BigEndian.Uint64(event.Kv.Value))
-					delays[client*writes+seen] = (time.Since(begun) - sent).Seconds() * 1e3
+					delays[client*watchedPuts+seen] = (time.Since(startTime) - sent).Seconds() * 1e3
 					seen++
 				}
 			}
@@ -142,14 +141,14 @@ func (p *peer) deliveries() {
 	created.Wait()
 	before := p.processorTime()
 	kv := pb.NewKVClient(p.connections[0])
-	for range writes {
-		stamped := append(binary.BigEndian.AppendUint64(nil, uint64(time.Since(begun))), value[8:]...)
+	for range watchedPuts {
+		stamped := append(binary.BigEndian.AppendUint64(nil, uint64(time.Since(startTime))), value[8:]...)
 		_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("watched"), Value: stamped})
-		must("puts at "+p.name, err)
+		must("put at "+p.name, err)
 	}
 	done.Wait()
-	p.note("a delivery to one of 1,000 watchers", float64((p.processorTime()-before).Nanoseconds())/1e3/writes/clients)
-	p.note("from a put to one of them, latency", median(delays))
+	p.record("a delivery to one of 1,000 watchers", float64((p.processorTime()-before).Nanoseconds())/1e3/watchedPuts/clients)
+	p.record("from a put to one of them, latency", median(delays))
 }
 
 func median(values []float64) float64 {
@@ -158,18 +157,18 @@ func median(values []float64) float64 {
 }
 
 func connect(name string, server *process) *peer {
-	p := &peer{name: name, process: server.id, figures: map[string][]float64{}}
+	p := &peer{name: name, process: server.id, metrics: map[string][]float64{}}
 	for range connections {
 		connection, err := grpc.NewClient(server.address, grpc.WithTransportCredentials(insecure.NewCredentials()))
-		must("connects to "+name, err)
+		must("connect to "+name, err)
 		p.connections = append(p.connections, connection)
 	}
 	return p
 }
 
-// Puts the same load on a service that does nothing, on etcd and on quorate, in turns, and prints what each needs.
+// Puts the same load on quorate, etcd and the optional no-op service in turn, and prints the costs.
 func speed(quorate, nothing, dir string) {
-	servers := []*process{startQuorate(quorate, dir), startItself(dir)}
+	servers := []*process{startQuorate(quorate, dir), startEtcdProcess(dir)}
 	names := []string{"quorate", "etcd"}
 	if nothing != "" {
 		servers, names = append(servers, start(nothing)), append(names, "gRPC alone")
@@ -183,7 +182,7 @@ func speed(quorate, nothing, dir string) {
 		for _, p := range peers {
 			p.load("put, 1,000 clients", round, put)
 			if round == 1 && p.name != "gRPC alone" {
-				p.note("resident after 100,000 keys of 256 bytes", p.resident())
+				p.record("resident after 100,000 keys of 256 bytes", p.residentMB())
 			}
 		}
 	}
@@ -199,7 +198,7 @@ func speed(quorate, nothing, dir string) {
 		}
 	}
 	for _, p := range peers[:2] {
-		p.note("resident at the end", p.resident())
+		p.record("resident at the end", p.residentMB())
 	}
 	fmt.Printf("%-44s", "median of 5 rounds")
 	for _, p := range peers {
@@ -210,7 +209,7 @@ func speed(quorate, nothing, dir string) {
 		fmt.Printf("%14s", "to gRPC")
 	}
 	fmt.Println()
-	for _, what := range []struct{ name, unit string }{
+	for _, metric := range []struct{ name, unit string }{
 		{"put, 1,000 clients", "µs CPU"},
 		{"get, 1,000 clients", "µs CPU"},
 		{"one client's put, latency", "µs"},
@@ -219,18 +218,18 @@ func speed(quorate, nothing, dir string) {
 		{"resident after 100,000 keys of 256 bytes", "MB"},
 		{"resident at the end", "MB"},
 	} {
-		fmt.Printf("%-44s", what.name)
-		var figures []float64
+		fmt.Printf("%-44s", metric.name)
+		var metrics []float64
 		for _, p := range peers {
-			if values := p.figures[what.name]; len(values) > 0 {
-				figures = append(figures, median(values))
-				fmt.Printf("%14s", fmt.Sprintf("%.1f %s", figures[len(figures)-1], what.unit))
+			if values := p.metrics[metric.name]; len(values) > 0 {
+				metrics = append(metrics, median(values))
+				fmt.Printf("%14s", fmt.Sprintf("%.1f %s", metrics[len(metrics)-1], metric.unit))
 			} else {
 				fmt.Printf("%14s", "")
 			}
 		}
-		for _, other := range figures[1:] {
-			fmt.Printf("%14s", fmt.Sprintf("%.2f ×", figures[0]/other))
+		for _, other := range metrics[1:] {
+			fmt.Printf("%14s", fmt.Sprintf("%.2f ×", metrics[0]/other))
 		}
 		fmt.Println()
 	}

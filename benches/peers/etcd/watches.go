@@ -11,52 +11,52 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// All watches of one side, on one stream, and what each was told.
-type watching struct {
-	stream  pb.Watch_WatchClient
-	created chan *pb.WatchResponse
-	lock    sync.Mutex
-	told    map[int64][]string
-	last    time.Time
+// One server's watch stream, and the events that each watch has received.
+type watchRecorder struct {
+	stream       pb.Watch_WatchClient
+	created      chan *pb.WatchResponse
+	lock         sync.Mutex
+	events       map[int64][]string
+	lastResponse time.Time
 }
 
-func watch(client pb.WatchClient) *watching {
+func watch(client pb.WatchClient) *watchRecorder {
 	stream, err := client.Watch(context.Background())
-	must("watches", err)
-	watching := &watching{stream: stream, created: make(chan *pb.WatchResponse, 1), told: map[int64][]string{}}
-	go watching.listen()
-	return watching
+	must("watch", err)
+	watchRecorder := &watchRecorder{stream: stream, created: make(chan *pb.WatchResponse, 1), events: map[int64][]string{}}
+	go watchRecorder.listen()
+	return watchRecorder
 }
 
-func (w *watching) listen() {
+func (w *watchRecorder) listen() {
 	for {
 		response, err := w.stream.Recv()
 		if err != nil {
 			return
 		}
-		w.note(response)
+		w.record(response)
 		if response.Created {
 			w.created <- response
 		}
 	}
 }
 
-func (w *watching) note(response *pb.WatchResponse) {
+func (w *watchRecorder) record(response *pb.WatchResponse) {
 	w.lock.Lock()
 	defer w.lock.Unlock()
-	w.last = time.Now()
-	// Which changes come in one response is a matter of time.
+	w.lastResponse = time.Now()
+	// Timing decides how events are batched into responses, so they are recorded one by one.
 	for _, event := range response.Events {
-		w.told[response.WatchId] = append(w.told[response.WatchId], strings.Join(strings.Fields(event.String()), " "))
+		w.events[response.WatchId] = append(w.events[response.WatchId], strings.Join(strings.Fields(event.String()), " "))
 	}
 	if response.Canceled {
 		text := fmt.Sprintf("canceled: %q, compacted %d", response.CancelReason, response.CompactRevision)
-		w.told[response.WatchId] = append(w.told[response.WatchId], text)
+		w.events[response.WatchId] = append(w.events[response.WatchId], text)
 	}
 }
 
-func (w *watching) create(asked *pb.WatchCreateRequest) (answered, error) {
-	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: asked}}
+func (w *watchRecorder) create(req *pb.WatchCreateRequest) (rpcResponse, error) {
+	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: req}}
 	if err := w.stream.Send(request); err != nil {
 		return nil, err
 	}
@@ -71,63 +71,63 @@ func (w *watching) create(asked *pb.WatchCreateRequest) (answered, error) {
 	}
 }
 
-func (d *draw) watch() *pb.WatchCreateRequest {
-	asked := &pb.WatchCreateRequest{Key: d.key(), RangeEnd: d.end(), PrevKv: d.chance(50)}
-	switch d.Intn(4) {
+func (g *generator) watch() *pb.WatchCreateRequest {
+	req := &pb.WatchCreateRequest{Key: g.key(), RangeEnd: g.end(), PrevKv: g.chance(50)}
+	switch g.Intn(4) {
 	case 0:
-		asked.StartRevision = max(1, d.revision-int64(d.Intn(recent)))
+		req.StartRevision = max(1, g.revision-int64(g.Intn(maxWatchLag)))
 	case 1:
-		asked.StartRevision = d.revision + int64(d.Intn(5)) - 1
+		req.StartRevision = g.revision + int64(g.Intn(5)) - 1
 	case 2:
-		asked.StartRevision = -int64(d.Intn(3))
+		req.StartRevision = -int64(g.Intn(3))
 	}
 	for _, filter := range []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT, pb.WatchCreateRequest_NODELETE} {
-		if d.chance(10) {
-			asked.Filters = append(asked.Filters, filter)
+		if g.chance(10) {
+			req.Filters = append(req.Filters, filter)
 		}
 	}
-	if d.chance(20) {
-		asked.WatchId = int64(d.Intn(20)) - 1
+	if g.chance(20) {
+		req.WatchId = int64(g.Intn(20)) - 1
 	}
-	return asked
+	return req
 }
 
-// Compares what the watches were told, once nothing more comes. Says how many differ.
-func compareWatches(sides [2]*side, shown int) int {
+// Waits until both streams are idle, and returns the number of watches whose events differ.
+func compareWatches(endpoints [2]*endpoint, maxShown int) int {
 	for quiet := time.Duration(0); quiet < time.Second; {
 		time.Sleep(100 * time.Millisecond)
 		quiet = time.Hour
-		for _, side := range sides {
-			side.watches.lock.Lock()
-			quiet = min(quiet, time.Since(side.watches.last))
-			side.watches.lock.Unlock()
+		for _, endpoint := range endpoints {
+			endpoint.watches.lock.Lock()
+			quiet = min(quiet, time.Since(endpoint.watches.lastResponse))
+			endpoint.watches.lock.Unlock()
 		}
 	}
-	theirs, ours := sides[0].watches.told, sides[1].watches.told
-	differ := 0
+	theirs, ours := endpoints[0].watches.events, endpoints[1].watches.events
+	differences := 0
 	for id := range theirs {
 		if _, ok := ours[id]; !ok {
 			ours[id] = nil
 		}
 	}
-	for id, told := range ours {
+	for id, events := range ours {
 		expected := theirs[id]
-		for at := 0; at < max(len(told), len(expected)); at++ {
+		for at := 0; at < max(len(events), len(expected)); at++ {
 			var one, other string
 			if at < len(expected) {
 				one = expected[at]
 			}
-			if at < len(told) {
-				other = told[at]
+			if at < len(events) {
+				other = events[at]
 			}
 			if one != other {
-				differ++
-				if differ <= shown {
+				differences++
+				if differences <= maxShown {
 					fmt.Printf("watch %d, event %d\n  etcd:    %s\n  quorate: %s\n", id, at, one, other)
 				}
 				break
 			}
 		}
 	}
-	return differ
+	return differences
 }

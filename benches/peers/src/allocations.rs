@@ -1,8 +1,8 @@
-//! Counts allocations, when asked to.
+//! A global allocator that counts allocations on demand.
 //!
-//! The one module with `unsafe`: an allocator cannot be written without. It owns no memory of its
-//! own and passes every call on to the system's. While nobody counts, a call costs one look at a
-//! flag, so that timings do not punish the side that allocates more.
+//! This is the only module with `unsafe`, which `GlobalAlloc` requires. It forwards every call to
+//! the system allocator. Outside [`count`] a call only loads a flag, so that timed runs do not
+//! penalise the system that allocates more.
 
 #![expect(unsafe_code, reason = "GlobalAlloc is an unsafe trait; every call is passed on as it is")]
 
@@ -10,25 +10,25 @@ use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// Whether a thread counts.
+/// Whether any thread is inside [`count`].
 static COUNTING: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
-    /// What this thread has counted so far; none if it does not count.
-    static COUNTED: Cell<Option<Counted>> = const { Cell::new(None) };
+    /// This thread's totals, or `None` outside [`count`].
+    static THREAD_STATS: Cell<Option<AllocationStats>> = const { Cell::new(None) };
 }
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
-/// What a thread allocated while something ran.
+/// One thread's allocations during a call of [`count`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Counted {
-    /// Calls that asked for memory, among them those that asked for a larger or smaller piece.
+pub(crate) struct AllocationStats {
+    /// The number of allocations, including reallocations.
     pub(crate) allocations: u64,
-    /// Bytes that those calls asked for.
+    /// The total bytes requested.
     pub(crate) bytes: u64,
-    /// Bytes held afterwards, less those held before.
+    /// Bytes allocated minus bytes freed.
     pub(crate) live: i64,
 }
 
@@ -36,58 +36,58 @@ pub(crate) struct Counted {
 ///
 /// # Panics
 /// If another count is under way.
-pub(crate) fn count(work: impl FnOnce()) -> Counted {
+pub(crate) fn count(work: impl FnOnce()) -> AllocationStats {
     assert!(!COUNTING.swap(true, Relaxed), "one count at a time");
-    COUNTED.set(Some(Counted { allocations: 0, bytes: 0, live: 0 }));
+    THREAD_STATS.set(Some(AllocationStats { allocations: 0, bytes: 0, live: 0 }));
     work();
     COUNTING.store(false, Relaxed);
-    COUNTED.take().expect("nobody else ends this count")
+    THREAD_STATS.take().expect("only `count` clears the totals")
 }
 
-struct Counting;
+struct CountingAllocator;
 
-fn note(freed: usize, allocated: usize) {
+fn record(freed: usize, allocated: usize) {
     if COUNTING.load(Relaxed) {
-        note_here(freed, allocated);
+        record_on_this_thread(freed, allocated);
     }
 }
 
 #[cold]
-fn note_here(freed: usize, allocated: usize) {
-    if let Some(mut counted) = COUNTED.get() {
+fn record_on_this_thread(freed: usize, allocated: usize) {
+    if let Some(mut stats) = THREAD_STATS.get() {
         if allocated > 0 {
-            counted.allocations += 1;
-            counted.bytes += allocated as u64;
+            stats.allocations += 1;
+            stats.bytes += allocated as u64;
         }
-        counted.live = counted.live.wrapping_add_unsigned(allocated as u64);
-        counted.live = counted.live.wrapping_sub_unsigned(freed as u64);
-        COUNTED.set(Some(counted));
+        stats.live = stats.live.wrapping_add_unsigned(allocated as u64);
+        stats.live = stats.live.wrapping_sub_unsigned(freed as u64);
+        THREAD_STATS.set(Some(stats));
     }
 }
 
-// SAFETY: each method passes its arguments on to the system's allocator, unchanged, and hands its
-// answer back; what is noted besides are numbers.
-unsafe impl GlobalAlloc for Counting {
+// SAFETY: each method forwards its arguments unchanged to the system allocator and returns its
+// result. Apart from that, it only updates counters.
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        note(0, layout.size());
-        // SAFETY: the caller keeps the contract of this method, which is the callee's.
+        record(0, layout.size());
+        // SAFETY: the caller upholds this method's contract, and `System` has the same one.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        note(0, layout.size());
+        record(0, layout.size());
         // SAFETY: as above.
         unsafe { System.alloc_zeroed(layout) }
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
-        note(layout.size(), new_size);
+        record(layout.size(), new_size);
         // SAFETY: as above.
         unsafe { System.realloc(pointer, layout, new_size) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        note(layout.size(), 0);
+        record(layout.size(), 0);
         // SAFETY: as above.
         unsafe { System.dealloc(pointer, layout) }
     }
@@ -99,14 +99,14 @@ mod tests {
     use std::hint::black_box;
 
     #[test]
-    fn allocations_their_bytes_and_what_stays_are_counted() {
+    fn counts_allocations_requested_bytes_and_live_bytes() {
         let mut kept = Vec::new();
-        let counted = count(|| {
+        let stats = count(|| {
             kept = black_box(Vec::<u8>::with_capacity(100));
             drop(black_box(Box::new([0u8; 40])));
         });
-        assert_eq!(counted, Counted { allocations: 2, bytes: 140, live: 100 });
-        let counted = count(|| kept = black_box(Vec::new()));
-        assert_eq!(counted, Counted { allocations: 0, bytes: 0, live: -100 });
+        assert_eq!(stats, AllocationStats { allocations: 2, bytes: 140, live: 100 });
+        let stats = count(|| kept = black_box(Vec::new()));
+        assert_eq!(stats, AllocationStats { allocations: 0, bytes: 0, live: -100 });
     }
 }

@@ -1,7 +1,8 @@
-//! The simulator's engine beside others and beside a bare heap, at the least that all can do.
+//! Compares the simulator's engine with madsim, turmoil and a bare heap at message passing, which
+//! all of them support.
 //!
-//! Ten nodes have a hundred messages under way between them. Each message takes one to ten
-//! milliseconds, and is then passed on to the next node. An event is a message that was handled.
+//! Ten nodes keep a hundred messages in flight. Each message takes one to ten milliseconds, and its
+//! receiver forwards it to the next node. Each handled message counts as one event.
 
 mod heap;
 #[cfg(madsim)]
@@ -15,32 +16,32 @@ use std::time::Duration;
 use cpu_time::ProcessTime;
 use serde::Serialize;
 
-use crate::measure::Spread;
+use crate::measure::Quartiles;
+use crate::report::RATIO_LEGEND;
 
 const NODES: u32 = 10;
-/// Messages that each node sends to begin with.
-const PINGS: u32 = 10;
+/// The number of messages that each node sends at startup.
+const PINGS_PER_NODE: u32 = 10;
 const MIN_DELAY: Duration = Duration::from_millis(1);
 const MAX_DELAY: Duration = Duration::from_millis(10);
-/// By how much delays differ.
-const DELAY_SPREAD: Duration = MAX_DELAY.saturating_sub(MIN_DELAY);
+const DELAY_JITTER: Duration = MAX_DELAY.saturating_sub(MIN_DELAY);
 
 const MIN_REPETITIONS: usize = 5;
 
-/// To whom a node passes on what it gets.
+/// The next node in the ring.
 fn next(node: u32) -> u32 {
     (node + 1) % NODES
 }
 
 struct Engine {
     name: &'static str,
-    /// Handles at least so many messages, and says how many.
+    /// Handles at least the given number of messages, and returns the actual number.
     run: fn(u64) -> u64,
-    /// Messages of one repetition: some 50 to 100 ms.
+    /// Messages per repetition, chosen so that it takes 50 to 100 ms.
     messages: u64,
 }
 
-/// The first two are the ones whose ratio is of interest.
+/// quorate comes first, because the report's ratios use the first row.
 const ENGINES: &[Engine] = &[
     Engine { name: "quorate", run: quorate::run, messages: 1_000_000 },
     Engine { name: "bare heap", run: heap::run, messages: 2_000_000 },
@@ -53,19 +54,19 @@ const ENGINES: &[Engine] = &[
 struct Row {
     engine: &'static str,
     repetitions: usize,
-    events_per_cpu_second: Spread,
+    events_per_cpu_second: Quartiles,
 }
 
-/// All that was measured.
+/// One row per engine.
 #[derive(Debug, Serialize)]
 pub(crate) struct Report {
     rows: Vec<Row>,
 }
 
-/// Measures the engines in turns, so that whatever else the machine does meets all of them.
+/// Alternates between the engines, so that background load affects all of them alike.
 pub(crate) fn measure(budget: Duration) -> Report {
     let mut speeds = vec![Vec::new(); ENGINES.len()];
-    // The first turn warms caches and the allocator up and is not kept.
+    // An untimed repetition warms up the caches and the allocator.
     for engine in ENGINES {
         (engine.run)(engine.messages);
     }
@@ -80,28 +81,26 @@ pub(crate) fn measure(budget: Duration) -> Report {
     let rows = ENGINES.iter().zip(speeds).map(|(engine, speeds)| Row {
         engine: engine.name,
         repetitions: speeds.len(),
-        events_per_cpu_second: Spread::of(speeds.into_iter()),
+        events_per_cpu_second: Quartiles::of(speeds.into_iter()),
     });
     Report { rows: rows.collect() }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (speed, quartiles, times) = ("M events/CPU-s", "quartiles", "quorate is");
-        writeln!(f, "{NODES} nodes, {} messages under way", NODES * PINGS)?;
-        writeln!(f, "  {:<12} {speed:>15} {quartiles:>15} {times:>11}", "")?;
+        let (speed, quartiles, ratio) = ("M events/CPU-s", "quartiles", "time ratio");
+        writeln!(f, "{NODES} nodes, {} messages in flight", NODES * PINGS_PER_NODE)?;
+        writeln!(f, "  {:<12} {speed:>15} {quartiles:>15} {ratio:>11}", "")?;
         let ours = self.rows[0].events_per_cpu_second.median;
         for Row { engine, events_per_cpu_second: speed, .. } in &self.rows {
-            let Spread { lower_quartile, median, upper_quartile } = speed;
+            let Quartiles { lower_quartile, median, upper_quartile } = speed;
             let quartiles = format!("{:.2}–{:.2}", lower_quartile / 1e6, upper_quartile / 1e6);
             write!(f, "  {engine:<12} {:>15.3} {quartiles:>15}", median / 1e6)?;
-            writeln!(f, " {:>9.2} ×", ours / median)?;
+            writeln!(f, " {:>9.2} ×", median / ours)?;
         }
+        writeln!(f, "{RATIO_LEGEND}")?;
         if cfg!(not(madsim)) {
-            writeln!(
-                f,
-                "madsim is missing: it needs the flags of benches/peers/.cargo; run there"
-            )?;
+            writeln!(f, "madsim was skipped: run cargo in benches/peers to get `--cfg madsim`")?;
         }
         Ok(())
     }
@@ -112,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_engine_handles_what_it_is_asked_for_and_loses_nothing() {
+    fn each_engine_handles_the_requested_number_of_messages() {
         for engine in ENGINES {
             let handled = (engine.run)(3_000);
             assert!((3_000..10_000).contains(&handled), "{}: {handled}", engine.name);

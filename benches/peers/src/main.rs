@@ -1,8 +1,7 @@
-//! The consensus core beside raft-rs: the same three members in memory, the same payloads, one
-//! thread, in one run. And the simulator's engine beside others, in the same way.
+//! Benchmarks the Raft core against raft-rs, with three in-memory members and the same payloads on
+//! one thread. The `engines` subcommand benchmarks the simulator's engine against others.
 //!
-//! The README says how fairness is kept. This crate owns the comparison and nothing else: no part
-//! of the project builds it or depends on it.
+//! The README explains what keeps the comparison fair. No other crate depends on this one.
 
 mod allocations;
 mod engines;
@@ -23,7 +22,7 @@ use clap::{Parser, Subcommand};
 use cpu_time::ProcessTime;
 use serde::Serialize;
 
-use measure::{Contender, Side, Spread};
+use measure::{Benchmark, GroupBenchmark, Quartiles};
 use report::{Report, Row, System};
 use workload::Mode;
 
@@ -32,17 +31,17 @@ use workload::Mode;
 #[command(args_conflicts_with_subcommands = true)]
 struct Args {
     #[command(subcommand)]
-    instead: Option<OtherBench>,
+    command: Option<Command>,
     /// Print JSON instead of a table.
     #[arg(long)]
     json: bool,
     /// Seconds of CPU time for the timed repetitions of all workloads together.
     #[arg(long, default_value_t = 36, value_parser = clap::value_parser!(u32).range(1..=3600))]
     seconds: u32,
-    /// Only these sides, separated by commas.
+    /// The systems to measure, separated by commas.
     #[arg(long, value_delimiter = ',', default_values_t = System::ALL, value_enum)]
     systems: Vec<System>,
-    /// Only these ways of proposing, separated by commas.
+    /// The proposal modes to measure, separated by commas.
     #[arg(long, value_delimiter = ',', default_values_t = Mode::ALL, value_enum)]
     modes: Vec<Mode>,
     /// Sizes of a payload in bytes, separated by commas.
@@ -52,7 +51,7 @@ struct Args {
 }
 
 #[derive(Debug, Subcommand)]
-enum OtherBench {
+enum Command {
     /// Compares the simulator's engine with others, and with a bare heap.
     Engines {
         /// Print JSON instead of a table.
@@ -64,12 +63,12 @@ enum OtherBench {
     },
 }
 
-/// Repetitions at least, whatever the time: fewer have no spread.
+/// Quartiles need this many samples, even if they exceed the time budget.
 const MIN_REPETITIONS: usize = 5;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let args = Args::parse();
-    if let Some(OtherBench::Engines { json, seconds }) = args.instead {
+    if let Some(Command::Engines { json, seconds }) = args.command {
         return print(&engines::measure(Duration::from_secs(seconds.into())), json);
     }
     let workloads: Vec<(Mode, usize)> = args
@@ -94,40 +93,40 @@ fn print(report: &(impl Serialize + fmt::Display), json: bool) -> Result<(), Box
     Ok(())
 }
 
-/// Measures the systems at one workload, in turns, so that whatever else the machine does meets
-/// all of them.
+/// Measures one workload. The systems alternate, so that background load affects all alike.
 fn measure(systems: &[System], mode: Mode, size: usize, budget: Duration) -> Vec<Row> {
-    let mut contenders: Vec<Box<dyn Contender>> = systems
+    let mut benchmarks: Vec<Box<dyn Benchmark>> = systems
         .iter()
         .map(|system| match system {
-            System::Quorate => Box::new(Side::<quorate::Quorate>::new(mode, size)) as _,
+            System::Quorate => Box::new(GroupBenchmark::<quorate::Quorate>::new(mode, size)) as _,
             System::RaftRsLean => {
-                Box::new(Side::<raft_rs::RaftRs<raft_rs::LeanStorage>>::new(mode, size)) as _
+                Box::new(GroupBenchmark::<raft_rs::RaftRs<raft_rs::LeanStorage>>::new(mode, size))
+                    as _
             }
             System::RaftRsMemory => {
-                Box::new(Side::<raft_rs::RaftRs<raft_rs::Memory>>::new(mode, size)) as _
+                Box::new(GroupBenchmark::<raft_rs::RaftRs<raft_rs::Memory>>::new(mode, size)) as _
             }
         })
         .collect();
-    // The first turn warms caches and the allocator up and is not kept.
-    for contender in &mut contenders {
-        contender.repetition();
+    // An untimed repetition warms up the caches and the allocator.
+    for benchmark in &mut benchmarks {
+        benchmark.repetition();
     }
-    let mut speeds = vec![Vec::new(); contenders.len()];
+    let mut speeds = vec![Vec::new(); benchmarks.len()];
     let start = ProcessTime::now();
     while speeds[0].len() < MIN_REPETITIONS || start.elapsed() < budget {
-        for (contender, speeds) in contenders.iter_mut().zip(&mut speeds) {
-            speeds.push(contender.repetition());
+        for (benchmark, speeds) in benchmarks.iter_mut().zip(&mut speeds) {
+            speeds.push(benchmark.repetition());
         }
     }
-    let rows = systems.iter().zip(&contenders).zip(speeds);
-    rows.map(|((&system, contender), speeds)| Row {
+    let rows = systems.iter().zip(&benchmarks).zip(speeds);
+    rows.map(|((&system, benchmark), speeds)| Row {
         system,
         mode,
         payload_bytes: size,
         repetitions: speeds.len(),
-        entries_per_cpu_second: Spread::of(speeds.into_iter()),
-        per_entry: contender.counts(),
+        entries_per_cpu_second: Quartiles::of(speeds.into_iter()),
+        per_entry: benchmark.entry_costs(),
     })
     .collect()
 }

@@ -1,8 +1,8 @@
-//! What lies between three members: queues that lose nothing, the same for both sides.
+//! A lossless in-memory network of three members, which both systems use.
 
 use std::collections::VecDeque;
 
-/// Messages under way, in the order of sending.
+/// One FIFO inbox per member.
 #[derive(Debug)]
 pub(crate) struct Network<M> {
     inboxes: [VecDeque<M>; 3],
@@ -14,18 +14,18 @@ impl<M> Network<M> {
         Network { inboxes: [const { VecDeque::new() }; 3], sent: 0 }
     }
 
-    /// Sends to the member of this number, from 1.
+    /// Queues a message for member `to`. Ids start at 1.
     pub(crate) fn send(&mut self, to: u64, message: M) {
         self.inboxes[to as usize - 1].push_back(message);
         self.sent += 1;
     }
 
-    /// The oldest message to the member of this number.
+    /// Takes the oldest message from the member's inbox.
     pub(crate) fn receive(&mut self, member: u64) -> Option<M> {
         self.inboxes[member as usize - 1].pop_front()
     }
 
-    /// How many were sent since the start.
+    /// The total number of messages sent.
     pub(crate) fn sent(&self) -> u64 {
         self.sent
     }

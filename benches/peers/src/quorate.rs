@@ -1,8 +1,8 @@
-//! Our side: the core, and a driver that carries its effects out in memory.
+//! An in-memory driver for quorate's Raft core.
 //!
-//! The driver does what `member` does: it keeps the payloads, puts them beside the messages, sends
-//! no message before the write that it rests on is done (which in memory is at once), and writes
-//! together what came together (group commit).
+//! Like `quorate-member`, the driver stores the payloads, attaches them to messages, and writes
+//! concurrent proposals together (group commit). It sends a message only after the write that the
+//! message depends on, which in memory completes immediately.
 
 use bytes::Bytes;
 use quorate_raft::{
@@ -11,10 +11,10 @@ use quorate_raft::{
 };
 
 use crate::network::Network;
-use crate::segmented_vec::Segments;
-use crate::workload::{Applied, Group};
+use crate::segmented_vec::SegmentedVec;
+use crate::workload::{Group, StateMachine};
 
-/// A message, with the payload of each entry that it announces.
+/// A message and the payloads of its entries.
 #[derive(Debug)]
 struct Envelope {
     message: Message,
@@ -24,14 +24,14 @@ struct Envelope {
 #[derive(Debug)]
 struct Member {
     raft: Raft,
-    /// Payloads of the entries from index 1 on; an empty one for that of a new leader.
-    log: Segments<Bytes>,
+    /// The payloads from index 1 on. A new leader's no-op entry has an empty one.
+    log: SegmentedVec<Bytes>,
     hard_state: HardState,
-    /// Payloads that consensus was told of and has not asked to be written.
+    /// Proposed payloads that are not in `log` yet.
     proposed: Vec<Bytes>,
     /// The last write, which in memory is durable at once.
-    written: Option<IoId>,
-    applied: Applied,
+    last_write: Option<IoId>,
+    applied: StateMachine,
 }
 
 /// Three members over [`Raft`].
@@ -49,7 +49,7 @@ impl Group for Quorate {
             first.step(Event::Timer(timer), Vec::new(), &mut group.network);
         }
         group.pump();
-        assert_eq!(group.members[0].raft.role(), Role::Leader, "nobody else stood for election");
+        assert_eq!(group.members[0].raft.role(), Role::Leader, "member 1 is the only candidate");
         group
     }
 
@@ -58,7 +58,7 @@ impl Group for Quorate {
         let before = leader.proposed.len();
         leader.proposed.extend(payloads);
         let sizes = leader.proposed[before..].iter().map(|payload| payload.len() as u32).collect();
-        // What else is proposed before the group is pumped is written and sent along with it.
+        // Effects wait until `pump`, so that consecutive proposals share a write and a message.
         leader.raft.handle(Event::Propose { sizes });
     }
 
@@ -67,7 +67,7 @@ impl Group for Quorate {
         while busy {
             busy = false;
             for member in &mut self.members {
-                busy |= member.turn(&mut self.network);
+                busy |= member.process_input(&mut self.network);
             }
         }
     }
@@ -76,13 +76,13 @@ impl Group for Quorate {
         self.network.sent()
     }
 
-    fn applied(&self) -> [Applied; 3] {
+    fn applied(&self) -> [StateMachine; 3] {
         self.members.each_ref().map(|member| member.applied)
     }
 
     fn drop_logs(&mut self) {
         for member in &mut self.members {
-            member.log = Segments::new();
+            member.log = SegmentedVec::new();
         }
     }
 }
@@ -97,23 +97,22 @@ impl Member {
         .expect("a new member's state is valid");
         Member {
             raft,
-            log: Segments::new(),
+            log: SegmentedVec::new(),
             hard_state: HardState::default(),
             proposed: Vec::new(),
-            written: None,
-            applied: Applied::default(),
+            last_write: None,
+            applied: StateMachine::default(),
         }
     }
 
-    /// Takes in all that has arrived, then writes at once what it led to. Says whether there was
-    /// anything to do.
-    fn turn(&mut self, network: &mut Network<Envelope>) -> bool {
+    /// Processes pending proposals and the inbox. Returns whether there was any work.
+    fn process_input(&mut self, network: &mut Network<Envelope>) -> bool {
         let mut busy = !self.proposed.is_empty();
         if busy {
             let mut proposed = std::mem::take(&mut self.proposed);
             let last = self.raft.log().last_index();
             let first = LogIndex(last.0 + 1 - proposed.len() as u64);
-            self.carry_out(first, proposed.drain(..), network);
+            self.execute_effects(first, proposed.drain(..), network);
             self.proposed = proposed;
         }
         while let Some(Envelope { message, payloads }) = network.receive(self.raft.id().0) {
@@ -123,7 +122,7 @@ impl Member {
         busy
     }
 
-    /// One event, with the payloads of the entries that it brings.
+    /// Handles one event. `payloads` belong to the entries that the event carries.
     fn step(&mut self, event: Event, payloads: Vec<Bytes>, network: &mut Network<Envelope>) {
         let first = match &event {
             Event::Message(Message { body: Body::Append { previous_index, .. }, .. }) => {
@@ -132,12 +131,12 @@ impl Member {
             _ => self.raft.log().last_index().next(),
         };
         self.raft.handle(event);
-        self.carry_out(first, payloads.into_iter(), network);
+        self.execute_effects(first, payloads.into_iter(), network);
     }
 
-    /// Does what consensus asks for. `payloads` are those of the entries from `first` on, of which
-    /// the log may have some already.
-    fn carry_out(
+    /// Executes the core's pending effects. `payloads` belong to the entries from `first` on, some
+    /// of which may be in the log already.
+    fn execute_effects(
         &mut self,
         first: LogIndex,
         mut payloads: impl Iterator<Item = Bytes>,
@@ -153,12 +152,12 @@ impl Member {
                         self.write(range, first, &mut payloads);
                     }
                     self.raft.handle(Event::Persisted(id));
-                    self.written = Some(id);
+                    self.last_write = Some(id);
                 }
                 Effect::Send { message, after } => {
                     assert!(
-                        after.is_none() || after <= self.written,
-                        "what it rests on is written"
+                        after.is_none() || after <= self.last_write,
+                        "a message is sent only after the write that it depends on"
                     );
                     let payloads = self.payloads_for(&message);
                     network.send(message.to.0, Envelope { message, payloads });
@@ -171,7 +170,7 @@ impl Member {
                 | Effect::Restore(_)
                 | Effect::RoundBegun(_)
                 | Effect::RoundConfirmed(_) => {
-                    unreachable!("nobody reads, member 1 leads, and no log is shortened")
+                    unreachable!("the workload has no reads, leader changes or compactions")
                 }
             }
         }
@@ -185,10 +184,10 @@ impl Member {
         payloads: &mut impl Iterator<Item = Bytes>,
     ) {
         self.log.truncate(range.first.previous().0 as usize);
-        let known = range.first.distance_from(first) as usize;
-        self.log.extend(payloads.skip(known));
+        let already_stored = range.first.distance_from(first) as usize;
+        self.log.extend(payloads.skip(already_stored));
         if (self.log.len() as u64) < range.last.0 {
-            // The entry with which a new leader begins its term comes from nobody.
+            // No client supplies a payload for a new leader's no-op entry.
             self.log.extend([Bytes::new()]);
         }
         assert_eq!(self.log.len() as u64, range.last.0, "each entry has its payload");
@@ -200,15 +199,15 @@ impl Member {
         };
         let start = previous_index.0 as usize;
         let mut payloads = Vec::with_capacity(entries.len());
-        for run in self.log.runs(start, start + entries.len()) {
-            payloads.extend_from_slice(run);
+        for slice in self.log.slices(start, start + entries.len()) {
+            payloads.extend_from_slice(slice);
         }
         payloads
     }
 
     fn apply(&mut self, range: EntryRange) {
-        for run in self.log.runs(range.first.previous().0 as usize, range.last.0 as usize) {
-            for payload in run {
+        for slice in self.log.slices(range.first.previous().0 as usize, range.last.0 as usize) {
+            for payload in slice {
                 self.applied.apply(payload);
             }
         }

@@ -1,4 +1,4 @@
-//! raft-rs's side: the same driver, over `RawNode`.
+//! An in-memory driver for raft-rs's `RawNode`, with the same structure as quorate's.
 
 mod store;
 
@@ -8,15 +8,15 @@ use raft::{Config, RawNode, StateRole};
 use slog::{Discard, Logger, o};
 
 use crate::network::Network;
-use crate::workload::{Applied, Group};
+use crate::workload::{Group, StateMachine};
 
 pub(crate) use store::{LeanStorage, Memory, Store};
 
 struct Member<S: Store> {
     node: RawNode<S>,
-    /// It took something in since it was last asked for what is ready.
+    /// Whether the node has had input since the last `has_ready` check.
     stepped: bool,
-    applied: Applied,
+    applied: StateMachine,
 }
 
 /// Three members over [`RawNode`] with logs in `S`.
@@ -31,7 +31,11 @@ impl<S: Store> Group for RaftRs<S> {
         group.members[0].stepped = true;
         group.members[0].node.campaign().expect("a follower may stand for election");
         group.pump();
-        assert_eq!(group.members[0].node.raft.state, StateRole::Leader, "nobody else stood");
+        assert_eq!(
+            group.members[0].node.raft.state,
+            StateRole::Leader,
+            "member 1 is the only candidate"
+        );
         group
     }
 
@@ -52,7 +56,7 @@ impl<S: Store> Group for RaftRs<S> {
         while busy {
             busy = false;
             for member in &mut self.members {
-                busy |= member.turn(&mut self.network);
+                busy |= member.process_input(&mut self.network);
             }
         }
     }
@@ -61,7 +65,7 @@ impl<S: Store> Group for RaftRs<S> {
         self.network.sent()
     }
 
-    fn applied(&self) -> [Applied; 3] {
+    fn applied(&self) -> [StateMachine; 3] {
         self.members.each_ref().map(|member| member.applied)
     }
 
@@ -80,21 +84,21 @@ impl<S: Store> Member<S> {
             heartbeat_tick: 3,
             max_size_per_msg: raft::NO_LIMIT,
             max_inflight_msgs: 1024,
-            // Appends that follow each other before they are sent become one message.
+            // raft-rs then merges consecutive unsent appends into one message.
             batch_append: true,
             ..Config::default()
         };
         let logger = Logger::root(Discard, o!());
         let node = RawNode::new(&config, S::new(), &logger).expect("a new member's state is valid");
-        Member { node, stepped: false, applied: Applied::default() }
+        Member { node, stepped: false, applied: StateMachine::default() }
     }
 
-    /// Takes in all that has arrived, then writes at once what it led to. Says whether there was
-    /// anything to do.
-    fn turn(&mut self, network: &mut Network<Message>) -> bool {
+    /// Processes the inbox, then persists the results in one write. Returns whether there was any
+    /// work.
+    fn process_input(&mut self, network: &mut Network<Message>) -> bool {
         while let Some(message) = network.receive(self.node.raft.id) {
             self.stepped = true;
-            self.node.step(message).expect("a message from a member is taken");
+            self.node.step(message).expect("raft-rs accepts a member's message");
         }
         if !std::mem::take(&mut self.stepped) {
             return false;

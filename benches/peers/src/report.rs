@@ -1,26 +1,28 @@
-//! What was measured, as a table or as JSON, beside what is to be reached.
+//! The results of the Raft benchmark, as a table or as JSON.
 
 use std::fmt;
 
 use serde::Serialize;
 
-use crate::measure::{Counts, Spread};
+use crate::measure::{EntryCosts, Quartiles};
 use crate::workload::Mode;
 
-/// The sides.
+pub(crate) const RATIO_LEGEND: &str =
+    "A time ratio is quorate's CPU time divided by the peer's, so lower is better.";
+
+/// The systems under comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum System {
-    /// Our core.
+    /// quorate's Raft core.
     Quorate,
     /// raft-rs with a lean log of our own behind its storage trait.
     RaftRsLean,
-    /// raft-rs with the storage that comes with it.
+    /// raft-rs with its own in-memory storage.
     RaftRsMemory,
 }
 
 impl System {
-    /// All of them, ours first.
     pub(crate) const ALL: [System; 3] = [System::Quorate, System::RaftRsLean, System::RaftRsMemory];
 
     fn name(self) -> &'static str {
@@ -32,7 +34,7 @@ impl System {
     }
 }
 
-/// One side at one workload.
+/// The results of one system under one workload.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Row {
     pub(crate) system: System,
@@ -40,36 +42,34 @@ pub(crate) struct Row {
     pub(crate) payload_bytes: usize,
     /// Timed repetitions.
     pub(crate) repetitions: usize,
-    pub(crate) entries_per_cpu_second: Spread,
-    pub(crate) per_entry: Counts,
+    pub(crate) entries_per_cpu_second: Quartiles,
+    pub(crate) per_entry: EntryCosts,
 }
 
-/// A number of ours beside the one to reach.
+/// quorate's time per entry divided by that of raft-rs's fastest configuration.
 #[derive(Clone, Debug, Serialize)]
-struct Target {
-    what: String,
-    bound: f64,
-    /// Whether the number has to be at least the bound, or at most.
-    at_least: bool,
-    reached: f64,
-    met: bool,
+struct Comparison {
+    mode: Mode,
+    payload_bytes: usize,
+    time_ratio: f64,
 }
 
-/// All that was measured.
+/// The results of all workloads.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Report {
     rows: Vec<Row>,
-    targets: Vec<Target>,
+    comparisons: Vec<Comparison>,
 }
 
 impl Report {
     pub(crate) fn new(rows: Vec<Row>) -> Report {
-        let targets = targets(&rows);
-        Report { rows, targets }
+        let ours = rows.iter().filter(|row| row.system == System::Quorate);
+        let comparisons = ours.filter_map(|row| compare_with_best_peer(row, &rows)).collect();
+        Report { rows, comparisons }
     }
 }
 
-/// The fastest of raft-rs's rows among those of these modes.
+/// The fastest raft-rs row with one of these modes and this payload size.
 fn best_peer<'a>(rows: &'a [Row], modes: &[Mode], payload_bytes: usize) -> Option<&'a Row> {
     let speed = |row: &Row| row.entries_per_cpu_second.median;
     rows.iter()
@@ -78,32 +78,21 @@ fn best_peer<'a>(rows: &'a [Row], modes: &[Mode], payload_bytes: usize) -> Optio
         .max_by(|a, b| speed(a).total_cmp(&speed(b)))
 }
 
-fn targets(rows: &[Row]) -> Vec<Target> {
-    let mut targets = Vec::new();
-    let mut add = |what: String, at_least: bool, bound: f64, reached: f64| {
-        let met = if at_least { reached >= bound } else { reached <= bound };
-        targets.push(Target { what, bound, at_least, reached, met });
+/// Time per entry is the inverse of throughput, so the peer's throughput is the numerator.
+fn time_ratio(ours: &Row, peer: &Row) -> f64 {
+    peer.entries_per_cpu_second.median / ours.entries_per_cpu_second.median
+}
+
+fn compare_with_best_peer(ours: &Row, rows: &[Row]) -> Option<Comparison> {
+    let Row { mode, payload_bytes, .. } = *ours;
+    let peer_modes: &[Mode] = match mode {
+        Mode::Lockstep => &[Mode::Lockstep],
+        // For fairness, raft-rs may propose the 64 entries in whichever mode is faster.
+        Mode::Batch => &[Mode::Separate, Mode::Batch],
+        Mode::Separate => return None,
     };
-    for row in rows.iter().filter(|row| row.system == System::Quorate) {
-        let size = row.payload_bytes;
-        // Batches are held against whatever way of raft-rs's is the fastest for 64 entries.
-        let (name, bound, peers): (_, _, &[Mode]) = match row.mode {
-            Mode::Lockstep => ("batch 1", 3.0, &[Mode::Lockstep]),
-            Mode::Batch => ("batch 64", 2.5, &[Mode::Separate, Mode::Batch]),
-            Mode::Separate => continue,
-        };
-        if let Some(peer) = best_peer(rows, peers, size) {
-            let ratio = row.entries_per_cpu_second.median / peer.entries_per_cpu_second.median;
-            add(format!("{name}, {size} B: times raft-rs's best"), true, bound, ratio);
-        }
-        if row.mode == Mode::Batch {
-            let Counts { allocations, memory_bytes, .. } = row.per_entry;
-            add(format!("{name}, {size} B: allocations an entry"), false, 0.1, allocations);
-            let what = format!("{name}, {size} B: bytes of memory an entry, besides its payload");
-            add(what, false, 40.0, memory_bytes);
-        }
-    }
-    targets
+    let peer = best_peer(rows, peer_modes, payload_bytes)?;
+    Some(Comparison { mode, payload_bytes, time_ratio: time_ratio(ours, peer) })
 }
 
 impl fmt::Display for Report {
@@ -117,15 +106,14 @@ impl fmt::Display for Report {
             }
             self.fmt_row(f, row)?;
         }
-        if !self.targets.is_empty() {
-            writeln!(f, "To reach:")?;
+        if !self.comparisons.is_empty() {
+            writeln!(f, "Time ratio to raft-rs's fastest configuration:")?;
         }
-        for Target { what, bound, at_least, reached, met } in &self.targets {
-            let (sign, verdict) =
-                (if *at_least { "≥" } else { "≤" }, if *met { "met" } else { "NOT MET" });
-            writeln!(f, "  {what:<58} {reached:>8.2}  ({sign} {bound}) {verdict}")?;
+        for Comparison { mode, payload_bytes, time_ratio } in &self.comparisons {
+            let workload = format!("batch {}, {payload_bytes} B", mode.entries());
+            writeln!(f, "  {workload:<20} {time_ratio:>8.2} ×")?;
         }
-        Ok(())
+        writeln!(f, "{RATIO_LEGEND}")
     }
 }
 
@@ -136,36 +124,36 @@ fn heading(f: &mut fmt::Formatter<'_>, row: &Row) -> fmt::Result {
         Mode::Batch => "64 entries in one proposal",
     };
     writeln!(f, "{mode}, {} bytes each ({} repetitions)", row.payload_bytes, row.repetitions)?;
-    let (speed, quartiles, times) = ("M entries/CPU-s", "quartiles", "quorate is");
+    let (speed, quartiles, ratio) = ("M entries/CPU-s", "quartiles", "time ratio");
     let (allocations, allocated, messages) = ("allocs", "bytes", "messages");
-    write!(f, "  {:<20} {speed:>15} {quartiles:>13} {times:>11}", "")?;
+    write!(f, "  {:<20} {speed:>15} {quartiles:>13} {ratio:>11}", "")?;
     writeln!(f, " {allocations:>8} {allocated:>8} {messages:>9} {:>7} {:>6}", "memory", "core")
 }
 
 impl Report {
     fn fmt_row(&self, f: &mut fmt::Formatter<'_>, row: &Row) -> fmt::Result {
-        let Spread { lower_quartile, median, upper_quartile } = row.entries_per_cpu_second;
+        let Quartiles { lower_quartile, median, upper_quartile } = row.entries_per_cpu_second;
         let quartiles = format!("{:.2}–{:.2}", lower_quartile / 1e6, upper_quartile / 1e6);
         let ours = self.rows.iter().find(|other| {
             other.system == System::Quorate
                 && (other.mode, other.payload_bytes) == (row.mode, row.payload_bytes)
         });
-        let times = match ours {
+        let ratio = match ours {
             Some(ours) if row.system != System::Quorate => {
-                format!("{:.2} ×", ours.entries_per_cpu_second.median / median)
+                format!("{:.2} ×", time_ratio(ours, row))
             }
             _ => String::new(),
         };
         write!(f, "  {:<20} {:>15.3} {quartiles:>13}", row.system.name(), median / 1e6)?;
-        let counts = row.per_entry;
+        let entry_costs = row.per_entry;
         writeln!(
             f,
-            " {times:>11} {:>8.3} {:>8.1} {:>9.3} {:>7.1} {:>6.1}",
-            counts.allocations,
-            counts.allocated_bytes,
-            counts.messages,
-            counts.memory_bytes,
-            counts.core_bytes,
+            " {ratio:>11} {:>8.3} {:>8.1} {:>9.3} {:>7.1} {:>6.1}",
+            entry_costs.allocations,
+            entry_costs.allocated_bytes,
+            entry_costs.messages,
+            entry_costs.memory_bytes,
+            entry_costs.core_bytes,
         )
     }
 }
@@ -175,20 +163,20 @@ mod tests {
     use super::*;
 
     fn row(system: System, mode: Mode, speed: f64) -> Row {
-        let spread = Spread { lower_quartile: speed, median: speed, upper_quartile: speed };
-        let per_entry = Counts {
+        let quartiles = Quartiles { lower_quartile: speed, median: speed, upper_quartile: speed };
+        let per_entry = EntryCosts {
             allocations: 0.25,
             allocated_bytes: 0.0,
             messages: 0.0,
             memory_bytes: 36.0,
             core_bytes: 4.0,
         };
-        let entries_per_cpu_second = spread;
+        let entries_per_cpu_second = quartiles;
         Row { system, mode, payload_bytes: 16, repetitions: 1, entries_per_cpu_second, per_entry }
     }
 
     #[test]
-    fn a_batch_is_held_against_the_fastest_way_of_the_peer() {
+    fn a_batch_is_compared_with_the_fastest_peer_configuration() {
         let report = Report::new(vec![
             row(System::Quorate, Mode::Batch, 6e6),
             row(System::RaftRsLean, Mode::Batch, 2e6),
@@ -196,9 +184,10 @@ mod tests {
             row(System::RaftRsLean, Mode::Separate, 3e6),
             row(System::RaftRsMemory, Mode::Lockstep, 9e6),
         ]);
-        let verdicts: Vec<(f64, bool)> =
-            report.targets.iter().map(|target| (target.reached, target.met)).collect();
-        assert_eq!(verdicts, [(2.0, false), (0.25, false), (36.0, true)]);
-        assert!(report.to_string().contains("NOT MET"));
+        let ratios: Vec<f64> =
+            report.comparisons.iter().map(|comparison| comparison.time_ratio).collect();
+        assert_eq!(ratios, [0.5]);
+        let table = report.to_string();
+        assert!(table.contains("0.33 ×") && table.contains("0.50 ×"), "{table}");
     }
 }

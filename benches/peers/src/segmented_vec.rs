@@ -1,33 +1,32 @@
-//! A list that grows without moving what it holds: in pieces of equal size.
+//! A vector that grows in fixed-size segments, without moving its items.
 //!
-//! Both sides keep their payloads in it, so that neither pays for a larger copy of its log at each
-//! doubling, nor for room that it does not use.
+//! Both systems store their payloads in it, so that neither pays for copying its log or for unused
+//! capacity when a `Vec` doubles.
 
-/// Items a piece.
-const SEGMENT: usize = 1024;
+const SEGMENT_LEN: usize = 1024;
 
-/// A list in pieces of [`SEGMENT`] items.
+/// A vector in segments of [`SEGMENT_LEN`] items.
 #[derive(Debug)]
-pub(crate) struct Segments<T> {
-    /// All full but the last, which is not empty.
+pub(crate) struct SegmentedVec<T> {
+    /// Every segment is full except the last, which is never empty.
     segments: Vec<Vec<T>>,
 }
 
-impl<T> Segments<T> {
-    pub(crate) fn new() -> Segments<T> {
-        Segments { segments: Vec::new() }
+impl<T> SegmentedVec<T> {
+    pub(crate) fn new() -> SegmentedVec<T> {
+        SegmentedVec { segments: Vec::new() }
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.segments.last().map_or(0, |last| (self.segments.len() - 1) * SEGMENT + last.len())
+        self.segments.last().map_or(0, |last| (self.segments.len() - 1) * SEGMENT_LEN + last.len())
     }
 
     /// Appends one item.
     pub(crate) fn push(&mut self, item: T) {
         match self.segments.last_mut() {
-            Some(last) if last.len() < SEGMENT => last.push(item),
+            Some(last) if last.len() < SEGMENT_LEN => last.push(item),
             _ => {
-                let mut segment = Vec::with_capacity(SEGMENT);
+                let mut segment = Vec::with_capacity(SEGMENT_LEN);
                 segment.push(item);
                 self.segments.push(segment);
             }
@@ -38,19 +37,19 @@ impl<T> Segments<T> {
     pub(crate) fn extend(&mut self, items: impl IntoIterator<Item = T>) {
         let mut items = items.into_iter();
         if let Some(last) = self.segments.last_mut() {
-            let room = SEGMENT - last.len();
-            last.extend(items.by_ref().take(room));
+            let free_slots = SEGMENT_LEN - last.len();
+            last.extend(items.by_ref().take(free_slots));
         }
         while let Some(item) = items.next() {
-            let mut segment = Vec::with_capacity(SEGMENT);
+            let mut segment = Vec::with_capacity(SEGMENT_LEN);
             segment.push(item);
-            segment.extend(items.by_ref().take(SEGMENT - 1));
+            segment.extend(items.by_ref().take(SEGMENT_LEN - 1));
             self.segments.push(segment);
         }
     }
 
     pub(crate) fn get(&self, position: usize) -> Option<&T> {
-        self.segments.get(position / SEGMENT)?.get(position % SEGMENT)
+        self.segments.get(position / SEGMENT_LEN)?.get(position % SEGMENT_LEN)
     }
 
     /// Drops all items from position `len` on, if there are any.
@@ -58,26 +57,26 @@ impl<T> Segments<T> {
         if len >= self.len() {
             return;
         }
-        self.segments.truncate(len.div_ceil(SEGMENT));
+        self.segments.truncate(len.div_ceil(SEGMENT_LEN));
         if let Some(last) = self.segments.last_mut()
-            && !len.is_multiple_of(SEGMENT)
+            && !len.is_multiple_of(SEGMENT_LEN)
         {
-            last.truncate(len % SEGMENT);
+            last.truncate(len % SEGMENT_LEN);
         }
     }
 
-    /// The items `start..end`, in runs that lie side by side.
+    /// The items `start..end`, as one slice per segment.
     ///
     /// # Panics
-    /// If there are fewer than `end`.
-    pub(crate) fn runs(&self, start: usize, end: usize) -> impl Iterator<Item = &[T]> {
+    /// If `end` exceeds the length.
+    pub(crate) fn slices(&self, start: usize, end: usize) -> impl Iterator<Item = &[T]> {
         let mut position = start;
         std::iter::from_fn(move || {
             if position >= end {
                 return None;
             }
-            let (segment, first) = (position / SEGMENT, position % SEGMENT);
-            let last = SEGMENT.min(first + end - position);
+            let (segment, first) = (position / SEGMENT_LEN, position % SEGMENT_LEN);
+            let last = SEGMENT_LEN.min(first + end - position);
             position += last - first;
             Some(&self.segments[segment][first..last])
         })
@@ -89,8 +88,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_equals_a_plain_list_across_the_borders_of_pieces() {
-        let mut list = Segments::new();
+    fn behaves_like_a_vec_across_segment_boundaries() {
+        let mut list = SegmentedVec::new();
         let mut plain = Vec::new();
         for len in [1, 1023, 1024, 1025, 2048, 3000, 2049, 2048, 2047, 5, 0, 1500] {
             list.truncate(len);
@@ -106,7 +105,7 @@ mod tests {
             assert_eq!(list.get(len), None);
             assert_eq!(list.get(len / 2), plain.get(len / 2));
             for (start, end) in [(0, len), (len / 3, len / 2), (len, len), (len / 2, len)] {
-                let items: Vec<usize> = list.runs(start, end).flatten().copied().collect();
+                let items: Vec<usize> = list.slices(start, end).flatten().copied().collect();
                 assert_eq!(items, plain[start..end], "{start}..{end} of {len}");
             }
         }

@@ -38,13 +38,13 @@ class Checker(NamedTuple):
         # A child of this process would inherit its peak memory. A child of GNU time does not.
         command = ["time", "--format", "%M", self.program, "check", str(history), *options, LEVEL]
         before = getrusage(RUSAGE_CHILDREN)
-        ended = subprocess.run(command, capture_output=True, text=True)
+        process = subprocess.run(command, capture_output=True, text=True)
         after = getrusage(RUSAGE_CHILDREN)
-        *errors, kibibytes = ended.stderr.splitlines()
-        verdict = VERDICTS[self.name].get(ended.returncode, "error")
+        *errors, kibibytes = process.stderr.splitlines()
+        verdict = VERDICTS[self.name].get(process.returncode, "error")
         if verdict == "error":
             print(*errors, sep="\n", file=sys.stderr)
-        anomalies = self.anomalies(ended.stdout) if verdict == "invalid" else []
+        anomalies = self.anomalies(process.stdout) if verdict == "invalid" else []
         seconds = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
         return Run(verdict, anomalies, seconds, int(kibibytes) / 1024)
 
@@ -80,11 +80,11 @@ def compare_costs(checkers: list[Checker], folder: Path, count: int, rounds: int
         ours, theirs = (summarize(list(runs)) for runs in zip(*turns, strict=True))
         costs = [f"{run.verdict}, {run.seconds:.2f} s, {run.mebibytes:.0f} MiB" for run in (ours, theirs)]
         ratios = [f"{ours.seconds / theirs.seconds:.2f}", f"{ours.mebibytes / theirs.mebibytes:.2f}"]
-        are_right = ours.verdict == theirs.verdict == "valid"
-        print_row(f"{size:,} {workload}, {form.upper()}", *costs, *(ratios if are_right else ["", ""]))
+        both_valid = ours.verdict == theirs.verdict == "valid"
+        print_row(f"{size:,} {workload}, {form.upper()}", *costs, *(ratios if both_valid else ["", ""]))
         rows.append((ours, theirs))
     growth = [f"{large.seconds / small.seconds:.1f}" for small, large in zip(rows[0], rows[1], strict=True)]
-    print_row("ten times as many take so many times as long", *growth, "", "")
+    print_row("slowdown with ten times the transactions", *growth, "", "")
     return all(ours.verdict == "valid" for ours, _ in rows)
 
 
@@ -106,8 +106,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--quorate", default="target/release/quorate", metavar="PROGRAM")
     parser.add_argument("--adya", default="target/adya/bin/adya", metavar="PROGRAM")
-    parser.add_argument("--transactions", type=int, default=100_000, help="anomalies lie among a tenth as many")
-    parser.add_argument("--rounds", type=int, default=5, help="the number of runs behind a median")
+    parser.add_argument("--transactions", type=int, default=100_000, help="histories with anomalies get a tenth")
+    parser.add_argument("--rounds", type=int, default=5, help="the number of runs per median")
     options = parser.parse_args()
     if options.transactions < 10 or options.rounds < 1:
         parser.error("give at least ten transactions and one round")

@@ -1,4 +1,4 @@
-"""Writes Elle's histories of a strictly serializable store, with one planted anomaly by choice.
+"""Writes Elle's histories of a strictly serializable store, optionally with one planted anomaly.
 
 It shares no code with either checker.
 """
@@ -36,26 +36,26 @@ Operation = tuple[str, int, list[int]]
 Event = tuple[int, str, list[Operation]]
 
 
-def draw_transactions(chance: random.Random) -> Iterator[list[Operation]]:
+def draw_transactions(rng: random.Random) -> Iterator[list[Operation]]:
     writes = [0] * ACTIVE_KEYS
 
     def draw_operation() -> Operation:
-        slot = chance.randrange(ACTIVE_KEYS)
+        slot = rng.randrange(ACTIVE_KEYS)
         retired, written = divmod(writes[slot], MAX_WRITES_PER_KEY)
         key = len(PLANTED_KEYS) + retired * ACTIVE_KEYS + slot
-        if chance.getrandbits(1):
+        if rng.getrandbits(1):
             return "r", key, []
         writes[slot] += 1
         return "w", key, [written + 1]
 
     while True:
-        yield [draw_operation() for _ in range(chance.randint(1, MAX_OPERATIONS))]
+        yield [draw_operation() for _ in range(rng.randint(1, MAX_OPERATIONS))]
 
 
 def valid_events(count: int) -> Iterator[Event]:
     """Each transaction takes effect at one moment between its events. Half of those of unknown outcome never do."""
-    chance = random.Random(count)
-    transactions = itertools.islice(draw_transactions(chance), count)
+    rng = random.Random(count)
+    transactions = itertools.islice(draw_transactions(rng), count)
     store: dict[int, list[int]] = {}
 
     def apply(f: str, key: int, values: list[int]) -> Operation:
@@ -63,13 +63,13 @@ def valid_events(count: int) -> Iterator[Event]:
         return f, key, store[key] if f == "r" else values
 
     def client(process: int) -> Iterator[tuple[float, Event | None]]:
-        times = itertools.accumulate(chance.expovariate(1) for _ in itertools.count())
+        times = itertools.accumulate(rng.expovariate(1) for _ in itertools.count())
         for transaction in transactions:
             yield next(times), (process, "invoke", transaction)
             # The merge resumes this client at the time that it has yielded.
             yield next(times), None
-            is_known = chance.random() >= UNKNOWN_SHARE
-            answers = [apply(*op) for op in transaction] if is_known or chance.getrandbits(1) else transaction
+            is_known = rng.random() >= UNKNOWN_SHARE
+            answers = [apply(*op) for op in transaction] if is_known or rng.getrandbits(1) else transaction
             yield next(times), (process, "ok" if is_known else "info", answers)
             # Jepsen gives a client a new process after an unknown outcome.
             process += 0 if is_known else CLIENTS
@@ -79,7 +79,7 @@ def valid_events(count: int) -> Iterator[Event]:
 
 
 def planted_events(count: int, anomaly: str) -> Iterator[Event]:
-    """The anomaly lies in the middle of a valid history."""
+    """Plants the anomaly in the middle of a valid history."""
     completions = [
         (process, kind, [(op[0], PLANTED_KEYS.index(op[1]), [int(digit) for digit in op[2:]]) for op in ops])
         for process, (kind, *ops) in enumerate(map(str.split, ANOMALIES[anomaly]), CLIENTS * (count + 1))
@@ -91,7 +91,7 @@ def planted_events(count: int, anomaly: str) -> Iterator[Event]:
     yield from events
 
 
-def in_elles_form(op: Operation, workload: str, is_answered: bool) -> list[object]:
+def to_elle_op(op: Operation, workload: str, is_answered: bool) -> list[object]:
     f, key, values = op
     if f == "w":
         return ["append" if workload == LISTS else "w", key, values[0]]
@@ -105,7 +105,7 @@ def write(path: Path, workload: str, events: Iterable[Event]) -> None:
     is_json = path.suffix == ".json"
     with path.open("w") as file:
         for index, (process, kind, transaction) in enumerate(events):
-            value = [in_elles_form(op, workload, kind == "ok") for op in transaction]
+            value = [to_elle_op(op, workload, kind == "ok") for op in transaction]
             event = {"index": index, "time": 1000 * index, "type": kind, "process": process, "f": "txn", "value": value}
             if is_json:
                 print("," if index else "[", json.dumps(event, separators=(",", ":")), sep="", file=file)

@@ -1,5 +1,5 @@
-// Porcupine over histories in quorate's format: for each file its verdict and the processor's time
-// that the check took, without reading it. Called by the comparison around it.
+// Runs Porcupine on histories in quorate's format, for ../src/main.rs. For each file it prints the
+// verdict and the CPU time of the check, excluding the time to read the file.
 package main
 
 import (
@@ -35,7 +35,7 @@ type input struct {
 	Value json.RawMessage `json:"value"`
 	Old   json.RawMessage `json:"old"`
 	New   json.RawMessage `json:"new"`
-	// The values as numbers of a register, or as text.
+	// The decoded values: integers for the register model, text for the kv model.
 	value, old, new int
 	text            string
 }
@@ -45,16 +45,16 @@ type output struct {
 	Succeeded *bool           `json:"succeeded"`
 	value     int
 	text      string
-	// Nobody knows the answer.
+	// The operation's outcome is unknown, so any result is legal.
 	unknown bool
 }
 
-// Registers hold whole numbers or nothing.
-const nothing = math.MinInt
+// The value of a register that has not been written.
+const unset = math.MinInt
 
 func number(raw json.RawMessage) int {
 	if len(raw) == 0 || string(raw) == "null" {
-		return nothing
+		return unset
 	}
 	value, err := strconv.Atoi(string(raw))
 	check(err)
@@ -97,20 +97,20 @@ func byKey(history []porcupine.Operation) [][]porcupine.Operation {
 
 var register = porcupine.Model{
 	Partition: byKey,
-	Init:      func() interface{} { return nothing },
-	Step: func(state, asked, answered interface{}) (bool, interface{}) {
-		held, in, out := state.(int), asked.(input), answered.(output)
+	Init:      func() interface{} { return unset },
+	Step: func(state, request, response interface{}) (bool, interface{}) {
+		current, in, out := state.(int), request.(input), response.(output)
 		switch in.F {
 		case "read":
-			return out.unknown || out.value == held, held
+			return out.unknown || out.value == current, current
 		case "write":
 			return true, in.value
 		default:
-			holds := held == in.old
-			if holds {
-				held = in.new
+			matches := current == in.old
+			if matches {
+				current = in.new
 			}
-			return out.unknown || *out.Succeeded == holds, held
+			return out.unknown || *out.Succeeded == matches, current
 		}
 	},
 }
@@ -118,20 +118,20 @@ var register = porcupine.Model{
 var kv = porcupine.Model{
 	Partition: byKey,
 	Init:      func() interface{} { return "" },
-	Step: func(state, asked, answered interface{}) (bool, interface{}) {
-		held, in, out := state.(string), asked.(input), answered.(output)
+	Step: func(state, request, response interface{}) (bool, interface{}) {
+		current, in, out := state.(string), request.(input), response.(output)
 		switch in.F {
 		case "get":
-			return out.unknown || out.text == held, held
+			return out.unknown || out.text == current, current
 		case "put":
 			return true, in.text
 		default:
-			return true, held + in.text
+			return true, current + in.text
 		}
 	},
 }
 
-// Operations that certainly had no effect are left out; those of unknown outcome never end.
+// Reads a history. Failed operations are dropped, and those of unknown outcome never return.
 func read(path string) (porcupine.Model, []porcupine.Operation) {
 	file, err := os.Open(path)
 	check(err)
@@ -185,7 +185,7 @@ func read(path string) (porcupine.Model, []porcupine.Operation) {
 	return model, history
 }
 
-func cpu() time.Duration {
+func cpuTime() time.Duration {
 	var usage syscall.Rusage
 	check(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
@@ -193,7 +193,7 @@ func cpu() time.Duration {
 
 func main() {
 	runtime.GOMAXPROCS(1)
-	// It must not take the machine down with it.
+	// The limit keeps a hard history from exhausting the machine's memory.
 	debug.SetMemoryLimit(4 << 30)
 	repetitions, err := strconv.Atoi(os.Args[1])
 	check(err)
@@ -205,9 +205,9 @@ func main() {
 		var result porcupine.CheckResult
 		for i := 0; i < repetitions; i++ {
 			runtime.GC()
-			start := cpu()
+			start := cpuTime()
 			result = porcupine.CheckOperationsTimeout(model, history, timeout)
-			best = min(best, cpu()-start)
+			best = min(best, cpuTime()-start)
 			if best > time.Second {
 				break
 			}

@@ -1,12 +1,12 @@
-//! quorate's checker beside Porcupine: the same histories, in the same run, on one thread each. What
-//! is compared is the processor's time for a verdict, without reading the file.
+//! Benchmarks quorate's checker against Porcupine on the same histories, on one thread each. It
+//! compares the CPU time for a verdict, excluding the time to read the file.
 //!
-//! Arguments are files. Without any, it reads Porcupine's test data, which is not in this repository:
-//! from the folder in `QUORATE_PORCUPINE_DATA`, or from `../shared/data/porcupine`.
+//! The arguments are history files. The default is Porcupine's test data, which is not in this
+//! repository: it is read from `QUORATE_PORCUPINE_DATA` or `../shared/data/porcupine`.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
-    reason = "it reads files and is told which"
+    reason = "the benchmark reads the files that its arguments name"
 )]
 
 use std::error::Error;
@@ -20,12 +20,12 @@ use cpu_time::ProcessTime;
 use quorate_checker::{Options, check};
 use quorate_history::{History, write_event, write_header};
 
-/// Of so many times the shortest counts.
+/// The report shows the fastest of this many runs.
 const REPETITIONS: usize = 25;
-/// After so long Porcupine gives a file up.
-const TIMEOUT: &str = "60s";
+/// Porcupine answers "unknown" after this time.
+const PORCUPINE_TIMEOUT: &str = "60s";
 
-/// One file: verdicts and times, ours first.
+/// The verdicts and times for one file: quorate's, then Porcupine's.
 struct Row {
     file: PathBuf,
     verdicts: [String; 2],
@@ -38,9 +38,9 @@ impl Row {
     }
 }
 
-/// How many times as long the other one took.
+/// quorate's time divided by Porcupine's, so lower is better.
 fn ratio([ours, theirs]: [Duration; 2]) -> f64 {
-    theirs.as_secs_f64() / ours.as_secs_f64().max(1e-9)
+    ours.as_secs_f64() / theirs.as_secs_f64().max(1e-9)
 }
 
 fn main() -> ExitCode {
@@ -50,17 +50,17 @@ fn main() -> ExitCode {
 }
 
 fn compare() -> Result<(), Box<dyn Error>> {
-    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let manifest_dir = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files: Vec<PathBuf> = std::env::args().skip(1).map(PathBuf::from).collect();
     if files.is_empty() {
-        files = test_data(here)?;
+        files = test_data(manifest_dir)?;
     }
     let folder = tempfile::tempdir()?;
     let porcupine = folder.path().join("porcupine");
     let built = Command::new("go")
         .args(["build", "-o"])
         .arg(&porcupine)
-        .current_dir(here.join("porcupine"))
+        .current_dir(manifest_dir.join("porcupine"))
         .status()
         .map_err(|error| format!("Porcupine needs Go: {error}"))?;
     if !built.success() {
@@ -73,17 +73,17 @@ fn compare() -> Result<(), Box<dyn Error>> {
         let history = History::read_any(BufReader::new(File::open(&file)?), None, &name)?;
         let copy = folder.path().join("history.jsonl");
         write(&history, &copy)?;
-        let (theirs, their_time) = ask(&porcupine, &copy)?;
-        let (ours, our_time) = judge(&history);
+        let (theirs, their_time) = run_porcupine(&porcupine, &copy)?;
+        let (ours, our_time) = run_quorate(&history);
         rows.push(Row { file, verdicts: [ours, theirs], times: [our_time, their_time] });
     }
     print(&rows)
 }
 
-/// The histories of Porcupine's test data, but for the one file that is empty.
-fn test_data(here: &Path) -> Result<Vec<PathBuf>, Box<dyn Error>> {
+/// Lists Porcupine's test histories, except for one empty file.
+fn test_data(manifest_dir: &Path) -> Result<Vec<PathBuf>, Box<dyn Error>> {
     let named = std::env::var_os("QUORATE_PORCUPINE_DATA").filter(|name| !name.is_empty());
-    let repository = here.ancestors().nth(3).ok_or("the bench lies in the repository")?;
+    let repository = manifest_dir.ancestors().nth(3).ok_or("cannot find the repository's root")?;
     let data = named.map_or_else(|| repository.join("../shared/data/porcupine"), PathBuf::from);
     let mut files = Vec::new();
     for folder in ["jepsen", "kv"].map(|set| data.join(set)) {
@@ -114,7 +114,7 @@ fn write(history: &History, to: &Path) -> std::io::Result<()> {
     out.flush()
 }
 
-fn judge(history: &History) -> (String, Duration) {
+fn run_quorate(history: &History) -> (String, Duration) {
     let mut best = Duration::MAX;
     let mut verdict = String::new();
     for _ in 0..REPETITIONS {
@@ -126,9 +126,11 @@ fn judge(history: &History) -> (String, Duration) {
     (verdict, best)
 }
 
-fn ask(porcupine: &Path, file: &Path) -> Result<(String, Duration), Box<dyn Error>> {
-    let output =
-        Command::new(porcupine).args([&REPETITIONS.to_string(), TIMEOUT]).arg(file).output()?;
+fn run_porcupine(porcupine: &Path, file: &Path) -> Result<(String, Duration), Box<dyn Error>> {
+    let output = Command::new(porcupine)
+        .args([&REPETITIONS.to_string(), PORCUPINE_TIMEOUT])
+        .arg(file)
+        .output()?;
     let text = String::from_utf8(output.stdout)?;
     let Some((verdict, nanoseconds)) = text.trim().split_once('\t') else {
         let error = String::from_utf8_lossy(&output.stderr);
@@ -137,8 +139,8 @@ fn ask(porcupine: &Path, file: &Path) -> Result<(String, Duration), Box<dyn Erro
     Ok((verdict.to_owned(), Duration::from_nanos(nanoseconds.parse()?)))
 }
 
-/// One line for each folder, and one for each file where it matters: where verdicts differ, and the
-/// one in each folder where we are the slowest beside Porcupine.
+/// Prints each folder's totals, then its files. Of a large folder it prints only the files whose
+/// verdicts differ, and the one with the worst ratio.
 fn print(rows: &[Row]) -> Result<(), Box<dyn Error>> {
     let mut out = std::io::stdout().lock();
     for rows in rows.chunk_by(|one, other| one.file.parent() == other.file.parent()) {
@@ -147,14 +149,14 @@ fn print(rows: &[Row]) -> Result<(), Box<dyn Error>> {
         let times = [sum(0), sum(1)];
         writeln!(
             out,
-            "{}: {} files, quorate {:.1?}, Porcupine {:.1?}: {:.1} × as fast",
+            "{}: {} files, quorate {:.1?}, Porcupine {:.1?}: {:.5} × Porcupine's time",
             folder.display(),
             rows.len(),
             times[0],
             times[1],
             ratio(times)
         )?;
-        let slowest = rows.iter().min_by(|one, other| one.ratio().total_cmp(&other.ratio()));
+        let slowest = rows.iter().max_by(|one, other| one.ratio().total_cmp(&other.ratio()));
         for row in rows {
             let [ours, theirs] = &row.verdicts;
             let differs = ours != theirs;
@@ -164,7 +166,7 @@ fn print(rows: &[Row]) -> Result<(), Box<dyn Error>> {
                 let [our_time, their_time] = row.times;
                 writeln!(
                     out,
-                    "  {}: {ours} in {our_time:.1?}, {theirs} in {their_time:.1?}: {:.1} ×",
+                    "  {}: {ours} in {our_time:.1?}, {theirs} in {their_time:.1?}: {:.5} ×",
                     file.display(),
                     row.ratio()
                 )?;

@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// Writes NAME.crt and NAME.key. Without an authority, the certificate is that of one.
+// Writes NAME.crt and NAME.key. A nil authority gives a self-signed CA certificate.
 func issue(dir, name string, authority *tls.Certificate) *tls.Certificate {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must("makes a key", err)
+	must("create a key", err)
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: name},
 		NotBefore:             time.Now().Add(-time.Hour),
@@ -32,18 +32,18 @@ func issue(dir, name string, authority *tls.Certificate) *tls.Certificate {
 		template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	}
 	signed, err := x509.CreateCertificate(rand.Reader, template, authority.Leaf, key.Public(), authority.PrivateKey)
-	must("signs a certificate", err)
+	must("sign a certificate", err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
-	must("encodes a key", err)
+	must("encode a key", err)
 	path := filepath.Join(dir, name)
-	must("writes a certificate", os.WriteFile(path+".crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}), 0o600))
-	must("writes a key", os.WriteFile(path+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
+	must("write a certificate", os.WriteFile(path+".crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed}), 0o600))
+	must("write a key", os.WriteFile(path+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
 	pair, err := tls.LoadX509KeyPair(path+".crt", path+".key")
-	must("reads a certificate", err)
+	must("read a certificate", err)
 	return &pair
 }
 
-// The settings of a client whose certificate names this user.
+// Returns the TLS configuration of a client whose certificate names this user.
 func identity(dir, user string, authority *tls.Certificate) *tls.Config {
 	trusted := x509.NewCertPool()
 	trusted.AddCert(authority.Leaf)

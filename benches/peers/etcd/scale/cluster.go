@@ -34,8 +34,8 @@ type cluster struct {
 	dir        string
 	root, user *tls.Config
 	members    []*member
-	figures    []figure
-	// The lock guards the members that run, which samplers read.
+	metrics    []metric
+	// The lock guards `started`, which the sampling goroutines read.
 	lock    sync.Mutex
 	started []*member
 }
@@ -57,28 +57,28 @@ func stopRunning() {
 
 func startCluster(server server, size int) *cluster {
 	dir, err := os.MkdirTemp("", "scale")
-	must("makes a directory", err)
+	must("create a directory", err)
 	authority := issue(dir, "ca", nil)
 	issue(dir, "member", authority)
 	c := &cluster{server: server, dir: dir, root: identity(dir, "root", authority), user: identity(dir, "apiserver", authority)}
 	current.Store(c)
-	c.plan(size)
+	c.addMembers(size)
 	for _, m := range c.members {
 		c.start(m, "new")
 	}
-	must("starts "+c.name, c.await(time.Minute))
+	must("start "+c.name, c.await(time.Minute))
 	c.enableAuthentication()
-	must("starts "+c.name, c.await(time.Minute))
+	must("start "+c.name, c.await(time.Minute))
 	return c
 }
 
 // Adds members that do not run yet.
-func (c *cluster) plan(count int) {
+func (c *cluster) addMembers(count int) {
 	for range count {
 		var addresses [2]string
 		for i := range addresses {
 			listener, err := net.Listen("tcp", "127.0.0.1:0")
-			must("finds a free port", err)
+			must("find a free port", err)
 			defer listener.Close()
 			addresses[i] = listener.Addr().String()
 		}
@@ -102,16 +102,16 @@ func (c *cluster) start(m *member, state string) {
 		"--listen-peer-urls", m.peerURL, "--initial-cluster-state", state, "--log-level", "warn",
 		"--quota-backend-bytes", fmt.Sprint(max(8<<30, 3**storeMB<<20)),
 	})
-	for _, side := range []string{"--", "--peer-"} {
-		arguments = append(arguments, side+"cert-file", c.dir+"/member.crt", side+"key-file", c.dir+"/member.key",
-			side+"trusted-ca-file", c.dir+"/ca.crt", side+"client-cert-auth=true")
+	for _, prefix := range []string{"--", "--peer-"} {
+		arguments = append(arguments, prefix+"cert-file", c.dir+"/member.crt", prefix+"key-file", c.dir+"/member.key",
+			prefix+"trusted-ca-file", c.dir+"/ca.crt", prefix+"client-cert-auth=true")
 	}
 	m.process = exec.Command(c.serve[0], arguments...)
 	m.root, m.user = m.connect(c.root), m.connect(c.user)
 	if *verbose {
 		m.process.Stderr = os.Stderr
 	}
-	must("runs "+c.name, m.process.Start())
+	must("run "+c.name, m.process.Start())
 	if *verbose {
 		fmt.Fprintf(os.Stderr, "%s: %s is process %d\n", c.name, m.name, m.process.Process.Pid)
 	}
@@ -121,11 +121,11 @@ func (c *cluster) start(m *member, state string) {
 }
 
 func (m *member) connect(identity *tls.Config) *grpc.ClientConn {
-	soon := backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1, MaxDelay: time.Second}
+	fastBackoff := backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1, MaxDelay: time.Second}
 	connection, err := grpc.NewClient(m.address, grpc.WithTransportCredentials(credentials.NewTLS(identity)),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: time.Minute}),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: fastBackoff, MinConnectTimeout: time.Minute}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
-	must("connects", err)
+	must("connect", err)
 	return connection
 }
 
@@ -150,7 +150,7 @@ func (c *cluster) stop() {
 	_ = os.RemoveAll(c.dir)
 }
 
-// Repeats an attempt until it succeeds, or the time is over.
+// Repeats an attempt until it succeeds or times out.
 func retry(limit time.Duration, attempt func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
@@ -180,18 +180,18 @@ func errorOf[T any](_ T, err error) error { return err }
 func (c *cluster) enableAuthentication() {
 	ctx, auth := context.Background(), pb.NewAuthClient(c.members[0].root)
 	for _, name := range []string{"root", "apiserver"} {
-		must("adds a user", errorOf(auth.UserAdd(ctx, &pb.AuthUserAddRequest{Name: name, Options: &authpb.UserAddOptions{NoPassword: true}})))
-		must("adds a role", errorOf(auth.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: name})))
-		must("grants a role", errorOf(auth.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: name, Role: name})))
+		must("add a user", errorOf(auth.UserAdd(ctx, &pb.AuthUserAddRequest{Name: name, Options: &authpb.UserAddOptions{NoPassword: true}})))
+		must("add a role", errorOf(auth.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: name})))
+		must("grant a role", errorOf(auth.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: name, Role: name})))
 	}
-	permission := &authpb.Permission{PermType: authpb.Permission_READWRITE, Key: []byte("/registry/"), RangeEnd: endOf("/registry/")}
-	must("grants a permission", errorOf(auth.RoleGrantPermission(ctx, &pb.AuthRoleGrantPermissionRequest{Name: "apiserver", Perm: permission})))
-	must("enables authentication", errorOf(auth.AuthEnable(ctx, &pb.AuthEnableRequest{})))
+	permission := &authpb.Permission{PermType: authpb.Permission_READWRITE, Key: []byte("/registry/"), RangeEnd: prefixEnd("/registry/")}
+	must("grant a permission", errorOf(auth.RoleGrantPermission(ctx, &pb.AuthRoleGrantPermissionRequest{Name: "apiserver", Perm: permission})))
+	must("enable authentication", errorOf(auth.AuthEnable(ctx, &pb.AuthEnableRequest{})))
 }
 
 // The leader, and the highest term of any member.
 func (c *cluster) leader() (leader *member, term uint64) {
-	must("finds the leader", retry(time.Minute, func(ctx context.Context) error {
+	must("find the leader", retry(time.Minute, func(ctx context.Context) error {
 		for _, m := range c.members {
 			status, err := pb.NewMaintenanceClient(m.root).Status(ctx, &pb.StatusRequest{})
 			if err != nil {

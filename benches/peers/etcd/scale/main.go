@@ -14,10 +14,10 @@ import (
 )
 
 var (
-	quorate  = flag.String("quorate", "", "quorate's program; without it, only etcd is measured")
-	etcd     = flag.String("etcd", "", "etcd's program, with etcdutl beside it; without it, only quorate is measured")
+	quorate  = flag.String("quorate", "", "the quorate binary; without it, only etcd is measured")
+	etcd     = flag.String("etcd", "", "the etcd binary, with etcdutl beside it; without it, only quorate is measured")
 	duration = flag.Duration("duration", 3*time.Second, "how long each load of requests lasts")
-	load     = flag.Float64("load", 1, "a factor on the rates of requests")
+	load     = flag.Float64("load", 1, "a multiplier for the fixed request rates")
 	lists    = flag.String("lists", "1,4,8", "in 'lists': how many run at once")
 	listMB   = flag.Int("list-mb", 228, "in 'lists', 'hash' and 'snapshot': the megabytes of the objects")
 	keys     = flag.Int("keys", 1_000_000, "in 'delete': how many keys are deleted")
@@ -26,7 +26,7 @@ var (
 	verbose  = flag.Bool("v", false, "show the members' process ids and warnings, and each figure at once")
 )
 
-// A scenario gets a fresh cluster of so many members.
+// Each scenario runs on a fresh cluster.
 type scenario struct {
 	name    string
 	members int
@@ -51,14 +51,14 @@ func main() {
 	go func() { <-interrupted; exit(3) }()
 	printHeading(servers)
 	for _, scenario := range chosen {
-		var columns [][]figure
+		var columns [][]metric
 		for _, server := range servers {
 			cluster := startCluster(server, scenario.members)
 			scenario.run(cluster)
 			cluster.stop()
-			columns = append(columns, cluster.figures)
+			columns = append(columns, cluster.metrics)
 		}
-		printFigures(columns)
+		printMetrics(columns)
 	}
 }
 
@@ -96,10 +96,10 @@ func chosenScenarios() (chosen []scenario) {
 	return chosen
 }
 
-func must(what string, err error) {
+func must(action string, err error) {
 	if err != nil {
 		exiting.Do(func() {
-			fmt.Fprintf(os.Stderr, "%s: %v\n", what, err)
+			fmt.Fprintf(os.Stderr, "cannot %s: %v\n", action, err)
 			stopRunning()
 			os.Exit(2)
 		})

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-type figure struct {
+type metric struct {
 	name, unit string
 	value      float64
 }
 
-func (c *cluster) note(name, unit string, value float64) {
-	c.figures = append(c.figures, figure{name, unit, value})
+func (c *cluster) record(name, unit string, value float64) {
+	c.metrics = append(c.metrics, metric{name, unit, value})
 	if *verbose {
 		fmt.Fprintf(os.Stderr, "%s: %s: %.1f %s\n", c.name, name, value, unit)
 	}
@@ -31,23 +31,31 @@ func printHeading(servers []server) {
 	fmt.Println()
 }
 
-// Each column has the same figures, of one server.
-func printFigures(columns [][]figure) {
+// Prints one column per server. All columns have the same metrics in the same order.
+func printMetrics(columns [][]metric) {
 	for row, first := range columns[0] {
 		fmt.Printf("%-44s", first.name)
 		for _, column := range columns {
 			fmt.Printf("%12.*f %-2s", min(len(first.unit), 1), column[row].value, first.unit)
 		}
 		if len(columns) == 2 && columns[1][row].value > 0 {
-			fmt.Printf("%8.2f ×", first.value/columns[1][row].value)
+			fmt.Printf("%8.2f ×", costRatio(first, columns[1][row]))
 		}
 		fmt.Println()
 	}
 }
 
-func number(text string) int {
+// Returns quorate's cost divided by etcd's, so lower is better. A rate is the inverse of a cost.
+func costRatio(ours, theirs metric) float64 {
+	if ours.unit == "/s" {
+		return theirs.value / ours.value
+	}
+	return ours.value / theirs.value
+}
+
+func parseInt(text string) int {
 	parsed, err := strconv.Atoi(text)
-	must("reads a number", err)
+	must("read a number", err)
 	return parsed
 }
 
@@ -55,20 +63,20 @@ func number(text string) int {
 func (c *cluster) processorTime() (sum time.Duration) {
 	for _, m := range c.running() {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", m.process.Process.Pid))
-		must("reads what a member has used", err)
+		must("read a member's processor time", err)
 		line := string(stat)
 		fields := strings.Fields(line[strings.LastIndexByte(line, ')')+1:])
-		sum += time.Duration(number(fields[11])+number(fields[12])) * 10 * time.Millisecond
+		sum += time.Duration(parseInt(fields[11])+parseInt(fields[12])) * 10 * time.Millisecond
 	}
 	return sum
 }
 
-// The megabytes of the largest member.
-func (c *cluster) memory() (most float64) {
+// Returns the largest resident memory of any member, in MB.
+func (c *cluster) memory() (largest float64) {
 	for _, m := range c.running() {
-		most = max(most, memoryOf(m.process.Process))
+		largest = max(largest, memoryOf(m.process.Process))
 	}
-	return most
+	return largest
 }
 
 // The resident megabytes without mapped files, such as etcd's database; 0 once the process has ended.
@@ -78,7 +86,7 @@ func memoryOf(process *os.Process) float64 {
 		return 0
 	}
 	fields := strings.Fields(string(statm))
-	return float64((number(fields[1])-number(fields[2]))*os.Getpagesize()) / 1e6
+	return float64((parseInt(fields[1])-parseInt(fields[2]))*os.Getpagesize()) / 1e6
 }
 
 // Calls sample regularly, until the returned function is called.
@@ -97,24 +105,24 @@ func every(interval time.Duration, sample func()) (stop func()) {
 	return func() { done <- struct{}{} }
 }
 
-// Notes what the members use during some work, and whether it fails.
+// Runs work, and records its duration, whether it failed, and the members' resource usage.
 func (c *cluster) measure(name string, work func() error) {
 	var peak, failed float64
 	stop := every(20*time.Millisecond, func() { peak = max(peak, c.memory()) })
-	begun, before := time.Now(), c.processorTime()
+	startTime, before := time.Now(), c.processorTime()
 	if err := work(); err != nil {
 		fmt.Fprintf(os.Stderr, "%s at %s: %v\n", name, c.name, err)
 		failed = 1
 	}
 	stop()
-	c.note(name+": failed", "", failed)
-	c.note(name+": time", "s", time.Since(begun).Seconds())
-	c.note(name+": processor time", "s", (c.processorTime() - before).Seconds())
-	c.note(name+": peak memory", "MB", peak)
+	c.record(name+": failed", "", failed)
+	c.record(name+": time", "s", time.Since(startTime).Seconds())
+	c.record(name+": processor time", "s", (c.processorTime() - before).Seconds())
+	c.record(name+": peak memory", "MB", peak)
 }
 
-// Waits until the members have finished the work that filling has left, for half a minute at most.
-func (c *cluster) settle() {
+// Waits up to 30 s for the members to go idle, so that earlier background work is not measured.
+func (c *cluster) awaitIdle() {
 	for range 100 {
 		before := c.processorTime()
 		time.Sleep(300 * time.Millisecond)

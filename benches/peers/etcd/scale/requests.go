@@ -29,58 +29,58 @@ func (c *cluster) kv(client int) pb.KVClient { return pb.NewKVClient(c.connectio
 
 type request func(ctx context.Context, client, number int) error
 
-// Measures one kind of request twice. At a low rate most of the time goes into waking threads, which
-// requests share at full load.
-func (c *cluster) requests(name string, perSecond float64, inFlight int, ask request) {
-	c.paced(name+", fixed rate", perSecond, ask)
-	c.saturated(name+", full load", inFlight, ask)
+// Measures one kind of request at a fixed rate and at full load. At a low rate, thread wakeups
+// dominate the cost; at full load, many requests share each wakeup.
+func (c *cluster) requests(name string, perSecond float64, inFlight int, send request) {
+	c.paced(name+", fixed rate", perSecond, send)
+	c.saturated(name+", full load", inFlight, send)
 }
 
 // Each client sends its next request as soon as it has an answer, as etcd's benchmark does.
-func (c *cluster) saturated(name string, inFlight int, ask request) {
-	c.settle()
+func (c *cluster) saturated(name string, inFlight int, send request) {
+	c.awaitIdle()
 	ctx, cancel := context.WithTimeout(context.Background(), *duration+5*time.Minute)
 	defer cancel()
-	begun, before := time.Now(), c.processorTime()
+	startTime, before := time.Now(), c.processorTime()
 	var sent atomic.Int64
 	var all sync.WaitGroup
 	for client := range inFlight {
 		all.Go(func() {
-			for time.Since(begun) < *duration {
-				must(name+" at "+c.name, ask(ctx, client, int(sent.Add(1))))
+			for time.Since(startTime) < *duration {
+				must("measure "+name+" at "+c.name, send(ctx, client, int(sent.Add(1))))
 			}
 		})
 	}
 	all.Wait()
-	c.note(name+": processor time", "µs", (c.processorTime()-before).Seconds()*1e6/float64(sent.Load()))
-	c.note(name+": answered", "/s", float64(sent.Load())/time.Since(begun).Seconds())
+	c.record(name+": processor time", "µs", (c.processorTime()-before).Seconds()*1e6/float64(sent.Load()))
+	c.record(name+": answered", "/s", float64(sent.Load())/time.Since(startTime).Seconds())
 }
 
-// Sends requests at a fixed rate, the same for both servers. A latency counts from when the request was
-// due, so a server that falls behind gains nothing by it.
-func (c *cluster) paced(name string, perSecond float64, ask request) {
-	c.settle()
+// Sends requests at a fixed rate, the same for both servers. Latency counts from when a request was
+// due, which avoids coordinated omission.
+func (c *cluster) paced(name string, perSecond float64, send request) {
+	c.awaitIdle()
 	ctx, cancel := context.WithTimeout(context.Background(), *duration+5*time.Minute)
 	defer cancel()
 	interval := time.Duration(float64(time.Second) / (perSecond * *load))
 	latencies := make([]time.Duration, 1+*duration/interval)
-	begun, before := time.Now(), c.processorTime()
+	startTime, before := time.Now(), c.processorTime()
 	var all sync.WaitGroup
 	for client := range clients {
 		all.Go(func() {
 			for number := client; number < len(latencies); number += clients {
-				due := begun.Add(time.Duration(number) * interval)
+				due := startTime.Add(time.Duration(number) * interval)
 				time.Sleep(time.Until(due))
-				must(name+" at "+c.name, ask(ctx, client, number))
+				must("measure "+name+" at "+c.name, send(ctx, client, number))
 				latencies[number] = time.Since(due)
 			}
 		})
 	}
 	all.Wait()
 	slices.Sort(latencies)
-	c.note(name+": processor time", "µs", (c.processorTime()-before).Seconds()*1e6/float64(len(latencies)))
-	c.note(name+": 99th percentile", "ms", latencies[len(latencies)*99/100].Seconds()*1e3)
-	c.note(name+": answered", "/s", float64(len(latencies))/time.Since(begun).Seconds())
+	c.record(name+": processor time", "µs", (c.processorTime()-before).Seconds()*1e6/float64(len(latencies)))
+	c.record(name+": 99th percentile", "ms", latencies[len(latencies)*99/100].Seconds()*1e3)
+	c.record(name+": answered", "/s", float64(len(latencies))/time.Since(startTime).Seconds())
 }
 
 func puts(c *cluster) {
@@ -113,7 +113,7 @@ func updates(c *cluster) {
 			Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: key(client)}}}},
 		})
 		if err == nil && !done.Succeeded {
-			return errors.New("an object that nobody else writes has changed")
+			return errors.New("the compare failed although the key has only one writer")
 		}
 		revisions[client] = done.GetHeader().GetRevision()
 		return err
@@ -122,17 +122,17 @@ func updates(c *cluster) {
 
 func (m *member) watchNamespaces() {
 	stream, err := pb.NewWatchClient(m.user).Watch(context.Background())
-	must("watches", err)
+	must("watch", err)
 	for number := range namespaces {
-		create := &pb.WatchCreateRequest{Key: []byte(namespace(number)), RangeEnd: endOf(namespace(number)), PrevKv: true}
-		must("watches", stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}))
+		create := &pb.WatchCreateRequest{Key: []byte(namespace(number)), RangeEnd: prefixEnd(namespace(number)), PrevKv: true}
+		must("watch", stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}))
 	}
 	for range namespaces {
 		created, err := stream.Recv()
 		if created.GetCanceled() {
 			err = errors.New(created.CancelReason)
 		}
-		must("watches", err)
+		must("watch", err)
 	}
 	go func() {
 		for errorOf(stream.Recv()) == nil {
@@ -140,13 +140,13 @@ func (m *member) watchNamespaces() {
 	}()
 }
 
-// The pages of a list, each with the count of the objects from its first one on.
+// Reads the pages of a list. Each response also counts the objects up to the end of the range.
 func pages(c *cluster) {
 	c.fill(objectCount, objectBytes)
 	c.requests("page of 500", 30, listers, func(ctx context.Context, client, number int) error {
 		skipped := number * pageKeys % objectCount
 		first := []byte(namespace(skipped * namespaces / objectCount))
-		page, err := c.kv(client).Range(ctx, &pb.RangeRequest{Key: first, RangeEnd: endOf(pods), Limit: pageKeys})
+		page, err := c.kv(client).Range(ctx, &pb.RangeRequest{Key: first, RangeEnd: prefixEnd(podPrefix), Limit: pageKeys})
 		err = expect("keys", int64(len(page.GetKvs())), pageKeys, err)
 		return expect("counted", page.GetCount(), objectCount-skipped, err)
 	})
@@ -159,9 +159,9 @@ func renewals(c *cluster) {
 		all.Go(func() {
 			leases := pb.NewLeaseClient(c.connection(client))
 			_, err := leases.LeaseGrant(context.Background(), &pb.LeaseGrantRequest{ID: int64(1 + client), TTL: leaseTTL})
-			must("grants a lease", err)
+			must("grant a lease", err)
 			streams[client], err = leases.LeaseKeepAlive(context.Background())
-			must("opens a stream of renewals", err)
+			must("open a stream of renewals", err)
 		})
 	}
 	all.Wait()

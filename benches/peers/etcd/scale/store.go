@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -18,26 +19,26 @@ import (
 func largeStore(c *cluster) {
 	ctx, first, path := context.Background(), c.members[0], filepath.Join(c.dir, "snapshot.db")
 	c.measure("store, fill", func() error { c.fill(*storeMB*1e6 / *value, *value); return nil })
-	c.settle()
-	c.note("store, fill: directory", "MB", megabytes(first.dir))
+	c.awaitIdle()
+	c.record("store, fill: directory", "MB", megabytes(first.dir))
 	var hash uint32
 	c.measure("store, hash", func() (err error) { hash, err = first.hash(ctx); return err })
 	file, err := os.Create(path)
-	must("creates a file", err)
+	must("create a file", err)
 	c.measure("store, save", func() error { return errors.Join(first.save(ctx, file), file.Close()) })
-	c.note("store, save: file", "MB", megabytes(path))
+	c.record("store, save: file", "MB", megabytes(path))
 
 	c.kill()
-	must("removes the data directory", os.RemoveAll(first.dir))
+	must("remove the data directory", os.RemoveAll(first.dir))
 	c.restoreFrom(path, first)
-	must("removes the snapshot", os.Remove(path))
+	must("remove the snapshot", os.Remove(path))
 	c.measure("store, start", func() error { c.start(first, "new"); return c.await(workTimeout) })
 
-	c.plan(1)
+	c.addMembers(1)
 	second := c.members[1]
 	c.measure("store, new member", func() error {
 		add := &pb.MemberAddRequest{PeerURLs: []string{second.peerURL}}
-		must("adds a member", errorOf(pb.NewClusterClient(first.root).MemberAdd(ctx, add)))
+		must("add a member", errorOf(pb.NewClusterClient(first.root).MemberAdd(ctx, add)))
 		c.start(second, "existing")
 		return c.await(workTimeout)
 	})
@@ -51,19 +52,23 @@ func (c *cluster) restoreFrom(path string, m *member) {
 	command := exec.Command(c.restore[0], slices.Concat(c.restore[1:], []string{path}, c.flags(m))...)
 	var output strings.Builder
 	command.Stderr = &output
-	must("restores", command.Start())
+	must("restore the snapshot", command.Start())
 	var peak float64
 	stop := every(20*time.Millisecond, func() { peak = max(peak, memoryOf(command.Process)) })
 	err := command.Wait()
 	stop()
-	must(output.String()+"restores", err)
+	if err != nil {
+		fmt.Fprint(os.Stderr, output.String())
+	}
+	must("restore the snapshot", err)
 	used := command.ProcessState
-	c.note("store, restore: processor time", "s", (used.UserTime() + used.SystemTime()).Seconds())
-	c.note("store, restore: peak memory", "MB", peak)
-	c.note("store, restore: directory", "MB", megabytes(m.dir))
+	c.record("store, restore: processor time", "s", (used.UserTime() + used.SystemTime()).Seconds())
+	c.record("store, restore: peak memory", "MB", peak)
+	c.record("store, restore: directory", "MB", megabytes(m.dir))
 }
 
-// The size of a file, or of a directory, in which a member may remove files meanwhile.
+// Returns the size of a file or directory. Errors are ignored, because a running member may remove
+// files during the walk.
 func megabytes(path string) (sum float64) {
 	_ = filepath.Walk(path, func(_ string, file fs.FileInfo, err error) error {
 		if err == nil {

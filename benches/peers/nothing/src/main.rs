@@ -1,4 +1,4 @@
-//! A service with etcd's interface that does nothing: what gRPC alone costs.
+//! A no-op etcd KV service, which measures the cost of gRPC alone.
 
 use std::pin::Pin;
 
@@ -17,20 +17,20 @@ mod stubs {
     include!("../../../../crates/server/src/stubs/tonic/etcdserverpb.rs");
 }
 
-/// The stubs are the server's, and the codec is tonic's own.
+/// The server's stubs expect `net::Codec`. The baseline uses tonic's own codec.
 mod net {
     pub(crate) use tonic_prost::ProstCodec as Codec;
 }
 
-struct Nothing;
+struct NoOpKv;
 
-/// As much as a member says in each answer.
+/// A header as large as a real member's.
 fn header() -> Option<ResponseHeader> {
     Some(ResponseHeader { cluster_id: 1 << 60, member_id: 1 << 61, revision: 100_000, raft_term: 2 })
 }
 
 #[tonic::async_trait]
-impl Kv for Nothing {
+impl Kv for NoOpKv {
     type RangeStreamStream = Pin<Box<dyn Stream<Item = Result<RangeStreamResponse, Status>> + Send>>;
 
     async fn range(&self, _: Request<RangeRequest>) -> Result<Response<RangeResponse>, Status> {
@@ -38,7 +38,7 @@ impl Kv for Nothing {
     }
 
     async fn range_stream(&self, _: Request<RangeRequest>) -> Result<Response<Self::RangeStreamStream>, Status> {
-        Err(Status::unimplemented("it does nothing"))
+        Err(Status::unimplemented("only Put and Range are served"))
     }
 
     async fn put(&self, _: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
@@ -46,15 +46,15 @@ impl Kv for Nothing {
     }
 
     async fn delete_range(&self, _: Request<DeleteRangeRequest>) -> Result<Response<DeleteRangeResponse>, Status> {
-        Err(Status::unimplemented("it does nothing"))
+        Err(Status::unimplemented("only Put and Range are served"))
     }
 
     async fn txn(&self, _: Request<TxnRequest>) -> Result<Response<TxnResponse>, Status> {
-        Err(Status::unimplemented("it does nothing"))
+        Err(Status::unimplemented("only Put and Range are served"))
     }
 
     async fn compact(&self, _: Request<CompactionRequest>) -> Result<Response<CompactionResponse>, Status> {
-        Err(Status::unimplemented("it does nothing"))
+        Err(Status::unimplemented("only Put and Range are served"))
     }
 }
 
@@ -62,7 +62,7 @@ impl Kv for Nothing {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
     println!("{{\"client_urls\":[\"http://{}\"]}}", listener.local_addr()?);
-    let server = tonic::transport::Server::builder().add_service(KvServer::new(Nothing));
+    let server = tonic::transport::Server::builder().add_service(KvServer::new(NoOpKv));
     server.serve_with_incoming(TcpListenerStream::new(listener)).await?;
     Ok(())
 }

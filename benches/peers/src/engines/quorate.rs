@@ -1,4 +1,4 @@
-//! The engine of quorate's simulator, with its trace hash, counters and keyed chance.
+//! The workload on quorate's engine, including its trace hash, counters and keyed random streams.
 
 use quorate_sim::engine::{
     DiskConfig, Input, Io, Nanos, NetworkConfig, NoStart, NodeConfig, NodeId, NoiseSeed, Step,
@@ -6,7 +6,7 @@ use quorate_sim::engine::{
 };
 use serde_json::Value;
 
-use super::{DELAY_SPREAD, MIN_DELAY, NODES, PINGS, next};
+use super::{DELAY_JITTER, MIN_DELAY, NODES, PINGS_PER_NODE, next};
 
 struct Ping;
 
@@ -16,15 +16,15 @@ impl System for Ping {
     type Violation = ();
 
     fn boot(&mut self, io: &mut Io<'_, u64>) -> Result<u64, NoStart> {
-        // The others are not up yet; what is sent now arrives when they are.
-        for message in 0..PINGS {
+        // The other nodes boot before these messages arrive.
+        for message in 0..PINGS_PER_NODE {
             io.send(NodeId(next(io.node().0)), u64::from(message));
         }
         Ok(0)
     }
 
     fn handle(&mut self, handled: &mut u64, input: Input<u64>, io: &mut Io<'_, u64>) {
-        let Input::Message { message, .. } = input else { unreachable!("there is nothing else") };
+        let Input::Message { message, .. } = input else { unreachable!("nodes get only messages") };
         *handled += 1;
         io.send(NodeId(next(io.node().0)), message + 1);
     }
@@ -52,7 +52,7 @@ pub(super) fn run(messages: u64) -> u64 {
         nodes: vec![NodeConfig::diskless(); NODES as usize],
         network: NetworkConfig {
             base: Nanos::from_nanos(MIN_DELAY.as_nanos() as u64),
-            jitter: Nanos::from_nanos(DELAY_SPREAD.as_nanos() as u64),
+            jitter: Nanos::from_nanos(DELAY_JITTER.as_nanos() as u64),
             tail_ppm: 0,
             loss_ppm: 0,
             duplicate_ppm: 0,
@@ -61,10 +61,10 @@ pub(super) fn run(messages: u64) -> u64 {
             ..NetworkConfig::default()
         },
         disk: DiskConfig::default(),
-        // Each node's start is a step as well.
+        // Each node's boot also counts against the budget.
         event_budget: messages + u64::from(NODES),
     };
-    let mut world = World::new(&config, Ping).expect("a world that makes sense");
-    world.run_until(WorldTime::from_secs(1 << 30)).expect_err("the budget ends it");
+    let mut world = World::new(&config, Ping).expect("the configuration is valid");
+    world.run_until(WorldTime::from_secs(1 << 30)).expect_err("the event budget ends the run");
     world.view().running().map(|(_, handled)| *handled).sum()
 }

@@ -1,18 +1,18 @@
-//! Where raft-rs keeps its log: what comes with it, and something leaner.
+//! Two log stores for raft-rs: its own `MemStorage`, and a leaner one.
 
 use bytes::Bytes;
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
 use raft::storage::MemStorage;
 use raft::{Error, GetEntriesContext, RaftState, Result, Storage, StorageError};
 
-use crate::segmented_vec::Segments;
+use crate::segmented_vec::SegmentedVec;
 
 /// A log that raft-rs reads and its driver writes.
 pub(crate) trait Store: Storage {
-    /// An empty log of a group of the members 1, 2 and 3.
+    /// Creates an empty log with the voters 1, 2 and 3.
     fn new() -> Self;
 
-    /// Writes entries, in the place of all from the first of them on.
+    /// Truncates the log at the first entry's index, and appends the entries.
     fn write(&mut self, entries: Vec<Entry>, hard_state: Option<HardState>);
 
     /// Frees all entries.
@@ -33,7 +33,7 @@ impl Store for MemStorage {
 
     fn write(&mut self, entries: Vec<Entry>, hard_state: Option<HardState>) {
         let mut core = self.wl();
-        core.append(&entries).expect("entries follow what is there");
+        core.append(&entries).expect("entries leave no gap");
         if let Some(hard_state) = hard_state {
             core.set_hardstate(hard_state);
         }
@@ -44,16 +44,16 @@ impl Store for MemStorage {
     }
 }
 
-/// Of each entry only what differs from entry to entry, without a lock.
+/// A log without a lock that stores only each entry's term, type and payload.
 #[derive(Debug)]
 pub(crate) struct LeanStorage {
     /// The entries from index 1 on.
-    entries: Segments<Stored>,
+    entries: SegmentedVec<StoredEntry>,
     hard_state: HardState,
 }
 
 #[derive(Debug)]
-struct Stored {
+struct StoredEntry {
     term: u64,
     kind: EntryType,
     data: Bytes,
@@ -61,7 +61,7 @@ struct Stored {
 
 impl Store for LeanStorage {
     fn new() -> LeanStorage {
-        LeanStorage { entries: Segments::new(), hard_state: HardState::default() }
+        LeanStorage { entries: SegmentedVec::new(), hard_state: HardState::default() }
     }
 
     fn write(&mut self, entries: Vec<Entry>, hard_state: Option<HardState>) {
@@ -70,11 +70,11 @@ impl Store for LeanStorage {
             assert!(before <= self.entries.len() as u64, "entries leave no gap");
             self.entries.truncate(before as usize);
         }
-        // One at a time is faster here than `extend`, which moves whole entries once more.
+        // `push` is faster here than `extend`, which moves each entry once more.
         for entry in entries {
-            assert!(entry.context.is_empty(), "nobody here gives an entry a context");
+            assert!(entry.context.is_empty(), "the workload sets no entry context");
             let Entry { term, entry_type, data, .. } = entry;
-            self.entries.push(Stored { term, kind: entry_type, data });
+            self.entries.push(StoredEntry { term, kind: entry_type, data });
         }
         if let Some(hard_state) = hard_state {
             self.hard_state = hard_state;
@@ -82,7 +82,7 @@ impl Store for LeanStorage {
     }
 
     fn clear(&mut self) {
-        self.entries = Segments::new();
+        self.entries = SegmentedVec::new();
     }
 }
 
@@ -99,8 +99,8 @@ impl Storage for LeanStorage {
         _context: GetEntriesContext,
     ) -> Result<Vec<Entry>> {
         let mut entries = Vec::with_capacity((high - low) as usize);
-        for run in self.entries.runs(low as usize - 1, high as usize - 1) {
-            for stored in run {
+        for slice in self.entries.slices(low as usize - 1, high as usize - 1) {
+            for stored in slice {
                 entries.push(Entry {
                     entry_type: stored.kind,
                     term: stored.term,
@@ -131,7 +131,7 @@ impl Storage for LeanStorage {
     }
 
     fn snapshot(&self, _request_index: u64, _to: u64) -> Result<Snapshot> {
-        // Nothing is ever compacted, so nobody needs one.
+        // The log is never compacted, so no follower needs a snapshot.
         Err(Error::Store(StorageError::SnapshotTemporarilyUnavailable))
     }
 }

@@ -5,20 +5,20 @@
     reason = "histories are read from the corpus, and the first seed is fresh"
 )]
 
+mod agrees_with_etcd_validator;
 mod altered_answers;
-mod blame;
+mod blamed_answers;
 mod certificates;
 mod common;
 mod differential;
-mod etcd_validator;
 mod foreign_formats;
 mod garbage_reads;
-mod guarantees;
 mod history_generator;
 mod isolation;
 mod jepsen_workloads;
 mod large_histories;
-mod limits;
 mod minimize;
+mod search_limits;
 mod streaming;
+mod verdict_per_guarantee;
 mod wrong_answer_explanations;

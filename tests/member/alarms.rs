@@ -2,7 +2,7 @@
 
 use quorate_raft::NodeId;
 
-use super::in_memory_group::Group;
+use super::cluster_harness::Group;
 use super::snapshots::{led, write_without};
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Request, ResponseBody};
 

@@ -10,7 +10,7 @@ use quorate_mvcc::{
 };
 use quorate_raft::{Change, MembershipChange, NodeId};
 
-use super::in_memory_group::{Group, SECOND, get, get_serializable, put, value};
+use super::cluster_harness::{Group, SECOND, get, get_serializable, put, value};
 use super::snapshots::{led, write_without};
 use quorate_member::{
     Alarm, AlarmKind, AlarmRequest, Error, Input, LeaseRequest, Request, Response, ResponseBody,
@@ -376,7 +376,7 @@ fn an_invented_token_delays_only_its_own_request_and_not_for_ever() {
         ask(&mut group, greedy, StreamRequest::Progress);
         waiting += 1;
     }
-    let room = super::in_memory_group::config(0, 1, 1).max_waiting_requests;
+    let room = super::cluster_harness::config(0, 1, 1).max_waiting_requests;
     assert!(waiting < room / 10, "one stream takes {waiting} places of {room}");
     assert_eq!(group.ended, [(0, greedy, Error::TooManyRequests)]);
     ask(&mut group, good, StreamRequest::Identify(alice));

@@ -2,7 +2,7 @@
 
 use quorate_member::{Retention, Timer};
 
-use super::in_memory_group::{Group, SECOND, put};
+use super::cluster_harness::{Group, SECOND, put};
 
 /// Lets a member write a key each minute for half an hour. Answers with its revision and its last
 /// compaction.

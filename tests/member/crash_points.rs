@@ -5,7 +5,7 @@ use bytes::Bytes;
 use quorate_mvcc::{CompactRequest, HistoryReader, PutRequest, RangeRequest, Revision};
 use quorate_vfs::{DiskFailure, DiskOp, MemDisk};
 
-use super::in_memory_group::{Group, config};
+use super::cluster_harness::{Group, config};
 use quorate_member::{Config, Input, Member, Output, Request, RequestToken, Time, Timer};
 
 /// Small files and frequent snapshots, so that a short run has every kind of operation.

@@ -5,7 +5,7 @@ use quorate_mvcc::{CompactRequest, PutRequest};
 use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, ReadDisk};
 
-use super::in_memory_group::Group;
+use super::cluster_harness::Group;
 use quorate_member::{Config, Request, Timer};
 
 const KEYS: u64 = 100;

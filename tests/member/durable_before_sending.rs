@@ -3,7 +3,7 @@
 use quorate_mvcc::{PutRequest, Revision};
 use quorate_raft::{AppendOutcome, Body, LogIndex, Role};
 
-use super::in_memory_group::{Group, put};
+use super::cluster_harness::{Group, put};
 use quorate_member::{PeerMessage, Request, Timer};
 
 fn sent(group: &Group, wanted: impl Fn(&Body) -> bool) -> usize {
@@ -75,7 +75,7 @@ fn the_term_in_an_answer_is_on_the_disk() {
         group.deliver(message);
     }
     assert!(group.members[0].view().term > group.members[0].view().durable.term);
-    let token = group.ask(0, super::in_memory_group::get_serializable("a"));
+    let token = group.ask(0, super::cluster_harness::get_serializable("a"));
     let answered = group.answer(token).expect("from its own state").term;
     assert_eq!(answered, group.members[0].view().durable.term);
     assert_ne!(group.members[0].view().role, Role::Leader);

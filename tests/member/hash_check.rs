@@ -4,7 +4,7 @@ use quorate_mvcc::{CompactRequest, Revision};
 use quorate_raft::NodeId;
 
 use super::alarms::ask;
-use super::in_memory_group::{Group, put};
+use super::cluster_harness::{Group, put};
 use quorate_member::{
     Alarm, AlarmKind, AlarmRequest, Config, Error, PeerMessage, Request, RequestToken,
     ResponseBody, StoreMessage, Timer,

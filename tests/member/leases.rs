@@ -3,7 +3,7 @@
 use quorate_mvcc::{Error as StoreError, LeaseId, LeaseRevokeRequest, PutRequest, Ttl};
 use quorate_raft::{NodeId, Role};
 
-use super::in_memory_group::{Group, SECOND, get, put, value};
+use super::cluster_harness::{Group, SECOND, get, put, value};
 use quorate_member::{
     Error, LeaseRequest, LeaseResponse, PeerMessage, Request, RequestToken, Response, ResponseBody,
     Time, Timer,

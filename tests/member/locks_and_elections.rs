@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use quorate_mvcc::{KeyValue, Revision, WatchRequest};
 
-use super::in_memory_group::{Group, get, value};
+use super::cluster_harness::{Group, get, value};
 use super::leases::{grant, id, revoke};
 use quorate_member::recipes::{
     Acquisition, Departure, LockKey, Observation, RecipeError, Step, leader, led_by, proclaim,

@@ -2,7 +2,7 @@
 
 use quorate_raft::NodeId;
 
-use super::in_memory_group::{Group, SECOND, put};
+use super::cluster_harness::{Group, SECOND, put};
 use quorate_member::{
     Config, Error, KnownMember, MembersRequest, Request, ResponseBody, Timer, Version,
 };

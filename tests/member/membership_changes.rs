@@ -3,7 +3,7 @@
 use quorate_mvcc::Revision;
 use quorate_raft::{Body, Change, ChangeError, MembershipChange, NodeId, Role, Transition};
 
-use super::in_memory_group::{Group, get, put, value};
+use super::cluster_harness::{Group, get, put, value};
 use quorate_member::{Error, PeerMessage, Request, RequestToken, ResponseBody, Timer};
 
 fn change(group: &mut Group, changes: &[Change]) -> RequestToken {

@@ -4,7 +4,7 @@ use quorate_member::Request;
 use quorate_mvcc::Revision;
 use quorate_raft::NodeId;
 
-use crate::in_memory_group::{Group, put};
+use crate::cluster_harness::{Group, put};
 
 fn revisions(group: &Group) -> Vec<Revision> {
     group.members.iter().map(|member| member.store().revision()).collect()

@@ -8,7 +8,7 @@ use quorate_mvcc::{
 use quorate_raft::NodeId;
 
 use super::alarms::{NO_SPACE, ask};
-use super::in_memory_group::{Group, get, put};
+use super::cluster_harness::{Group, get, put};
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Config, Error, Request, Timer};
 
 const QUOTA_BYTES: u64 = 30_000;

@@ -2,7 +2,7 @@
 
 use quorate_raft::{Body, Role};
 
-use super::in_memory_group::{Group, SECOND, get, get_serializable, put, value};
+use super::cluster_harness::{Group, SECOND, get, get_serializable, put, value};
 use quorate_member::{Error, PeerMessage, Time, Timer};
 
 #[test]

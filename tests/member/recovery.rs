@@ -6,7 +6,7 @@ use quorate_raft::{NodeId, Role};
 use quorate_vfs::{Disk, DiskOp, DiskPath, MemDisk, ReadDisk};
 use quorate_wal::{Wal, WalOptions};
 
-use super::in_memory_group::{Group, config, get, put, value};
+use super::cluster_harness::{Group, config, get, put, value};
 use quorate_member::{Member, RecoveryError, Time, Timer};
 
 #[test]

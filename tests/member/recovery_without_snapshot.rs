@@ -6,7 +6,7 @@ use quorate_vfs::{CutOff, Disk, DiskPath, MemDisk, ReadDisk};
 use quorate_wal::WalError;
 use quorate_wal::inspect::{self, ItemKind};
 
-use super::in_memory_group::{Group, config, get, put, value};
+use super::cluster_harness::{Group, config, get, put, value};
 use super::snapshots::{led, often, write};
 use quorate_member::{Member, RecoveryError, Request, Time};
 

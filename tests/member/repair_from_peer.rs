@@ -4,7 +4,7 @@ use quorate_mvcc::{CompactRequest, PutRequest};
 use quorate_raft::{Body, LogIndex, NodeId, Role};
 use quorate_vfs::{DiskPath, ReadDisk};
 
-use super::in_memory_group::{Group, SECOND, get, put, value};
+use super::cluster_harness::{Group, SECOND, get, put, value};
 use quorate_member::{Error, Member, PeerMessage, Request, RequestToken, StoreMessage, Timer};
 
 /// The member whose store is damaged.

@@ -2,7 +2,7 @@
 
 use quorate_mvcc::{MAX_TXN_DEPTH, PutRequest, RangeRequest, RequestOp, TxnRequest};
 
-use super::in_memory_group::Group;
+use super::cluster_harness::Group;
 use quorate_member::{Error, Request};
 
 fn put(bytes: usize) -> Request {

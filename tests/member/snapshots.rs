@@ -7,7 +7,7 @@ use quorate_raft::{LogIndex, NodeId, Role};
 use quorate_vfs::{DiskOp, DiskPath, ReadDisk};
 use quorate_wal::inspect::{self, ItemKind};
 
-use super::in_memory_group::{Group, get, put, value};
+use super::cluster_harness::{Group, get, put, value};
 use quorate_member::{Config, Member, PeerMessage, Request, StoreMessage, Time, Timer};
 
 pub(super) fn often(config: &mut Config) {
@@ -89,7 +89,7 @@ fn a_restart_begins_with_the_newest_snapshot() {
     let mut group = led(1);
     write(&mut group, 23);
     let snapshot = group.members[0].view().snapshot.index;
-    let mut config = super::in_memory_group::config(0, 1, 9);
+    let mut config = super::cluster_harness::config(0, 1, 9);
     often(&mut config);
     let (member, recovery) =
         Member::start(config, &mut group.disks[0], Time(0)).expect("it was written by a member");

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use quorate_mvcc::Revision;
 use quorate_vfs::{Disk, DiskPath, MemDisk, ReadDisk};
 
-use super::in_memory_group::{Group, SECOND, get, put, value};
+use super::cluster_harness::{Group, SECOND, get, put, value};
 use quorate_member::{Config, HaltReason, Member, RecoveryError, Timer};
 
 /// Small files, so that the log and the older snapshot soon drop the first write.

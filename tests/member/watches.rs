@@ -4,7 +4,7 @@ use quorate_mvcc::{
     CancelReason, CompactRequest, Revision, StreamId, WatchId, WatchNews, WatchRequest,
 };
 
-use super::in_memory_group::{Group, put};
+use super::cluster_harness::{Group, put};
 use super::snapshots::{led, write, write_without};
 use quorate_member::{Input, Request, StreamRequest, Timer};
 

@@ -2,7 +2,7 @@
 
 use quorate_mvcc::{DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, Revision, TxnRequest};
 
-use super::in_memory_group::{Group, SECOND, get, put, value};
+use super::cluster_harness::{Group, SECOND, get, put, value};
 use quorate_member::{Error, HaltReason, Input, PeerMessage, Request, Time, Timer};
 
 #[test]
@@ -97,7 +97,7 @@ fn an_invalid_request_costs_no_log_entry() {
 #[test]
 fn too_many_waiting_requests_are_refused_and_memory_is_bounded() {
     let mut group = Group::led(3);
-    let limit = super::in_memory_group::config(0, 3, 1).max_waiting_requests;
+    let limit = super::cluster_harness::config(0, 3, 1).max_waiting_requests;
     for _ in 0..limit {
         group.ask(0, put("a", "1"));
     }

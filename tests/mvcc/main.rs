@@ -3,7 +3,7 @@
 
 mod differential;
 mod disk;
-mod guarantees;
+mod kv_guarantees;
 mod model;
 mod tombstones;
 mod watches;

@@ -1,9 +1,9 @@
 //! Tests of the cluster as a system: schedules that each test spells out.
 
 mod disk_faults;
+mod fault_triggers;
 mod leases;
 mod membership_changes;
-mod trigger_moments;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -3,15 +3,15 @@
 mod bit_flips;
 mod crash;
 mod crash_points;
+mod create_append_reopen;
 mod damage;
-mod etcd_reader;
 mod failed_sync;
 mod format;
-mod lifecycle;
+mod independent_format_reader;
 mod lost_entries;
+mod reset_to_empty;
 mod scrub;
 mod snapshots;
-mod start_over;
 mod written_by_etcd;
 
 use bytes::Bytes;

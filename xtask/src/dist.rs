@@ -94,7 +94,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
 fn build(root: &Path, architecture: &str) -> Result<PathBuf, Error> {
     let target = format!("{architecture}-unknown-linux-musl");
     let compiler = format!("CC_{}", target.replace('-', "_"));
-    let mut cargo = crate::cargo::cargo();
+    let mut cargo = crate::cargo_build::cargo();
     cargo.current_dir(root).args(["build", "--locked", "--profile", "dist", "--target", &target]);
     cargo.args(["--package", "quorate-cli"]);
     if std::env::var_os(&compiler).is_none() {

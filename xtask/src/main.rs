@@ -14,20 +14,20 @@
     reason = "a task reads and writes files, starts cargo, and prints to a terminal"
 )]
 
-mod canary;
-mod cargo;
+mod canary_patch;
+mod canary_results_table;
+mod cargo_build;
+mod detect_canary;
+mod detect_independent_bugs;
+mod detect_within_cpu_limit;
 mod dist;
-mod hunt;
-mod independent;
-mod models;
+mod failure_report_quality;
+mod model_detection_times;
 mod mutants;
 mod pgo;
 mod plant_canaries;
-mod report_quality;
 mod resource_limits;
-mod source_tree;
-mod timed_hunt;
-mod track_record;
+mod source_tree_copy;
 
 #[cfg(test)]
 mod tests;
@@ -41,9 +41,9 @@ use std::thread::ScopedJoinHandle;
 
 use clap::{Args, Parser};
 
-use canary::Canary;
-use hunt::{Answer, Campaign};
-use track_record::{Measured, Record};
+use canary_patch::Canary;
+use canary_results_table::{Measured, Record};
+use detect_canary::{Answer, Campaign};
 
 /// Tasks of quorate's developers.
 #[derive(Parser)]
@@ -52,7 +52,7 @@ enum Task {
     Canaries(Options),
     /// Measures how small the canaries' shrunk schedules are, and whether their reports name a step that the
     /// patch changes
-    Causes(report_quality::Options),
+    Causes(failure_report_quality::Options),
     /// Requires that searches of the models find the mistakes of the specification, and the canaries
     /// that name a model
     Models {
@@ -62,7 +62,7 @@ enum Task {
     },
     /// Plants the mistakes that were chosen without a look at the simulator, and counts those that campaigns
     /// report
-    Independent(independent::Options),
+    Independent(detect_independent_bugs::Options),
     /// Changes the core's code by rule, and lists the changes that no campaign reports
     Mutants(mutants::Options),
     /// Builds the packages: a static binary, an archive, and a Debian package
@@ -168,9 +168,9 @@ fn keep_shard(chosen: &mut Vec<Canary>, (part, parts): (usize, usize)) {
 fn main() -> ExitCode {
     let outcome = match Task::parse() {
         Task::Canaries(options) => canaries(&options),
-        Task::Causes(options) => report_quality::run(&options),
+        Task::Causes(options) => failure_report_quality::run(&options),
         Task::Models { record } => models(record),
-        Task::Independent(options) => independent::run(&options),
+        Task::Independent(options) => detect_independent_bugs::run(&options),
         Task::Mutants(options) => mutants::run(&options),
         Task::Dist(options) => dist::run(&options),
         Task::Pgo(options) => pgo::run(&options),
@@ -190,12 +190,12 @@ fn main() -> ExitCode {
 fn canaries(options: &Options) -> Result<bool, Error> {
     let root = root();
     let page = root.join("docs/track-record.md");
-    let planted = canary::load(&root)?;
-    let mut chosen = canary::choose(&planted, &options.names)?;
+    let planted = canary_patch::load(&root)?;
+    let mut chosen = canary_patch::choose(&planted, &options.names)?;
     chosen.retain(|canary| !options.names.is_empty() || canary.is_of_server() == options.server);
     // The track record is that of the simulator.
     let all: Vec<_> = planted.iter().filter(|canary| !canary.is_of_server()).cloned().collect();
-    let known = track_record::read(&page)?;
+    let known = canary_results_table::read(&page)?;
     let row = |canary: &Canary| known.get(&canary.name);
     if options.quick {
         chosen.retain(|canary| canary.is_control() || row(canary).is_some_and(Measured::is_quick));
@@ -211,14 +211,14 @@ fn canaries(options: &Options) -> Result<bool, Error> {
         println!("{}", row.in_words(canary, &campaigns));
         measured.insert(canary.name.clone(), row);
         if options.record {
-            let mut record = track_record::read(&page)?;
+            let mut record = canary_results_table::read(&page)?;
             record.extend(measured.clone());
-            track_record::write(&page, &all, &record)?;
+            canary_results_table::write(&page, &all, &record)?;
         }
         Ok(())
     })?;
     let measured = measured.into_inner().unwrap_or_else(PoisonError::into_inner);
-    println!("{}", track_record::summary(&chosen, &measured));
+    println!("{}", canary_results_table::summary(&chosen, &measured));
     Ok(measured.values().all(Measured::is_well))
 }
 
@@ -245,9 +245,10 @@ fn in_parallel<T: Sync>(
 /// Builds the code with all canaries in it, and searches the models. True if the searches find all mistakes.
 fn models(is_recorded: bool) -> Result<bool, Error> {
     let root = root();
-    let all = canary::load(&root)?;
+    let all = canary_patch::load(&root)?;
     let program = Program::build(&root)?;
-    let searches = models::searches(&all, &mut |arguments| program.run(None, arguments))?;
+    let searches =
+        model_detection_times::searches(&all, &mut |arguments| program.run(None, arguments))?;
     let (mut rows, mut are_well) = (Vec::new(), true);
     for search in &searches {
         let found = search.run(&mut |arguments| program.run(search.canary, arguments))?;
@@ -257,13 +258,13 @@ fn models(is_recorded: bool) -> Result<bool, Error> {
         are_well &= found.is_well();
     }
     if is_recorded {
-        models::write(&root.join("docs/track-record.md"), &rows)?;
+        model_detection_times::write(&root.join("docs/track-record.md"), &rows)?;
     }
     Ok(are_well)
 }
 
 /// The names of the shipped scenarios.
-fn scenarios(files: &source_tree::Files) -> Vec<String> {
+fn scenarios(files: &source_tree_copy::Files) -> Vec<String> {
     let names = files.keys().filter_map(|file| file.strip_prefix("sim-scenarios/"));
     let names =
         names.filter(|name| !name.contains('/')).filter_map(|name| name.strip_suffix(".toml"));
@@ -277,7 +278,7 @@ fn root() -> PathBuf {
 }
 
 /// A change of the files of a copy.
-type Edit = fn(&mut source_tree::Files) -> Result<(), Error>;
+type Edit = fn(&mut source_tree_copy::Files) -> Result<(), Error>;
 
 /// `quorate` with all canaries and independent mistakes in it.
 struct Program {
@@ -294,7 +295,7 @@ impl Program {
     /// Builds it after one more change of the planted files.
     fn build_with(root: &Path, edit: Edit) -> Result<Program, Error> {
         let (work, tree) = Program::plant(root, edit)?;
-        let status = cargo::in_copy(root, &work, &cargo::PROGRAM).status();
+        let status = cargo_build::in_copy(root, &work, &cargo_build::PROGRAM).status();
         if !status.map_err(Error::io("start cargo in", &tree))?.success() {
             return Err(Error::Build(": see cargo's messages above".to_owned()));
         }
@@ -312,13 +313,13 @@ impl Program {
     fn plant(root: &Path, edit: Edit) -> Result<(PathBuf, PathBuf), Error> {
         let work = root.join("target").join("canaries");
         let tree = work.join("tree");
-        let mut files = source_tree::tracked(root)?;
-        let canaries = canary::load_all(root)?;
-        canary::refuse_repeats(&canaries, &files)?;
+        let mut files = source_tree_copy::tracked(root)?;
+        let canaries = canary_patch::load_all(root)?;
+        canary_patch::refuse_repeats(&canaries, &files)?;
         plant_canaries::plant(&mut files, &canaries)?;
         edit(&mut files)?;
-        source_tree::rename_versions(&mut files, "canaries");
-        source_tree::write(&tree, &files)?;
+        source_tree_copy::rename_versions(&mut files, "canaries");
+        source_tree_copy::write(&tree, &files)?;
         println!("builds quorate with {} mistakes in it", canaries.len());
         Ok((work, tree))
     }
@@ -329,7 +330,9 @@ impl Program {
             std::fs::remove_dir_all(&out).map_err(Error::io("remove", &out))?;
         }
         let mut quorate = |arguments: &[String]| self.run(Some(canary), arguments);
-        (0..campaigns).map(|number| hunt::hunt(canary, number, &out, &mut quorate)).collect()
+        (0..campaigns)
+            .map(|number| detect_canary::hunt(canary, number, &out, &mut quorate))
+            .collect()
     }
 
     /// Runs `quorate` with the mistake of a canary, if there is one.

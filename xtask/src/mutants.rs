@@ -3,12 +3,12 @@
 
 mod building;
 mod equivalent;
-mod hunting;
+mod mutation_operators;
 mod report;
-mod rules;
+mod run_campaigns;
 mod run_tests;
+mod runtime_switches;
 mod selection;
-mod switches;
 
 #[cfg(test)]
 mod tests;
@@ -19,12 +19,12 @@ use std::sync::{Mutex, PoisonError};
 
 use clap::Args;
 
-use crate::source_tree::{self, Files};
-use crate::timed_hunt::{Hunter, Limits};
+use crate::detect_within_cpu_limit::{Hunter, Limits};
+use crate::source_tree_copy::{self, Files};
 use crate::{Error, in_parallel, root, scenarios};
-use hunting::{Original, Outcome};
+use mutation_operators::Mutant;
 use report::Format;
-use rules::Mutant;
+use run_campaigns::{Original, Outcome};
 use run_tests::Tests;
 
 /// The crates whose code is changed.
@@ -57,7 +57,7 @@ pub(crate) struct Options {
 /// Builds the code with many mutants in it, and hunts one after the other. True if none survived.
 pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let root = root();
-    let files = source_tree::tracked(&root)?;
+    let files = source_tree_copy::tracked(&root)?;
     let mutants = of_core(&files)?;
     let chosen = choose(&root, &mutants, options)?;
     if chosen.is_empty() {
@@ -78,12 +78,17 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     std::fs::create_dir_all(&out).map_err(Error::io("create", &out))?;
     let tests = options.tests.then(|| Tests::build(&root, &work, out.clone())).transpose()?;
     let (binary, tree) = (work.join("release/quorate"), work.join("tree"));
-    let hunter =
-        Hunter { binary, tree, out, choice: switches::CHOICE_VARIABLE, limits: options.limits };
+    let hunter = Hunter {
+        binary,
+        tree,
+        out,
+        choice: runtime_switches::CHOICE_VARIABLE,
+        limits: options.limits,
+    };
     let original = Original::measure(&hunter, &scenarios(&files))?;
     let judged = Mutex::new(Vec::new());
     in_parallel(options.limits.jobs, &sample, |&number| {
-        let mut outcome = hunting::hunt(&hunter, number, &original)?;
+        let mut outcome = run_campaigns::hunt(&hunter, number, &original)?;
         if let Some(tests) = tests.as_ref().filter(|_| !outcome.is_caught())
             && let Some(test) = tests.first_failure(number, &mutants[number].file)?
         {
@@ -105,7 +110,7 @@ fn of_core(files: &Files) -> Result<Vec<Mutant>, Error> {
     for (file, content) in files {
         let is_core = CORE.iter().any(|name| file.starts_with(&format!("crates/{name}/src/")));
         if is_core && file.ends_with(".rs") && !is_test(file) {
-            let found = rules::mutants(file, &String::from_utf8_lossy(content));
+            let found = mutation_operators::mutants(file, &String::from_utf8_lossy(content));
             mutants.extend(found.map_err(|error| Error::Mutants(format!("{file}: {error}")))?);
         }
     }

@@ -8,7 +8,7 @@ use std::process::Command;
 use clap::Args;
 
 use crate::dist::called;
-use crate::{Error, cargo, root};
+use crate::{Error, cargo_build, root};
 
 /// The oldest processor that the program needs. On x86-64 that is one with AVX2, from about 2013 on.
 pub(crate) const CPU: &str = if cfg!(target_arch = "x86_64") { "x86-64-v3" } else { "generic" };
@@ -38,8 +38,8 @@ pub(crate) fn build(tree: &Path, work: &Path, cpu: &str) -> Result<PathBuf, Erro
     let merger = profdata(&host)?;
     let compile = |step: &str, counts: &Path| -> Result<PathBuf, Error> {
         let flags = format!("-Ctarget-cpu={cpu}\x1f-Cprofile-{step}={}", counts.display());
-        let status = cargo::cargo()
-            .args(cargo::PROGRAM)
+        let status = cargo_build::cargo()
+            .args(cargo_build::PROGRAM)
             .args(["--config", "xtask/pgo.toml", "--profile", "campaigns"])
             // With a target, build scripts and macros are compiled without these flags.
             .args(["--target", &host])

@@ -10,8 +10,8 @@ use syn::visit::Visit;
 use syn::{Block, ImplItemFn, ItemFn, TraitItemFn};
 
 use crate::Error;
-use crate::canary::Canary;
-use crate::source_tree::Files;
+use crate::canary_patch::Canary;
+use crate::source_tree_copy::Files;
 
 /// Names the canary whose mistake the built program makes; without it, it makes none.
 pub(crate) const CHOICE_VARIABLE: &str = "QUORATE_CANARY";

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use crate::canary::{self, Canary};
-use crate::hunt::{Answer, Campaign, hunt};
-use crate::source_tree::{self, Files};
-use crate::track_record::{self, Measured, Record};
-use crate::{Error, independent, plant_canaries};
+use crate::canary_patch::{self, Canary};
+use crate::canary_results_table::{self, Measured, Record};
+use crate::detect_canary::{Answer, Campaign, hunt};
+use crate::source_tree_copy::{self, Files};
+use crate::{Error, detect_independent_bugs, plant_canaries};
 
 const PATCH: &str = "\
 part: elections
@@ -117,7 +117,7 @@ fn writing_a_tree_removes_stray_files_and_leaves_equal_ones_untouched() {
     let root = folder.path();
     let mut tree = files("begin\n");
     tree.insert("Cargo.toml".to_owned(), b"[package]\n".to_vec());
-    source_tree::write(root, &tree).expect("the tree is written");
+    source_tree_copy::write(root, &tree).expect("the tree is written");
     let stamp = |name: &str| {
         let data = std::fs::metadata(root.join(name)).expect("the file exists");
         data.modified().expect("files have time stamps")
@@ -125,12 +125,12 @@ fn writing_a_tree_removes_stray_files_and_leaves_equal_ones_untouched() {
     let before = (stamp("Cargo.toml"), stamp("vote/src/vote.rs"));
     std::fs::write(root.join("vote/src/stray.rs"), "stray").expect("a file is written");
     tree.insert("vote/src/vote.rs".to_owned(), b"answer\n".to_vec());
-    source_tree::write(root, &tree).expect("the tree is written again");
+    source_tree_copy::write(root, &tree).expect("the tree is written again");
     assert_eq!(stamp("Cargo.toml"), before.0, "an equal file is not touched");
     assert_ne!(stamp("vote/src/vote.rs"), before.1, "a changed file is newer");
     assert!(!root.join("vote/src/stray.rs").exists(), "a stray file is removed");
     // Outside of any repository the files are found by walking.
-    assert_eq!(source_tree::tracked(root).expect("the tree is read"), tree);
+    assert_eq!(source_tree_copy::tracked(root).expect("the tree is read"), tree);
 }
 
 #[test]
@@ -303,8 +303,8 @@ fn writing_the_record_keeps_earlier_measurements_and_the_text_around_the_table()
     let measured = Measured::new(&canaries[0], &[report(40), report(1), report(7)]);
     assert_eq!((measured.runs, measured.cpu, measured.well), ((7, 40), (150, 150), (3, 3)));
     let record = Record::from([("vote".to_owned(), measured)]);
-    track_record::write(&page, &canaries, &record).expect("the page has a place for it");
-    assert_eq!(track_record::read(&page).expect("it is there"), record);
+    canary_results_table::write(&page, &canaries, &record).expect("the page has a place for it");
+    assert_eq!(canary_results_table::read(&page).expect("it is there"), record);
     let text = std::fs::read_to_string(&page).expect("the page is there");
     let row = "| `vote` | A vote is answered before it is written | a tired person | ElectionSafety \
                | swarm | 3 of 3 | 7 (40) | 1.50 (1.50) |\n";
@@ -317,15 +317,16 @@ fn writing_the_record_keeps_earlier_measurements_and_the_text_around_the_table()
 fn the_page_of_independent_mistakes_reads_back_as_it_was_written() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask lies in the project");
     let page = root.join("canaries/independent/README.md");
-    let known = independent::read(&page).expect("it has a table");
-    let all = independent::load(root, &known).expect("all are in good form");
+    let known = detect_independent_bugs::read(&page).expect("it has a table");
+    let all = detect_independent_bugs::load(root, &known).expect("all are in good form");
     assert_eq!(all.len(), known.len(), "each mistake has its row, and each row its mistake");
     let copy = tempfile::NamedTempFile::new().expect("a temporary file");
     std::fs::copy(&page, copy.path()).expect("the page is copied");
-    independent::write(copy.path(), &all, &known).expect("the copy has a place for it");
-    assert_eq!(independent::read(copy.path()).expect("it has a table"), known);
-    independent::write(copy.path(), &[all, vec![canary()]].concat(), &known).expect("likewise");
-    let rows = independent::read(copy.path()).expect("it has a table");
+    detect_independent_bugs::write(copy.path(), &all, &known).expect("the copy has a place for it");
+    assert_eq!(detect_independent_bugs::read(copy.path()).expect("it has a table"), known);
+    detect_independent_bugs::write(copy.path(), &[all, vec![canary()]].concat(), &known)
+        .expect("likewise");
+    let rows = detect_independent_bugs::read(copy.path()).expect("it has a table");
     assert_eq!(rows, known, "a mistake that was not hunted yet is no miss");
 }
 
@@ -334,10 +335,10 @@ fn patches_are_found_in_any_folder_and_refused_if_they_repeat_another() {
     let check = |file: &str, text: &str| {
         let root = tempfile::tempdir().expect("a temporary folder");
         let patches = [("vote.patch".to_owned(), PATCH.into()), (file.to_owned(), text.into())];
-        source_tree::write(&root.path().join("canaries"), &patches.into())
+        source_tree_copy::write(&root.path().join("canaries"), &patches.into())
             .expect("they are written");
-        let all = canary::load_all(root.path()).expect("both are in good form");
-        canary::refuse_repeats(&all, &files(VOTE)).map_err(|error| error.to_string())
+        let all = canary_patch::load_all(root.path()).expect("both are in good form");
+        canary_patch::refuse_repeats(&all, &files(VOTE)).map_err(|error| error.to_string())
     };
     assert_eq!(check("controls/other.patch", CONTROL), Ok(()));
     assert!(check("controls/vote.patch", CONTROL).is_err_and(|it| it.contains("the same name")));
@@ -351,22 +352,22 @@ fn patches_are_found_in_any_folder_and_refused_if_they_repeat_another() {
 #[test]
 fn every_canary_of_the_project_is_in_good_form_and_can_be_planted() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask lies in the project");
-    let tree = source_tree::tracked(root).expect("the tree is readable");
-    let canaries = canary::load_all(root).expect("all are in good form");
+    let tree = source_tree_copy::tracked(root).expect("the tree is readable");
+    let canaries = canary_patch::load_all(root).expect("all are in good form");
     let stale = |canary: &Canary| canary.apply(&tree).err();
     let wrong: Vec<String> =
         canaries.iter().filter_map(stale).map(|error| error.to_string()).collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    canary::refuse_repeats(&canaries, &tree).unwrap_or_else(|error| panic!("{error}"));
+    canary_patch::refuse_repeats(&canaries, &tree).unwrap_or_else(|error| panic!("{error}"));
     plant_canaries::plant(&mut tree.clone(), &canaries).unwrap_or_else(|error| panic!("{error}"));
 }
 
 #[test]
 fn the_engine_has_the_places_at_which_a_mistake_can_be_stopped() {
-    let mut tree = source_tree::tracked(&crate::root()).expect("the tree is readable");
-    let canaries = canary::load(&crate::root()).expect("all are in good form");
+    let mut tree = source_tree_copy::tracked(&crate::root()).expect("the tree is readable");
+    let canaries = canary_patch::load(&crate::root()).expect("all are in good form");
     plant_canaries::plant(&mut tree, &canaries[..1]).expect("it fits");
-    crate::report_quality::count_steps(&mut tree).expect("the engine is as expected");
+    crate::failure_report_quality::count_steps(&mut tree).expect("the engine is as expected");
     let asks = |content: &&Vec<u8>| String::from_utf8_lossy(content).contains("steps::is_early()");
     let crates = tree.iter().filter(|(name, _)| name.starts_with("crates/"));
     assert!(crates.map(|(_, content)| content).any(|content| asks(&content)));
@@ -381,7 +382,7 @@ fn packages_of_a_changed_tree_have_versions_of_their_own() {
     let mut tree = Files::new();
     tree.insert("Cargo.toml".to_owned(), manifest.into());
     tree.insert("Cargo.lock".to_owned(), lock.into());
-    source_tree::rename_versions(&mut tree, "mutants");
+    source_tree_copy::rename_versions(&mut tree, "mutants");
     let changed =
         |text: &str, before: &str| text.replacen(before, "version = \"0.1.0+mutants\"\n", 1);
     assert_eq!(tree["Cargo.toml"], changed(manifest, "version = \"0.1.0\"\n").into_bytes());

@@ -9,21 +9,21 @@
 //! with [`passwords`], and supply the random part of each token. Tokens are not replicated state:
 //! each member has its own [`Tokens`].
 //!
-//! `store` applies the requests of `request`, and `encoding` converts it for snapshots. `access`
-//! checks a sender against `permitted_keys`, a pair of `key_set`s.
+//! `store` applies the requests of `request`, and `snapshot_encoding` converts it for snapshots.
+//! `user_permissions` checks a sender against `permitted_keys`, a pair of `key_range_set`s.
 
-mod access;
-mod encoding;
 mod error;
-mod key_set;
+mod key_range_set;
 pub mod passwords;
 mod permitted_keys;
 mod request;
+mod snapshot_encoding;
 mod store;
 mod tokens;
+mod user_permissions;
 
-pub use access::Access;
 pub use error::Error;
 pub use request::{AuthRevision, Identity, Permission, PermissionKind, Request, Response};
 pub use store::AuthStore;
 pub use tokens::{Tokens, vouched};
+pub use user_permissions::Access;

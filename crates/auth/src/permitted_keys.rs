@@ -1,6 +1,6 @@
 //! The keys that the permissions of several roles cover together.
 
-use crate::key_set::KeySet;
+use crate::key_range_set::KeySet;
 use crate::request::{Permission, PermissionKind};
 
 /// The keys that a user may read and write through all roles together.

@@ -5,8 +5,9 @@
 //! reads one of ours or of etcd's. A backup holds the uncompacted revisions, leases, users and
 //! roles. It holds neither the cluster's members nor its log.
 //!
-//! `reading` and `writing` convert between a store and the buckets below, whose values are in
-//! `records`. `bolt` has the file's pages, and `stream` sends a backup without a file.
+//! `read_database` and `write_database` convert between a store and the buckets below, whose values
+//! are in `bucket_records`. `bolt` has the file's pages, and `stream` sends a backup without a
+//! file.
 //!
 //! ```text
 //! bucket       key                                      value
@@ -28,18 +29,18 @@
 )]
 
 mod bolt;
-mod reading;
-mod records;
+mod bucket_records;
+mod read_database;
 mod stream;
-mod writing;
+mod write_database;
 
 use std::io;
 
 use sha2::{Digest as _, Sha256};
 
-pub use reading::Backup;
+pub use read_database::Backup;
 pub use stream::{Layout, Stream};
-pub use writing::{Metadata, Writer};
+pub use write_database::{Metadata, Writer};
 
 /// The former name of [`Metadata`].
 #[deprecated(note = "use `Metadata`")]

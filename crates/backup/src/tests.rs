@@ -102,7 +102,7 @@ fn a_bumped_revision_is_an_empty_record_that_is_no_change() {
     let bolt = bolt::reader::BoltReader::open(file.try_clone().expect("a handle"));
     let mut last = None;
     let walked = bolt.expect("it is one").each("key", |key, value| {
-        last = Some((records::parse_revision(key), value));
+        last = Some((bucket_records::parse_revision(key), value));
         Ok::<_, BackupError>(())
     });
     walked.expect("it is whole");

@@ -6,10 +6,10 @@ use std::convert::Infallible;
 use quorate_history::{Event, History, Model, OperationId, Time};
 
 use crate::budget::{Budget, Options};
-use crate::dispatch::judge;
+use crate::dispatch_by_model::judge;
 use crate::etcd;
 use crate::linearizability::streaming;
-use crate::operations::Operations;
+use crate::operation_intervals::Operations;
 use crate::verdict::{Guarantee, Report, Verdict};
 use crate::window_buffer::NeedsWholeHistory;
 

@@ -11,22 +11,22 @@
 //!
 //! | modules | job |
 //! | --- | --- |
-//! | `entry_points`, `dispatch`, `verdict` | the entry points and their results |
+//! | `entry_points`, `dispatch_by_model`, `verdict` | the entry points and their results |
 //! | `linearizability` | registers, counters and texts |
-//! | `search`, [`object`] | the linearizability search, and its interface for your own models |
+//! | `linearization_search`, [`object`] | the linearizability search, and its interface for your own models |
 //! | `etcd` | stores with revisions, leases, watches, locks and permissions |
 //! | `transactions`, [`isolation`] | dependency graphs, anomalies and consistency levels |
 //! | `workloads` | Jepsen's queues, sets, banks, ids and long forks |
 //! | `evidence` | certificates, minimal counterexamples, the longest valid prefix |
-//! | `reasons` | why one answer is wrong, and which answers were possible |
+//! | `wrong_answer_reasons` | why one answer is wrong, and which answers were possible |
 //! | `generate` | valid histories |
-//! | `operations`, `window_buffer` | events paired into operations, in memory or streamed |
+//! | `operation_intervals`, `window_buffer` | events paired into operations, in memory or streamed |
 //! | `budget`, `delta_debugging`, `hash_table` | shared tools |
 
 mod budget;
 mod delta_debugging;
 mod deprecated;
-mod dispatch;
+mod dispatch_by_model;
 mod entry_points;
 mod etcd;
 mod evidence;
@@ -34,14 +34,14 @@ mod generate;
 mod hash_table;
 pub mod isolation;
 mod linearizability;
+mod linearization_search;
 pub mod object;
-mod operations;
-mod reasons;
-mod search;
+mod operation_intervals;
 mod transactions;
 mod verdict;
 mod window_buffer;
 mod workloads;
+mod wrong_answer_reasons;
 
 pub use budget::Options;
 pub use deprecated::*;
@@ -52,5 +52,5 @@ pub use evidence::valid_prefix::{ValidPrefix, longest_valid_prefix};
 #[doc(hidden)]
 pub use generate::Random;
 pub use generate::{Generated, TransactionKind, Workload};
-pub use reasons::{Cause, Late, Reasons, reasons};
 pub use verdict::{Counterexample, Guarantee, Report, Verdict, Violation};
+pub use wrong_answer_reasons::{Cause, Late, Reasons, reasons};

@@ -58,8 +58,8 @@ use quorate_history::OperationId;
 use crate::budget::{Budget, Options};
 use crate::delta_debugging::shrink_while;
 use crate::hash_table::entry_bytes;
-use crate::operations::NEVER;
-use crate::search::{self, Entry, SearchResult, State, search};
+use crate::linearization_search::{self, Entry, SearchResult, State, search};
+use crate::operation_intervals::NEVER;
 use crate::verdict::{Guarantee, Report, Verdict, Violation};
 
 /// A sequential object: what its operations do, and which answers are right.
@@ -294,7 +294,7 @@ impl<O: Object> SearchAdapter<'_, O> {
 }
 
 /// A custom model offers no lookahead, so the search tries every operation that may take effect.
-impl<O: Object> search::Object for SearchAdapter<'_, O> {
+impl<O: Object> linearization_search::Object for SearchAdapter<'_, O> {
     type Call = SearchCall<O::Operation, O::Answer>;
 
     fn initial(&mut self) -> State {

@@ -6,7 +6,7 @@ use std::ops::Deref;
 use quorate_history::{ClientId, Event, EventKind, Op, OpResult, OperationId, Step, WatchResponse};
 
 use crate::budget::Options;
-use crate::operations::{NEVER, Operation, Outcome};
+use crate::operation_intervals::{NEVER, Operation, Outcome};
 
 /// The number of settled windows that can be reopened when an answer does not fit.
 pub(crate) const MAX_SETTLED_WINDOWS: usize = 8;

@@ -12,8 +12,8 @@ use quorate_member::layout::{Layout, MEMBER_DIR, SNAPSHOT_DIR, STORE_DIR, WAL_DI
 use quorate_vfs::{Disk, DiskPath};
 
 use crate::error::Error;
+use crate::flag_value_parsers::plural;
 use crate::output::Output;
-use crate::units::plural;
 
 #[derive(Debug, Args)]
 pub(crate) struct DirArgs {

@@ -4,9 +4,9 @@
 //!
 //! [`args`] lists the subcommands, and each has a module in [`commands`]. The other modules are
 //! shared, and import no command: [`output`], [`logging`] and [`progress`] print; [`error`],
-//! [`exit`] and [`interrupt`] end a command; [`units`] and [`history_args`] parse arguments;
-//! [`campaign`] serves `sim` and `run`; [`render`] serves `check` and `view`; [`build_info`]
-//! identifies the binary.
+//! [`exit_codes`] and [`interrupt`] end a command; [`flag_value_parsers`] and [`history_args`]
+//! parse arguments; [`campaign`] serves `sim` and `run`; [`render_history`] serves `check` and
+//! `view`; [`build_info`] identifies the binary.
 
 mod args;
 mod build_info;
@@ -14,14 +14,14 @@ mod campaign;
 mod commands;
 mod data_dir;
 mod error;
-mod exit;
+mod exit_codes;
+mod flag_value_parsers;
 mod history_args;
 mod interrupt;
 mod logging;
 mod output;
 mod progress;
-mod render;
-mod units;
+mod render_history;
 
 /// The allocators of musl and glibc cost a busy server, and the simulator, a tenth of their time or
 /// more.
@@ -39,11 +39,11 @@ use args::{Cli, Command, CompletionsArgs};
 use commands::record::etcd_client;
 use commands::serve::etcd_flags::{self, ServeCommand};
 use commands::{
-    check, convert, generate, model, record, replay, restore, run, serve, sim, store, trace,
-    verify, view, wal,
+    check, convert_history, generate_history, inspect_store, model, record, replay_and_shrink,
+    restore_and_migrate, run_programs, serve, sim, validate_trace, verify_certificate, view, wal,
 };
 use error::Error;
-use exit::Exit;
+use exit_codes::Exit;
 use logging::LogFormat;
 use output::{ColorWhen, Format, Output};
 
@@ -130,22 +130,22 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
             "this program was built for campaigns, without the server and the models",
             "use the one that 'cargo build --release' builds",
         )),
-        Command::Run(args) => run::run(args, output),
+        Command::Run(args) => run_programs::run(args, output),
         Command::Sim(args) => sim::run(args, output),
-        Command::Replay(args) => replay::run(args, output),
-        Command::Shrink(args) => replay::shrink(args, output),
+        Command::Replay(args) => replay_and_shrink::run(args, output),
+        Command::Shrink(args) => replay_and_shrink::shrink(args, output),
         Command::Check(args) => check::run(args, output),
         Command::Record(args) => record::run(args, output),
         Command::View(args) => view::run(args, output),
-        Command::Verify(args) => verify::run(args, output),
-        Command::Convert(args) => convert::run(args, output),
-        Command::Generate(args) => generate::run(args, output),
+        Command::Verify(args) => verify_certificate::run(args, output),
+        Command::Convert(args) => convert_history::run(args, output),
+        Command::Generate(args) => generate_history::run(args, output),
         Command::Model(args) => model::run(args, output),
-        Command::Trace(args) => Ok(trace::run(args, output)),
+        Command::Trace(args) => Ok(validate_trace::run(args, output)),
         Command::Serve(args) => serve::run(args, output),
-        Command::Restore(args) => restore::restore(args, output),
-        Command::Migrate(args) => restore::migrate(args, output),
-        Command::Store(args) => store::run(args, output),
+        Command::Restore(args) => restore_and_migrate::restore(args, output),
+        Command::Migrate(args) => restore_and_migrate::migrate(args, output),
+        Command::Store(args) => inspect_store::run(args, output),
         Command::Wal(args) => wal::run(args, output),
         Command::Completions(args) => Ok(completions(args, output)),
         Command::EtcdClient(args) => etcd_client::run(args),

@@ -10,7 +10,7 @@
     reason = "the production disk is what touches files"
 )]
 
-mod overlay;
+mod memory_overlay;
 mod shared_mem_disk;
 
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ use quorate_vfs::{Disk, DiskError, DiskPath, DiskView, ReadDisk};
 use rustix::fs::{FallocateFlags, FlockOperation};
 use rustix::io::Errno;
 
-pub use overlay::Overlay;
+pub use memory_overlay::Overlay;
 pub use shared_mem_disk::SharedDisk;
 
 /// The limits of the two caches of open files: for writing, and for reading.

@@ -2,7 +2,7 @@
 //!
 //! Scenarios, repro files and the files of other subjects share this module. It knows none of them.
 
-mod all_errors;
+mod collect_toml_errors;
 
 use std::fmt;
 use std::ops::Range;
@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
 
-pub use all_errors::{Misfit, misfit, mismatch, read_all};
+pub use collect_toml_errors::{Misfit, misfit, mismatch, read_all};
 
 /// A mistake in a document, with its location and its remedy.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

@@ -3,29 +3,29 @@
 //! This state sends messages, arms timers, submits disk batches and counts. Only the world runs
 //! processes, so that a running process can borrow the state.
 
-mod connections;
-mod intercept;
-mod trigger;
+mod connection_notifications;
+mod message_interception;
+mod triggered_faults;
 
 use std::collections::{BTreeMap, VecDeque};
 
 use quorate_vfs::{DiskError, DiskOp, FaultCounts};
 
-use self::connections::ConnectionWatch;
-use self::intercept::Intercept;
-use self::trigger::ArmedTrigger;
+use self::connection_notifications::ConnectionWatch;
+use self::message_interception::Intercept;
+use self::triggered_faults::ArmedTrigger;
 use crate::clock::{Clock, DriftPpm};
-use crate::config::WorldConfig;
-use crate::counters::{Count, Counters};
 use crate::disk::{DiskConfig, DiskEpoch, NodeDisk};
 use crate::event_queue::EventQueue;
 use crate::fault::{Fault, ScheduledFault};
+use crate::fault_and_event_counters::{Count, Counters};
 use crate::ids::{NodeId, TimerId};
 use crate::network::{Delivery, Link, NetworkConfig, Noise};
 use crate::random_stream::{NameTable, NoiseSeed, Stream};
 use crate::time::{Nanos, WorldTime};
 use crate::timers::{TimerEntry, TimerWakeup, Timers};
 use crate::trace::{DiskOutcome, Kind, Recorder, SentMessage, TraceEvent, TraceHash};
+use crate::world_config::WorldConfig;
 
 /// Which copy of a message this is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -180,7 +180,7 @@ pub(crate) struct WorldState<M> {
 impl<M: Clone> WorldState<M> {
     pub(crate) fn new(config: &WorldConfig) -> WorldState<M> {
         let seed = config.noise_seed;
-        let process = |(index, node): (usize, &crate::config::NodeConfig)| Process {
+        let process = |(index, node): (usize, &crate::world_config::NodeConfig)| Process {
             clock: Clock::new(node.clock_offset, node.clock_drift),
             own_drift: node.clock_drift,
             added_drift: 0,

@@ -17,7 +17,7 @@ pub use quorate_page::{ExplainedStep, Explanation, Finding, TracedRun};
 pub use self::disks::{disk_changes, lost_at_power_loss};
 pub(crate) use self::recorder::{Recorder, SentMessage};
 use crate::fault::ScheduledFault;
-use crate::step::{Cause, Step};
+use crate::step_and_cause::{Cause, Step};
 
 impl ScheduledFault {
     /// The event with which this fault begins.

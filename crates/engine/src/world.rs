@@ -12,18 +12,18 @@ use std::fmt;
 
 use serde_json::Value;
 
-use crate::config::{ConfigError, WorldConfig};
-use crate::counters::{Count, Counters};
 use crate::disk::Completion;
 use crate::environment::{Envelope, Event, FaultEntry, PendingInput, WorldState};
 use crate::fault::{Fault, FaultError, ScheduledFault};
+use crate::fault_and_event_counters::{Count, Counters};
 use crate::ids::NodeId;
 use crate::process_io::Io;
-use crate::step::{Cause, Step};
-use crate::system::{Input, NoStart, System, View};
+use crate::step_and_cause::{Cause, Step};
+use crate::system_trait::{Input, NoStart, System, View};
 use crate::time::{Nanos, WorldTime};
 use crate::timers::TimerStatus;
 use crate::trace::{self, Kind, Recorder, TraceEvent, TraceHash};
+use crate::world_config::{ConfigError, WorldConfig};
 
 /// How long a process stays down after it stopped, or failed to start, because of its disk: the
 /// time that service managers wait by default.

@@ -5,38 +5,41 @@
 //! owns its shape, and the rules for a well-formed history. It knows no store, and leaves verdicts
 //! to the checker.
 //!
-//! `event` has [`History`], `models` the operations and results of each [`Model`], and
+//! `history_and_events` has [`History`], `models` the operations and results of each [`Model`], and
 //! `well_formed` the rules. Histories come from `recorder`, `reader` and `import`, and `writer`
-//! writes them. `consistency`, `workload` and `certificate` have the types that the checker and the
-//! verifier share. [`units`] parses and formats durations and sizes for all crates.
+//! writes them. `consistency`, `jepsen_workload_names` and `certificate` have the types that the
+//! checker and the verifier share. [`units`] parses and formats durations and sizes for all crates.
 
 mod certificate;
 mod consistency;
-mod data;
 mod deprecated;
 mod error;
-mod event;
+mod history_and_events;
 mod ids;
 mod import;
 mod initial_values;
+mod jepsen_workload_names;
+mod keys_and_values;
 mod models;
 mod reader;
 mod recorder;
-mod spelling;
+mod spelling_suggestions;
 pub mod units;
 mod well_formed;
-mod workload;
 mod writer;
 
 pub use certificate::{Certificate, Effect};
 pub use consistency::{Consistency, Isolation, Precedence};
-pub use data::{Data, Value};
 #[expect(deprecated, reason = "released names stay available")]
 pub use deprecated::Place;
 pub use error::{Problem, ReadError};
-pub use event::{Event, EventKind, EventLocation, Header, History, Model, Op, OpResult, Step};
+pub use history_and_events::{
+    Event, EventKind, EventLocation, Header, History, Model, Op, OpResult, Step,
+};
 pub use ids::{ClientId, LeaseId, MemberId, OperationId, Revision, Term, Time, Version};
 pub use import::{FileFormat, ReportError, ReportFile};
+pub use jepsen_workload_names::WorkloadKind;
+pub use keys_and_values::{Data, Value};
 pub use models::etcd_auth::{Allows, AuthChange};
 pub use models::etcd_requests::{
     AlarmAction, AlarmKind, Compare, CompareTarget, DeleteRange, EtcdOp, Put, Range, Relation,
@@ -51,9 +54,8 @@ pub use models::register::{RegisterOp, RegisterResult};
 pub use reader::Reader;
 #[doc(hidden)]
 pub use reader::in_both_ways;
-pub use reader::remarks::Remarks;
+pub use reader::unchecked_input::Remarks;
 pub use recorder::Recorder;
 #[doc(hidden)]
-pub use spelling::closest;
-pub use workload::WorkloadKind;
+pub use spelling_suggestions::closest;
 pub use writer::{write_event, write_header};

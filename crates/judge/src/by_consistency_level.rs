@@ -4,13 +4,13 @@
 use quorate_checker::{Guarantee, Options, Verdict, isolation, longest_valid_prefix};
 use quorate_history::{Certificate, Consistency, History, WorkloadKind};
 
-use crate::anomalies::Levels;
+use crate::anomaly_report::Levels;
 use crate::by_model::{self, WantedEvidence};
 use crate::certificate_files::Proof;
-use crate::counterexample::Counterexample;
+use crate::counterexample_report::Counterexample;
 use crate::error::Error;
-use crate::evidence::{self, Evidence};
-use crate::explain::Explanation;
+use crate::explain_violation::Explanation;
+use crate::find_and_verify_evidence::{self, Evidence};
 use crate::judgement::{Judgement, ValidUntil};
 use crate::limits::Limits;
 
@@ -109,12 +109,17 @@ fn add_evidence(
         }
         Certificate::Invalid { .. } if !wanted.certificate && !wanted.counterexample => None,
         Certificate::Invalid { operations } => {
-            let found =
-                evidence::find_at(history, level, operations, wanted.counterexample, options);
+            let found = find_and_verify_evidence::find_at(
+                history,
+                level,
+                operations,
+                wanted.counterexample,
+                options,
+            );
             let found = found.or_else(|| {
-                level
-                    .is_strict()
-                    .then(|| evidence::find(history, history, &judged.verdict, options))?
+                level.is_strict().then(|| {
+                    find_and_verify_evidence::find(history, history, &judged.verdict, options)
+                })?
             });
             let (operations, minimal) = match &found {
                 Some(Evidence { certificate: Certificate::Invalid { operations }, is_minimal }) => {

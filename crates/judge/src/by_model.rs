@@ -7,9 +7,9 @@ use quorate_checker::{
 use quorate_history::{Certificate, History};
 
 use crate::certificate_files::Proof;
-use crate::counterexample::Counterexample;
-use crate::evidence::{self, Evidence};
-use crate::explain::Explanation;
+use crate::counterexample_report::Counterexample;
+use crate::explain_violation::Explanation;
+use crate::find_and_verify_evidence::{self, Evidence};
 use crate::judgement::{Judgement, ValidUntil};
 use crate::limits::Limits;
 
@@ -79,7 +79,8 @@ pub(crate) fn add_evidence(
     }
     if wanted.certificate || wanted.witness && judged.is_valid() {
         let certificate =
-            evidence::find(beginning, history, &judged.verdict, options).map(|it| it.certificate);
+            find_and_verify_evidence::find(beginning, history, &judged.verdict, options)
+                .map(|it| it.certificate);
         if let (Some(Certificate::Valid { order }), true) = (&certificate, wanted.witness) {
             judged.witness = Some(order.clone());
         }
@@ -97,7 +98,7 @@ fn reduced(
     verdict: &Verdict,
     options: &Options<'_>,
 ) -> quorate_checker::Counterexample {
-    match evidence::find(history, history, verdict, options) {
+    match find_and_verify_evidence::find(history, history, verdict, options) {
         Some(Evidence {
             certificate: Certificate::Invalid { operations },
             is_minimal: minimal,

@@ -10,7 +10,7 @@ use quorate_history::{Certificate, Consistency, History};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::evidence;
+use crate::find_and_verify_evidence;
 
 const FORMAT: &str = "quorate-certificate";
 const VERSION: u64 = 1;
@@ -53,7 +53,7 @@ impl Proof {
     /// # Errors
     /// Why it proves nothing, in one sentence.
     pub fn verify(&self, history: &History) -> Result<(), String> {
-        evidence::verify(history, self.consistency, &self.certificate)
+        find_and_verify_evidence::verify(history, self.consistency, &self.certificate)
     }
 
     /// Its line in a file of certificates, which names the file of the history.

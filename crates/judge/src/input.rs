@@ -12,7 +12,7 @@ use quorate_history::{
     WorkloadKind,
 };
 
-use crate::encoding::decode;
+use crate::decompress_and_decode::decode;
 use crate::error::Error;
 use crate::memory_budget::MemoryBudget;
 

@@ -11,13 +11,13 @@ use quorate_history::{
 use quorate_page::Finding;
 use serde::Serialize;
 
-use crate::anomalies::Levels;
+use crate::anomaly_report::Levels;
 use crate::certificate_files::Proof;
-use crate::counterexample::Counterexample;
-use crate::explain::Explanation;
-use crate::guarantees;
-use crate::notes::notes;
+use crate::counterexample_report::Counterexample;
+use crate::explain_violation::Explanation;
+use crate::guarantee_report;
 use crate::text::{Paint, plural, sentence};
+use crate::unchecked_input_notes::notes;
 use crate::verdict_scope::Coverage;
 
 /// The result for one history. It displays as the report of `quorate check`, and serializes as the
@@ -182,7 +182,7 @@ impl Judgement {
             (Verdict::Unknown { reason }, _) => text += &format!("\n  {reason}{levels}"),
             _ => text += &levels,
         }
-        text + &guarantees::in_words(&self.each, &self.verdict) + &self.coverage.in_words()
+        text + &guarantee_report::in_words(&self.each, &self.verdict) + &self.coverage.in_words()
     }
 
     /// The results as a page shows them.

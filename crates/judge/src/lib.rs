@@ -24,32 +24,32 @@
 //! | stage | modules |
 //! | --- | --- |
 //! | options | `judge`, `limits`, `memory_budget` |
-//! | reading | [`input`], `encoding`, `error` |
+//! | reading | [`input`], `decompress_and_decode`, `error` |
 //! | checking | `streaming`, `by_model`, `by_consistency_level` |
-//! | certificates | `evidence`, `certificate_files` |
-//! | result | `judgement`, `json`, `verdict_scope`, `notes` |
-//! | report | `explain`, `anomalies`, `guarantees`, `counterexample`, `timeline`, [`text`] |
+//! | certificates | `find_and_verify_evidence`, `certificate_files` |
+//! | result | `judgement`, `json_report`, `verdict_scope`, `unchecked_input_notes` |
+//! | report | `explain_violation`, `anomaly_report`, `guarantee_report`, `counterexample_report`, `text_timeline`, [`text`] |
 
-mod anomalies;
+mod anomaly_report;
 mod by_consistency_level;
 mod by_model;
 mod certificate_files;
-mod counterexample;
-mod encoding;
+mod counterexample_report;
+mod decompress_and_decode;
 mod error;
-mod evidence;
-mod explain;
-mod guarantees;
+mod explain_violation;
+mod find_and_verify_evidence;
+mod guarantee_report;
 pub mod input;
-mod json;
+mod json_report;
 mod judge;
 mod judgement;
 mod limits;
 mod memory_budget;
-mod notes;
 mod streaming;
 pub mod text;
-mod timeline;
+mod text_timeline;
+mod unchecked_input_notes;
 mod verdict_scope;
 
 pub use certificate_files::Proof;

@@ -7,7 +7,7 @@ use quorate_checker::{Options, StreamingReport, Verdict, Violation, check_while_
 use quorate_history::{EventKind, Header, History, Model, Step};
 
 use crate::error::Error;
-use crate::explain::Explanation;
+use crate::explain_violation::Explanation;
 use crate::input::{self, name_of};
 use crate::judgement::{Judgement, ValidUntil};
 

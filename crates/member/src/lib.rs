@@ -18,17 +18,17 @@
 //! | `codec` | conversions to and from etcd's protobuf messages |
 //! | `consensus` | Raft, its log on the way to the disk, the queue of committed entries |
 //! | `state` | the applied state: store, alarms, members, permissions |
-//! | `core`, `actions` | the state that features share, and the actions that they request |
+//! | `core`, `action_queue` | the state that features share, and the actions that they request |
 //! | `requests` | pending requests: proposals, reads, scans, lease queries |
 //! | `features` | leases, watches, snapshots, membership, maintenance |
 //! | `member` | [`Member`]: dispatches inputs, applies entries, carries out actions |
 //! | `recovery` | [`Member::start`], and its [`RecoveryPreview`] |
-//! | `backup` | reads a backup from a member, and founds a member from one |
+//! | `backup_and_restore` | reads a backup from a member, and founds a member from one |
 //! | [`recipes`] | locks and elections, which clients build from several requests |
 
-mod actions;
+mod action_queue;
 mod api;
-mod backup;
+mod backup_and_restore;
 mod codec;
 mod config;
 mod consensus;
@@ -59,21 +59,21 @@ pub mod for_leader {
 pub use api::alarms::{Alarm, AlarmKind, AlarmRequest};
 pub use api::damage_counters::Health;
 pub use api::error::Error;
-pub use api::io::{
+pub use api::inputs_and_outputs::{
     BatchId, HaltReason, Input, Output, PeerMessage, StreamRequest, StreamResponse, Ticket, Timer,
 };
 pub use api::leases::{LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
 pub use api::members::{Attributes, KnownMember, MembersRequest, Version};
+pub use api::peer_store_messages::StoreMessage;
 pub use api::request::{Request, RequestToken, Response, ResponseBody};
-pub use api::store_messages::StoreMessage;
 pub use api::work_counters::Activity;
-pub use backup::{BackupStart, write_out};
+pub use backup_and_restore::{BackupStart, write_out};
 pub use codec::{conf_change as membership, kv as wire, leader_requests as leader_request_codec};
 pub use config::{Config, Retention, Time};
-pub use consensus::journal::{Entry, EntryKind};
-pub use features::membership::first_start::FirstStartMessage;
+pub use consensus::log_storage::{Entry, EntryKind};
+pub use features::membership::empty_disk_check::FirstStartMessage;
 pub use member::Member;
 pub use recovery::{
     NothingLeft, Peers, Recovery, RecoveryError, RecoveryPreview, Remedy, StartFrom,
 };
-pub use state::cluster::ClusterState;
+pub use state::cluster_metadata::ClusterState;

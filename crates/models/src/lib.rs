@@ -7,8 +7,8 @@
 //! | module | contents |
 //! | --- | --- |
 //! | `registry` | the models ([`registry()`]), and [`run`], [`explore`], [`replay`] |
-//! | `atomic`, `messages` | the models of the specification, which is in the crate `spec` |
-//! | `core` | the models of the shipped core |
+//! | `atomic_spec`, `message_spec` | the models of the specification, which is in the crate `spec` |
+//! | `raft_implementation` | the models of the shipped core |
 //! | `search` | our own search and random walks, for all of these |
 //! | `with_stateright` | the model `election`, and the Explorer (feature `stateright`) |
 //!
@@ -19,20 +19,20 @@
 //! assert_eq!(report.outcome(), Outcome::Sound);
 //! ```
 
-mod atomic;
-mod configurations;
-mod core;
+mod atomic_spec;
 mod interner;
-mod messages;
-mod parameter;
+mod message_spec;
+mod raft_configurations;
+mod raft_implementation;
 mod registry;
 mod report;
 mod run_options;
 mod search;
+mod size_parameter;
 #[cfg(feature = "stateright")]
 mod with_stateright;
 
-pub use parameter::{Bounds, Parameter, Sizes};
 pub use registry::{Error, ModelInfo, explore, registry, replay, run};
 pub use report::{Expectation, Outcome, PropertyReport, Replay, Report, Trail, Verdict};
 pub use run_options::{Planted, RunOptions};
+pub use size_parameter::{Bounds, Parameter, Sizes};

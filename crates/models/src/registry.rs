@@ -3,15 +3,15 @@
 use std::fmt;
 use std::net::SocketAddr;
 
-use crate::core::messages::Core;
-use crate::core::rounds::Rounds;
-use crate::parameter::{Bounds, Parameter, Sizes};
+use crate::raft_implementation::per_message_model::Core;
+use crate::raft_implementation::per_round_model::Rounds;
 use crate::report::{Replay, Report};
 use crate::run_options::{Planted, Request, RunOptions};
 use crate::search::{self, Model};
+use crate::size_parameter::{Bounds, Parameter, Sizes};
 #[cfg(feature = "stateright")]
 use crate::with_stateright::{self, election};
-use crate::{atomic, messages};
+use crate::{atomic_spec, message_spec};
 
 /// A model of the registry.
 #[derive(Debug)]
@@ -341,7 +341,7 @@ const ATOMIC: ModelInfo = ModelInfo {
     summary: "",
     sizes: &[(Parameter::Terms, bounds(2, 2, 4)), (Parameter::Entries, bounds(3, 3, 3))],
     mistakes: &[],
-    runner: &Searched(atomic::model),
+    runner: &Searched(atomic_spec::model),
 };
 
 /// The common parts of the models with messages.
@@ -351,7 +351,7 @@ const MESSAGES: ModelInfo = ModelInfo {
         (Parameter::Entries, bounds(3, 3, 3)),
         (Parameter::Crashes, bounds(0, 0, 3)),
     ],
-    runner: &Searched(messages::model),
+    runner: &Searched(message_spec::model),
     ..ATOMIC
 };
 

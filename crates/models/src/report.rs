@@ -1,6 +1,6 @@
 //! The results of a search as plain data. The command line prints them.
 
-use crate::parameter::Sizes;
+use crate::size_parameter::Sizes;
 
 /// The claim of a property about the reachable states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use crate::parameter::{Parameter, Sizes};
+use crate::size_parameter::{Parameter, Sizes};
 
 /// A mistake that can be planted in a model.
 #[derive(Clone, Copy, Debug)]

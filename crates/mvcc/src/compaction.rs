@@ -8,15 +8,15 @@
 //!
 //! An in-memory store frees everything at once.
 
-mod merge;
-pub(crate) mod pins;
+mod merge_segments;
+pub(crate) mod pinned_revisions;
 
 use std::collections::BTreeSet;
 
 use quorate_vfs::Disk;
 
-use crate::compaction::merge::{Merge, MergeStatus, release_tombstones};
-use crate::compaction::pins::{Pin, Pins};
+use crate::compaction::merge_segments::{Merge, MergeStatus, release_tombstones};
+use crate::compaction::pinned_revisions::{Pin, Pins};
 use crate::error::Error;
 use crate::index::Cursor;
 use crate::keyspace::Keyspace;

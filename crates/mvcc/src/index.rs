@@ -28,15 +28,15 @@ use crate::revision_log::{Location, Record};
 use crate::work_meter::{CHANGE_WORK, KEY_WORK, Meter};
 
 mod chunk;
+mod compaction_sweep;
 pub(crate) mod key_index;
-mod living_counts;
-mod restore;
-mod sweep;
+mod live_key_counts;
+mod load_and_roll_back;
 
-pub(crate) use sweep::Cursor;
+pub(crate) use compaction_sweep::Cursor;
 
 use chunk::{Chunk, MAX_KEYS, Transition, fence};
-use living_counts::LivingCounts;
+use live_key_counts::LivingCounts;
 
 /// The largest size of a change in the index, without the key.
 pub(crate) const BYTES_PER_CHANGE: u64 = 64;

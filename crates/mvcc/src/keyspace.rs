@@ -6,13 +6,12 @@
 
 mod leases;
 mod restore;
-pub(crate) mod writer;
+pub(crate) mod txn_writer;
 
 use bytes::Bytes;
 use quorate_vfs::Disk;
 
 use crate::error::Error;
-use crate::fingerprint::Fingerprint;
 use crate::index::Index;
 use crate::key_range::KeyRange;
 use crate::lease::table::Leases;
@@ -22,6 +21,7 @@ use crate::response::KeyValue;
 use crate::revision::Revision;
 use crate::revision_log::damage::Damage;
 use crate::revision_log::{Record, RevisionLog};
+use crate::store_hash_function::Fingerprint;
 
 /// The keys and leases of a store. Invariant: each location in `index` is a record of `log`.
 #[derive(Clone, Debug)]

@@ -22,7 +22,7 @@
 //! | --- | --- |
 //! | `watch`, `scrub` | watchers and scrubbers, which only read a store |
 //! | `store` | the public interface, which delegates to the modules below; scans, hashes, exports |
-//! | `range`, `txn`, `long_write` | the execution of reads, transactions and large deletes |
+//! | `range`, `txn`, `incremental_delete` | the execution of reads, transactions and large deletes |
 //! | `compaction` | sweeps of the index, merges of segments, and the pins that delay them |
 //! | `repair`, [`inspect`] | the repair of damaged files, and their offline survey |
 //! | `snapshot`, [`manifest`] | opening, receiving and retaining the files of a checkpoint |
@@ -31,20 +31,18 @@
 //! | `revision_log` | the records on the disk: segments, their formats, the cache |
 //! | `lease` | lease requests, and the table of leases |
 //! | `request`, `response`, `error`, `validate` | etcd's KV messages as types, and their rules |
-//! | `work_meter`, `budget`, `response_limit` | the bounds on a step's work and a response's memory |
-//! | `revision`, `key_range`, `options`, `fingerprint`, `varint` | shared types and functions |
+//! | `work_meter`, `work_budget`, `response_limit` | the bounds on a step's work and a response's memory |
+//! | `revision`, `key_range`, `options`, `store_hash_function`, `varint` | shared types and functions |
 
-mod budget;
 mod compaction;
 mod deprecated;
 mod error;
-mod fingerprint;
+mod incremental_delete;
 mod index;
 pub mod inspect;
 mod key_range;
 mod keyspace;
 mod lease;
-mod long_write;
 pub mod manifest;
 mod options;
 mod range;
@@ -57,22 +55,23 @@ mod revision_log;
 mod scrub;
 mod snapshot;
 mod store;
+mod store_hash_function;
 mod txn;
 mod validate;
 mod varint;
 mod watch;
+mod work_budget;
 mod work_meter;
 
-pub use budget::Budget;
 pub use compaction::Progress;
 #[expect(deprecated, reason = "the former names stay public")]
 pub use deprecated::{KeptScrubber, Part};
 pub use error::{Error, Failure};
+pub use incremental_delete::{Deleted, Deletion};
 pub use lease::table::{GrantNumber, Lease, Leases, Ttl};
 pub use lease::{
     LeaseCheckpoint, LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse,
 };
-pub use long_write::{Deleted, Deletion};
 pub use manifest::{Manifest, ManifestError};
 pub use options::StoreOptions;
 pub use repair::RepairError;
@@ -94,8 +93,8 @@ pub use snapshot::open::{OpenError, Opened, Replacement};
 pub use store::Store;
 pub use store::hash::Hashing;
 pub use store::history_export::{Change, HistoryPart, HistoryReader};
+pub use store::incremental_read::{Scan, ScanPart};
 pub use store::reads::Reader;
-pub use store::scan::{Scan, ScanPart};
 pub use store::writes::Applier;
 pub use validate::{
     DEFAULT_MAX_TXN_OPERATIONS, MAX_TXN_DEPTH, validate_delete_range, validate_operations,
@@ -105,3 +104,4 @@ pub use watch::{
     CancelReason, Event, EventKind, StreamId, WatchId, WatchNews, WatchOptions, WatchRequest,
     WatchResponse, Watches,
 };
+pub use work_budget::Budget;

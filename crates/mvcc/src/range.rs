@@ -9,25 +9,25 @@
 //! Between its steps a read holds keys, never index positions or locations, because the store may
 //! change. An immediate read takes the same steps with an unlimited budget.
 
-pub(crate) mod estimate;
+pub(crate) mod cost_estimate;
+pub(crate) mod revision_view;
 mod sort;
-pub(crate) mod view;
 
 use quorate_vfs::Disk;
 
-use crate::budget::Budget;
 use crate::error::Failure;
 use crate::index::VisibleKey;
 use crate::index::key_index::KeyMetadata;
 use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
+use crate::range::revision_view::{RemainingKeys, View, WalkControl};
 use crate::range::sort::Sort;
-use crate::range::view::{RemainingKeys, View, WalkControl};
 use crate::request::{DeleteRangeRequest, RangeRequest, SortOrder, SortTarget};
 use crate::response::{KeyValue, RangeResponse};
 use crate::response_limit::{KEY_VALUE_BYTES, ResponseLimit};
 use crate::revision::Revision;
 use crate::validate::validate_range;
+use crate::work_budget::Budget;
 use crate::work_meter::RECORD_WORK;
 
 /// Validates and reads a range outside a transaction.

@@ -4,7 +4,7 @@
 //! checksum in the keys file. A record has the same bytes on every member, though at different
 //! offsets. The member fetches the copies.
 
-mod salvage;
+mod from_local_copies;
 
 use bytes::Bytes;
 use quorate_vfs::{Disk, DiskOp};

@@ -2,6 +2,6 @@
 //! from a peer, and keeping the files that snapshots need.
 
 pub(crate) mod incoming;
-mod load;
+mod load_keys_files;
 pub(crate) mod open;
 pub(crate) mod retention;

@@ -12,25 +12,25 @@
 //! its owner carries them out and reports that with [`Store::ops_done`]. A store that was made by
 //! [`Store::new`] has no directory and keeps everything in memory.
 
+mod compaction_and_repair;
 pub(crate) mod hash;
 pub(crate) mod history_export;
-mod maintenance;
+pub(crate) mod incremental_read;
 pub(crate) mod reads;
-pub(crate) mod scan;
 mod snapshots;
 pub(crate) mod writes;
 
 use quorate_vfs::DiskOp;
 
-use crate::budget::Budget;
 use crate::compaction::Compactor;
+use crate::incremental_delete::LongWrite;
 use crate::index::BYTES_PER_CHANGE;
 use crate::keyspace::Keyspace;
 use crate::lease::table::Leases;
-use crate::long_write::LongWrite;
 use crate::revision::Revision;
 use crate::revision_log::RevisionLog;
 use crate::revision_log::segment::SegmentUse;
+use crate::work_budget::Budget;
 
 /// A key-value store with etcd's revisions.
 ///

@@ -15,7 +15,7 @@ use quorate_vfs::Disk;
 use crate::error::{Error, Failure};
 use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
-use crate::keyspace::writer::Writer;
+use crate::keyspace::txn_writer::Writer;
 use crate::range::read_range;
 use crate::request::{Compare, CompareResult, CompareTarget, RangeRequest, RequestOp, TxnRequest};
 use crate::response::{KeyValue, RangeResponse, ResponseOp, TxnResponse};

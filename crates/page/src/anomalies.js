@@ -7,7 +7,7 @@
 /**
  * @typedef {{operation: number, name: string, place: string, parts: string[]}} Transaction
  * @typedef {{from: number, to: number, kind: string, sentence: string}} Edge
- * @typedef {{name: string, summary: string, transactions: Transaction[], edges: Edge[]}} Anomaly What `anomaly.rs` writes.
+ * @typedef {{name: string, summary: string, transactions: Transaction[], edges: Edge[]}} Anomaly What `transaction_anomalies.rs` writes.
  */
 
 /**

@@ -6,7 +6,7 @@
 // and makes elements only for those that can be seen.
 
 /**
- * @typedef {object} Diagram What `diagram.rs` writes.
+ * @typedef {object} Diagram What `space_time_diagram.rs` writes.
  * @property {{name: string, is_server: boolean}[]} lanes
  * @property {Record<"after" | "step" | "lane" | "mark" | "sender" | "text", number[]>} rows
  * @property {string[]} texts

@@ -12,19 +12,19 @@
 //! | --- | --- |
 //! | [`trace`] | the typed events of a run |
 //! | `explanation` | the search for the steps that led to a failure, and their sentences |
-//! | `wording` | descriptions of operations and values |
-//! | `page_data` | the scripts' data, with parts from `timeline_lanes`, `diagram` and `anomaly` |
+//! | `describe_operations` | descriptions of operations and values |
+//! | `page_data` | the scripts' data, with parts from `timeline_lanes`, `space_time_diagram` and `transaction_anomalies` |
 //! | `perfetto_and_mermaid` | exports for other tools |
 
-mod anomaly;
-mod diagram;
+mod describe_operations;
 mod explanation;
 mod page_data;
 mod perfetto_and_mermaid;
+mod space_time_diagram;
 mod string_table;
 mod timeline_lanes;
 pub mod trace;
-mod wording;
+mod transaction_anomalies;
 
 use std::io::{self, Write};
 
@@ -35,10 +35,10 @@ use flate2::write::GzEncoder;
 use quorate_history::{History, OperationId};
 use serde_json::Value as Json;
 
-pub use anomaly::Anomaly;
+pub use describe_operations::{NO_ANSWER, Wording, format_of};
 pub use explanation::{ExplainedStep, Explanation, message_in_words};
 use trace::TraceEvent;
-pub use wording::{NO_ANSWER, Wording, format_of};
+pub use transaction_anomalies::Anomaly;
 
 /// The contents of a page.
 #[derive(Clone, Debug)]

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use quorate_history::{EtcdOp, EtcdResponse, EventKind, History, Op, OpResult, OperationId, Step};
 use serde::Serialize;
 
-use crate::diagram::{self, Diagram};
+use crate::describe_operations::key_of as key;
 use crate::explanation::causal_links::CausalLinks;
-use crate::explanation::{self, sentence};
+use crate::explanation::{self, describe_event};
+use crate::space_time_diagram::{self, Diagram};
 use crate::string_table::StringTable;
 use crate::timeline_lanes::{self, Member, Span};
 use crate::trace::Kind;
-use crate::wording::key_of as key;
 use crate::{Anomaly, TracedRun, Wording};
 
 /// All times are in nanoseconds.
@@ -96,9 +96,9 @@ struct HistoryOperation<'h> {
 pub(crate) fn with_diagram(run: &TracedRun<'_>) -> PageData {
     let diagram = (!run.events.is_empty()).then(|| {
         let links = CausalLinks::new(run.events, run.history);
-        let sentences = sentence::of_events(&links, Wording::of(run.history));
+        let sentences = describe_event::of_events(&links, Wording::of(run.history));
         let explanation = explanation::of_finding(&links, &sentences, run.finding.as_ref());
-        diagram::of(&links, &sentences, explanation)
+        space_time_diagram::of(&links, &sentences, explanation)
     });
     PageData { diagram, ..of(run) }
 }

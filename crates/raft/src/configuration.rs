@@ -7,8 +7,8 @@
 
 use std::fmt;
 
+use crate::newtypes::{LogIndex, NodeId, Term};
 use crate::quorum::{self, VoteResult};
-use crate::types::{LogIndex, NodeId, Term};
 
 /// The members of a group. Lists are in ascending order and without duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -3,10 +3,10 @@
 use std::fmt;
 
 use crate::configuration::{ChangeError, MembershipChange, Snapshot};
-use crate::log::Log;
-use crate::membership::Membership;
-use crate::message::EntryMeta;
-use crate::types::{HardState, LogIndex, NodeId, Term};
+use crate::configuration_history::Membership;
+use crate::events_effects_messages::EntryMeta;
+use crate::log_metadata::Log;
+use crate::newtypes::{HardState, LogIndex, NodeId, Term};
 
 /// Limits, priority and leases.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -1,7 +1,7 @@
 //! A leader's state: the progress of its followers, pending reads, and a transfer of leadership.
 
+use crate::newtypes::{LogIndex, NodeId, ReadId};
 use crate::progress::Progress;
-use crate::types::{LogIndex, NodeId, ReadId};
 
 /// The state that only a leader has.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

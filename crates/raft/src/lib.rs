@@ -41,11 +41,11 @@
 //! # Modules
 //! | modules | contents |
 //! | --- | --- |
-//! | `message`, `initial_state`, `view`, `types`, `small_list` | the types of the interface |
+//! | `events_effects_messages`, `initial_state`, `inspection_view`, `newtypes`, `small_list` | the types of the interface |
 //! | `raft`, `leader_state` | the state, and the dispatch of events |
 //! | `protocol` | the rules: one file for each subject, such as elections or replication |
-//! | `outbox`, `pending_writes` | effects that wait for the driver, and for a write |
-//! | [`quorum`], `configuration`, `membership`, `progress`, `log`, `votes` | pure data structures |
+//! | `effect_queue`, `pending_writes` | effects that wait for the driver, and for a write |
+//! | [`quorum`], `configuration`, `configuration_history`, `progress`, `log_metadata`, `votes` | pure data structures |
 //!
 //! # Time
 //! The core sets three timers, and the driver reports when they fire ([`TimerKind`]). Safety never
@@ -87,33 +87,33 @@
 //! *dissertation 6.4*.
 
 mod configuration;
+mod configuration_history;
+mod effect_queue;
+mod events_effects_messages;
 mod initial_state;
+mod inspection_view;
 mod leader_state;
-mod log;
-mod membership;
-mod message;
-mod outbox;
+mod log_metadata;
+mod newtypes;
 mod pending_writes;
 mod progress;
 mod protocol;
 pub mod quorum;
 mod raft;
 mod small_list;
-mod types;
-mod view;
 mod votes;
 
 pub use configuration::{
     Change, ChangeError, Configuration, MembershipChange, Snapshot, Transition,
 };
-pub use initial_state::{InvalidState, Options, Restored};
-pub use log::Log;
-pub use membership::Membership;
-pub use message::{
+pub use configuration_history::Membership;
+pub use events_effects_messages::{
     AppendOutcome, Body, DropReason, Effect, EntryMeta, EntryRange, Event, Message, TimerKind,
 };
+pub use initial_state::{InvalidState, Options, Restored};
+pub use inspection_view::{ProtocolView, Role};
+pub use log_metadata::Log;
+pub use newtypes::{HardState, IoId, LogIndex, NodeId, ReadId, Round, Term};
 pub use progress::{Inflight, Progress, ProgressState, Window};
 pub use raft::Raft;
 pub use small_list::List;
-pub use types::{HardState, IoId, LogIndex, NodeId, ReadId, Round, Term};
-pub use view::{ProtocolView, Role};

@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use crate::types::{HardState, IoId, LogIndex, Term};
+use crate::newtypes::{HardState, IoId, LogIndex, Term};
 
 /// What has to be durable before a message may be sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -129,7 +129,7 @@ impl PendingWrites {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::NodeId;
+    use crate::newtypes::NodeId;
     use proptest::prelude::*;
 
     fn hard_state(term: u64, vote: Option<u64>) -> HardState {

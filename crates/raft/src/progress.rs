@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::types::{LogIndex, NodeId};
+use crate::newtypes::{LogIndex, NodeId};
 
 /// How entries are sent to a follower.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -1,6 +1,6 @@
 //! The mathematics of majorities.
 
-use crate::types::NodeId;
+use crate::newtypes::NodeId;
 
 /// How many of `voters` make a majority.
 #[must_use]

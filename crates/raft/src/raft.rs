@@ -1,16 +1,18 @@
 //! The state machine: its state, its two methods `handle` and `poll`, and the order of its effects.
 
 use crate::configuration::{Configuration, Snapshot};
+use crate::configuration_history::Membership;
+use crate::effect_queue::{Outbox, Write};
+use crate::events_effects_messages::{
+    Body, DropReason, Effect, EntryMeta, EntryRange, Event, Message, TimerKind,
+};
 use crate::initial_state::{InvalidState, Options, Restored};
+use crate::inspection_view::{ProtocolView, Role};
 use crate::leader_state::Leadership;
-use crate::log::Log;
-use crate::membership::Membership;
-use crate::message::{Body, DropReason, Effect, EntryMeta, EntryRange, Event, Message, TimerKind};
-use crate::outbox::{Outbox, Write};
+use crate::log_metadata::Log;
+use crate::newtypes::{HardState, LogIndex, NodeId, Term};
 use crate::pending_writes::{Need, PendingWrites};
 use crate::progress::Window;
-use crate::types::{HardState, LogIndex, NodeId, Term};
-use crate::view::{ProtocolView, Role};
 use crate::votes::Votes;
 
 /// One member of a consensus group. The crate's documentation has the driver's contract.

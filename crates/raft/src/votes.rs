@@ -1,6 +1,6 @@
 //! The answers to requests for votes or for pre-votes.
 
-use crate::types::NodeId;
+use crate::newtypes::NodeId;
 
 /// The answer of each voter. Its first answer counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

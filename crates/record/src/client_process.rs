@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use crate::connections::Cluster;
 use crate::error::Error;
 use crate::event_log::EventLog;
-use crate::requester::{Requester, RequiredEndpoints};
+use crate::request_loop::{Requester, RequiredEndpoints};
 use crate::settings::{Access, Feature, Workload};
 use crate::shared_state::{Client, RunContext};
 use crate::watcher::{self, Watcher};

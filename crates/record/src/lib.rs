@@ -5,32 +5,32 @@
 //! of several. [`Recorder`] runs all clients in one process, against a cluster that others may use
 //! too (`setup_and_cleanup`, `prefix_projection`). All clients of a process share one thread.
 //!
-//! The seed gives the run's `operation_mix`. Each `shared_state` has a `requester`, which sends the
-//! requests of its `generator` one at a time, and some `watcher`s, each with a stream of watches.
-//! They reach members through `connections`, and record to the `event_log`. `wire` translates
-//! between the history's types and etcd's messages, and `error_classification` decides whether a failed request
-//! may have had an effect.
+//! The seed gives the run's `operation_mix`. Each client has a `request_loop`, which sends the
+//! requests of its `request_generator` one at a time, and some `watcher`s, each with a stream of
+//! watches. They reach members through `connections`, and record to the `event_log`.
+//! `protobuf_conversion` translates between the history's types and etcd's messages, and
+//! `error_classification` decides whether a failed request may have had an effect.
 
 mod client_process;
 mod connections;
 mod error;
 mod error_classification;
 mod event_log;
-mod generator;
 mod grpc;
-mod keys;
 mod observed_state;
 mod operation_mix;
 mod padded_values;
 mod prefix_projection;
+mod protobuf_conversion;
 mod recorder;
-mod requester;
+mod request_generator;
+mod request_loop;
 mod settings;
 mod setup_and_cleanup;
 mod shared_state;
 mod tls;
 mod watcher;
-mod wire;
+mod workload_keys;
 
 pub use client_process::{ClientProcess, run_client};
 pub use error::Error;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 
-use crate::keys::Keys;
 use crate::settings::{Feature, Workload};
+use crate::workload_keys::Keys;
 
 pub(crate) type Rng = ChaCha8Rng;
 

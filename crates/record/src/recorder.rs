@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::event_log::EventLog;
 use crate::operation_mix::OperationMix;
 use crate::prefix_projection::{Projection, excuse_compactions, shown_revision};
-use crate::requester::{Requester, RequiredEndpoints};
+use crate::request_loop::{Requester, RequiredEndpoints};
 use crate::settings::{Access, Workload};
 use crate::setup_and_cleanup;
 use crate::shared_state::{Client, RunContext};

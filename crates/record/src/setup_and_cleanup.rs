@@ -14,8 +14,8 @@ use quorate_proto::etcdserverpb::{ResponseHeader, TxnResponse};
 use crate::connections::{Cluster, Connections};
 use crate::error::Error;
 use crate::error_classification::{Failure, FailureKind};
-use crate::keys::Keys;
-use crate::wire;
+use crate::protobuf_conversion;
+use crate::workload_keys::Keys;
 
 /// How often to try a request at each member before giving up.
 const ATTEMPTS_PER_MEMBER: usize = 2;
@@ -38,7 +38,8 @@ pub(crate) async fn check_access(
     let (mut first, mut silent) = (None::<(String, ResponseHeader)>, Vec::new());
     for (member, endpoint) in cluster.access.endpoints.iter().enumerate() {
         let endpoint = endpoint.to_string();
-        let header = match connections.call(member, wire::call(&probe, false)).await {
+        let header = match connections.call(member, protobuf_conversion::call(&probe, false)).await
+        {
             Ok(answer) => {
                 TxnResponse::decode(answer).unwrap_or_default().header.unwrap_or_default()
             }
@@ -115,7 +116,7 @@ impl AnyMember {
         let mut attempts = ATTEMPTS_PER_MEMBER * self.members;
         loop {
             attempts -= 1;
-            match self.connections.call(self.member, wire::call(op, false)).await {
+            match self.connections.call(self.member, protobuf_conversion::call(op, false)).await {
                 Err(failure) if failure.kind != FailureKind::Refused && attempts > 0 => {
                     self.member = (self.member + 1) % self.members;
                 }

@@ -11,9 +11,9 @@ use tokio::time::Instant;
 
 use crate::connections::Cluster;
 use crate::event_log::EventLog;
-use crate::generator::UniqueIds;
 use crate::observed_state::ObservedState;
 use crate::operation_mix::{self, OperationMix, Rng, around};
+use crate::request_generator::UniqueIds;
 use crate::settings::Workload;
 
 /// The mean wait after a first error. Further errors double it, up to `MAX_BACKOFF_DOUBLINGS`

@@ -4,7 +4,7 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `cluster`, `plan` | the programs to run, and their faults and actions |
+//! | `cluster_file`, `plan` | the programs to run, and their faults and actions |
 //! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
 //! | `kernel` | answers system calls from simulated clocks, disks and a network |
 //! | `tracee` | holds the real threads, by ptrace and seccomp |
@@ -18,12 +18,12 @@
     allow(dead_code, unused_imports)
 )]
 
-mod campaign;
-mod cluster;
+mod campaign_adapter;
+mod cluster_file;
+mod command_placeholders;
 mod early_exit;
-mod placeholders;
+mod machine_settings;
 mod plan;
-mod settings;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod kernel;
@@ -33,7 +33,7 @@ mod trace;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod tracee;
 
-pub use cluster::Cluster;
+pub use cluster_file::Cluster;
 pub use plan::Plan;
 pub use simulation::check_machine;
 

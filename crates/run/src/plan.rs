@@ -11,8 +11,8 @@ use quorate_engine::{Nanos, NodeId, Seed, WorldTime};
 use quorate_history::{Consistency, Model};
 use serde::{Deserialize, Serialize};
 
-use crate::placeholders::Machine;
-use crate::settings::{FileSystem, Scheduling};
+use crate::command_placeholders::Machine;
+use crate::machine_settings::{FileSystem, Scheduling};
 
 /// The programs of a run, and what happens to them. Its times count from the moment when all nodes
 /// are ready.

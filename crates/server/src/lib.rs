@@ -22,14 +22,14 @@
 //!
 //! | module | owns |
 //! | --- | --- |
-//! | `process` | [`serve`]: the runtime, signals, restarts |
+//! | `run_until_signal` | [`serve`]: the runtime, signals, restarts |
 //! | `server` | [`Server`]: startup and shutdown |
 //! | `frontend` | listeners, connections, gRPC dispatch, plain HTTP, the JSON gateway |
 //! | `error` | [`StartError`], [`RunError`] and their remedies |
 //! | `api` | etcd's services |
 //! | `driver` | the member's event loop, its timers and its disk thread |
 //! | `peer` | the transport between members |
-//! | `channel` | the queues to and from the member's thread |
+//! | `member_channel` | the queues to and from the member's thread |
 //! | `net` | gRPC stubs, dialling, TLS, signed tokens, threads, the clock |
 //! | `metrics` | counters, and their Prometheus format |
 //! | `restore`, `offline_backup` | a data directory from a backup, and the reverse |
@@ -37,7 +37,7 @@
 //!
 //! With `--cfg madsim`, services, peers and driver run in a simulation of time and network, where
 //! threads are tasks. `simulated/` then replaces `frontend` and `net`. The simulation leaves out
-//! `process`, `client`, and the services for locks, elections and health.
+//! `run_until_signal`, `client`, and the services for locks, elections and health.
 
 #![cfg_attr(
     madsim,
@@ -50,7 +50,6 @@
 )]
 
 mod api;
-mod channel;
 #[cfg(not(madsim))]
 pub mod client;
 mod credentials;
@@ -62,6 +61,7 @@ mod frontend;
 mod ids;
 mod initial_cluster_file;
 mod join_handle;
+mod member_channel;
 mod member_registry;
 mod member_status;
 mod metrics;
@@ -70,10 +70,10 @@ mod net;
 mod offline_backup;
 mod options;
 mod peer;
-#[cfg(not(madsim))]
-mod process;
 mod proto_descriptors;
 mod restore;
+#[cfg(not(madsim))]
+mod run_until_signal;
 mod server;
 mod settings;
 #[cfg(all(test, madsim))]
@@ -91,9 +91,9 @@ pub use options::{
     Tls, Url,
 };
 pub use peer::JoinError;
-#[cfg(not(madsim))]
-pub use process::{ServeError, serve, serve_with};
 pub use restore::{MigrateError, RestoreError, Restored, backup_of_etcd, restore};
+#[cfg(not(madsim))]
+pub use run_until_signal::{ServeError, serve, serve_with};
 pub use server::{About, Server};
 pub use settings::{CertificateRules, Connections, Settings, TlsProtocol, TlsVersion};
 

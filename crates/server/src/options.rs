@@ -1,6 +1,6 @@
 //! The options of a server, and their validation.
 
-mod tokens;
+mod auth_tokens;
 mod url;
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use quorate_member::{Attributes, Config, Retention, Version};
 use quorate_raft::NodeId;
 
 use crate::ids;
-pub use tokens::{LoginTokens, SignedTokens};
+pub use auth_tokens::{LoginTokens, SignedTokens};
 pub(crate) use url::SocketAddress;
 pub use url::Url;
 

@@ -2,7 +2,7 @@
 //!
 //! The [`engine`] owns time, randomness, the network, the disks and the faults. In this crate a
 //! [`scenario`] and a seed [`generate`] a [`schedule`]. `run` executes it on `nodes`, under
-//! `invariants`, which use [`consensus`], `model` and `time_bounds`. A [`campaign`] runs many
+//! `invariants`, which use [`consensus`], `etcd_model` and `time_bounds`. A [`campaign`] runs many
 //! seeds; [`shrink`], [`chronicle`], [`repro`] and [`artifacts`] reduce and report a failure.
 //!
 //! Each workload has a folder in `workloads/`. Its files belong to different layers, and each layer
@@ -10,27 +10,27 @@
 //!
 //! | file | is a module of | holds |
 //! | --- | --- | --- |
-//! | `plan.rs` | `schedule` | the workload's entries in a schedule |
+//! | `schedule_entries.rs` | `schedule` | the workload's entries in a schedule |
 //! | `settings.rs` | `scenario` | its tables in a scenario, and their validation |
 //! | `client.rs`, `requests.rs` | `nodes` | its client (leases and auth use that of `kv`) |
 //! | `generator.rs` | `generate` | the draws that turn settings into a plan |
-//! | `invariant.rs` | `invariants` | the check that only this workload serves |
+//! | `*_invariant.rs` | `invariants` | the check that only this workload serves |
 //!
 //! A run is a function of its schedule: nothing inside reads a clock, starts a thread or touches a
 //! file.
 
 pub mod artifacts;
 pub mod campaign;
+mod check_exemptions;
 pub mod chronicle;
 pub mod consensus;
-mod exceptions;
+mod etcd_model;
 mod generate;
 mod invariants;
-mod model;
 mod nodes;
-mod phase;
 pub mod repro;
 mod run;
+mod run_phase;
 pub mod scenario;
 pub mod schedule;
 mod sent_requests;

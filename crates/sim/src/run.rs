@@ -1,16 +1,16 @@
 //! Runs one schedule, and judges it.
 //!
-//! A run goes through its [phases](crate::phase), and each phase after the faults has a
+//! A run goes through its [phases](crate::run_phase), and each phase after the faults has a
 //! [`deadline`]. Invariants check every step; the checker judges the history at the end.
 
+mod committed_log_as_watch;
 mod corruption_phase;
 mod deadline;
 mod deadline_extensions;
+mod engine_adapter;
 mod liveness;
-mod log_watch;
 mod quiet_phases;
 mod state_at_step;
-mod system;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,20 +18,20 @@ use std::sync::Arc;
 use quorate_history::History;
 use serde_json::Value;
 
+use crate::check_exemptions::Exception;
 use crate::consensus::Violation;
 pub use crate::engine::campaign::{Failure, FailureKind, RunOptions};
 use crate::engine::{
     Counters, Nanos, NodeConfig, NodeId, NoiseSeed, ScheduledFault, Stop, TraceHash, World,
     WorldConfig, WorldTime, campaign, trace,
 };
-use crate::exceptions::Exception;
 use crate::invariants::{self, fault_model};
 use crate::nodes::ClientCounts;
 use crate::panics;
 use crate::schedule::Schedule;
 
+use self::engine_adapter::Cluster;
 pub use self::state_at_step::rewind;
-use self::system::Cluster;
 
 /// The outcome of a run.
 #[derive(Debug)]
@@ -237,7 +237,7 @@ fn decide_history(
         return Some(failure);
     }
     outcome.marks.insert("history-judged-with-the-log", 1);
-    outcome.history = log_watch::append(&outcome.history, changes, outcome.lived);
+    outcome.history = committed_log_as_watch::append(&outcome.history, changes, outcome.lived);
     judge_history(outcome, schedule)
 }
 

@@ -6,10 +6,10 @@
 //! does both for consistency levels. The verifier works on the JSON of operations and answers, and
 //! is short enough to audit in one reading.
 
-mod budget;
 mod isolation;
 mod models;
 mod refutation;
+mod search_limits;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,8 +18,8 @@ use quorate_history::{
 };
 use serde_json::{Value as Json, json};
 
-pub use budget::Budget;
 pub use isolation::{verify_at, verify_at_within};
+pub use search_limits::Budget;
 
 /// The memory that [`Verifier::verify`] allows its search.
 const MAX_MEMORY_BYTES: u64 = 1 << 30;

@@ -18,23 +18,23 @@
 
 #[cfg(any(test, feature = "conformance"))]
 pub mod conformance;
+mod delegate_reads;
 mod error;
 #[cfg(any(test, feature = "conformance"))]
 mod failing_disk;
 mod mem;
 mod op;
 mod path;
-mod read_wrapper;
 
 use bytes::Bytes;
 
+pub use delegate_reads::DiskView;
 pub use error::DiskError;
 #[cfg(any(test, feature = "conformance"))]
 pub use failing_disk::CutOff;
 pub use mem::{DiskFailure, FaultCounts, MemDisk, MemFile, PowerLoss, Unsynced};
 pub use op::DiskOp;
 pub use path::DiskPath;
-pub use read_wrapper::DiskView;
 
 /// The unit in which a disk writes: at a loss of power a sector has either its old or its new
 /// content. Disks with larger sectors also guarantee this for 512 bytes.

@@ -2,7 +2,7 @@
 //!
 //! Owns where batches begin and end, and whether a seal is that of its batch. The
 //! [replay](crate::replay) decides which records count, and the [recovery
-//! table](crate::recovery_table) what it means that the frames end.
+//! table](crate::torn_tail_or_damage) what it means that the frames end.
 
 use std::ops::Range;
 

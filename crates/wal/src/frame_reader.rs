@@ -1,7 +1,7 @@
 //! Reads a segment frame by frame, and gathers evidence where the frames end.
 //!
 //! Owns the evidence of tears: which sectors were not written. The [recovery
-//! table](crate::recovery_table) decides what that means. Never changes anything.
+//! table](crate::torn_tail_or_damage) decides what that means. Never changes anything.
 
 use std::ops::Range;
 
@@ -11,8 +11,8 @@ use crate::disk::{DiskError, DiskPath, ReadDisk, SECTOR_BYTES};
 use crate::error::Corruption;
 use crate::record::seal::{self, LocatedSeal, LogPosition};
 use crate::record::{self, LENGTH_BYTES, Record, RecordType};
-use crate::recovery_table::{Rest, Tear};
 use crate::segment::SegmentName;
+use crate::torn_tail_or_damage::{Rest, Tear};
 
 /// The default size of a read. Each entry that was read keeps its chunk in memory.
 const CHUNK_BYTES: u64 = 256 << 10;

@@ -10,7 +10,7 @@
 //! | `record`, `segment`, [`snap`] | the formats of records, seals, segments and snapshot files |
 //! | `writer`, `entry_range` | appending, and which entries the log holds |
 //! | `frame_reader`, `batch_reader` | reading a segment by frames, and by batches |
-//! | `recovery`, `recovery_table`, `replay` | opening a log after a crash or damage |
+//! | `recovery`, `torn_tail_or_damage`, `replay` | opening a log after a crash or damage |
 //! | `scrub`, [`inspect`], [`bit_flip`] | finding rot, listing records, locating a flipped bit |
 //!
 //! ```
@@ -44,11 +44,11 @@ mod frame_reader;
 pub mod inspect;
 mod record;
 mod recovery;
-mod recovery_table;
 mod replay;
 mod scrub;
 mod segment;
 pub mod snap;
+mod torn_tail_or_damage;
 mod writer;
 
 /// The seam to durable storage, and the simulated disk.

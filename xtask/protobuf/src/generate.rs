@@ -1,7 +1,7 @@
 //! Generates the Rust code of the `.proto` files in `crates/proto/proto`: the messages in `quorate-proto`,
 //! and the stubs of the services in `quorate-server`. The repository contains the generated code, so that a
-//! build of quorate compiles no protobuf. `tests/protobuf.rs` checks that the code matches the `.proto`
-//! files.
+//! build of quorate compiles no protobuf. `tests/generated_protobuf_is_current.rs` checks that the
+//! code matches the `.proto` files.
 //!
 //! `cargo run --manifest-path xtask/protobuf/Cargo.toml`
 #![expect(clippy::disallowed_methods, reason = "a task writes files")]
@@ -62,7 +62,8 @@ const MESSAGES_OF_SERVICES: &[(&str, &str)] = &[
 /// The stubs that the server uses in madsim's simulation.
 const SIMULATED: &[&str] = &["etcdserverpb.rs", "quoratepb.rs"];
 
-/// The file by which `tests/protobuf.rs` checks that the code is up to date, below the folder of crates.
+/// The file by which `tests/generated_protobuf_is_current.rs` checks that the code is up to date,
+/// below the folder of crates.
 const CHECKSUMS: &str = "proto/src/generated/checksums.txt";
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -9,10 +9,10 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
-use super::rules::Mutant;
-use super::switches::{self, Switched};
-use crate::source_tree::{self, Files};
-use crate::{Error, cargo};
+use super::mutation_operators::Mutant;
+use super::runtime_switches::{self, Switched};
+use crate::source_tree_copy::{self, Files};
+use crate::{Error, cargo_build};
 
 /// The optimisation levels of the crates that cargo rebuilds when the core changes. Higher ones would take
 /// longer than the hunts. No campaign runs the last three.
@@ -42,9 +42,9 @@ pub(crate) fn build(
     loop {
         eprintln!("builds quorate with {} mutants in it", numbers.len());
         let (mut tree, switched) = plant(files, mutants, &numbers);
-        source_tree::rename_versions(&mut tree, "mutants");
-        source_tree::write(&work.join("tree"), &tree)?;
-        let output = self::cargo(root, work, &cargo::PROGRAM)
+        source_tree_copy::rename_versions(&mut tree, "mutants");
+        source_tree_copy::write(&work.join("tree"), &tree)?;
+        let output = self::cargo(root, work, &cargo_build::PROGRAM)
             // So one build finds the errors of all crates.
             .args(["--message-format", "json", "--keep-going"])
             .stderr(Stdio::inherit())
@@ -74,8 +74,8 @@ pub(super) fn failure(errors: &[CompileError]) -> Error {
 /// Runs cargo with these arguments in the tree with the mutants.
 pub(super) fn cargo(root: &Path, work: &Path, arguments: &[&str]) -> Command {
     let optimised =
-        |(name, level): &(&str, u8)| cargo::optimised(&format!("quorate-{name}"), *level);
-    let mut command = cargo::in_copy(root, work, arguments);
+        |(name, level): &(&str, u8)| cargo_build::optimised(&format!("quorate-{name}"), *level);
+    let mut command = cargo_build::in_copy(root, work, arguments);
     command.args(OPTIMISED.iter().flat_map(optimised));
     command
 }
@@ -99,7 +99,7 @@ fn plant(
     let roots = switched.keys().filter_map(|file| file.split_once("/src/"));
     let roots: BTreeSet<String> = roots.map(|(root, _)| format!("{root}/src/lib.rs")).collect();
     for root in roots {
-        tree.entry(root).or_default().extend(switches::choice(mutants.len()).into_bytes());
+        tree.entry(root).or_default().extend(runtime_switches::choice(mutants.len()).into_bytes());
     }
     (tree, switched)
 }

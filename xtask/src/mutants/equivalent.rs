@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde::Deserialize;
 
-use super::rules::Mutant;
+use super::mutation_operators::Mutant;
 use crate::Error;
 
 /// The file, below the root of the project.

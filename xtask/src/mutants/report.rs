@@ -5,8 +5,8 @@ use std::fmt::Write;
 use clap::ValueEnum;
 use serde_json::{Value, json};
 
-use super::hunting::Outcome;
-use super::rules::Mutant;
+use super::mutation_operators::Mutant;
+use super::run_campaigns::Outcome;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {

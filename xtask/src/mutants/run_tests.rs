@@ -9,9 +9,9 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use super::building;
-use super::switches::CHOICE_VARIABLE;
+use super::runtime_switches::CHOICE_VARIABLE;
 use crate::resource_limits::{self, End};
-use crate::{Error, cargo};
+use crate::{Error, cargo_build};
 
 /// The programs of tests that run against the mutants of each crate, the quickest first.
 const PROGRAMS: [(&str, &[&str]); 5] = [
@@ -46,7 +46,7 @@ impl Tests {
         let names = PROGRAMS.iter().flat_map(|(_, names)| *names);
         let output = building::cargo(root, work, &["test", "--no-run"])
             .args(["--package", "quorate-workspace", "--package", "quorate-raft"])
-            .args(cargo::optimised("quorate-workspace", 0))
+            .args(cargo_build::optimised("quorate-workspace", 0))
             .args(names.flat_map(|name| ["--test", name]))
             // The switches draw thousands of warnings, which nobody has to see.
             .args(["--message-format", "json"])

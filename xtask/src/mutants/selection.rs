@@ -8,7 +8,7 @@ use std::process::Command;
 use diffy::Line;
 use diffy::patch_set::{FileOperation, ParseOptions, PatchKind, PatchSet};
 
-use super::rules::Mutant;
+use super::mutation_operators::Mutant;
 use crate::Error;
 
 /// Whether a path has this form, where `*` stands for anything.

@@ -5,13 +5,13 @@ use std::num::NonZeroUsize;
 
 use super::building::errors;
 use super::equivalent;
-use super::hunting::{Original, Outcome, hunt};
+use super::mutation_operators::{Mutant, mutants};
 use super::report::{self, Format};
-use super::rules::{Mutant, mutants};
+use super::run_campaigns::{Original, Outcome, hunt};
 use super::run_tests::{Program, Tests};
+use super::runtime_switches::Switched;
 use super::selection::{added_lines, fits, sample};
-use super::switches::Switched;
-use crate::timed_hunt::{Hunter, Limits};
+use crate::detect_within_cpu_limit::{Hunter, Limits};
 
 fn find(source: &str) -> Vec<Mutant> {
     mutants("vote.rs", source).expect("it is Rust")
@@ -218,7 +218,7 @@ fn a_mutant_is_hunted_in_the_scenarios_that_execute_its_place() {
     let path = || folder.path().to_owned();
     std::fs::write(path().join("sim"), PROGRAM).expect("the program is written");
     let limits = Limits { seconds: 1, runs: 1_000, jobs: NonZeroUsize::MIN };
-    let choice = super::switches::CHOICE_VARIABLE;
+    let choice = super::runtime_switches::CHOICE_VARIABLE;
     let hunter = Hunter { binary: "sh".into(), tree: path(), out: path(), choice, limits };
     let scenarios = ["alone".to_owned(), "swarm".to_owned()];
     let original = Original::measure(&hunter, &scenarios).expect("it runs");

@@ -25,7 +25,7 @@ mod replay;
 mod report;
 mod streaming;
 
-pub(crate) use diagnosis::blame::blame;
-pub(crate) use diagnosis::per_guarantee::judge_each;
+pub(crate) use diagnosis::find_wrong_answers::blame;
+pub(crate) use diagnosis::verdict_per_guarantee::judge_each;
 pub(crate) use pipeline::{check, order};
 pub(crate) use streaming::windows::{StreamingSummary, Windows};

@@ -4,15 +4,15 @@ use quorate_history::{Effect, EtcdOp};
 
 use super::constraints::real_time::RealTimeBounds;
 use super::constraints::{compaction, locks, permissions};
-use super::model::by_revision::ByRevision;
 use super::model::ranked_requests::Call;
+use super::model::revision_indexed_list::ByRevision;
 use super::model::store::Checkpoint;
 use super::prepare::indexed_history::{IndexedHistory, InitialState};
 use super::replay::Replay;
 use super::report::findings::CheckError;
 use super::report::messages;
 use crate::budget::Budget;
-use crate::operations::Operations;
+use crate::operation_intervals::Operations;
 use crate::verdict::Verdict;
 
 /// Judges a history of an etcd store.

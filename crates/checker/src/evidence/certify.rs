@@ -15,7 +15,7 @@ use crate::etcd;
 use crate::hash_table::Set;
 use crate::linearizability::multi_key;
 use crate::linearizability::witness::order_by_key;
-use crate::operations::{Operation, Operations, Outcome};
+use crate::operation_intervals::{Operation, Operations, Outcome};
 use crate::verdict::Verdict;
 
 /// Limits the neighboring operations that are tried when those of the violation are not enough.

@@ -21,8 +21,8 @@ use quorate_history::{
 
 use crate::budget::{Budget, Options};
 use crate::delta_debugging::shrink_while;
-use crate::dispatch::judge;
-use crate::operations::{Operation, Operations, Outcome, may_be_excused};
+use crate::dispatch_by_model::judge;
+use crate::operation_intervals::{Operation, Operations, Outcome, may_be_excused};
 use crate::verdict::{Counterexample, Guarantee, Verdict, Violation};
 
 /// Finds a few operations of an invalid history whose answers break the same guarantee as

@@ -12,7 +12,7 @@ use quorate_history::{Event, EventKind, History, Model, OperationId, Step};
 use crate::budget::Options;
 use crate::entry_points::check_events;
 use crate::etcd::blame;
-use crate::operations::Operations;
+use crate::operation_intervals::Operations;
 use crate::verdict::{Verdict, Violation};
 
 /// After this many probes at a violation's last answer, a binary search is faster.

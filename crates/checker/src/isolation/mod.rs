@@ -16,7 +16,7 @@
 //! assert_eq!(at(Consistency::SERIALIZABLE).anomalies[0].name(), "G2-item");
 //! ```
 
-mod levels;
+mod strongest_level_first;
 
 use quorate_history::WorkloadKind::{CasRegister, ListAppend, RwRegister};
 use quorate_history::{
@@ -24,11 +24,11 @@ use quorate_history::{
 };
 
 use crate::budget::Options;
-use crate::operations::Operations;
+use crate::operation_intervals::Operations;
 pub use crate::transactions::{Anomaly, AnomalyKind, Dependency, DependencyKind};
 use crate::transactions::{Decision, Transactions};
 use crate::verdict::{Guarantee, Report, Verdict};
-use levels::Levels;
+use strongest_level_first::Levels;
 
 /// The result of [`check`].
 #[derive(Clone, Debug, PartialEq, Eq)]

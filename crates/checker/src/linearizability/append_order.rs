@@ -3,8 +3,8 @@
 //!
 //! A *chain* is a put with the appends and reads up to the next put. Every read in a chain is a
 //! prefix of its longest read, whose elements are in write order. Chains do not interleave, so they
-//! can be ordered like the values of a register ([`zones`]). A write that no read shows fits
-//! between two chains, where the next put hides it, or comes last.
+//! can be ordered like the values of a register ([`register_zones`]). A write that no read shows
+//! fits between two chains, where the next put hides it, or comes last.
 //!
 //! If each element was written exactly once, and none is a prefix of another, every read has only
 //! one parse. A read that does not fit is then a contradiction.
@@ -12,9 +12,9 @@
 use quorate_history::{KvOp, KvResult, Op, OpResult, OperationId};
 use smallvec::SmallVec;
 
-use super::zones::{self, Contradiction, Zone};
+use super::register_zones::{self, Contradiction, Zone};
 use crate::hash_table::Table;
-use crate::operations::{NEVER, Operation, Outcome};
+use crate::operation_intervals::{NEVER, Operation, Outcome};
 
 #[derive(Debug)]
 struct Write<'a> {
@@ -403,7 +403,8 @@ impl<'a> AppendOrder<'a> {
             zone.add(index, span.begins, span.ends);
             zone
         }));
-        zones::in_order(zones).map_or_else(OrderError::ZoneConflict, |()| OrderError::Ambiguous)
+        register_zones::in_order(zones)
+            .map_or_else(OrderError::ZoneConflict, |()| OrderError::Ambiguous)
     }
 }
 
@@ -412,7 +413,7 @@ mod tests {
     use quorate_history::History;
 
     use super::*;
-    use crate::operations::Operations;
+    use crate::operation_intervals::Operations;
 
     /// Checks one text, whose operations are (interval, request, value read).
     fn infer_order(operations: &[([u64; 2], &str, &str)]) -> Result<(), OrderError> {

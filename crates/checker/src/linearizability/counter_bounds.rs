@@ -4,7 +4,7 @@
 
 use quorate_history::Value;
 
-use crate::search::Entry;
+use crate::linearization_search::Entry;
 
 /// The range of the sums that some of the additions to a register can have.
 #[derive(Clone, Copy, Debug, Default)]

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use quorate_history::{KvOp, KvResult, Op, OpResult};
 
 use crate::hash_table::Table;
-use crate::operations::{NEVER, Operation, Outcome};
+use crate::operation_intervals::{NEVER, Operation, Outcome};
 
 /// Limits the table look-ups for all reads together.
 const MAX_LOOKUPS: usize = 50_000_000;

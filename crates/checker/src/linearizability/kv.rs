@@ -9,8 +9,8 @@ use super::append_order::{AppendOrder, OrderError};
 use super::garbage_reads;
 use crate::budget::Budget;
 use crate::hash_table::{Table, entry_bytes};
-use crate::operations::{Operation, Operations, Outcome};
-use crate::search::{Object, SearchResult, State, entries, search, undecided};
+use crate::linearization_search::{Object, SearchResult, State, entries, search, undecided};
+use crate::operation_intervals::{Operation, Operations, Outcome};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
 /// A call on one key, with interned texts.

@@ -1,11 +1,11 @@
 //! Linearizability of the models `register` and `kv`. Each tries a polynomial method first, and
-//! falls back on [`crate::search`].
+//! falls back on [`crate::linearization_search`].
 //!
 //! | model | entry | polynomial methods |
 //! | --- | --- | --- |
-//! | registers and counters | `register` | `zones`, `counter_bounds` |
+//! | registers and counters | `register` | `register_zones`, `counter_bounds` |
 //! | texts | `kv` | `append_order`, `garbage_reads` |
-//! | transactions on texts | `multi_key`, with `state_vectors` | [`crate::transactions`] |
+//! | transactions on texts | `multi_key`, with `state_interning` | [`crate::transactions`] |
 //!
 //! `witness` returns the order itself, and `streaming` checks a history while it is read.
 
@@ -15,7 +15,7 @@ pub(crate) mod garbage_reads;
 pub(crate) mod kv;
 pub(crate) mod multi_key;
 pub(crate) mod register;
-mod state_vectors;
+mod register_zones;
+mod state_interning;
 pub(crate) mod streaming;
 pub(crate) mod witness;
-mod zones;

@@ -10,11 +10,11 @@ use quorate_history::{Data, KvOp, KvResult, Op, OpResult, OperationId};
 use super::append_order::{AppendOrder, OrderError};
 use super::garbage_reads;
 use super::kv::{Call as MicroOp, Text, contradictory};
-use super::state_vectors::StateVectors;
+use super::state_interning::StateVectors;
 use crate::budget::Budget;
 use crate::hash_table::{Set, Table};
-use crate::operations::{Operation, Operations, Outcome};
-use crate::search::{Object, SearchResult, State, entries, search};
+use crate::linearization_search::{Object, SearchResult, State, entries, search};
+use crate::operation_intervals::{Operation, Operations, Outcome};
 use crate::transactions::{Decision, decide_strict};
 use crate::verdict::{Guarantee, Verdict, Violation};
 

@@ -1,17 +1,17 @@
 //! The model `register`: each key holds one value, which starts as null. Keys are independent, so
-//! each is judged by itself: by [`zones`] if no value is written twice, and otherwise by search.
-//! With additions, [`counter_bounds`] refutes most wrong reads before any search.
+//! each is judged by itself: by [`register_zones`] if no value is written twice, and otherwise by
+//! search. With additions, [`counter_bounds`] refutes most wrong reads before any search.
 
 use std::borrow::Cow;
 
 use quorate_history::{Data, Op, OpResult, OperationId, RegisterOp, RegisterResult, Value};
 
 use super::counter_bounds::{self, Additions, Bound, CounterOp, OutOfBounds};
-use super::zones::{self, Access, Contradiction};
+use super::register_zones::{self, Access, Contradiction};
 use crate::budget::Budget;
 use crate::hash_table::{Table, entry_bytes};
-use crate::operations::{NEVER, Operation, Operations, Outcome};
-use crate::search::{Entry, Object, SearchResult, State, entries, search, undecided};
+use crate::linearization_search::{Entry, Object, SearchResult, State, entries, search, undecided};
+use crate::operation_intervals::{NEVER, Operation, Operations, Outcome};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
 /// A call on one register, with interned values. `None` means that the answer was not observed.
@@ -276,7 +276,7 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
         let mut register = Register::default();
         let entries = entries(&operations, |operation| register.call(operation));
         let null = register.initial();
-        match zones::judge(&entries, access, null) {
+        match register_zones::judge(&entries, access, null) {
             Some(Ok(())) => {}
             Some(Err(contradiction @ Contradiction::ZoneConflict(_))) => {
                 return Verdict::Invalid(contradictory(&register, key, &entries, contradiction));

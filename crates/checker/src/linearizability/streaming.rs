@@ -14,7 +14,7 @@ use quorate_history::{ClientId, Data, Event, KvOp, Model, Op, OperationId, Regis
 use super::witness::order_of;
 use crate::budget::{Budget, Options};
 use crate::hash_table::Table;
-use crate::operations::{NEVER, Operation, Outcome, key_of, moment};
+use crate::operation_intervals::{NEVER, Operation, Outcome, key_of, moment};
 use crate::window_buffer::{
     BufferedOp, MAX_SETTLED_WINDOWS, NeedsWholeHistory, OpEvent, OpStatus, take_old_unknown,
     window_limits,

@@ -8,10 +8,10 @@ use super::append_order::{AppendOrder, OrderError};
 use super::kv::Text;
 use super::multi_key;
 use super::register::{self, Register};
-use super::zones::{self, Access};
+use super::register_zones::{self, Access};
 use crate::budget::{Budget, Options};
-use crate::operations::{NEVER, Operation, Operations};
-use crate::search::{Entry, Object, SearchResult, State, entries, search};
+use crate::linearization_search::{Entry, Object, SearchResult, State, entries, search};
+use crate::operation_intervals::{NEVER, Operation, Operations};
 use crate::transactions::{Decision, decide_strict};
 
 /// The witnesses of all keys of a valid history, one after another.
@@ -55,7 +55,7 @@ pub(crate) fn order_of(
     let mut register = Register::default();
     let entries = entries(operations, |operation| register.call(operation));
     let initial = register.initial();
-    match zones::judge(&entries, register::access, initial) {
+    match register_zones::judge(&entries, register::access, initial) {
         Some(judged) => judged.ok().map(|()| by_zones(&entries, initial)),
         None => searched(&mut register, &entries, budget),
     }

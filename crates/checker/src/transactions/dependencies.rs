@@ -6,7 +6,7 @@
 
 use quorate_history::{Consistency, Isolation, Precedence};
 
-use super::accesses::Txn;
+use super::accesses_by_key::Txn;
 use super::anomaly::DependencyKind::{self, Process, ReadWrite, RealTime, WriteRead, WriteWrite};
 use super::graph::{Adjacency, Node};
 use super::version_order::{Key, Observation, Read, Status};

@@ -3,11 +3,11 @@
 
 use quorate_history::{Consistency, Isolation, OperationId};
 
-use super::accesses::{Txn, printable};
+use super::accesses_by_key::{Txn, printable};
 use super::anomaly::{Anomaly, AnomalyKind, Dependency, DependencyKind};
+use super::commit_order_search::{Solution, solve};
 use super::cycles;
 use super::dependencies::{Dependencies, Edge};
-use super::search::{Solution, solve};
 use super::topological_order::Order;
 use super::version_order::{Key, Observation, Status};
 use crate::budget::Budget;

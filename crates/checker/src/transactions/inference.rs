@@ -2,12 +2,12 @@
 
 use quorate_history::Data;
 
-use super::accesses::{self, Action, KeyAccesses, printable};
+use super::accesses_by_key::{self, Action, KeyAccesses, printable};
 use super::anomaly::{Anomaly, AnomalyKind};
 use super::single_key_anomalies::Findings;
 use super::version_order::{Key, Observation, Status, Transaction};
-use super::{lists, registers};
-use crate::operations::{Operation, Outcome};
+use super::{list_append_inference, register_inference};
+use crate::operation_intervals::{Operation, Outcome};
 
 pub(super) struct Inference<'a> {
     pub(super) observation: Observation<'a>,
@@ -36,7 +36,7 @@ pub(super) fn infer<'a>(
     let transactions: Vec<_> = transactions.collect();
     let mut findings = Findings::new(&transactions);
     let (mut keys, mut skipped_key) = (Vec::new(), None);
-    for accesses in accesses::by_key(setup, operations) {
+    for accesses in accesses_by_key::by_key(setup, operations) {
         let Some(mut key) = infer_key(&accesses, &mut findings) else {
             skipped_key.get_or_insert(accesses.name);
             continue;
@@ -55,9 +55,9 @@ pub(super) fn infer<'a>(
 fn infer_key<'a>(accesses: &KeyAccesses<'a>, findings: &mut Findings<'_>) -> Option<Key<'a>> {
     if accesses.has(Action::Append) {
         let is_list = !accesses.has(Action::Write) && accesses.initial.bytes().is_empty();
-        is_list.then(|| lists::infer(accesses, findings))?
+        is_list.then(|| list_append_inference::infer(accesses, findings))?
     } else {
-        (!accesses.has(Action::Modify)).then(|| registers::infer(accesses, findings))
+        (!accesses.has(Action::Modify)).then(|| register_inference::infer(accesses, findings))
     }
 }
 

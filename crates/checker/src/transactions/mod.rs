@@ -2,24 +2,24 @@
 //!
 //! | step | files |
 //! | --- | --- |
-//! | infer versions and single-key anomalies | `inference`, `accesses`, `lists`, `registers` |
+//! | infer versions and single-key anomalies | `inference`, `accesses_by_key`, `list_append_inference`, `register_inference` |
 //! | derive the dependencies that these force | `dependencies` |
 //! | find a shortest cycle of each kind | `cycles` |
-//! | order the other writes, or prove that none fits | `search`, `solver`, `topological_order` |
+//! | order the other writes, or prove that none fits | `commit_order_search`, `cdcl_order_solver`, `topological_order` |
 //! | put a cycle or a refutation into words | `explain` |
 
-mod accesses;
+mod accesses_by_key;
 mod anomaly;
+mod cdcl_order_solver;
+mod commit_order_search;
 mod cycles;
 mod dependencies;
 mod explain;
 mod graph;
 mod inference;
-mod lists;
-mod registers;
-mod search;
+mod list_append_inference;
+mod register_inference;
 mod single_key_anomalies;
-mod solver;
 mod topological_order;
 mod version_order;
 
@@ -31,11 +31,11 @@ pub use anomaly::{Anomaly, AnomalyKind, Dependency, DependencyKind};
 pub(crate) use explain::no_valid_order;
 
 use crate::budget::{Budget, Options};
-use crate::operations::Operation;
+use crate::operation_intervals::Operation;
 use crate::verdict::{Guarantee, Violation};
+use commit_order_search::Solution;
 use dependencies::Dependencies;
 use inference::{Inference, infer};
-use search::Solution;
 use version_order::Status;
 
 /// The search gets this many extra steps for each transaction, since it has to order the writes of
@@ -142,7 +142,7 @@ impl<'o, 'a> Transactions<'o, 'a> {
         if let Some(anomaly) = anomalies.iter().find(|anomaly| level.implies(anomaly.violates)) {
             return Decision::Refuted(anomaly.clone());
         }
-        let order = match search::solve(observation, graph, level, budget) {
+        let order = match commit_order_search::solve(observation, graph, level, budget) {
             Ok(Solution::Order(order)) => order,
             Ok(Solution::Core(core)) => {
                 let hierarchy = self.hierarchy();
@@ -161,7 +161,7 @@ impl<'o, 'a> Transactions<'o, 'a> {
         };
         if let Some(key) = skipped_key {
             let what = "is neither a register nor a list of unique elements, and was not judged";
-            return Decision::Open(format!("key {} {what}", accesses::printable(key)));
+            return Decision::Open(format!("key {} {what}", accesses_by_key::printable(key)));
         }
         if matches!(level.isolation(), Isolation::ReadAtomic | Isolation::Causal)
             && !self.are_unambiguous()

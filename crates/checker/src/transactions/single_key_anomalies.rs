@@ -2,7 +2,7 @@
 
 use quorate_history::OperationId;
 
-use super::accesses::Txn;
+use super::accesses_by_key::Txn;
 use super::anomaly::{Anomaly, AnomalyKind};
 use super::version_order::{Status, Transaction};
 

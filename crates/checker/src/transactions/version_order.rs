@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use quorate_history::{ClientId, Data, OperationId};
 
-use super::accesses::{Item, Txn};
+use super::accesses_by_key::{Item, Txn};
 use crate::hash_table::Table;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

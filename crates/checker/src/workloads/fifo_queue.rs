@@ -14,7 +14,7 @@
 use super::{Call, Checked, invalid, pass, unknown};
 use crate::budget::Budget;
 use crate::hash_table::Table;
-use crate::operations::NEVER;
+use crate::operation_intervals::NEVER;
 use crate::verdict::{Guarantee, Verdict};
 
 /// Limits the elements in a message.

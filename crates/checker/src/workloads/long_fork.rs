@@ -7,7 +7,7 @@ use quorate_history::{Data, KvOp, KvResult, Op, OpResult, OperationId};
 use super::{Checked, misfit, pass, unknown};
 use crate::budget::Budget;
 use crate::hash_table::{Set, Table};
-use crate::operations::{Operation, Outcome};
+use crate::operation_intervals::{Operation, Outcome};
 use crate::verdict::{Guarantee, Verdict, Violation};
 
 /// The order of the fields sorts reads by group, and then by how much they see.

@@ -13,7 +13,7 @@ use std::fmt;
 use quorate_history::{History, KvOp, KvResult, Op, OpResult, WorkloadKind};
 
 use crate::budget::{Budget, Options};
-use crate::operations::{Operation, Operations, Outcome};
+use crate::operation_intervals::{Operation, Operations, Outcome};
 use crate::verdict::{Counterexample, Guarantee, Report, Verdict, Violation};
 
 /// Ends a check early with any verdict but `valid`.

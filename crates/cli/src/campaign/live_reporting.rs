@@ -14,11 +14,11 @@ use quorate_sim::engine::campaign::{
 
 use crate::build_info;
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::{count, plural};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::progress::Progress;
-use crate::units::{count, plural};
 
 /// A campaign saves its progress at this interval, and when it ends.
 const SAVE_INTERVAL_NS: u64 = 10_000_000_000;

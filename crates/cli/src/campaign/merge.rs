@@ -7,7 +7,7 @@ use quorate_sim::campaign::{Ended, MergeError, Merged, Overlap, Record, merge, u
 
 use super::summary;
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
 use crate::output::Output;
 
 /// Merges the campaigns at these paths.

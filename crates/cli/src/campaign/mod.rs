@@ -23,10 +23,10 @@ pub(crate) use self::live_reporting::format_failure;
 use self::live_reporting::{Campaign, Observer};
 use crate::build_info;
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::{parse_count, parse_duration, parse_seed, plural};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
-use crate::units::{parse_count, parse_duration, parse_seed, plural};
 
 /// A campaign ends after this many different failures if no number is given.
 const DEFAULT_MAX_FAILURES: NonZeroUsize = NonZeroUsize::new(10).expect("it is not zero");

@@ -5,9 +5,9 @@ use std::fmt::Write;
 
 use quorate_sim::campaign::{Ended, Finding, Report, ScenarioReport, Shard, Tally};
 
-use crate::exit::shortcomings;
+use crate::exit_codes::shortcomings;
+use crate::flag_value_parsers::{RoundedNanos, count, plural};
 use crate::output::{Output, Paint};
-use crate::units::{RoundedNanos, count, plural};
 
 /// Prints a JSON line for each run that failed earlier or on another machine. The text summary
 /// lists these runs anyway.

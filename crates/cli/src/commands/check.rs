@@ -15,15 +15,15 @@ use quorate_judge::input::name_of;
 use quorate_judge::{Consistency, Judge, Judgement, Verdict};
 use serde::Serialize;
 
-use crate::commands::verify::Certificates;
+use crate::commands::verify_certificate::Certificates;
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::{RoundedNanos, parse_bytes, parse_duration, plural};
 use crate::history_args::{self, FormatName, ModelChoice};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::progress::Progress;
-use crate::render;
-use crate::units::{RoundedNanos, parse_bytes, parse_duration, plural};
+use crate::render_history;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -124,7 +124,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
                     && matches!(judgement.verdict(), Verdict::Invalid(_))
                     && !std::mem::replace(&mut is_drawn, true)
                 {
-                    drawn = render::draw(file, args.from, judgement, page, output);
+                    drawn = render_history::draw(file, args.from, judgement, page, output);
                 }
                 if certificates.is_some() && judgement.proof().is_none() {
                     output.message(format_args!("{}: no certificate: the verdict is unknown, or beyond the verifier (docs/limits.md)", name_of(file)));

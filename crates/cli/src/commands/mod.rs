@@ -1,18 +1,18 @@
-//! The subcommands, each with its arguments and its `run`. `shrink` is in [`replay`], `migrate` in
-//! [`restore`], and `etcd-client` in [`record`].
+//! The subcommands, each with its arguments and its `run`. `shrink` is in [`replay_and_shrink`],
+//! `migrate` in [`restore_and_migrate`], and `etcd-client` in [`record`].
 
 pub(crate) mod check;
-pub(crate) mod convert;
-pub(crate) mod generate;
+pub(crate) mod convert_history;
+pub(crate) mod generate_history;
+pub(crate) mod inspect_store;
 pub(crate) mod model;
 pub(crate) mod record;
-pub(crate) mod replay;
-pub(crate) mod restore;
-pub(crate) mod run;
+pub(crate) mod replay_and_shrink;
+pub(crate) mod restore_and_migrate;
+pub(crate) mod run_programs;
 pub(crate) mod serve;
 pub(crate) mod sim;
-pub(crate) mod store;
-pub(crate) mod trace;
-pub(crate) mod verify;
+pub(crate) mod validate_trace;
+pub(crate) mod verify_certificate;
 pub(crate) mod view;
 pub(crate) mod wal;

@@ -5,7 +5,7 @@ use quorate_sim::scenario::Scenario;
 
 use crate::campaign::{self, CampaignArgs, Subject};
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
 use crate::output::Output;
 
 const EXAMPLES: &str = "\

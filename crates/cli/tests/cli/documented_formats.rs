@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 
 use crate::common::{run, run_with_input, write};
 use crate::serve::{Serving, serve};
-use crate::sim::{hasty, read, storm};
-use crate::{store, wal};
+use crate::sim_replay_and_shrink::{hasty, read, storm};
+use crate::{inspect_store, wal};
 
 /// Fields that are printed only if a check takes very long, or a member has lost entries and
 /// started again.
@@ -413,10 +413,10 @@ fn verdicts_on_logs_and_stores_have_the_fields_of_the_page() {
     hold("quorate wal", 1, records);
 
     let folder = tempfile::tempdir().expect("there is room for a folder");
-    store::member(folder.path());
+    inspect_store::member(folder.path());
     let dir = text_of(folder.path());
     let mut lines = json_lines(&["store", "inspect", dir], 0);
-    store::flip(folder.path(), "0000000000000001.data", 100);
+    inspect_store::flip(folder.path(), "0000000000000001.data", 100);
     lines.extend(json_lines(&["store", "inspect", dir], 1));
     fs::remove_file(folder.path().join("member/store/0000000000000001.data")).expect("it is there");
     lines.extend(json_lines(&["store", "inspect", dir], 1));

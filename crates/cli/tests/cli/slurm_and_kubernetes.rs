@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::common::{Run, finish};
-use crate::sim::{Workdir, read, storm};
+use crate::sim_replay_and_shrink::{Workdir, read, storm};
 
 const CAMPAIGN: [&str; 7] = ["smoke", "storm.toml", "--from", "1", "--seeds", "7", "--no-shrink"];
 

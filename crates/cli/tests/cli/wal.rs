@@ -17,7 +17,7 @@ use quorate_wal::{Wal, WalOptions, snap};
 use tempfile::TempDir;
 
 use crate::common::{Run, run};
-use crate::store;
+use crate::inspect_store;
 
 /// Thirty puts in several segments, a snapshot of the twelfth noted behind the fifteenth.
 pub(crate) fn data_directory() -> TempDir {
@@ -281,14 +281,14 @@ fn lost_entries_stop_a_member_only_if_it_is_itself_the_only_member() {
 #[test]
 fn a_snapshot_is_passed_over_if_its_store_cannot_be_opened() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    store::member(folder.path());
+    inspect_store::member(folder.path());
     // Recovery rebuilds a keys file, which `verify` must not do on the disk.
-    store::flip(folder.path(), &format!("{}.keys", SegmentId(1)), 50);
+    inspect_store::flip(folder.path(), &format!("{}.keys", SegmentId(1)), 50);
     let before = everything(folder.path());
     let run = wal("verify", folder.path(), &[]).expect_code(0);
     assert!(run.stdout.contains("starts from the snapshot at entry 40"), "{run:?}");
     assert_eq!(everything(folder.path()), before, "nothing was changed");
-    store::flip(folder.path(), &format!("{}.data", SegmentId(1)), 100);
+    inspect_store::flip(folder.path(), &format!("{}.data", SegmentId(1)), 100);
     let run = wal("verify", folder.path(), &[]).expect_code(1);
     for part in ["starts from the beginning", "the store as of entry 40 cannot be opened"] {
         assert!(run.stdout.contains(part), "{part}: {run:?}");

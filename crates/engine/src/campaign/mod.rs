@@ -7,20 +7,20 @@
 //! [`investigate`] shrinks a failure and writes its folder. [`until_failure`] is the shortcut for
 //! tests.
 
-mod artifacts;
 mod failure;
+mod failure_files;
 mod failure_report;
 mod merge;
 mod nondeterminism;
 mod outcome;
-mod record_file;
 mod report;
 pub mod repro;
+mod resume_file;
+mod run_totals;
 mod seed_queue;
 mod shard;
 mod shrink;
-mod subject;
-mod tally;
+mod subject_traits;
 mod workers;
 
 use std::io::{self, Write as _};
@@ -33,19 +33,19 @@ use std::{process, thread};
 use crate::stopwatch::{CpuStopwatch, Stopwatch};
 use crate::{NoiseSeed, Seed, Stream};
 
-pub use artifacts::{Artifacts, investigate, write};
 pub use failure::{Failure, FailureKind};
+pub use failure_files::{Artifacts, investigate, write};
 pub use failure_report::{Failed, FailureReport, Found, Happening, Size};
 pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use outcome::{ANSWERED, NO_ANSWER, NO_SERVER, Outcome, RunOptions, UNDECIDED, owned_names};
-pub use record_file::{Plan, Record, RecordError};
 pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};
 pub use repro::{Expected, Program};
+pub use resume_file::{Plan, Record, RecordError};
+pub use run_totals::Tally;
 use seed_queue::{Order, Queue, Task};
 pub use shard::{Shard, ShardError};
 pub use shrink::{ShrinkLimits, Shrinker, Shrunk, shrink};
-pub use subject::{Limits, Schedule, Subject};
-pub use tally::Tally;
+pub use subject_traits::{Limits, Schedule, Subject};
 use workers::{Spawn, Workers};
 
 /// [`until_failure`] prints its progress each time this many seconds have passed.
@@ -235,7 +235,7 @@ fn run_batches<'a, S: Subject + 'a>(
     };
     let (wall, time_limit) = (Stopwatch::start(), options.time_limit);
     let earlier = Duration::from_nanos(report.wall_ns);
-    let took = || tally::nanos(earlier.saturating_add(wall.elapsed()));
+    let took = || run_totals::nanos(earlier.saturating_add(wall.elapsed()));
     let is_full = |report: &Report| report.failures.len() >= options.max_failures.get();
     let is_complete = |report: &Report| options.queue(report).left() == Some(0);
     let (is_time, is_stopped) =

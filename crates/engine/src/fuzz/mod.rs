@@ -32,8 +32,8 @@
 //! The first seed is fresh, and printed; `QUORATE_SEED` sets it. `QUORATE_REPLAY=FILE` runs the
 //! plan that a failure has left.
 
+mod campaign_adapter;
 mod faults;
-mod subject;
 mod test_runner;
 
 use std::fmt::Display;
@@ -42,8 +42,8 @@ use std::time::Duration;
 use quorate_checker::isolation;
 use quorate_history::{Consistency, History};
 
+pub use self::campaign_adapter::{Failure, Found, Kind, Outcome, Plan, Subject};
 pub use self::faults::{FaultMix, draw as draw_faults};
-pub use self::subject::{Failure, Found, Kind, Outcome, Plan, Subject};
 pub use self::test_runner::{find, run};
 use crate::campaign::{self, FailureKind, RunOptions};
 use crate::nemesis::EVENT_BUDGET;
@@ -286,7 +286,7 @@ impl<S: System<Violation: Display>> Subject for Fuzz<S> {
         if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Undecided) {
             let wrong = self.judges.iter().find_map(|judge| {
                 let system = system();
-                let judged = panics::catch(|| judge(system).err().map(subject::of_judge));
+                let judged = panics::catch(|| judge(system).err().map(campaign_adapter::of_judge));
                 judged.unwrap_or_else(|panic| Some(campaign::Failure::of_panic(panic)))
             });
             let wrong = wrong.map(|wrong| wrong.at(WorldTime::ZERO + self.lasts, outcome.events));

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{env, thread};
 
-use super::subject::{Test, TestPlan};
+use super::campaign_adapter::{Test, TestPlan};
 use super::{Failure, Found, Subject};
 use crate::campaign::{self, Program, Report, Schedule as _, ShrinkLimits, Subject as _};
 use crate::{Seed, document, files};

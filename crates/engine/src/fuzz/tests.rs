@@ -113,7 +113,7 @@ fn a_failure_names_its_test_and_the_saved_plan_fails_again() {
         file.contains(name) && command.contains(&format!("tests::{name} -- --exact")),
         "{said}"
     );
-    let test = subject::Test { subject: &fuzz, name, is_test: true };
+    let test = campaign_adapter::Test { subject: &fuzz, name, is_test: true };
     let failure = test_runner::replay(test, file).expect("it fails again").failure;
     assert!(said.contains(&failure.message), "{failure:?}");
 }
@@ -203,7 +203,8 @@ fn undecided_histories_fail_a_campaign_only_if_most_are() {
         }
     }
     let campaign = |every| {
-        let test = subject::Test { subject: &Undecided(every), name: "test", is_test: true };
+        let test =
+            campaign_adapter::Test { subject: &Undecided(every), name: "test", is_test: true };
         campaign::until_failure(test, Seed(1), 20, None).0
     };
     assert!(campaign(1).proves_nothing() && !campaign(10).proves_nothing());
@@ -216,7 +217,7 @@ fn undecided_histories_fail_a_campaign_only_if_most_are() {
 
 #[test]
 fn a_summary_counts_seeds_answers_and_faults() {
-    let test = subject::Test { subject: &reader(Flaw::None), name: "test", is_test: true };
+    let test = campaign_adapter::Test { subject: &reader(Flaw::None), name: "test", is_test: true };
     let summary = campaign::until_failure(test, Seed(1), 20, None).0.summary();
     for part in ["20 seeds", "1220 of 1220 operations answered", "took effect: ", "crash "] {
         assert!(summary.contains(part), "{part} in {summary}");

@@ -2,7 +2,7 @@
 //!
 //! Each fault has a stream of its own, keyed by its kind and its number among its kind.
 
-use super::fault_patterns::FaultPattern;
+use super::correlated_faults::FaultPattern;
 use super::fault_settings::{
     BitRotSpec, ClockDriftSpec, ClockJumpSpec, DiskErrorSpec, DiskFullSpec, DownSpec, Extent,
     InterceptSpec, MisdirectedSpec, NoiseSpec, OneWayShape, OneWaySpec, PartitionShape,

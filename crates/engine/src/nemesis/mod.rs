@@ -32,11 +32,11 @@
 //! Every draw comes from a stream keyed by its purpose and its entity. So one more fault of one
 //! kind leaves all others as they were. This module runs nothing.
 
+mod correlated_faults;
+mod default_fault_mix;
 mod fault_generator;
-mod fault_patterns;
 mod fault_settings;
-mod swarm;
-mod validation;
+mod validate_settings;
 mod world_generator;
 mod world_settings;
 
@@ -47,7 +47,7 @@ pub use self::fault_settings::{
     FaultKind, FaultsSpec, InterceptSpec, MisdirectedSpec, NoiseSpec, OneWayShape, OneWaySpec,
     PartitionShape, PartitionSpec, PauseSpec, SlowDiskSpec, SlowLinkSpec,
 };
-pub use self::validation::MAX_DRIFT;
+pub use self::validate_settings::MAX_DRIFT;
 pub use self::world_generator::SeededNemesis;
 pub use self::world_settings::{
     ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,

@@ -6,7 +6,7 @@
 //! speeds anew, each over orders of magnitude. The tables stay the upper bounds for the number of
 //! faults and for their duration.
 
-use super::fault_patterns::FaultPattern;
+use super::correlated_faults::FaultPattern;
 use super::{FaultsSpec, Nemesis};
 use crate::quantity::{Ppm, Within};
 use crate::{

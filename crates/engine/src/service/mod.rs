@@ -34,18 +34,18 @@
 //! else meanwhile. If the operation fails, the process ends there, as after an `unwrap`, and starts
 //! again.
 
+mod blocking_file_api;
 mod client;
-mod context;
-mod files;
-mod system;
+mod server_context;
+mod system_adapter;
 
 use std::fmt::Debug;
 
 use quorate_history::Op;
 
-pub use self::context::{Context, Request};
-pub use self::files::Files;
-pub use self::system::{Packet, Process, Service};
+pub use self::blocking_file_api::Files;
+pub use self::server_context::{Context, Request};
+pub use self::system_adapter::{Packet, Process, Service};
 use crate::NodeId;
 
 /// One server of a replicated store. It is dropped at a crash.

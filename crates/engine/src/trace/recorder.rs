@@ -9,7 +9,7 @@ use super::disks::{describe, disk_changes, lost_at_power_loss};
 use super::{DiskOperation, DiskOutcome, Kind, SendOutcome, Sent, TraceEvent};
 use crate::ids::{NodeId, TimerId};
 use crate::network::Delivery;
-use crate::step::{Cause, Step};
+use crate::step_and_cause::{Cause, Step};
 
 /// A message that was sent within the step that is being recorded.
 pub(crate) struct SentMessage<M> {

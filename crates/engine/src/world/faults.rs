@@ -5,13 +5,13 @@
 
 use super::{Stop, World};
 use crate::clock::DriftPpm;
-use crate::counters::Count;
 use crate::disk::NodeDisk;
 use crate::environment::Event;
 use crate::fault::{Exposed, Fault, FileKind};
+use crate::fault_and_event_counters::Count;
 use crate::ids::NodeId;
-use crate::step::Cause;
-use crate::system::{System, View};
+use crate::step_and_cause::Cause;
+use crate::system_trait::{System, View};
 use crate::time::{Nanos, SignedNanos};
 use crate::trace::{DiskOutcome, Kind};
 

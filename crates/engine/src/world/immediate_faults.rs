@@ -2,11 +2,11 @@
 //! faults.
 
 use super::{Stop, World};
-use crate::counters::Count;
 use crate::fault::Fault;
+use crate::fault_and_event_counters::Count;
 use crate::ids::NodeId;
-use crate::step::Cause;
-use crate::system::System;
+use crate::step_and_cause::Cause;
+use crate::system_trait::System;
 
 impl<S: System> World<S> {
     /// Kills a node's process, and keeps it down until it is [let go](World::let_go) or

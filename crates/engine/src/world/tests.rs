@@ -3,8 +3,8 @@
 mod connections;
 mod disk_failures;
 mod disks;
+mod durable_register;
 mod faults;
-mod register;
 mod scripted_system;
 mod traces;
 mod triggers;

@@ -4,11 +4,11 @@
 //! As in Elle, `:f`, `:process` and invocations are optional.
 
 use super::edn::Forms;
-use super::events::{Event, Type, events_of, of_clients, sort};
+use super::event_pairing::{Event, Type, events_of, of_clients, sort};
 use super::workloads::transactions::{self, Transactions};
 use super::{Import, ImportError, workloads};
 use crate::History;
-use crate::workload::NO_REAL_TIME;
+use crate::jepsen_workload_names::NO_REAL_TIME;
 
 /// The number of events at the start of a file that decide whether it is streamed.
 const HEAD_EVENTS: usize = 256;

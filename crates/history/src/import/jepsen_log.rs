@@ -5,7 +5,7 @@
 //! in the `history.txt` of a test.
 
 use super::edn::{Form, Forms, Kind};
-use super::events::{Event, Fields, Type};
+use super::event_pairing::{Event, Fields, Type};
 use super::{Import, ImportError, workloads};
 use crate::{History, Remarks};
 

@@ -6,8 +6,8 @@
 
 mod canonical_values;
 mod edn;
-mod etcd_report;
-mod events;
+mod etcd_robustness_report;
+mod event_pairing;
 mod jepsen_edn;
 mod jepsen_log;
 mod micro_ops;
@@ -21,13 +21,13 @@ use std::io::{BufRead, Read};
 
 use serde_json::{Map, Value as Json, json};
 
-pub use etcd_report::{ReportError, ReportFile};
+pub use etcd_robustness_report::{ReportError, ReportFile};
 
 use edn::Forms;
 
 use crate::error::{Problem, ReadError};
 use crate::initial_values::InferredInitial;
-use crate::workload::NOT_JUDGED;
+use crate::jepsen_workload_names::NOT_JUDGED;
 use crate::{History, Remarks, Value, WorkloadKind};
 
 /// The length of the prefix from which a file's format is detected.
@@ -201,7 +201,7 @@ impl History {
     /// The first input that is invalid or that the model cannot express, with its file and
     /// location.
     pub fn read_report(files: &[ReportFile], name: &str) -> Result<Self, ReportError> {
-        etcd_report::read(files, FileFormat::EtcdReport.source(name))
+        etcd_robustness_report::read(files, FileFormat::EtcdReport.source(name))
     }
 }
 

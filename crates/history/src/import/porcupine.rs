@@ -3,7 +3,7 @@
 
 use super::canonical_values::key;
 use super::edn::{Form, Forms};
-use super::events::{Event, Workload, events_of};
+use super::event_pairing::{Event, Workload, events_of};
 use super::{Import, ImportError};
 use crate::{Data, History, KvOp, KvResult, Model, Op, OpResult};
 

@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 
 use super::result_fields::{ResultFields, answer};
 use crate::models::etcd_responses::is_bare;
-use crate::spelling::{closest, nearest};
+use crate::spelling_suggestions::{closest, nearest};
 use crate::well_formed::Validator;
 use crate::{
     DeleteRangeResponse, EtcdOp, EtcdResponse, Event, EventKind, KvOp, KvResult, Op, OpResult,

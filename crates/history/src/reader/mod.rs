@@ -4,9 +4,9 @@
 
 mod fast_path;
 mod misspelt_fields;
-pub(crate) mod remarks;
 mod result_fields;
 mod sort_by_time;
+pub(crate) mod unchecked_input;
 
 use std::borrow::Cow;
 use std::io::BufRead;
@@ -20,7 +20,7 @@ use self::misspelt_fields::is_observed;
 use self::result_fields::{ResultFields, answer};
 use self::sort_by_time::{TeeReader, sort_lines};
 use crate::error::{Problem, ReadError};
-use crate::spelling::nearest;
+use crate::spelling_suggestions::nearest;
 use crate::well_formed::Validator;
 use crate::{
     ClientId, Event, EventKind, EventLocation, Header, History, KvOp, Model, Op, OpResult,

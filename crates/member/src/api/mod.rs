@@ -3,9 +3,9 @@
 pub(crate) mod alarms;
 pub(crate) mod damage_counters;
 pub(crate) mod error;
-pub(crate) mod io;
+pub(crate) mod inputs_and_outputs;
 pub(crate) mod leases;
 pub(crate) mod members;
+pub(crate) mod peer_store_messages;
 pub(crate) mod request;
-pub(crate) mod store_messages;
 pub(crate) mod work_counters;

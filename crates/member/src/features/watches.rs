@@ -13,9 +13,9 @@ use quorate_mvcc::{CancelReason, RangeRequest, StreamId, WatchRequest, Watches};
 use quorate_raft::LogIndex;
 use quorate_vfs::Disk;
 
-use crate::actions::Actions;
+use crate::action_queue::Actions;
 use crate::api::error::Error;
-use crate::api::io::{Output, StreamRequest, StreamResponse, Timer};
+use crate::api::inputs_and_outputs::{Output, StreamRequest, StreamResponse, Timer};
 use crate::api::request::Request;
 use crate::config::Time;
 use crate::core::Core;

@@ -7,7 +7,7 @@ use quorate_raft::{Event, NodeId};
 use super::Member;
 use super::requests::validate;
 use crate::api::error::Error;
-use crate::api::io::{Output, PeerMessage, Ticket};
+use crate::api::inputs_and_outputs::{Output, PeerMessage, Ticket};
 use crate::api::request::{Request, RequestId, RequestToken};
 use crate::codec::conf_change;
 use crate::codec::leader_requests;

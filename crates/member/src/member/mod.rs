@@ -5,12 +5,12 @@
 
 mod accessors;
 mod apply;
+mod large_reads;
 mod long_work_control;
 mod membership_and_transfer;
+mod on_snapshot_durable;
 mod raft_effects;
 mod requests;
-mod scans;
-mod snapshots;
 
 use std::collections::VecDeque;
 
@@ -18,13 +18,13 @@ use quorate_mvcc::{Store, Watches};
 use quorate_raft::{Event, LogIndex, NodeId, Raft, TimerKind};
 use quorate_vfs::Disk;
 
-use crate::actions::{Action, Actions};
-use crate::api::io::{BatchId, HaltReason, Input, Output, PeerMessage, Timer};
+use crate::action_queue::{Action, Actions};
+use crate::api::inputs_and_outputs::{BatchId, HaltReason, Input, Output, PeerMessage, Timer};
+use crate::api::peer_store_messages::StoreMessage;
 use crate::api::request::{Request, ResponseBody};
-use crate::api::store_messages::StoreMessage;
 use crate::api::work_counters::Activity;
 use crate::config::{Config, Elapsed, Time};
-use crate::consensus::journal::{Journal, StoredSnapshot};
+use crate::consensus::log_storage::{Journal, StoredSnapshot};
 use crate::consensus::read_lease::ReadLease;
 use crate::consensus::{Consensus, snapshot_of};
 use crate::core::Core;
@@ -32,19 +32,19 @@ use crate::features::leases::lessor::Lessor;
 use crate::features::leases::{Leases, Proposal};
 use crate::features::maintenance::auto_compaction::AutoCompaction;
 use crate::features::maintenance::hash_check::Hashes;
-use crate::features::maintenance::log_repair::LogRepair;
+use crate::features::maintenance::local_log_scrub_and_repair::LogRepair;
 use crate::features::maintenance::quota::Quota;
-use crate::features::maintenance::store::StoreMaintenance;
-use crate::features::membership::announcements::Announcements;
-use crate::features::membership::first_start::{FirstStart, FirstStartMessage};
+use crate::features::maintenance::store_compaction_and_repair::StoreMaintenance;
+use crate::features::membership::empty_disk_check::{FirstStart, FirstStartMessage};
+use crate::features::membership::publish_attributes::Announcements;
 use crate::features::membership::strict_reconfiguration::FollowerHealth;
-use crate::features::snapshots::loading::SnapshotLoader;
+use crate::features::snapshots::load_received::SnapshotLoader;
 use crate::features::snapshots::{Offer, Snapshots};
 use crate::features::watches::WatchStreams;
 use crate::requests::PendingRequests;
 use crate::requests::read_index::{ClientRequest, Read};
 use crate::state::AppliedState;
-use crate::state::cluster::ClusterState;
+use crate::state::cluster_metadata::ClusterState;
 
 /// One member of a cluster.
 ///

@@ -6,8 +6,8 @@ use quorate_raft::{
 };
 
 use super::Member;
-use crate::api::io::{Output, PeerMessage, Timer};
-use crate::consensus::journal::StoredSnapshot;
+use crate::api::inputs_and_outputs::{Output, PeerMessage, Timer};
+use crate::consensus::log_storage::StoredSnapshot;
 
 impl Member {
     /// Passes an event without payloads to Raft.

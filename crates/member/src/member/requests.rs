@@ -9,7 +9,7 @@ use quorate_vfs::Disk;
 use super::Member;
 use super::apply::refusal;
 use crate::api::error::Error;
-use crate::api::io::{Output, PeerMessage, Ticket};
+use crate::api::inputs_and_outputs::{Output, PeerMessage, Ticket};
 use crate::api::leases::{LeaseRequest, LeaseResponse};
 use crate::api::request::{Request, RequestId, RequestToken, ResponseBody};
 use crate::codec::{self, Header};

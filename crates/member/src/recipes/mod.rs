@@ -15,9 +15,9 @@
 //! - A holder may learn late that its lease has expired. So its transactions should have
 //!   [`LockKey::is_held`] as a condition.
 
-mod acquire;
-mod election;
-mod release;
+mod lock_and_campaign;
+mod proclaim_and_observe;
+mod unlock_and_resign;
 
 use std::fmt;
 
@@ -30,9 +30,9 @@ use quorate_mvcc::{
 use crate::api::error::Error;
 use crate::api::request::{Request, Response, ResponseBody};
 
-pub use acquire::Acquisition;
-pub use election::{Observation, leader, led_by, proclaim, proclaimed};
-pub use release::Departure;
+pub use lock_and_campaign::Acquisition;
+pub use proclaim_and_observe::{Observation, leader, led_by, proclaim, proclaimed};
+pub use unlock_and_resign::Departure;
 
 /// The old name of [`Acquisition`].
 #[doc(hidden)]

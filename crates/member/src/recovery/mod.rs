@@ -1,13 +1,13 @@
 //! Starts a member, from an empty disk or from the files of an earlier run.
 //!
 //! `plan` decides where the member starts from, with `known_peers` for whether it is alone. This module
-//! carries the plan out, and `preview` reports it without changing the disk.
+//! carries the plan out, and `dry_run` reports it without changing the disk.
 
+mod dry_run;
 mod error;
 mod known_peers;
+mod operator_advice;
 mod plan;
-mod preview;
-mod remedy;
 
 use std::collections::VecDeque;
 
@@ -24,14 +24,14 @@ use quorate_wal::inspect::{self, ItemKind};
 use quorate_wal::snap::DamagedSnapshot;
 use quorate_wal::{Contents, FlippedBit, Recovered, SnapshotId, TornTail, Wal, WalError, snap};
 
+pub use self::dry_run::{RecoveryPreview, StartFrom};
 pub use self::error::{NothingLeft, RecoveryError};
 pub use self::known_peers::Peers;
+pub use self::operator_advice::Remedy;
 use self::plan::{OpenedStore, Plan, check_is_new, correct_if_alone, is_written_by_etcd, plan};
-pub use self::preview::{RecoveryPreview, StartFrom};
-pub use self::remedy::Remedy;
 use crate::codec::conf_change;
 use crate::config::{Config, Time};
-use crate::consensus::journal::{Entry, EntryKind, Journal, StoredSnapshot};
+use crate::consensus::log_storage::{Entry, EntryKind, Journal, StoredSnapshot};
 use crate::layout::{Layout, SNAPSHOT_DIR, STORE_DIR, WAL_DIR, is_in};
 use crate::member::{InitialState, Member};
 

@@ -13,10 +13,10 @@ use super::error::{NothingLeft, RecoveryError};
 use super::known_peers::{is_alone, last_members, members_to_note};
 use crate::codec::conf_change;
 use crate::config::Config;
-use crate::consensus::journal::StoredSnapshot;
+use crate::consensus::log_storage::StoredSnapshot;
 use crate::layout::Layout;
 use crate::member::InitialState;
-use crate::state::cluster::read_manifest;
+use crate::state::cluster_metadata::read_manifest;
 
 pub(super) const MAX_SNAPSHOT_ID: SnapshotId = SnapshotId { term: u64::MAX, index: u64::MAX };
 

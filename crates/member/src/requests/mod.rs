@@ -1,20 +1,20 @@
 //! Clients' requests that a member has not answered yet.
 
 pub(crate) mod authentication;
-pub(crate) mod deduplication;
+pub(crate) mod forwarded_write_dedup;
+pub(crate) mod large_reads;
 pub(crate) mod leader_transfers;
 pub(crate) mod lease_queries;
 pub(crate) mod proposals;
 pub(crate) mod read_index;
-pub(crate) mod scans;
 
 use quorate_auth::Tokens;
 
-use crate::requests::deduplication::AcceptedTickets;
+use crate::requests::forwarded_write_dedup::AcceptedTickets;
+use crate::requests::large_reads::Scans;
 use crate::requests::leader_transfers::Transfers;
 use crate::requests::proposals::Proposals;
 use crate::requests::read_index::Reads;
-use crate::requests::scans::Scans;
 
 #[derive(Debug)]
 pub(crate) struct PendingRequests {

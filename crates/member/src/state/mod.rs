@@ -1,15 +1,15 @@
 //! The applied state: the store, and the alarms, users and members that are replicated with it.
 
 pub(crate) mod alarms;
-pub(crate) mod cluster;
+pub(crate) mod cluster_metadata;
 pub(crate) mod members;
-mod permissions;
+mod permission_checks;
 
 use quorate_mvcc::Store;
 use quorate_raft::{Configuration, LogIndex};
 
 use crate::api::request::ResponseBody;
-use crate::state::cluster::ClusterState;
+use crate::state::cluster_metadata::ClusterState;
 
 /// The state that the applied entries have led to.
 #[derive(Debug)]

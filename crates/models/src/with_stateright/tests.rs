@@ -3,11 +3,11 @@
 use stateright::{Checker, Model as _};
 
 use super::explorer::ExplorerModel;
-use crate::core::messages::Core;
-use crate::parameter::Parameter;
+use crate::raft_implementation::per_message_model::Core;
 use crate::run_options::{Request, RunOptions};
 use crate::search::{self, Model};
-use crate::{atomic, messages};
+use crate::size_parameter::Parameter;
+use crate::{atomic_spec, message_spec};
 
 fn compare_states<M: Model>(
     build: fn(&Request) -> M,
@@ -26,11 +26,11 @@ fn compare_states<M: Model>(
 fn stateright_finds_the_same_states_of_the_specification() {
     use Parameter::{Crashes, Entries, Servers, Terms};
 
-    compare_states(atomic::model, "raft", &[(Servers, 3), (Terms, 4), (Entries, 2)]);
-    compare_states(atomic::model, "growth", &[(Terms, 2), (Entries, 3)]);
-    compare_states(atomic::model, "rivals", &[(Terms, 2), (Entries, 2)]);
+    compare_states(atomic_spec::model, "raft", &[(Servers, 3), (Terms, 4), (Entries, 2)]);
+    compare_states(atomic_spec::model, "growth", &[(Terms, 2), (Entries, 3)]);
+    compare_states(atomic_spec::model, "rivals", &[(Terms, 2), (Entries, 2)]);
     let sizes = [(Servers, 3), (Terms, 2), (Entries, 1), (Crashes, 1)];
-    compare_states(messages::model, "messages", &sizes);
+    compare_states(message_spec::model, "messages", &sizes);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::chunk::MAX_KEY_BYTES;
-use super::sweep::Cursor;
+use super::compaction_sweep::Cursor;
 use super::*;
 use crate::response::KeyValue;
 use crate::revision::ChangeRevision;

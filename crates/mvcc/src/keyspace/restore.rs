@@ -1,7 +1,6 @@
 //! Fills an empty keyspace: from a manifest and its files, or from the changes in a backup.
 
 use crate::error::Error;
-use crate::fingerprint::Fingerprint;
 use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
 use crate::lease::table::Ttl;
@@ -9,6 +8,7 @@ use crate::lease::{LeaseCheckpoint, LeaseGrantRequest};
 use crate::manifest::Manifest;
 use crate::revision::Revision;
 use crate::revision_log::{Location, Record};
+use crate::store_hash_function::Fingerprint;
 
 impl Keyspace {
     /// Takes the revisions, the digest and the leases from a manifest.

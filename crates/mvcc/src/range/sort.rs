@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use super::view::{RemainingKeys, View, WalkControl};
+use super::revision_view::{RemainingKeys, View, WalkControl};
 use super::{is_filtered, limit, passes};
 use crate::error::Failure;
 use crate::index::VisibleKey;

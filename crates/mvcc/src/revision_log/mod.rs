@@ -10,13 +10,13 @@
 mod batched_reads;
 pub(crate) mod cache;
 pub(crate) mod damage;
-mod data_scan;
+mod data_file_scan;
 pub(crate) mod keys_file;
 pub(crate) mod location;
 mod merging;
 pub(crate) mod record;
+mod record_iterator;
 pub(crate) mod segment;
-mod walk;
 mod writing;
 
 use std::cell::RefCell;
@@ -27,13 +27,13 @@ use quorate_vfs::{Disk, DiskOp, DiskPath};
 
 use self::cache::Cache;
 use self::damage::{ChangeId, Damage, DamagedPart, Defect};
-pub(crate) use self::data_scan::{DataScan, ScannedRecord, rebuild_keys};
+pub(crate) use self::data_file_scan::{DataScan, ScannedRecord, rebuild_keys};
 use self::keys_file::{KeysEntry, KeysReader, KeysWriter};
 pub(crate) use self::location::{Location, Slot};
 pub(crate) use self::record::Record;
 use self::record::{FrameHeader, HEADER_BYTES};
+pub(crate) use self::record_iterator::WalkPosition;
 use self::segment::{Extent, Segment, SegmentId, SegmentInfo, SegmentUse};
-pub(crate) use self::walk::WalkPosition;
 use crate::options::StoreOptions;
 use crate::revision::{ChangeRevision, Revision};
 use crate::work_meter::{CHANGE_WORK, Meter, RECORD_WORK};

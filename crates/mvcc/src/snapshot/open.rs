@@ -16,7 +16,7 @@ use crate::revision_log::damage::Defect;
 use crate::revision_log::keys_file::check_keys;
 use crate::revision_log::segment::{SegmentId, SegmentInfo};
 use crate::revision_log::{RevisionLog, Storage, rebuild_keys};
-use crate::snapshot::load::Loader;
+use crate::snapshot::load_keys_files::Loader;
 
 /// How often loading a replacement restarts: a read can fail although the file is intact.
 const MAX_RESTARTS: u32 = 3;

@@ -5,11 +5,11 @@
 use quorate_vfs::Disk;
 
 use crate::error::{Error, Failure};
-use crate::fingerprint::Fingerprint;
 use crate::response::KvHash;
 use crate::revision::Revision;
 use crate::store::Store;
 use crate::store::history_export::HistoryReader;
+use crate::store_hash_function::Fingerprint;
 
 impl KvHash {
     /// Combines this hash with the owner's other replicated state.

@@ -5,7 +5,7 @@
 
 use quorate_vfs::Disk;
 
-use crate::compaction::pins::Pin;
+use crate::compaction::pinned_revisions::Pin;
 use crate::error::{Error, Failure};
 use crate::response::KeyValue;
 use crate::revision::{ChangeRevision, Revision};

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use quorate_vfs::{Disk, DiskError, MemDisk};
 
 use crate::error::{Error, Failure};
-use crate::range::{estimate, serve_range};
+use crate::range::{cost_estimate, serve_range};
 use crate::request::{RangeRequest, RequestOp, TxnRequest};
 use crate::response::{KvHash, RangeResponse};
 use crate::response_limit::ResponseLimit;
@@ -13,7 +13,7 @@ use crate::revision_log::damage::{ChangeId, Damage};
 use crate::snapshot::incoming::{ChunkId, read_chunk};
 use crate::store::Store;
 use crate::store::hash::Hashing;
-use crate::store::scan::Scan;
+use crate::store::incremental_read::Scan;
 use crate::validate::{validate_applied_txn, validate_range};
 
 /// Serves reads from a store and its disk.
@@ -56,14 +56,14 @@ impl Store {
     /// takes no more.
     #[must_use]
     pub fn range_fits(&self, request: &RangeRequest, work: u64) -> bool {
-        estimate::range_fits(&self.keyspace, request, work)
+        cost_estimate::range_fits(&self.keyspace, request, work)
     }
 
     /// Like [`range_fits`](Store::range_fits), for the conditions and ranges in all branches of a
     /// transaction.
     #[must_use]
     pub fn txn_fits(&self, request: &TxnRequest, work: u64) -> bool {
-        estimate::txn_fits(&self.keyspace, request, work)
+        cost_estimate::txn_fits(&self.keyspace, request, work)
     }
 
     /// Begins to read a range in steps.

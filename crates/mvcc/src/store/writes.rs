@@ -3,10 +3,10 @@
 use quorate_vfs::{Disk, MemDisk};
 
 use crate::error::{Error, Failure};
+use crate::incremental_delete::{self, Deleted, Deletion, LongWrite};
 use crate::lease::{
     LeaseCheckpoint, LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, LeaseRevokeResponse,
 };
-use crate::long_write::{self, Deleted, Deletion, LongWrite};
 use crate::range;
 use crate::request::{DeleteRangeRequest, PutRequest, TxnRequest};
 use crate::response::{DeleteRangeResponse, PutResponse, TxnResponse};
@@ -105,7 +105,7 @@ impl Store {
     /// Whether a request's deletions may take more than `work` units. The check itself takes less.
     #[must_use]
     pub fn is_long(&self, deletion: Deletion<'_>, work: u64) -> bool {
-        long_write::exceeds(&self.keyspace, deletion, &mut { work })
+        incremental_delete::exceeds(&self.keyspace, deletion, &mut { work })
     }
 
     /// Whether a [long write](Applier::begin_long_write) is in progress. Reads see nothing of it,

@@ -28,7 +28,7 @@
 mod catching_up;
 mod delivery;
 mod flow_control;
-mod long_write_events;
+mod incremental_delete_events;
 mod messages;
 mod watcher_index;
 
@@ -36,7 +36,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use self::catching_up::{CohortId, Cohorts};
 use self::flow_control::{Credit, Rank};
-use self::long_write_events::LongWriteEvents;
+use self::incremental_delete_events::LongWriteEvents;
 pub use self::messages::{
     CancelReason, Event, EventKind, StreamId, WatchId, WatchNews, WatchRequest, WatchResponse,
 };

@@ -1,18 +1,18 @@
 //! Explains a failure by the few steps that led to it.
 
 pub(crate) mod causal_links;
-mod facts;
+pub(crate) mod describe_event;
+mod extract_mentions;
 mod relevance;
-pub(crate) mod sentence;
-mod weights;
+mod relevance_weights;
 
 use std::fmt;
 
 use quorate_history::units::TimeUnit;
 
 use self::causal_links::CausalLinks;
-use self::sentence::Sentence;
-pub use self::sentence::message_in_words;
+use self::describe_event::Sentence;
+pub use self::describe_event::message_in_words;
 use crate::{Finding, TracedRun, Wording};
 
 /// The steps that led to a failure. `Display` writes a line for each.
@@ -47,7 +47,7 @@ impl fmt::Display for Explanation {
 
 pub(crate) fn explain(run: &TracedRun<'_>) -> Explanation {
     let links = CausalLinks::new(run.events, run.history);
-    let sentences = sentence::of_events(&links, Wording::of(run.history));
+    let sentences = describe_event::of_events(&links, Wording::of(run.history));
     of_finding(&links, &sentences, run.finding.as_ref())
 }
 
@@ -59,9 +59,10 @@ pub(crate) fn of_finding(
     let Some(finding) = finding.filter(|finding| !finding.is_sound) else {
         return Explanation::default();
     };
-    let named = facts::of_text(&finding.sentences.join(" "));
-    let shared =
-        |clause: &str| facts::of_text(clause).iter().filter(|it| named.contains(it)).count();
+    let named = extract_mentions::of_text(&finding.sentences.join(" "));
+    let shared = |clause: &str| {
+        extract_mentions::of_text(clause).iter().filter(|it| named.contains(it)).count()
+    };
     let steps =
         relevance::choose(links, sentences, finding).into_iter().map(|(position, times)| {
             let (event, mut text) = (&links.events[position], sentences[position].to_text(shared));

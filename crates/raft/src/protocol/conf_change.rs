@@ -5,11 +5,11 @@
 //! commits it, which need not be the leader that entered it.
 
 use crate::configuration::{ChangeError, MembershipChange};
-use crate::message::{Body, DropReason, EntryMeta};
+use crate::events_effects_messages::{Body, DropReason, EntryMeta};
+use crate::newtypes::NodeId;
 use crate::pending_writes::Need;
 use crate::progress::Progress;
 use crate::raft::{Raft, RoleState};
-use crate::types::NodeId;
 
 impl Raft {
     pub(crate) fn handle_propose_change(&mut self, change: MembershipChange, size: u32) {

@@ -17,13 +17,13 @@
 //! part again.
 
 use crate::configuration::Configuration;
+use crate::events_effects_messages::{AppendOutcome, Body, EntryMeta, TimerKind};
 use crate::leader_state::{Leadership, Reads, Transfer};
-use crate::message::{AppendOutcome, Body, EntryMeta, TimerKind};
+use crate::newtypes::{LogIndex, NodeId, Term};
 use crate::pending_writes::Need;
 use crate::progress::Progress;
 use crate::quorum::VoteResult;
 use crate::raft::{Raft, RoleState};
-use crate::types::{LogIndex, NodeId, Term};
 use crate::votes::Votes;
 
 impl Raft {

@@ -5,11 +5,11 @@
 //! the leader gives up its lease when it sends the request, for the rest of its term: it does not
 //! know when the request arrives.
 
+use crate::events_effects_messages::Body;
 use crate::leader_state::ActiveTransfer;
-use crate::message::Body;
+use crate::newtypes::NodeId;
 use crate::pending_writes::Need;
 use crate::raft::{Raft, RoleState};
-use crate::types::NodeId;
 
 impl Raft {
     pub(crate) fn handle_transfer(&mut self, to: NodeId) {

@@ -13,11 +13,11 @@
 //! *begins*, not when the answers arrive: an answer does not say when its sender received the
 //! heartbeat.
 
+use crate::events_effects_messages::{Body, Effect};
 use crate::leader_state::{Leadership, ReadRequest, Reads};
-use crate::message::{Body, Effect};
+use crate::newtypes::{NodeId, ReadId, Round};
 use crate::pending_writes::Need;
 use crate::raft::{Raft, RoleState};
-use crate::types::{NodeId, ReadId, Round};
 
 impl Raft {
     pub(crate) fn handle_read(&mut self, id: ReadId) {

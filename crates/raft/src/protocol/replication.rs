@@ -1,12 +1,12 @@
 //! Log replication and commitment (§5.3, §5.4.2).
 
 use crate::configuration::MembershipChange;
+use crate::events_effects_messages::{AppendOutcome, Body, DropReason, EntryMeta, TimerKind};
 use crate::leader_state::Leadership;
-use crate::message::{AppendOutcome, Body, DropReason, EntryMeta, TimerKind};
+use crate::newtypes::{LogIndex, NodeId, Term};
 use crate::pending_writes::Need;
 use crate::progress::Progress;
 use crate::raft::{Raft, RoleState};
-use crate::types::{LogIndex, NodeId, Term};
 
 impl Raft {
     pub(crate) fn handle_propose(&mut self, sizes: &[u32]) {

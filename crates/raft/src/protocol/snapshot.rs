@@ -1,10 +1,10 @@
 //! Log compaction, and snapshots for followers that need entries which are compacted (§7).
 
 use crate::configuration::Snapshot;
-use crate::message::{AppendOutcome, Body};
+use crate::events_effects_messages::{AppendOutcome, Body};
+use crate::newtypes::{LogIndex, NodeId};
 use crate::pending_writes::Need;
 use crate::raft::{Raft, RoleState};
-use crate::types::{LogIndex, NodeId};
 
 impl Raft {
     /// The driver has a snapshot up to `index`, and no longer needs the log up to `through`.

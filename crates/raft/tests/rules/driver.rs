@@ -3,7 +3,7 @@
 
 use super::disk::{Disk, Write, entries_in};
 use super::harness::Group;
-use super::narration;
+use super::script_output;
 use quorate_raft::{
     AppendOutcome, Body, Effect, EntryRange, Event, IoId, Message, NodeId, Raft, Snapshot,
 };
@@ -109,7 +109,7 @@ impl Group {
         assert!(equal, "{id} applies {range:?}, which is not durable");
         self.narrate_outcome(|payloads| {
             let applied = payloads.names(range.first, &entries);
-            format!("n{id} applies {}: {applied}", narration::range(range))
+            format!("n{id} applies {}: {applied}", script_output::range(range))
         });
         self.node_mut(id).applied.extend(entries);
     }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::disk::{Disk, Write, entries_in};
-use super::narration::Narration;
+use super::script_output::Narration;
 use quorate_raft::{
     Body, Change, Configuration, DropReason, EntryMeta, EntryRange, Event, IoId, LogIndex,
     MembershipChange, Message, NodeId, Options, ProtocolView, Raft, ReadId, Restored, Role, Round,

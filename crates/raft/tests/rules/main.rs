@@ -6,18 +6,18 @@
 //! `invariants` checks every step of both.
 //!
 //! The other tests are for what a script cannot show: `edge_cases` has tables, panics and broken
-//! contracts, `event_batches` batches of events in the middle of effects, `lease` drivers that are
-//! wrong about a lease, and `restore` states without a group.
+//! contracts, `event_batches` batches of events in the middle of effects, `lease_reads` drivers
+//! that are wrong about a lease, and `initial_state_and_cloning` states without a group.
 
 mod disk;
 mod driver;
 mod edge_cases;
 mod event_batches;
 mod harness;
+mod initial_state_and_cloning;
 mod invariants;
-mod lease;
-mod narration;
+mod lease_reads;
+mod random_walk_steps;
 mod random_walks;
-mod restore;
+mod script_output;
 mod scripts;
-mod walk_steps;

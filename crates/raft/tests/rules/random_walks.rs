@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use proptest::test_runner::{TestRng, TestRunner};
 
 use super::invariants::Marks;
-use super::walk_steps::{Setting, Step, Walk};
+use super::random_walk_steps::{Setting, Step, Walk};
 use quorate_raft::{Change, NodeId, Options, Transition};
 
 /// Walks in a plain `cargo test`.

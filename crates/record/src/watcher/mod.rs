@@ -19,9 +19,9 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::connections::Connections;
 use crate::error_classification::Failure;
 use crate::operation_mix::{Rng, around, choose};
+use crate::protobuf_conversion;
 use crate::settings::Feature;
 use crate::shared_state::{Client, Route};
-use crate::wire;
 use stream::WatchStream;
 
 const MAX_WATCHES_PER_STREAM: usize = 6;
@@ -197,7 +197,10 @@ impl Watcher {
     async fn probe(&mut self, member: usize) -> Result<(), Failure> {
         let key = self.client.run.mix.keys.key(0);
         let count = Range { key, serializable: true, count_only: true, ..Range::default() };
-        self.connections.call(member, wire::call(&EtcdOp::Range(count), false)).await.map(drop)
+        self.connections
+            .call(member, protobuf_conversion::call(&EtcdOp::Range(count), false))
+            .await
+            .map(drop)
     }
 
     fn next_action_at(&mut self) -> Instant {

@@ -13,8 +13,8 @@ use quorate_proto::etcdserverpb::{self as pb, WatchCancelRequest, WatchProgressR
 
 use crate::error_classification::{Failure, FailureKind};
 use crate::event_log::Invocation;
+use crate::protobuf_conversion;
 use crate::shared_state::Client;
-use crate::wire;
 
 /// The id in the answer to a progress request, which is for all watches of the stream.
 const ALL_WATCHES: i64 = -1;
@@ -138,7 +138,7 @@ impl WatchStream {
     /// # Errors
     /// If the member refuses or cancels a watch for another reason than a compaction.
     pub(super) fn receive(&mut self, message: &pb::WatchResponse) -> Result<(), Failure> {
-        let response = wire::watch_response(message);
+        let response = protobuf_conversion::watch_response(message);
         self.client.observed().note_events(&response);
         if response.progress && message.watch_id == ALL_WATCHES {
             self.receive_progress(&response);
@@ -203,7 +203,9 @@ impl WatchStream {
         subscription.invocation = Some(self.client.run.log.invoke(subscription.client, op));
         subscription.earlier_progress_requests = self.progress_requests;
         self.unconfirmed.push_back(subscription.client);
-        self.send(RequestUnion::CreateRequest(wire::watch_request(&self.watches[index].watch)));
+        self.send(RequestUnion::CreateRequest(protobuf_conversion::watch_request(
+            &self.watches[index].watch,
+        )));
     }
 
     fn send(&mut self, request: RequestUnion) {

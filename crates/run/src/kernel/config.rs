@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NoiseSeed};
 
-use crate::settings::{FileSystem, Scheduling};
+use crate::machine_settings::{FileSystem, Scheduling};
 
 #[derive(Clone, Debug)]
 pub(crate) struct Config {

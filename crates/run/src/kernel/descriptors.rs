@@ -12,9 +12,9 @@ use syscalls::Sysno;
 use super::Kernel;
 use super::epoll::{Epoll, Watcher};
 use super::fs::{LockOwner, OpenInode};
-use super::jobs::Output;
 use super::net::Socket;
 use super::process::{ProcessId, ThreadId};
+use super::process_trees::Output;
 use super::syscall_result::{Answer, Call, NoResult, fail, has, require};
 use super::timers::TimerId;
 

@@ -5,6 +5,7 @@
 //! function of the [`Config`], the programs, and what the caller does between two calls of
 //! [`Kernel::run_until`].
 
+mod caller_notifications;
 mod config;
 mod descriptors;
 mod epoll;
@@ -13,15 +14,14 @@ mod fs;
 mod futex;
 mod id_map;
 mod io;
-mod jobs;
 mod machine;
 mod net;
-mod notifications;
 mod poll;
 mod process;
+mod process_trees;
 mod scheduler;
+mod syscall_dispatch;
 mod syscall_result;
-mod syscalls;
 mod system_info;
 mod time;
 mod timers;
@@ -30,18 +30,18 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_engine::{EventQueue, NodeId, TraceHash, WorldTime};
 
+pub(crate) use self::caller_notifications::{Notice, OutputStream, Refusal};
 pub(crate) use self::config::{Config, MachineConfig};
 use self::descriptors::{FileId, OpenFile};
 use self::faults::ActiveFault;
 use self::id_map::IdMap;
-use self::jobs::Job;
-pub(crate) use self::jobs::{ExitStatus, JobId};
 use self::machine::Machine;
-pub(crate) use self::notifications::{Notice, OutputStream, Refusal};
 use self::process::{Process, ProcessId, Thread, ThreadId};
+use self::process_trees::Job;
+pub(crate) use self::process_trees::{ExitStatus, JobId};
 use self::scheduler::Scheduler;
 use self::timers::{Timer, TimerId};
-use crate::settings::Moment;
+use crate::machine_settings::Moment;
 use crate::trace::Trace;
 use crate::tracee::{SharedPages, Tracer};
 

@@ -7,7 +7,7 @@ use quorate_engine::trace::Kind;
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
 use serde_json::{Map, Value, json};
 
-use super::jobs::Role;
+use super::command_execution::Role;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::{EarlyExit, LastLines, QUOTED_CHARACTERS};
 use crate::kernel::{ExitStatus, JobId};

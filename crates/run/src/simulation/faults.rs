@@ -6,8 +6,8 @@ use regex_lite::Regex;
 use serde_json::Value;
 
 use super::{RunResult, ScheduledEvent, Simulation};
-use crate::cluster::output_pattern;
-use crate::settings::Moment;
+use crate::cluster_file::output_pattern;
+use crate::machine_settings::Moment;
 
 /// A fault that waits for a moment.
 #[derive(Debug)]

@@ -2,10 +2,10 @@
 //! has to recover.
 
 mod clients;
+mod command_execution;
 mod faults;
 mod history;
-mod jobs;
-mod nodes;
+mod node_lifecycle;
 mod operator_actions;
 mod workload;
 
@@ -20,10 +20,10 @@ use quorate_engine::trace::Kind;
 use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
 
 use self::clients::Client;
+use self::command_execution::{Job, Role};
 use self::faults::PendingTrigger;
 use self::history::HistoryLines;
-use self::jobs::{Job, Role};
-use self::nodes::Node;
+use self::node_lifecycle::Node;
 use self::operator_actions::StepId;
 use self::workload::Workload;
 use crate::early_exit::EarlyExit;
@@ -161,7 +161,7 @@ impl<'a> Simulation<'a> {
             scheduling: plan.scheduling,
             processors: plan.machines.processors,
             start_date: plan.machines.start_date,
-            host_entries: jobs::host_entries(plan, &quorate),
+            host_entries: command_execution::host_entries(plan, &quorate),
             unlisted: plan.unlisted.clone(),
             spin_limit: Duration::from_nanos(plan.machines.spin_limit.as_nanos()),
             is_traced: options.is_traced,

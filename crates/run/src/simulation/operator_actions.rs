@@ -3,7 +3,7 @@
 use nix::sys::signal::Signal;
 use quorate_engine::{Nanos, NodeId};
 
-use super::jobs::Role;
+use super::command_execution::Role;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::kernel::{ExitStatus, JobId};
 use crate::plan::{ActionStep, ScheduledAction, StepNodes};

@@ -5,7 +5,7 @@ use std::path::Path;
 use libtest_mimic::Trial;
 use quorate_run::Cluster;
 
-use crate::linux::{NO_CLIENT, script};
+use crate::simulated_linux::{NO_CLIENT, script};
 use crate::{cluster, run, tests};
 
 pub(crate) fn tests() -> Vec<Trial> {

@@ -10,12 +10,12 @@
 )]
 
 mod bad_input;
-mod linux;
+mod isolation_levels;
 mod operator_procedures;
 mod planted_mistakes;
 mod sample_store;
+mod simulated_linux;
 mod syscall_probes;
-mod transactions;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -30,17 +30,17 @@ fn main() {
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[1..] {
         ["@store", id, mistake] => sample_store::serve(id == "0", mistake),
         ["@client"] => sample_store::client(),
-        ["@database", isolation] => transactions::serve(isolation),
-        ["@database-client"] => transactions::client(),
+        ["@database", isolation] => isolation_levels::serve(isolation),
+        ["@database-client"] => isolation_levels::client(),
         ["@probe", name] => syscall_probes::run(name),
         _ => {
             let forbidden = quorate_run::check_machine().err();
             forbidden.iter().for_each(|reason| eprintln!("these tests did not run: {reason}"));
             let tests = [
                 planted_mistakes::tests(),
-                linux::tests(),
+                simulated_linux::tests(),
                 operator_procedures::tests(),
-                transactions::tests(),
+                isolation_levels::tests(),
                 bad_input::tests(),
             ]
             .into_iter()

@@ -2,7 +2,7 @@
 
 use libtest_mimic::Trial;
 
-use crate::linux::NO_CLIENT;
+use crate::simulated_linux::NO_CLIENT;
 use crate::{cluster, output, run, tests};
 
 pub(crate) fn tests() -> Vec<Trial> {

@@ -13,8 +13,8 @@ use quorate_proto::etcdserverpb::ResponseHeader;
 use tonic::{Request, Response, Status};
 
 use super::{Api, Caller, error_codes, wrong_kind};
-use crate::channel::Refusal;
 use crate::credentials;
+use crate::member_channel::Refusal;
 use crate::net::Signer;
 use crate::net::stubs::etcdserverpb::auth_server::Auth;
 

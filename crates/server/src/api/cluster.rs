@@ -9,7 +9,7 @@ use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
 use super::{Api, Caller, Privilege, wrong_kind};
-use crate::channel::Refusal;
+use crate::member_channel::Refusal;
 use crate::net::stubs::etcdserverpb::cluster_server::Cluster;
 
 const ADMISSION_POLL_INTERVAL: Duration = Duration::from_millis(20);

@@ -6,7 +6,7 @@ use quorate_member::wire::Malformed;
 use quorate_mvcc::Error as StoreError;
 use tonic::{Code, Status};
 
-use crate::channel::Refusal;
+use crate::member_channel::Refusal;
 
 impl From<Refusal> for Status {
     fn from(refusal: Refusal) -> Status {

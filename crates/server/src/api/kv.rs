@@ -7,9 +7,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
 
-use super::list::PendingList;
+use super::large_range::PendingList;
 use super::{Api, Caller, error_codes, kv_responses, range_stream, wrong_kind};
-use crate::channel::Cleanup;
+use crate::member_channel::Cleanup;
 use crate::net::stubs::etcdserverpb::kv_server::Kv;
 
 #[derive(Clone, Debug)]

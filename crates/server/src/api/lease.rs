@@ -8,7 +8,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{Api, Caller, Privilege, wrong_kind};
-use crate::channel::Refusal;
+use crate::member_channel::Refusal;
 use crate::net::stubs::etcdserverpb::lease_server::Lease;
 
 const LEASE_NOT_FOUND: Refusal = Refusal::Member(Error::Store(StoreError::LeaseNotFound));

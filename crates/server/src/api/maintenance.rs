@@ -10,7 +10,7 @@ use tonic::{Request, Response, Status};
 
 use super::{Api, Caller, Privilege, backup, error_codes, wrong_kind};
 use crate::ETCD_VERSION;
-use crate::channel::Cleanup;
+use crate::member_channel::Cleanup;
 use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
 
 /// The size of the store's directory itself. It keeps the reported size above 0: etcdctl divides by

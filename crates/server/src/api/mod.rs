@@ -13,8 +13,8 @@ mod error_codes;
 pub(crate) mod health;
 pub(crate) mod kv;
 pub(crate) mod kv_responses;
+pub(crate) mod large_range;
 pub(crate) mod lease;
-pub(crate) mod list;
 pub(crate) mod maintenance;
 mod pending_request;
 mod range_stream;
@@ -36,14 +36,14 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-use self::list::ListBudget;
+use self::large_range::ListBudget;
 pub(crate) use self::pending_request::PendingRequest;
 use self::pending_request::RequestStage;
 pub(crate) use self::shared_state::Services;
-use crate::channel::{
+use crate::credentials::without_scheme;
+use crate::member_channel::{
     ConnectionId, MemberHandle, MemberStopped, PendingResponse, Refusal, ScanSender, WatchStream,
 };
-use crate::credentials::without_scheme;
 use crate::member_status::MemberStatus;
 use crate::metrics::Metrics;
 

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use quorate_member::{Error, Response, ResponseBody};
 use quorate_proto::etcdserverpb::ResponseHeader;
 
-use crate::channel::{PendingResponse, Refusal};
+use crate::member_channel::{PendingResponse, Refusal};
 use crate::metrics::Metrics;
 
 pub(crate) struct PendingRequest {

@@ -10,7 +10,7 @@ use quorate_proto::etcdserverpb::response_op::Response;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use super::list::{CHUNK_BYTES, List, ListResponse, PendingList};
+use super::large_range::{CHUNK_BYTES, List, ListResponse, PendingList};
 use super::{Api, Caller, STREAM_QUEUE_CAPACITY, kv_responses, wrong_kind};
 
 type ResponseSender = mpsc::Sender<Result<pb::RangeStreamResponse, Status>>;

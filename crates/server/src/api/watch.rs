@@ -20,7 +20,7 @@ use tokio_stream::Stream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{Api, Caller, kv_responses};
-use crate::channel::{ConnectionId, MemberStopped, Refusal, WatchStream};
+use crate::member_channel::{ConnectionId, MemberStopped, Refusal, WatchStream};
 use crate::net::stubs::etcdserverpb::watch_server::Watch;
 
 /// How many bytes of responses may be in flight to one client.

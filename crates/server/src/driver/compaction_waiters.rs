@@ -3,7 +3,7 @@
 use quorate_member::Member;
 use tokio::sync::oneshot;
 
-use crate::channel::Cleanup;
+use crate::member_channel::Cleanup;
 
 #[derive(Debug, Default)]
 pub(super) struct CompactionWaiters(Vec<(Cleanup, oneshot::Sender<()>)>);

@@ -9,7 +9,7 @@ use quorate_vfs::{Disk, DiskError, DiskOp};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::channel::MemberHandle;
+use crate::member_channel::MemberHandle;
 use crate::metrics::Metrics;
 
 /// A batch of operations that the member submits.
@@ -59,7 +59,7 @@ mod tests {
     #[tokio::test]
     async fn syncs_reach_the_disk_unless_they_are_to_be_skipped() {
         for skips_syncs in [false, true] {
-            let (member, _inbox) = crate::channel::open(&Config::new(NodeId(1), 1, None, 0));
+            let (member, _inbox) = crate::member_channel::open(&Config::new(NodeId(1), 1, None, 0));
             let (batches, submitted) = mpsc::unbounded_channel();
             // The file does not exist, so a sync that reaches the disk fails.
             let operations = vec![DiskOp::Sync { file: DiskPath::root().join("missing") }];

@@ -30,11 +30,11 @@ use self::disk_thread::{DiskBatch, DiskQueue};
 use self::event_logger::EventLogger;
 use self::membership::MembershipTracker;
 use self::timers::Timers;
-use crate::channel::{
+use crate::fault_injection::Faults;
+use crate::member_channel::{
     Delivery, Event, Inbox, InboxMessage, Outbox, QueuedRequest, ScanProgress, ScanSender,
     ThreadIndex, WatchSender,
 };
-use crate::fault_injection::Faults;
 use crate::member_status::MemberStatus;
 use crate::net::Clock;
 use crate::peer::Links;

@@ -21,11 +21,11 @@ use tonic::body::Body;
 
 use super::authority_header::ValidAuthority;
 use super::buffered_socket::BufferedSocket;
-use super::handler::{Client, Handler, ResponseFuture, Upgrade};
+use super::handler_trait::{Client, Handler, ResponseFuture, Upgrade};
 use super::handshake::OpenConnection;
 use super::port_access;
 use super::port_state::Port;
-use crate::channel::ConnectionId;
+use crate::member_channel::ConnectionId;
 use crate::settings::PortKind;
 
 /// How many requests a client may cancel at once before the connection counts as an attack. etcd

@@ -15,11 +15,11 @@ use tonic::service::Routes;
 use tonic::{Code, Status};
 
 use super::grpc_deadline;
-use super::handler::{Client, ResponseFuture};
+use super::handler_trait::{Client, ResponseFuture};
 use super::kv_fast_path::KvFastPath;
 use super::message_limits::{LimitedMessages, MessageBoundaries, MessageLimits};
 use crate::api::watch::WatchService;
-use crate::channel::ConnectionId;
+use crate::member_channel::ConnectionId;
 use crate::metrics::{Call, Method, Metrics};
 use crate::net::Signer;
 use crate::net::caller_identity::{self, CertificateUser};

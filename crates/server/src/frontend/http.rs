@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::cors::Cors;
 use super::gateway::{self, Gateway, json_response};
-use super::handler::Client;
+use super::handler_trait::Client;
 use super::health_probes::Probe;
 use crate::ETCD_VERSION;
 use crate::api::Api;

@@ -22,11 +22,11 @@ use tonic::codegen::{Service, StdError};
 use tonic::metadata::MetadataMap;
 use tonic::{Status, Streaming};
 
-use super::handler::ResponseFuture;
-use super::list_encoding::{self, Format, PROTOBUF};
+use super::handler_trait::ResponseFuture;
+use super::large_range_encoding::{self, Format, PROTOBUF};
 use super::message_limits::LimitedMessages;
 use crate::api::kv::{KvService, Unary};
-use crate::api::list::{List, ListResponse, PendingList};
+use crate::api::large_range::{List, ListResponse, PendingList};
 use crate::net::codec::{Codec, framed};
 use crate::net::stubs::etcdserverpb::kv_server::KvServer;
 
@@ -126,7 +126,7 @@ impl Call {
         Box::pin(async move {
             let list = List::begin(self.service.api.clone(), header, scan).await;
             let mut response =
-                respond(list_encoding::body(list, *self.format, self.deadline).await?);
+                respond(large_range_encoding::body(list, *self.format, self.deadline).await?);
             response.extensions_mut().insert(self.format);
             Ok(response)
         })

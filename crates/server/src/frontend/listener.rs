@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use super::connection;
 use super::connection_limits::{self, Permit};
-use super::handler::Handler;
+use super::handler_trait::Handler;
 use super::handshake;
 use super::listening_socket::{AcceptedSocket, ListeningSocket};
 use super::port_access::PortAccess;

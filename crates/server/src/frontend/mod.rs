@@ -1,8 +1,9 @@
 //! Accepts connections, and takes their requests to the services.
 //!
 //! A request passes [`listener`], [`handshake`], [`connection`], [`port_access`] and [`router`]. A
-//! gRPC call goes on to [`grpc`], and from there to [`kv_fast_path`] or to tonic's [`services`].
-//! Any other request goes to [`http`], which has the JSON [`gateway`] and the [`health_probes`].
+//! gRPC call goes on to [`grpc`], and from there to [`kv_fast_path`] or to tonic's
+//! [services](serve_clients_and_peers). Any other request goes to [`http`], which has the JSON
+//! [`gateway`] and the [`health_probes`].
 //!
 //! With `--cfg madsim`, `simulated/frontend.rs` replaces this module.
 
@@ -15,12 +16,12 @@ mod counted_socket;
 mod gateway;
 mod grpc;
 mod grpc_deadline;
-mod handler;
+mod handler_trait;
 mod handshake;
 mod health_probes;
 mod http;
 mod kv_fast_path;
-mod list_encoding;
+mod large_range_encoding;
 mod listener;
 mod listening_socket;
 mod message_limits;
@@ -28,8 +29,8 @@ mod port_access;
 mod port_state;
 mod rejection_log;
 mod router;
-mod services;
+mod serve_clients_and_peers;
 
 pub(crate) use connection_limits::raise_file_limit;
 pub(crate) use listener::{Listener, Listeners};
-pub(crate) use services::serve_peers;
+pub(crate) use serve_clients_and_peers::serve_peers;

@@ -7,7 +7,7 @@ use hyper::body::Incoming;
 use tonic::body::Body;
 
 use super::grpc::{self, Grpc};
-use super::handler::{Client, Handler, ResponseFuture};
+use super::handler_trait::{Client, Handler, ResponseFuture};
 use super::http::Http;
 
 /// All services of an address.

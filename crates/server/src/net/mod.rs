@@ -7,7 +7,7 @@ pub(crate) mod caller_identity;
 pub(crate) mod codec;
 mod dial;
 mod jwt;
-mod runtime;
+mod threads_and_clock;
 pub(crate) mod tls;
 
 pub(crate) use caller_identity::verified_identity;
@@ -15,7 +15,7 @@ pub(crate) use codec::Codec;
 pub(crate) use dial::{Socket, dial};
 pub use jwt::LoginError;
 pub(crate) use jwt::Signer;
-pub(crate) use runtime::{Clock, Spawner, spawn, spawn_blocking, spawn_with_sockets};
+pub(crate) use threads_and_clock::{Clock, Spawner, spawn, spawn_blocking, spawn_with_sockets};
 pub(crate) use tls::Certificates;
 pub use tls::TlsError;
 

@@ -4,7 +4,7 @@
 //! Each connection checks whether the files have changed, and reads them again if so. If the new
 //! files cannot be used, the old certificates stay in use, and the log reports that once.
 
-mod authorities;
+mod chain_verification;
 mod peer_address;
 mod revocation;
 mod verifier;
@@ -29,7 +29,7 @@ use tokio_rustls::rustls::{
 use tracing::{info, warn};
 
 use crate::settings::{TlsSettings, TlsVersion};
-use authorities::Authorities;
+use chain_verification::Authorities;
 use peer_address::PeerAddresses;
 use revocation::Revocations;
 use verifier::{Trust, Verifier};

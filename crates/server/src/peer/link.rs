@@ -24,8 +24,8 @@ use tracing::{info, warn};
 
 use super::protocol_version::Versions;
 use super::wire;
-use crate::channel::MemberHandle;
 use crate::fault_injection::Faults;
+use crate::member_channel::MemberHandle;
 use crate::member_registry::{MemberName, MemberRegistry};
 use crate::metrics::{Metrics, PeerCounts};
 use crate::net::stubs::quoratepb::peer_client::PeerClient;
@@ -415,7 +415,7 @@ mod tests {
     async fn store_messages_neither_displace_nor_precede_consensus() {
         let (queue, mut queued) = queue();
         let config = quorate_member::Config::new(NodeId(1), 1, None, 0);
-        let (member, _) = crate::channel::open(&config);
+        let (member, _) = crate::member_channel::open(&config);
         let mut links = Links::open(
             (1, NodeId(1)),
             &[],

@@ -8,7 +8,7 @@ use quorate_member::Request;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use crate::channel::MemberHandle;
+use crate::member_channel::MemberHandle;
 
 /// How long the former leader waits for the writes that it has forwarded to its successor. Without
 /// a limit, clients that keep writing would prevent the shutdown.

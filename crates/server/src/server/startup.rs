@@ -11,9 +11,8 @@ use tokio::sync::{mpsc, watch};
 
 use super::member_identity::{advertised_urls, check_name};
 use super::{About, Server, force_new_cluster};
-use crate::api::list::ListBudget;
+use crate::api::large_range::ListBudget;
 use crate::api::{Api, Services};
-use crate::channel::{self, MemberHandle, Outbox};
 use crate::driver::disk_thread::{self, DiskQueue};
 use crate::driver::event_logger::EventLogger;
 use crate::driver::membership::MembershipTracker;
@@ -23,6 +22,7 @@ use crate::error::StartError;
 use crate::fault_injection::Faults;
 use crate::frontend::{self, Listener, Listeners};
 use crate::join_handle::Serving;
+use crate::member_channel::{self, MemberHandle, Outbox};
 use crate::member_registry::MemberRegistry;
 use crate::metrics::Metrics;
 use crate::net::{self, Clock, Signer, Spawner};
@@ -56,7 +56,7 @@ pub(super) fn assemble(
     let signer = Signer::open(&options.limits.login_tokens)?.map(Arc::new);
     let clock = Clock::start();
     let config = options.member_config(identity, first_request_id());
-    let (handle, inbox) = channel::open(&config);
+    let (handle, inbox) = member_channel::open(&config);
     let data_dir = options.data_dir.display().to_string();
     force_new_cluster::apply(settings, &mut disk)?;
     let (mut member, recovery) = Member::start(config.clone(), &mut disk, clock.now())

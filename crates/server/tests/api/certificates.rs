@@ -18,8 +18,8 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::version::{TLS12, TLS13};
 use tokio_rustls::rustls::{CipherSuite, RootCertStore, ServerConfig};
 
+use crate::certificate_helpers::{Identity, authority, local, named, pem, provider, with};
 use crate::cluster::encrypted_members;
-use crate::pki::{Identity, authority, local, named, pem, provider, with};
 use crate::support::{Running, TEST_TIMEOUT, alone, put};
 use crate::tls_and_http::{encrypted, write};
 

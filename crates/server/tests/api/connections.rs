@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request};
 
-use crate::pki::{Identity, authority, local, named, with};
+use crate::certificate_helpers::{Identity, authority, local, named, with};
 use crate::support::{
     Client, Running, TEST_TIMEOUT, alone, free_urls, get, put, refusal, until_ok,
 };

@@ -12,8 +12,8 @@ use tempfile::TempDir;
 use tonic::Request;
 use tonic::transport::Channel;
 
-use crate::logins::add_users;
-use crate::pki::{local, pem, with};
+use crate::certificate_helpers::{local, pem, with};
+use crate::jwt_and_certificate_logins::add_users;
 use crate::support::{Running, TEST_TIMEOUT, alone, get, put, refusal};
 use crate::tls_and_http::{Authority, channel, encrypted, files, write};
 

@@ -3,6 +3,7 @@
 #![cfg(not(madsim))]
 
 mod auth;
+mod certificate_helpers;
 mod certificates;
 mod cluster;
 mod connections;
@@ -13,17 +14,16 @@ mod grpc_validation;
 mod health;
 mod http_client;
 mod jwt;
+mod jwt_and_certificate_logins;
 mod kv;
 mod large_ranges;
 mod leases;
-mod locks;
-mod logins;
+mod locks_and_elections;
 mod maintenance;
 mod membership;
 mod metrics;
 mod operator_tasks;
 mod permissions;
-mod pki;
 mod support;
 mod tls_and_http;
 mod watches;

@@ -4,21 +4,21 @@
 //! of its nodes to [`Consensus`], as `examples/raft-rs` does for raft-rs. The same code judges
 //! quorate's own members, through the shadow in `invariants`.
 
+mod check_all_invariants;
 pub(crate) mod commit_current_term;
 pub(crate) mod committed_append_only;
 pub(crate) mod election_safety;
-mod judge;
 pub(crate) mod leader_append_only;
 pub(crate) mod leader_completeness;
 pub(crate) mod log_matching;
 pub(crate) mod monotonic_log;
 pub(crate) mod monotonic_term_and_vote;
 pub(crate) mod quorum;
-pub(crate) mod snapshot;
+pub(crate) mod snapshot_is_committed;
 pub(crate) mod state_machine_safety;
 
 #[cfg(test)]
-mod tests;
+mod safety_invariant_tests;
 
 use std::fmt;
 
@@ -26,7 +26,7 @@ pub use quorate_raft::{LogIndex, Role, Term};
 
 use crate::engine::NodeId;
 
-pub(crate) use judge::{Change, GroupId, Judge, Slot, common_prefix, slot_at};
+pub(crate) use check_all_invariants::{Change, GroupId, Judge, Slot, common_prefix, slot_at};
 
 /// An invariant that did not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -226,7 +226,8 @@ impl ShadowNode {
     ) -> Result<LogIndex, Violation> {
         match change {
             LogChange::Restored { last, term } => {
-                let prefix = snapshot::replaced_entries(committed, node, *last, *term)?;
+                let prefix =
+                    snapshot_is_committed::replaced_entries(committed, node, *last, *term)?;
                 let kept = common_prefix(&self.log, prefix);
                 self.log.truncate(kept);
                 self.log.extend_from_slice(&prefix[kept..]);

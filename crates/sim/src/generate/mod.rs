@@ -4,13 +4,13 @@
 //! draws whether it needs them or not. So a new field in a scenario, or one more fault of one kind,
 //! leaves all other entries of the schedule as they were. This module runs nothing.
 
-mod odd_values;
-mod random_world;
+mod random_cluster_settings;
+mod unusual_keys_and_leases;
 
 #[path = "../workloads/auth/generator.rs"]
 mod auth;
-#[path = "../workloads/membership/catch_up_time.rs"]
-mod catch_up_time;
+#[path = "../workloads/membership/extend_budget_for_catch_up.rs"]
+mod extend_budget_for_catch_up;
 #[path = "../workloads/kv/generator.rs"]
 mod kv;
 #[path = "../workloads/leases/generator.rs"]
@@ -53,7 +53,7 @@ const MAX_DRAIN_TIME: Nanos = Nanos::from_millis(2_500);
 /// The schedule that `seed` draws from `scenario`: the same on every machine.
 pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     let draw = Draw { seed: NoiseSeed(seed.0) };
-    let (spec, nemesis) = &random_world::draw_settings(scenario.spec(), seed);
+    let (spec, nemesis) = &random_cluster_settings::draw_settings(scenario.spec(), seed);
     let members = *spec.cluster.members.draw(&mut draw.stream("members", 0, 0));
     let churn = membership::draw(spec, draw, members);
     let cluster = cluster(spec, draw, members, churn.spares);
@@ -101,12 +101,12 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
     schedule.lockers = locks::draw(spec, draw, &schedule);
     auth::draw(spec, draw, nodes, &mut schedule);
     kv::add_any_requests(spec, draw, &mut schedule.clients);
-    odd_values::draw(draw, &mut schedule);
+    unusual_keys_and_leases::draw(draw, &mut schedule);
     schedule.phases.altered = altered(spec, draw, &schedule);
     add_last_death(nemesis, &mut schedule);
     schedule.phases.at_rest = at_rest(spec, draw, &schedule);
     schedule.cluster.lease = lease(spec, draw, &schedule);
-    catch_up_time::allow_for(&mut schedule);
+    extend_budget_for_catch_up::allow_for(&mut schedule);
     schedule
 }
 

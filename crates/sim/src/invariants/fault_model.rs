@@ -3,17 +3,17 @@
 //! Faults of the network, of clocks and of processes, losses of power and failed disk operations
 //! strike whenever the schedule says. Three kinds are limited here, since no protocol survives them
 //! in every state: damage to durable data, the replacement of a disk, and members that stay down.
-//! Damage beyond these limits strikes copies of disks instead (`recovery_drills`,
+//! Damage beyond these limits strikes copies of disks instead (`recovery_on_disk_copy`,
 //! `sole_member_repairs`, `refuses_lost_disk`). [`exposed`](crate::nodes::exposed) finds the bytes
 //! of a file that may rot.
 
 use quorate_raft::{Configuration, LogIndex, Role};
 
-use super::shadow::{FOUNDING_INDEX, GroupInForce, ShadowCluster, last_of};
+use super::shadow_logs::{FOUNDING_INDEX, GroupInForce, ShadowCluster, last_of};
+use crate::check_exemptions::Exception;
 use crate::consensus::Slot;
 use crate::consensus::quorum::{Group, Members};
 use crate::engine::{Fault, Nanos, NodeId};
-use crate::exceptions::Exception;
 use crate::schedule::{Phases, PlannedChange, Schedule};
 
 /// A leader cannot distinguish a shorter clock jump from the passing of time.

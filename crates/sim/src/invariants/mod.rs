@@ -1,9 +1,9 @@
 //! The invariants of quorate's members: one file for each, and one line in the list below.
 //!
-//! They see each member's protocol state, its messages, and what is really on its disk (`shadow`).
-//! They look only at a step's changes; full scans come at the end of a run. Those that hold for any
-//! Raft are in [`consensus`](crate::consensus). The number in a file's header is that of
-//! `docs/internals/specification.md`.
+//! They see each member's protocol state, its messages, and what is really on its disk
+//! (`shadow_logs`). They look only at a step's changes; full scans come at the end of a run. Those
+//! that hold for any Raft are in [`consensus`](crate::consensus). The number in a file's header is
+//! that of `docs/internals/specification.md`.
 //!
 //! `reference_model` compares members with the model. `raft`, `membership`, `reads`, `store` and
 //! `disk` group the other invariants by subject. Those of leases, locks and watches lie beside
@@ -11,19 +11,19 @@
 
 mod disk;
 pub(crate) mod fault_model;
-mod interface;
+mod invariant_trait;
 mod membership;
-#[path = "../workloads/leases/invariant.rs"]
+#[path = "../workloads/leases/no_early_expiry_invariant.rs"]
 mod no_early_expiry;
-#[path = "../workloads/locks/invariant.rs"]
+#[path = "../workloads/locks/lock_kept_invariant.rs"]
 mod place_kept;
 mod raft;
 mod reads;
 mod reference_model;
-mod shadow;
+mod shadow_logs;
 pub(crate) mod store;
 mod time_bounds;
-#[path = "../workloads/watches/invariant.rs"]
+#[path = "../workloads/watches/exact_events_invariant.rs"]
 mod watch_prefix;
 
 #[cfg(test)]
@@ -44,12 +44,14 @@ use crate::consensus::{
     state_machine_safety,
 };
 use crate::engine::{Cause, FileKind, NoiseSeed, Step};
-use crate::nodes::{ClusterNode, ClusterView, MemberNode, directory, log_is_durable, settings};
+use crate::nodes::{
+    ClusterNode, ClusterView, MemberNode, directory, log_is_durable, member_settings,
+};
 use crate::schedule::Schedule;
-pub(crate) use interface::{Checked, Event};
-use interface::{Context, Invariant, MemberStep};
-pub(crate) use shadow::ShadowCluster;
-use shadow::{Change, Recovered, ballot};
+pub(crate) use invariant_trait::{Checked, Event};
+use invariant_trait::{Context, Invariant, MemberStep};
+pub(crate) use shadow_logs::ShadowCluster;
+use shadow_logs::{Change, Recovered, ballot};
 
 /// Each line names the files that have a `NAME` and a `STATEMENT`, and the value that checks them.
 macro_rules! invariants {
@@ -67,7 +69,7 @@ macro_rules! invariants {
 // The first violation names the failure, so the general `follows_specification` follows the special
 // ones.
 invariants! { |schedule, members|
-    halt_reasons => halt_reasons::check;
+    halts_only_on_disk_fault => halts_only_on_disk_fault::check;
     message_term_is_durable => message_term_is_durable::check;
     election_safety, leader_append_only, log_matching, leader_completeness, state_machine_safety,
         committed_append_only, monotonic_term_and_vote, monotonic_log, commit_current_term
@@ -113,7 +115,7 @@ pub(crate) struct Invariants {
     pub(crate) shadow: ShadowCluster,
     /// The run raises some events between steps, while it has borrowed the world.
     all: RefCell<Box<dyn Invariant>>,
-    drills: recovery_drills::Drills,
+    drills: recovery_on_disk_copy::Drills,
     schedule: Arc<Schedule>,
 }
 
@@ -129,7 +131,7 @@ impl Invariants {
     pub(crate) fn new(schedule: Arc<Schedule>) -> Invariants {
         let members = schedule.cluster.member_nodes() as usize;
         let seed = NoiseSeed(schedule.noise_seed.0);
-        let drills = recovery_drills::Drills::new(members, schedule.phases.drills, seed);
+        let drills = recovery_on_disk_copy::Drills::new(members, schedule.phases.drills, seed);
         let all = RefCell::new(all(&schedule, members));
         Invariants { shadow: ShadowCluster::new(members), all, drills, schedule }
     }
@@ -193,7 +195,7 @@ impl Invariants {
         self.all.borrow_mut().inspect(&MemberStep { change, node, disk }, &self.context(seen))?;
         self.shadow.record_committed(change);
         if self.drills.is_due(change, matches!(step.cause, Cause::Disk { .. })) {
-            let config = settings::config(&self.schedule, step.node, false, 1 << 32);
+            let config = member_settings::config(&self.schedule, step.node, false, 1 << 32);
             self.drills.hold(&mut self.shadow, step.node, &config, disk)?;
         }
         Ok(())

@@ -9,7 +9,7 @@ use quorate_member::{Alarm, AlarmKind, AlarmRequest, Error, Request, Response, R
 use quorate_mvcc::{CompactRequest, DeleteRangeRequest, Revision};
 
 use super::client::Knowledge;
-use super::translate::KEY_RANGES;
+use super::request_translation::KEY_RANGES;
 use crate::engine::Nanos;
 
 /// The time until a compaction has removed deleted keys from the disks.

@@ -6,17 +6,17 @@
 //! to the world.
 
 mod alarm_recovery;
+mod client_session;
 mod coverage_marks;
 mod disk_layout;
-mod member;
+mod fault_triggers;
+mod member_driver;
+pub(crate) mod member_settings;
 mod message;
+mod raft_to_spec_messages;
 mod read_index_messages;
-mod session;
-pub(crate) mod settings;
-mod spec_messages;
+mod request_translation;
 pub(crate) mod step_descriptions;
-mod translate;
-mod trigger_moments;
 mod watch_streams;
 
 #[path = "../workloads/membership/admin_requests.rs"]
@@ -44,7 +44,7 @@ use quorate_vfs::MemDisk;
 use serde_json::Value;
 
 use crate::engine::{Cause, LocalTime, Nanos, NodeId, Step, System, View};
-use crate::phase::Phase;
+use crate::run_phase::Phase;
 
 pub use client::ClientCounts;
 pub(crate) use client::{ClientNode, FIRST_PROBE_KEY};
@@ -53,16 +53,16 @@ pub(crate) use disk_layout::{
 };
 pub(crate) use locker::{LockerNode, LostKey};
 #[cfg(test)]
-pub(crate) use member::Answer;
-pub(crate) use member::{
+pub(crate) use member_driver::Answer;
+pub(crate) use member_driver::{
     Activity, Call, MemberNode, Reply, RequestKind, SentAppend, from_timer_id, to_node, to_raft_id,
     to_time,
 };
+pub(crate) use member_settings::{MAX_REQUEST_BYTES, store_segment_bytes};
 pub use message::Message;
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
 pub(crate) use read_index_messages::Confirmation;
-pub(crate) use settings::{MAX_REQUEST_BYTES, store_segment_bytes};
-pub(crate) use translate::{to_watch, to_watch_event};
+pub(crate) use request_translation::{to_watch, to_watch_event};
 pub use watch_streams::{Connection, Frame};
 pub(crate) use watcher::WatcherNode;
 

@@ -15,7 +15,9 @@ use quorate_page::Wording;
 use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId as RaftId, Role, Term};
 
 use super::message::Io;
-use super::translate::{is_beyond_histories, to_operation, to_result, to_watch, to_watch_response};
+use super::request_translation::{
+    is_beyond_histories, to_operation, to_result, to_watch, to_watch_response,
+};
 use super::{Frame, MemberNode, Message, to_node};
 use crate::chronicle::{entries, with_names};
 

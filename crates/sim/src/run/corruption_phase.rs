@@ -6,13 +6,13 @@ use quorate_member::PeerMessage;
 
 use super::PhaseResult;
 use super::deadline::Deadline;
+use super::engine_adapter::Cluster;
 use super::liveness::{leader, running};
-use super::system::Cluster;
+use crate::check_exemptions::Exception;
 use crate::engine::{Input, Nanos, NodeId, World};
-use crate::exceptions::Exception;
 use crate::invariants::store::corruption_alarm::{has_vanished, is_noticed};
 use crate::nodes::{FIRST_PROBE_KEY, Message, to_node, to_raft_id};
-use crate::phase::Phase;
+use crate::run_phase::Phase;
 use crate::schedule::{Key, Schedule};
 
 /// A cap on the time in which writes are altered, since `live_within` may be hours.

@@ -1,9 +1,9 @@
 //! The deadline of a phase, and the one loop that waits for it.
 
 use super::PhaseResult;
-use super::system::Cluster;
+use super::engine_adapter::Cluster;
+use crate::check_exemptions::Exception;
 use crate::engine::{Nanos, World, WorldTime};
-use crate::exceptions::Exception;
 
 const POLL_INTERVAL: Nanos = Nanos::from_millis(50);
 

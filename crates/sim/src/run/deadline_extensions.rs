@@ -3,10 +3,10 @@
 use quorate_mvcc::Revision;
 
 use super::deadline::{Deadline, Progress};
-use super::system::Cluster;
+use super::engine_adapter::Cluster;
+use crate::check_exemptions::Exception;
 use crate::engine::{Nanos, World};
-use crate::exceptions::Exception;
-use crate::nodes::{ClusterNode, settings};
+use crate::nodes::{ClusterNode, member_settings};
 
 /// How long watchers or a hash may make no progress.
 const MAX_STALL: Nanos = Nanos::from_secs(1);
@@ -47,7 +47,8 @@ impl SlowClients {
         let (mut taken, mut needed) = (0, 0);
         for (id, node) in world.view().running() {
             let Some(node) = node.as_member() else { continue };
-            let step_bytes = settings::config(&world.system().schedule, id, false, 0).upkeep_bytes;
+            let step_bytes =
+                member_settings::config(&world.system().schedule, id, false, 0).upkeep_bytes;
             taken += node.monitor.hash_steps();
             needed = needed.max(node.member.store().taken_bytes() / step_bytes.max(1) as u64);
         }

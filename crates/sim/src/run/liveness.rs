@@ -11,13 +11,13 @@ use serde_json::json;
 
 use super::deadline::Deadline;
 use super::deadline_extensions::SlowClients;
-use super::system::Cluster;
+use super::engine_adapter::Cluster;
 use super::{PhaseResult, quiet_phases};
+use crate::check_exemptions::Exception;
 use crate::engine::{Nanos, NodeId, World};
-use crate::exceptions::Exception;
-use crate::nodes::settings::attributes;
+use crate::nodes::member_settings::attributes;
 use crate::nodes::{ClusterNode, rot_to_repair, to_node};
-use crate::phase::Phase;
+use crate::run_phase::Phase;
 use crate::schedule::Schedule;
 
 /// The minimum length of [`Phase::Recovery`], so that the schedule's clients work in it.

@@ -15,14 +15,14 @@ use quorate_mvcc::{LeaseId, Revision};
 use super::PhaseResult;
 use super::deadline::{Deadline, Progress};
 use super::deadline_extensions::SlowClients;
+use super::engine_adapter::Cluster;
 use super::liveness::{leader, missing_at_members, running};
-use super::system::Cluster;
+use crate::check_exemptions::Exception;
 use crate::engine::{Nanos, NodeId, ScheduledFault, World};
-use crate::exceptions::Exception;
 use crate::invariants::Event;
 use crate::invariants::store::frees_space;
 use crate::nodes::{ClusterNode, MemberNode, rot_to_repair, to_raft_id};
-use crate::phase::Phase;
+use crate::run_phase::Phase;
 use crate::schedule::{Action, LeaseAction, Schedule};
 
 /// The time in which a member scrubs one of its store's files twice.

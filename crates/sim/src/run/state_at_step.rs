@@ -7,7 +7,7 @@ use quorate_raft::{LogIndex, ProgressState};
 use quorate_vfs::{DiskPath, ReadDisk};
 use serde_json::{Value, json};
 
-use super::system::Cluster;
+use super::engine_adapter::Cluster;
 use crate::engine::{FileKind, NodeId, Step, View};
 use crate::invariants::{every_key, files};
 use crate::nodes::{ClusterNode, MemberNode, to_node};

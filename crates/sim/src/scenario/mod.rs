@@ -4,7 +4,7 @@
 //! schedule ([`crate::generate`]). This module reads and checks scenarios and knows those that come
 //! with the program. It draws nothing.
 
-mod spec;
+mod toml_tables;
 mod validation;
 
 #[path = "../workloads/auth/settings.rs"]
@@ -33,7 +33,7 @@ pub(crate) use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within};
 pub(crate) use kv::ActionKind;
 pub(crate) use leases::HoldersSpec;
 pub(crate) use membership::{FalseAlarmsSpec, MembershipSpec, Reconfiguration, TransfersSpec};
-pub(crate) use spec::{LimitsSpec, Spec};
+pub(crate) use toml_tables::{LimitsSpec, Spec};
 
 /// The scenarios that come with the program, each with its file's text.
 const SHIPPED: [(&str, &str); 19] = [

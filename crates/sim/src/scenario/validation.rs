@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use super::spec::Spec;
+use super::toml_tables::Spec;
 use super::{auth, kv, leases, locks, membership, watches};
 use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};

@@ -66,7 +66,7 @@ impl Schedule {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nodes::settings::config;
+    use crate::nodes::member_settings::config;
     use crate::scenario::Scenario;
     use crate::{Seed, generate::generate};
 

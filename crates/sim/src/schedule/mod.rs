@@ -6,23 +6,23 @@
 //! schedule, and so survives a change of the generators.
 
 mod buffer_sizes;
-mod cluster;
+mod cluster_config;
+mod fault_trigger;
 mod message_kind;
 mod syntax;
-mod trigger_moment;
 mod work_per_step;
 
-#[path = "../workloads/auth/plan.rs"]
+#[path = "../workloads/auth/schedule_entries.rs"]
 mod auth;
-#[path = "../workloads/kv/plan.rs"]
+#[path = "../workloads/kv/schedule_entries.rs"]
 mod kv;
-#[path = "../workloads/leases/plan.rs"]
+#[path = "../workloads/leases/schedule_entries.rs"]
 mod leases;
-#[path = "../workloads/locks/plan.rs"]
+#[path = "../workloads/locks/schedule_entries.rs"]
 mod locks;
-#[path = "../workloads/membership/plan.rs"]
+#[path = "../workloads/membership/schedule_entries.rs"]
 mod membership;
-#[path = "../workloads/watches/plan.rs"]
+#[path = "../workloads/watches/schedule_entries.rs"]
 mod watches;
 
 use std::collections::BTreeMap;
@@ -36,15 +36,15 @@ use crate::engine::{
 };
 
 pub use auth::{AuthAction, Keys, Permits, ROOT};
-use cluster::MAX_DRIFT_PPM;
-pub use cluster::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
+use cluster_config::MAX_DRIFT_PPM;
+pub use cluster_config::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
+pub use fault_trigger::Moment;
 pub use kv::{Action, ClientPlan, Keeps, Key, OperationError, PlannedOperation, Value};
 pub use leases::{Lease, LeaseAction};
 pub use locks::{Ending, LockerPlan, Turn, Wants};
 pub use membership::{ChangeTextError, MemberChange, OperatorAction, OperatorPlan, PlannedChange};
 pub(crate) use message_kind::MessageKind;
 use syntax::Word;
-pub use trigger_moment::Moment;
 pub use watches::{PlannedWatch, WatchStart, WatchedKeys, WatcherPlan};
 pub(crate) use work_per_step::{FORMAT_WITHOUT_STEPS, StepsPlan};
 

@@ -7,7 +7,7 @@
 
 use quorate_member::{Time, Timer};
 
-use super::promises::{Bounds, Promise, SECOND, Settings};
+use super::bounds_table::{Bounds, Promise, SECOND, Settings};
 use crate::engine::Nanos;
 
 /// A point in time, in nanoseconds since the member's start.

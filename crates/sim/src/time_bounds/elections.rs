@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use quorate_member::{Member, Timer};
 use quorate_raft::{Body, LogIndex, Message, NodeId, Role, Term};
 
+use super::bounds_table::Promise;
 use super::clock::{Clock, Instant};
 use super::expected_messages::{Kind, Messages, takes_messages, voters};
-use super::promises::Promise;
 use crate::consensus::quorum::Group;
 
 #[derive(Debug, Default)]

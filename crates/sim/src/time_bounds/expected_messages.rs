@@ -3,8 +3,8 @@
 use quorate_member::{Member, PeerMessage};
 use quorate_raft::{Body, Configuration, LogIndex, NodeId};
 
+use super::bounds_table::Promise;
 use super::clock::Clock;
-use super::promises::Promise;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {

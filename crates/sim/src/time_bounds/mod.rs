@@ -1,15 +1,15 @@
 //! Checks that a member acts neither too early nor too late, also while faults run.
 //!
 //! A monitor sees one member's inputs and outputs from its start to its crash. It notes since when
-//! the conditions of each of the [`promises`] have held, and the [`clock`] compares that with the
-//! promise's bounds. All promises count from what has reached the member, so lost messages,
-//! partitions and split votes need no allowance, and no bound depends on chance.
+//! the conditions of each of the [promises](bounds_table) have held, and the [`clock`] compares
+//! that with the promise's bounds. All promises count from what has reached the member, so lost
+//! messages, partitions and split votes need no allowance, and no bound depends on chance.
 
+mod bounds_table;
 mod clock;
 mod elections;
 mod expected_messages;
-mod expiry;
-mod promises;
+mod lease_expiry_and_compaction;
 mod replication;
 mod requests;
 #[cfg(test)]
@@ -19,9 +19,9 @@ mod watches;
 use quorate_member::{Input, Member, Output, PeerMessage, Time, Timer};
 use quorate_raft::NodeId;
 
+use self::bounds_table::Promise;
+pub(crate) use self::bounds_table::Settings;
 use self::clock::{Clock, Instant};
-use self::promises::Promise;
-pub(crate) use self::promises::Settings;
 
 /// The monitor of one member.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub(crate) struct Monitor {
     elections: elections::Elections,
     replication: replication::Replication,
     requests: requests::Requests,
-    expiry: expiry::Expiry,
+    expiry: lease_expiry_and_compaction::Expiry,
     watches: watches::Watches,
     /// The timer with which the step began.
     timer: Option<Timer>,
@@ -52,7 +52,7 @@ impl Monitor {
             elections: elections::Elections::default(),
             replication: replication::Replication::default(),
             requests: requests::Requests::default(),
-            expiry: expiry::Expiry::default(),
+            expiry: lease_expiry_and_compaction::Expiry::default(),
             watches: watches::Watches::default(),
             timer: None,
             last_maintenance: Instant::default(),

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use quorate_member::{Input, Member, PeerMessage, StoreMessage, Timer};
 use quorate_raft::{AppendOutcome, Body, LogIndex, Message, NodeId, ProgressState, Role};
 
+use super::bounds_table::Promise;
 use super::clock::{Clock, Instant};
 use super::expected_messages::{Kind, Messages, takes_messages};
-use super::promises::Promise;
 use crate::consensus::quorum::Group;
 
 #[derive(Debug, Default)]

@@ -5,9 +5,9 @@ use quorate_member::{
 };
 use quorate_raft::{Body, LogIndex, Message, Term};
 
+use super::bounds_table::Promise;
 use super::clock::{Clock, Instant};
 use super::elections::Elections;
-use super::promises::Promise;
 
 #[derive(Debug, Default)]
 pub(super) struct Requests {

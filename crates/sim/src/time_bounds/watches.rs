@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use quorate_member::{Input, Member, StreamRequest, StreamResponse};
 use quorate_mvcc::{StreamId, WatchId, WatchNews};
 
+use super::bounds_table::Promise;
 use super::clock::{Clock, Instant};
-use super::promises::Promise;
 
 #[derive(Debug, Default)]
 pub(super) struct Watches(BTreeMap<StreamId, Stream>);

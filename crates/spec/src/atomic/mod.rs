@@ -12,13 +12,13 @@
 //! A server knows the commit index at once. So it can propose a change earlier than a real one,
 //! never later.
 
-mod group;
+mod configuration;
 mod properties;
 mod state;
 mod step;
 
-pub(crate) use group::interchangeable_runs;
-pub use group::{Change, Group, Servers};
+pub(crate) use configuration::interchangeable_runs;
+pub use configuration::{Change, Group, Servers};
 pub use properties::{ALWAYS, Always};
 pub use state::{Entry, LAST_TERM, Log, MAX_LOG_ENTRIES, MAX_SERVERS, Packed, Server, State};
 pub use step::Step;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::group::{Servers, members};
+use super::configuration::{Servers, members};
 use super::state::{Entry, Log, Server, State};
 use super::{Atomic, Mistake};
 

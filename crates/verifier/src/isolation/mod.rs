@@ -1,9 +1,9 @@
-//! Certificates for a consistency level. `execution` follows an order of commits, and `refutation`
-//! shows that a few transactions have none.
+//! Certificates for a consistency level. `replay_commit_order` follows an order of commits, and
+//! `refutation` shows that a few transactions have none.
 
-mod execution;
-mod formula;
+mod order_constraint_solver;
 mod refutation;
+mod replay_commit_order;
 
 use std::collections::BTreeMap;
 
@@ -52,7 +52,7 @@ pub fn verify_at_within(
         Certificate::Valid { order } => {
             let needs_sessions =
                 level.precedence() == Precedence::Session && all.has_touching_intervals();
-            (execution::follow(&all, level, order), !needs_sessions)
+            (replay_commit_order::follow(&all, level, order), !needs_sessions)
         }
         Certificate::Invalid { operations } => {
             (refutation::refute(&all, level, operations), level.is_strict())

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use quorate_history::Isolation::{Causal, ReadAtomic, ReadCommitted, Snapshot};
 use quorate_history::{Consistency, Data, OperationId};
 
-use super::formula::Formula::{self, All, Any, Before};
-use super::formula::{FALSE, Relation, TRUE};
+use super::order_constraint_solver::Formula::{self, All, Any, Before};
+use super::order_constraint_solver::{FALSE, Relation, TRUE};
 use super::{Function, MicroOp, Transactions, WriteId};
 
 /// Keeps the formula within a few million subformulas.

@@ -1,7 +1,7 @@
 //! Reads all of a log, also past damage.
 //!
 //! Walks through the segments and [replays](crate::replay) the records, and where frames end the
-//! [recovery table](crate::recovery_table) decides how to continue. Changes nothing.
+//! [recovery table](crate::torn_tail_or_damage) decides how to continue. Changes nothing.
 
 use quorate_proto::walpb;
 
@@ -11,9 +11,9 @@ use crate::error::{Corruption, Damage, WalError, corrupt};
 use crate::frame_reader::Reader;
 use crate::record::seal::{Batch, LocatedSeal, Statement};
 use crate::recovery::{Contents, FlippedBit, TornTail};
-use crate::recovery_table::{self, Decision, Evidence, Region, Rest, Row, Tear, Witness};
 use crate::replay::{RecordError, Replay};
 use crate::segment::SegmentName;
+use crate::torn_tail_or_damage::{self, Decision, Evidence, Region, Rest, Row, Tear, Witness};
 use crate::writer::Wal;
 
 /// Where a segment's frames end.
@@ -274,7 +274,7 @@ impl<'a> LogReader<'a> {
                 scan.reader.tear(scan.at, scan.chain, bad.as_ref(), limit)?
             }
         };
-        let row = recovery_table::judge(&Evidence { region, followed, rest, witness, tear });
+        let row = torn_tail_or_damage::judge(&Evidence { region, followed, rest, witness, tear });
         Ok((Stop { segment_index, file, scan, bad, rest, seal }, row))
     }
 

@@ -13,11 +13,11 @@ use quorate_history::{EtcdOp, EtcdResponse};
 
 use super::real_time::RealTimeBounds;
 use crate::budget::Budget;
-use crate::etcd::model::by_revision::ByRevision;
+use crate::etcd::model::revision_indexed_list::ByRevision;
 use crate::etcd::model::store::Store;
 use crate::etcd::prepare::indexed_history::{Compaction, IndexedHistory, Item, Refusal};
 use crate::etcd::report::findings::{CheckError, CompactionFault, Finding, UnknownReason};
-use crate::operations::NEVER;
+use crate::operation_intervals::NEVER;
 
 /// Checks that each refusal has a compaction, invoked in time, that may explain it. Without one the
 /// refusal is wrong, whichever operations made the revisions.

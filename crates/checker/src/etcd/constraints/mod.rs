@@ -5,4 +5,4 @@ pub(super) mod garbage_reads;
 pub(super) mod locks;
 pub(super) mod permissions;
 pub(super) mod real_time;
-pub(super) mod sessions;
+pub(super) mod session_guarantees;

@@ -19,9 +19,9 @@ use std::collections::BTreeMap;
 use quorate_history::{Allows, AuthChange, ClientId, Data, EtcdOp, LeaseId, Op, OpResult, Txn};
 
 use crate::budget::Budget;
-use crate::etcd::model::writes::is_local_read;
+use crate::etcd::model::classify_operations::is_local_read;
 use crate::etcd::report::findings::{CheckError, Finding, OpRef, PermissionFault};
-use crate::operations::{NEVER, Operation, Operations, Outcome};
+use crate::operation_intervals::{NEVER, Operation, Operations, Outcome};
 
 /// The role that allows everything.
 const ROOT_ROLE: &str = "root";

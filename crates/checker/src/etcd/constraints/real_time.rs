@@ -5,7 +5,7 @@
 
 use crate::etcd::prepare::indexed_history::IndexedHistory;
 use crate::etcd::report::findings::{Finding, OrderedOp, RevisionFault};
-use crate::operations::NEVER;
+use crate::operation_intervals::NEVER;
 
 /// A moment, and the operation that it comes from.
 #[derive(Clone, Copy, Debug)]

@@ -5,9 +5,9 @@
 
 use quorate_history::{EtcdOp, Op, OperationId, Watch, WatchResponse};
 
-use crate::etcd::prepare::watch_events::WatchProgress;
+use crate::etcd::prepare::watch_event_checks::WatchProgress;
 use crate::etcd::report::findings::{Finding, WatchFault};
-use crate::operations::{Operation, Operations};
+use crate::operation_intervals::{Operation, Operations};
 use crate::verdict::{Verdict, Violation};
 
 const MAX_VIOLATIONS: usize = 16;

@@ -10,13 +10,13 @@ use quorate_history::{
     ClientId, Data, DeleteRange, EtcdOp, EtcdResponse, KeyValue, LeaseId, Op, OperationId, Range,
 };
 
-use super::recheck::{Recheck, op_ref};
+use super::recheck_without_answers::{Recheck, op_ref};
 use crate::etcd::model::key_range::in_range;
 use crate::etcd::prepare::lease_operations::{
     LeaseStatus, answered_ttl, attachments, end_of, granted, lease_status, op_of, response_of,
 };
 use crate::etcd::report::findings::{ExpiryFault, OpRef, WrongExpiry};
-use crate::operations::{NEVER, Operation, Operations, Outcome};
+use crate::operation_intervals::{NEVER, Operation, Operations, Outcome};
 
 const MAX_LEASES_TRIED: usize = 32;
 

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::key_change::KeyChange;
 use super::key_facts::RequiredChange;
+use super::possible_key_changes::KeyChange;
 use super::revision_gaps::GapFacts;
 use crate::etcd::constraints::real_time::RealTimeBounds;
 use crate::etcd::prepare::indexed_history::IndexedHistory;

@@ -2,7 +2,7 @@
 //! search. The heuristic (`search_heuristic`, `gap_matching`) only orders its candidates.
 
 mod gap_matching;
-pub(super) mod key_change;
 mod key_facts;
+pub(super) mod possible_key_changes;
 pub(super) mod revision_gaps;
 pub(super) mod search_heuristic;

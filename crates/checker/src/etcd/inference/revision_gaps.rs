@@ -11,11 +11,11 @@ use quorate_history::{
     TxnResponse,
 };
 
-use super::key_change::KeyChange;
 use super::key_facts::{KeyFacts, ObservedVersion, RequiredChange};
+use super::possible_key_changes::KeyChange;
 use crate::budget::{Budget, Exhausted};
-use crate::etcd::model::by_revision::ByRevision;
 use crate::etcd::model::ranked_requests::{Call, Span, TxnCall};
+use crate::etcd::model::revision_indexed_list::ByRevision;
 use crate::etcd::model::store::Version;
 use crate::etcd::prepare::indexed_history::IndexedHistory;
 

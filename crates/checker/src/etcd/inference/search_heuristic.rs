@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BinaryHeap};
 
 use super::gap_matching::{ChangeWindow, GapMatching, MAX_LOOKAHEAD};
-use super::key_change::KeyChange;
+use super::possible_key_changes::KeyChange;
 use super::revision_gaps::GapFacts;
 use crate::etcd::constraints::real_time::RealTimeBounds;
 use crate::etcd::prepare::indexed_history::IndexedHistory;

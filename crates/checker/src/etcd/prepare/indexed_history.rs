@@ -9,18 +9,18 @@ use quorate_history::{
 };
 
 use super::lease_lifetimes::Leases;
-use super::lease_tracker::LeaseTracker;
-use super::watch_events::{WatchEvents, WatchObservations};
-use super::watch_tracker::TrackedWatch;
+use super::streaming_lease_tracker::LeaseTracker;
+use super::streaming_watch_tracker::TrackedWatch;
+use super::watch_event_checks::{WatchEvents, WatchObservations};
 use crate::budget::Budget;
-use crate::etcd::model::by_revision::ByRevision;
+use crate::etcd::model::classify_operations::{Writes, is_local_read, writes};
 use crate::etcd::model::duplicate_keys;
 use crate::etcd::model::ranked_requests::{Call, Span, TxnCall};
+use crate::etcd::model::revision_indexed_list::ByRevision;
 use crate::etcd::model::store::{EMPTY, Snapshot};
-use crate::etcd::model::writes::{Writes, is_local_read, writes};
 use crate::etcd::report::findings::{CheckError, Finding, OpRef, RevisionFault, UnknownReason};
 use crate::hash_table::Table;
-use crate::operations::{NEVER, Operation, Operations, Outcome};
+use crate::operation_intervals::{NEVER, Operation, Operations, Outcome};
 
 /// The state before the operations that are judged.
 #[derive(Clone, Copy)]

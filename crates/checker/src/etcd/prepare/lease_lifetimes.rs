@@ -17,11 +17,11 @@ use super::lease_operations::{
     LeaseLifetime, LeaseStatus, answered_ttl, attachments, end_of, granted, lease_ids,
     lease_status, op_of, revision_in_use, uses_leases,
 };
-use super::lease_tracker::LeaseTracker;
+use super::streaming_lease_tracker::LeaseTracker;
 use crate::etcd::model::store::Snapshot;
 use crate::etcd::report::findings::{Finding, LeaseFault};
 use crate::hash_table::Table;
-use crate::operations::{NEVER, Operation, Operations, Outcome};
+use crate::operation_intervals::{NEVER, Operation, Operations, Outcome};
 
 /// The leases of a history.
 #[derive(Debug, Default)]

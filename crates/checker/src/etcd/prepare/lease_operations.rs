@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use quorate_history::{Data, EtcdOp, EtcdResponse, LeaseId, Op, OpResult, OperationId};
 
-use crate::operations::{Operation, Outcome};
+use crate::operation_intervals::{Operation, Outcome};
 
 const SECOND: u64 = 1_000_000_000;
 

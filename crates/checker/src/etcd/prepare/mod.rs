@@ -4,6 +4,6 @@
 pub(super) mod indexed_history;
 pub(super) mod lease_lifetimes;
 pub(super) mod lease_operations;
-pub(super) mod lease_tracker;
-pub(super) mod watch_events;
-pub(super) mod watch_tracker;
+pub(super) mod streaming_lease_tracker;
+pub(super) mod streaming_watch_tracker;
+pub(super) mod watch_event_checks;

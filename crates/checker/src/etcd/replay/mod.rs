@@ -19,11 +19,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::constraints::compaction;
 use super::constraints::garbage_reads;
 use super::constraints::real_time::RealTimeBounds;
-use super::inference::key_change::KeyChange;
+use super::inference::possible_key_changes::KeyChange;
 use super::inference::revision_gaps::GapFacts;
 use super::inference::search_heuristic::likely_changes;
-use super::model::by_revision::ByRevision;
 use super::model::ranked_requests::Call;
+use super::model::revision_indexed_list::ByRevision;
 use super::model::store::{Checkpoint, Mismatch, Store};
 use super::prepare::indexed_history::{IndexedHistory, Item};
 use super::report::findings::{

@@ -12,10 +12,10 @@ use quorate_history::{
     RangeResponse, Txn, TxnResponse, WatchEventKind,
 };
 
+use crate::etcd::model::classify_operations::{Writes, writes};
 use crate::etcd::model::key_range::in_range;
-use crate::etcd::model::writes::{Writes, writes};
-use crate::etcd::prepare::watch_events::is_filtered;
-use crate::etcd::prepare::watch_tracker::{TrackedWatch, holds};
+use crate::etcd::prepare::streaming_watch_tracker::{TrackedWatch, holds};
+use crate::etcd::prepare::watch_event_checks::is_filtered;
 use crate::etcd::report::findings::{Finding, OpRef, WriteMismatch};
 use crate::hash_table::Table;
 use crate::window_buffer::{BufferedOp, OpStatus};

@@ -26,18 +26,18 @@ use quorate_history::{
 
 use super::contradictions;
 use crate::budget::{Budget, Options};
+use crate::etcd::model::classify_operations::{Writes, writes};
 use crate::etcd::model::ranked_requests::Call;
 use crate::etcd::model::store::{Checkpoint, EMPTY, Snapshot};
-use crate::etcd::model::writes::{Writes, writes};
 use crate::etcd::pipeline::{Linearization, linearize};
 use crate::etcd::prepare::indexed_history::InitialState;
 use crate::etcd::prepare::lease_operations::uses_leases;
-use crate::etcd::prepare::lease_tracker::LeaseTracker;
-use crate::etcd::prepare::watch_tracker::{ResponseError, WatchTracker};
+use crate::etcd::prepare::streaming_lease_tracker::LeaseTracker;
+use crate::etcd::prepare::streaming_watch_tracker::{ResponseError, WatchTracker};
 use crate::etcd::report::findings::{CheckError, EarlierOp, Finding, OpRef};
 use crate::etcd::report::messages;
 use crate::hash_table::{Set, Table};
-use crate::operations::{NEVER, Operation, Operations, Outcome, moment};
+use crate::operation_intervals::{NEVER, Operation, Operations, Outcome, moment};
 use crate::verdict::{Guarantee, Verdict, Violation};
 use crate::window_buffer::{
     BufferedOp, MAX_SETTLED_WINDOWS, MaybeOwned, NeedsWholeHistory, OpEvent, OpStatus,
@@ -156,7 +156,7 @@ impl StreamingSummary {
     }
 
     /// Checks an answer against its client's earlier writes and reads, like
-    /// `constraints::sessions`.
+    /// `constraints::session_guarantees`.
     fn follow(&mut self, session: &mut Session, id: OperationId, op: &EtcdOp, answer: &EtcdResult) {
         let revision = answer.revision.map_or(0, |revision| revision.0);
         let Session { written, read } = *session;

@@ -11,7 +11,7 @@ use quorate_sim::document;
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
 use crate::output::{Output, Paint};
 
 /// The version of the file format. A change of meaning raises it.

@@ -25,14 +25,14 @@ use serde::Serialize;
 
 use self::counterexample::{CounterexampleFile, name_of};
 use crate::error::Error;
-use crate::exit::Exit;
-use crate::interrupt::Interrupt;
-use crate::output::{Output, Paint};
-use crate::progress::Progress;
-use crate::units::{
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::{
     RoundedNanos, count, parse_address, parse_count, parse_duration, parse_number, parse_seed,
     plural,
 };
+use crate::interrupt::Interrupt;
+use crate::output::{Output, Paint};
+use crate::progress::Progress;
 
 /// More states do not fit in the memory of many machines.
 const DEFAULT_MAX_STATES: u64 = 10_000_000;

@@ -11,7 +11,7 @@ use quorate_record::{Access, Endpoint, Feature, User, Workload};
 use quorate_sim::Seed;
 
 use crate::error::Error;
-use crate::units::parse_duration;
+use crate::flag_value_parsers::parse_duration;
 
 /// Every client lists all keys, and writes them all at the end.
 const MAX_KEYS: i64 = 10_000;

@@ -11,8 +11,8 @@ use quorate_sim::Seed;
 
 use super::client_args::{AccessArgs, WorkloadArgs};
 use crate::error::Error;
-use crate::exit::Exit;
-use crate::units::{parse_count, parse_number, parse_seed};
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::{parse_count, parse_number, parse_seed};
 
 #[derive(Debug, Args)]
 pub(crate) struct EtcdClientArgs {

@@ -18,10 +18,10 @@ use self::client_args::{AccessArgs, WorkloadArgs};
 use self::etcd_client::print_status;
 use crate::commands::check::check_with_defaults;
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::{parse_duration, parse_seed, plural};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
-use crate::units::{parse_duration, parse_seed, plural};
 
 /// All clients share one thread, and each has several connections to each member.
 const MAX_CLIENTS: i64 = 1_000;

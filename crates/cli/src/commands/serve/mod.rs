@@ -19,10 +19,10 @@ use serde_json::json;
 
 use self::network_flags::{ConnectionArgs, TlsArgs};
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::{parse_bytes, parse_count, parse_duration, parse_number};
 use crate::logging::{self, LogFormat, LogLevel};
 use crate::output::Output;
-use crate::units::{parse_bytes, parse_count, parse_duration, parse_number};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -8,7 +8,7 @@ use clap::{ArgAction, Args, ValueEnum};
 use quorate_server::{Settings, Tls, TlsVersion, Url};
 
 use super::parse;
-use crate::units::{parse_count, parse_duration};
+use crate::flag_value_parsers::{parse_count, parse_duration};
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Connections")]

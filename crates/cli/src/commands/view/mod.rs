@@ -2,7 +2,7 @@
 //! run to step through.
 
 mod campaign_page;
-mod debugger;
+mod step_through_server;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -13,12 +13,12 @@ use quorate_judge::{Consistency, Judge, input};
 use quorate_sim::campaign::Record;
 
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::parse_address;
 use crate::history_args::{FormatName, workload_parser};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
-use crate::render::{OutputKind, RunFiles, draw_as, write};
-use crate::units::parse_address;
+use crate::render_history::{OutputKind, RunFiles, draw_as, write};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -87,7 +87,7 @@ fn nothing_to_show(folder: &Path) -> Error {
 pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
     let run = folder_of(&args.run);
     if let Some(address) = args.serve {
-        return debugger::serve(run, address, output);
+        return step_through_server::serve(run, address, output);
     }
     let usual = match args.kind {
         OutputKind::Page => "page.html",

@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::{describe, verify};
 use crate::data_dir::DataDir;
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
 use crate::output::{Output, Paint};
 
 pub(super) fn run(data_dir: &DataDir, output: &Output) -> Result<Exit, Error> {

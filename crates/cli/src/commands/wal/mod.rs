@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 
 use crate::data_dir::{DataDir, DirArgs};
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
 use crate::output::Output;
 
 const EXAMPLES: &str = "\

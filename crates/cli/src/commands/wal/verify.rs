@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::describe;
 use crate::data_dir::{DataDir, TextVerdict};
 use crate::error::Error;
-use crate::exit::Exit;
+use crate::exit_codes::Exit;
 use crate::output::Output;
 
 /// Judges the log, and prints the verdict.

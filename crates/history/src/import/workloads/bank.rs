@@ -5,7 +5,7 @@
 use crate::import::ImportError;
 use crate::import::canonical_values::element;
 use crate::import::edn::{Form, Kind};
-use crate::import::events::{Event, Type, Workload, of_clients};
+use crate::import::event_pairing::{Event, Type, Workload, of_clients};
 use crate::{KvOp, KvResult, Model, Op, OpResult};
 
 pub(super) struct Bank;

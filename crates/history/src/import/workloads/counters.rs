@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::import::ImportError;
 use crate::import::canonical_values::key;
 use crate::import::edn::{Form, Kind};
-use crate::import::events::{Event, Type, Workload};
+use crate::import::event_pairing::{Event, Type, Workload};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const COUNTER: Data = Data::short(b"counter");

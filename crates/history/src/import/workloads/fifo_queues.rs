@@ -7,7 +7,7 @@ use super::queues::taken;
 use crate::import::ImportError;
 use crate::import::canonical_values::{ListWriter, canonical};
 use crate::import::edn::Form;
-use crate::import::events::{Event, Type, Workload, of_clients};
+use crate::import::event_pairing::{Event, Type, Workload, of_clients};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult};
 
 pub(super) struct FifoQueues {

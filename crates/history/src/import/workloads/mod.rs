@@ -19,10 +19,10 @@ use self::register::Register;
 use self::sets::Sets;
 use self::transactions::{SingleRegisters, Transactions};
 use self::unique_ids::UniqueIds;
-use super::events::{Event, Type, of_clients};
+use super::event_pairing::{Event, Type, of_clients};
 use super::micro_ops::is_transaction;
 use super::{Import, ImportError};
-use crate::workload::NEVER_DEQUEUED;
+use crate::jepsen_workload_names::NEVER_DEQUEUED;
 use crate::{History, WorkloadKind};
 
 /// Detects the workload. If several fit, it returns the most common one.

@@ -3,7 +3,7 @@
 
 use crate::import::ImportError;
 use crate::import::canonical_values::key;
-use crate::import::events::{Event, Workload};
+use crate::import::event_pairing::{Event, Workload};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const LOCK: Data = Data::short(b"lock");

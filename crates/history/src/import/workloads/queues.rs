@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use crate::import::ImportError;
 use crate::import::canonical_values::{canonical, key};
 use crate::import::edn::{Form, Kind};
-use crate::import::events::{Event, Type, Workload};
+use crate::import::event_pairing::{Event, Type, Workload};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const QUEUED: Data = Data::short(b"queued");

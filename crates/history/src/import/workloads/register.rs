@@ -7,7 +7,7 @@
 use crate::import::ImportError;
 use crate::import::canonical_values::{canonical, key, scalar};
 use crate::import::edn::{Form, Kind};
-use crate::import::events::{Event, Type, Workload, of_clients};
+use crate::import::event_pairing::{Event, Type, Workload, of_clients};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 /// The key of the register in a test with only one.

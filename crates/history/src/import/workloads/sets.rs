@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use crate::import::ImportError;
 use crate::import::canonical_values::{ListWriter, element, key};
 use crate::import::edn::{Form, Kind};
-use crate::import::events::{Event, Type, Workload};
+use crate::import::event_pairing::{Event, Type, Workload};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult};
 
 const SET: Data = Data::short(b"set");

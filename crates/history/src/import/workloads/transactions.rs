@@ -8,7 +8,7 @@ use super::register::Values;
 use crate::import::ImportError;
 use crate::import::canonical_values::{ListWriter, canonical, key};
 use crate::import::edn::{Form, Kind};
-use crate::import::events::{Event, Type, Workload, of_clients};
+use crate::import::event_pairing::{Event, Type, Workload, of_clients};
 use crate::import::micro_ops::{Function, MicroOp, is_transaction};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult, RegisterOp, RegisterResult, WorkloadKind};
 

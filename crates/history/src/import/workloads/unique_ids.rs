@@ -3,7 +3,7 @@
 
 use crate::import::ImportError;
 use crate::import::canonical_values::ListWriter;
-use crate::import::events::{Event, Workload};
+use crate::import::event_pairing::{Event, Workload};
 use crate::{KvOp, KvResult, Model, Op, OpResult};
 
 #[derive(Default)]

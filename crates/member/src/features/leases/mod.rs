@@ -23,9 +23,9 @@ use quorate_auth::Tokens;
 use quorate_mvcc::{Error as StoreError, LeaseCheckpoint, LeaseId, LeaseRevokeRequest, Ttl};
 use quorate_raft::{DropReason, LogIndex, NodeId};
 
-use crate::actions::Actions;
+use crate::action_queue::Actions;
 use crate::api::error::Error;
-use crate::api::io::{Output, PeerMessage};
+use crate::api::inputs_and_outputs::{Output, PeerMessage};
 use crate::api::leases::{Checkpoint, LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
 use crate::api::request::{Request, RequestToken, ResponseBody};
 use crate::config::Time;

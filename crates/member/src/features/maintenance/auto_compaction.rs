@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use quorate_mvcc::{CompactRequest, Revision};
 
-use crate::actions::{Action, Actions};
+use crate::action_queue::{Action, Actions};
 use crate::config::{Retention, Time};
 use crate::core::Core;
 

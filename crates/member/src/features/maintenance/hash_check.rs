@@ -13,11 +13,11 @@ use quorate_mvcc::{Failure, Hashing, KvHash, Revision};
 use quorate_raft::NodeId;
 use quorate_vfs::Disk;
 
-use crate::actions::Actions;
+use crate::action_queue::Actions;
 use crate::api::alarms::{Alarm, AlarmKind, AlarmRequest};
 use crate::api::error::Error;
+use crate::api::peer_store_messages::StoreMessage;
 use crate::api::request::{Request, RequestToken, ResponseBody};
-use crate::api::store_messages::StoreMessage;
 use crate::config::Time;
 use crate::core::Core;
 

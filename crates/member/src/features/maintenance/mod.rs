@@ -2,6 +2,6 @@
 
 pub(crate) mod auto_compaction;
 pub(crate) mod hash_check;
-pub(crate) mod log_repair;
+pub(crate) mod local_log_scrub_and_repair;
 pub(crate) mod quota;
-pub(crate) mod store;
+pub(crate) mod store_compaction_and_repair;

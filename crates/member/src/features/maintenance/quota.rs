@@ -5,7 +5,7 @@
 //! every member refuses such writes. So an entry's outcome depends only on the log, never on one
 //! member's disk.
 
-use crate::actions::Actions;
+use crate::action_queue::Actions;
 use crate::api::alarms::{Alarm, AlarmKind, AlarmRequest};
 use crate::api::error::Error;
 use crate::api::request::Request;

@@ -8,7 +8,8 @@
 //! A member can have one snapshot in each of the first three states at the same time:
 //! - **Incoming** ([`IncomingSnapshot`]), until its last chunk is here. A leader's snapshot then
 //!   goes to Raft once a leader is known, and is installed or dropped. An
-//!   [offered](repair_from_peer) one is written once the local log has committed its last entry.
+//!   [offered](replace_damaged_store) one is written once the local log has committed its last
+//!   entry.
 //! - **Being installed**, until its file is durable and its store is loaded. It then replaces the
 //!   store and all other snapshots.
 //! - **Being written** ([`PendingSnapshot`]), until its file is durable. The member then compacts
@@ -16,10 +17,10 @@
 //! - **Kept**, until there are two newer ones. The member then removes its file, and the segments
 //!   that only it names.
 
-mod disk_space;
 mod fetching;
-pub(crate) mod loading;
-mod repair_from_peer;
+mod free_merged_segments;
+pub(crate) mod load_received;
+mod replace_damaged_store;
 mod sending;
 
 use std::collections::VecDeque;
@@ -30,11 +31,11 @@ use quorate_vfs::DiskOp;
 
 use self::fetching::IncomingSnapshot;
 pub(crate) use self::fetching::Offer;
-use self::repair_from_peer::OfferRequests;
+use self::replace_damaged_store::OfferRequests;
 use self::sending::OutgoingSnapshot;
-use crate::actions::{Action, Actions};
-use crate::api::io::BatchId;
-use crate::consensus::journal::StoredSnapshot;
+use crate::action_queue::{Action, Actions};
+use crate::api::inputs_and_outputs::BatchId;
+use crate::consensus::log_storage::StoredSnapshot;
 use crate::core::Core;
 
 #[derive(Debug, Default)]

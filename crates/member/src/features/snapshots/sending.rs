@@ -6,10 +6,10 @@ use quorate_raft::{Event, LogIndex, NodeId, Snapshot};
 use quorate_vfs::Disk;
 
 use super::Snapshots;
-use crate::actions::{Action, Actions};
-use crate::api::store_messages::StoreMessage;
+use crate::action_queue::{Action, Actions};
+use crate::api::peer_store_messages::StoreMessage;
 use crate::config::Time;
-use crate::consensus::journal::StoredSnapshot;
+use crate::consensus::log_storage::StoredSnapshot;
 use crate::core::Core;
 
 /// Repeated requests for one chunk suggest that our copy of it is damaged.

@@ -8,7 +8,7 @@
 //!
 //! The space is finite: elections happen in a few terms only, and the number of crashes is limited.
 
-mod narrate;
+mod describe_steps;
 mod properties;
 mod state;
 mod step;
@@ -21,9 +21,9 @@ use std::net::SocketAddr;
 use stateright::{Model, Property};
 
 use super::search;
-use crate::parameter::Parameter;
 use crate::report::{Replay, Report};
 use crate::run_options::{Request, RunOptions};
+use crate::size_parameter::Parameter;
 use state::{FIRST_TERM, LogShape, Message, MessageKind, ServerId, State, Term};
 
 /// Searches the model's space.

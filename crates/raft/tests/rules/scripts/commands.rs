@@ -9,7 +9,7 @@ use super::message_selection::link;
 use crate::disk::Disk;
 use crate::harness::{Group, Node};
 use crate::invariants::Invariants;
-use crate::narration::{Narration, Payload};
+use crate::script_output::{Narration, Payload};
 use quorate_raft::{
     Body, Change, Configuration, Event, List, LogIndex, MembershipChange, Message, NodeId, Options,
     Role, Term, TimerKind, Transition,

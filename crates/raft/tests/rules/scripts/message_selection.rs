@@ -1,7 +1,7 @@
 //! The selection of messages in a command.
 
 use super::command_parser::{CommandParser, node};
-use crate::narration::{KINDS, kind};
+use crate::script_output::{KINDS, kind};
 use quorate_raft::{Message, NodeId};
 
 /// `[first|last] [KIND] [FROM->TO]`, or `all`.

@@ -7,15 +7,15 @@
 
 mod command_parser;
 mod commands;
+mod file_format;
 mod message_selection;
-mod network;
-mod script;
+mod network_commands;
 mod show_state;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use script::{Failure, Script};
+use file_format::{Failure, Script};
 
 #[expect(clippy::disallowed_methods, reason = "the scripts are files of this crate")]
 fn script_files() -> Vec<PathBuf> {

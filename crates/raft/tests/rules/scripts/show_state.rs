@@ -3,7 +3,7 @@
 use super::command_parser::CommandParser;
 use super::commands::Run;
 use crate::harness::Group;
-use crate::narration;
+use crate::script_output;
 use quorate_raft::{LogIndex, NodeId, Role};
 
 impl Run {
@@ -43,7 +43,7 @@ impl Run {
         let only = if words.is_empty() { Vec::new() } else { words.nodes()? };
         let shown = self.group.view(id).progress.iter();
         let shown = shown.filter(|peer| only.is_empty() || only.contains(&peer.id));
-        for line in shown.map(narration::progress).collect::<Vec<_>>() {
+        for line in shown.map(script_output::progress).collect::<Vec<_>>() {
             self.group.narrate_outcome(|_| line);
         }
         Ok(())

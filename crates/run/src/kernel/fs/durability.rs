@@ -15,7 +15,7 @@ use crate::kernel::scheduler::OnSignal;
 use crate::kernel::syscall_result::{Answer, Call, fail};
 use crate::kernel::time::Deadline;
 use crate::kernel::{Kernel, Moment};
-use crate::settings::FileSystem;
+use crate::machine_settings::FileSystem;
 use crate::trace::shown_path;
 
 /// A sync covers what was written before it began. Of later writes it mostly covers some too, but

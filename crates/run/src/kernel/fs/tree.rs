@@ -10,7 +10,7 @@ use quorate_engine::Stream;
 use quorate_engine::trace::DiskOperation;
 
 use super::inode::{Inode, InodeKind, InodeRef};
-use crate::settings::FileSystem;
+use crate::machine_settings::FileSystem;
 use crate::{DATA_DIRECTORY, TEMPORARY_FOLDERS};
 
 #[derive(Debug)]

@@ -18,7 +18,7 @@ use quorate_proto::etcdserverpb::ResponseHeader;
 use tonic::Status;
 
 use super::{Api, Caller, wrong_kind};
-use crate::channel::{ConnectionId, MemberStopped, Refusal};
+use crate::member_channel::{ConnectionId, MemberStopped, Refusal};
 
 /// The pause before a request is retried after a transient refusal.
 const RETRY_DELAY: Duration = Duration::from_millis(100);

@@ -2,13 +2,13 @@
 //!
 //! It turns a request into a gRPC call of the same services, so it decides nothing about
 //! permissions. [`requests`] splits a body into JSON objects, [`json_to_protobuf`] encodes each,
-//! and [`responses`] turns the service's messages and its status back into JSON.
+//! and [`protobuf_to_json`] turns the service's messages and its status back into JSON.
 
 mod json_to_protobuf;
-mod list_encoding;
+mod large_range_json;
 mod paths;
+mod protobuf_to_json;
 mod requests;
-mod responses;
 mod websocket;
 
 use std::convert::Infallible;
@@ -25,15 +25,15 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
+use self::protobuf_to_json::JsonResponses;
 use self::requests::Requests;
-use self::responses::JsonResponses;
 pub(crate) use self::websocket::is_websocket;
 use super::grpc::Grpc;
 use super::grpc_deadline;
-use super::handler::Client;
-use super::list_encoding::Format;
+use super::handler_trait::Client;
+use super::large_range_encoding::Format;
 use super::message_limits::MessageLimits;
-use crate::channel::ConnectionId;
+use crate::member_channel::ConnectionId;
 use crate::net::caller_identity::CertificateUser;
 
 /// The gateway to the services of one thread.
@@ -68,8 +68,13 @@ impl Gateway {
             return refusal(&Status::unimplemented("Method Not Allowed"));
         }
         let (head, body) = request.into_parts();
-        let called =
-            self.send(&method, &head.headers, body, client.connection, Some(&list_encoding::JSON));
+        let called = self.send(
+            &method,
+            &head.headers,
+            body,
+            client.connection,
+            Some(&large_range_json::JSON),
+        );
         let mut answers = match called.await {
             Ok(list) if list.extensions().get::<&Format>().is_some() => {
                 return success(Body::new(list.into_body()));
@@ -85,10 +90,12 @@ impl Gateway {
                 None => refusal(&Status::internal("the method has answered nothing")),
             };
         }
-        let code =
-            first.as_ref().and_then(|first| first.as_ref().err()).map(responses::http_status);
+        let code = first
+            .as_ref()
+            .and_then(|first| first.as_ref().err())
+            .map(protobuf_to_json::http_status);
         let lines = stream::iter(first).chain(answers).map(|answer| {
-            let mut line = responses::in_stream(answer);
+            let mut line = protobuf_to_json::in_stream(answer);
             line.push('\n');
             Ok::<_, Infallible>(line)
         });
@@ -165,7 +172,7 @@ impl Gateway {
 type CallResult = Result<hyper::Response<tonic::body::Body>, Status>;
 
 fn to_answers(method: &MethodDescriptor, called: CallResult) -> JsonResponses {
-    let answers = called.and_then(|response| responses::of(method.output(), response));
+    let answers = called.and_then(|response| protobuf_to_json::of(method.output(), response));
     answers.unwrap_or_else(|refusal| stream::iter([Err(refusal)]).boxed())
 }
 
@@ -195,7 +202,8 @@ fn success(body: impl Into<Body>) -> Response {
 }
 
 fn refusal(status: &Status) -> Response {
-    let mut response = json_response(responses::http_status(status), responses::error(status));
+    let mut response =
+        json_response(protobuf_to_json::http_status(status), protobuf_to_json::error(status));
     if response.status() == StatusCode::UNAUTHORIZED
         && let Ok(challenge) = status.message().parse()
     {

@@ -24,9 +24,9 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use tonic::Status;
 
 use super::requests::{LINGER_TIMEOUT, too_large};
-use super::{Gateway, refusal, responses};
-use crate::channel::ConnectionId;
-use crate::frontend::handler::Client;
+use super::{Gateway, protobuf_to_json, refusal};
+use crate::frontend::handler_trait::Client;
+use crate::member_channel::ConnectionId;
 
 /// The library would reserve 128 KiB for each connection.
 const READ_BUFFER_BYTES: usize = 4 << 10;
@@ -144,7 +144,7 @@ async fn serve(
 
 fn to_text(method: &MethodDescriptor, answer: Result<String, Status>) -> Message {
     Message::text(match method.is_server_streaming() {
-        true => responses::in_stream(answer),
-        false => answer.unwrap_or_else(|status| responses::error(&status)),
+        true => protobuf_to_json::in_stream(answer),
+        false => answer.unwrap_or_else(|status| protobuf_to_json::error(&status)),
     })
 }

@@ -14,7 +14,7 @@ use tokio_rustls::rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, SignatureScheme,
 };
 
-use super::authorities::Authorities;
+use super::chain_verification::Authorities;
 use super::revocation::Revocations;
 use super::x509::{Certificate, Usage, VERIFYING_KEYS_HINT};
 use crate::settings::CertificateRules;

@@ -3,8 +3,8 @@
 
 use quorate_raft::LogIndex;
 
-use crate::exceptions::Exception;
-use crate::invariants::shadow::{Change, FOUNDING_INDEX, Recovered, ShadowCluster};
+use crate::check_exemptions::Exception;
+use crate::invariants::shadow_logs::{Change, FOUNDING_INDEX, Recovered, ShadowCluster};
 use crate::invariants::{Checked, ensure};
 
 pub(crate) const NAME: &str = "AcknowledgedIsDurable";

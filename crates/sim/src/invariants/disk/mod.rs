@@ -1,8 +1,8 @@
 //! Invariants of durability, recovery and repair.
 
 pub(super) mod acknowledged_is_durable;
-pub(super) mod halt_reasons;
-pub(super) mod recovery_drills;
+pub(super) mod halts_only_on_disk_fault;
+pub(super) mod recovery_on_disk_copy;
 pub(super) mod refuses_lost_disk;
 pub(super) mod restart_preserves_state;
 pub(super) mod rot_repaired;

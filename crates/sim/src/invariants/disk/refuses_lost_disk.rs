@@ -10,7 +10,7 @@ use quorate_vfs::MemDisk;
 
 use crate::engine::{Cause, NodeId, NoiseSeed, Stream};
 use crate::invariants::{Checked, Context, Invariant, MemberStep, Violation, ensure};
-use crate::nodes::{settings, to_node};
+use crate::nodes::{member_settings, to_node};
 use crate::schedule::Schedule;
 
 pub(crate) const NAME: &str = "RefusesLostDisk";
@@ -66,7 +66,7 @@ impl LostDisk {
         let may_found = victim.0 < schedule.cluster.members && schedule.cluster.members > 1;
         let founds = may_found && self.stream.chance(500_000);
         let start = |node, founds, disk: &mut MemDisk| {
-            Member::start(settings::config(schedule, node, founds, 1 << 32), disk, Time(0))
+            Member::start(member_settings::config(schedule, node, founds, 1 << 32), disk, Time(0))
         };
         let mut copy = step.disk.clone();
         copy.disarm();

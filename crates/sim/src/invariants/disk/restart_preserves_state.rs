@@ -14,10 +14,10 @@ use quorate_vfs::MemDisk;
 use super::scrubber_finds_rot::{self, IsolatedMember};
 use super::sole_member_repairs::{self, Original};
 use crate::engine::{FileKind, NodeId};
-use crate::invariants::shadow::StoreState;
+use crate::invariants::shadow_logs::StoreState;
 use crate::invariants::store::stores_agree::StoresAgree;
 use crate::invariants::{Checked, Context, Violation, ensure};
-use crate::nodes::{MemberNode, settings, to_time};
+use crate::nodes::{MemberNode, member_settings, to_time};
 
 pub(crate) const NAME: &str = "ComesBack";
 pub(crate) const STATEMENT: &str =
@@ -43,7 +43,7 @@ fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, rot_seed: Option
     }
     let mut disk = sound.clone();
     let before = files(&disk);
-    let config = settings::config(schedule, node, false, 1 << 32);
+    let config = member_settings::config(schedule, node, false, 1 << 32);
     let config = Config { scrub_bytes: scrubber_finds_rot::WHOLE_FILE_BYTES, ..config };
     let now = to_time(run.cluster.local_time(node));
     let started = Member::start(config.clone(), &mut disk, now);

@@ -7,9 +7,9 @@
 
 use quorate_vfs::{DiskPath, MemDisk};
 
+use crate::check_exemptions::Exception;
 use crate::engine::FileKind;
-use crate::exceptions::Exception;
-use crate::invariants::shadow::ShadowCluster;
+use crate::invariants::shadow_logs::ShadowCluster;
 use crate::invariants::{Checked, Context, Event, Invariant, MemberStep, ensure};
 use crate::nodes::{directory, harmful_rot, rot_to_repair};
 

@@ -8,10 +8,10 @@ use quorate_raft::LogIndex;
 use quorate_vfs::{DiskPath, MemDisk};
 use quorate_wal::Wal;
 
+use crate::check_exemptions::Exception;
 use crate::consensus::slot_at;
 use crate::engine::FileKind;
-use crate::exceptions::Exception;
-use crate::invariants::shadow::ShadowCluster;
+use crate::invariants::shadow_logs::ShadowCluster;
 use crate::invariants::{Checked, Context, Event, Invariant, MemberStep, Violation, ensure, files};
 use crate::nodes::{directory, is_set_aside};
 

@@ -6,7 +6,7 @@ use quorate_raft::{Configuration, LogIndex};
 
 use crate::consensus::GroupId;
 use crate::consensus::quorum::Group;
-use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, Invariant, Violation, ensure};
 
 pub(crate) const NAME: &str = "ConfigurationFromLog";

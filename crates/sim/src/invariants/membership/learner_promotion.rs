@@ -1,9 +1,9 @@
 //! PromotedInStep: a leader promotes a learner only once the learner has nearly all of its log.
 //! Otherwise the next quorum may need a member that is still catching up (dissertation 4.2.1).
 
+use crate::check_exemptions::Exception;
 use crate::consensus::quorum::Members;
-use crate::exceptions::Exception;
-use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, ensure, is_leader};
 
 pub(crate) const NAME: &str = "PromotedInStep";

@@ -2,7 +2,7 @@
 //! So at most one of them wins a term, even if their configurations differ (§6).
 
 use crate::consensus::quorum::{Group, Members, can_be_disjoint};
-use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, Context, Event, Invariant, ensure};
 
 pub(crate) const NAME: &str = "NoDisjointQuorums";

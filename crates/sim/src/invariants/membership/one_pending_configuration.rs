@@ -6,7 +6,7 @@ use quorate_raft::LogIndex;
 
 use crate::consensus::quorum::{Group, can_be_disjoint};
 use crate::consensus::slot_at;
-use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, ensure, is_leader};
 
 pub(crate) const NAME: &str = "OnePendingConfiguration";

@@ -6,7 +6,7 @@
 
 use crate::consensus::quorum::{Group, Members};
 use crate::invariants::reads::read_index_confirmed::ReadsConfirmed;
-use crate::invariants::shadow::Change;
+use crate::invariants::shadow_logs::Change;
 use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
 use crate::nodes::to_node;
 

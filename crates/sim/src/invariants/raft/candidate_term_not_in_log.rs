@@ -8,7 +8,7 @@
 
 use quorate_raft::Role;
 
-use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, ensure};
 use crate::nodes::to_raft_id;
 

@@ -4,7 +4,7 @@
 use quorate_raft::Role;
 
 use crate::consensus::slot_at;
-use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, ensure};
 use crate::nodes::to_node;
 

@@ -1,7 +1,7 @@
 //! Invariant 14: Committed entries are on the disks of a quorum of the group in force; the leader's
 //! own copy counts only if synced.
 
-use crate::invariants::shadow::{Change, FOUNDING_INDEX, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, FOUNDING_INDEX, ShadowCluster};
 use crate::invariants::{Checked, ensure};
 
 pub(crate) const NAME: &str = "CommittedIsDurable";

@@ -1,7 +1,7 @@
 //! Runs the invariants that hold for [any Raft](crate::consensus) on quorate's members.
 
 use crate::consensus::{Judge, log_matching, monotonic_term_and_vote};
-use crate::invariants::shadow::{Change, GroupInForce, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, GroupInForce, ShadowCluster};
 use crate::invariants::{Checked, Context, Event, Invariant, ensure};
 
 impl Invariant for Judge {

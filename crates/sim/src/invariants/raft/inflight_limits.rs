@@ -6,7 +6,7 @@
 use quorate_raft::{Log, LogIndex};
 
 use crate::engine::Cause;
-use crate::invariants::shadow::Change;
+use crate::invariants::shadow_logs::Change;
 use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
 use crate::nodes::SentAppend;
 use crate::schedule::LimitsPlan;

@@ -1,7 +1,7 @@
 //! Invariant 12: A message's term is on its sender's disk, since a member that forgot its term
 //! could lead or vote in it twice. So is the term in a response, which must never decrease.
 
-use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, ensure};
 
 pub(crate) const NAME: &str = "MessageTerm";

@@ -4,9 +4,9 @@
 
 use quorate_raft::{LogIndex, Role, Term};
 
+use crate::check_exemptions::Exception;
 use crate::consensus::slot_at;
-use crate::exceptions::Exception;
-use crate::invariants::shadow::{Change, ShadowCluster, ShadowMember};
+use crate::invariants::shadow_logs::{Change, ShadowCluster, ShadowMember};
 use crate::invariants::{Checked, Context, Event, Invariant, ensure};
 use crate::nodes::to_node;
 

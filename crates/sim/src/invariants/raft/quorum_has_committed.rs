@@ -2,7 +2,7 @@
 //! with that entry. So no candidate without the entry wins an election.
 
 use crate::consensus::slot_at;
-use crate::invariants::shadow::{Change, FOUNDING_INDEX, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, FOUNDING_INDEX, ShadowCluster};
 use crate::invariants::{Checked, Context, Event, Invariant, ensure};
 
 pub(crate) const NAME: &str = "QuorumLog";

@@ -7,12 +7,12 @@ use quorate_mvcc::Reader;
 use quorate_raft::{LogIndex, ProtocolView};
 
 use crate::consensus::quorum::Group;
-use crate::consensus::{Slot, slot_at, snapshot};
+use crate::consensus::{Slot, slot_at, snapshot_is_committed};
 use crate::engine::NodeId;
-use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, Context, Invariant, MemberStep, Violation, ensure};
 
-pub(crate) use snapshot::NAME;
+pub(crate) use snapshot_is_committed::NAME;
 pub(crate) const STATEMENT: &str =
     "a snapshot has index, term, group and contents of the committed log there";
 
@@ -41,7 +41,7 @@ pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     }
     let Some(slot) = slot_at(&shadow.committed, snapshot.index) else {
         let node = shadow.members[change.member].node;
-        return Err(snapshot::beyond(node, snapshot.index, shadow.committed.len()));
+        return Err(snapshot_is_committed::beyond(node, snapshot.index, shadow.committed.len()));
     };
     let (claimed, committed) =
         (Group::of(&snapshot.configuration), shadow.groups.get(slot.group).group);
@@ -89,7 +89,12 @@ pub(crate) fn replaced_entries<'a>(
     view: &ProtocolView<'_>,
 ) -> Result<&'a [Slot], Violation> {
     let base = view.log.base();
-    snapshot::replaced_entries(committed, member, base, view.log.term(base).unwrap_or_default())
+    snapshot_is_committed::replaced_entries(
+        committed,
+        member,
+        base,
+        view.log.term(base).unwrap_or_default(),
+    )
 }
 
 /// Whether `log` contains the entry that precedes the member's first one.

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, Invariant, ensure};
 use crate::schedule::MessageKind;
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use quorate_raft::{Role, Term};
 
-use crate::invariants::shadow::Change;
+use crate::etcd_model::Route;
+use crate::invariants::shadow_logs::Change;
 use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
-use crate::model::Route;
 use crate::nodes::{Activity, to_time};
 
 pub(crate) const NAME: &str = "LeaseExclusion";

@@ -1,6 +1,6 @@
 //! Invariant 19: A linearizable read reflects every entry that any earlier response reflected.
 
-use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, ensure};
 use crate::nodes::RequestKind;
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use quorate_raft::{ReadId, Term};
 
 use crate::consensus::quorum::{Group, Members};
-use crate::invariants::shadow::Change;
+use crate::invariants::shadow_logs::Change;
 use crate::invariants::{Checked, ensure, is_leader};
 use crate::nodes::Confirmation;
 

@@ -20,9 +20,9 @@ use quorate_raft::{Configuration, LogIndex};
 use super::{AsDocumented, MemberRecord, Verdict};
 use crate::consensus::quorum::{Group, Members};
 use crate::consensus::slot_at;
+use crate::etcd_model::validation::validate;
+use crate::etcd_model::{Outcome, Route};
 use crate::invariants::ShadowCluster;
-use crate::model::validation::validate;
-use crate::model::{Outcome, Route};
 use crate::nodes::Call;
 
 /// A client's entry, and its outcome in the model.

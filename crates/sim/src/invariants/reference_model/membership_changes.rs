@@ -4,9 +4,9 @@ use quorate_member::{Error, MembersRequest, Request, ResponseBody};
 use quorate_raft::{Change as MemberChange, ChangeError, LogIndex, Transition};
 
 use super::AsDocumented;
-use super::answers::{Answer, Responder, agrees, is_refusal, window};
+use super::response_checks::{Answer, Responder, agrees, is_refusal, window};
+use crate::check_exemptions::Exception;
 use crate::consensus::quorum::Group;
-use crate::exceptions::Exception;
 use crate::nodes::Call;
 
 impl AsDocumented {

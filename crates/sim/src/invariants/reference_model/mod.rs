@@ -1,4 +1,4 @@
-//! AsDocumented: members do what the [reference model](crate::model) does.
+//! AsDocumented: members do what the [reference model](crate::etcd_model) does.
 //!
 //! Members that all make the same mistake agree with each other, and a history shows neither a
 //! wrong refusal nor what a role allows. So the model follows the committed log, with the first
@@ -7,15 +7,15 @@
 //! | file | what it judges |
 //! | --- | --- |
 //! | `log_entries` | Each entry is a request that a client sent, or one that members make themselves. |
-//! | `answers` | Each field of each response, and the reason of each refusal. |
+//! | `response_checks` | Each field of each response, and the reason of each refusal. |
 //! | `membership_changes` | The answers to membership changes and leadership transfers. |
 //! | `state_comparison` | The state of each member. |
 //! | `token_lifetimes` | How long a member honours a token. |
 //! | `watch_permissions` | The permissions of open watches. |
 
-mod answers;
 mod log_entries;
 mod membership_changes;
+mod response_checks;
 mod state_comparison;
 #[cfg(test)]
 mod tests;
@@ -32,11 +32,11 @@ use super::no_early_expiry::NoEarlyExpiry;
 use super::watch_prefix::WatchPrefix;
 use super::{Checked, Context, Event, Invariant, MemberStep, Violation};
 use crate::engine::NodeId;
-use crate::model::Model;
-use crate::nodes::settings;
+use crate::etcd_model::Model;
+use crate::nodes::member_settings;
 use crate::schedule::Schedule;
-use answers::Responder;
 use log_entries::ClientEntry;
+use response_checks::Responder;
 use token_lifetimes::TokenLifetimes;
 
 pub(super) const NAME: &str = "AsDocumented";
@@ -100,7 +100,7 @@ fn violation(node: NodeId, wrong: &str) -> Violation {
 impl AsDocumented {
     pub(super) fn new(schedule: &Schedule) -> AsDocumented {
         let record = |node| MemberRecord {
-            config: settings::config(schedule, NodeId(node), false, 0),
+            config: member_settings::config(schedule, NodeId(node), false, 0),
             proposed: Vec::new(),
             logged: Vec::new(),
             tokens: TokenLifetimes::new(schedule.cluster.token_ttl().as_nanos()),

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use quorate_member::StreamRequest;
 
+use crate::etcd_model::Model;
 use crate::invariants::Change;
-use crate::model::Model;
 use crate::nodes::Activity;
 
 /// Bounds on the time at which a member last looked a token up, in nanoseconds.

@@ -9,10 +9,10 @@ use quorate_proto::etcdserverpb::request_op::Request as Operation;
 use quorate_proto::etcdserverpb::{InternalRaftRequest, TxnRequest};
 use quorate_raft::LogIndex;
 
+use crate::check_exemptions::Exception;
 use crate::engine::NodeId;
-use crate::exceptions::Exception;
 use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure};
-use crate::nodes::{MemberNode, settings};
+use crate::nodes::{MemberNode, member_settings};
 use crate::schedule::Schedule;
 
 pub(crate) const NAME: &str = "BoundedSteps";
@@ -70,7 +70,8 @@ impl BoundedSteps {
     pub(crate) fn new(schedule: &Schedule) -> BoundedSteps {
         BoundedSteps {
             limit: schedule.steps().map(|steps| steps.limit.into()),
-            upkeep_bytes: settings::config(schedule, NodeId(0), false, 0).upkeep_bytes as u64,
+            upkeep_bytes: member_settings::config(schedule, NodeId(0), false, 0).upkeep_bytes
+                as u64,
             largest: 0,
         }
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use quorate_mvcc::Revision;
 
 use crate::engine::{Nanos, WorldTime};
-use crate::invariants::shadow::Change;
+use crate::invariants::shadow_logs::Change;
 use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure};
 
 pub(crate) const NAME: &str = "KeepsHistory";

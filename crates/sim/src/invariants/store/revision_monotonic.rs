@@ -9,7 +9,7 @@ use quorate_mvcc::Revision;
 use quorate_raft::Term;
 
 use crate::consensus::slot_at;
-use crate::invariants::shadow::{Change, ShadowCluster};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, Context, Event, Invariant, ensure};
 
 pub(crate) const NAME: &str = "RevisionMonotonic";

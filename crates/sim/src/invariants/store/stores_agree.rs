@@ -8,7 +8,7 @@ use quorate_mvcc::Reader;
 use quorate_raft::LogIndex;
 
 use crate::engine::NodeId;
-use crate::invariants::shadow::{Change, ShadowCluster, StoreState};
+use crate::invariants::shadow_logs::{Change, ShadowCluster, StoreState};
 use crate::invariants::{Checked, Context, Event, Invariant, ensure};
 use crate::nodes::FALSE_ALARM;
 

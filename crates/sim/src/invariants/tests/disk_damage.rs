@@ -12,13 +12,13 @@ use quorate_wal::{Wal, WalOptions};
 use super::*;
 use crate::engine::FileKind;
 use crate::invariants::disk::{
-    acknowledged_is_durable, halt_reasons, rot_repaired, starts_after_faults,
+    acknowledged_is_durable, halts_only_on_disk_fault, rot_repaired, starts_after_faults,
 };
 use crate::invariants::membership::no_disjoint_quorums;
 use crate::invariants::monotonic_term_and_vote;
 use crate::invariants::raft::monotonic_match_index::{self, MonotonicMatch};
 use crate::invariants::raft::{committed_is_durable, quorum_has_committed};
-use crate::invariants::shadow::{Recovered, ballot};
+use crate::invariants::shadow_logs::{Recovered, ballot};
 use crate::nodes::directory;
 
 /// The state that an abstaining member finds, with doubts up to an entry.
@@ -214,17 +214,18 @@ fn a_member_that_was_alone_may_refuse_only_if_it_has_lost_the_entry_that_adds_an
 fn stops_for_its_disk_reports_a_member_that_stops_after_a_wrong_request_to_its_disk() {
     let mut shadow = shadow(&[&[1], &[1], &[1]]);
     let path = || DiskPath::new("member/store/in.data").expect("a name");
-    let check = |shadow: &ShadowCluster, error| halt_reasons::check_reason(shadow, 0, &error);
+    let check =
+        |shadow: &ShadowCluster, error| halts_only_on_disk_fault::check_reason(shadow, 0, &error);
     let gone = || HaltReason::Disk(DiskError::NotFound { path: path() });
     let message =
         "n0 stops, though its disk neither failed nor is damaged: member/store/in.data: no";
-    assert_reports(check(&shadow, gone()), halt_reasons::NAME, message);
+    assert_reports(check(&shadow, gone()), halts_only_on_disk_fault::NAME, message);
     assert_eq!(check(&shadow, HaltReason::Disk(DiskError::NoSpace { path: path() })), Ok(()));
     let damaged = || HaltReason::Snapshot(OpenError::Disk(DiskError::NotFound { path: path() }));
-    assert_reports(check(&shadow, damaged()), halt_reasons::NAME, "cannot be opened");
+    assert_reports(check(&shadow, damaged()), halts_only_on_disk_fault::NAME, "cannot be opened");
     shadow.damage(0, FileKind::Store);
     assert_eq!(check(&shadow, damaged()), Ok(()));
-    assert_reports(check(&shadow, gone()), halt_reasons::NAME, message);
+    assert_reports(check(&shadow, gone()), halts_only_on_disk_fault::NAME, message);
 }
 
 #[test]

@@ -12,7 +12,7 @@ mod membership;
 mod quorums;
 mod responses_and_stores;
 mod snapshots;
-mod sole_member;
+mod sole_member_fixture;
 
 use quorate_member::ClusterState;
 use quorate_mvcc::Revision;
@@ -20,8 +20,8 @@ use quorate_raft::{
     Configuration, HardState, LogIndex, NodeId as RaftId, Progress, Role, Snapshot, Term,
 };
 
-pub(super) use self::sole_member::lone_member;
-use super::shadow::{Change, FOUNDING_INDEX, Recovered, ShadowCluster, State, StoreState};
+pub(super) use self::sole_member_fixture::lone_member;
+use super::shadow_logs::{Change, FOUNDING_INDEX, Recovered, ShadowCluster, State, StoreState};
 use super::{Invariant, Violation, statement};
 use crate::consensus::quorum::Group;
 use crate::consensus::{GroupId, Slot};

@@ -7,7 +7,7 @@ use quorate_history::{Allows, AuthChange};
 
 use crate::nodes::client::Knowledge;
 use crate::nodes::login::password;
-use crate::nodes::translate::{data, range_end};
+use crate::nodes::request_translation::{data, range_end};
 use crate::schedule::{AuthAction, Keys, Permits};
 
 pub(super) fn to_request(action: &AuthAction, knowledge: &Knowledge) -> Request {

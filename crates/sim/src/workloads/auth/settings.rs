@@ -5,7 +5,7 @@ use serde::Deserialize;
 use crate::engine::Nanos;
 use crate::engine::document::Misfit;
 use crate::engine::quantity::{Ppm, Within, single};
-use crate::scenario::spec::Spec;
+use crate::scenario::toml_tables::Spec;
 use crate::scenario::validation::check_range;
 
 /// A run has no time for more changes than these.

@@ -14,14 +14,14 @@ use quorate_mvcc::{KeyValue, LeaseId, RequestOp, ResponseOp, Revision};
 use serde_json::{Value as Json, json};
 
 use crate::engine::{Input, LocalTime, Nanos, NodeId, TimerId};
-use crate::model::Route;
+use crate::etcd_model::Route;
 use crate::nodes::alarm_recovery::AlarmRecovery;
+use crate::nodes::client_session::{ClientSession, Reply};
 use crate::nodes::login::is_login;
 use crate::nodes::message::{Io, Message};
-use crate::nodes::session::{ClientSession, Reply};
-use crate::nodes::translate::{AnyRequest, to_request};
+use crate::nodes::request_translation::{AnyRequest, to_request};
 use crate::nodes::{ClientContext, QUIET_POLL_INTERVAL};
-use crate::phase::Phase;
+use crate::run_phase::Phase;
 use crate::schedule::{
     Action, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
 };

@@ -1,9 +1,9 @@
 //! Generates the clients' KV operations.
 
 use crate::engine::{Nanos, NodeId, Stream, scale};
+use crate::etcd_model::validation::MAX_OPERATIONS;
 use crate::generate::membership::Churn;
 use crate::generate::{Draw, whole_micros};
-use crate::model::validation::MAX_OPERATIONS;
 use crate::nodes::MAX_REQUEST_BYTES;
 use crate::scenario::{ActionKind, Spec};
 use crate::schedule::{Action, ClientPlan, Keeps, Key, PlannedOperation, Value};

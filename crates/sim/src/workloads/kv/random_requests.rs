@@ -11,7 +11,7 @@ use quorate_mvcc as mvcc;
 use quorate_mvcc::RequestOp;
 
 use crate::nodes::client::Knowledge;
-use crate::nodes::translate::{END_KEY, FIRST_KEY, kv, options};
+use crate::nodes::request_translation::{END_KEY, FIRST_KEY, kv, options};
 use crate::schedule::{Keeps, Key};
 
 /// The maximum nesting of transactions.

@@ -7,7 +7,7 @@ use quorate_mvcc as mvcc;
 use quorate_mvcc::{CompareResult, CompareTarget, Revision, SortOrder, SortTarget};
 
 use crate::nodes::client::Knowledge;
-use crate::nodes::translate::kv;
+use crate::nodes::request_translation::kv;
 use crate::schedule::{Keeps, Key, Value};
 
 /// How many revisions back a bound lies at most.

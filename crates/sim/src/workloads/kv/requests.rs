@@ -9,7 +9,7 @@ use quorate_mvcc::{
 
 use crate::nodes::auth;
 use crate::nodes::client::Knowledge;
-use crate::nodes::translate::{AnyRequest, leases, options, random_kv_requests};
+use crate::nodes::request_translation::{AnyRequest, leases, options, random_kv_requests};
 use crate::schedule::{Action, Key, Value};
 
 /// The first key of the workload's keyspace, and its exclusive end.

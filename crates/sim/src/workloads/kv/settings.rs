@@ -5,7 +5,7 @@ use serde::Deserialize;
 use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::quantity::{Ppm, Within, single};
-use crate::scenario::spec::{Spec, ms};
+use crate::scenario::toml_tables::{Spec, ms};
 use crate::scenario::validation::check_range;
 
 const MAX_KEYS: u32 = 1_000;

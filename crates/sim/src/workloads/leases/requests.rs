@@ -5,7 +5,7 @@ use quorate_history::{EtcdOp, EtcdResponse};
 use quorate_member::{LeaseRequest, LeaseResponse, Request};
 use quorate_mvcc::{LeaseId, LeaseRevokeRequest, PutRequest, Ttl};
 
-use crate::nodes::translate::kv;
+use crate::nodes::request_translation::kv;
 use crate::schedule::{Lease, LeaseAction};
 
 pub(super) fn to_request(action: &LeaseAction) -> Request {

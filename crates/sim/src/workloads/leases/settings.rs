@@ -4,7 +4,7 @@ use serde::Deserialize;
 
 use crate::engine::document::{Misfit, misfit};
 use crate::engine::quantity::{Ppm, Within, single};
-use crate::scenario::spec::Spec;
+use crate::scenario::toml_tables::Spec;
 use crate::scenario::validation::{MAX_CLIENTS, check_range};
 
 /// The longest TTL of a lease, in seconds.

@@ -26,9 +26,9 @@ use quorate_mvcc::{
 use serde_json::{Value as Json, json};
 
 use crate::engine::{Input, Nanos, NodeId, TimerId};
+use crate::nodes::client_session::ClientSession;
 use crate::nodes::message::{Io, Message};
-use crate::nodes::session::ClientSession;
-use crate::nodes::translate::{lease, revision, to_watch, to_watch_response};
+use crate::nodes::request_translation::{lease, revision, to_watch, to_watch_response};
 use crate::nodes::watch_streams::{ClientStream, Frame};
 use crate::nodes::{ClientContext, QUIET_POLL_INTERVAL, world_time};
 use crate::schedule::{Ending, LockerPlan, Schedule, Turn, Wants};

@@ -5,7 +5,7 @@ use serde::Deserialize;
 use crate::engine::document::Misfit;
 use crate::engine::quantity::Within;
 use crate::scenario::leases::check_ttl;
-use crate::scenario::spec::Spec;
+use crate::scenario::toml_tables::Spec;
 use crate::scenario::validation::check_range;
 
 /// More lockers than these would only wait for each other.

@@ -7,7 +7,7 @@ use quorate_member::{
 use quorate_mvcc::Revision;
 use quorate_raft::{Configuration, NodeId as RaftId};
 
-use crate::nodes::settings::peer_url;
+use crate::nodes::member_settings::peer_url;
 use crate::nodes::to_node;
 
 /// An id that no member ever has.

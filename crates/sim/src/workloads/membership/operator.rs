@@ -17,12 +17,12 @@ use quorate_raft::{
 };
 use serde_json::{Value as Json, json};
 
+use crate::check_exemptions::Exception;
 use crate::engine::{Input, LocalTime, Nanos, NodeId, TimerId};
-use crate::exceptions::Exception;
 use crate::nodes::admin_requests;
 use crate::nodes::login::{self, Login, LoginStep};
+use crate::nodes::member_settings::peer_url;
 use crate::nodes::message::{Io, Message};
-use crate::nodes::settings::peer_url;
 use crate::nodes::{to_node, to_raft_id, world_time};
 use crate::schedule::{MemberChange, OperatorAction, PlannedChange, ROOT, Schedule};
 

@@ -13,9 +13,9 @@ use quorate_mvcc::{CancelReason, Revision, WatchId, WatchNews, WatchRequest};
 use serde_json::{Value as Json, json};
 
 use crate::engine::{Input, Nanos, TimerId};
+use crate::nodes::client_session::ClientSession;
 use crate::nodes::message::{Io, Message};
-use crate::nodes::session::ClientSession;
-use crate::nodes::translate::{key_range, revision, to_watch, to_watch_response};
+use crate::nodes::request_translation::{key_range, revision, to_watch, to_watch_response};
 use crate::nodes::watch_streams::{ClientStream, Frame};
 use crate::nodes::{ClientContext, world_time};
 use crate::schedule::{PlannedWatch, Schedule, WatchStart, WatcherPlan};

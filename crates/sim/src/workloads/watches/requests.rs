@@ -4,7 +4,7 @@ use bytes::Bytes;
 use quorate_history::{self as history, EtcdOp, WatchFilter};
 use quorate_mvcc::{self as mvcc, CancelReason, WatchNews};
 
-use crate::nodes::translate::{END_KEY, FIRST_KEY, data, key_value, range_end, revision};
+use crate::nodes::request_translation::{END_KEY, FIRST_KEY, data, key_value, range_end, revision};
 use crate::schedule::WatchedKeys;
 
 /// The keys of a watch as a request names them.

@@ -5,7 +5,7 @@ use serde::Deserialize;
 use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::quantity::{Bytes, Within};
-use crate::scenario::spec::Spec;
+use crate::scenario::toml_tables::Spec;
 use crate::scenario::validation::check_range;
 
 /// The history of a run with more watchers or watches than these cannot be judged.

@@ -18,8 +18,8 @@ use quorate_raft::{LogIndex, NodeId as RaftId, Term};
 
 use super::*;
 use crate::consensus::quorum::Group;
+use crate::etcd_model::{Outcome, Route};
 use crate::invariants::ShadowCluster;
-use crate::model::{Outcome, Route};
 use crate::nodes::{Call, Reply};
 use crate::scenario::Scenario;
 use crate::schedule::LimitsPlan;

@@ -1,0 +1,298 @@
+//! `quorate replay` runs one schedule again, and `quorate shrink` minimizes it. The engine carries
+//! out and judges the runs.
+
+mod stop_for_debugger;
+
+use std::io;
+use std::num::NonZeroU32;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+use quorate_run::Cluster;
+use quorate_sim::Seed;
+use quorate_sim::engine::campaign::repro::{self, Head};
+use quorate_sim::engine::campaign::{
+    self, Expected, Found, Outcome, RunOptions, Schedule, ShrinkLimits, investigate,
+};
+use quorate_sim::scenario::Scenario;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use crate::build_info;
+use crate::campaign::{Subject, format_failure};
+use crate::commands::model::counterexample::CounterexampleFile;
+use crate::commands::run_programs::is_cluster_file;
+use crate::error::Error;
+use crate::exit_codes::Exit;
+use crate::flag_value_parsers::{RoundedNanos, parse_count, parse_duration, parse_seed, plural};
+use crate::output::{Output, Paint};
+use crate::progress::Progress;
+
+const REPLAY_EXAMPLES: &str = "\
+Examples:
+  quorate replay out/swarm-42/repro.toml
+  quorate replay swarm --seed 42
+  quorate replay swarm --seed 42 --out run     its history, and a line for each step";
+
+#[derive(Debug, Args)]
+#[command(after_help = REPLAY_EXAMPLES)]
+pub(crate) struct ReplayArgs {
+    /// A repro file, a model's counterexample, or with --seed a scenario or a cluster file
+    #[arg(value_name = "REPRO|SCENARIO")]
+    pub(crate) what: String,
+    /// The seed of the scenario, decimal or 0x…
+    #[arg(long, value_name = "S", value_parser = parse_seed)]
+    pub(crate) seed: Option<Seed>,
+    /// Write the run's history, trace and schedule into this folder
+    #[arg(long, value_name = "DIR")]
+    pub(crate) out: Option<PathBuf>,
+    /// Stop a run of 'quorate run' at this simulated time, and leave each node's data directory and
+    /// a core file of each process in --out [default there: out/stopped]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    pub(crate) until: Option<Duration>,
+}
+
+const SHRINK_EXAMPLES: &str = "\
+Examples:
+  quorate shrink out/swarm-42/repro-full.toml
+  quorate shrink out/swarm-42/repro.toml --reruns 20000 --for 10m";
+
+#[derive(Debug, Args)]
+#[command(after_help = SHRINK_EXAMPLES)]
+pub(crate) struct ShrinkArgs {
+    /// A repro file
+    #[arg(value_name = "REPRO")]
+    pub(crate) repro: PathBuf,
+    /// How many smaller schedules to try at most
+    #[arg(long, value_name = "N", default_value = "2000", value_parser = parse_count::<NonZeroU32>)]
+    pub(crate) reruns: NonZeroU32,
+    /// Stop trying after this time
+    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
+    pub(crate) time_limit: Option<Duration>,
+    /// The directory for the smaller schedule, its history and its trace
+    #[arg(long, value_name = "DIR", default_value = "out/shrunk")]
+    pub(crate) out: PathBuf,
+}
+
+/// Calls a generic function with the subject type of `$name`, which is a repro file, a run's
+/// folder, a scenario or a cluster file. A new subject type needs an arm here.
+macro_rules! with_subject {
+    ($name:expr, $function:ident $arguments:tt) => {
+        match subject_of($name).as_str() {
+            "sim" => $function::<Scenario> $arguments,
+            "run" => $function::<Cluster> $arguments,
+            other => Err(Error::with_remedy(
+                format!("{} is a run of '{other}', which this program does not know", $name),
+                "replay it with the program that wrote it",
+            )),
+        }
+    };
+}
+
+fn subject_of(name: &str) -> String {
+    let other = || if is_cluster_file(name) { "run" } else { "sim" }.to_owned();
+    Head::read(&repro_file(name)).map_or_else(other, |head| head.subject)
+}
+
+/// Resolves a run's folder to its `repro.toml`; other paths stay as they are.
+fn repro_file(name: &str) -> PathBuf {
+    Some(Path::new(name).join("repro.toml")).filter(|file| file.is_file()).unwrap_or(name.into())
+}
+
+/// Runs a schedule again, and reports whether the outcome is the same.
+pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
+    if args.seed.is_none()
+        && let Some(trail) = CounterexampleFile::read(&args.what)?
+    {
+        if let Some(out) = &args.out {
+            let what = format!("{} is a model's counterexample, and leaves no files", args.what);
+            return Err(Error::with_remedy(what, format!("leave out --out {}", out.display())));
+        }
+        return trail.replay(&args.what, output);
+    }
+    match args.until {
+        None => with_subject!(&args.what, replay(args, output)),
+        Some(time) if subject_of(&args.what) == "run" => stop_for_debugger::run(args, time, output),
+        Some(_) => Err(Error::with_remedy(
+            format!("{} is not a run of 'quorate run', which --until needs", args.what),
+            "step through a run of the simulator with 'quorate view --serve'",
+        )),
+    }
+}
+
+fn replay<S: Subject<Schedule: DeserializeOwned>>(
+    args: &ReplayArgs,
+    output: &Output,
+) -> Result<Exit, Error> {
+    let name = &args.what;
+    let (schedule, expected) = match args.seed {
+        // The schedule runs twice, since no earlier run was recorded.
+        Some(seed) => {
+            let schedule = Arc::new(S::find(name)?.schedule(seed));
+            let first = run_schedule(&schedule, name, false)?;
+            (
+                schedule,
+                Expected::new(first.failure.as_ref(), first.trace_hash, &build_info::current()),
+            )
+        }
+        None => match repro::read(&repro_file(name)) {
+            Ok((schedule, expected)) => (Arc::new(schedule), expected),
+            Err(_) if S::find(name).is_ok() => {
+                return Err(Error::with_remedy(
+                    format!("{name} is a scenario, and stands for many schedules"),
+                    format!("choose one with --seed, as in: quorate replay {name} --seed 42"),
+                ));
+            }
+            Err(error) => return Err(error.into()),
+        },
+    };
+    let outcome = run_schedule(&schedule, name, args.out.is_some())?;
+    if let Some(out) = &args.out {
+        campaign::write(out, &*schedule, &outcome, &build_info::current())
+            .map_err(|error| cannot_write(out, &error))?;
+    }
+    let comparison = Comparison {
+        origin: schedule.origin(),
+        same_violation: outcome.failure.as_ref().map(|it| &it.violation)
+            == expected.violation.as_ref(),
+        same_trace: outcome.trace_hash.to_string() == expected.trace_hash,
+        outcome: &outcome,
+        expected: &expected,
+    };
+    if output.is_json() {
+        output.json(&to_json(&comparison));
+    } else {
+        output.data(format_text(&comparison, output.paint()));
+    }
+    if let (Some(seed), Some(_)) = (args.seed, &outcome.failure) {
+        let (files, command) =
+            ("its history, its trace and a smaller schedule", S::Schedule::SUBJECT);
+        output.message(format_args!("for {files}: quorate {command} {name} --seed {seed}"));
+    }
+    Ok(outcome.failure.map_or(Exit::Success, |failure| Exit::from(failure.kind)))
+}
+
+/// A replay, and the outcome that it is compared with.
+struct Comparison<'a> {
+    origin: (&'a str, Seed),
+    outcome: &'a Outcome,
+    expected: &'a Expected,
+    same_violation: bool,
+    same_trace: bool,
+}
+
+fn cannot_write(out: &Path, error: &io::Error) -> Error {
+    let what = format!("cannot write below {}: {error}", out.display());
+    Error::with_remedy(what, "name another folder with --out")
+}
+
+fn run_schedule(schedule: &Arc<impl Schedule>, name: &str, trace: bool) -> Result<Outcome, Error> {
+    schedule
+        .run(RunOptions { trace })
+        .map_err(|reason| Error::of_sentence(&format!("{name}: {reason}")))
+}
+
+fn to_json(comparison: &Comparison<'_>) -> serde_json::Value {
+    let Comparison { origin: (scenario, seed), outcome, expected, same_violation, same_trace } =
+        comparison;
+    let mut line = json!({
+        "scenario": scenario,
+        "seed": seed,
+        "violation": outcome.failure.as_ref().map(|failure| &failure.violation),
+        "expected_violation": expected.violation,
+        "same_violation": same_violation,
+        "trace_hash": outcome.trace_hash.to_string(),
+        "expected_trace_hash": expected.trace_hash,
+        "same_trace": same_trace,
+        "events": outcome.events,
+        "virtual_ns": outcome.lived.as_nanos(),
+    });
+    if let Some(failure) = &outcome.failure {
+        (line["guarantee"], line["message"]) = (json!(failure.statement), json!(failure.message));
+    }
+    line
+}
+
+fn format_text(comparison: &Comparison<'_>, paint: Paint) -> String {
+    let Comparison { origin: (scenario, seed), outcome, expected, same_violation, same_trace } =
+        comparison;
+    let mut text = format!(
+        "scenario {scenario}, seed {seed}: {} in {} of simulated time\n",
+        plural(outcome.events, "event"),
+        RoundedNanos(outcome.lived.as_nanos()),
+    );
+    match &outcome.failure {
+        Some(failure) => {
+            let first = format!("{} violated: {}", failure.violation, failure.statement);
+            text += &format!(
+                "{}\n  {}\n  at {}, step {}\n",
+                paint.bold_red(first),
+                failure.message,
+                failure.at,
+                failure.step
+            );
+        }
+        None => text += &format!("{}\n", paint.bold_green("no violation")),
+    }
+    let was = expected.violation.as_deref().unwrap_or("no violation");
+    let hash = outcome.trace_hash;
+    let (same, other) = (paint.green("the same"), paint.yellow("another one"));
+    text += &match same_violation {
+        true => format!("outcome  {same}\n"),
+        false => format!("outcome  {other}: it was {was}\n"),
+    };
+    text += &match same_trace {
+        true => format!("trace    {same}: {hash}\n"),
+        false => format!("trace    {other}: {hash}, it was {}\n", expected.trace_hash),
+    };
+    let (was, is) = (&expected.commit, &build_info::current().commit);
+    if !(*same_violation && *same_trace) && was != is {
+        text += &format!("commit   {is}, it was {was}\n");
+    }
+    text
+}
+
+/// Finds a smaller schedule that fails in the same way, and writes its files.
+pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
+    let name = args.repro.display().to_string();
+    if CounterexampleFile::read(&name)?.is_some() {
+        let what = format!("{name} is a model's counterexample, not a schedule of the simulator");
+        return Err(Error::with_remedy(what, "it is already minimal"));
+    }
+    with_subject!(&name, shrink_file(&name, args, output))
+}
+
+fn shrink_file<S: Subject<Schedule: DeserializeOwned>>(
+    name: &str,
+    args: &ShrinkArgs,
+    output: &Output,
+) -> Result<Exit, Error> {
+    let (schedule, expected) = repro::read::<S::Schedule>(&repro_file(name))?;
+    let schedule = Arc::new(schedule);
+    let Some(failure) = run_schedule(&schedule, name, false)?.failure else {
+        let what = format!("{name} does not fail, so there is nothing to shrink");
+        return Err(match expected.violation {
+            Some(_) => Error::with_remedy(
+                what,
+                format!("it did at commit {} (quorate {})", expected.commit, expected.version),
+            ),
+            None => Error::new(what),
+        });
+    };
+    let exit = Exit::from(failure.kind);
+    let progress = Progress::new(None);
+    progress.update(0, format!("shrinking {name}"));
+    let limits = ShrinkLimits { reruns: args.reruns.get(), steps: u64::MAX, time: args.time_limit };
+    let written =
+        investigate(&Found::new(schedule, failure), &args.out, limits, &build_info::current());
+    drop(progress);
+    let report = written.map_err(|error| cannot_write(&args.out, &error))?;
+    if output.is_json() {
+        output.json(&report.to_json());
+    } else {
+        output.data(format_failure(&report, "1 of 1", output));
+    }
+    Ok(exit)
+}

@@ -1,0 +1,59 @@
+//! `quorate replay --until`: stops a run of `quorate run` for a look with a debugger.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use quorate_run::{Cluster, Plan};
+use quorate_sim::engine::WorldTime;
+use quorate_sim::engine::campaign::{self as engine, Subject as _, repro};
+use serde_json::json;
+
+use super::{ReplayArgs, repro_file};
+use crate::build_info;
+use crate::campaign::Subject as _;
+use crate::error::Error;
+use crate::exit_codes::Exit;
+use crate::output::Output;
+
+/// Stops a run at `time`, and writes each node's files and core dumps.
+pub(super) fn run(args: &ReplayArgs, time: Duration, output: &Output) -> Result<Exit, Error> {
+    let plan = match args.seed {
+        Some(seed) => Cluster::find(&args.what)?.schedule(seed),
+        None => repro::read::<Plan>(&repro_file(&args.what))?.0,
+    };
+    let folder = args.out.clone().unwrap_or_else(|| PathBuf::from("out/stopped"));
+    if folder.join("n0").exists() {
+        let what = format!("{} has the nodes of another run", folder.display());
+        return Err(Error::with_remedy(what, "remove it, or name another folder with --out"));
+    }
+    let time = WorldTime::from_nanos(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
+    let (outcome, cores) =
+        plan.run_until(time, &folder).map_err(|reason| Error::of_sentence(&reason))?;
+    engine::write(&folder, &plan, &outcome, &build_info::current())
+        .map_err(|error| Error::unwritable(&folder, &error))?;
+    let stopped = WorldTime::ZERO + outcome.lived;
+    if output.is_json() {
+        let cores: Vec<_> = cores
+            .iter()
+            .map(|(program, core)| json!({ "program": program, "core": core }))
+            .collect();
+        output.json(&json!({ "virtual_ns": stopped, "folder": folder, "cores": cores }));
+        return Ok(Exit::Success);
+    }
+    let how = if stopped < time { "the run has ended" } else { "stopped" };
+    output.data(format_args!(
+        "{how} at {stopped}; each node's files are in {}",
+        folder.join("NAME/data").display()
+    ));
+    for (program, core) in cores {
+        output.data(format_args!("  gdb {} {}", quoted(&program), quoted(&core)));
+    }
+    Ok(Exit::Success)
+}
+
+/// Quotes a path for a shell, if necessary.
+fn quoted(path: &Path) -> String {
+    let text = path.display().to_string();
+    let is_plain = text.chars().all(|it| it.is_alphanumeric() || "/._-+".contains(it));
+    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}

@@ -1,0 +1,92 @@
+//! `quorate run`: campaigns of unchanged programs.
+
+use std::path::Path;
+
+use clap::Args;
+use quorate_run::Cluster;
+use quorate_sim::engine::files;
+
+use crate::campaign::{self, CampaignArgs, Subject};
+use crate::error::Error;
+use crate::exit_codes::Exit;
+use crate::output::Output;
+
+const EXAMPLES: &str = "\
+A cluster file says how nodes and clients start (docs/testing/any-program.md has all fields):
+
+  [nodes]
+  count = 3
+  command = \"python3 server.py --id {id} --listen {address}:7000 --peers {addresses} --data {data}\"
+
+  [clients]
+  model = \"register\"
+  command = \"python3 client.py {addresses}\"
+
+Examples:
+  quorate run cluster.toml                  100 seeds
+  quorate run cluster.toml --for 1h         as many as fit
+  quorate run cluster.toml --seed 42        one seed
+  quorate replay out/cluster-42 --until 2s  a failure's files and core dumps at that time";
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES, mut_arg("seeds", |seeds| seeds
+    .help("How many seeds of each cluster to run [default: 100; with --for, no limit]")
+    .long_help(None)))]
+pub(crate) struct RunArgs {
+    /// Cluster files
+    #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge"])]
+    clusters: Vec<String>,
+    /// Give a placeholder of the table 'vary' this value in all runs; give it again with --resume
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting, conflicts_with = "merge")]
+    set: Vec<(String, String)>,
+    #[command(flatten)]
+    campaign: CampaignArgs,
+}
+
+fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+impl Subject for Cluster {
+    const DEFAULT_SEEDS: u64 = 100;
+
+    fn find(name: &str) -> Result<Cluster, Error> {
+        let path = Path::new(name);
+        let text = files::read(path).map_err(|error| Error::unreadable(path, &error))?;
+        let cluster = Cluster::from_text(path, &text)?;
+        quorate_run::check_machine().map_err(|reason| Error::of_sentence(&reason))?;
+        Ok(cluster)
+    }
+
+    fn writing_to(self, out: &Path) -> Cluster {
+        self.without_listing(out)
+    }
+}
+
+pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
+    let clusters = args.clusters.iter().map(|file| Cluster::find(file));
+    let mut clusters = clusters.collect::<Result<Vec<_>, _>>()?;
+    for (name, value) in &args.set {
+        // `--resume` names no cluster files.
+        if !clusters.is_empty() && !clusters.iter_mut().any(|cluster| cluster.set(name, value)) {
+            return Err(Error::with_remedy(
+                format!("there is no placeholder '{name}' to set in {}", args.clusters.join(", ")),
+                "name one of the table [vary]",
+            ));
+        }
+    }
+    let find = |file: &str| {
+        let mut cluster = Cluster::find(file)?;
+        for (name, value) in &args.set {
+            cluster.set(name, value);
+        }
+        Ok(cluster)
+    };
+    campaign::run(args.clusters.clone(), &find, &args.campaign, output)
+}
+
+/// Whether a file is a cluster file rather than a scenario.
+pub(crate) fn is_cluster_file(name: &str) -> bool {
+    files::read(Path::new(name)).is_ok_and(|text| Cluster::is_meant_by(&text))
+}

@@ -1,0 +1,100 @@
+//! Certificates: `quorate check --certificate` writes them, and `quorate verify` checks them.
+#![expect(clippy::disallowed_types, reason = "certificates are files")]
+
+use std::fs::File;
+use std::io::{BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use quorate_judge::{Consistency, Proof, input};
+use serde::Serialize;
+
+use crate::error::Error;
+use crate::exit_codes::Exit;
+use crate::output::Output;
+
+const EXAMPLES: &str = "\
+Examples:
+  quorate check histories/valid/*.jsonl --certificate proof.jsonl
+  quorate verify proof.jsonl";
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct VerifyArgs {
+    /// Files that 'quorate check --certificate' wrote; the histories must still be where they were
+    #[arg(value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
+}
+
+/// The file that certificates are written to.
+pub(crate) struct Certificates {
+    path: PathBuf,
+    file: BufWriter<File>,
+}
+
+impl Certificates {
+    pub(crate) fn create(path: &Path) -> Result<Self, Error> {
+        let file = File::create(path).map_err(|error| Error::unwritable(path, &error))?;
+        Ok(Self { path: path.to_owned(), file: BufWriter::new(file) })
+    }
+
+    pub(crate) fn add(&mut self, history: &Path, proof: &Proof) -> Result<(), Error> {
+        let line = proof.to_line(history);
+        let written = writeln!(self.file, "{line}").and_then(|()| self.file.flush());
+        written.map_err(|error| Error::unwritable(&self.path, &error))
+    }
+}
+
+/// The result for one certificate, as a line of `--format json`.
+#[derive(Serialize)]
+struct VerifyLine {
+    certificate: String,
+    history: PathBuf,
+    verdict: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    consistency: Option<Consistency>,
+    verified: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
+}
+
+/// Checks every certificate in the files.
+pub(crate) fn run(args: &VerifyArgs, output: &Output) -> Result<Exit, Error> {
+    let mut exit = Exit::Success;
+    for path in &args.files {
+        for (index, line) in Proof::read(path)?.enumerate() {
+            let certificate = format!("{}:{}", path.display(), index + 1);
+            let (history, proof) = line?;
+            let reason = proof.verify(&input::read(&history, None)?).err();
+            let (verdict, consistency) = (proof.verdict(), proof.consistency);
+            if reason.is_some() {
+                exit = exit.and(Exit::Violation);
+            }
+            let verified = reason.is_none();
+            let result =
+                VerifyLine { certificate, history, verdict, consistency, verified, reason };
+            if output.is_json() {
+                output.json(&result);
+            } else {
+                output.data(format_result(&result, output));
+            }
+        }
+    }
+    Ok(exit)
+}
+
+fn format_result(result: &VerifyLine, output: &Output) -> String {
+    let paint = output.paint();
+    let history = result.history.display();
+    let level = result.consistency.filter(|level| !level.is_strict());
+    let level = level.map_or_else(String::new, |level| format!(" at {level}"));
+    match &result.reason {
+        None => format!("{}  {history} is {}{level}", paint.green("proved  "), result.verdict),
+        Some(reason) => format!(
+            "{}  {history} is {}{level}, says {}: {reason}",
+            paint.bold_red("unproved"),
+            result.verdict,
+            result.certificate
+        ),
+    }
+}

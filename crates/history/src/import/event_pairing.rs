@@ -1,0 +1,325 @@
+//! The events that the histories of Jepsen and Porcupine have in common. This module pairs
+//! completions with invocations; a [`Workload`] translates the operations.
+
+use std::borrow::Cow;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::edn::{Form, Forms, Kind};
+use super::micro_ops::is_transaction;
+use super::{Import, ImportError};
+use crate::jepsen_workload_names::WORKLOAD;
+use crate::spelling_suggestions::closest;
+use crate::{
+    ClientId, EventLocation, History, Model, Op, OpResult, OperationId, Recorder, Time,
+    WorkloadKind,
+};
+
+/// The `:type` of an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Type {
+    Invoke,
+    Ok,
+    /// The operation certainly had no effect.
+    Fail,
+    /// The outcome is unknown.
+    Info,
+}
+
+/// One event of a process.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Event<'a> {
+    pub(super) at: usize,
+    /// The source text.
+    pub(super) text: &'a str,
+    /// The client's process; `None` for the nemesis.
+    pub(super) process: Option<u64>,
+    /// Events without a `:process` count as those of process 0.
+    pub(super) names_process: bool,
+    pub(super) kind: Type,
+    /// The workload's function, such as `read`.
+    pub(super) f: &'a str,
+    pub(super) value: Form<'a>,
+    /// Only Porcupine's histories have a `:key` beside the value.
+    pub(super) key: Option<Form<'a>>,
+    pub(super) time: Option<u64>,
+    pub(super) index: Option<u32>,
+    /// Why the operation failed, or why its outcome is unknown.
+    pub(super) error: Option<&'a str>,
+}
+
+/// Parses each map as an event.
+pub(super) fn events_of(
+    mut forms: Forms<'_>,
+) -> impl Iterator<Item = Result<Event<'_>, ImportError>> {
+    std::iter::from_fn(move || {
+        let mut fields = Fields::default();
+        let map = forms.next_with(|name, value| fields.set(name, value))?;
+        Some(map.and_then(|map| Event::of_map(map, &fields)))
+    })
+}
+
+/// The clients' events, without those of the nemesis.
+pub(super) fn of_clients<'e, 'a>(events: &'e [Event<'a>]) -> impl Iterator<Item = &'e Event<'a>> {
+    events.iter().filter(|event| event.process.is_some())
+}
+
+/// The entries of an event's map that the import uses.
+#[derive(Default)]
+pub(super) struct Fields<'a> {
+    pub(super) process: Option<Form<'a>>,
+    pub(super) kind: Option<Form<'a>>,
+    pub(super) f: Option<Form<'a>>,
+    pub(super) value: Option<Form<'a>>,
+    pub(super) key: Option<Form<'a>>,
+    pub(super) time: Option<Form<'a>>,
+    pub(super) index: Option<Form<'a>>,
+    pub(super) error: Option<Form<'a>>,
+}
+
+impl<'a> Fields<'a> {
+    #[inline]
+    fn set(&mut self, name: Form<'a>, value: Form<'a>) {
+        let field = match name.word() {
+            Some("value") => &mut self.value,
+            Some("key") => &mut self.key,
+            // Jepsen's records write nil for a field that was omitted.
+            _ if value.is_nil() => return,
+            Some("process") => &mut self.process,
+            Some("type") => &mut self.kind,
+            Some("f") => &mut self.f,
+            Some("time") => &mut self.time,
+            Some("index") => &mut self.index,
+            Some("error") => &mut self.error,
+            _ => return,
+        };
+        field.get_or_insert(value);
+    }
+}
+
+impl<'a> Event<'a> {
+    fn of_map(map: Form<'a>, fields: &Fields<'a>) -> Result<Self, ImportError> {
+        if map.kind != Kind::Map {
+            return Err(
+                map.error("an operation has to be a map, as in {:process 0, :type :invoke, …}")
+            );
+        }
+        let event = Self::new(map.at, map.text, fields)?;
+        if fields.value.is_none() && event.process.is_some() {
+            event.expect_no_value(map)?;
+        }
+        Ok(event)
+    }
+
+    /// Refuses an event that needs a value and has none, or has it under a misspelt name.
+    fn expect_no_value(&self, map: Form<'a>) -> Result<(), ImportError> {
+        let is_near = |name: &&str| closest(name, ["value"].into_iter()).is_some();
+        if let Some(name) = map.entries().filter_map(|(key, _)| key.word()).find(is_near) {
+            let what = format!("this :{} has no :value, but a :{name}: is it misspelt?", self.f);
+            return Err(map.error(what));
+        }
+        let is_needed = match self.kind {
+            Type::Invoke => ["write", "cas", "txn", "enqueue", "put", "append"].contains(&self.f),
+            Type::Ok => ["read", "txn", "dequeue", "drain", "get", "generate"].contains(&self.f),
+            Type::Fail | Type::Info => false,
+        };
+        if is_needed {
+            return Err(map.error(format!("this :{} has no :value", self.f)));
+        }
+        Ok(())
+    }
+
+    /// Builds the event whose source is `text`, at offset `at`.
+    pub(super) fn new(at: usize, text: &'a str, fields: &Fields<'a>) -> Result<Self, ImportError> {
+        let missing = |name: &str| ImportError::new(at, format!("this operation has no :{name}"));
+        let kind = fields.kind.ok_or_else(|| missing("type"))?;
+        let kind = match kind.word() {
+            Some("invoke") => Type::Invoke,
+            Some("ok") => Type::Ok,
+            Some("fail") => Type::Fail,
+            Some("info") => Type::Info,
+            _ => return Err(kind.error("a type is :invoke, :ok, :fail or :info")),
+        };
+        let process = fields.process.map_or(Ok(Some(0)), process)?;
+        let value = fields.value.unwrap_or(Form::nil(at));
+        let f = match fields.f {
+            Some(f) if process.is_none() => f.text,
+            Some(f) => f.word().ok_or_else(|| f.error("a function is a keyword, as in :read"))?,
+            None if process.is_none() || matches!(kind, Type::Fail | Type::Info) => "txn",
+            None if is_transaction(value) || value.tuple::<0>().is_some() => "txn",
+            None => return Err(missing("f")),
+        };
+        Ok(Self {
+            at,
+            text,
+            process,
+            names_process: fields.process.is_some(),
+            kind,
+            f,
+            value,
+            key: fields.key,
+            time: fields.time.map_or(Ok(None), time)?,
+            index: fields.index.and_then(|index| index.integer()?.try_into().ok()),
+            error: fields.error.map(|error| error.text),
+        })
+    }
+
+    /// The error for a function that the workload does not have.
+    pub(super) fn unknown_function(&self, known: &str) -> ImportError {
+        let what = format!("this is read as a history of {known}, and :{} is none of them", self.f);
+        ImportError::new(self.at, what)
+    }
+}
+
+/// The number of a client, or `None` for the nemesis.
+fn process(form: Form<'_>) -> Result<Option<u64>, ImportError> {
+    match form.integer() {
+        Some(number @ 0..) => Ok(Some(number as u64)),
+        _ if form.word().is_some() => Ok(None),
+        _ => Err(form.error("a process is a number, or :nemesis")),
+    }
+}
+
+fn time(form: Form<'_>) -> Result<Option<u64>, ImportError> {
+    // Spreadsheets and scripts may write the time with a fraction.
+    let fraction = || form.text.parse::<f64>().ok().filter(|time| *time >= 0.0);
+    match form.integer().or_else(|| Some(fraction()? as i64)) {
+        Some(time @ 0..) => Ok(Some(time as u64)),
+        // jepsen.history writes this for an event without a time.
+        Some(-1) => Ok(None),
+        _ => Err(form.error("a time is a number of nanoseconds")),
+    }
+}
+
+/// Translates the operations of one kind of test into one of our models.
+pub(super) trait Workload {
+    const MODEL: Model;
+
+    /// Translates an invocation.
+    fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError>;
+
+    /// Translates an `:ok`.
+    fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError>;
+
+    /// Translates a `:fail` that is a result rather than an error, such as a failed compare.
+    fn fail_to_result(&self, _invoked: &Op, _event: &Event<'_>) -> Option<OpResult> {
+        None
+    }
+}
+
+/// Sorts events by `:index`, if all have one. Otherwise it sorts them by time, but only if the
+/// file's order is impossible.
+pub(super) fn sort(events: &mut [Event<'_>]) {
+    if events.iter().all(|event| event.index.is_some()) {
+        events.sort_by_key(|event| event.index);
+    } else if !is_paired(events) && events.iter().all(|event| event.time.is_some()) {
+        events.sort_by_key(|event| event.time);
+    }
+}
+
+/// Whether each process alternates between invocations and completions.
+fn is_paired(events: &[Event<'_>]) -> bool {
+    let mut open = BTreeSet::new();
+    let mut of_clients = events.iter().filter_map(|event| Some((event.process?, event.kind)));
+    of_clients.all(
+        |(process, kind)| {
+            if kind == Type::Invoke { open.insert(process) } else { open.remove(&process) }
+        },
+    )
+}
+
+/// Maps offsets to line numbers.
+struct Lines {
+    breaks: Vec<usize>,
+    /// The number of line breaks before the previous event.
+    before: usize,
+}
+
+impl Lines {
+    fn of(text: &str) -> Self {
+        Self { breaks: text.match_indices('\n').map(|(at, _)| at).collect(), before: 0 }
+    }
+
+    fn line(&mut self, at: usize) -> u64 {
+        self.before = match self.breaks[self.before..] {
+            [end, next_end, ..] if end < at && at <= next_end => self.before + 1,
+            // After sorting, the next event may be anywhere in the file.
+            _ => self.breaks.partition_point(|end| *end < at),
+        };
+        1 + self.before as u64
+    }
+}
+
+impl Import<'_> {
+    /// Builds a history from events in real-time order, with `name` as the header's workload.
+    ///
+    /// Times increase strictly: an event gets its `:time`, or else its line number, but at least
+    /// its predecessor's time plus one. Events that come from one event of the file share a time.
+    /// Without real time all events share one time, and so are concurrent.
+    pub(super) fn record<'a, W: Workload>(
+        &self,
+        name: Option<WorkloadKind>,
+        mut workload: W,
+        events: impl Iterator<Item = Result<Event<'a>, ImportError>>,
+    ) -> Result<History, ImportError> {
+        let mut source = self.source.clone();
+        source.extend(name.map(|name| (WORKLOAD.to_owned(), name.name().into())));
+        let mut recorder = Recorder::new(W::MODEL, source);
+        let mut open: BTreeMap<u64, (OperationId, &str)> = BTreeMap::new();
+        let mut lines = Lines::of(self.text);
+        let (mut now, mut locations, mut last) = (0, Vec::new(), None);
+        for event in events {
+            let event = event?;
+            let line = lines.line(event.at);
+            let is_more = last.replace(event.at) == Some(event.at);
+            if !is_more && self.has_real_time {
+                now = event.time.unwrap_or(line).max(now + 1);
+            }
+            let (index, is_timed) = (event.index, event.time.is_some() && self.has_real_time);
+            locations.push(EventLocation { line: line as u32, index, is_timed, is_more });
+            let Some(process) = event.process else {
+                recorder.note(Time(now), event.text);
+                continue;
+            };
+            if event.kind == Type::Invoke {
+                let Entry::Vacant(idle) = open.entry(process) else {
+                    return Err(unpaired(&event, process));
+                };
+                let id =
+                    recorder.invoke(Time(now), ClientId(process), workload.invoke_to_op(&event)?);
+                idle.insert((id, event.f));
+                continue;
+            }
+            let Some((id, _)) = open.remove(&process).filter(|(_, f)| *f == event.f) else {
+                return Err(unpaired(&event, process));
+            };
+            let reason = || {
+                event
+                    .error
+                    .map_or("no reason was recorded".into(), |error| Cow::Owned(error.to_owned()))
+            };
+            let answer = match event.kind {
+                Type::Ok => Some(workload.ok_to_result(recorder.invoked(id), &event)?),
+                Type::Fail => workload.fail_to_result(recorder.invoked(id), &event),
+                _ => None,
+            };
+            match answer {
+                Some(answer) => recorder.ok(Time(now), id, answer),
+                None if event.kind == Type::Fail => recorder.fail(Time(now), id, reason()),
+                None => recorder.info(Time(now), id, reason()),
+            }
+        }
+        Ok(recorder.into_history().with_locations(locations))
+    }
+}
+
+fn unpaired(event: &Event<'_>, process: u64) -> ImportError {
+    let what = if !event.names_process {
+        "this operation has no :process, which it needs unless each invocation is followed by its completion".to_owned()
+    } else if event.kind == Type::Invoke {
+        format!("process {process} begins an operation before its last one is complete")
+    } else {
+        format!("process {process} completes a :{} that it has not begun", event.f)
+    };
+    ImportError::new(event.at, what)
+}

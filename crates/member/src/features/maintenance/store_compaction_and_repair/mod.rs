@@ -1,0 +1,269 @@
+//! Maintains the store in small steps: carries out compactions, scrubs, and repairs damage.
+//!
+//! When a read or the scrubber finds damage, the store first reads again, to rule out a misread.
+//! Then:
+//! - It rebuilds a keys file from the data. After a few failures the member halts, and restarts
+//!   from an older snapshot.
+//! - It requests a record from all peers, until one sends a copy.
+//! - If no peer has a record that blocks an entry, the member fetches [a peer's
+//!   snapshot](crate::features::snapshots).
+//! - A member without peers searches [its own disk](local_repair) for the record, or halts.
+
+mod local_repair;
+
+use std::collections::BTreeSet;
+
+use quorate_mvcc::{
+    ChangeId, Damage, DamagedPart, RepairError, Scrubber, SegmentId, SnapshotScrubber, Store,
+};
+use quorate_vfs::Disk;
+
+use self::local_repair::LostRecord;
+use crate::action_queue::{Action, Actions};
+use crate::api::damage_counters::Health;
+use crate::api::inputs_and_outputs::{HaltReason, Timer};
+use crate::api::peer_store_messages::StoreMessage;
+use crate::config::Time;
+use crate::core::Core;
+use crate::features::snapshots::Snapshots;
+
+/// The scrubbers' positions, and the damage that is not repaired yet.
+#[derive(Debug, Default)]
+pub(crate) struct StoreMaintenance {
+    scrubber: Scrubber,
+    /// Scrubs the segments that only snapshots name.
+    snapshot_scrubber: SnapshotScrubber,
+    damaged: Vec<KnownDamage>,
+    /// A record that a single-member cluster can recover from no file.
+    lost: Option<LostRecord>,
+    health: Health,
+    /// A client waits for the work that compactions have left.
+    pub(crate) is_awaited: bool,
+}
+
+/// The scrubber pauses while this many damaged parts wait for repair.
+const MAX_PENDING_REPAIRS: usize = 256;
+/// How many records are requested from peers at the same time.
+const MAX_RECORD_REQUESTS: usize = 32;
+/// The member halts after this many failures to rebuild a keys file.
+const MAX_REBUILD_ATTEMPTS: u32 = 8;
+
+#[derive(Debug)]
+struct KnownDamage {
+    damage: Damage,
+    /// When the record was last requested from the peers.
+    requested_at: Option<Time>,
+    /// How often a local repair has failed.
+    failures: u32,
+}
+
+impl KnownDamage {
+    /// The change that is damaged, if it is a record and known.
+    fn change(&self) -> Option<&ChangeId> {
+        match &self.damage.part {
+            DamagedPart::Record { change, .. } => change.as_ref(),
+            DamagedPart::Keys => None,
+        }
+    }
+
+    /// Whether the peers may still answer the last request.
+    fn waits(&self, now: Time, retry_ns: u64) -> bool {
+        self.requested_at.is_some_and(|requested_at| requested_at.0 + retry_ns > now.0)
+    }
+
+    /// Rebuilds the segment's keys file. Returns whether the damage is gone.
+    fn rewrite_keys(&mut self, store: &mut Store, disk: &dyn Disk) -> bool {
+        let keys = Damage::of_keys(self.damage.segment, self.damage.what.clone());
+        match store.repair(&keys, &[], disk) {
+            Ok(()) | Err(RepairError::Gone) => true,
+            Err(RepairError::NotYet) => false,
+            Err(_) => {
+                self.failures += 1;
+                false
+            }
+        }
+    }
+}
+
+impl StoreMaintenance {
+    /// The damage to the store that is not repaired yet.
+    pub(crate) fn damage(&self) -> impl Iterator<Item = &Damage> {
+        self.damaged.iter().map(|known| &known.damage)
+    }
+
+    pub(crate) fn damaged_segments(&self) -> Vec<SegmentId> {
+        self.damage().map(|damage| damage.segment).collect()
+    }
+
+    pub(crate) fn health(&self) -> Health {
+        Health { scrubs: self.scrubber.rounds(), ..self.health }
+    }
+
+    pub(crate) fn note_damage(&mut self, damage: Damage) {
+        let is_match = |known: &KnownDamage| {
+            (known.damage.segment, &known.damage.part) == (damage.segment, &damage.part)
+        };
+        if !self.damaged.iter().any(is_match) {
+            self.health.found += 1;
+            self.damaged.push(KnownDamage { damage, requested_at: None, failures: 0 });
+        }
+    }
+
+    /// Takes one step of the pending compactions and schedules the next, so that requests run in
+    /// between. If a client waits, the next step comes as soon as the disk allows.
+    pub(crate) fn carry_out_compactions(
+        &mut self,
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let progress = core.state.store.work(disk, core.config.upkeep_bytes);
+        if let Some(damage) = progress.damage {
+            self.note_damage(damage);
+        }
+        self.is_awaited &= !progress.is_idle || core.state.store.delayed_compaction().is_some();
+        if self.is_awaited && !progress.is_idle && !progress.waits_for_disk {
+            actions.continue_work();
+        } else if !progress.is_idle {
+            actions.set_timer(Timer::Compaction);
+        }
+    }
+
+    /// Takes one step each of compaction, scrubbing and repair.
+    pub(crate) fn run_periodic_tasks(
+        &mut self,
+        core: &mut Core,
+        snapshots: &Snapshots,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        self.carry_out_compactions(core, actions, disk);
+        let (store, budget) = (&core.state.store, core.config.scrub_bytes);
+        if self.damaged.len() < MAX_PENDING_REPAIRS {
+            for damage in self.scrubber.step(store, disk, budget) {
+                let before = self.health.found;
+                self.note_damage(damage);
+                self.health.found_by_scrubbing += self.health.found - before;
+            }
+        }
+        if self.snapshot_scrubber.step(store, &snapshots.kept_manifests(), disk, budget) {
+            self.health.snapshots_replaced += 1;
+            actions.push(Action::ReplaceSnapshot);
+        }
+        self.repair_damage(core, snapshots, actions, disk);
+    }
+
+    /// Rebuilds damaged keys files, and requests damaged records from the peers.
+    fn repair_damage(
+        &mut self,
+        core: &mut Core,
+        snapshots: &Snapshots,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        if self.damaged.is_empty() {
+            return;
+        }
+        let others = core.consensus.others();
+        if others.is_empty() {
+            self.salvage(core, snapshots, actions, disk);
+            return;
+        }
+        self.rewrite_keys(core, actions, disk);
+        let (now, retry_ns) = (core.now, core.config.read_retry_ns);
+        let waiting = self.damaged.iter().filter(|known| known.waits(now, retry_ns));
+        let mut in_flight = waiting.count();
+        let mut wanted = Vec::new();
+        let store = &mut core.state.store;
+        let before = self.damaged.len();
+        self.damaged.retain_mut(|known| {
+            let DamagedPart::Record { offset, change: Some(change) } = &known.damage.part else {
+                return true;
+            };
+            if known.waits(now, retry_ns) || in_flight >= MAX_RECORD_REQUESTS {
+                return true;
+            }
+            if known.requested_at.is_none()
+                && store.recheck_record(known.damage.segment, *offset, disk)
+            {
+                return false;
+            }
+            known.requested_at = Some(now);
+            in_flight += 1;
+            wanted.push(change.clone());
+            true
+        });
+        self.health.repaired += (before - self.damaged.len()) as u64;
+        for change in wanted {
+            for to in &others {
+                let change = change.clone();
+                actions.send_to_store(core, *to, StoreMessage::WantRecord { change });
+            }
+        }
+        self.halt_if_lost(MAX_REBUILD_ATTEMPTS, actions);
+    }
+
+    /// Rebuilds damaged keys files, which are needed to identify the change in a damaged record.
+    fn rewrite_keys(&mut self, core: &mut Core, actions: &mut Actions, disk: &dyn Disk) {
+        let (store, before) = (&mut core.state.store, self.damaged.len());
+        self.damaged
+            .retain_mut(|known| known.change().is_some() || !known.rewrite_keys(store, disk));
+        let rewritten = before - self.damaged.len();
+        if rewritten > 0 {
+            self.health.repaired += rewritten as u64;
+            // The newest snapshot names the old files' checksums.
+            actions.push(Action::ReplaceSnapshot);
+        }
+    }
+
+    /// Halts the member if a repair has failed `attempts` times. It then restarts from an older
+    /// snapshot, or with a peer's store.
+    fn halt_if_lost(&self, attempts: u32, actions: &mut Actions) {
+        if let Some(known) = self.damaged.iter().find(|known| known.failures >= attempts) {
+            actions.halt(HaltReason::Unrepairable(known.damage.clone()));
+        }
+    }
+
+    /// Forgets the damage in segments that the new store does not use.
+    pub(crate) fn store_was_replaced(&mut self, core: &Core) {
+        let segments = core.state.store.segments();
+        let segments: BTreeSet<_> = segments.iter().map(|segment| segment.id).collect();
+        self.damaged.retain(|known| segments.contains(&known.damage.segment));
+    }
+
+    /// Repairs a record with a peer's copy. `record` is `None` if the peer has none.
+    pub(crate) fn repair(
+        &mut self,
+        change: &ChangeId,
+        record: Option<&[u8]>,
+        core: &mut Core,
+        disk: &dyn Disk,
+    ) {
+        let is_match = |known: &KnownDamage| match &known.damage.part {
+            DamagedPart::Record { change: Some(damaged), .. } => damaged == change,
+            _ => false,
+        };
+        let Some(position) = self.damaged.iter().position(is_match) else { return };
+        let (known, store) = (&mut self.damaged[position], &mut core.state.store);
+        let damage = &known.damage;
+        let repaired = match record {
+            Some(record) => match store.repair(damage, record, disk) {
+                Ok(()) | Err(RepairError::Gone) => true,
+                Err(RepairError::Unknown) => {
+                    // The keys file has to be repaired first.
+                    let keys = Damage::of_keys(damage.segment, damage.what.clone());
+                    known.requested_at = Some(core.now);
+                    self.note_damage(keys);
+                    return;
+                }
+                Err(_) => false,
+            },
+            // A record that no read can reach needs no repair.
+            None => store.give_up(damage, disk),
+        };
+        if repaired {
+            self.damaged.remove(position);
+            self.health.repaired += 1;
+        }
+    }
+}

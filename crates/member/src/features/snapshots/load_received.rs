@@ -1,0 +1,65 @@
+//! Opens the store of a snapshot that came from another member, in steps.
+//!
+//! Meanwhile the member takes part in consensus, and serves what it can from the store that it has.
+
+use quorate_mvcc::{OpenError, Replacement};
+use quorate_raft::LogIndex;
+use quorate_vfs::Disk;
+
+use crate::action_queue::Actions;
+use crate::consensus::log_storage::StoredSnapshot;
+use crate::core::Core;
+
+#[derive(Debug, Default)]
+pub(crate) struct SnapshotLoader {
+    /// The snapshot's index, and its store so far.
+    next: Option<(LogIndex, Box<Replacement>)>,
+    /// Loading has spent the budget of a step, and goes on with the next step of long work.
+    pub(crate) is_paused: bool,
+}
+
+impl SnapshotLoader {
+    /// Loads a durable snapshot for one step. Returns whether it has replaced the store.
+    pub(crate) fn step(
+        &mut self,
+        state: &StoredSnapshot,
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) -> bool {
+        // If the snapshot was damaged after it was written, recovery handles that at the next
+        // start.
+        self.try_step(state, core, actions, disk).unwrap_or_else(|error| {
+            self.is_paused = true;
+            actions.halt(error);
+            false
+        })
+    }
+
+    fn try_step(
+        &mut self,
+        state: &StoredSnapshot,
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) -> Result<bool, OpenError> {
+        if self.is_paused {
+            return Ok(false);
+        }
+        let index = state.snapshot.index;
+        let mut next = match self.next.take() {
+            Some((begun, next)) if begun == index => next,
+            _ => Box::new(Replacement::new(state.manifest.clone())),
+        };
+        if !core.state.store.prepare(&mut next, disk, core.step_limit)? {
+            self.is_paused = true;
+            actions.continue_work();
+        } else if !core.consensus.journal.is_writing() {
+            // A batch in flight belongs to the old store. This runs again between that batch and
+            // the next.
+            return core.state.store.replace_by(*next, disk).map(|()| true);
+        }
+        self.next = Some((index, next));
+        Ok(false)
+    }
+}

@@ -1,0 +1,126 @@
+//! Replaces a store that damage blocks by a peer's snapshot, without Raft.
+//!
+//! An entry may need a record that is damaged here and compacted away everywhere else. No peer can
+//! repair that record, but the peers have applied the entry. So a member that stays blocked asks
+//! them in turn for their newest snapshot, fetches the missing segments, and treats the snapshot as
+//! its own. Nothing changes for Raft, since the snapshot's last entry has to be committed in the
+//! local log, with the same term. A snapshot that Raft sends takes precedence.
+
+use quorate_mvcc::SegmentId;
+use quorate_raft::{LogIndex, NodeId, Snapshot};
+use quorate_vfs::Disk;
+
+use super::Snapshots;
+use super::fetching::{FetchStage, IncomingSnapshot, Offer, Source};
+use crate::action_queue::Actions;
+use crate::api::peer_store_messages::StoreMessage;
+use crate::config::Time;
+use crate::consensus::log_storage::StoredSnapshot;
+use crate::core::Core;
+use crate::state::cluster_metadata::read_manifest;
+
+/// A blocked member waits this many retry intervals for a repair before it requests a snapshot.
+const REPAIR_RETRIES: u64 = 8;
+
+/// A blocked member's requests for a snapshot.
+#[derive(Debug, Default)]
+pub(super) struct OfferRequests {
+    /// When the last request was sent.
+    sent_at: Option<Time>,
+    /// The number of requests so far, which selects the next peer.
+    count: usize,
+}
+
+impl Snapshots {
+    /// Requests a peer's snapshot, if damage has blocked this member for too long.
+    pub(crate) fn request_peer_snapshot(&mut self, core: &Core, actions: &mut Actions) {
+        let Some(since) = core.consensus.apply_queue.blocked_since() else {
+            self.offer_requests.sent_at = None;
+            return;
+        };
+        let retry_ns = REPAIR_RETRIES * core.config.read_retry_ns;
+        let since = self.offer_requests.sent_at.unwrap_or(since).max(since);
+        let is_in_flight = self.incoming.is_some() || self.being_written.is_some();
+        if is_in_flight || since.0 + retry_ns > core.now.0 {
+            return;
+        }
+        let others = core.consensus.others();
+        self.offer_requests.sent_at = Some(core.now);
+        self.offer_requests.count += 1;
+        // A member without peers needs an operator.
+        let Some(to) = others.get(self.offer_requests.count % others.len().max(1)) else { return };
+        let first = core.consensus.journal.newest_logged_snapshot();
+        let after = core.state.applied.max(LogIndex(first.0.saturating_sub(1)));
+        actions.send_to_store(core, *to, StoreMessage::WantSnapshot { after });
+    }
+
+    /// Offers the newest snapshot to a peer that is blocked at the applied index `after`.
+    pub(crate) fn offer(
+        &mut self,
+        to: NodeId,
+        after: LogIndex,
+        core: &Core,
+        actions: &mut Actions,
+    ) {
+        let newest = self.kept.back();
+        let Some(state) = newest.filter(|state| state.snapshot.index > after).cloned() else {
+            // The peer will repeat its request.
+            self.needs_new |= core.state.applied > after;
+            return;
+        };
+        let Snapshot { index, term, .. } = state.snapshot;
+        let manifest = state.manifest.encode();
+        self.send_offered(state, to, core.now);
+        actions.send_to_store(core, to, StoreMessage::Offer { index, term, manifest });
+    }
+
+    /// Begins to fetch an offered snapshot, if this member still needs it.
+    pub(crate) fn take_offer(
+        &mut self,
+        offer: Offer<'_>,
+        damaged: &[SegmentId],
+        core: &mut Core,
+        actions: &mut Actions,
+        disk: &dyn Disk,
+    ) {
+        let Offer { from, last: (index, term), manifest } = offer;
+        let is_newer =
+            index > core.state.applied && index >= core.consensus.journal.newest_logged_snapshot();
+        let is_useful = core.consensus.apply_queue.blocked_since().is_some() && is_newer;
+        if !is_useful || self.incoming.is_some() {
+            return;
+        }
+        let Ok(manifest) = read_manifest(manifest) else { return };
+        let source = Source::Offer { from, term, retries: 0 };
+        self.fetch((source, index, manifest), damaged, core, actions, disk);
+    }
+
+    /// Writes a fetched snapshot as this member's own, once the local log has committed its last
+    /// entry and no other snapshot is being written.
+    pub(super) fn write_offered(&mut self, core: &mut Core) {
+        let apply_queue = &core.consensus.apply_queue;
+        let is_ready = |incoming: &mut IncomingSnapshot| {
+            incoming.manifest().is_some() && apply_queue.reaches(incoming.index)
+        };
+        if self.being_written.is_some() {
+            return;
+        }
+        let Some(incoming) = self.incoming.take_if(is_ready) else { return };
+        let IncomingSnapshot {
+            source: Source::Offer { term, .. },
+            index,
+            stage: FetchStage::Complete(manifest),
+            ..
+        } = incoming
+        else {
+            unreachable!("the snapshot is complete, and was offered");
+        };
+        let raft = &core.consensus.raft;
+        if index <= core.state.applied || raft.log().term(index) != Some(term) {
+            return;
+        }
+        let (_, configuration) = raft.membership().at(index);
+        let snapshot = Snapshot { index, term, configuration: configuration.clone() };
+        self.write(StoredSnapshot { snapshot, manifest }, true, core);
+    }
+}

@@ -1,0 +1,146 @@
+//! The store at one revision, for one step of a read: walks that end when the budget is spent.
+//!
+//! Guarantees that each walk gets past at least one key, however small the budget is.
+
+use bytes::Bytes;
+use quorate_vfs::Disk;
+
+use crate::error::Failure;
+use crate::index::VisibleKey;
+use crate::index::key_index::KeyMetadata;
+use crate::key_range::KeyRange;
+use crate::keyspace::Keyspace;
+use crate::request::RangeRequest;
+use crate::response::KeyValue;
+use crate::revision::Revision;
+use crate::revision_log::Location;
+use crate::revision_log::damage::Damage;
+use crate::work_budget::Budget;
+use crate::work_meter::{KEY_WORK, RECORD_WORK};
+
+/// The keys that a walk has yet to visit, in etcd's convention.
+#[derive(Debug)]
+pub(crate) struct RemainingKeys {
+    pub(crate) key: Bytes,
+    pub(crate) range_end: Bytes,
+}
+
+impl RemainingKeys {
+    pub(crate) fn of(request: &RangeRequest) -> RemainingKeys {
+        RemainingKeys { key: request.key.clone(), range_end: request.range_end.clone() }
+    }
+
+    fn range(&self) -> KeyRange<'_> {
+        KeyRange::new(&self.key, &self.range_end)
+    }
+
+    /// The rest of the range, from `next` on in the walk's direction.
+    fn resuming_at(&self, mut next: Vec<u8>, descends: bool) -> RemainingKeys {
+        if descends {
+            next.push(0);
+            RemainingKeys { key: self.key.clone(), range_end: next.into() }
+        } else {
+            RemainingKeys { key: next.into(), range_end: self.range_end.clone() }
+        }
+    }
+}
+
+/// What a walk does after a key.
+pub(crate) enum WalkControl {
+    /// Continue, and reserve this much of the budget for the caller's later work on the key.
+    Continue { reserved: u64 },
+    /// Skip the remaining keys.
+    Stop,
+}
+
+impl WalkControl {
+    pub(crate) const CONTINUE: WalkControl = WalkControl::Continue { reserved: 0 };
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct View<'s> {
+    pub(crate) keyspace: &'s Keyspace,
+    pub(crate) disk: &'s dyn Disk,
+    pub(crate) at: Revision,
+    pub(crate) budget: Budget,
+}
+
+impl<'s> View<'s> {
+    /// Counts keys. Also returns the rest of the range if the budget ran out.
+    pub(crate) fn count(self, keys: &RemainingKeys) -> (u64, Option<RemainingKeys>) {
+        let max_keys = (self.budget.remaining(self.keyspace) / KEY_WORK).max(1);
+        let (count, next) = self.keyspace.index().count_some(keys.range(), self.at, max_keys);
+        (count, next.map(|next| keys.resuming_at(next, false)))
+    }
+
+    /// Visits the existing keys. Returns the rest of the range if the budget ran out.
+    pub(crate) fn visit(
+        self,
+        keys: &RemainingKeys,
+        descends: bool,
+        mut visit: impl FnMut(VisibleKey<'s>) -> Result<WalkControl, Failure>,
+    ) -> Result<Option<RemainingKeys>, Failure> {
+        let mut entries = self.keyspace.index().entries(keys.range(), self.at);
+        let (mut all_reserved, mut is_spent) = (0, false);
+        while let Some(entry) = if descends { entries.next_back() } else { entries.next() } {
+            if is_spent {
+                return Ok(Some(keys.resuming_at(entry.key(), descends)));
+            }
+            match entry.found().map_or(Ok(WalkControl::CONTINUE), &mut visit)? {
+                WalkControl::Continue { reserved } => all_reserved += reserved,
+                WalkControl::Stop => break,
+            }
+            is_spent = self.budget.remaining(self.keyspace) <= all_reserved;
+        }
+        Ok(None)
+    }
+
+    /// Visits keys that are known to exist, until the budget runs out.
+    pub(crate) fn visit_each<'k>(
+        self,
+        keys: impl Iterator<Item = &'k [u8]>,
+        mut visit: impl FnMut(VisibleKey<'s>) -> WalkControl,
+    ) {
+        let mut all_reserved = 0;
+        for key in keys {
+            let entry = self.keyspace.index().entries(KeyRange::Key(key), self.at).next();
+            let found = entry.and_then(|entry| entry.found()).expect("a revision never changes");
+            let WalkControl::Continue { reserved } = visit(found) else { return };
+            all_reserved += reserved;
+            if self.budget.remaining(self.keyspace) <= all_reserved {
+                return;
+            }
+        }
+    }
+
+    pub(crate) fn fetch(
+        self,
+        found: &[VisibleKey<'_>],
+        keys_only: bool,
+    ) -> Result<Vec<KeyValue>, Damage> {
+        if keys_only {
+            return found.iter().map(|found| self.without_value(found)).collect();
+        }
+        let locations: Vec<Location> = found.iter().map(VisibleKey::location).collect();
+        let records = self.keyspace.log().get_all(&locations, self.disk)?;
+        Ok(records.into_iter().map(|record| record.kv).collect())
+    }
+
+    fn without_value(self, found: &VisibleKey<'_>) -> Result<KeyValue, Damage> {
+        let KeyMetadata { create_revision, mod_revision, version, lease } = self.metadata(found)?;
+        let (key, value) = (found.key(), Bytes::new());
+        if found.metadata().is_some() {
+            self.keyspace.count_work(RECORD_WORK + key.len() as u64);
+        }
+        Ok(KeyValue { key, value, create_revision, mod_revision, version, lease })
+    }
+
+    /// A key's metadata. Fetches the record only if the write is not the key's newest.
+    pub(crate) fn metadata(self, found: &VisibleKey<'_>) -> Result<KeyMetadata, Damage> {
+        found.metadata().map_or_else(|| Ok(KeyMetadata::of(&self.kv(found)?)), Ok)
+    }
+
+    pub(crate) fn kv(self, found: &VisibleKey<'_>) -> Result<KeyValue, Damage> {
+        Ok(self.keyspace.log().get(found.location(), self.disk)?.kv)
+    }
+}

@@ -1,0 +1,273 @@
+//! Reads a range, or a transaction that writes nothing, in bounded steps.
+//!
+//! The result equals that of an atomic read when the scan began, whatever is written or compacted
+//! between the steps. A scan returns keys as it finds them, so the caller need not hold the whole
+//! response.
+
+use std::slice;
+
+use quorate_vfs::Disk;
+
+use crate::compaction::pinned_revisions::Pin;
+use crate::error::{Error, Failure};
+use crate::range::RangeRead;
+use crate::range::revision_view::{RemainingKeys, View, WalkControl};
+use crate::request::{CompareTarget, RangeRequest, RequestOp, SortTarget, TxnRequest};
+use crate::response::{KeyValue, RangeResponse, ResponseOp, TxnResponse};
+use crate::response_limit::ResponseLimit;
+use crate::revision::Revision;
+use crate::store::Store;
+use crate::txn::{branch, compare};
+use crate::work_budget::Budget;
+use crate::work_meter::KEY_WORK;
+
+/// A read in progress. Until it is dropped, later compactions [free
+/// nothing](Store::delayed_compaction).
+#[derive(Debug)]
+pub struct Scan {
+    request: RequestOp,
+    /// The store's revision when the scan began.
+    revision: Revision,
+    /// Pins the store's last compaction at that time.
+    pin: Pin,
+    /// A stack of the operations that are not decided yet.
+    undecided: Vec<RequestOp>,
+    /// How many conditions of the top transaction have held, and whether the next condition has
+    /// found a key.
+    conditions: (usize, bool),
+    /// The branches that transactions take, the outer one first.
+    path: Vec<bool>,
+    /// The ranges in these branches, in the order of the response.
+    ranges: Vec<RangeRequest>,
+    /// The responses of the finished ranges, without their keys.
+    outlines: Vec<RangeResponse>,
+    reading: Option<RangeRead>,
+    response_limit: ResponseLimit,
+    sort_bytes: u64,
+}
+
+/// The next keys of a scan's response.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ScanPart {
+    /// The index of the keys' range among all ranges of the response, nested ones included.
+    pub range: usize,
+    /// The keys; never empty.
+    pub kvs: Vec<KeyValue>,
+}
+
+impl Scan {
+    pub(super) fn new(request: RequestOp, revision: Revision, pin: Pin) -> Scan {
+        Scan {
+            undecided: vec![request.clone()],
+            request,
+            revision,
+            pin,
+            conditions: (0, false),
+            path: Vec::new(),
+            ranges: Vec::new(),
+            outlines: Vec::new(),
+            reading: None,
+            response_limit: ResponseLimit::UNBOUNDED,
+            sort_bytes: u64::MAX,
+        }
+    }
+
+    /// The revision of the response's header: the store's when the scan began.
+    #[must_use]
+    pub fn revision(&self) -> Revision {
+        self.revision
+    }
+
+    /// Makes the scan fail as too large once its keys would take more memory together.
+    pub fn limit_answer(&mut self, bytes: u64) {
+        self.response_limit = ResponseLimit::Within(bytes);
+    }
+
+    /// Limits the memory for sorting. A sort that needs more passes over its range several times.
+    pub fn limit_sorts(&mut self, bytes: u64) {
+        self.sort_bytes = bytes;
+    }
+
+    /// How many keys a sort may have to hold; 0 if all ranges are in the order of their keys.
+    #[must_use]
+    pub fn sorted_keys(&self) -> u64 {
+        sorted_keys(&self.request)
+    }
+
+    /// Whether all keys were returned.
+    #[must_use]
+    pub fn is_done(&self) -> bool {
+        self.undecided.is_empty() && self.outlines.len() == self.ranges.len()
+    }
+
+    /// Whether the store can still serve the scan. This can be false only if the store is in
+    /// memory, has [broken its pins](Store::break_pins), or was replaced.
+    #[must_use]
+    pub fn is_readable(&self, store: &Store) -> bool {
+        store.still_has(self.pin.revision())
+    }
+
+    /// Makes the next steps return the same keys once more, without a limit on the response.
+    pub fn rewind(&mut self) {
+        self.outlines.clear();
+        (self.reading, self.response_limit) = (None, ResponseLimit::UNBOUNDED);
+    }
+
+    /// Continues until the budget is spent, and adds the keys that it finds to `parts`.
+    ///
+    /// # Errors
+    /// Refused: a range of a transaction names a revision that was unreadable when the scan began,
+    /// or the store no longer has the scan's revision ([`Error::Compacted`]). Too large: the
+    /// response exceeds its limit. Damaged: the added parts are valid, and the scan can continue
+    /// after a repair.
+    ///
+    /// # Panics
+    /// If the chosen branch of a transaction has a put or a delete.
+    pub fn step(
+        &mut self,
+        store: &Store,
+        disk: &dyn Disk,
+        budget: Budget,
+        parts: &mut Vec<ScanPart>,
+    ) -> Result<(), Failure> {
+        let view = View { keyspace: store.keyspace(), disk, at: self.revision, budget };
+        if !store.still_has(self.revision) {
+            return Err(Error::Compacted.into());
+        }
+        while !self.is_done() {
+            // Operations that meet no key take time as well.
+            store.count_work(KEY_WORK);
+            if self.undecided.is_empty() {
+                self.read(store, view, parts)?
+            } else {
+                self.decide(view)?
+            }
+            if budget.is_spent(store) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Decides or checks the next operation. No key is returned before all are decided.
+    fn decide(&mut self, view: View<'_>) -> Result<(), Failure> {
+        let holds = match self.undecided.last_mut() {
+            Some(RequestOp::Txn(txn)) => {
+                match evaluate_conditions(txn, &mut self.conditions, view)? {
+                    Some(holds) => holds,
+                    None => return Ok(()),
+                }
+            }
+            Some(RequestOp::Range(range)) => match range.revision {
+                Some(at) if at > self.revision => return Err(Error::FutureRevision.into()),
+                Some(at) if at < self.pin.revision() => return Err(Error::Compacted.into()),
+                _ => true,
+            },
+            _ => panic!("a scan writes nothing"),
+        };
+        match self.undecided.pop() {
+            Some(RequestOp::Txn(txn)) => {
+                self.path.push(holds);
+                self.conditions = (0, false);
+                let branch = if holds { txn.success } else { txn.failure };
+                self.undecided.extend(branch.into_iter().rev());
+            }
+            Some(RequestOp::Range(range)) => self.ranges.push(range),
+            _ => unreachable!("it was one of these just now"),
+        }
+        Ok(())
+    }
+
+    fn read(
+        &mut self,
+        store: &Store,
+        view: View<'_>,
+        parts: &mut Vec<ScanPart>,
+    ) -> Result<(), Failure> {
+        let range = self.outlines.len();
+        let request = &self.ranges[range];
+        let at = request.revision.filter(|at| at.0 > 0).unwrap_or(self.revision);
+        if !store.still_has(at) {
+            return Err(Error::Compacted.into());
+        }
+        let read = self.reading.get_or_insert_with(|| RangeRead::new(request, self.sort_bytes));
+        let mut kvs = Vec::new();
+        read.step(request, View { at, ..view }, &mut self.response_limit, &mut kvs)?;
+        if !kvs.is_empty() {
+            parts.push(ScanPart { range, kvs });
+        }
+        if let Some(read) = self.reading.take_if(|read| read.is_done()) {
+            self.outlines.push(read.outline(self.revision));
+        }
+        Ok(())
+    }
+
+    /// Builds the response from `parts`. Pass all parts for the whole response, or none for a
+    /// response without keys.
+    ///
+    /// # Panics
+    /// If the scan is not done.
+    #[must_use]
+    pub fn response(&self, parts: Vec<ScanPart>) -> ResponseOp {
+        assert!(self.is_done(), "only a scan that is done has a response");
+        let mut ranges = self.outlines.clone();
+        parts.into_iter().for_each(|part| ranges[part.range].kvs.extend(part.kvs));
+        match respond(&self.request, &mut self.path.iter(), &mut ranges.into_iter()) {
+            ResponseOp::Txn(txn) => ResponseOp::Txn(TxnResponse { revision: self.revision, ..txn }),
+            range => range,
+        }
+    }
+}
+
+/// Continues to evaluate a transaction's conditions, and removes the compared keys from their
+/// ranges. Returns whether all hold, once that is known.
+fn evaluate_conditions(
+    txn: &mut TxnRequest,
+    (held, has_key): &mut (usize, bool),
+    view: View<'_>,
+) -> Result<Option<bool>, Failure> {
+    let Some(condition) = txn.compare.get_mut(*held) else { return Ok(Some(true)) };
+    let needs_value = matches!(condition.target, CompareTarget::Value(_));
+    let keys = RemainingKeys { key: condition.key.clone(), range_end: condition.range_end.clone() };
+    let mut holds = true;
+    let rest = view.visit(&keys, false, |found| {
+        let record = view.keyspace.log().get_needed(found.location(), needs_value, view.disk)?;
+        (*has_key, holds) = (true, compare(condition, &record.kv));
+        Ok(if holds { WalkControl::CONTINUE } else { WalkControl::Stop })
+    })?;
+    if let Some(rest) = rest {
+        condition.key = rest.key;
+        return Ok(None);
+    }
+    if !std::mem::take(has_key) {
+        holds = !needs_value && compare(condition, &KeyValue::default());
+    }
+    *held += 1;
+    Ok((!holds).then_some(false))
+}
+
+fn respond(
+    request: &RequestOp,
+    path: &mut slice::Iter<'_, bool>,
+    ranges: &mut impl Iterator<Item = RangeResponse>,
+) -> ResponseOp {
+    let RequestOp::Txn(txn) = request else {
+        return ResponseOp::Range(ranges.next().expect("every range was read"));
+    };
+    let succeeded = *path.next().expect("every transaction was decided");
+    let responses = branch(txn, succeeded).iter().map(|next| respond(next, path, ranges)).collect();
+    ResponseOp::Txn(TxnResponse { revision: Revision(0), succeeded, responses })
+}
+
+fn sorted_keys(request: &RequestOp) -> u64 {
+    match request {
+        RequestOp::Range(range) if range.sort_target != SortTarget::Key && !range.count_only => {
+            crate::range::limit(range).saturating_add(1)
+        }
+        RequestOp::Txn(txn) => {
+            txn.success.iter().chain(&txn.failure).map(sorted_keys).max().unwrap_or(0)
+        }
+        _ => 0,
+    }
+}

@@ -1,0 +1,222 @@
+//! Draws the plan of a seed from a cluster file.
+
+use quorate_engine::nemesis::{Nemesis, WorldPlan};
+use quorate_engine::quantity::Within;
+use quorate_engine::{
+    DriftPpm, Fault, Nanos, NodeId, NoiseSeed, ScheduledFault, Seed, Stream, Trigger, WorldTime,
+};
+use quorate_history::Model;
+
+use super::Cluster;
+use super::toml_tables::{ClusterFile, NodeSpec, StepSpec, TriggeredKind};
+use crate::machine_settings::Scheduling;
+use crate::plan::{ActionStep, ClientsPlan, Machines, NodePlan, Plan, Protocol, ScheduledAction};
+
+const DEFAULT_ENDPOINTS: &str = "{each:{address}:2379}";
+
+/// The streams of one seed.
+#[derive(Clone, Copy)]
+struct SeedStreams(Seed);
+
+impl SeedStreams {
+    fn stream(self, purpose: &str, number: u64) -> Stream {
+        Stream::new(NoiseSeed(self.0.0), &format!("cluster/{purpose}"), number, 0)
+    }
+}
+
+impl Cluster {
+    pub(crate) fn plan(&self, seed: Seed) -> Plan {
+        let (file, draw, nemesis) = (&self.file, SeedStreams(seed), self.file.nemesis());
+        let mut world = nemesis.draw(seed, file.nodes.count, file.clients.count);
+        world.faults.extend(triggered_faults(file, draw));
+        world.faults.sort_by_key(|fault| fault.at);
+        if file.clients.model == Model::Etcd {
+            drift_by_slowing(&mut world);
+        }
+        let variable = |(name, values): (&String, &Vec<toml::Value>)| {
+            let value = draw.stream(&format!("vary/{name}"), 0).pick(values);
+            (name.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+        };
+        Plan {
+            scenario: self.name.clone(),
+            seed,
+            directory: self.directory.clone(),
+            unlisted: self.unlisted.clone(),
+            path: self.path.clone(),
+            // A command may pass this seed to a program that reads 32 bits.
+            workload_seed: Seed(draw.stream("workload", 0).next_u64() >> 33),
+            setup: file.setup.clone(),
+            check: file.check.clone(),
+            variables: file.vary.iter().map(variable).collect(),
+            machines: Machines {
+                processors: *file.nodes.processors.draw(&mut draw.stream("processors", 0)),
+                file_system: file.nodes.file_system,
+                strict_disks: file.nodes.strict_disks,
+                start_date: start_of_year(file.year),
+                spin_limit: file.spin_limit,
+                start_timeout: file.start_timeout,
+                recovery_timeout: file.recovery_timeout,
+            },
+            scheduling: scheduling(file, &mut draw.stream("scheduling", 0)),
+            nodes: (0..file.nodes.count).map(|id| node(file, id)).collect(),
+            clients: clients(file, &mut draw.stream("clients", 0)),
+            actions: actions(file, &nemesis, world.fault_time, draw),
+            world,
+        }
+    }
+}
+
+/// A store counts a lease's time on its own clock, and the checker on the history's. So the history
+/// needs the fastest clock, or a lease that has run its full TTL would seem to end early.
+fn drift_by_slowing(world: &mut WorldPlan) {
+    let of_faults = world.faults.iter_mut().filter_map(|planned| match &mut planned.fault {
+        Fault::ClockDrift { ppm, .. } => Some(ppm),
+        _ => None,
+    });
+    for drift in world.nodes.iter_mut().map(|node| &mut node.clock_drift).chain(of_faults) {
+        *drift = DriftPpm(-drift.0.abs()).max(DriftPpm::SLOWEST);
+    }
+}
+
+/// The seconds from 1970 to the beginning of a year.
+fn start_of_year(year: u32) -> u64 {
+    let is_leap = |year: &u32| {
+        year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400))
+    };
+    (u64::from(year - 1970) * 365 + (1970..year).filter(is_leap).count() as u64) * 24 * 3600
+}
+
+fn scheduling(file: &ClusterFile, stream: &mut Stream) -> Scheduling {
+    Scheduling {
+        slice: Within::new(2, 64).draw_magnitude(stream),
+        stall_ppm: *stream.pick(&[0, 100, 1_000, 10_000]),
+        // Longer stalls are left to the fault `pause`.
+        longest_stall: Nanos::from_nanos(file.time_unit.as_nanos() / 25),
+        slack: Nanos::from_nanos(file.time_unit.as_nanos() / 100),
+        preempt_ppm: *stream.pick(&[0, 10_000, 100_000]),
+    }
+}
+
+fn node(file: &ClusterFile, id: u32) -> NodePlan {
+    let NodeSpec { command, prepare, ready, environment } =
+        file.node.get(&id.to_string()).cloned().unwrap_or_default();
+    let all = file.nodes.clone();
+    NodePlan {
+        command: command.or(all.command).expect("the file was checked"),
+        prepare: prepare.or(all.prepare),
+        ready: ready.or(all.ready),
+        environment: all.environment.into_iter().chain(environment).collect(),
+    }
+}
+
+fn clients(file: &ClusterFile, stream: &mut Stream) -> ClientsPlan {
+    let spec = &file.clients;
+    let (keys, think) = (spec.keys.draw(stream), spec.think.draw_magnitude(stream));
+    let built_in = || {
+        let endpoints = spec.endpoints.as_deref().unwrap_or(DEFAULT_ENDPOINTS);
+        let (think, timeout) = (think.as_nanos() / 1000, spec.timeout.as_millis());
+        let (count, options) = (spec.count, spec.options.as_deref().unwrap_or_default());
+        let command = format!(
+            "exec {{quorate}} etcd-client --endpoints {endpoints} --seed {{seed}} --number {{id}} --clients {count} \
+             --start {{start}} --think {think}us --timeout {timeout}ms {options}"
+        );
+        command.trim_end().to_owned()
+    };
+    let (known, usual) = spec.known_operations();
+    let kinds = spec
+        .operations
+        .clone()
+        .unwrap_or_else(|| known[..usual].iter().map(|&name| name.to_owned()).collect());
+    let weighted =
+        kinds.into_iter().flat_map(|kind| std::iter::repeat_n(kind, 1 + stream.below(3) as usize));
+    ClientsPlan {
+        model: spec.model,
+        workload: spec.workload,
+        consistency: spec.consistency,
+        command: spec.command.clone().unwrap_or_else(built_in),
+        protocol: if spec.command.is_some() { spec.protocol } else { Protocol::Events },
+        environment: spec.environment.clone(),
+        running: (0..spec.count).collect(),
+        operations: weighted.collect(),
+        keys,
+        think,
+        timeout: spec.timeout,
+    }
+}
+
+fn triggered_faults(file: &ClusterFile, draw: SeedStreams) -> impl Iterator<Item = ScheduledFault> {
+    file.triggered.iter().zip(0..).map(move |(spec, number)| {
+        let stream = &mut draw.stream("triggered", number);
+        let lasts = spec.lasts.map_or(file.time_unit, |lasts| lasts.draw(stream));
+        // A placeholder: the node that reaches the moment replaces it.
+        let node = NodeId(0);
+        let fault = match spec.fault {
+            TriggeredKind::Crash => Fault::Crash { node, down_for: lasts },
+            TriggeredKind::Pause => Fault::Pause { node, lasts },
+            TriggeredKind::PowerLoss => Fault::PowerLoss { nodes: vec![node], down_for: lasts },
+        };
+        let on = Some(Trigger { moment: spec.on.clone(), times: spec.times.draw(stream) });
+        ScheduledFault { at: WorldTime::ZERO + spec.after.draw(stream), on, fault }
+    })
+}
+
+fn actions(
+    file: &ClusterFile,
+    nemesis: &Nemesis,
+    fault_time: Nanos,
+    draw: SeedStreams,
+) -> Vec<ScheduledAction> {
+    let mut actions = Vec::new();
+    for (name, spec) in file.all_actions() {
+        let stream = &mut draw.stream(&format!("action/{name}"), 0);
+        let is_present = nemesis.swarm.as_ref().is_none_or(|swarm| stream.chance(swarm.kinds.0));
+        let nodes = spec.nodes.clone().unwrap_or_else(|| (0..file.nodes.count).collect());
+        let count = spec.count.draw(stream);
+        for _ in 0..if is_present { count } else { spec.count.least } {
+            actions.push(ScheduledAction {
+                at: WorldTime::ZERO + stream.between(Nanos::ZERO, fault_time),
+                name: name.clone(),
+                node: NodeId(*stream.pick(&nodes)),
+                is_procedure: !spec.steps.is_empty(),
+                steps: spec.all_steps().into_iter().map(|spec| step(spec, stream)).collect(),
+            });
+        }
+    }
+    actions.sort_by_key(|action| action.at);
+    actions
+}
+
+fn step(spec: StepSpec, stream: &mut Stream) -> ActionStep {
+    let StepSpec { on, resets, fails_read, down, command, then } = spec;
+    let (down, fails_read) = (down.map(|it| it.draw(stream)), fails_read.map(|it| it.draw(stream)));
+    ActionStep { on, resets, fails_read, down, command, then }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    /// The drifts of the nodes and of the faults in some runs.
+    fn drifts(clients: &str) -> Vec<i32> {
+        let text = format!("[nodes]\ncount = 3\ncommand = 'server'\n[clients]\n{clients}");
+        let cluster = Cluster::from_text(Path::new("cluster.toml"), &text).unwrap();
+        let mut drifts = Vec::new();
+        for world in (0..50).map(|seed| cluster.plan(Seed(seed)).world) {
+            drifts.extend(world.nodes.iter().map(|node| node.clock_drift.0));
+            drifts.extend(world.faults.iter().filter_map(|planned| match planned.fault {
+                Fault::ClockDrift { ppm, .. } => Some(ppm.0),
+                _ => None,
+            }));
+        }
+        drifts
+    }
+
+    #[test]
+    fn where_there_are_leases_clocks_drift_as_far_but_none_outruns_the_history() {
+        let (leases, others) = (drifts("model = 'etcd'"), drifts("model = 'kv'\ncommand = 'ask'"));
+        assert!(others.iter().any(|ppm| *ppm > 100_000));
+        assert_eq!(leases, others.iter().map(|ppm| -ppm.abs()).collect::<Vec<_>>());
+    }
+}

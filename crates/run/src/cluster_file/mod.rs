@@ -1,0 +1,74 @@
+//! The cluster file: which programs run, and what may happen to them. `docs/testing/any-program.md`
+//! describes it.
+
+mod generate_plan;
+mod toml_tables;
+mod validate;
+
+use std::path::{Path, PathBuf};
+
+use quorate_engine::document::{self, DocumentError};
+
+use self::toml_tables::ClusterFile;
+pub(crate) use self::toml_tables::output_pattern;
+
+/// A cluster file that has been read and checked.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    pub(crate) name: String,
+    pub(crate) text: String,
+    unlisted: Vec<PathBuf>,
+    directory: PathBuf,
+    /// Where the commands look for programs.
+    path: Option<String>,
+    file: ClusterFile,
+}
+
+impl Cluster {
+    /// Whether `text` is meant as a cluster file, valid or not.
+    #[must_use]
+    pub fn is_meant_by(text: &str) -> bool {
+        text.parse::<toml::Table>().is_ok_and(|file| file.contains_key("nodes"))
+    }
+
+    /// Reads the text of the file at `path`. Its commands start in the file's folder, and find
+    /// programs by the present `PATH`.
+    ///
+    /// # Errors
+    /// The errors in the file.
+    pub fn from_text(path: &Path, text: &str) -> Result<Cluster, DocumentError> {
+        let file = document::read_all(&path.display().to_string(), text, ClusterFile::check)?;
+        let folder =
+            path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let cluster = Cluster {
+            name: path.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
+            text: text.to_owned(),
+            directory: folder.canonicalize().unwrap_or_else(|_| folder.to_owned()),
+            path: std::env::var("PATH").ok(),
+            unlisted: Vec::new(),
+            file,
+        };
+        Ok(cluster.without_listing(Path::new("out")))
+    }
+
+    /// Gives a placeholder of `[vary]` one value in all runs. Returns false if the file has no such
+    /// placeholder.
+    pub fn set(&mut self, name: &str, value: &str) -> bool {
+        let Some(values) = self.file.vary.get_mut(name) else { return false };
+        *values = vec![value.into()];
+        // A resumed campaign compares this source to detect a changed cluster.
+        self.text += &format!("\n# {name} = {value:?}");
+        true
+    }
+
+    /// Keeps a folder out of the programs' listings, since the caller will write to it. A program
+    /// that lists its own folder, as Python does, would otherwise not repeat.
+    #[must_use]
+    pub fn without_listing(mut self, folder: &Path) -> Cluster {
+        let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
+        let first = folder.strip_prefix(&self.directory).ok().and_then(|below| below.iter().next());
+        self.unlisted.extend(first.map(|name| self.directory.join(name)));
+        self.unlisted.dedup();
+        self
+    }
+}

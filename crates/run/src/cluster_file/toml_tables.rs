@@ -1,0 +1,319 @@
+//! The tables of a cluster file, with their defaults.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::Nanos;
+use quorate_engine::nemesis::{
+    ClocksSpec, DiskSpec, FaultKind, FaultsSpec, Nemesis, NetworkSpec, SwarmSpec, TriggersSpec,
+    WorldsSpec,
+};
+use quorate_engine::quantity::{Choices, Within, single};
+use quorate_engine::workload::TransactionKind;
+use quorate_history::{Consistency, Model};
+use serde::Deserialize;
+
+use crate::machine_settings::{FileSystem, Moment};
+use crate::plan::{Protocol, StepNodes};
+
+/// A moment with this prefix is a line of output. A regular expression may follow after a colon.
+pub(crate) const OUTPUT: &str = "output";
+/// The names of the actions that the default mixture has.
+pub(super) const RESET: &str = "reset";
+pub(super) const RESTART: &str = "restart";
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ClusterFile {
+    /// A description for readers of the file.
+    #[serde(default, rename = "about")]
+    _about: String,
+    /// How long faults strike.
+    #[serde(default = "seconds::<10>", deserialize_with = "single")]
+    pub(super) length: Nanos,
+    /// How long the system waits before it gives a node up. The default faults are scaled to it.
+    #[serde(default = "milliseconds::<500>", deserialize_with = "single")]
+    pub(super) time_unit: Nanos,
+    #[serde(default = "seconds::<60>", deserialize_with = "single")]
+    pub(super) start_timeout: Nanos,
+    #[serde(default = "seconds::<60>", deserialize_with = "single")]
+    pub(super) recovery_timeout: Nanos,
+    #[serde(default = "seconds::<10>", deserialize_with = "single")]
+    pub(super) spin_limit: Nanos,
+    #[serde(default = "year::<2030>")]
+    pub(super) year: u32,
+    pub(super) setup: Option<String>,
+    pub(super) check: Option<String>,
+    /// Kinds of faults to leave out of the default mixture.
+    #[serde(default)]
+    pub(super) leave_out: Vec<String>,
+    pub(super) nodes: NodesSpec,
+    /// `[node.ID]`
+    #[serde(default)]
+    pub(super) node: BTreeMap<String, NodeSpec>,
+    pub(super) clients: ClientsSpec,
+    /// Placeholders, and the values from which each run draws one.
+    #[serde(default)]
+    pub(super) vary: BTreeMap<String, Vec<toml::Value>>,
+    #[serde(default)]
+    pub(super) actions: BTreeMap<String, ActionSpec>,
+    #[serde(default)]
+    pub(super) triggered: Vec<TriggeredSpec>,
+    pub(super) faults: Option<FaultsSpec>,
+    pub(super) swarm: Option<SwarmSpec>,
+    pub(super) worlds: Option<WorldsSpec>,
+    pub(super) triggers: Option<TriggersSpec>,
+    pub(super) network: Option<NetworkSpec>,
+    pub(super) disk: Option<DiskSpec>,
+    pub(super) clocks: Option<ClocksSpec>,
+}
+
+/// `[nodes]`
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NodesSpec {
+    #[serde(default = "one")]
+    pub(super) count: u32,
+    pub(super) command: Option<String>,
+    pub(super) prepare: Option<String>,
+    pub(super) ready: Option<String>,
+    #[serde(default)]
+    pub(super) environment: BTreeMap<String, String>,
+    #[serde(default = "one_processor")]
+    pub(super) processors: Choices<u32>,
+    #[serde(default)]
+    pub(super) file_system: FileSystem,
+    #[serde(default)]
+    pub(super) strict_disks: bool,
+}
+
+/// `[node.ID]`: what differs for one node.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NodeSpec {
+    pub(super) command: Option<String>,
+    pub(super) prepare: Option<String>,
+    pub(super) ready: Option<String>,
+    #[serde(default)]
+    pub(super) environment: BTreeMap<String, String>,
+}
+
+/// `[clients]`
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ClientsSpec {
+    #[serde(default = "three")]
+    pub(super) count: u32,
+    pub(super) model: Model,
+    pub(super) workload: Option<TransactionKind>,
+    pub(super) consistency: Option<Consistency>,
+    pub(super) command: Option<String>,
+    #[serde(default)]
+    pub(super) protocol: Protocol,
+    #[serde(default)]
+    pub(super) environment: BTreeMap<String, String>,
+    pub(super) operations: Option<Vec<String>>,
+    #[serde(default = "few_keys")]
+    pub(super) keys: Within<u32>,
+    #[serde(default = "usual_think")]
+    pub(super) think: Within<Nanos>,
+    #[serde(default = "seconds::<3>", deserialize_with = "single")]
+    pub(super) timeout: Nanos,
+    /// Where the built-in clients of etcd's API connect, and more of their options.
+    pub(super) endpoints: Option<String>,
+    pub(super) options: Option<String>,
+}
+
+/// `[actions.NAME]`
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ActionSpec {
+    pub(super) count: Within<u32>,
+    /// The nodes to choose from; left out: all.
+    pub(super) nodes: Option<Vec<u32>>,
+    #[serde(default)]
+    pub(super) resets: bool,
+    pub(super) fails_read: Option<Within<u32>>,
+    pub(super) down: Option<Within<Nanos>>,
+    pub(super) command: Option<String>,
+    pub(super) then: Option<String>,
+    /// Replaces the five fields above, and makes the action a procedure.
+    #[serde(default)]
+    pub(super) steps: Vec<StepSpec>,
+}
+
+/// One of an action's `steps`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct StepSpec {
+    #[serde(default)]
+    pub(super) on: StepNodes,
+    #[serde(default)]
+    pub(super) resets: bool,
+    pub(super) fails_read: Option<Within<u32>>,
+    pub(super) down: Option<Within<Nanos>>,
+    pub(super) command: Option<String>,
+    pub(super) then: Option<String>,
+}
+
+impl ActionSpec {
+    /// The step that the action's own fields describe.
+    pub(super) fn own_step(&self) -> StepSpec {
+        let ActionSpec { resets, fails_read, down, command, then, .. } = self.clone();
+        StepSpec { on: StepNodes::One, resets, fails_read, down, command, then }
+    }
+
+    pub(super) fn all_steps(&self) -> Vec<StepSpec> {
+        if self.steps.is_empty() { vec![self.own_step()] } else { self.steps.clone() }
+    }
+}
+
+impl StepSpec {
+    pub(super) fn does_something(&self) -> bool {
+        self.resets
+            || self.fails_read.is_some()
+            || self.down.is_some()
+            || self.command.is_some()
+            || self.then.is_some()
+    }
+}
+
+/// `[[triggered]]`: a fault that every run has, at a moment.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct TriggeredSpec {
+    pub(super) fault: TriggeredKind,
+    pub(super) on: String,
+    #[serde(default = "first")]
+    pub(super) times: Within<u32>,
+    /// When the counting begins.
+    #[serde(default = "at_once")]
+    pub(super) after: Within<Nanos>,
+    pub(super) lasts: Option<Within<Nanos>>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum TriggeredKind {
+    Crash,
+    Pause,
+    PowerLoss,
+}
+
+fn seconds<const N: u64>() -> Nanos {
+    Nanos::from_secs(N)
+}
+
+fn milliseconds<const N: u64>() -> Nanos {
+    Nanos::from_millis(N)
+}
+
+fn year<const N: u32>() -> u32 {
+    N
+}
+
+fn one() -> u32 {
+    1
+}
+
+fn three() -> u32 {
+    3
+}
+
+fn first() -> Within<u32> {
+    Within::exactly(1)
+}
+
+fn at_once() -> Within<Nanos> {
+    Within::exactly(Nanos::ZERO)
+}
+
+fn one_processor() -> Choices<u32> {
+    Choices::new(vec![1])
+}
+
+fn few_keys() -> Within<u32> {
+    Within::new(1, 8)
+}
+
+fn usual_think() -> Within<Nanos> {
+    Within::new(Nanos::from_millis(10), Nanos::from_millis(100))
+}
+
+impl ClusterFile {
+    /// Whether the file names no faults, and so gets the default mixture.
+    pub(super) fn has_default_faults(&self) -> bool {
+        self.faults.is_none() && self.triggered.is_empty()
+    }
+
+    pub(super) fn nemesis(&self) -> Nemesis {
+        let mut nemesis = Nemesis::swarm(self.time_unit, self.length);
+        if !self.has_default_faults() {
+            nemesis.faults = self.faults.clone().unwrap_or_default();
+            (nemesis.swarm, nemesis.worlds, nemesis.triggers) = (None, None, None);
+        }
+        let is_left_out = |kind: &FaultKind| self.leave_out.iter().any(|name| name == kind.name());
+        nemesis
+            .faults
+            .kinds()
+            .into_iter()
+            .filter(is_left_out)
+            .for_each(|kind| nemesis.faults.leave_out(kind));
+        nemesis.swarm = self.swarm.clone().or(nemesis.swarm);
+        nemesis.worlds = self.worlds.clone().or(nemesis.worlds);
+        nemesis.triggers = self.triggers.clone().or(nemesis.triggers);
+        nemesis.network = self.network.clone().unwrap_or(nemesis.network);
+        nemesis.disk = self.disk.clone().unwrap_or(nemesis.disk);
+        nemesis.clocks = self.clocks.clone().unwrap_or(nemesis.clocks);
+        nemesis.moments = Moment::NAMES.into_iter().chain([OUTPUT]).map(str::to_owned).collect();
+        let chosen =
+            self.triggers.iter().flat_map(|triggers| &triggers.moments).flat_map(Choices::all);
+        nemesis.moments.extend(chosen.filter(|moment| output_pattern(moment).is_some()).cloned());
+        nemesis
+    }
+
+    /// The file's actions, and those of the default mixture.
+    pub(super) fn all_actions(&self) -> BTreeMap<String, ActionSpec> {
+        let none = ActionSpec {
+            count: Within::new(0, 3),
+            nodes: None,
+            resets: false,
+            fails_read: None,
+            down: None,
+            command: None,
+            then: None,
+            steps: Vec::new(),
+        };
+        let down = Some(Within::new(Nanos::ZERO, self.time_unit * 3));
+        let defaults = [
+            (RESET, ActionSpec { resets: true, ..none.clone() }),
+            (RESTART, ActionSpec { down, ..none }),
+        ];
+        let is_wanted = |name: &str| {
+            self.has_default_faults() && !self.leave_out.iter().any(|other| other == name)
+        };
+        let defaults = defaults.into_iter().filter(|(name, _)| is_wanted(name));
+        defaults
+            .map(|(name, action)| (name.to_owned(), action))
+            .chain(self.actions.clone())
+            .collect()
+    }
+}
+
+impl ClientsSpec {
+    /// The kinds of operations that the supervisor can draw for the model, and how many of them it
+    /// does by default.
+    pub(super) fn known_operations(&self) -> (&'static [&'static str], usize) {
+        match self.model {
+            _ if self.workload.is_some() => (&[], 0),
+            Model::Register => (&["read", "write", "cas", "add"], 3),
+            Model::Kv => (&["get", "put", "append", "txn"], 3),
+            Model::Etcd => (&[], 0),
+        }
+    }
+}
+
+/// The regular expression of a moment that is a line of output.
+pub(crate) fn output_pattern(moment: &str) -> Option<&str> {
+    let rest = moment.strip_prefix(OUTPUT)?;
+    if rest.is_empty() { Some(rest) } else { rest.strip_prefix(':') }
+}

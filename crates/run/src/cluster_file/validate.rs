@@ -1,0 +1,371 @@
+//! Checks the values of a cluster file against each other.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::Nanos;
+use quorate_engine::document::{Misfit, misfit};
+use quorate_engine::nemesis::{FaultKind, Nemesis};
+use quorate_engine::quantity::Choices;
+use quorate_history::{Model, closest};
+
+use super::toml_tables::{ClusterFile, RESET, RESTART, StepSpec, output_pattern};
+use crate::command_placeholders::{Machine, NAMES, Values, is_name};
+use crate::plan::Protocol;
+
+/// Each role's machines have their addresses in one block of 256.
+const MAX_MACHINES: u32 = 250;
+const MAX_PROCESSORS: u32 = 64;
+const MAX_KEYS: u32 = 10_000;
+const MAX_ACTIONS: u32 = 10_000;
+const MAX_TIME: Nanos = Nanos::from_secs(24 * 3600);
+
+type Checked = Result<(), Misfit>;
+
+fn require(holds: bool, path: &str, what: impl Into<String>, remedy: impl Into<String>) -> Checked {
+    if holds { Ok(()) } else { misfit(path, what, remedy) }
+}
+
+/// Requires that a name is one of the known ones.
+fn require_known(path: &str, kind: &str, name: &str, known: &[&str]) -> Checked {
+    let remedy = match closest(name, known.iter().copied()) {
+        Some(near) => format!("did you mean '{near}'?"),
+        None => format!("choose from {}", known.join(", ")),
+    };
+    require(known.contains(&name), path, format!("there is no {kind} '{name}'"), remedy)
+}
+
+fn check_pattern(path: &str, pattern: &str) -> Checked {
+    match regex_lite::Regex::new(pattern) {
+        Ok(_) => Ok(()),
+        Err(error) => misfit(
+            path,
+            format!("this is no regular expression: {error}"),
+            "put a backslash before ( [ { * + ?",
+        ),
+    }
+}
+
+impl ClusterFile {
+    pub(super) fn check(&self) -> Checked {
+        let times = [
+            ("length", self.length),
+            ("time_unit", self.time_unit),
+            ("start_timeout", self.start_timeout),
+            ("recovery_timeout", self.recovery_timeout),
+            ("spin_limit", self.spin_limit),
+            ("clients.timeout", self.clients.timeout),
+            ("clients.think", self.clients.think.most.max(Nanos::from_nanos(1))),
+        ];
+        for (path, time) in times {
+            require(
+                time > Nanos::ZERO && time <= MAX_TIME,
+                path,
+                format!("{time} is out of range"),
+                "give a time above 0 and up to a day",
+            )?;
+        }
+        require(
+            (1971..=2200).contains(&self.year),
+            "year",
+            "the year is out of range",
+            "give one from 1971 to 2200",
+        )?;
+        self.check_nodes()?;
+        self.check_workload()?;
+        self.check_clients()?;
+        self.check_faults()?;
+        self.check_actions()?;
+        self.check_templates()
+    }
+
+    fn check_nodes(&self) -> Checked {
+        let count = self.nodes.count;
+        require(
+            (1..=MAX_MACHINES).contains(&count),
+            "nodes.count",
+            format!("there cannot be {count} nodes"),
+            format!("give 1 to {MAX_MACHINES}"),
+        )?;
+        let fits =
+            self.nodes.processors.all().iter().all(|count| (1..=MAX_PROCESSORS).contains(count));
+        require(
+            fits,
+            "nodes.processors",
+            "the number is out of range",
+            format!("give 1 to {MAX_PROCESSORS}"),
+        )?;
+        for (id, node) in &self.node {
+            let is_node = (0..count).any(|number| number.to_string() == *id);
+            require(
+                is_node,
+                &format!("node.{id}"),
+                format!("there is no node '{id}'"),
+                format!("the ids go from 0 to {}", count - 1),
+            )?;
+            node.ready
+                .iter()
+                .try_for_each(|ready| check_pattern(&format!("node.{id}.ready"), ready))?;
+        }
+        for id in 0..count {
+            let own = self.node.get(&id.to_string()).and_then(|node| node.command.as_ref());
+            let has_command = own
+                .or(self.nodes.command.as_ref())
+                .is_some_and(|command| !command.trim().is_empty());
+            require(
+                has_command,
+                "nodes.command",
+                format!("node {id} has no command"),
+                "add `command = \"…\"` to [nodes]",
+            )?;
+        }
+        self.nodes.ready.iter().try_for_each(|ready| check_pattern("nodes.ready", ready))
+    }
+
+    fn check_workload(&self) -> Checked {
+        let clients = &self.clients;
+        if clients.workload.is_none() {
+            return require(
+                clients.consistency.is_none(),
+                "clients.consistency",
+                "only a workload of transactions has a level",
+                "add `workload = \"list-append\"` or `\"rw-register\"`",
+            );
+        }
+        require(
+            clients.model == Model::Kv,
+            "clients.model",
+            "a workload of transactions has the model kv",
+            "write `model = \"kv\"`",
+        )?;
+        require(
+            clients.operations.is_none(),
+            "clients.operations",
+            "the workload chooses the operations",
+            "leave the list out",
+        )
+    }
+
+    fn check_clients(&self) -> Checked {
+        let (clients, count) = (&self.clients, self.clients.count);
+        require(
+            (1..=MAX_MACHINES).contains(&count),
+            "clients.count",
+            format!("there cannot be {count} clients"),
+            format!("give 1 to {MAX_MACHINES}"),
+        )?;
+        let keys = clients.keys.least > 0 && clients.keys.most <= MAX_KEYS;
+        require(
+            keys,
+            "clients.keys",
+            "the number is out of range",
+            format!("give 1 to {MAX_KEYS}"),
+        )?;
+        match (&clients.command, clients.model) {
+            (None, Model::Etcd) => {}
+            (None, model) => {
+                return misfit(
+                    "clients",
+                    format!("clients of the model {model} need a command"),
+                    "add `command = \"…\"`; only those of etcd are built in",
+                );
+            }
+            (Some(_), Model::Etcd) if clients.protocol == Protocol::Operations => {
+                let remedy = "leave the command out for the built-in clients, or add `protocol = \"events\"`";
+                return misfit(
+                    "clients.command",
+                    "a client of the model etcd has to draw its own operations",
+                    remedy,
+                );
+            }
+            (Some(_), _) => {
+                let is_for_built_in = clients.endpoints.is_some() || clients.options.is_some();
+                require(
+                    !is_for_built_in,
+                    "clients.command",
+                    "`endpoints` and `options` are for the built-in clients",
+                    "put them into the command",
+                )?;
+            }
+        }
+        let Some(operations) = &clients.operations else { return Ok(()) };
+        let is_drawn = clients.command.is_some() && clients.protocol == Protocol::Operations;
+        require(
+            is_drawn,
+            "clients.operations",
+            "these clients draw their own operations",
+            "leave the list out",
+        )?;
+        let known = clients.known_operations().0;
+        operations
+            .iter()
+            .try_for_each(|name| require_known("clients.operations", "operation", name, known))?;
+        let reads = operations.iter().any(|name| name == known[0]);
+        require(
+            reads,
+            "clients.operations",
+            "without reads nothing can be judged",
+            format!("add \"{}\"", known[0]),
+        )
+    }
+
+    fn check_faults(&self) -> Checked {
+        let nemesis = self.nemesis();
+        let usual = Nemesis::swarm(self.time_unit, self.length).faults.kinds();
+        if let Some(kind) = nemesis.faults.kinds().into_iter().find(|kind| !usual.contains(kind)) {
+            let what = "this fault needs to know a program's files or messages";
+            misfit(&format!("faults.{}", kind.name()), what, "leave it out")?;
+        }
+        let names: Vec<&str> =
+            usual.into_iter().map(FaultKind::name).chain([RESET, RESTART]).collect();
+        self.leave_out
+            .iter()
+            .try_for_each(|name| require_known("leave_out", "kind of fault", name, &names))?;
+        let known: Vec<&str> = nemesis.moments.iter().map(String::as_str).collect();
+        let chosen =
+            self.triggers.iter().flat_map(|triggers| &triggers.moments).flat_map(Choices::all);
+        let moments = chosen.map(|moment| ("triggers.moments", moment));
+        for (path, moment) in
+            moments.chain(self.triggered.iter().map(|fault| ("triggered", &fault.on)))
+        {
+            match output_pattern(moment) {
+                Some(pattern) => check_pattern(path, pattern)?,
+                None => require_known(path, "moment", moment, &known)?,
+            }
+        }
+        for fault in &self.triggered {
+            require(fault.times.least > 0, "triggered", "`times` counts from 1", "give 1 or more")?;
+            let longest = fault.after.most.max(fault.lasts.map_or(Nanos::ZERO, |lasts| lasts.most));
+            require(
+                longest <= MAX_TIME,
+                "triggered",
+                format!("{longest} is too long"),
+                "give at most a day",
+            )?;
+        }
+        nemesis.check()
+    }
+
+    fn check_actions(&self) -> Checked {
+        for (name, action) in &self.actions {
+            let path = format!("actions.{name}");
+            let steps = action.all_steps();
+            require(
+                action.steps.is_empty() || !action.own_step().does_something(),
+                &path,
+                "an action with `steps` does nothing beside them",
+                "move its other fields into a step",
+            )?;
+            require(
+                steps.iter().all(StepSpec::does_something),
+                &path,
+                "the action or one of its steps does nothing",
+                "add `command`, `down`, `then`, `resets` or `fails_read`",
+            )?;
+            let fits = action.count.most <= MAX_ACTIONS
+                && steps.iter().filter_map(|step| step.down).all(|down| down.most <= MAX_TIME);
+            require(
+                fits,
+                &path,
+                "its count or time is too large",
+                format!("give at most {MAX_ACTIONS}, and a day"),
+            )?;
+            let are_nodes =
+                |ids: &Vec<u32>| !ids.is_empty() && ids.iter().all(|id| *id < self.nodes.count);
+            let remedy = format!("name some of 0 to {}", self.nodes.count - 1);
+            require(
+                action.nodes.iter().all(are_nodes),
+                &format!("{path}.nodes"),
+                "these are no nodes",
+                remedy,
+            )?;
+        }
+        Ok(())
+    }
+
+    fn check_templates(&self) -> Checked {
+        for (name, values) in &self.vary {
+            let (path, is_free) = (format!("vary.{name}"), !NAMES.contains(&name.as_str()));
+            require(
+                is_name(name) && is_free,
+                &path,
+                format!("'{name}' cannot be a placeholder"),
+                "choose a new name of small letters, digits and _",
+            )?;
+            let are_plain = !values.is_empty()
+                && values.iter().all(|value| !value.is_array() && !value.is_table());
+            require(
+                are_plain,
+                &path,
+                "these are no values for a command",
+                "give a list of texts or numbers",
+            )?;
+        }
+        let variables: BTreeMap<_, _> =
+            self.vary.keys().map(|name| (name.clone(), String::new())).collect();
+        let values = Values {
+            machine: Machine::Node(0),
+            count: 1,
+            start: 0,
+            seed: 0,
+            quorate: "",
+            variables: &variables,
+        };
+        let known: Vec<&str> =
+            NAMES.into_iter().chain(self.vary.keys().map(String::as_str)).collect();
+        for (path, template) in self.templates() {
+            require(
+                !template.contains('\0'),
+                &path,
+                "a command cannot hold a zero byte",
+                "take it out",
+            )?;
+            if let Err(name) = values.expand(template) {
+                require_known(&path, "placeholder", &name, &known)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// All strings with placeholders, each with its key in the file.
+    fn templates(&self) -> Vec<(String, &String)> {
+        let mut all = Vec::new();
+        let (nodes, clients) = (&self.nodes, &self.clients);
+        let mut texts = vec![
+            ("setup".to_owned(), &self.setup),
+            ("check".to_owned(), &self.check),
+            ("nodes.command".to_owned(), &nodes.command),
+            ("nodes.prepare".to_owned(), &nodes.prepare),
+            ("clients.command".to_owned(), &clients.command),
+            ("clients.endpoints".to_owned(), &clients.endpoints),
+            ("clients.options".to_owned(), &clients.options),
+        ];
+        let mut environments = vec![
+            ("nodes".to_owned(), &nodes.environment),
+            ("clients".to_owned(), &clients.environment),
+        ];
+        for (id, node) in &self.node {
+            texts.extend([
+                (format!("node.{id}.command"), &node.command),
+                (format!("node.{id}.prepare"), &node.prepare),
+            ]);
+            environments.push((format!("node.{id}"), &node.environment));
+        }
+        for (name, action) in &self.actions {
+            texts.extend([
+                (format!("actions.{name}.command"), &action.command),
+                (format!("actions.{name}.then"), &action.then),
+            ]);
+            let of_steps = action.steps.iter().flat_map(|step| [&step.command, &step.then]);
+            texts.extend(of_steps.map(|text| (format!("actions.{name}.steps"), text)));
+        }
+        all.extend(texts.into_iter().filter_map(|(path, text)| Some((path, text.as_ref()?))));
+        for (table, environment) in environments {
+            all.extend(
+                environment
+                    .iter()
+                    .map(|(name, value)| (format!("{table}.environment.{name}"), value)),
+            );
+        }
+        all
+    }
+}

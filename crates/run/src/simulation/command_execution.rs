@@ -1,0 +1,194 @@
+//! Starts the plan's commands, and passes on what they print and how they end.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use quorate_engine::NodeId;
+use quorate_engine::trace::{Kind, Output};
+
+use super::{Phase, RunResult, Simulation};
+use crate::TEMPORARY_FOLDERS;
+use crate::command_placeholders::{Machine, Values};
+use crate::early_exit::{EarlyExit, LastLines};
+use crate::kernel::{ExitStatus, JobId, OutputStream};
+use crate::plan::Plan;
+use crate::tracee::Program;
+
+/// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
+const EXEC_FAILURE_CODES: [i32; 2] = [126, 127];
+
+/// The default environment of every command. The cluster file may override it.
+const ENVIRONMENT: [(&str, &str); 6] = [
+    ("HOME", "/tmp"),
+    ("LANG", "C.UTF-8"),
+    ("TZ", "UTC"),
+    // Python would write beside its sources, and keep its output until a buffer is full.
+    ("PYTHONDONTWRITEBYTECODE", "1"),
+    ("PYTHONUNBUFFERED", "1"),
+    // The processor's own random numbers do not follow the seed. OpenSSL and its forks do without
+    // them.
+    ("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000"),
+];
+
+#[derive(Debug)]
+pub(super) struct Job {
+    pub(super) node: NodeId,
+    pub(super) role: Role,
+    pub(super) last_lines: LastLines,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Prepare,
+    Node,
+    Setup,
+    Check,
+    /// Has the client's index among the running clients.
+    Client(usize),
+    Action,
+}
+
+impl Simulation<'_> {
+    /// `start` is the number of earlier starts of the same command.
+    pub(super) fn start_job(
+        &mut self,
+        node: NodeId,
+        role: Role,
+        command: &str,
+        start: u32,
+    ) -> Result<JobId, EarlyExit> {
+        let (plan, machine) = (self.plan, self.plan.machine(node));
+        let (count, seed) = (plan.nodes.len() as u32, plan.workload_seed.0);
+        let values = Values {
+            machine,
+            count,
+            start,
+            seed,
+            quorate: &self.quorate,
+            variables: &plan.variables,
+        };
+        let expand = |template: &str| {
+            values
+                .expand(template)
+                .map_err(|name| EarlyExit::CannotRun(format!("there is no placeholder {{{name}}}")))
+        };
+        let mut environment: BTreeMap<_, _> =
+            ENVIRONMENT.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        environment.insert("PATH".to_owned(), search_path(plan));
+        let own = match machine {
+            Machine::Node(_) => &plan.nodes[node.index()].environment,
+            Machine::Client(_) => &plan.clients.environment,
+        };
+        for (name, value) in own {
+            environment.insert(name.clone(), expand(value)?);
+        }
+        let program =
+            Program { command: expand(command)?, directory: plan.directory.clone(), environment };
+        let job = self.kernel.spawn(node, &program, matches!(role, Role::Client(_))).map_err(
+            |error| {
+                EarlyExit::CannotRun(format!(
+                    "cannot start a command in {}: {error}; check that the folder exists",
+                    plan.directory.display()
+                ))
+            },
+        )?;
+        let kind = match role {
+            Role::Node | Role::Client(_) => {
+                Kind::Boot { incarnation: start + 1, name: Some(machine.name()) }
+            }
+            _ => Kind::Run,
+        };
+        self.kernel.trace.step(self.kernel.now(), node, kind, |step| {
+            step.notes.push(format!("runs {}", program.command).into())
+        });
+        self.jobs.insert(job, Job { node, role, last_lines: LastLines::default() });
+        Ok(job)
+    }
+
+    pub(super) fn handle_output(
+        &mut self,
+        id: JobId,
+        stream: OutputStream,
+        line: String,
+    ) -> RunResult {
+        let Some(job) = self.jobs.get_mut(&id) else { return Ok(()) };
+        let (node, role) = (job.node, job.role);
+        if let (Role::Client(client), OutputStream::Output) = (role, stream) {
+            return self.handle_client_line(client, &line);
+        }
+        job.last_lines.push(&line);
+        let output = if stream == OutputStream::Output { Output::Stdout } else { Output::Stderr };
+        self.kernel.trace.step(self.kernel.now(), node, Kind::Run, |step| {
+            step.output.push(output(line.clone()))
+        });
+        if role == Role::Node && self.nodes[node.index()].is_ready_by(&line) {
+            self.set_ready(node)?;
+        }
+        self.reach(node, |waiting| waiting.is_for_line(&line))
+    }
+
+    pub(super) fn handle_end(&mut self, id: JobId, status: ExitStatus) -> RunResult {
+        let Some(job) = self.jobs.remove(&id) else { return Ok(()) };
+        let name = self.plan.machine(job.node).name();
+        let fails = |what: &str| {
+            let lines = job.last_lines.quoted();
+            EarlyExit::CannotRun(format!(
+                "{what} has ended with {status}; correct the command in the cluster file{lines}"
+            ))
+        };
+        match job.role {
+            _ if status.code().is_some_and(|code| EXEC_FAILURE_CODES.contains(&code)) => {
+                Err(fails(&format!("a command on {name}")))
+            }
+            Role::Prepare if !status.is_success() => Err(fails(&format!("`prepare` on {name}"))),
+            Role::Setup if !status.is_success() => Err(fails("`setup`")),
+            Role::Check if !status.is_success() => Err(EarlyExit::CheckFailed(format!(
+                "`check` has ended with {status}{}",
+                job.last_lines.quoted()
+            ))),
+            Role::Check => {
+                self.phase = Phase::Over;
+                Ok(())
+            }
+            Role::Prepare => self.start_node(job.node),
+            Role::Setup => self.begin_faults(),
+            Role::Node => self.handle_end_of_node(&job, status),
+            Role::Client(client) => self.handle_end_of_client(client, job.last_lines, status),
+            Role::Action => self.handle_end_of_step(job.node, Some(status)),
+        }
+    }
+}
+
+fn search_path(plan: &Plan) -> String {
+    let own = || std::env::var("PATH").ok();
+    plan.path.clone().or_else(own).unwrap_or_else(|| "/usr/local/bin:/usr/bin:/bin".to_owned())
+}
+
+/// The entries of the host's temporary folders that a plan names. Its programs may lie there.
+pub(super) fn host_entries(plan: &Plan, quorate: &str) -> Vec<PathBuf> {
+    let text = format!(
+        "{quorate} {} {}",
+        search_path(plan),
+        serde_json::to_string(plan).unwrap_or_default()
+    );
+    let words = text
+        .split(|character: char| character.is_whitespace() || "\"'\\:=,;<>()".contains(character));
+    let entry = |path: &Path| {
+        let folder = TEMPORARY_FOLDERS.into_iter().find(|folder| path.starts_with(folder))?;
+        Some(Path::new(folder).join(path.strip_prefix(folder).ok()?.iter().next()?))
+    };
+    // A path that does not exist is one that a program is to create.
+    let paths = words
+        .map(Path::new)
+        .chain([&plan.directory, Path::new(quorate)])
+        .filter(|path| path.exists());
+    let mut entries: Vec<PathBuf> = paths.filter_map(entry).collect();
+    if TEMPORARY_FOLDERS.iter().any(|folder| plan.directory == Path::new(folder)) {
+        entries.extend(
+            plan.directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()),
+        );
+    }
+    entries.sort();
+    entries.dedup();
+    entries
+}

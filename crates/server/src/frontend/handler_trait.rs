@@ -1,0 +1,48 @@
+//! The interface between a connection and the code that handles its requests.
+
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use futures_util::future::BoxFuture;
+use hyper::body::Incoming;
+use hyper::{Request, Response};
+use tonic::body::Body;
+
+use crate::member_channel::ConnectionId;
+use crate::net::caller_identity::CertificateUser;
+
+/// Answers the requests at a port.
+pub(super) trait Handler: Send + Sync {
+    fn answer(&self, request: Request<Incoming>, client: &Client) -> ResponseFuture;
+}
+
+/// Resolves once the head of the response is ready.
+pub(crate) type ResponseFuture = BoxFuture<'static, Result<Response<Body>, Infallible>>;
+
+/// The connection on which a request has come.
+#[derive(Clone)]
+pub(crate) struct Client {
+    pub(crate) connection: ConnectionId,
+    pub(crate) user: CertificateUser,
+    pub(crate) upgrade: Upgrade,
+}
+
+/// The future that serves a connection after its upgrade to a WebSocket. The connection's own task
+/// runs it, so that the connection is flushed and counted as before.
+#[derive(Clone, Default)]
+pub(crate) struct Upgrade(Arc<Mutex<Option<BoxFuture<'static, ()>>>>);
+
+impl Upgrade {
+    pub(super) fn set(&self, work: BoxFuture<'static, ()>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(work);
+    }
+
+    /// Serves the WebSocket, if a request has asked for one. Call it after the HTTP connection has
+    /// ended.
+    pub(crate) async fn serve(&self) {
+        let work = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some(work) = work {
+            work.await;
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! Sends a [`List`] as one message, which is encoded in chunks while the client reads it.
+//!
+//! A separate task owns the list. The HTTP library does not poll the body of a stalled client, but
+//! the task can still time out and free the list's memory.
+
+mod protobuf;
+
+use bytes::Bytes;
+use http_body_util::StreamBody;
+use hyper::HeaderMap;
+use hyper::body::Frame;
+use quorate_mvcc::ScanPart;
+use quorate_proto::mvccpb::KeyValue;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
+use tonic::body::Body;
+
+pub(super) use self::protobuf::PROTOBUF;
+use super::grpc_deadline;
+use crate::api::kv_responses::from_key_value;
+use crate::api::large_range::{CHUNK_BYTES, List, Outline};
+
+/// Extra capacity for the last key of a chunk, which avoids a reallocation.
+const SPARE_BYTES: usize = CHUNK_BYTES / 4;
+
+/// The encoded response without its keys: the bytes before, between and after the non-empty ranges.
+pub(super) type Envelope = Vec<Vec<u8>>;
+
+/// How a list is encoded. A request's extension `Option<&Format>` replaces [`PROTOBUF`]; `None`
+/// asks for a whole message. A response that streams a list has the extension `&Format`.
+#[derive(Clone, Copy)]
+pub(super) struct Format {
+    pub(super) envelope: fn(Outline) -> Result<Envelope, Status>,
+    pub(super) key_value: fn(&KeyValue, &mut Vec<u8>),
+    /// Separates two keys of a range.
+    pub(super) separator: &'static [u8],
+    /// Whether trailers carry the final status. Otherwise a failure aborts the body.
+    pub(super) has_trailers: bool,
+}
+
+type Frames = mpsc::Sender<Result<Frame<Bytes>, Status>>;
+
+/// Measures a list, and begins to send it.
+pub(super) async fn body(
+    mut list: List,
+    format: Format,
+    deadline: Option<Instant>,
+) -> Result<Body, Status> {
+    let envelope = (format.envelope)(list.measure(protobuf::size).await?)?.into_iter();
+    let (frames, body) = mpsc::channel(1);
+    tokio::spawn(async move {
+        let writer = Writer { format, envelope, range: None, chunk: Vec::new(), frames: &frames };
+        let ended = tokio::select! {
+            biased;
+            () = frames.closed() => return,
+            ended = grpc_deadline::within(deadline, writer.write(list)) => {
+                ended.and_then(|ended| ended)
+            }
+        };
+        let last = match ended {
+            ended if format.has_trailers => {
+                trailers(&ended.err().unwrap_or_else(|| Status::ok("")))
+            }
+            Ok(()) => return,
+            Err(status) => Err(status),
+        };
+        // The client may be gone.
+        let _ = frames.send(last).await;
+    });
+    Ok(Body::new(StreamBody::new(ReceiverStream::new(body))))
+}
+
+fn trailers(status: &Status) -> Result<Frame<Bytes>, Status> {
+    let mut trailers = HeaderMap::new();
+    status.add_header(&mut trailers).map(|()| Frame::trailers(trailers))
+}
+
+struct Writer<'a> {
+    format: Format,
+    envelope: std::vec::IntoIter<Vec<u8>>,
+    /// The range of the last key.
+    range: Option<usize>,
+    chunk: Vec<u8>,
+    frames: &'a Frames,
+}
+
+impl Writer<'_> {
+    async fn write(mut self, mut list: List) -> Result<(), Status> {
+        while let Some(mut step) = list.next().await? {
+            list.deliver(self.write_keys(std::mem::take(&mut step.parts))).await?;
+        }
+        drop(list);
+        self.write_envelope();
+        self.flush().await;
+        Ok(())
+    }
+
+    async fn write_keys(&mut self, parts: Vec<ScanPart>) {
+        for part in parts {
+            for kv in part.kvs {
+                if self.chunk.is_empty() {
+                    self.chunk.reserve(CHUNK_BYTES + SPARE_BYTES);
+                }
+                if self.range.replace(part.range) == Some(part.range) {
+                    self.chunk.extend_from_slice(self.format.separator);
+                } else {
+                    self.write_envelope();
+                }
+                (self.format.key_value)(&from_key_value(kv), &mut self.chunk);
+                if self.chunk.len() >= CHUNK_BYTES {
+                    self.flush().await;
+                }
+            }
+        }
+    }
+
+    fn write_envelope(&mut self) {
+        self.chunk.extend(self.envelope.next().expect("both passes find the same keys"));
+    }
+
+    async fn flush(&mut self) {
+        let chunk = std::mem::take(&mut self.chunk);
+        if (1..=CHUNK_BYTES + SPARE_BYTES).contains(&chunk.len()) {
+            return self.send(chunk.into()).await;
+        }
+        // Copies, since a slice in a stalled connection would keep all of a large value alive.
+        for smaller in chunk.chunks(CHUNK_BYTES) {
+            self.send(Bytes::copy_from_slice(smaller)).await;
+        }
+    }
+
+    async fn send(&self, chunk: Bytes) {
+        // If the client is gone, the task ends at its next wait.
+        let _ = self.frames.send(Ok(Frame::data(chunk))).await;
+    }
+}

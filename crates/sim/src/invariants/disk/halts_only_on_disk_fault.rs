@@ -1,0 +1,35 @@
+//! StopsForItsDisk: a member halts only because its disk failed, is damaged or was replaced, never
+//! because it issued an invalid disk operation.
+
+use quorate_member::HaltReason;
+use quorate_vfs::DiskError;
+
+use crate::check_exemptions::Exception;
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
+use crate::invariants::{Checked, ensure};
+
+pub(crate) const NAME: &str = "StopsForItsDisk";
+pub(crate) const STATEMENT: &str = "a member stops only because its disk failed or is damaged, \
+    never because it issued an invalid disk operation";
+
+pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
+    let halted = change.activity.halted.as_ref();
+    halted.map_or(Ok(()), |reason| check_reason(shadow, change.member, reason))
+}
+
+pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltReason) -> Checked {
+    let is_disks = match reason {
+        HaltReason::Disk(error) => {
+            matches!(error, DiskError::Io { .. } | DiskError::NoSpace { .. })
+        }
+        // A peer that missed the member's removal may report that the replaced member has run
+        // before.
+        HaltReason::AlreadyStarted(_) => shadow.members[member].was_replaced,
+        _ => shadow
+            .exceptions
+            .allow(Exception::StopsForDamage, shadow.members[member].damage.is_some()),
+    };
+    ensure(is_disks, NAME, || {
+        format!("n{member} stops, though its disk neither failed nor is damaged: {reason}")
+    })
+}

@@ -1,0 +1,186 @@
+//! Recovery drills: crashes, damage and restarts on a copy of a member's disk.
+//!
+//! Recovery bugs need a rare log and a rare fault at once: entries rot just after a truncation, or
+//! new damage interrupts a repair. Runs hardly ever combine the two. So soon after a rare change to
+//! a log, a copy of the disk loses power, rots and is recovered, several times in a row. The
+//! invariants judge each of these starts like a real one. The run itself is not affected.
+
+use quorate_member::{Config, Member, Time};
+use quorate_vfs::{DiskFailure, MemDisk};
+
+use super::starts_after_faults;
+use crate::consensus::{common_prefix, state_machine_safety};
+use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
+use crate::invariants::shadow_logs::{Change, ShadowCluster};
+use crate::invariants::{Checked, Violation, check_recovery, ensure};
+use crate::nodes::{exposed, is_set_aside};
+
+/// A drill follows the rare event within this many disk batches.
+const MAX_DELAY_BATCHES: u64 = 6;
+/// The chance of a drill after a common event: a snapshot or a membership change.
+const COMMON_EVENT_PPM: u32 = 20_000;
+const STARTS_PER_DRILL: usize = 3;
+const ROT_PPM: u32 = 700_000;
+const FILES: [FileKind; 4] = [FileKind::Log, FileKind::Log, FileKind::LogEnd, FileKind::Snapshot];
+/// The chance that a start is interrupted, and the disk operations that it may complete first.
+const INTERRUPTION_PPM: u32 = 300_000;
+const MAX_START_OPERATIONS: u64 = 10;
+
+/// Schedules the drills of a run.
+#[derive(Debug)]
+pub(crate) struct Drills {
+    left: u32,
+    /// For each member, the number of batches that its disk completes before its next drill.
+    due: Vec<Option<u64>>,
+    stream: Stream,
+}
+
+impl Drills {
+    pub(crate) fn new(members: usize, count: u32, seed: NoiseSeed) -> Drills {
+        Drills { left: count, due: vec![None; members], stream: Stream::new(seed, "drills", 0, 0) }
+    }
+
+    /// Plans a drill after a rare change, and says whether one is due.
+    pub(crate) fn is_due(&mut self, change: &Change<'_>, completes_batch: bool) -> bool {
+        if self.left == 0 || change.booted {
+            return false;
+        }
+        let due = &mut self.due[change.member];
+        if let Some(batches) = due.filter(|_| completes_batch) {
+            *due = batches.checked_sub(1);
+            return batches == 0;
+        }
+        let is_usual =
+            change.after.snapshot > change.before.snapshot || change.group != change.group_before;
+        if change.truncated()
+            || change.restored()
+            || is_usual && self.stream.chance(COMMON_EVENT_PPM)
+        {
+            due.get_or_insert_with(|| self.stream.below(MAX_DELAY_BATCHES));
+        }
+        false
+    }
+
+    /// Runs a drill, unless the disk is damaged already. Restores the shadow afterwards.
+    pub(crate) fn hold(
+        &mut self,
+        shadow: &mut ShadowCluster,
+        node: NodeId,
+        config: &Config,
+        disk: &MemDisk,
+    ) -> Checked {
+        let replica = shadow.members[node.index()].clone();
+        if replica.damage.is_some() {
+            return Ok(());
+        }
+        self.left -= 1;
+        let mut disk = disk.clone();
+        disk.disarm();
+        disk.set_full(false);
+        let (member, stream) = (node.index(), &mut self.stream);
+        let mut drill = Drill { shadow, member, config, disk, stream, events: Vec::new() };
+        let held = drill.run().map_err(|Violation { invariant, message }| {
+            let events = drill.events.join(", ");
+            Violation {
+                invariant,
+                message: format!("{message} (in a drill on a copy of its disk: {events})"),
+            }
+        });
+        shadow.members[member] = replica;
+        held
+    }
+}
+
+struct Drill<'a> {
+    shadow: &'a mut ShadowCluster,
+    member: usize,
+    config: &'a Config,
+    disk: MemDisk,
+    stream: &'a mut Stream,
+    /// The drill's events so far, for the report.
+    events: Vec<String>,
+}
+
+impl Drill<'_> {
+    fn run(&mut self) -> Checked {
+        for _ in 0..STARTS_PER_DRILL {
+            self.lose_power();
+            // A copy needs no repair, so the limits of the fault model do not apply.
+            if self.stream.chance(ROT_PPM) && !self.shadow.members[self.member].durable.is_empty() {
+                self.rot();
+            }
+            if self.stream.chance(INTERRUPTION_PPM) {
+                self.interrupt_a_start();
+            }
+            self.events.push("it starts".to_owned());
+            match Member::start(self.config.clone(), &mut self.disk, Time(0)) {
+                Ok((member, _)) => self.judge(&member)?,
+                Err(error) => {
+                    let reason = error.to_string();
+                    return starts_after_faults::check(
+                        self.shadow,
+                        self.member,
+                        &reason,
+                        &self.disk,
+                    );
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn lose_power(&mut self) {
+        self.disk.power_loss(|_| self.stream.chance(500_000));
+        self.events.push("the power fails".to_owned());
+    }
+
+    /// Flips two bits, since checksums correct a single one. Prefers the newest bytes, which the
+    /// rare event has written.
+    fn rot(&mut self) {
+        let files = *self.stream.pick(&FILES);
+        let mut parts = exposed(&self.disk, files);
+        parts.retain(|part| !is_set_aside(&part.file));
+        if parts.is_empty() {
+            return;
+        }
+        let Exposed { file, bytes } =
+            &parts[near_the_end(self.stream, parts.len() as u64) as usize];
+        let byte = bytes.start + near_the_end(self.stream, bytes.end - bytes.start);
+        let bit = byte * 8 + self.stream.below(7);
+        self.disk.flip_bit(file, bit);
+        self.disk.flip_bit(file, bit + 1);
+        self.shadow.damage(self.member, files);
+        self.events.push(format!("byte {byte} of {file} rots"));
+    }
+
+    fn interrupt_a_start(&mut self) {
+        let (after, spared) =
+            (self.stream.below(MAX_START_OPERATIONS) as u32, self.stream.next_u64());
+        self.disk.arm(DiskFailure::Operation { after, spared });
+        // Only the next start is judged.
+        let _ = Member::start(self.config.clone(), &mut self.disk, Time(0));
+        self.disk.disarm();
+        self.events.push(format!("a start ends after {after} changes of the disk"));
+        self.lose_power();
+    }
+
+    fn judge(&mut self, started: &Member) -> Checked {
+        let member = self.member;
+        let recovered = self.shadow.recovered(member, started, &self.disk)?;
+        check_recovery(self.shadow, member, &recovered)?;
+        let commit = recovered.hard.commit;
+        let right = common_prefix(&recovered.log, &self.shadow.committed);
+        ensure(commit.0 <= right as u64, state_machine_safety::NAME, || {
+            format!("n{member} takes {commit} entries for committed, of which {right} are")
+        })?;
+        let damage = &mut self.shadow.members[member].damage;
+        *damage = damage.map(crate::invariants::shadow_logs::Damage::after_start);
+        starts_after_faults::check_repairs(member, &self.disk)
+    }
+}
+
+/// Draws an index below `count`: from all, or from the last half, quarter, eighth or sixteenth.
+pub(crate) fn near_the_end(stream: &mut Stream, count: u64) -> u64 {
+    let within = (count >> stream.below(5)).max(1);
+    count - 1 - stream.below(within)
+}

@@ -1,0 +1,678 @@
+//! The simulator's driver of [`quorate_member::Member`], the counterpart of the server's.
+//!
+//! It executes the member's outputs, and records each step's [`Activity`] for the invariants.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use quorate_member::{
+    Alarm, AlarmKind, BatchId, Error, HaltReason, Input as MemberInput, LeaseRequest,
+    LeaseResponse, Member, Output, PeerMessage, RecoveryError, Request, RequestToken, Response,
+    ResponseBody, StreamRequest, StreamResponse, Time, Timer,
+};
+use quorate_mvcc::{LeaseId, OpenError, Revision, StreamId, Ttl, WatchResponse};
+use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId as RaftId, Role, Term};
+use quorate_spec::trace::{self, ServerId};
+use quorate_vfs::{DiskError, DiskPath};
+use quorate_wal::WalError;
+use serde_json::{Value, json};
+
+use super::coverage_marks::Milestones;
+use super::fault_triggers;
+use super::message::{Io, Message, mark_if};
+use super::read_index_messages::Confirmation;
+use super::watch_streams::Streams;
+use super::{member_settings, raft_to_spec_messages};
+use crate::engine::{Input, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
+use crate::etcd_model::{Kind, Route};
+use crate::schedule::{MessageKind, Schedule, StepsPlan};
+use crate::time_bounds::{Monitor, Settings};
+
+/// How often a member maintains its store.
+const MAINTENANCE_INTERVAL: Nanos = Nanos::from_millis(200);
+/// How long lagging watches yield to other requests.
+const WATCH_PAUSE: Nanos = Nanos::from_millis(1);
+/// The time between two steps of a compaction.
+const COMPACTION_PAUSE: Nanos = Nanos::from_millis(20);
+
+/// A member, and the clients that wait for its answers.
+#[derive(Debug)]
+pub(crate) struct MemberNode {
+    pub(crate) member: Member,
+    /// The member's activity in the last step.
+    pub(crate) activity: Activity,
+    pending: BTreeMap<RequestToken, PendingRequest>,
+    streams: Streams,
+    next_token: u64,
+    /// The request that this step began with.
+    opened: Option<RequestToken>,
+    milestones: Milestones,
+    pub(crate) monitor: Monitor,
+    election_timeout: Nanos,
+    heartbeat: Nanos,
+    housekeeping: Nanos,
+    quota: Option<u64>,
+    steps: Option<StepsPlan>,
+    /// The extra delay of background work until `heal_at`.
+    background_delay: Nanos,
+    heal_at: Nanos,
+    /// Whether the member has refused a write as full, and its own alarm has not been active since.
+    is_short_of_space: bool,
+    /// Whether any member's alarm NOSPACE was active after the last step.
+    is_alarmed: bool,
+}
+
+fn has_alarm(member: &Member) -> bool {
+    member.cluster_state().alarms().list(Some(AlarmKind::NoSpace)).next().is_some()
+}
+
+/// A client request that has no answer yet.
+#[derive(Debug)]
+struct PendingRequest {
+    client: NodeId,
+    id: u32,
+    call: Arc<Call>,
+    /// The revision and the applied entry at which the member began to read in steps.
+    scan: Option<(Revision, LogIndex)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RequestKind {
+    Write,
+    LinearizableRead,
+    SerializableRead,
+    /// A response on a watch stream.
+    Watch,
+}
+
+/// A member's inputs and outputs in one step.
+#[derive(Debug, Default)]
+pub(crate) struct Activity {
+    /// Nanoseconds elapsed on the member's clock. A fault that sets the clock back has no effect.
+    pub(crate) now: u64,
+    /// The last reading of the clock.
+    pub(crate) reading: u64,
+    /// The work done, by the store's meter.
+    pub(crate) work: u64,
+    /// The timer with which the step began.
+    pub(crate) timer: Option<Timer>,
+    /// The request with which the step began.
+    pub(crate) call: Option<Arc<Call>>,
+    /// The Raft message with which the step began.
+    pub(crate) received: Option<trace::Event>,
+    /// The Raft messages sent, with their receivers.
+    pub(crate) sent: Vec<(ServerId, trace::Message)>,
+    /// Those of `sent` that carry entries.
+    pub(crate) sent_appends: Vec<SentAppend>,
+    /// The ReadIndex messages and heartbeats received and sent, in order, with term and peer.
+    pub(crate) confirmations: Vec<(Term, usize, Confirmation)>,
+    /// The requests sent to other members, with their ids.
+    pub(crate) peer_requests: Vec<(MessageKind, u64)>,
+    /// The highest term in `sent`.
+    pub(crate) sent_term: Term,
+    /// The votes granted: term and candidate.
+    pub(crate) granted: Vec<(Term, NodeId)>,
+    /// The appends acknowledged: term and match index.
+    pub(crate) accepted: Vec<(Term, LogIndex)>,
+    /// The successful answers to clients.
+    pub(crate) answers: Vec<Answer>,
+    /// The revisions of the reads that began in this step and end in a later one.
+    pub(crate) scans_begun: Vec<Revision>,
+    /// All answers to clients.
+    pub(crate) replies: Vec<Reply>,
+    /// The lease request with which the step began.
+    pub(crate) lease_request: Option<(RequestToken, LeaseRequest)>,
+    /// The revision of the compaction request with which the step began.
+    pub(crate) compact_request: Option<Revision>,
+    /// Whether the step began with a delete that has `prev_kv` set.
+    pub(crate) wants_deleted_keys: bool,
+    /// The lease renewals that the member confirmed.
+    pub(crate) renewed: Vec<(RequestToken, LeaseId, Ttl)>,
+    pub(crate) watch_responses: Vec<(StreamId, WatchResponse)>,
+    pub(crate) watch_requests: Vec<(StreamId, StreamRequest)>,
+    /// The batch submitted to the disk.
+    pub(crate) submitted: Option<BatchId>,
+    /// The first log entry that changed.
+    pub(crate) changed_from: Option<LogIndex>,
+    /// Whether a disk batch failed. Its writes may or may not be on the disk.
+    pub(crate) batch_failed: bool,
+    /// Why the member halts after this step.
+    pub(crate) halted: Option<HaltReason>,
+    /// The snapshots that the member found damaged at its start.
+    pub(crate) unreadable: Vec<DiskPath>,
+    /// Whether the member repaired its log at its start.
+    pub(crate) repaired_log: bool,
+}
+
+/// An Append message with at least one entry.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SentAppend {
+    /// The receiver's node index.
+    pub(crate) to: usize,
+    pub(crate) entries: usize,
+    /// The size of the entries' payloads.
+    pub(crate) bytes: u64,
+}
+
+/// A successful answer to a client.
+#[derive(Debug)]
+pub(crate) struct Answer {
+    pub(crate) kind: RequestKind,
+    pub(crate) term: Term,
+    pub(crate) revision: i64,
+    /// The last index that the member had applied when it answered.
+    pub(crate) applied: LogIndex,
+    /// The last index acknowledged to any client when the request arrived.
+    pub(crate) acknowledged: LogIndex,
+    /// Whether this ends a read in several steps, whose revision was checked when it began.
+    pub(crate) ends_scan: bool,
+}
+
+/// A client's request, and the member's condition when it arrived.
+#[derive(Debug)]
+pub(crate) struct Call {
+    pub(crate) request: Request,
+    pub(crate) route: Route,
+    /// `None` for the requests of a login, which need no credential.
+    pub(crate) credential: Option<String>,
+    /// The last index acknowledged to any client.
+    pub(crate) acknowledged: LogIndex,
+    pub(crate) applied: LogIndex,
+    /// The member's clock, in nanoseconds.
+    pub(crate) time: u64,
+    /// The length of the member's queues.
+    pub(crate) waiting: usize,
+    /// Whether the member's store exceeded the quota.
+    pub(crate) is_full: bool,
+    /// Whether a server would allow the sender a status and a backup: see [`Member::authorize`].
+    pub(crate) authorized: [Option<Result<(), Error>>; 2],
+}
+
+/// An answer, and the request that it is for.
+#[derive(Debug)]
+pub(crate) struct Reply {
+    pub(crate) call: Arc<Call>,
+    pub(crate) result: Result<Response, Error>,
+}
+
+impl Activity {
+    fn advance_clock(&mut self, reading: Time) {
+        self.now += reading.0.saturating_sub(self.reading);
+        self.reading = reading.0;
+    }
+
+    fn clear(&mut self) {
+        self.work = 0;
+        self.timer = None;
+        self.call = None;
+        self.received = None;
+        self.sent.clear();
+        self.sent_appends.clear();
+        self.peer_requests.clear();
+        self.confirmations.clear();
+        self.repaired_log = false;
+        self.sent_term = Term(0);
+        self.granted.clear();
+        self.accepted.clear();
+        self.answers.clear();
+        self.scans_begun.clear();
+        self.replies.clear();
+        self.lease_request = None;
+        self.compact_request = None;
+        self.wants_deleted_keys = false;
+        self.renewed.clear();
+        self.watch_responses.clear();
+        self.watch_requests.clear();
+        self.submitted = None;
+        self.changed_from = None;
+        self.batch_failed = false;
+        self.halted = None;
+        self.unreadable.clear();
+    }
+}
+
+pub(crate) fn to_raft_id(node: NodeId) -> RaftId {
+    RaftId(u64::from(node.0) + 1)
+}
+
+pub(crate) fn to_node(id: RaftId) -> NodeId {
+    NodeId((id.0 - 1) as u32)
+}
+
+impl MemberNode {
+    /// `founds`: on an empty disk the member founds the cluster, instead of joining it.
+    ///
+    /// # Errors
+    /// Why the member does not start, and whether it makes sense to try again.
+    pub(crate) fn boot(
+        schedule: &Schedule,
+        founds: bool,
+        io: &mut Io<'_>,
+    ) -> Result<MemberNode, (NoStart, String)> {
+        let plan = &schedule.cluster;
+        let node = io.node();
+        // A server also draws its first request id at each start.
+        let life = u64::from(io.incarnation());
+        let noise = NoiseSeed(schedule.noise_seed.0);
+        let drawn = Stream::new(noise, "request-ids", u64::from(node.0), life).next_u64();
+        let first_request_id = drawn >> 32 << 32;
+        let config = member_settings::config(schedule, node, founds, first_request_id);
+        let now = to_time(io.now());
+        let settings = Settings {
+            config: config.clone(),
+            heartbeat: plan.heartbeat.as_nanos(),
+            housekeeping: plan.read_retry.as_nanos() / 2,
+            upkeep: MAINTENANCE_INTERVAL.as_nanos(),
+            work_pause: COMPACTION_PAUSE.as_nanos(),
+        };
+        let (mut member, report) = Member::start(config, io.disk(), now)
+            .map_err(|error| (no_start(&error), error.to_string()))?;
+        member.set_step_limit(schedule.steps().map_or(u32::MAX, |steps| steps.limit).into());
+        let marks = [
+            ("torn-tail-repaired", report.torn_tail.is_some()),
+            ("flipped-bit-set-right", !report.flipped_bits.is_empty()),
+            ("log-damage-met", !report.log_damage.is_empty()),
+            ("snapshot-passed-over", !report.damaged_snapshots.is_empty()),
+            ("started-over", report.started_over.is_some()),
+            ("member-recovered-entries", report.entries > 0),
+            ("snapshot-recovered", report.snapshot.is_some()),
+        ];
+        mark_if(io, marks);
+        let mut booted = MemberNode {
+            milestones: Milestones::of(&member),
+            monitor: Monitor::new(settings, now),
+            member,
+            activity: Activity {
+                unreadable: report.damaged_snapshots.into_iter().map(|found| found.file).collect(),
+                repaired_log: report.torn_tail.is_some() || !report.log_damage.is_empty(),
+                ..Activity::default()
+            },
+            pending: BTreeMap::new(),
+            streams: Streams::default(),
+            next_token: 0,
+            opened: None,
+            election_timeout: plan.election_timeout,
+            heartbeat: plan.heartbeat,
+            housekeeping: Nanos::from_nanos(plan.read_retry.as_nanos() / 2),
+            quota: plan.quota,
+            steps: schedule.steps(),
+            background_delay: schedule.background_delay(node),
+            heal_at: schedule.phases.heal_at,
+            is_short_of_space: false,
+            is_alarmed: false,
+        };
+        booted.handle_outputs(io);
+        Ok(booted)
+    }
+
+    /// Whether the member is full and refuses writes, but has not raised NOSPACE. In etcd it raises
+    /// that alarm, which stops writes everywhere.
+    pub(crate) fn is_full_without_alarm(&self) -> bool {
+        let quota = self.quota.filter(|_| self.is_short_of_space);
+        quota.is_some_and(|quota| self.member.store().taken_bytes() > quota)
+    }
+
+    pub(crate) fn clear_activity(&mut self) {
+        self.activity.clear();
+    }
+
+    pub(crate) fn handle(
+        &mut self,
+        input: Input<Message>,
+        acknowledged: LogIndex,
+        io: &mut Io<'_>,
+    ) {
+        self.activity.clear();
+        let now = to_time(io.now());
+        self.activity.advance_clock(now);
+        self.opened = None;
+        let input = match input {
+            Input::Message { message: Message::Peer(message), .. } => {
+                if let PeerMessage::Raft { message, .. } = &message {
+                    self.activity.received = Some(raft_to_spec_messages::to_arrival(message));
+                    if let Some(received) = Confirmation::received(&message.body) {
+                        let from = to_node(message.from).index();
+                        self.activity.confirmations.push((message.term, from, received));
+                    }
+                }
+                MemberInput::Peer(message)
+            }
+            Input::Message { from, message: Message::Request { id, credential, request } } => {
+                let token =
+                    self.accept_request(from, id, &request, credential.clone(), acknowledged);
+                MemberInput::Request { token, credential, request: *request }
+            }
+            Input::Message { from, message: Message::Stream { connection, number, frame } } => {
+                let requests = self.streams.receive(from, connection.number, number, frame, io);
+                for (stream, request) in requests {
+                    self.activity.watch_requests.push((stream, request.clone()));
+                    let input = MemberInput::Watch { stream, request };
+                    self.step(now, input, io);
+                }
+                self.handle_outputs(io);
+                return;
+            }
+            Input::Message { message: Message::Reply { .. }, .. } => {
+                unreachable!("replies go to clients")
+            }
+            Input::Timer(timer) => MemberInput::Timer(from_timer_id(timer)),
+            Input::Disk { token, result } => {
+                self.activity.batch_failed = result.is_err();
+                MemberInput::Disk { batch: BatchId(token), result }
+            }
+        };
+        self.step(now, input, io);
+        self.handle_outputs(io);
+        if self.is_short_of_space {
+            let alarm = Alarm { member: self.member.view().id, kind: AlarmKind::NoSpace };
+            self.is_short_of_space = !self.member.cluster_state().alarms().is_active(alarm);
+        }
+        self.is_alarmed = has_alarm(&self.member);
+        self.milestones.note(&self.member, io);
+    }
+
+    /// Passes an input to the member, and charges time for the work that it causes.
+    fn step(&mut self, now: Time, input: MemberInput, io: &mut Io<'_>) {
+        if let MemberInput::Timer(timer) = input {
+            self.activity.timer = Some(timer);
+        }
+        // Invariants read the store between steps, which its meter counts too.
+        let before = self.member.work_done();
+        self.monitor.note_input(now, &input, &self.member);
+        self.member.handle(now, input, io.contents());
+        self.activity.work += self.member.work_done() - before;
+        let Some(steps) = self.steps else { return };
+        io.work_for(Nanos::from_nanos(self.activity.work * u64::from(steps.unit_ns)));
+        if self.member.store().is_in_long_write() {
+            io.mark("deleted-in-steps");
+        }
+    }
+
+    /// The time until the next step of long work.
+    fn pause(&self, io: &Io<'_>) -> Nanos {
+        let pending = self.steps.filter(|_| self.member.has_pending_work());
+        pending.map_or(COMPACTION_PAUSE + self.delay(io), |steps| steps.pause)
+    }
+
+    /// The extra delay of background work. Like any fault, it ends at `heal_at` in world time.
+    fn delay(&self, io: &Io<'_>) -> Nanos {
+        self.background_delay
+            .min(self.heal_at.saturating_sub(Nanos::from_nanos(io.recorded_at().0)))
+    }
+
+    fn accept_request(
+        &mut self,
+        client: NodeId,
+        id: u32,
+        request: &Request,
+        credential: Option<String>,
+        acknowledged: LogIndex,
+    ) -> RequestToken {
+        let token = RequestToken(self.next_token);
+        self.next_token += 1;
+        self.opened = Some(token);
+        if let Request::Lease(lease) = &request {
+            self.activity.lease_request = Some((token, lease.clone()));
+        }
+        if let Request::Compact(compact) = &request {
+            self.activity.compact_request = Some(compact.revision);
+        }
+        self.activity.wants_deleted_keys =
+            matches!(request, Request::DeleteRange(delete) if delete.prev_kv);
+        let credential = credential.filter(|_| !super::login::is_login(request));
+        // Only a credential that a server vouches for can be looked up without renewing it.
+        let vouched = credential.as_deref().filter(|it| it.starts_with('\0'));
+        let call = Arc::new(Call {
+            authorized: [false, true].map(|root| self.member.authorize(Some(vouched?), root)),
+            request: request.clone(),
+            route: Route::of(request),
+            credential,
+            acknowledged,
+            applied: self.member.applied(),
+            time: self.activity.now,
+            waiting: self.member.waiting(),
+            is_full: self.quota.is_some_and(|quota| self.member.store().taken_bytes() > quota),
+        });
+        self.activity.call = Some(Arc::clone(&call));
+        self.pending.insert(token, PendingRequest { client, id, call, scan: None });
+        token
+    }
+
+    fn handle_outputs(&mut self, io: &mut Io<'_>) {
+        let is_moment_awaited = io.is_moment_awaited();
+        while let Some(output) = self.member.poll() {
+            self.monitor.note_output(&output);
+            if is_moment_awaited {
+                fault_triggers::of_output(&output, &self.member, io);
+            }
+            match output {
+                Output::Send(message) => {
+                    self.note_message(&message);
+                    let to = to_node(message.to());
+                    let message = Message::Peer(message);
+                    if let Some(id) = message.request_id() {
+                        self.activity.peer_requests.push((message.kind(), id));
+                    }
+                    io.send(to, message);
+                }
+                Output::Reply { token, result } => {
+                    let pending =
+                        self.pending.remove(&token).expect("each request is answered once");
+                    // Under another member's alarm, this one refuses writes despite free space.
+                    let is_own = !self.is_alarmed && !has_alarm(&self.member);
+                    self.is_short_of_space |= is_own && matches!(result, Err(Error::NoSpace));
+                    if let Ok(response) = &result {
+                        self.note_renewal(token, response, io);
+                        let at_once = self.opened == Some(token);
+                        self.note_answer(&pending, response, at_once, io);
+                    }
+                    let PendingRequest { client, id, call, .. } = pending;
+                    self.activity.replies.push(Reply { call, result: result.clone() });
+                    io.send(client, Message::Reply { id, result: Box::new(result) });
+                }
+                Output::Watch { stream, result } => {
+                    if let Ok(reply) = &result {
+                        self.note_watch_response(stream, reply);
+                    }
+                    self.streams.respond(stream, result, io);
+                }
+                Output::SetTimer(timer) => {
+                    let after = match timer {
+                        Timer::Election => self.election_timeout,
+                        Timer::Jitter => io
+                            .stream("election-jitter")
+                            .between(Nanos::from_nanos(0), self.election_timeout),
+                        Timer::Heartbeat => self.heartbeat,
+                        Timer::Housekeeping => self.housekeeping,
+                        Timer::Upkeep => MAINTENANCE_INTERVAL,
+                        Timer::Compaction => self.pause(io),
+                        Timer::Watches => WATCH_PAUSE + self.delay(io),
+                    };
+                    // Any further delay is the driver's, and uses up none of the member's bounds.
+                    let due = match timer {
+                        Timer::Compaction => after.min(COMPACTION_PAUSE),
+                        Timer::Watches => WATCH_PAUSE,
+                        _ => after,
+                    };
+                    self.monitor.note_timer(timer, due.as_nanos());
+                    io.set_timer(to_timer_id(timer), after);
+                }
+                Output::Disk { batch, operations } => {
+                    self.activity.submitted = Some(batch);
+                    io.submit(batch.0, operations);
+                }
+                Output::Halt(reason) => {
+                    self.activity.halted = Some(reason);
+                    io.halt();
+                }
+            }
+        }
+        self.monitor.check(&self.member);
+        self.note_scans();
+        self.activity.changed_from = self.member.take_changed_from();
+        if let Some(first) = self.activity.changed_from.filter(|_| is_moment_awaited) {
+            fault_triggers::of_entries(first, &self.member, io);
+        }
+    }
+
+    fn note_scans(&mut self) {
+        for (token, revision) in self.member.scans() {
+            let pending = self.pending.get_mut(&token).expect("a scan is not answered yet");
+            if pending.scan.is_none_or(|(known, _)| known != revision) {
+                pending.scan = Some((revision, self.member.applied()));
+                self.activity.scans_begun.push(revision);
+            }
+        }
+    }
+
+    /// Records an outgoing Raft message in the activity.
+    fn note_message(&mut self, message: &PeerMessage) {
+        let PeerMessage::Raft { message, .. } = message else { return };
+        let (activity, to) = (&mut self.activity, to_node(message.to));
+        activity.sent.push((to.0, raft_to_spec_messages::to_trace(message)));
+        activity.sent_term = activity.sent_term.max(message.term);
+        if let Some(sent) = Confirmation::sent(&message.body) {
+            activity.confirmations.push((message.term, to.index(), sent));
+        }
+        match &message.body {
+            Body::Append { entries, .. } if !entries.is_empty() => {
+                activity.sent_appends.push(SentAppend {
+                    to: to.index(),
+                    entries: entries.len(),
+                    bytes: entries.iter().map(|entry| u64::from(entry.size)).sum(),
+                });
+            }
+            Body::RequestVote { .. } => {
+                activity.granted.push((message.term, to_node(message.from)));
+            }
+            Body::RequestVoteReply { granted: true } => {
+                activity.granted.push((message.term, to));
+            }
+            Body::AppendReply(AppendOutcome::Accepted { matched }) => {
+                activity.accepted.push((message.term, *matched));
+            }
+            _ => {}
+        }
+    }
+
+    fn note_renewal(&mut self, token: RequestToken, response: &Response, io: &mut Io<'_>) {
+        if let ResponseBody::Lease(LeaseResponse::KeptAlive { id, ttl, .. }) = response.body {
+            self.activity.renewed.push((token, id, ttl));
+            let leads = self.member.view().role == Role::Leader;
+            io.mark(if leads { "lease-renewed" } else { "lease-renewed-at-follower" });
+        }
+    }
+
+    /// `at_once`: the member answers in the step in which the request arrived.
+    fn note_answer(
+        &mut self,
+        pending: &PendingRequest,
+        response: &Response,
+        at_once: bool,
+        io: &mut Io<'_>,
+    ) {
+        // A transfer's answer says nothing about the store, and a hash has its starting revision.
+        if matches!(Kind::of(&pending.call.request), Kind::MoveLeader | Kind::Hash) {
+            return;
+        }
+        let (kind, mark) = match pending.call.route {
+            Route::Log | Route::Consensus => (RequestKind::Write, "write-acknowledged"),
+            Route::Linearizable | Route::Lessor => {
+                (RequestKind::LinearizableRead, "linearizable-read")
+            }
+            Route::Serializable => (RequestKind::SerializableRead, "serializable-read"),
+        };
+        io.mark(mark);
+        if kind == RequestKind::LinearizableRead {
+            let view = self.member.view();
+            if view.leader != Some(view.id) {
+                io.mark("linearizable-read-at-follower");
+            } else if at_once && view.configuration.voters.len() > 1 {
+                io.mark("lease-read");
+            }
+        }
+        let scan = pending.scan.filter(|(revision, _)| *revision == response.body.revision());
+        if let Some((revision, _)) = scan {
+            let store = self.member.store();
+            io.mark("read-in-steps");
+            if store.revision() > revision {
+                io.mark("read-in-steps-across-write");
+            }
+            if store.compact_revision() > revision {
+                io.mark("read-in-steps-across-compaction");
+            }
+        }
+        self.activity.answers.push(Answer {
+            kind,
+            term: response.term,
+            revision: response.body.revision().0,
+            applied: scan.map_or(self.member.applied(), |(_, applied)| applied),
+            acknowledged: pending.call.acknowledged,
+            ends_scan: scan.is_some(),
+        });
+    }
+
+    fn note_watch_response(&mut self, stream: StreamId, reply: &StreamResponse) {
+        let applied = self.member.applied();
+        self.activity.answers.push(Answer {
+            kind: RequestKind::Watch,
+            term: reply.term,
+            revision: reply.response.revision.0,
+            applied,
+            acknowledged: LogIndex::ZERO,
+            ends_scan: false,
+        });
+        self.activity.watch_responses.push((stream, reply.response.clone()));
+    }
+
+    pub(crate) fn describe(&self) -> Value {
+        let view = self.member.view();
+        json!({
+            "term": view.term.0,
+            "role": format!("{:?}", view.role).to_lowercase(),
+            "vote": view.vote.map(|vote| to_node(vote).0),
+            "leader": view.leader.map(|leader| to_node(leader).0),
+            "last_index": view.log.last_index().0,
+            "last_term": view.log.last_term().0,
+            "commit": view.commit.0,
+            "applied": self.member.applied().0,
+            "durable_index": view.durable_index.0,
+            "configuration": view.configuration.to_string(),
+            "configuration_index": view.membership.current_index().0,
+            "snapshot": view.snapshot.index.0,
+            "base": view.log.base().0,
+            "revision": self.member.store().revision().0,
+        })
+    }
+}
+
+/// Whether a service manager should try again.
+fn no_start(error: &RecoveryError) -> NoStart {
+    let error = match error {
+        RecoveryError::Wal(WalError::Disk(error)) => error,
+        RecoveryError::Store { error: OpenError::Disk(error), .. } => error,
+        _ => return NoStart::Refused,
+    };
+    match error {
+        DiskError::Io { .. } | DiskError::NoSpace { .. } => NoStart::DiskFailed,
+        _ => NoStart::Refused,
+    }
+}
+
+pub(crate) fn to_time(now: LocalTime) -> Time {
+    Time(now.as_nanos())
+}
+
+/// A member's timers, indexed by their [`TimerId`].
+const TIMERS: [Timer; 7] = {
+    use Timer::*;
+    [Election, Heartbeat, Housekeeping, Jitter, Upkeep, Compaction, Watches]
+};
+
+fn to_timer_id(timer: Timer) -> TimerId {
+    TimerId(TIMERS.iter().position(|it| *it == timer).expect("TIMERS lists every timer") as u32)
+}
+
+pub(crate) fn from_timer_id(timer: TimerId) -> Timer {
+    TIMERS[timer.0 as usize]
+}

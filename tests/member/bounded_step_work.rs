@@ -1,0 +1,200 @@
+//! Backlogs, large deletes and received snapshots take many steps, and nobody sees a part of them.
+
+use bytes::Bytes;
+use quorate_member::{
+    Input, LeaseRequest, LeaseResponse, Request, ResponseBody, StreamRequest, Timer,
+};
+use quorate_mvcc::{
+    DeleteRangeRequest, LeaseId, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, StreamId,
+    Ttl, TxnRequest, WatchNews, WatchRequest,
+};
+use quorate_raft::NodeId;
+
+use super::cluster_harness::{Group, SECOND, get_serializable, value};
+
+const KEYS: usize = 60;
+/// Enough for two or three changes.
+const STEP_LIMIT: u64 = 2_500;
+
+fn lease(id: i64) -> LeaseId {
+    LeaseId::from_wire(id).expect("it is not zero")
+}
+
+fn grant(id: i64, seconds: u64) -> Request {
+    Request::Lease(LeaseRequest::Grant { id: Some(lease(id)), ttl: Ttl(seconds) })
+}
+
+fn puts() -> impl Iterator<Item = Request> {
+    (0..KEYS).map(|number| {
+        let (key, lease) = (format!("k{number:02}").into(), Some(lease(1)));
+        Request::Put(PutRequest { key, value: "v".into(), lease, ..PutRequest::default() })
+    })
+}
+
+/// Three members with a lease and its keys. The first one leads, and has this limit.
+fn filled(limit: u64) -> Group {
+    let mut group = Group::with(3, |config| {
+        (config.store.flush_bytes, config.store.segment_bytes) = (128, 1_024);
+        (config.snapshot_every, config.snapshot_keep) = (25, 0);
+    });
+    group.campaign(0);
+    group.settle();
+    group.write([grant(1, 1_000)].into_iter().chain(puts()));
+    group.members[0].set_step_limit(limit);
+    group
+}
+
+/// A delete, a transaction and a revocation, each of which deletes the first key and most others.
+fn deletions() -> [Request; 3] {
+    let delete = DeleteRangeRequest { key: "k".into(), range_end: "k59".into(), prev_kv: true };
+    let keep = PutRequest { key: "k59".into(), ignore_value: true, ..PutRequest::default() };
+    let read = RequestOp::Range(RangeRequest { key: "k30".into(), ..RangeRequest::default() });
+    let nested = TxnRequest {
+        success: vec![RequestOp::DeleteRange(delete.clone())],
+        ..TxnRequest::default()
+    };
+    let success = vec![read.clone(), RequestOp::Txn(nested), RequestOp::Put(keep), read];
+    [
+        Request::DeleteRange(delete),
+        Request::Txn(TxnRequest { success, ..TxnRequest::default() }),
+        Request::Lease(LeaseRequest::Revoke(LeaseRevokeRequest { id: lease(1), grant: None })),
+    ]
+}
+
+/// Lets a member take a limited number of steps of long work, and returns how many it took.
+fn work(group: &mut Group, member: usize, most: usize) -> usize {
+    let mut steps = 0;
+    group.settle();
+    while steps < most && group.members[member].has_pending_work() {
+        let before = group.members[member].work_done();
+        group.fire(member, Timer::Compaction);
+        let done = group.members[member].work_done() - before;
+        assert!(done < 4 * STEP_LIMIT, "a step has done {done}");
+        group.settle();
+        steps += 1;
+    }
+    steps
+}
+
+#[test]
+fn a_deletion_in_steps_has_the_answer_and_leaves_the_store_of_one_in_a_single_step() {
+    for request in deletions() {
+        let [whole, stepped] = [1 << 30, STEP_LIMIT].map(|limit| {
+            let mut group = filled(limit);
+            let token = group.ask(0, request.clone());
+            assert_eq!(work(&mut group, 0, usize::MAX) > 10, limit == STEP_LIMIT);
+            let manifest = group.members[0].store().clone().checkpoint(Bytes::new());
+            (group.answer(token).expect("it is applied").body, manifest)
+        });
+        assert_eq!(whole, stepped, "the manifest has the digest, and the checksums of all files");
+    }
+}
+
+#[test]
+fn readers_and_watchers_see_all_of_a_deletion_or_nothing() {
+    let watch = |group: &mut Group, stream| {
+        let all =
+            WatchRequest { key: "k".into(), range_end: "k59".into(), ..WatchRequest::default() };
+        for request in [StreamRequest::Room(1 << 20), StreamRequest::Create(all)] {
+            group.input(0, Input::Watch { stream: StreamId(stream), request });
+        }
+    };
+    let events = |group: &Group, stream| -> Vec<usize> {
+        let told = group.told[&(0, StreamId(stream))].iter();
+        told.filter_map(|told| match &told.news {
+            WatchNews::Events { events, .. } => Some(events.len()),
+            _ => None,
+        })
+        .collect()
+    };
+    for request in deletions() {
+        let mut group = filled(STEP_LIMIT);
+        let hash = |group: &Group| group.members[0].store().reader(&group.disks[0]).hash_kv(None);
+        let before = hash(&group);
+        watch(&mut group, 1);
+        group.ask(0, request);
+        work(&mut group, 0, 8);
+        watch(&mut group, 2);
+        let read = group.ask(0, get_serializable("k00"));
+        assert_eq!(value(group.answer(read)), Some("v".into()));
+        assert_eq!(hash(&group), before);
+        assert!(events(&group, 1).is_empty());
+        work(&mut group, 0, usize::MAX);
+        group.fire(0, Timer::Watches);
+        assert_eq!([events(&group, 1), events(&group, 2)], [[KEYS - 1], [KEYS - 1]]);
+    }
+}
+
+#[test]
+fn a_deletion_that_a_loss_of_power_interrupts_is_applied_again() {
+    for request in deletions() {
+        let mut group = filled(1 << 30);
+        group.members[1].set_step_limit(STEP_LIMIT);
+        group.write([request]);
+        work(&mut group, 1, 8);
+        assert!(group.members[1].store().is_in_long_write());
+        group.power_loss(1);
+        group.beat(0);
+        assert_eq!(group.members[1].store().digest(), group.members[0].store().digest());
+    }
+}
+
+#[test]
+fn a_deletion_waits_for_a_slow_disk_instead_of_filling_memory() {
+    let (mut group, [delete, ..]) = (filled(STEP_LIMIT), deletions());
+    let token = group.ask(0, delete);
+    group.settle();
+    while group.members[0].has_pending_work() {
+        group.fire(0, Timer::Compaction);
+    }
+    assert!(group.members[0].store().is_in_long_write());
+    work(&mut group, 0, usize::MAX);
+    group.answer(token).expect("it goes on with the disk");
+}
+
+#[test]
+fn a_lease_whose_renewal_waits_behind_a_deletion_does_not_expire() {
+    let (mut group, [delete, ..]) = (filled(STEP_LIMIT), deletions());
+    group.write([grant(2, 5)]);
+    group.ask(0, delete);
+    work(&mut group, 0, 2);
+    let renewal = group.ask(0, Request::Lease(LeaseRequest::KeepAlive(lease(2))));
+    for _ in 0..65 {
+        group.now.0 += SECOND / 10;
+        group.beat(0);
+    }
+    work(&mut group, 0, usize::MAX);
+    let body = group.answer(renewal).expect("the lease lives").body;
+    assert!(matches!(body, ResponseBody::Lease(LeaseResponse::KeptAlive { .. })));
+}
+
+#[test]
+fn a_backlog_is_applied_in_steps() {
+    let mut group = Group::led(1);
+    group.write([grant(1, 1_000)]);
+    group.members[0].set_step_limit(STEP_LIMIT);
+    let tokens: Vec<_> = puts().map(|put| group.ask(0, put)).collect();
+    assert!(work(&mut group, 0, usize::MAX) > 10);
+    assert!(tokens.into_iter().all(|token| group.answer(token).is_ok()));
+}
+
+#[test]
+fn a_member_takes_entries_while_it_opens_a_snapshot_in_steps() {
+    let mut group = filled(1 << 30);
+    group.members[2].set_step_limit(STEP_LIMIT);
+    let applied = group.members[2].applied();
+    for put in puts() {
+        group.ask(0, put);
+        group.settle_without(&[NodeId(3)]);
+    }
+    (0..3).for_each(|_| group.beat(0));
+    work(&mut group, 2, 5);
+    group.write(puts().take(1));
+    let [leader, _, late] = &group.members[..] else { unreachable!("there are three") };
+    assert!(late.view().snapshot.index > applied && late.applied() == applied);
+    assert_eq!(late.view().commit, leader.view().commit);
+    assert!(work(&mut group, 2, usize::MAX) > 10);
+    let [leader, _, late] = &group.members[..] else { unreachable!("there are three") };
+    assert_eq!(late.store().digest(), leader.store().digest());
+    assert_eq!(late.store().leases(), leader.store().leases());
+}

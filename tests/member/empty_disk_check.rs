@@ -1,0 +1,66 @@
+//! A member whose disk is empty asks the others whether it has run before.
+
+use quorate_member::{Config, HaltReason, Member, Timer};
+use quorate_raft::{NodeId, Role};
+use quorate_vfs::MemDisk;
+
+use crate::cluster_harness::{Group, get, put, value};
+
+fn named(config: &mut Config) {
+    config.attributes.name = format!("m{}", config.id.0);
+}
+
+/// The member starts with an empty disk and its old settings.
+fn wipe(group: &mut Group, index: usize) {
+    let config = group.next_life(index);
+    (group.disks[index], group.batches[index]) = (MemDisk::new(), Default::default());
+    group.members[index] =
+        Member::start(config, &mut group.disks[index], group.now).expect("an empty disk").0;
+}
+
+#[test]
+fn a_wiped_member_halts_instead_of_electing_a_member_that_lacks_a_write() {
+    let mut group = Group::with(3, named);
+    group.campaign(0);
+    group.settle();
+    // A member first learns that it has caught up, and then announces itself.
+    for _ in 0..3 {
+        group.now.0 += 1_000_000_000;
+        (0..3).for_each(|member| group.fire(member, Timer::Upkeep));
+        group.beat(0);
+    }
+    assert!(group.members.iter().all(Member::is_published));
+    let write = group.ask(0, put("k", "acknowledged"));
+    group.settle_without(&[NodeId(2)]);
+    group.answer(write).expect("two of three have it");
+
+    // The second member has not applied the announcements again yet: they are only in its log.
+    group.power_loss(1);
+    wipe(&mut group, 2);
+    group.fire(1, Timer::Election);
+    group.fire(1, Timer::Jitter);
+    group.settle_without(&[NodeId(1)]);
+    assert_eq!(group.halted, [(2, HaltReason::AlreadyStarted(NodeId(2)))]);
+    assert_ne!(group.members[1].view().role, Role::Leader);
+}
+
+#[test]
+fn a_founder_that_starts_late_votes_and_catches_up() {
+    let mut group = Group::with(3, named);
+    group.campaign(0);
+    group.settle_without(&[NodeId(3)]);
+    let write = group.ask(0, put("k", "v"));
+    group.settle_without(&[NodeId(3)]);
+    group.answer(write).expect("two of three have it");
+
+    // The first question costs the candidate one attempt.
+    for _ in 0..2 {
+        group.fire(1, Timer::Election);
+        group.fire(1, Timer::Jitter);
+        group.settle_without(&[NodeId(1)]);
+    }
+    assert_eq!((group.members[1].view().role, &group.halted[..]), (Role::Leader, &[][..]));
+    let read = group.ask(2, get("k"));
+    group.beat(1);
+    assert_eq!(value(group.answer(read)).as_deref(), Some(&b"v"[..]));
+}

@@ -8,7 +8,7 @@ mod cluster_harness;
 mod crash_points;
 mod disk_space;
 mod durable_before_sending;
-mod empty_disk_check;
+mod first_start_check;
 mod hash_check;
 mod large_reads;
 mod leases;

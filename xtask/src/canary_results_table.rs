@@ -8,7 +8,7 @@ use std::path::Path;
 
 use crate::Error;
 use crate::canary_patch::Canary;
-use crate::detect_canary::{Campaign, MAX_RUNS};
+use crate::hunt_canary::{Campaign, MAX_RUNS};
 
 /// `--record` writes everything between these lines of the page.
 const BEGIN: &str = "<!-- written by `xtask canaries --record` -->\n";

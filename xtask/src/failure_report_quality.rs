@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use crate::canary_patch::{self, Canary};
 use crate::source_tree_copy::Files;
-use crate::{Error, Program, detect_canary, plant_canaries, root};
+use crate::{Error, Program, hunt_canary, plant_canaries, root};
 
 /// The mistake is made only before this position: twice the number of a step, and one more after the step.
 const UNTIL_VARIABLE: &str = "QUORATE_CANARY_UNTIL";
@@ -69,8 +69,7 @@ fn explain(program: &Program, canary: &Canary) -> Result<Option<ReportQuality>, 
     let arguments = ["sim", &report.scenario, "--seed", &seed, "--format", "json", "--out", &out];
     let arguments = arguments.map(str::to_owned);
     let wrong = |problem: String| Error::Contract { command: arguments.join(" "), problem };
-    let lines =
-        detect_canary::json_lines(&program.run(Some(canary), &arguments)?).map_err(wrong)?;
+    let lines = hunt_canary::json_lines(&program.run(Some(canary), &arguments)?).map_err(wrong)?;
     let repro = lines.first().and_then(|failure| failure["repro"].as_str());
     let repro = Path::new(repro.ok_or_else(|| wrong("reports no failure".to_owned()))?);
     let read = |file: &Path| std::fs::read_to_string(file).map_err(Error::io("read", file));

@@ -17,11 +17,11 @@
 mod canary_patch;
 mod canary_results_table;
 mod cargo_build;
-mod detect_canary;
-mod detect_independent_bugs;
-mod detect_within_cpu_limit;
 mod dist;
 mod failure_report_quality;
+mod hunt_canary;
+mod hunt_independent_mistakes;
+mod hunt_within_cpu_limit;
 mod model_detection_times;
 mod mutants;
 mod pgo;
@@ -43,7 +43,7 @@ use clap::{Args, Parser};
 
 use canary_patch::Canary;
 use canary_results_table::{Measured, Record};
-use detect_canary::{Answer, Campaign};
+use hunt_canary::{Answer, Campaign};
 
 /// Tasks of quorate's developers.
 #[derive(Parser)]
@@ -62,7 +62,7 @@ enum Task {
     },
     /// Plants the mistakes that were chosen without a look at the simulator, and counts those that campaigns
     /// report
-    Independent(detect_independent_bugs::Options),
+    Independent(hunt_independent_mistakes::Options),
     /// Changes the core's code by rule, and lists the changes that no campaign reports
     Mutants(mutants::Options),
     /// Builds the packages: a static binary, an archive, and a Debian package
@@ -170,7 +170,7 @@ fn main() -> ExitCode {
         Task::Canaries(options) => canaries(&options),
         Task::Causes(options) => failure_report_quality::run(&options),
         Task::Models { record } => models(record),
-        Task::Independent(options) => detect_independent_bugs::run(&options),
+        Task::Independent(options) => hunt_independent_mistakes::run(&options),
         Task::Mutants(options) => mutants::run(&options),
         Task::Dist(options) => dist::run(&options),
         Task::Pgo(options) => pgo::run(&options),
@@ -330,9 +330,7 @@ impl Program {
             std::fs::remove_dir_all(&out).map_err(Error::io("remove", &out))?;
         }
         let mut quorate = |arguments: &[String]| self.run(Some(canary), arguments);
-        (0..campaigns)
-            .map(|number| detect_canary::hunt(canary, number, &out, &mut quorate))
-            .collect()
+        (0..campaigns).map(|number| hunt_canary::hunt(canary, number, &out, &mut quorate)).collect()
     }
 
     /// Runs `quorate` with the mistake of a canary, if there is one.

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::canary_patch::Canary;
-use crate::detect_canary::{self, Quorate};
+use crate::hunt_canary::{self, Quorate};
 use crate::{Error, canary_results_table};
 
 /// `--record` writes everything between this line of the page and the end.
@@ -41,7 +41,7 @@ pub(crate) fn searches<'a>(
     let answer = quorate(&arguments)?;
     let wrong = |problem: String| Error::Contract { command: arguments.join(" "), problem };
     let mut searches = Vec::new();
-    for line in detect_canary::json_lines(&answer).map_err(wrong)? {
+    for line in hunt_canary::json_lines(&answer).map_err(wrong)? {
         let mistakes = line["mistakes"].as_array().into_iter().flatten();
         for mistake in mistakes.filter_map(Value::as_str) {
             let model = line["model"].as_str().unwrap_or_default();
@@ -65,7 +65,7 @@ impl Search<'_> {
         arguments.extend(["--for", "5m", "--format", "json"].map(str::to_owned));
         let answer = quorate(&arguments)?;
         let wrong = |problem: String| Error::Contract { command: arguments.join(" "), problem };
-        let lines = detect_canary::json_lines(&answer).map_err(wrong)?;
+        let lines = hunt_canary::json_lines(&answer).map_err(wrong)?;
         let [line] = &lines[..] else {
             return Err(wrong(format!("answers {} lines: {}", lines.len(), answer.stderr.trim())));
         };

@@ -19,7 +19,7 @@ use std::sync::{Mutex, PoisonError};
 
 use clap::Args;
 
-use crate::detect_within_cpu_limit::{Hunter, Limits};
+use crate::hunt_within_cpu_limit::{Hunter, Limits};
 use crate::source_tree_copy::{self, Files};
 use crate::{Error, in_parallel, root, scenarios};
 use mutation_operators::Mutant;

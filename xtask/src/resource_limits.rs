@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::Error;
-use crate::detect_canary::Answer;
+use crate::hunt_canary::Answer;
 
 /// More than any campaign needs.
 const MAX_MEMORY_KIB: u64 = 4 << 20;

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use crate::canary_patch::{self, Canary};
 use crate::canary_results_table::{self, Measured, Record};
-use crate::detect_canary::{Answer, Campaign, hunt};
+use crate::hunt_canary::{Answer, Campaign, hunt};
 use crate::source_tree_copy::{self, Files};
-use crate::{Error, detect_independent_bugs, plant_canaries};
+use crate::{Error, hunt_independent_mistakes, plant_canaries};
 
 const PATCH: &str = "\
 part: elections
@@ -317,16 +317,17 @@ fn writing_the_record_keeps_earlier_measurements_and_the_text_around_the_table()
 fn the_page_of_independent_mistakes_reads_back_as_it_was_written() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask lies in the project");
     let page = root.join("canaries/independent/README.md");
-    let known = detect_independent_bugs::read(&page).expect("it has a table");
-    let all = detect_independent_bugs::load(root, &known).expect("all are in good form");
+    let known = hunt_independent_mistakes::read(&page).expect("it has a table");
+    let all = hunt_independent_mistakes::load(root, &known).expect("all are in good form");
     assert_eq!(all.len(), known.len(), "each mistake has its row, and each row its mistake");
     let copy = tempfile::NamedTempFile::new().expect("a temporary file");
     std::fs::copy(&page, copy.path()).expect("the page is copied");
-    detect_independent_bugs::write(copy.path(), &all, &known).expect("the copy has a place for it");
-    assert_eq!(detect_independent_bugs::read(copy.path()).expect("it has a table"), known);
-    detect_independent_bugs::write(copy.path(), &[all, vec![canary()]].concat(), &known)
+    hunt_independent_mistakes::write(copy.path(), &all, &known)
+        .expect("the copy has a place for it");
+    assert_eq!(hunt_independent_mistakes::read(copy.path()).expect("it has a table"), known);
+    hunt_independent_mistakes::write(copy.path(), &[all, vec![canary()]].concat(), &known)
         .expect("likewise");
-    let rows = detect_independent_bugs::read(copy.path()).expect("it has a table");
+    let rows = hunt_independent_mistakes::read(copy.path()).expect("it has a table");
     assert_eq!(rows, known, "a mistake that was not hunted yet is no miss");
 }
 

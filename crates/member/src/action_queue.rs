@@ -12,7 +12,7 @@ use crate::api::error::Error;
 use crate::api::inputs_and_outputs::{HaltReason, Output, PeerMessage, Timer};
 use crate::api::peer_store_messages::StoreMessage;
 use crate::api::request::{Request, RequestToken, ResponseBody};
-use crate::consensus::log_storage::StoredSnapshot;
+use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
 
 #[derive(Debug)]

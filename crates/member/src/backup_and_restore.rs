@@ -10,11 +10,12 @@ use quorate_vfs::{Disk, DiskError, DiskOp};
 
 use crate::api::error::Error;
 use crate::api::inputs_and_outputs::Output;
-use crate::config::{Config, Time};
+use crate::config::Config;
 use crate::core::Core;
 use crate::member::Member;
 use crate::recovery::RecoveryError;
 use crate::requests::authentication::identify;
+use crate::time::Time;
 
 /// The state of a member at the moment at which a backup begins. The changes are then read in
 /// steps.

@@ -3,9 +3,10 @@
 use quorate_mvcc::Budget;
 
 use crate::api::request::{Response, ResponseBody};
-use crate::config::{Config, Time};
+use crate::config::Config;
 use crate::consensus::Consensus;
 use crate::state::AppliedState;
+use crate::time::Time;
 
 #[derive(Debug)]
 pub(crate) struct Core {

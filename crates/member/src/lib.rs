@@ -13,7 +13,7 @@
 //!
 //! | module | contents |
 //! | --- | --- |
-//! | `api`, `config` | inputs, outputs, requests, responses, errors; settings |
+//! | `api`, `config`, `time` | inputs, outputs, requests, responses, errors; settings; the clock |
 //! | [`layout`] | the paths in a data directory |
 //! | `codec` | conversions to and from etcd's protobuf messages |
 //! | `consensus` | Raft, its log on the way to the disk, the queue of committed entries |
@@ -41,6 +41,7 @@ pub mod recipes;
 mod recovery;
 mod requests;
 mod state;
+mod time;
 
 /// Alarms, and their conversion to and from etcd's messages.
 pub mod alarms {
@@ -69,11 +70,12 @@ pub use api::request::{Request, RequestToken, Response, ResponseBody};
 pub use api::work_counters::Activity;
 pub use backup_and_restore::{BackupStart, write_out};
 pub use codec::{conf_change as membership, kv as wire, leader_requests as leader_request_codec};
-pub use config::{Config, Retention, Time};
-pub use consensus::log_storage::{Entry, EntryKind};
-pub use features::membership::empty_disk_check::FirstStartMessage;
+pub use config::{Config, Retention};
+pub use consensus::log_journal::{Entry, EntryKind};
+pub use features::membership::first_start_check::FirstStartMessage;
 pub use member::Member;
 pub use recovery::{
     NothingLeft, Peers, Recovery, RecoveryError, RecoveryPreview, Remedy, StartFrom,
 };
 pub use state::cluster_metadata::ClusterState;
+pub use time::Time;

@@ -93,7 +93,7 @@ pub use snapshot::open::{OpenError, Opened, Replacement};
 pub use store::Store;
 pub use store::hash::Hashing;
 pub use store::history_export::{Change, HistoryPart, HistoryReader};
-pub use store::incremental_read::{Scan, ScanPart};
+pub use store::incremental_scan::{Scan, ScanPart};
 pub use store::reads::Reader;
 pub use store::writes::Applier;
 pub use validate::{

@@ -15,7 +15,7 @@ use crate::pending_writes::{Need, PendingWrites};
 /// The effects that were not handed out yet. The common kinds have queues of their own: most of the
 /// cost of a small step is moving a few large values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Outbox {
+pub(crate) struct EffectQueue {
     /// Effects of all kinds that have no field below.
     others: VecDeque<Effect>,
     writes: VecDeque<Write>,
@@ -36,7 +36,7 @@ pub(crate) struct Write {
 
 const TIMERS: [TimerKind; 3] = [TimerKind::Election, TimerKind::Jitter, TimerKind::Heartbeat];
 
-impl Outbox {
+impl EffectQueue {
     /// Whether nothing waits.
     pub(crate) fn is_empty(&self) -> bool {
         self.others.is_empty()

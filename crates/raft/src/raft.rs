@@ -2,7 +2,7 @@
 
 use crate::configuration::{Configuration, Snapshot};
 use crate::configuration_history::Membership;
-use crate::effect_queue::{Outbox, Write};
+use crate::effect_queue::{EffectQueue, Write};
 use crate::events_effects_messages::{
     Body, DropReason, Effect, EntryMeta, EntryRange, Event, Message, TimerKind,
 };
@@ -48,7 +48,7 @@ pub struct Raft {
     /// The election timeout is over, and the jitter timer runs.
     pub(crate) jitter: bool,
 
-    outbox: Outbox,
+    outbox: EffectQueue,
     /// The member has handled events since it last handed out effects.
     handled: bool,
     /// Changes by these events that are not written or sent yet.
@@ -116,7 +116,7 @@ impl Raft {
             blocks_candidate: false,
             jitter: false,
             log,
-            outbox: Outbox::default(),
+            outbox: EffectQueue::default(),
             handled: false,
             pending: UnflushedChanges::default(),
         };

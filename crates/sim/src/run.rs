@@ -230,7 +230,7 @@ fn into_outcome(
     outcome
 }
 
-/// Judges the history, with the help of the [log](log_watch) if the checker cannot decide without.
+/// Judges the history, with the help of the [log](committed_log_as_watch) if the checker cannot decide without.
 fn decide_history(
     outcome: &mut Outcome,
     schedule: &Schedule,

@@ -8,7 +8,7 @@
 //! | modules | contents |
 //! | --- | --- |
 //! | `record`, `segment`, [`snap`] | the formats of records, seals, segments and snapshot files |
-//! | `writer`, `entry_range` | appending, and which entries the log holds |
+//! | `writer`, `indices_and_terms` | appending, and which entries the log holds |
 //! | `frame_reader`, `batch_reader` | reading a segment by frames, and by batches |
 //! | `recovery`, `torn_tail_or_damage`, `replay` | opening a log after a crash or damage |
 //! | `scrub`, [`inspect`], [`bit_flip`] | finding rot, listing records, locating a flipped bit |
@@ -38,9 +38,9 @@
 mod batch_reader;
 pub mod bit_flip;
 mod deprecated;
-mod entry_range;
 mod error;
 mod frame_reader;
+mod indices_and_terms;
 pub mod inspect;
 mod record;
 mod recovery;

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use quorate_proto::raftpb::{Entry, EntryType, HardState};
 use quorate_proto::walpb;
 
-use crate::entry_range::{EntryRange, SnapshotFit};
 use crate::error::Corruption;
+use crate::indices_and_terms::{EntryRange, SnapshotFit};
 use crate::record::RecordType;
 use crate::record::seal::Statement;
 

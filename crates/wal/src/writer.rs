@@ -12,8 +12,8 @@ use quorate_proto::raftpb::{Entry, HardState};
 use quorate_proto::walpb;
 
 use crate::disk::{Disk, DiskOp, DiskPath, ReadDisk, SECTOR_BYTES};
-use crate::entry_range::EntryRange;
 use crate::error::WalError;
+use crate::indices_and_terms::EntryRange;
 use crate::record::seal::{self, Batch, LogPosition, Statement};
 use crate::record::{self, Fields, RecordType};
 use crate::segment::{self, SegmentName};

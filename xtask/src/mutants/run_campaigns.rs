@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::runtime_switches::REACHED;
 use crate::Error;
-use crate::detect_canary::Campaign;
-use crate::detect_within_cpu_limit::{self, Hunter, Symptom};
+use crate::hunt_canary::Campaign;
+use crate::hunt_within_cpu_limit::{self, Hunter, Symptom};
 
 /// A mutant prevents a mark if it never reaches it, and the original does in this many of the same runs.
 const MIN_RUNS_WITH_MARK: usize = 10;
@@ -49,7 +49,7 @@ impl Original {
             for scenario in scenarios {
                 std::fs::write(&notes, "").map_err(Error::io("write", &notes))?;
                 let (variable, alone) = (Some((REACHED, &*path)), std::slice::from_ref(scenario));
-                detect_within_cpu_limit::passes(hunter.run(
+                hunt_within_cpu_limit::passes(hunter.run(
                     "original",
                     variable,
                     alone,

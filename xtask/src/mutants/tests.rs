@@ -11,7 +11,7 @@ use super::run_campaigns::{Original, Outcome, hunt};
 use super::run_tests::{Program, Tests};
 use super::runtime_switches::Switched;
 use super::selection::{added_lines, fits, sample};
-use crate::detect_within_cpu_limit::{Hunter, Limits};
+use crate::hunt_within_cpu_limit::{Hunter, Limits};
 
 fn find(source: &str) -> Vec<Mutant> {
     mutants("vote.rs", source).expect("it is Rust")

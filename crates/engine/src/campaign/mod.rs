@@ -16,7 +16,7 @@ mod outcome;
 mod report;
 pub mod repro;
 mod resume_file;
-mod run_totals;
+mod run_tally;
 mod seed_queue;
 mod shard;
 mod shrink;
@@ -41,7 +41,7 @@ pub use outcome::{ANSWERED, NO_ANSWER, NO_SERVER, Outcome, RunOptions, UNDECIDED
 pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};
 pub use repro::{Expected, Program};
 pub use resume_file::{Plan, Record, RecordError};
-pub use run_totals::Tally;
+pub use run_tally::Tally;
 use seed_queue::{Order, Queue, Task};
 pub use shard::{Shard, ShardError};
 pub use shrink::{ShrinkLimits, Shrinker, Shrunk, shrink};
@@ -235,7 +235,7 @@ fn run_batches<'a, S: Subject + 'a>(
     };
     let (wall, time_limit) = (Stopwatch::start(), options.time_limit);
     let earlier = Duration::from_nanos(report.wall_ns);
-    let took = || run_totals::nanos(earlier.saturating_add(wall.elapsed()));
+    let took = || run_tally::nanos(earlier.saturating_add(wall.elapsed()));
     let is_full = |report: &Report| report.failures.len() >= options.max_failures.get();
     let is_complete = |report: &Report| options.queue(report).left() == Some(0);
     let (is_time, is_stopped) =

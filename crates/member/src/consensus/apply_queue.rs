@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use quorate_raft::{EntryRange, LogIndex, Snapshot};
 
-use crate::config::Time;
+use crate::time::Time;
 
 /// The entries and snapshots to apply, in order. They wait here for the next step, or for the
 /// repair of a record that they need.

@@ -4,7 +4,7 @@
 //! Guarantees that a message is sent only after the write that it depends on is durable.
 
 pub(crate) mod apply_queue;
-pub(crate) mod log_storage;
+pub(crate) mod log_journal;
 pub(crate) mod read_lease;
 
 use std::collections::VecDeque;
@@ -16,7 +16,7 @@ use quorate_raft::{
 
 use crate::api::inputs_and_outputs::PeerMessage;
 use crate::consensus::apply_queue::ApplyQueue;
-use crate::consensus::log_storage::{Entry, EntryKind, Journal};
+use crate::consensus::log_journal::{Entry, EntryKind, Journal};
 use crate::consensus::read_lease::ReadLease;
 
 #[derive(Debug)]

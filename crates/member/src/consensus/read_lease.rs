@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use quorate_raft::Round;
 
-use crate::config::Time;
+use crate::time::Time;
 
 #[derive(Debug)]
 pub(crate) struct ReadLease {

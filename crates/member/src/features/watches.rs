@@ -17,9 +17,9 @@ use crate::action_queue::Actions;
 use crate::api::error::Error;
 use crate::api::inputs_and_outputs::{Output, StreamRequest, StreamResponse, Timer};
 use crate::api::request::Request;
-use crate::config::Time;
 use crate::core::Core;
 use crate::requests::authentication::{identify, issued_at};
+use crate::time::Time;
 
 /// How many requests of one stream may wait, so that one stream cannot use up the shared limit.
 const MAX_DEFERRED_PER_STREAM: usize = 256;

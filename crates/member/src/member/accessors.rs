@@ -9,9 +9,9 @@ use crate::api::damage_counters::Health;
 use crate::api::members::{KnownMember, Version};
 use crate::api::work_counters::Activity;
 use crate::codec::conf_change;
-use crate::config::Time;
-use crate::consensus::log_storage::Entry;
+use crate::consensus::log_journal::Entry;
 use crate::state::cluster_metadata::ClusterState;
+use crate::time::Time;
 
 impl Member {
     /// The state of consensus, for invariants and traces.
@@ -80,7 +80,7 @@ impl Member {
     /// Whether the list of members has this one's name and addresses as they are now.
     #[must_use]
     pub fn is_published(&self) -> bool {
-        crate::features::membership::publish_attributes::is_published(&self.core)
+        crate::features::membership::announce_attributes::is_published(&self.core)
     }
 
     /// How many writes are pending.

@@ -14,7 +14,7 @@ use crate::api::request::{Request, RequestId, ResponseBody};
 use crate::codec::conf_change;
 use crate::codec::{self, Header};
 use crate::consensus::apply_queue::ApplyItem;
-use crate::consensus::log_storage::EntryKind;
+use crate::consensus::log_journal::EntryKind;
 use crate::state::AppliedState;
 
 /// The work of decoding and answering an entry, besides what the store does for it.

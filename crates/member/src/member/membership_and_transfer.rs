@@ -11,7 +11,7 @@ use crate::api::inputs_and_outputs::{Output, PeerMessage, Ticket};
 use crate::api::request::{Request, RequestId, RequestToken};
 use crate::codec::conf_change;
 use crate::codec::leader_requests;
-use crate::config::Time;
+use crate::time::Time;
 
 impl Member {
     /// Proposes a client's membership change, or forwards it to the leader.

@@ -23,8 +23,8 @@ use crate::api::inputs_and_outputs::{BatchId, HaltReason, Input, Output, PeerMes
 use crate::api::peer_store_messages::StoreMessage;
 use crate::api::request::{Request, ResponseBody};
 use crate::api::work_counters::Activity;
-use crate::config::{Config, Elapsed, Time};
-use crate::consensus::log_storage::{Journal, StoredSnapshot};
+use crate::config::Config;
+use crate::consensus::log_journal::{Journal, StoredSnapshot};
 use crate::consensus::read_lease::ReadLease;
 use crate::consensus::{Consensus, snapshot_of};
 use crate::core::Core;
@@ -35,8 +35,8 @@ use crate::features::maintenance::hash_check::Hashes;
 use crate::features::maintenance::local_log_scrub_and_repair::LogRepair;
 use crate::features::maintenance::quota::Quota;
 use crate::features::maintenance::store_compaction_and_repair::StoreMaintenance;
-use crate::features::membership::empty_disk_check::{FirstStart, FirstStartMessage};
-use crate::features::membership::publish_attributes::Announcements;
+use crate::features::membership::announce_attributes::Announcements;
+use crate::features::membership::first_start_check::{FirstStart, FirstStartMessage};
 use crate::features::membership::strict_reconfiguration::FollowerHealth;
 use crate::features::snapshots::load_received::SnapshotLoader;
 use crate::features::snapshots::{Offer, Snapshots};
@@ -45,6 +45,7 @@ use crate::requests::PendingRequests;
 use crate::requests::read_index::{ClientRequest, Read};
 use crate::state::AppliedState;
 use crate::state::cluster_metadata::ClusterState;
+use crate::time::{Elapsed, Time};
 
 /// One member of a cluster.
 ///

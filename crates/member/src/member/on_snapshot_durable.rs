@@ -6,7 +6,7 @@ use quorate_vfs::{Disk, DiskError};
 
 use super::Member;
 use crate::config::Config;
-use crate::consensus::log_storage::StoredSnapshot;
+use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
 use crate::features::snapshots::PendingSnapshot;
 use crate::features::snapshots::load_received::SnapshotLoader;

@@ -7,7 +7,7 @@ use quorate_raft::{
 
 use super::Member;
 use crate::api::inputs_and_outputs::{Output, PeerMessage, Timer};
-use crate::consensus::log_storage::StoredSnapshot;
+use crate::consensus::log_journal::StoredSnapshot;
 
 impl Member {
     /// Passes an event without payloads to Raft.

@@ -13,13 +13,14 @@ use crate::api::inputs_and_outputs::{Output, PeerMessage, Ticket};
 use crate::api::leases::{LeaseRequest, LeaseResponse};
 use crate::api::request::{Request, RequestId, RequestToken, ResponseBody};
 use crate::codec::{self, Header};
-use crate::config::{Config, Time};
+use crate::config::Config;
 use crate::features::leases;
 use crate::requests::authentication::{identify, internal_identity, issued_at};
 use crate::requests::lease_queries::QueryKind;
 use crate::requests::proposals::PendingWrite;
 use crate::requests::read_index::{ClientRequest, Read};
 use crate::state::AppliedState;
+use crate::time::Time;
 
 impl Member {
     /// Checks by the applied state that the holder of a token is logged in, and has the role root

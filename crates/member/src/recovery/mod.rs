@@ -6,7 +6,7 @@
 mod dry_run;
 mod error;
 mod known_peers;
-mod operator_advice;
+mod operator_remedy;
 mod plan;
 
 use std::collections::VecDeque;
@@ -27,13 +27,14 @@ use quorate_wal::{Contents, FlippedBit, Recovered, SnapshotId, TornTail, Wal, Wa
 pub use self::dry_run::{RecoveryPreview, StartFrom};
 pub use self::error::{NothingLeft, RecoveryError};
 pub use self::known_peers::Peers;
-pub use self::operator_advice::Remedy;
+pub use self::operator_remedy::Remedy;
 use self::plan::{OpenedStore, Plan, check_is_new, correct_if_alone, is_written_by_etcd, plan};
 use crate::codec::conf_change;
-use crate::config::{Config, Time};
-use crate::consensus::log_storage::{Entry, EntryKind, Journal, StoredSnapshot};
+use crate::config::Config;
+use crate::consensus::log_journal::{Entry, EntryKind, Journal, StoredSnapshot};
 use crate::layout::{Layout, SNAPSHOT_DIR, STORE_DIR, WAL_DIR, is_in};
 use crate::member::{InitialState, Member};
+use crate::time::Time;
 
 /// The state in which a member found its disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

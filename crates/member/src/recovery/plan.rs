@@ -13,7 +13,7 @@ use super::error::{NothingLeft, RecoveryError};
 use super::known_peers::{is_alone, last_members, members_to_note};
 use crate::codec::conf_change;
 use crate::config::Config;
-use crate::consensus::log_storage::StoredSnapshot;
+use crate::consensus::log_journal::StoredSnapshot;
 use crate::layout::Layout;
 use crate::member::InitialState;
 use crate::state::cluster_metadata::read_manifest;

@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 use quorate_mvcc::{Revision, Scan, ScanPart, Store};
 
 use crate::api::request::RequestToken;
-use crate::config::Time;
 use crate::requests::read_index::ClientRequest;
+use crate::time::Time;
 
 /// How long reads may delay a compaction, in nanoseconds. Kubernetes compacts as often.
 const MAX_COMPACTION_DELAY_NS: u64 = 300_000_000_000;

@@ -3,7 +3,7 @@
 use quorate_raft::NodeId;
 
 use crate::api::request::RequestToken;
-use crate::config::Time;
+use crate::time::Time;
 
 #[derive(Debug, Default)]
 pub(crate) struct Transfers {

@@ -5,7 +5,7 @@ use quorate_raft::NodeId;
 
 use crate::api::leases::{LeaseMessage, LeaseRequest};
 use crate::api::request::{Request, RequestToken};
-use crate::config::Time;
+use crate::time::Time;
 
 /// A renewal, or a query of a lease's remaining TTL.
 #[derive(Debug)]

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use quorate_raft::Term;
 
 use crate::api::request::{RequestId, RequestToken};
-use crate::config::Time;
+use crate::time::Time;
 
 #[derive(Debug)]
 pub(crate) struct Proposals {

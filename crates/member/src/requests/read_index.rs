@@ -9,8 +9,8 @@ use quorate_raft::{LogIndex, ReadId};
 
 use crate::api::leases::LeaseState;
 use crate::api::request::{Request, RequestToken};
-use crate::config::Time;
 use crate::requests::lease_queries::LeaseQuery;
+use crate::time::Time;
 
 /// A request that waits for a read index.
 #[derive(Debug)]

@@ -16,8 +16,8 @@ use crate::api::error::Error as RequestError;
 use crate::api::leases::LeaseRequest;
 use crate::api::members::MembersRequest;
 use crate::api::request::{Request, ResponseBody};
-use crate::config::Time;
 use crate::state::AppliedState;
+use crate::time::Time;
 
 impl AppliedState {
     /// Checks permissions and then alarms, so that a user without permission does not learn of an

@@ -13,7 +13,7 @@ use crate::revision_log::damage::{ChangeId, Damage};
 use crate::snapshot::incoming::{ChunkId, read_chunk};
 use crate::store::Store;
 use crate::store::hash::Hashing;
-use crate::store::incremental_read::Scan;
+use crate::store::incremental_scan::Scan;
 use crate::validate::{validate_applied_txn, validate_range};
 
 /// Serves reads from a store and its disk.

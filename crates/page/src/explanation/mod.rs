@@ -2,7 +2,7 @@
 
 pub(crate) mod causal_links;
 pub(crate) mod describe_event;
-mod extract_mentions;
+mod extract_facts;
 mod relevance;
 mod relevance_weights;
 
@@ -59,9 +59,9 @@ pub(crate) fn of_finding(
     let Some(finding) = finding.filter(|finding| !finding.is_sound) else {
         return Explanation::default();
     };
-    let named = extract_mentions::of_text(&finding.sentences.join(" "));
+    let named = extract_facts::of_text(&finding.sentences.join(" "));
     let shared = |clause: &str| {
-        extract_mentions::of_text(clause).iter().filter(|it| named.contains(it)).count()
+        extract_facts::of_text(clause).iter().filter(|it| named.contains(it)).count()
     };
     let steps =
         relevance::choose(links, sentences, finding).into_iter().map(|(position, times)| {

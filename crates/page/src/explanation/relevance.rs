@@ -4,7 +4,7 @@
 //! search knows nothing about the system, and gives weight to events for these reasons:
 //!
 //! - the failure shows in them: the last step, or the steps that answered the refuting operations;
-//! - they brought a [fact](super::extract_mentions) of the violation to a node, or dealt with it last;
+//! - they brought a [fact](super::extract_facts) of the violation to a node, or dealt with it last;
 //! - they are the last unusual steps of a node that the violation names;
 //! - they are faults, or lost something to one;
 //! - they repeat without end in a run that has stopped making progress.
@@ -19,7 +19,7 @@ use quorate_history::{OperationId, Step};
 
 use super::causal_links::{CausalLinks, nodes_of};
 use super::describe_event::Sentence;
-use super::extract_mentions::{self, Fact};
+use super::extract_facts::{self, Fact};
 #[allow(clippy::wildcard_imports, reason = "the module holds only the numbers of this search")]
 use super::relevance_weights::*;
 use crate::Finding;
@@ -89,7 +89,7 @@ impl Index {
             let parts =
                 sentence.clauses.iter().chain(Some(&sentence.marks).filter(|it| !it.is_empty()));
             let parts: Vec<Vec<Fact>> =
-                parts.map(|clause| extract_mentions::of_text(clause)).collect();
+                parts.map(|clause| extract_facts::of_text(clause)).collect();
             let words = |facts: &Vec<Fact>| {
                 Vec::from_iter(facts.iter().filter(|it| matches!(it, Fact::Word(_))).cloned())
             };
@@ -101,7 +101,7 @@ impl Index {
             clauses.push(worded);
             let mut named = parts.concat();
             for (field, before) in &links.changes[position] {
-                named.extend(extract_mentions::of_change(field, before, event.field(field)));
+                named.extend(extract_facts::of_change(field, before, event.field(field)));
             }
             named.sort_unstable();
             named.dedup();
@@ -202,7 +202,7 @@ impl Search<'_> {
     fn start(&mut self, finding: &Finding) {
         let (links, end) = (self.links, self.weights.len());
         let [violation, rule] = [finding.sentences.first(), finding.sentences.get(1)].map(|text| {
-            let mut facts = extract_mentions::of_text(text.map_or("", String::as_str));
+            let mut facts = extract_facts::of_text(text.map_or("", String::as_str));
             // `revision 4` is not about entry 4, if the run speaks of revisions at all.
             let known: Vec<Fact> = facts
                 .iter()
@@ -217,7 +217,7 @@ impl Search<'_> {
             facts
         });
         let is_named = |node: &u32| {
-            let mut name = extract_mentions::of_text(&links.name(*node)).into_iter();
+            let mut name = extract_facts::of_text(&links.name(*node)).into_iter();
             name.any(|it| {
                 matches!(it, Fact::Name(_) | Fact::Numbered(..)) && violation.contains(&it)
             })

@@ -3,7 +3,7 @@ use quorate_history::{
 };
 use serde_json::json;
 
-use super::extract_mentions::{Fact, of_text};
+use super::extract_facts::{Fact, of_text};
 use crate::trace::{
     DiskAction, DiskOperation, DiskOutcome, Kind, Output, SendOutcome, Sent, TraceEvent,
 };

@@ -3,7 +3,7 @@
 //! Faults of the network, of clocks and of processes, losses of power and failed disk operations
 //! strike whenever the schedule says. Three kinds are limited here, since no protocol survives them
 //! in every state: damage to durable data, the replacement of a disk, and members that stay down.
-//! Damage beyond these limits strikes copies of disks instead (`recovery_on_disk_copy`,
+//! Damage beyond these limits strikes copies of disks instead (`recovery_drills`,
 //! `sole_member_repairs`, `refuses_lost_disk`). [`exposed`](crate::nodes::exposed) finds the bytes
 //! of a file that may rot.
 

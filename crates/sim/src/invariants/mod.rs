@@ -15,7 +15,7 @@ mod invariant_trait;
 mod membership;
 #[path = "../workloads/leases/no_early_expiry_invariant.rs"]
 mod no_early_expiry;
-#[path = "../workloads/locks/lock_kept_invariant.rs"]
+#[path = "../workloads/locks/place_kept_invariant.rs"]
 mod place_kept;
 mod raft;
 mod reads;
@@ -23,7 +23,7 @@ mod reference_model;
 mod shadow_logs;
 pub(crate) mod store;
 mod time_bounds;
-#[path = "../workloads/watches/exact_events_invariant.rs"]
+#[path = "../workloads/watches/watch_prefix_invariant.rs"]
 mod watch_prefix;
 
 #[cfg(test)]
@@ -115,7 +115,7 @@ pub(crate) struct Invariants {
     pub(crate) shadow: ShadowCluster,
     /// The run raises some events between steps, while it has borrowed the world.
     all: RefCell<Box<dyn Invariant>>,
-    drills: recovery_on_disk_copy::Drills,
+    drills: recovery_drills::Drills,
     schedule: Arc<Schedule>,
 }
 
@@ -131,7 +131,7 @@ impl Invariants {
     pub(crate) fn new(schedule: Arc<Schedule>) -> Invariants {
         let members = schedule.cluster.member_nodes() as usize;
         let seed = NoiseSeed(schedule.noise_seed.0);
-        let drills = recovery_on_disk_copy::Drills::new(members, schedule.phases.drills, seed);
+        let drills = recovery_drills::Drills::new(members, schedule.phases.drills, seed);
         let all = RefCell::new(all(&schedule, members));
         Invariants { shadow: ShadowCluster::new(members), all, drills, schedule }
     }

@@ -8,8 +8,8 @@ use quorate_proto::raftpb::Entry;
 use quorate_proto::walpb;
 
 use crate::disk::{Disk, DiskError, DiskOp, DiskPath};
-use crate::entry_range::EntryRange;
 use crate::error::WalError;
+use crate::indices_and_terms::EntryRange;
 use crate::record::seal::{Batch, Statement};
 use crate::recovery::read_segments::SegmentEnd;
 use crate::recovery::{Contents, Recovered, Remainder, Side, SnapshotId, TornTail, UsablePart};

@@ -14,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use quorate_mvcc::{Lease, LeaseCheckpoint, LeaseId, Leases, Ttl};
 use quorate_raft::{LogIndex, Term};
 
-use crate::config::{Config, Time};
+use crate::config::Config;
+use crate::time::Time;
 
 const SECOND: u64 = 1_000_000_000;
 

@@ -28,7 +28,6 @@ use crate::api::error::Error;
 use crate::api::inputs_and_outputs::{Output, PeerMessage};
 use crate::api::leases::{Checkpoint, LeaseMessage, LeaseRequest, LeaseResponse, LeaseState};
 use crate::api::request::{Request, RequestToken, ResponseBody};
-use crate::config::Time;
 use crate::core::Core;
 use crate::features::leases::lessor::Lessor;
 use crate::requests::PendingRequests;
@@ -36,6 +35,7 @@ use crate::requests::authentication::identify;
 use crate::requests::lease_queries::{ForwardedQueries, LeaseQuery, QueryKind, Requester};
 use crate::requests::proposals::Proposals;
 use crate::requests::read_index::{ClientRequest, Read, Reads};
+use crate::time::Time;
 
 #[derive(Debug)]
 pub(crate) struct Leases {

@@ -8,8 +8,9 @@ use std::collections::VecDeque;
 use quorate_mvcc::{CompactRequest, Revision};
 
 use crate::action_queue::{Action, Actions};
-use crate::config::{Retention, Time};
+use crate::config::Retention;
 use crate::core::Core;
+use crate::time::Time;
 
 const MINUTE: u64 = 60_000_000_000;
 /// The time between compactions under `Retention::Revisions`.

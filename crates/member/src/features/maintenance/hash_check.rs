@@ -18,8 +18,8 @@ use crate::api::alarms::{Alarm, AlarmKind, AlarmRequest};
 use crate::api::error::Error;
 use crate::api::peer_store_messages::StoreMessage;
 use crate::api::request::{Request, RequestToken, ResponseBody};
-use crate::config::Time;
 use crate::core::Core;
+use crate::time::Time;
 
 /// The member refuses a client's hash while this many are pending.
 const MAX_HASH_JOBS: usize = 32;

@@ -9,8 +9,8 @@ use crate::action_queue::Actions;
 use crate::api::alarms::{Alarm, AlarmKind, AlarmRequest};
 use crate::api::error::Error;
 use crate::api::request::Request;
-use crate::config::Time;
 use crate::core::Core;
+use crate::time::Time;
 
 /// Tracks whether the alarm NOSPACE has to be raised.
 #[derive(Debug, Default)]

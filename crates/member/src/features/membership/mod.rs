@@ -1,5 +1,5 @@
 //! Membership beyond Raft's rules: announcements, and the checks of first starts and of changes.
 
-pub(crate) mod empty_disk_check;
-pub(crate) mod publish_attributes;
+pub(crate) mod announce_attributes;
+pub(crate) mod first_start_check;
 pub(crate) mod strict_reconfiguration;

@@ -12,8 +12,8 @@ use quorate_raft::{Change, ChangeError, LogIndex, MembershipChange, NodeId, Prog
 use crate::api::error::Error;
 use crate::api::members::{Attributes, KnownMember, MembersRequest};
 use crate::api::request::Request;
-use crate::config::Time;
 use crate::core::Core;
+use crate::time::Time;
 
 /// A learner needs nine tenths of the leader's log to be promoted, as in etcd. A tenth of a long
 /// log is large, so the learner may also lack at most this many entries.

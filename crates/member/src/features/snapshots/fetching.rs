@@ -10,11 +10,11 @@ use super::sending::MAX_CHUNK_RETRIES;
 use crate::action_queue::{Action, Actions};
 use crate::api::inputs_and_outputs::BatchId;
 use crate::api::peer_store_messages::StoreMessage;
-use crate::config::Time;
-use crate::consensus::log_storage::StoredSnapshot;
+use crate::consensus::log_journal::StoredSnapshot;
 use crate::consensus::snapshot_of;
 use crate::core::Core;
 use crate::state::cluster_metadata::read_manifest;
+use crate::time::Time;
 
 /// A transfer pauses while this many operations wait for the disk. Each holds at most about one
 /// chunk, and a network that is faster than the disk would otherwise fill the memory.

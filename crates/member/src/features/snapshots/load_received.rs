@@ -7,7 +7,7 @@ use quorate_raft::LogIndex;
 use quorate_vfs::Disk;
 
 use crate::action_queue::Actions;
-use crate::consensus::log_storage::StoredSnapshot;
+use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
 
 #[derive(Debug, Default)]

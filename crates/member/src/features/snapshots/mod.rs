@@ -35,7 +35,7 @@ use self::replace_damaged_store::OfferRequests;
 use self::sending::OutgoingSnapshot;
 use crate::action_queue::{Action, Actions};
 use crate::api::inputs_and_outputs::BatchId;
-use crate::consensus::log_storage::StoredSnapshot;
+use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
 
 #[derive(Debug, Default)]

@@ -14,10 +14,10 @@ use super::Snapshots;
 use super::fetching::{FetchStage, IncomingSnapshot, Offer, Source};
 use crate::action_queue::Actions;
 use crate::api::peer_store_messages::StoreMessage;
-use crate::config::Time;
-use crate::consensus::log_storage::StoredSnapshot;
+use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
 use crate::state::cluster_metadata::read_manifest;
+use crate::time::Time;
 
 /// A blocked member waits this many retry intervals for a repair before it requests a snapshot.
 const REPAIR_RETRIES: u64 = 8;

@@ -8,9 +8,9 @@ use quorate_vfs::Disk;
 use super::Snapshots;
 use crate::action_queue::{Action, Actions};
 use crate::api::peer_store_messages::StoreMessage;
-use crate::config::Time;
-use crate::consensus::log_storage::StoredSnapshot;
+use crate::consensus::log_journal::StoredSnapshot;
 use crate::core::Core;
+use crate::time::Time;
 
 /// Repeated requests for one chunk suggest that our copy of it is damaged.
 pub(super) const MAX_CHUNK_RETRIES: u32 = 4;

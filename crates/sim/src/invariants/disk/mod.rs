@@ -2,7 +2,7 @@
 
 pub(super) mod acknowledged_is_durable;
 pub(super) mod halts_only_on_disk_fault;
-pub(super) mod recovery_on_disk_copy;
+pub(super) mod recovery_drills;
 pub(super) mod refuses_lost_disk;
 pub(super) mod restart_preserves_state;
 pub(super) mod rot_repaired;

@@ -13,7 +13,7 @@ use quorate_proto::etcdserverpb::PutRequest;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 use quorate_wal::inspect::{self, ItemKind, Segment};
 
-use super::recovery_on_disk_copy::near_the_end;
+use super::recovery_drills::near_the_end;
 use super::scrubber_finds_rot::{self, IsolatedMember};
 use crate::check_exceptions::{Exception, Exceptions};
 use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};

@@ -23,9 +23,9 @@ use crate::action_queue::{Action, Actions};
 use crate::api::damage_counters::Health;
 use crate::api::inputs_and_outputs::{HaltReason, Timer};
 use crate::api::peer_store_messages::StoreMessage;
-use crate::config::Time;
 use crate::core::Core;
 use crate::features::snapshots::Snapshots;
+use crate::time::Time;
 
 /// The scrubbers' positions, and the damage that is not repaired yet.
 #[derive(Debug, Default)]

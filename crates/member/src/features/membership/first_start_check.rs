@@ -19,7 +19,7 @@ use crate::api::inputs_and_outputs::{HaltReason, Output, PeerMessage, Ticket};
 use crate::api::members::MembersRequest;
 use crate::api::request::Request;
 use crate::codec;
-use crate::consensus::log_storage::EntryKind;
+use crate::consensus::log_journal::EntryKind;
 use crate::core::Core;
 
 /// The index of the entry that founds a cluster, which each founder writes by itself.

@@ -3,8 +3,8 @@
 use crate::action_queue::Actions;
 use crate::api::members::MembersRequest;
 use crate::api::request::Request;
-use crate::config::Time;
 use crate::core::Core;
+use crate::time::Time;
 
 #[derive(Debug, Default)]
 pub(crate) struct Announcements {

@@ -9,7 +9,7 @@ use std::process::Command;
 use clap::Args;
 
 use crate::Error;
-use crate::detect_canary::{self, Campaign, Report};
+use crate::hunt_canary::{self, Campaign, Report};
 use crate::resource_limits::{self, End};
 
 /// A hunt looks at its limits after about this many runs.
@@ -113,7 +113,7 @@ impl Hunter {
         campaign: &mut Campaign,
     ) -> Result<Option<Symptom>, Error> {
         std::fs::create_dir_all(&self.out).map_err(Error::io("create", &self.out))?;
-        let arguments = detect_canary::until_first_report(scenarios, seeds, &self.out.join(name));
+        let arguments = hunt_canary::until_first_report(scenarios, seeds, &self.out.join(name));
         let mut command = Command::new(&self.binary);
         command.args(&arguments).current_dir(&self.tree).env_remove(self.choice).envs(variable);
         let stdout = self.out.join(format!("{name}.jsonl"));
@@ -121,7 +121,7 @@ impl Hunter {
             End::Hung => Some(Symptom::Hung),
             End::Died(signal) => Some(Symptom::Died(format!("signal {signal}"))),
             End::Answered(answer) => {
-                match detect_canary::first_report(&arguments, &answer, campaign) {
+                match hunt_canary::first_report(&arguments, &answer, campaign) {
                     Ok(report) => report.map(Symptom::Reported),
                     Err(_) => {
                         Some(Symptom::Died(format!("exit code {}", answer.code.unwrap_or(0))))

@@ -10,8 +10,8 @@ use std::sync::{Mutex, PoisonError};
 use clap::Args;
 
 use crate::canary_patch::{self, Canary};
-use crate::detect_canary::Campaign;
-use crate::detect_within_cpu_limit::{Hunter, Limits, Symptom};
+use crate::hunt_canary::Campaign;
+use crate::hunt_within_cpu_limit::{Hunter, Limits, Symptom};
 use crate::{
     Error, Program, canary_results_table, in_parallel, plant_canaries, root, scenarios,
     source_tree_copy,

@@ -45,11 +45,12 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     ("verifier", &["history"]),
+    ("cli-core", &["history", "judge", "sim"]),
     (
         "cli",
         &[
-            "backup", "checker", "disk", "history", "judge", "member", "models", "mvcc", "page",
-            "proto", "record", "run", "server", "sim", "spec", "vfs", "wal",
+            "backup", "checker", "cli-core", "disk", "history", "judge", "member", "models",
+            "mvcc", "page", "proto", "record", "run", "server", "sim", "spec", "vfs", "wal",
         ],
     ),
 ];
@@ -109,8 +110,9 @@ const LAYERED: &[&str] = &[
     "checker/linearization_search",
     "checker/transactions",
     "cli",
-    "cli/campaign",
     "cli/commands",
+    "cli-core",
+    "cli-core/campaign",
     "engine",
     "history",
     "history/import",

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
+use quorate_cli_core::output::{Format, GlobalArgs};
+use quorate_cli_core::sim::SimArgs;
 
 use crate::commands::check::CheckArgs;
 use crate::commands::convert_history::ConvertArgs;
@@ -17,12 +19,10 @@ use crate::commands::replay_and_shrink::{ReplayArgs, ShrinkArgs};
 use crate::commands::restore_and_migrate::{MigrateArgs, RestoreArgs};
 use crate::commands::run_programs::RunArgs;
 use crate::commands::serve::ServeArgs;
-use crate::commands::sim::SimArgs;
 use crate::commands::validate_trace::TraceArgs;
 use crate::commands::verify_certificate::VerifyArgs;
 use crate::commands::view::ViewArgs;
 use crate::commands::wal::WalArgs;
-use crate::output::{ColorWhen, Format};
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -58,22 +58,8 @@ impl Cli {
     }
 }
 
-/// The options that every command takes.
-#[derive(Clone, Copy, Debug, Args)]
-pub(crate) struct GlobalArgs {
-    /// When to use colors; auto: on a terminal, unless NO_COLOR is set
-    #[arg(long, global = true, value_enum, value_name = "WHEN", help_heading = "Reporting")]
-    #[arg(default_value_t, hide_default_value = true)]
-    pub(crate) color: ColorWhen,
-    /// Print text for people, or one JSON object per line
-    #[arg(long, global = true, value_enum, value_name = "FORMAT", help_heading = "Reporting")]
-    #[arg(default_value_t, hide_default_value = true)]
-    pub(crate) format: Format,
-}
-
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run a simulated cluster under seeded schedules of faults, and check every step
     Sim(SimArgs),
     /// Run unchanged Linux programs as a cluster under seeded faults, and judge what clients see
     Run(RunArgs),

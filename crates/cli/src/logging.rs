@@ -76,6 +76,14 @@ pub(crate) fn init(level: LogLevel, format: LogFormat) {
     }
 }
 
+/// Writes a message of the command line as a line of JSON.
+pub(crate) fn log_in_json(level: &str, at: &Location<'_>, message: &str, remedy: Option<&str>) {
+    let mut line = JsonLine::at(level, at);
+    line.add("msg", message);
+    remedy.iter().for_each(|remedy| line.add("help", *remedy));
+    line.write();
+}
+
 /// Makes each panic a line of JSON.
 pub(crate) fn log_panics_in_json() {
     panic::set_hook(Box::new(|panic| {
@@ -93,10 +101,10 @@ pub(crate) fn log_panics_in_json() {
 }
 
 /// A line of the log in JSON. As in etcd, it begins with `level`, `ts` and `caller`.
-pub(crate) struct JsonLine(Vec<(&'static str, Value)>);
+struct JsonLine(Vec<(&'static str, Value)>);
 
 impl JsonLine {
-    pub(crate) fn at(level: &str, location: &Location<'_>) -> JsonLine {
+    fn at(level: &str, location: &Location<'_>) -> JsonLine {
         JsonLine::new(level, location.file(), location.line())
     }
 
@@ -115,12 +123,12 @@ impl JsonLine {
         JsonLine(vec![("level", json!(level)), ("ts", json!(time)), ("caller", json!(caller))])
     }
 
-    pub(crate) fn add(&mut self, name: &'static str, value: impl Into<Value>) {
+    fn add(&mut self, name: &'static str, value: impl Into<Value>) {
         self.0.push((if name == "message" { "msg" } else { name }, value.into()));
     }
 
     /// Writes the line in one call, so that the lines of threads do not interleave.
-    pub(crate) fn write(&self) {
+    fn write(&self) {
         // If standard error is gone, there is nowhere left to report that.
         let _ = io::stderr().write_all(format!("{self}\n").as_bytes());
     }

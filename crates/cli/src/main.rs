@@ -3,24 +3,15 @@
 //! code.
 //!
 //! [`args`] lists the subcommands, and each has a module in [`commands`]. The other modules are
-//! shared, and import no command: [`output`], [`logging`] and [`progress`] print; [`error`],
-//! [`exit_codes`] and [`interrupt`] end a command; [`flag_value_parsers`] and [`history_args`]
-//! parse arguments; [`campaign`] serves `sim` and `run`; [`render_history`] serves `check` and
-//! `view`; [`build_info`] identifies the binary.
+//! shared, and import no command: [`logging`] is the server's log; [`history_args`] parses
+//! arguments; [`render_history`] serves `check` and `view`. `quorate-cli-core` has the output, the
+//! errors and the exit codes of all commands, and `sim`.
 
 mod args;
-mod build_info;
-mod campaign;
 mod commands;
 mod data_dir;
-mod error;
-mod exit_codes;
-mod flag_value_parsers;
 mod history_args;
-mod interrupt;
 mod logging;
-mod output;
-mod progress;
 mod render_history;
 
 /// The allocators of musl and glibc cost a busy server, and the simulator, a tenth of their time or
@@ -30,22 +21,22 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 use std::env;
 use std::ffi::OsString;
-use std::panic::{self, AssertUnwindSafe};
 use std::process::ExitCode;
 
 use clap::{ColorChoice, CommandFactory, FromArgMatches, ValueEnum as _};
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::{Exit, conclude};
+use quorate_cli_core::output::{ColorWhen, Format, Log, Output};
+use quorate_cli_core::sim;
 
 use args::{Cli, Command, CompletionsArgs};
 use commands::record::etcd_client;
 use commands::serve::etcd_flags::{self, ServeCommand};
 use commands::{
     check, convert_history, generate_history, inspect_store, model, record, replay_and_shrink,
-    restore_and_migrate, run_programs, serve, sim, validate_trace, verify_certificate, view, wal,
+    restore_and_migrate, run_programs, serve, validate_trace, verify_certificate, view, wal,
 };
-use error::Error;
-use exit_codes::Exit;
 use logging::LogFormat;
-use output::{ColorWhen, Format, Output};
 
 /// `xtask pgo` builds a binary for campaigns only: the server and the models would be slow in it,
 /// and take long to link.
@@ -65,8 +56,8 @@ fn main() -> ExitCode {
         Err(_) => LogFormat::named_in(&line)
             .or_else(|| LogFormat::from_str(env::var_os("ETCD_LOG_FORMAT")?.to_str()?, false).ok()),
     };
-    let log_format = log_format.unwrap_or(LogFormat::Console);
-    let output = Output::new(Format::default(), ColorWhen::default()).with_log_format(log_format);
+    let json_log = (log_format == Some(LogFormat::Json)).then_some(logging::log_in_json as Log);
+    let output = Output::new(Format::default(), ColorWhen::default()).with_json_log(json_log);
     if output.logs_json() {
         logging::log_panics_in_json();
     }
@@ -78,31 +69,11 @@ fn main() -> ExitCode {
                 return Exit::Error.into();
             }
         };
-    let output = Output::new(cli.format(), cli.global.color).with_log_format(log_format);
+    let output = Output::new(cli.format(), cli.global.color).with_json_log(json_log);
     for warning in warnings {
         output.warning(warning);
     }
-    // A panic is an internal error, and gets that exit code (`docs/formats.md`).
-    let outcome = panic::catch_unwind(AssertUnwindSafe(|| run(&cli.command, &output)));
-    let exit = match outcome {
-        Ok(Ok(exit)) => exit,
-        Ok(Err(error)) => {
-            output.error(&error);
-            Exit::Error
-        }
-        Err(_) => {
-            let what = "this is a bug in quorate: see the panic message above";
-            output.error(&Error::with_remedy(what, "please report it with the command line"));
-            Exit::Error
-        }
-    };
-    match output.close() {
-        Ok(()) => exit.into(),
-        Err(error) => {
-            output.error(&error);
-            exit.and(Exit::Error).into()
-        }
-    }
+    conclude(&output, &|| run(&cli.command, &output))
 }
 
 /// Parses the command line, and returns it with its warnings. clap prints help and usage errors

@@ -6,6 +6,8 @@ use std::fs;
 use std::path::Path;
 
 use clap::ValueEnum;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::output::Output;
 use quorate_history::History;
 use quorate_judge::input::{name_of, read};
 use quorate_judge::{Judge, Judgement};
@@ -14,9 +16,7 @@ use quorate_page::{Finding, TracedRun};
 use quorate_sim::engine::campaign::repro::Head;
 use serde_json::json;
 
-use crate::error::Error;
 use crate::history_args::{self, FormatName};
-use crate::output::Output;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputKind {

@@ -10,19 +10,19 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::{RoundedNanos, parse_bytes, parse_duration, plural};
+use quorate_cli_core::interrupt::Interrupt;
+use quorate_cli_core::output::Output;
+use quorate_cli_core::progress::Progress;
 use quorate_history::{FileFormat, Value};
 use quorate_judge::input::name_of;
 use quorate_judge::{Consistency, Judge, Judgement, Verdict};
 use serde::Serialize;
 
 use crate::commands::verify_certificate::Certificates;
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{RoundedNanos, parse_bytes, parse_duration, plural};
 use crate::history_args::{self, FormatName, ModelChoice};
-use crate::interrupt::Interrupt;
-use crate::output::Output;
-use crate::progress::Progress;
 use crate::render_history;
 
 const EXAMPLES: &str = "\

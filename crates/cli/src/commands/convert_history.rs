@@ -6,14 +6,14 @@ use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::plural;
+use quorate_cli_core::output::Output;
 use quorate_history::{History, WorkloadKind};
 use quorate_judge::input;
 
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::plural;
 use crate::history_args::{FormatName, workload_parser};
-use crate::output::Output;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -9,13 +9,14 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use quorate_checker::{Generated, TransactionKind, Workload};
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::{
+    parse_count, parse_number, parse_ppm, parse_seed, plural,
+};
+use quorate_cli_core::output::Output;
 use quorate_history::{Consistency, Header, Model, write_event, write_header};
 use quorate_sim::Seed;
-
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{parse_count, parse_number, parse_ppm, parse_seed, plural};
-use crate::output::Output;
 
 /// The size of a write to standard output.
 const CHUNK_BYTES: usize = 1 << 16;

@@ -2,6 +2,10 @@
 //! chooses the snapshot and the remedy; the crate `mvcc` reads the files.
 
 use clap::{Args, Subcommand};
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::plural;
+use quorate_cli_core::output::Output;
 use quorate_member::layout::Layout;
 use quorate_member::{RecoveryError, RecoveryPreview};
 use quorate_mvcc::inspect::{self, Survey};
@@ -11,10 +15,6 @@ use quorate_wal::{SnapshotId, WalError};
 use serde::Serialize;
 
 use crate::data_dir::{DataDir, DirArgs, TextVerdict};
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::plural;
-use crate::output::Output;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -1,5 +1,5 @@
 //! The subcommands, each with its arguments and its `run`. `shrink` is in [`replay_and_shrink`],
-//! `migrate` in [`restore_and_migrate`], and `etcd-client` in [`record`].
+//! `migrate` in [`restore_and_migrate`], `etcd-client` in [`record`], and `sim` in `quorate-cli-core`.
 
 pub(crate) mod check;
 pub(crate) mod convert_history;
@@ -11,7 +11,6 @@ pub(crate) mod replay_and_shrink;
 pub(crate) mod restore_and_migrate;
 pub(crate) mod run_programs;
 pub(crate) mod serve;
-pub(crate) mod sim;
 pub(crate) mod validate_trace;
 pub(crate) mod verify_certificate;
 pub(crate) mod view;

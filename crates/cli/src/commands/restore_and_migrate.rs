@@ -8,16 +8,16 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_backup::{Backup, BackupError};
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::{count, parse_number, plural};
+use quorate_cli_core::output::Output;
 use quorate_server::{OfflineError, RestoreError, Restored};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use serde_json::json;
 
 use crate::commands::serve::{FoundingArgs, founding_options};
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{count, parse_number, plural};
-use crate::output::Output;
 
 const RESTORE_EXAMPLES: &str = "\
 Examples:

@@ -3,13 +3,14 @@
 use std::path::Path;
 
 use clap::Args;
+use quorate_cli_core::campaign::{self, CampaignArgs};
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::output::Output;
 use quorate_run::Cluster;
 use quorate_sim::engine::files;
 
-use crate::campaign::{self, CampaignArgs, Subject};
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::output::Output;
+const DEFAULT_SEEDS: u64 = 100;
 
 const EXAMPLES: &str = "\
 A cluster file says how nodes and clients start (docs/testing/any-program.md has all fields):
@@ -48,24 +49,17 @@ fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
-impl Subject for Cluster {
-    const DEFAULT_SEEDS: u64 = 100;
-
-    fn find(name: &str) -> Result<Cluster, Error> {
-        let path = Path::new(name);
-        let text = files::read(path).map_err(|error| Error::unreadable(path, &error))?;
-        let cluster = Cluster::from_text(path, &text)?;
-        quorate_run::check_machine().map_err(|reason| Error::of_sentence(&reason))?;
-        Ok(cluster)
-    }
-
-    fn writing_to(self, out: &Path) -> Cluster {
-        self.without_listing(out)
-    }
+/// Reads a cluster file, if this machine can run it.
+pub(crate) fn read_cluster(name: &str) -> Result<Cluster, Error> {
+    let path = Path::new(name);
+    let text = files::read(path).map_err(|error| Error::unreadable(path, &error))?;
+    let cluster = Cluster::from_text(path, &text)?;
+    quorate_run::check_machine().map_err(|reason| Error::of_sentence(&reason))?;
+    Ok(cluster)
 }
 
 pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
-    let clusters = args.clusters.iter().map(|file| Cluster::find(file));
+    let clusters = args.clusters.iter().map(|file| read_cluster(file));
     let mut clusters = clusters.collect::<Result<Vec<_>, _>>()?;
     for (name, value) in &args.set {
         // `--resume` names no cluster files.
@@ -76,14 +70,14 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
             ));
         }
     }
-    let find = |file: &str| {
-        let mut cluster = Cluster::find(file)?;
+    let find = |file: &str, out: &Path| {
+        let mut cluster = read_cluster(file)?;
         for (name, value) in &args.set {
             cluster.set(name, value);
         }
-        Ok(cluster)
+        Ok(cluster.without_listing(out))
     };
-    campaign::run(args.clusters.clone(), &find, &args.campaign, output)
+    campaign::run(args.clusters.clone(), DEFAULT_SEEDS, &find, &args.campaign, output)
 }
 
 /// Whether a file is a cluster file rather than a scenario.

@@ -8,17 +8,16 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::plural;
+use quorate_cli_core::output::Output;
 use quorate_page::trace::{Kind, TraceEvent};
 use quorate_spec::trace::{
     Body, End, Event, Group, Message, Role, Run, ServerId, ServerState, Voters,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
-
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::plural;
-use crate::output::Output;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -6,12 +6,11 @@ use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::output::Output;
 use quorate_judge::{Consistency, Proof, input};
 use serde::Serialize;
-
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::output::Output;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -6,13 +6,12 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::output::{Output, Paint};
 use quorate_models::{Outcome, Parameter, Report, RunOptions, Trail, Verdict, replay};
 use quorate_sim::document;
 use serde::{Deserialize, Serialize};
-
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::output::{Output, Paint};
 
 /// The version of the file format. A change of meaning raises it.
 const FORMAT: u32 = 1;
@@ -111,7 +110,7 @@ impl CounterexampleFile {
         } else {
             output.data(self.format_text(&replayed, output.paint()));
         }
-        Ok(Exit::from(replayed.outcome()))
+        Ok(exit_of(replayed.outcome()))
     }
 
     fn format_text(&self, replayed: &quorate_models::Replay, paint: Paint) -> String {
@@ -173,5 +172,14 @@ pub(crate) const fn name_of(outcome: Outcome) -> &'static str {
         Outcome::Sound => "sound",
         Outcome::Violated => "violated",
         Outcome::Undecided => "undecided",
+    }
+}
+
+/// The exit code for the outcome of a search or a replay.
+pub(super) fn exit_of(outcome: Outcome) -> Exit {
+    match outcome {
+        Outcome::Sound => Exit::Success,
+        Outcome::Violated => Exit::Violation,
+        Outcome::Undecided => Exit::Undecided,
     }
 }

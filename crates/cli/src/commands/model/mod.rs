@@ -16,6 +16,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::{
+    RoundedNanos, count, parse_address, parse_count, parse_duration, parse_number, parse_seed,
+    plural,
+};
+use quorate_cli_core::interrupt::Interrupt;
+use quorate_cli_core::output::{Output, Paint};
+use quorate_cli_core::progress::Progress;
 use quorate_models::{
     Bounds, Expectation, ModelInfo, Outcome, Parameter, PropertyReport, Report, RunOptions,
     Verdict, explore, registry, run as search,
@@ -24,15 +33,6 @@ use quorate_sim::Seed;
 use serde::Serialize;
 
 use self::counterexample::{CounterexampleFile, name_of};
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{
-    RoundedNanos, count, parse_address, parse_count, parse_duration, parse_number, parse_seed,
-    plural,
-};
-use crate::interrupt::Interrupt;
-use crate::output::{Output, Paint};
-use crate::progress::Progress;
 
 /// More states do not fit in the memory of many machines.
 const DEFAULT_MAX_STATES: u64 = 10_000_000;
@@ -163,7 +163,7 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
             }
         }
     }
-    Ok(Exit::from(report.outcome()))
+    Ok(counterexample::exit_of(report.outcome()))
 }
 
 /// The messages of the crate `models` include their remedy.

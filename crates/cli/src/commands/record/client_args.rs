@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
+use quorate_cli_core::error::Error;
+use quorate_cli_core::flag_value_parsers::parse_duration;
 use quorate_record::{Access, Endpoint, Feature, User, Workload};
 use quorate_sim::Seed;
-
-use crate::error::Error;
-use crate::flag_value_parsers::parse_duration;
 
 /// Every client lists all keys, and writes them all at the end.
 const MAX_KEYS: i64 = 10_000;

@@ -5,14 +5,14 @@ use std::num::NonZeroU32;
 use std::process;
 
 use clap::Args;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::{parse_count, parse_number, parse_seed};
 use quorate_history::{Event, EventKind, Time, write_event};
 use quorate_record::{ClientProcess, Feature, run_client};
 use quorate_sim::Seed;
 
 use super::client_args::{AccessArgs, WorkloadArgs};
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{parse_count, parse_number, parse_seed};
 
 #[derive(Debug, Args)]
 pub(crate) struct EtcdClientArgs {

@@ -11,17 +11,17 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::{parse_duration, parse_seed, plural};
+use quorate_cli_core::interrupt::Interrupt;
+use quorate_cli_core::output::Output;
 use quorate_record::{Feature, Recorder, Recording};
 use quorate_sim::Seed;
 
 use self::client_args::{AccessArgs, WorkloadArgs};
 use self::etcd_client::print_status;
 use crate::commands::check::check_with_defaults;
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{parse_duration, parse_seed, plural};
-use crate::interrupt::Interrupt;
-use crate::output::Output;
 
 /// All clients share one thread, and each has several connections to each member.
 const MAX_CLIENTS: i64 = 1_000;

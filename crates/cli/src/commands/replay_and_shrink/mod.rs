@@ -10,6 +10,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use quorate_cli_core::build_info;
+use quorate_cli_core::campaign::format_failure;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::{
+    RoundedNanos, parse_count, parse_duration, parse_seed, plural,
+};
+use quorate_cli_core::output::{Output, Paint};
+use quorate_cli_core::progress::Progress;
 use quorate_run::Cluster;
 use quorate_sim::Seed;
 use quorate_sim::engine::campaign::repro::{self, Head};
@@ -20,15 +29,8 @@ use quorate_sim::scenario::Scenario;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use crate::build_info;
-use crate::campaign::{Subject, format_failure};
 use crate::commands::model::counterexample::CounterexampleFile;
-use crate::commands::run_programs::is_cluster_file;
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{RoundedNanos, parse_count, parse_duration, parse_seed, plural};
-use crate::output::{Output, Paint};
-use crate::progress::Progress;
+use crate::commands::run_programs::{is_cluster_file, read_cluster};
 
 const REPLAY_EXAMPLES: &str = "\
 Examples:
@@ -74,6 +76,24 @@ pub(crate) struct ShrinkArgs {
     /// The directory for the smaller schedule, its history and its trace
     #[arg(long, value_name = "DIR", default_value = "out/shrunk")]
     pub(crate) out: PathBuf,
+}
+
+/// A scenario or a cluster.
+trait Subject: campaign::Subject<Schedule: DeserializeOwned> + Sized {
+    /// Resolves a name or a path from the command line.
+    fn find(name: &str) -> Result<Self, Error>;
+}
+
+impl Subject for Scenario {
+    fn find(name: &str) -> Result<Scenario, Error> {
+        Ok(Scenario::find(name)?)
+    }
+}
+
+impl Subject for Cluster {
+    fn find(name: &str) -> Result<Cluster, Error> {
+        read_cluster(name)
+    }
 }
 
 /// Calls a generic function with the subject type of `$name`, which is a repro file, a run's
@@ -122,10 +142,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     }
 }
 
-fn replay<S: Subject<Schedule: DeserializeOwned>>(
-    args: &ReplayArgs,
-    output: &Output,
-) -> Result<Exit, Error> {
+fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     let name = &args.what;
     let (schedule, expected) = match args.seed {
         // The schedule runs twice, since no earlier run was recorded.
@@ -264,11 +281,7 @@ pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> 
     with_subject!(&name, shrink_file(&name, args, output))
 }
 
-fn shrink_file<S: Subject<Schedule: DeserializeOwned>>(
-    name: &str,
-    args: &ShrinkArgs,
-    output: &Output,
-) -> Result<Exit, Error> {
+fn shrink_file<S: Subject>(name: &str, args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
     let (schedule, expected) = repro::read::<S::Schedule>(&repro_file(name))?;
     let schedule = Arc::new(schedule);
     let Some(failure) = run_schedule(&schedule, name, false)?.failure else {

@@ -3,22 +3,22 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_run::{Cluster, Plan};
+use quorate_cli_core::build_info;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::output::Output;
+use quorate_run::Plan;
 use quorate_sim::engine::WorldTime;
 use quorate_sim::engine::campaign::{self as engine, Subject as _, repro};
 use serde_json::json;
 
 use super::{ReplayArgs, repro_file};
-use crate::build_info;
-use crate::campaign::Subject as _;
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::output::Output;
+use crate::commands::run_programs::read_cluster;
 
 /// Stops a run at `time`, and writes each node's files and core dumps.
 pub(super) fn run(args: &ReplayArgs, time: Duration, output: &Output) -> Result<Exit, Error> {
     let plan = match args.seed {
-        Some(seed) => Cluster::find(&args.what)?.schedule(seed),
+        Some(seed) => read_cluster(&args.what)?.schedule(seed),
         None => repro::read::<Plan>(&repro_file(&args.what))?.0,
     };
     let folder = args.out.clone().unwrap_or_else(|| PathBuf::from("out/stopped"));

@@ -11,6 +11,12 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::{ArgAction, Args, Command, FromArgMatches as _, ValueEnum};
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::{
+    parse_bytes, parse_count, parse_duration, parse_number,
+};
+use quorate_cli_core::output::Output;
 use quorate_server::{
     About, InitialCluster, InitialState, Limits, LoginTokens, Options, OptionsError, Retention,
     RunError, ServeError, Settings, Timing, Url,
@@ -18,11 +24,7 @@ use quorate_server::{
 use serde_json::json;
 
 use self::network_flags::{ConnectionArgs, TlsArgs};
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::{parse_bytes, parse_count, parse_duration, parse_number};
 use crate::logging::{self, LogFormat, LogLevel};
-use crate::output::Output;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -221,7 +223,7 @@ pub(crate) fn run(args: &ServeArgs, output: &Output) -> Result<Exit, Error> {
     let settings = to_settings(args)?;
     let started = |about: &About| {
         // Clients see only the version of etcd's API, so the log has to say which release runs.
-        let program = crate::build_info::current();
+        let program = quorate_cli_core::build_info::current();
         tracing::info!("starts member {:x} ({}), release {program}", about.member_id, about.name);
         warn(about, output);
     };

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgAction, Args, ValueEnum};
+use quorate_cli_core::flag_value_parsers::{parse_count, parse_duration};
 use quorate_server::{Settings, Tls, TlsVersion, Url};
 
 use super::parse;
-use crate::flag_value_parsers::{parse_count, parse_duration};
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Connections")]

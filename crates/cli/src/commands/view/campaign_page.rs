@@ -4,9 +4,8 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_sim::campaign::{Finding, Record, Tally};
-
-use crate::flag_value_parsers::{RoundedNanos, count, plural};
 
 const STYLE: &str = ":root{color-scheme:light dark}body{font:14px/1.5 system-ui,sans-serif;max-width:70rem;margin:1rem auto;\
     padding:0 1rem}table{border-collapse:collapse;margin:.3rem 0 1rem}td,th{padding:.1rem .8rem .1rem 0;text-align:left}\

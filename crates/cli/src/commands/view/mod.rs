@@ -8,16 +8,16 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::parse_address;
+use quorate_cli_core::interrupt::Interrupt;
+use quorate_cli_core::output::Output;
 use quorate_history::WorkloadKind;
 use quorate_judge::{Consistency, Judge, input};
 use quorate_sim::campaign::Record;
 
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::parse_address;
 use crate::history_args::{FormatName, workload_parser};
-use crate::interrupt::Interrupt;
-use crate::output::Output;
 use crate::render_history::{OutputKind, RunFiles, draw_as, write};
 
 const EXAMPLES: &str = "\

@@ -7,6 +7,10 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::plural;
+use quorate_cli_core::output::Output;
 use quorate_page::trace::{self, Kind, TraceEvent};
 use quorate_page::{Finding, TracedRun};
 use quorate_sim::cluster::{self, Outcome, RunOptions};
@@ -14,11 +18,6 @@ use quorate_sim::repro::Repro;
 use quorate_sim::schedule::Schedule;
 use serde_json::{Value, json};
 use tiny_http::{Header, Request, Response, Server};
-
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::flag_value_parsers::plural;
-use crate::output::Output;
 
 /// A content type and a body, or the text of an error.
 type Answer = Result<(&'static str, Vec<u8>), String>;

@@ -1,13 +1,13 @@
 //! `quorate wal inspect`: prints every record of a log, then its final state.
 
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::output::{Output, Paint};
 use quorate_wal::inspect::{self, ItemKind, Seal, Segment, SegmentItem};
 use serde::Serialize;
 
 use super::{describe, verify};
 use crate::data_dir::DataDir;
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::output::{Output, Paint};
 
 pub(super) fn run(data_dir: &DataDir, output: &Output) -> Result<Exit, Error> {
     let (segments, aside) =

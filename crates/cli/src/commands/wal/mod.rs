@@ -6,11 +6,11 @@ mod inspect;
 mod verify;
 
 use clap::{Args, Subcommand};
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::output::Output;
 
 use crate::data_dir::{DataDir, DirArgs};
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::output::Output;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -1,6 +1,9 @@
 //! `quorate wal verify`: prints the damage in a log, and what the member's recovery would do about
 //! it.
 
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::output::Output;
 use quorate_member::{RecoveryError, RecoveryPreview, StartFrom};
 use quorate_proto::raftpb;
 use quorate_vfs::DiskPath;
@@ -9,9 +12,6 @@ use serde::Serialize;
 
 use super::describe;
 use crate::data_dir::{DataDir, TextVerdict};
-use crate::error::Error;
-use crate::exit_codes::Exit;
-use crate::output::Output;
 
 /// Judges the log, and prints the verdict.
 pub(super) fn run(data_dir: &DataDir, output: &Output) -> Result<Exit, Error> {

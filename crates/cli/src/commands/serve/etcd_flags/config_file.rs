@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use quorate_cli_core::error::Error;
 use serde_json::{Map, Value};
 
 use super::table::{self, Handling};
-use crate::error::Error;
 
 /// A number for a flag with one of these endings is a duration in nanoseconds.
 const DURATION_SUFFIXES: &[&str] = &[

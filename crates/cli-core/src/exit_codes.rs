@@ -1,15 +1,18 @@
 //! The exit codes: a contract with scripts.
 
+use std::panic::{self, AssertUnwindSafe};
 use std::process::ExitCode;
 
-use quorate_models::Outcome;
 use quorate_sim::campaign::{Ended, Report, Shortcoming};
 use quorate_sim::cluster::FailureKind;
+
+use crate::error::Error;
+use crate::output::Output;
 
 /// The outcome of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum Exit {
+pub enum Exit {
     /// The command did its work and found nothing wrong.
     Success = 0,
     /// A violation was found.
@@ -25,7 +28,7 @@ pub(crate) enum Exit {
 impl Exit {
     /// Returns the more severe outcome. An error ranks first, since it leaves the result unknown;
     /// then come the violations.
-    pub(crate) fn and(self, other: Self) -> Self {
+    pub fn and(self, other: Self) -> Self {
         const BY_SEVERITY: [Exit; 4] =
             [Exit::Error, Exit::Violation, Exit::Liveness, Exit::Undecided];
         let either = |exit: &Exit| self == *exit || other == *exit;
@@ -33,7 +36,7 @@ impl Exit {
     }
 
     /// The outcome of a campaign.
-    pub(crate) fn of_campaign(report: &Report) -> Self {
+    pub fn of_campaign(report: &Report) -> Self {
         let kinds = report.failures.iter().map(|finding| Exit::from(finding.kind));
         let failed = kinds.fold(Exit::Success, Exit::and);
         // The requested seeds or marks are incomplete, so the campaign has no verdict yet.
@@ -43,9 +46,24 @@ impl Exit {
     }
 }
 
+/// Runs a command, prints its error if it has one, and returns the program's exit code.
+pub fn conclude(output: &Output, command: &dyn Fn() -> Result<Exit, Error>) -> ExitCode {
+    // A panic is an internal error, and gets that exit code (`docs/formats.md`).
+    let outcome = panic::catch_unwind(AssertUnwindSafe(command)).unwrap_or_else(|_| {
+        let what = "this is a bug in quorate: see the panic message above";
+        Err(Error::with_remedy(what, "please report it with the command line"))
+    });
+    let print = |error| {
+        output.error(&error);
+        Exit::Error
+    };
+    let exit = outcome.unwrap_or_else(print);
+    exit.and(output.close().map_or_else(print, |()| Exit::Success)).into()
+}
+
 /// The ways in which a campaign tested too little. With fewer seeds than shards, a shard may be
 /// complete without any run; the other shards have the seeds, so nothing is missing.
-pub(crate) fn shortcomings(report: &Report) -> Vec<Shortcoming> {
+pub fn shortcomings(report: &Report) -> Vec<Shortcoming> {
     let is_empty_shard = report.ended == Ended::Complete && report.total().seeds == 0;
     if is_empty_shard { Vec::new() } else { report.shortcomings() }
 }
@@ -59,16 +77,6 @@ impl From<FailureKind> for Exit {
             | FailureKind::History
             | FailureKind::Panic
             | FailureKind::Storm => Self::Violation,
-        }
-    }
-}
-
-impl From<Outcome> for Exit {
-    fn from(outcome: Outcome) -> Self {
-        match outcome {
-            Outcome::Sound => Self::Success,
-            Outcome::Violated => Self::Violation,
-            Outcome::Undecided => Self::Undecided,
         }
     }
 }

@@ -8,16 +8,28 @@ use std::panic::Location;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-use clap::ValueEnum;
-pub(crate) use quorate_judge::text::Paint;
+use clap::{Args, ValueEnum};
+pub use quorate_judge::text::Paint;
 use serde::Serialize;
 
 use crate::error::Error;
-use crate::logging::{JsonLine, LogFormat};
+
+/// The options that every command takes.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct GlobalArgs {
+    /// When to use colors; auto: on a terminal, unless NO_COLOR is set
+    #[arg(long, global = true, value_enum, value_name = "WHEN", help_heading = "Reporting")]
+    #[arg(default_value_t, hide_default_value = true)]
+    pub color: ColorWhen,
+    /// Print text for people, or one JSON object per line
+    #[arg(long, global = true, value_enum, value_name = "FORMAT", help_heading = "Reporting")]
+    #[arg(default_value_t, hide_default_value = true)]
+    pub format: Format,
+}
 
 /// When to use colors.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(crate) enum ColorWhen {
+pub enum ColorWhen {
     #[default]
     Auto,
     Always,
@@ -26,17 +38,20 @@ pub(crate) enum ColorWhen {
 
 /// The format of the output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Format {
+pub enum Format {
     #[default]
     Text,
     Json,
 }
 
+/// Writes a line of a server's log from a level, a place in the source, a message and a remedy.
+pub type Log = fn(&str, &Location<'_>, &str, Option<&str>);
+
 /// Standard output and standard error.
-pub(crate) struct Output {
+pub struct Output {
     format: Format,
-    /// The format of standard error.
-    log_format: LogFormat,
+    /// Takes the messages if standard error is a log in JSON.
+    json_log: Option<Log>,
     data: Paint,
     messages: Paint,
     /// The reader of standard output is gone (`quorate … | head`).
@@ -46,10 +61,10 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    pub(crate) fn new(format: Format, color: ColorWhen) -> Self {
+    pub fn new(format: Format, color: ColorWhen) -> Self {
         Self {
             format,
-            log_format: LogFormat::Console,
+            json_log: None,
             data: Paint::new(colored(color, &io::stdout())),
             messages: Paint::new(colored(color, &io::stderr())),
             reader_gone: AtomicBool::new(false),
@@ -57,28 +72,28 @@ impl Output {
         }
     }
 
-    /// Sets the format of standard error, which is a server's log.
-    pub(crate) fn with_log_format(self, log_format: LogFormat) -> Self {
-        Self { log_format, ..self }
+    /// Sends the messages to a server's log in JSON, if there is one.
+    pub fn with_json_log(self, json_log: Option<Log>) -> Self {
+        Self { json_log, ..self }
     }
 
     /// Whether each message is a line of JSON.
-    pub(crate) fn logs_json(&self) -> bool {
-        self.log_format == LogFormat::Json
+    pub fn logs_json(&self) -> bool {
+        self.json_log.is_some()
     }
 
     /// Whether data is one JSON object a line.
-    pub(crate) fn is_json(&self) -> bool {
+    pub fn is_json(&self) -> bool {
         self.format == Format::Json
     }
 
     /// Colors for data in text.
-    pub(crate) const fn paint(&self) -> Paint {
+    pub const fn paint(&self) -> Paint {
         self.data
     }
 
     /// Writes one or more lines of data.
-    pub(crate) fn data(&self, lines: impl fmt::Display) {
+    pub fn data(&self, lines: impl fmt::Display) {
         let mut text = lines.to_string();
         if !text.ends_with('\n') {
             text.push('\n');
@@ -87,12 +102,12 @@ impl Output {
     }
 
     /// Writes one JSON object as a line of data.
-    pub(crate) fn json(&self, object: &impl Serialize) {
+    pub fn json(&self, object: &impl Serialize) {
         self.data(serde_json::to_string(object).expect("reports serialize to JSON"));
     }
 
     /// Writes bytes of data as they are. An error is kept for [`Self::close`].
-    pub(crate) fn write(&self, bytes: &[u8]) {
+    pub fn write(&self, bytes: &[u8]) {
         if self.reader_gone() {
             return;
         }
@@ -110,28 +125,26 @@ impl Output {
     }
 
     /// Whether standard output is a closed pipe, so that work for it may stop.
-    pub(crate) fn reader_gone(&self) -> bool {
+    pub fn reader_gone(&self) -> bool {
         self.reader_gone.load(Relaxed)
     }
 
     /// Writes a message for people.
     #[track_caller]
-    pub(crate) fn message(&self, line: impl fmt::Display) {
+    pub fn message(&self, line: impl fmt::Display) {
         self.log("info", "", line);
     }
 
     /// Writes a warning.
     #[track_caller]
-    pub(crate) fn warning(&self, line: impl fmt::Display) {
+    pub fn warning(&self, line: impl fmt::Display) {
         self.log("warn", "warning: ", line);
     }
 
     #[track_caller]
     fn log(&self, level: &str, prefix: &str, line: impl fmt::Display) {
-        if self.logs_json() {
-            let mut json = JsonLine::at(level, Location::caller());
-            json.add("msg", line.to_string());
-            return json.write();
+        if let Some(log) = self.json_log {
+            return log(level, Location::caller(), &line.to_string(), None);
         }
         // If standard error is gone, there is nowhere left to report that.
         let _ = writeln!(io::stderr().lock(), "{prefix}{line}");
@@ -139,13 +152,10 @@ impl Output {
 
     /// Writes an error with its remedy.
     #[track_caller]
-    pub(crate) fn error(&self, error: &Error) {
+    pub fn error(&self, error: &Error) {
         let paint = self.messages;
-        if self.logs_json() {
-            let mut json = JsonLine::at("fatal", Location::caller());
-            json.add("msg", error.what.as_str());
-            error.remedy.iter().for_each(|remedy| json.add("help", remedy.as_str()));
-            json.write();
+        if let Some(log) = self.json_log {
+            log("fatal", Location::caller(), &error.what, error.remedy.as_deref());
         } else {
             self.message(format_args!("{} {}", paint.bold_red("error:"), error.what));
             if let Some(excerpt) = &error.excerpt {
@@ -162,7 +172,7 @@ impl Output {
     ///
     /// # Errors
     /// The first write error other than a closed pipe.
-    pub(crate) fn close(&self) -> Result<(), Error> {
+    pub fn close(&self) -> Result<(), Error> {
         match self.failed.lock().expect("the lock is not poisoned").take() {
             None => Ok(()),
             Some(error) => Err(Error::new(format!("cannot write to standard output: {error}"))),

@@ -16,10 +16,10 @@ use std::time::Duration;
 use clap::Args;
 use quorate_sim::Seed;
 use quorate_sim::engine::campaign::{
-    self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Shard, ShardError,
+    self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Shard, ShardError, Subject,
 };
 
-pub(crate) use self::live_reporting::format_failure;
+pub use self::live_reporting::format_failure;
 use self::live_reporting::{Campaign, Observer};
 use crate::build_info;
 use crate::error::Error;
@@ -31,34 +31,19 @@ use crate::output::Output;
 /// A campaign ends after this many different failures if no number is given.
 const DEFAULT_MAX_FAILURES: NonZeroUsize = NonZeroUsize::new(10).expect("it is not zero");
 
-/// The subject of a command's campaigns: a scenario or a cluster. The command's name is
-/// [`Schedule::SUBJECT`].
-pub(crate) trait Subject: campaign::Subject + Sized + 'static {
-    /// The number of seeds for each subject without `--seeds` and `--for`.
-    const DEFAULT_SEEDS: u64;
-
-    /// Resolves a name or a path from the command line.
-    fn find(name: &str) -> Result<Self, Error>;
-
-    /// Passes the campaign's output directory to the subject.
-    fn writing_to(self, _out: &Path) -> Self {
-        self
-    }
-}
-
 /// The options of a campaign. The command names its subjects by an argument with the id
 /// `scenarios`.
 #[derive(Debug, Args)]
-pub(crate) struct CampaignArgs {
+pub struct CampaignArgs {
     /// How many seeds of each scenario to run [default: 200; with --for, no limit]
     ///
     /// With 200 or more, a scenario that misses a required mark runs extra seeds until it reaches
     /// the mark, up to 2,000 seeds.
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroU64>)]
-    pub(crate) seeds: Option<NonZeroU64>,
+    pub seeds: Option<NonZeroU64>,
     /// The first seed, decimal or 0x… [default: a fresh one, which is printed]
     #[arg(long, value_name = "S", value_parser = parse_seed)]
-    pub(crate) from: Option<Seed>,
+    pub from: Option<Seed>,
     /// Run this one seed of each scenario, decimal or 0x…
     #[arg(
         long,
@@ -66,28 +51,28 @@ pub(crate) struct CampaignArgs {
         value_parser = parse_seed,
         conflicts_with_all = ["seeds", "from", "time_limit", "shard"]
     )]
-    pub(crate) seed: Option<Seed>,
+    pub seed: Option<Seed>,
     /// How many seeds to run at the same time [default: the number of processors]
     #[arg(long, value_name = "J", value_parser = parse_count::<NonZeroUsize>)]
-    pub(crate) jobs: Option<NonZeroUsize>,
+    pub jobs: Option<NonZeroUsize>,
     /// Start no more seeds after this time
     #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
-    pub(crate) time_limit: Option<Duration>,
+    pub time_limit: Option<Duration>,
     /// Run only the K-th of N parts of the seeds, as in 2/8
     ///
     /// All parts need the same --from.
     #[arg(long, value_name = "K/N", value_parser = parse_shard, requires = "from")]
-    pub(crate) shard: Option<Shard>,
+    pub shard: Option<Shard>,
     /// Stop after this many different failures [default: 10]
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroUsize>)]
-    pub(crate) max_failures: Option<NonZeroUsize>,
+    pub max_failures: Option<NonZeroUsize>,
     /// Write failing schedules without shrinking them; 'quorate shrink' can do that later
     #[arg(long)]
-    pub(crate) no_shrink: bool,
+    pub no_shrink: bool,
     /// The directory for the history, schedules and trace of failing seeds, and for the results of
     /// the campaign
     #[arg(long, value_name = "DIR", default_value = "out")]
-    pub(crate) out: PathBuf,
+    pub out: PathBuf,
     /// Resume the campaign in DIR that ended early [default: out]
     ///
     /// The campaign keeps its options. --for gives it more time, and --max-failures allows more
@@ -99,7 +84,7 @@ pub(crate) struct CampaignArgs {
         default_missing_value = "out",
         conflicts_with_all = ["scenarios", "seeds", "from", "seed", "shard", "out"]
     )]
-    pub(crate) resume: Option<PathBuf>,
+    pub resume: Option<PathBuf>,
     /// Run nothing, and merge the results in these directories, such as the shards of a campaign
     #[arg(
         long,
@@ -110,15 +95,17 @@ pub(crate) struct CampaignArgs {
             "max_failures", "no_shrink"
         ]
     )]
-    pub(crate) merge: Vec<PathBuf>,
+    pub merge: Vec<PathBuf>,
 }
 
-/// Turns a name on the command line into a subject, as [`Subject::find`] does.
-type Finder<'a, S> = &'a dyn Fn(&str) -> Result<S, Error>;
+/// Turns a name on the command line into a subject. It also gets the campaign's output directory.
+type Finder<'a, S> = &'a dyn Fn(&str, &Path) -> Result<S, Error>;
 
-/// Runs a campaign and prints its summary, or merges campaigns.
-pub(crate) fn run<S: Subject>(
+/// Runs a campaign and prints its summary, or merges campaigns. Without `--seeds` and `--for`, each
+/// subject gets `default_seeds`.
+pub fn run<S: Subject + 'static>(
     names: Vec<String>,
+    default_seeds: u64,
     find: Finder<'_, S>,
     args: &CampaignArgs,
     output: &Output,
@@ -128,7 +115,7 @@ pub(crate) fn run<S: Subject>(
     }
     let campaign = match &args.resume {
         Some(path) => resume(path, find, args)?,
-        None => begin(names, find, args)?,
+        None => begin(names, default_seeds, find, args)?,
     };
     Record::try_directory(&campaign.out).map_err(|error| {
         let what = format!("{}: cannot write to this directory: {error}", campaign.out.display());
@@ -165,6 +152,7 @@ pub(crate) fn run<S: Subject>(
 
 fn begin<S: Subject>(
     scenarios: Vec<String>,
+    default_seeds: u64,
     find: Finder<'_, S>,
     args: &CampaignArgs,
 ) -> Result<Campaign<S>, Error> {
@@ -172,7 +160,7 @@ fn begin<S: Subject>(
         (Some(_), ..) => Some(1),
         (None, Some(seeds), _) => Some(seeds.get()),
         (None, None, Some(_)) => None,
-        (None, None, None) => Some(S::DEFAULT_SEEDS),
+        (None, None, None) => Some(default_seeds),
     };
     let plan = Plan {
         scenarios,
@@ -246,7 +234,7 @@ fn options<S: Subject>(
     let mut batches = Vec::new();
     let mut names = BTreeSet::new();
     for given in &plan.scenarios {
-        let scenario = find(given)?.writing_to(out);
+        let scenario = find(given, out)?;
         // Reports and files refer to a scenario by its name.
         if !names.insert(scenario.name().to_owned()) {
             let what = format!("{given}: there are two scenarios '{}'", scenario.name());

@@ -5,13 +5,13 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::str::FromStr;
 use std::time::Duration;
 
-pub(crate) use quorate_history::units::RoundedNanos;
+pub use quorate_history::units::RoundedNanos;
 use quorate_history::units::{self, Syntax};
-pub(crate) use quorate_judge::text::{count, plural};
+pub use quorate_judge::text::{count, plural};
 use quorate_sim::{Seed, SeedError};
 
 /// Reads a positive duration whose nanoseconds fit a `u64`.
-pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let problem = match units::parse_duration(text, Syntax::Lenient) {
         None => "is not a duration: write numbers with units, as in 500ms, 90s, 5m or 1h30m",
         Some(Duration::ZERO) => "is too short: it has to be longer than zero",
@@ -22,7 +22,7 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
 }
 
 /// Reads a positive size in bytes.
-pub(crate) fn parse_bytes(text: &str) -> Result<u64, String> {
+pub fn parse_bytes(text: &str) -> Result<u64, String> {
     let problem = match units::parse_bytes(text, Syntax::Lenient) {
         Some(0) => "is too small",
         Some(bytes) => return Ok(bytes),
@@ -32,12 +32,12 @@ pub(crate) fn parse_bytes(text: &str) -> Result<u64, String> {
 }
 
 /// Reads a share, in parts per million.
-pub(crate) fn parse_ppm(text: &str) -> Result<u32, String> {
+pub fn parse_ppm(text: &str) -> Result<u32, String> {
     units::parse_ppm(text, Syntax::Lenient)
         .ok_or_else(|| format!("'{text}' is not a share: write 0% to 100%, as in 5% or 0.5%"))
 }
 
-pub(crate) fn parse_address(text: &str) -> Result<SocketAddr, String> {
+pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
     if let Ok(port) = text.parse::<u16>() {
         return Ok(SocketAddr::from(([127, 0, 0, 1], port)));
     }
@@ -47,17 +47,17 @@ pub(crate) fn parse_address(text: &str) -> Result<SocketAddr, String> {
     addresses.next().ok_or_else(|| format!("'{text}' has no address"))
 }
 
-pub(crate) fn parse_seed(text: &str) -> Result<Seed, String> {
+pub fn parse_seed(text: &str) -> Result<Seed, String> {
     text.parse().map_err(|error: SeedError| error.to_string())
 }
 
 /// Reads a number that may not be 0.
-pub(crate) fn parse_count<T: FromStr>(text: &str) -> Result<T, String> {
+pub fn parse_count<T: FromStr>(text: &str) -> Result<T, String> {
     parse_from(1, text)
 }
 
 /// Reads a number that may be 0.
-pub(crate) fn parse_number<T: FromStr>(text: &str) -> Result<T, String> {
+pub fn parse_number<T: FromStr>(text: &str) -> Result<T, String> {
     parse_from(0, text)
 }
 

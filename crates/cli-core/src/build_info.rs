@@ -3,7 +3,7 @@
 use quorate_sim::repro::Program;
 
 /// The version and commit of this binary, for files and reports.
-pub(crate) fn current() -> Program {
+pub fn current() -> Program {
     match option_env!("QUORATE_COMMIT") {
         Some(commit) => Program { commit: commit.to_owned(), ..Program::default() },
         None => Program::default(),

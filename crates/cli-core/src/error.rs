@@ -14,24 +14,24 @@ use quorate_sim::{DocumentError, Location};
 /// Why a command could not do its work. It is shown as `error: …`, the wrong line of a file if
 /// there is one, and `help: …`.
 #[derive(Debug)]
-pub(crate) struct Error {
+pub struct Error {
     /// What is wrong and where.
-    pub(crate) what: String,
+    pub what: String,
     /// The wrong line of a file.
-    pub(crate) excerpt: Option<Excerpt>,
+    pub excerpt: Option<Excerpt>,
     /// What to do about it, unless `what` says so.
-    pub(crate) remedy: Option<String>,
+    pub remedy: Option<String>,
     /// Further mistakes in the same file.
-    pub(crate) others: Vec<Error>,
+    pub others: Vec<Error>,
 }
 
 impl Error {
-    pub(crate) fn new(what: impl Into<String>) -> Self {
+    pub fn new(what: impl Into<String>) -> Self {
         Self { what: what.into(), excerpt: None, remedy: None, others: Vec::new() }
     }
 
     /// Splits a library's message, whose remedy follows the last semicolon of the first line.
-    pub(crate) fn of_sentence(message: &str) -> Self {
+    pub fn of_sentence(message: &str) -> Self {
         let (sentence, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
         match sentence.rsplit_once("; ") {
             Some((what, remedy)) => Error::with_remedy(format!("{what}{rest}"), remedy),
@@ -40,12 +40,12 @@ impl Error {
     }
 
     /// A file that cannot be read.
-    pub(crate) fn unreadable(file: &Path, error: &IoError) -> Self {
+    pub fn unreadable(file: &Path, error: &IoError) -> Self {
         quorate_judge::Error::unreadable(file, error).into()
     }
 
     /// A file that cannot be written.
-    pub(crate) fn unwritable(file: &Path, error: &IoError) -> Self {
+    pub fn unwritable(file: &Path, error: &IoError) -> Self {
         let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
         match folder {
             Some(folder) if error.kind() == ErrorKind::NotFound => Self::with_remedy(
@@ -59,7 +59,7 @@ impl Error {
         }
     }
 
-    pub(crate) fn with_remedy(what: impl Into<String>, remedy: impl Into<String>) -> Self {
+    pub fn with_remedy(what: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self { remedy: Some(remedy.into()), ..Self::new(what) }
     }
 }
@@ -113,7 +113,7 @@ impl From<RecordError> for Error {
 
 /// A line of a file, with the column of an error.
 #[derive(Debug)]
-pub(crate) struct Excerpt {
+pub struct Excerpt {
     line: usize,
     column: usize,
     text: String,

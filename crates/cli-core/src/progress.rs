@@ -15,7 +15,7 @@ const DRAWS_PER_SECOND: u8 = 10;
 const LINE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A bar, or a spinner where the amount of work is not known, on standard error.
-pub(crate) struct Progress {
+pub struct Progress {
     bar: ProgressBar,
     /// The time at which the next line is due; `None` on a terminal.
     next_line: Cell<Option<Duration>>,
@@ -24,7 +24,7 @@ pub(crate) struct Progress {
 impl Progress {
     /// Starts to show progress through `total` pieces of work. The bar is redrawn even without an
     /// update, so that its clock moves on.
-    pub(crate) fn new(total: Option<u64>) -> Self {
+    pub fn new(total: Option<u64>) -> Self {
         let template = match total {
             Some(_) => "{elapsed:>5} {bar:30} {percent:>3} %  {msg}",
             None => "{elapsed:>5} {spinner} {msg}",
@@ -38,7 +38,7 @@ impl Progress {
     }
 
     /// Sets how many pieces are done, and the text beside the bar.
-    pub(crate) fn update(&self, done: u64, message: impl Into<Cow<'static, str>>) {
+    pub fn update(&self, done: u64, message: impl Into<Cow<'static, str>>) {
         self.bar.set_message(message);
         // A campaign may go on beyond its plan.
         self.bar.set_position(done.min(self.bar.length().unwrap_or(u64::MAX)));
@@ -55,7 +55,7 @@ impl Progress {
     }
 
     /// Hides the bar while `print` writes lines.
-    pub(crate) fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
+    pub fn suspend<T>(&self, print: impl FnOnce() -> T) -> T {
         self.bar.suspend(print)
     }
 }

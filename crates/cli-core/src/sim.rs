@@ -3,10 +3,14 @@
 use clap::Args;
 use quorate_sim::scenario::Scenario;
 
-use crate::campaign::{self, CampaignArgs, Subject};
+use crate::campaign::{self, CampaignArgs};
 use crate::error::Error;
 use crate::exit_codes::Exit;
 use crate::output::Output;
+
+/// A campaign of this size has to reach every mark, and all shipped scenarios together take a few
+/// minutes.
+const DEFAULT_SEEDS: u64 = 200;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -17,9 +21,10 @@ Examples:
   quorate sim --merge one/out two/out              sum up the results of several machines
   quorate sim my-scenario.toml --seed 0x2a         one seed of your own scenario";
 
+/// Run a simulated cluster under seeded schedules of faults, and check every step
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
-pub(crate) struct SimArgs {
+pub struct SimArgs {
     /// Names of shipped scenarios, or scenario files [default: all shipped scenarios]
     #[arg(value_name = "SCENARIO")]
     scenarios: Vec<String>,
@@ -27,20 +32,16 @@ pub(crate) struct SimArgs {
     campaign: CampaignArgs,
 }
 
-impl Subject for Scenario {
-    /// A campaign of this size has to reach every mark, and all shipped scenarios together take a
-    /// few minutes.
-    const DEFAULT_SEEDS: u64 = 200;
-
-    fn find(name: &str) -> Result<Scenario, Error> {
-        Ok(Scenario::find(name)?)
-    }
-}
-
-pub(crate) fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
+pub fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
     let names = match &args.scenarios[..] {
         [] => Scenario::shipped_names().map(str::to_owned).collect(),
         named => named.to_vec(),
     };
-    campaign::run(names, &<Scenario as Subject>::find, &args.campaign, output)
+    campaign::run(
+        names,
+        DEFAULT_SEEDS,
+        &|name, _| Ok(Scenario::find(name)?),
+        &args.campaign,
+        output,
+    )
 }

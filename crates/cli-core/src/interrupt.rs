@@ -23,14 +23,14 @@ const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
 /// A flag that ^C raises.
 #[derive(Clone, Default)]
-pub(crate) struct Interrupt(Arc<AtomicBool>);
+pub struct Interrupt(Arc<AtomicBool>);
 
 impl Interrupt {
     /// Starts to listen for ^C.
     ///
     /// # Errors
     /// If the system refuses the handler.
-    pub(crate) fn listen() -> Result<Self, Error> {
+    pub fn listen() -> Result<Self, Error> {
         let interrupt = Self::default();
         let flag = Arc::clone(&interrupt.0);
         let mut first: Option<Instant> = None;
@@ -49,12 +49,12 @@ impl Interrupt {
     }
 
     /// Whether the command should end.
-    pub(crate) fn is_raised(&self) -> bool {
+    pub fn is_raised(&self) -> bool {
         self.0.load(Relaxed)
     }
 
     /// The flag itself, for other threads.
-    pub(crate) fn flag(&self) -> &AtomicBool {
+    pub fn flag(&self) -> &AtomicBool {
         &self.0
     }
 }

@@ -256,7 +256,7 @@ impl<'a, S: Subject> Observer<'a, S> {
 }
 
 /// Formats a failure's report so that it stands out in a long output.
-pub(crate) fn format_failure(report: &impl Display, number: &str, output: &Output) -> String {
+pub fn format_failure(report: &impl Display, number: &str, output: &Output) -> String {
     let (text, paint) = (report.to_string(), output.paint());
     let (first, rest) = text.split_once('\n').unwrap_or((&text, ""));
     let (title, number) = (paint.bold_red("failure"), paint.bold_red(number));

@@ -1,0 +1,19 @@
+//! What the commands of `quorate` share, and the command [`sim`]. It is a crate so that `cargo run
+//! -- sim` builds neither the server nor the supervisor. Only quorate's own programs use it, and its
+//! API may change with any release.
+//!
+//! [`output`] and [`progress`] print; [`error`], [`exit_codes`] and [`interrupt`] end a command;
+//! [`flag_value_parsers`] parses arguments; [`campaign`] serves `sim` and `run`; [`build_info`]
+//! identifies the binary.
+#![doc(hidden)]
+#![allow(missing_docs, reason = "its items are public only for quorate's own programs")]
+
+pub mod build_info;
+pub mod campaign;
+pub mod error;
+pub mod exit_codes;
+pub mod flag_value_parsers;
+pub mod interrupt;
+pub mod output;
+pub mod progress;
+pub mod sim;

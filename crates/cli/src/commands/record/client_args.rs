@@ -94,18 +94,15 @@ impl WorkloadArgs {
     }
 }
 
-impl From<quorate_record::Error> for Error {
-    fn from(error: quorate_record::Error) -> Self {
-        use quorate_record::Error::{Certificate, Denied, TwoClusters, Unreachable};
-        let remedy = match error {
-            Certificate { .. } => "--cacert, --cert and --key take files in the format PEM",
-            Unreachable(_) => {
-                "check --endpoints and the options of TLS, and that there is a leader"
-            }
-            Denied { .. } => "name a --user who may read and write all keys under --prefix",
-            TwoClusters { .. } => "pass the members of one cluster to --endpoints",
-            _ => return Self::new(error.to_string()),
-        };
-        Self::with_remedy(error.to_string(), remedy)
-    }
+/// Adds the remedy to an error of the clients.
+pub(super) fn with_remedy(error: quorate_record::Error) -> Error {
+    use quorate_record::Error::{Certificate, Denied, TwoClusters, Unreachable};
+    let remedy = match error {
+        Certificate { .. } => "--cacert, --cert and --key take files in the format PEM",
+        Unreachable(_) => "check --endpoints and the options of TLS, and that there is a leader",
+        Denied { .. } => "name a --user who may read and write all keys under --prefix",
+        TwoClusters { .. } => "pass the members of one cluster to --endpoints",
+        _ => return Error::new(error.to_string()),
+    };
+    Error::with_remedy(error.to_string(), remedy)
 }

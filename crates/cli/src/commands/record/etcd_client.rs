@@ -53,7 +53,8 @@ pub(crate) fn run(args: &EtcdClientArgs) -> Result<Exit, Error> {
     let mut process = ClientProcess::default();
     (process.number, process.start) = (args.number, args.start);
     process.quorum_only = args.quorum_only;
-    run_client(args.access.access()?, workload, process, print_event, print_status)?;
+    run_client(args.access.access()?, workload, process, print_event, print_status)
+        .map_err(super::client_args::with_remedy)?;
     Ok(Exit::Success)
 }
 

@@ -76,7 +76,8 @@ pub(crate) fn run(args: &RecordArgs, output: &Output) -> Result<Exit, Error> {
     {
         if is_asked { &mut workload.with } else { &mut workload.without }.push(feature);
     }
-    let recorder = Recorder::connect(args.access.access()?, workload, nonce, print_status)?;
+    let recorder = Recorder::connect(args.access.access()?, workload, nonce, print_status)
+        .map_err(client_args::with_remedy)?;
     let prefix = recorder.prefix().to_owned();
     let (path, file) = create(args.out.as_deref(), nonce)?;
     let interrupt = Interrupt::listen()?;

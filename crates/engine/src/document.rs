@@ -3,9 +3,9 @@
 //! Scenarios, repro files and the files of other subjects share this module. It knows none of them.
 
 mod collect_toml_errors;
+mod deserializer;
 
 use std::fmt;
-use std::ops::Range;
 
 use serde::de::DeserializeOwned;
 use thiserror::Error;
@@ -65,16 +65,15 @@ impl Location {
 ///
 /// Errors of our own types are expected in the form `what; remedy`.
 pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, DocumentError> {
-    toml::from_str(text).map_err(|error| {
-        let offset = error.span().map_or(0, |span: Range<usize>| span.start);
-        let (what, remedy) = explain(error.message());
-        DocumentError {
-            place: Location::of_offset(file, text, offset),
-            what,
-            remedy,
-            others: Vec::new(),
-        }
-    })
+    let value = deserializer::Value::parse(text).and_then(T::deserialize);
+    value.map_err(|error| locate(file, text, error))
+}
+
+fn locate(file: &str, text: &str, error: deserializer::Error) -> DocumentError {
+    let (message, offset) = *error.0;
+    let (what, remedy) = explain(&message);
+    let place = Location::of_offset(file, text, offset.unwrap_or(0));
+    DocumentError { place, what, remedy, others: Vec::new() }
 }
 
 /// An error about the value at `path` (its tables' names and its own, joined by dots).

@@ -59,7 +59,7 @@ pub struct ScheduleHead {
 impl Head {
     /// Reads the head of a file; `None` if it is not a repro file.
     pub fn read(path: &Path) -> Option<Head> {
-        toml::from_str(&files::read(path).ok()?).ok()
+        document::read("", &files::read(path).ok()?).ok()
     }
 }
 

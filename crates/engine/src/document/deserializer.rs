@@ -1,0 +1,301 @@
+//! Hands a parsed TOML document to serde.
+//!
+//! The crate `toml` can do that too, but it offers every kind of value to every type, and has three
+//! kinds of tables. The compiler then builds each struct's reader four times, which made up a third
+//! of the code of `quorate-sim`. Here a struct is offered one kind of table and nothing else.
+
+use std::fmt::{self, Display};
+use std::ops::Range;
+use std::vec;
+
+use serde::de::value::{MapAccessDeserializer, StrDeserializer};
+use serde::de::{self, DeserializeSeed, Error as _, Expected, Unexpected, Visitor};
+use toml::Spanned;
+use toml::de::{DeTable, DeValue};
+
+/// A mistake, and its offset in the text once that is known.
+#[derive(Debug)]
+pub(super) struct Error(pub(super) Box<(String, Option<usize>)>);
+
+impl Error {
+    /// Places the mistake, unless a value further inside has done so.
+    fn at(mut self, offset: usize) -> Error {
+        self.0.1.get_or_insert(offset);
+        self
+    }
+}
+
+impl Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.0)
+    }
+}
+
+impl std::error::Error for Error {}
+
+impl de::Error for Error {
+    fn custom<T: Display>(message: T) -> Error {
+        Error(Box::new((message.to_string(), None)))
+    }
+}
+
+/// A value, and where it stands in the text.
+pub(super) struct Value {
+    kind: Kind,
+    span: Range<usize>,
+}
+
+enum Kind {
+    Boolean(bool),
+    Signed(i64),
+    Unsigned(u64),
+    Float(f64),
+    Text(String),
+    /// The name of an entry. Unlike a text, it can stand for a number.
+    Name(String),
+    List(Vec<Value>),
+    /// Names and values in turn.
+    Table(Vec<Value>),
+}
+
+impl Value {
+    pub(super) fn parse(text: &str) -> Result<Value, Error> {
+        let root = DeTable::parse(text).map_err(|error| {
+            Error::custom(error.message()).at(error.span().map_or(0, |span| span.start))
+        })?;
+        Value::of(&Spanned::new(root.span(), DeValue::Table(root.into_inner())))
+    }
+
+    fn of(value: &Spanned<DeValue<'_>>) -> Result<Value, Error> {
+        let span = value.span();
+        let too_large = || Error::custom("the number is too large; give a smaller one");
+        let kind = match value.get_ref() {
+            DeValue::Boolean(value) => Some(Kind::Boolean(*value)),
+            DeValue::Integer(it) => (i64::from_str_radix(it.as_str(), it.radix())
+                .map(Kind::Signed))
+            .or_else(|_| u64::from_str_radix(it.as_str(), it.radix()).map(Kind::Unsigned))
+            .ok(),
+            DeValue::Float(it) => it.as_str().parse().ok().map(Kind::Float),
+            DeValue::String(text) => Some(Kind::Text(text.to_string())),
+            DeValue::Datetime(date) => Some(Kind::Text(date.to_string())),
+            DeValue::Array(list) => {
+                Some(Kind::List(list.iter().map(Value::of).collect::<Result<_, _>>()?))
+            }
+            DeValue::Table(table) => {
+                let mut entries = Vec::new();
+                for (name, value) in table {
+                    let kind = Kind::Name(name.get_ref().to_string());
+                    entries.extend([Value { kind, span: name.span() }, Value::of(value)?]);
+                }
+                Some(Kind::Table(entries))
+            }
+        };
+        Ok(Value { kind: kind.ok_or_else(|| too_large().at(span.start))?, span })
+    }
+
+    /// The entries of a table, which is to become the struct `name` or, without a name, a map.
+    fn entries(self, name: &str, fields: &[&str], expected: &dyn Expected) -> Result<Items, Error> {
+        let Range { start, end } = self.span;
+        let here = |kind| Value { kind, span: start..end };
+        // `toml::Spanned` and `toml::value::Datetime` ask for themselves by such names.
+        let entries = if name.starts_with("$__") {
+            let values =
+                [self, here(Kind::Unsigned(end as u64)), here(Kind::Unsigned(start as u64))];
+            let names = fields.iter().rev().map(|name| here(Kind::Name((*name).to_owned())));
+            names.zip(values).flat_map(<[Value; 2]>::from).collect()
+        } else if let Kind::Table(entries) = self.kind {
+            entries
+        } else {
+            return Err(self.is_not(expected));
+        };
+        Ok(Items(entries.into_iter()))
+    }
+
+    /// Reads a name as the number that it spells.
+    fn or_number(self) -> Value {
+        let Kind::Name(name) = &self.kind else { return self };
+        let number = DeValue::parse(name).ok().and_then(|value| Value::of(&value).ok());
+        number.unwrap_or(self)
+    }
+
+    fn is_not(&self, expected: &dyn Expected) -> Error {
+        let found = match &self.kind {
+            Kind::Boolean(value) => Unexpected::Bool(*value),
+            Kind::Signed(number) => Unexpected::Signed(*number),
+            Kind::Unsigned(number) => Unexpected::Unsigned(*number),
+            Kind::Float(number) => Unexpected::Float(*number),
+            Kind::Text(text) | Kind::Name(text) => Unexpected::Str(text),
+            Kind::List(_) => Unexpected::Seq,
+            Kind::Table(_) => Unexpected::Map,
+        };
+        Error::invalid_type(found, expected)
+    }
+}
+
+macro_rules! deserialize_numbers {
+    ($($method:ident)*) => {$(
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+            self.or_number().deserialize_any(visitor)
+        }
+    )*};
+}
+
+impl<'de> de::Deserializer<'de> for Value {
+    type Error = Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match self.kind {
+            Kind::Boolean(value) => visitor.visit_bool(value),
+            Kind::Signed(number) => visitor.visit_i64(number),
+            Kind::Unsigned(number) => visitor.visit_u64(number),
+            Kind::Float(number) => visitor.visit_f64(number),
+            Kind::Text(text) | Kind::Name(text) => visitor.visit_str(&text),
+            Kind::List(_) => self.deserialize_seq(visitor),
+            Kind::Table(_) => self.deserialize_map(visitor),
+        }
+    }
+
+    /// A value that is written down is not `None`.
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        visitor.visit_some(self)
+    }
+
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        visitor.visit_newtype_struct(self)
+    }
+
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match self.kind {
+            Kind::List(values) => visitor.visit_seq(Items(values.into_iter())),
+            _ => Err(self.is_not(&visitor)),
+        }
+    }
+
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_struct("", &[], visitor)
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        let table = self.entries(name, fields, &visitor)?;
+        visitor.visit_map(table)
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        _: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        match &self.kind {
+            Kind::Text(variant) | Kind::Name(variant) => {
+                visitor.visit_enum(StrDeserializer::new(variant))
+            }
+            Kind::Table(entries) if entries.len() == 2 => {
+                let table = self.entries("", &[], &visitor)?;
+                visitor.visit_enum(MapAccessDeserializer::new(table))
+            }
+            _ => Err(self.is_not(&"a name, or a table with one entry")),
+        }
+    }
+
+    fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match &self.kind {
+            Kind::Text(name) | Kind::Name(name) => visitor.visit_str(name),
+            _ => Err(self.is_not(&visitor)),
+        }
+    }
+
+    deserialize_numbers! {
+        deserialize_bool deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64
+        deserialize_i8 deserialize_i16 deserialize_i32 deserialize_i64
+    }
+
+    serde::forward_to_deserialize_any! {
+        u128 i128 f32 f64 char str string bytes byte_buf unit unit_struct tuple tuple_struct
+        ignored_any
+    }
+}
+
+/// The rest of a list or of a table.
+struct Items(vec::IntoIter<Value>);
+
+impl<'de> de::SeqAccess<'de> for Items {
+    type Error = Error;
+
+    // A struct has one call for each field, and would grow by each field's reader.
+    #[inline(never)]
+    fn next_element_seed<T: DeserializeSeed<'de>>(
+        &mut self,
+        seed: T,
+    ) -> Result<Option<T::Value>, Error> {
+        let Some(value) = self.0.next() else { return Ok(None) };
+        let offset = value.span.start;
+        match seed.deserialize(value) {
+            Ok(value) => Ok(Some(value)),
+            Err(error) => Err(error.at(offset)),
+        }
+    }
+}
+
+impl<'de> de::MapAccess<'de> for Items {
+    type Error = Error;
+
+    fn next_key_seed<K: DeserializeSeed<'de>>(
+        &mut self,
+        seed: K,
+    ) -> Result<Option<K::Value>, Error> {
+        de::SeqAccess::next_element_seed(self, seed)
+    }
+
+    fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value, Error> {
+        Ok(de::SeqAccess::next_element_seed(self, seed)?.expect("each name has a value"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use serde::Deserialize;
+
+    use super::*;
+
+    #[derive(Debug, PartialEq, Deserialize)]
+    enum Choice {
+        Plain,
+        With { number: i8 },
+    }
+
+    #[derive(Debug, PartialEq, Deserialize)]
+    struct Sample {
+        numbers: (u64, i64, f64, bool),
+        by_number: BTreeMap<u32, Option<String>>,
+        choices: Vec<Choice>,
+        placed: Spanned<char>,
+        date: toml::value::Datetime,
+        any: toml::Value,
+    }
+
+    #[test]
+    fn values_are_read_as_the_crate_toml_reads_them() {
+        let text = "numbers = [0xffff_ffff_ffff_ffff, -1_000, 1_0.5e1, true]
+            choices = ['Plain', { With = { number = +7 } }]
+            placed = 'x'
+            date = 2020-02-29
+            any = { a = [1, 'two', { b = -inf }] }
+            by_number.12 = 'twelve'";
+        let ours = Sample::deserialize(Value::parse(text).expect("it is TOML")).expect("it fits");
+        let theirs: Sample = toml::from_str(text).expect("it fits");
+        assert_eq!(ours.placed.span(), theirs.placed.span());
+        assert_eq!(ours, theirs);
+    }
+}

@@ -1,12 +1,12 @@
 //! Members are compared, and guarantee 14: their hashes agree.
 
-use quorate_mvcc::{CompactRequest, Revision};
+use quorate_mvcc::{CompactRequest, KvHash, Revision};
 use quorate_raft::NodeId;
 
 use super::alarms::ask;
 use super::cluster_harness::{Group, put};
 use quorate_member::{
-    Alarm, AlarmKind, AlarmRequest, Config, Error, PeerMessage, Request, RequestToken,
+    Alarm, AlarmKind, AlarmRequest, Config, Error, PeerMessage, Request, RequestToken, Response,
     ResponseBody, StoreMessage, Timer,
 };
 
@@ -105,16 +105,26 @@ fn a_request_for_a_hash_sets_the_timer_that_drives_its_steps() {
 }
 
 #[test]
-fn a_hash_begins_anew_when_the_store_is_compacted() {
+fn hashes_end_although_the_store_is_compacted_before_each_step() {
     let mut group = led();
-    let token = group.ask(1, Request::HashKv(None));
+    let expected = group.members[1].store().reader(&group.disks[1]).hash_kv(None);
+    let expected = expected.expect("it can be read");
+    let [first, waiting] = [(); 2].map(|()| group.ask(1, Request::HashKv(None)));
     group.fire(1, Timer::Compaction);
-    group.write([Request::Compact(CompactRequest { revision: Revision(40) })]);
-    group.beat(0);
+    for revision in (2..400).map(Revision) {
+        group.write([put("d", "1"), Request::Compact(CompactRequest { revision })]);
+        group.beat(0);
+        group.fire(1, Timer::Compaction);
+        group.settle();
+    }
+    let [first, waiting] = [first, waiting].map(|token| match group.answer(token) {
+        Ok(Response { body: ResponseBody::HashKv(hash), .. }) => hash,
+        other => panic!("{other:?}"),
+    });
+    assert_eq!(KvHash { revision: expected.revision, ..first }, expected);
+    assert!(waiting.compact_revision > first.compact_revision, "it began anew in its turn");
     go_on(&mut group, 100, |_| {});
-    let expected = group.members[0].store().reader(&group.disks[0]).hash_kv(None);
-    let body = group.answer(token).expect("it is answered").body;
-    assert_eq!(body, ResponseBody::HashKv(expected.expect("it can be read")));
+    assert_eq!(group.members[1].store().delayed_compaction(), None);
 }
 
 #[test]

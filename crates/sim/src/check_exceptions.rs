@@ -69,7 +69,8 @@ exceptions! {
     FollowerBehind,
     /// Liveness: all else is at rest, and a member with rot has not finished a whole scrub yet.
     SlowScrub,
-    /// Liveness: the operator waits for a hash, which gets more time while a member works on it.
+    /// Liveness: the operator or a compaction waits for a hash, which gets more time while a member
+    /// works on it.
     SlowHash,
     /// Liveness: a member that refuses its disk waits for a person. StartsAgain judges the refusal.
     RefusingMemberStaysDown,

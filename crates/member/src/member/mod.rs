@@ -335,7 +335,7 @@ impl Member {
                 self.snapshot_loader.is_paused = false;
                 self.finish_snapshot(disk);
                 self.maintenance.carry_out_compactions(&mut self.core, &mut self.actions, disk);
-                self.hashes.step(&self.core, &mut self.actions, disk);
+                self.hashes.step(&mut self.core, &mut self.actions, disk);
             }
             Timer::Upkeep => self.run_periodic_tasks(disk),
             Timer::Watches => {

@@ -40,10 +40,16 @@ impl Hashing {
         Ok(Hashing { history: HistoryReader::up_to(store, through), hash: Fingerprint::new() })
     }
 
+    /// Lets the hash outlast later compactions, which it [delays](Store::delayed_compaction).
+    pub fn pin(&mut self, store: &mut Store) {
+        self.history.pin(store);
+    }
+
     /// Reads about `budget` more bytes. Returns the hash after the last record.
     ///
     /// # Errors
-    /// Refused: [`Error::Compacted`] if a compaction has changed the history since the beginning.
+    /// Refused: [`Error::Compacted`] if a compaction has changed the history since the beginning,
+    /// and no [pin](Self::pin) holds.
     /// Damaged: a record is unreadable; hashing can continue after its repair.
     pub fn step(
         &mut self,

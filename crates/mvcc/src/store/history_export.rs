@@ -59,7 +59,16 @@ impl HistoryReader {
     /// [delay](Store::delayed_compaction).
     #[must_use]
     pub fn pinned(store: &mut Store) -> HistoryReader {
-        HistoryReader { pin: Some(store.pin()), ..HistoryReader::begin(store) }
+        let mut reader = HistoryReader::begin(store);
+        reader.pin(store);
+        reader
+    }
+
+    /// Pins the history, unless a compaction has overtaken the reader already.
+    pub(crate) fn pin(&mut self, store: &mut Store) {
+        if self.pin.is_none() && store.compact_revision() == self.compacted {
+            self.pin = Some(store.pin());
+        }
     }
 
     /// The last revision of the history.

@@ -13,7 +13,7 @@ pub(super) struct Deadline {
     /// The latest time that an exception allows.
     extension: Option<(WorldTime, Exception)>,
     /// The time that the cluster has after each of the operator's changes.
-    after_change: Nanos,
+    pub(super) after_change: Nanos,
 }
 
 impl Deadline {

@@ -4,14 +4,17 @@ use quorate_mvcc::Revision;
 
 use super::deadline::{Deadline, Progress};
 use super::engine_adapter::Cluster;
+use super::liveness::running;
 use crate::check_exceptions::Exception;
 use crate::engine::{Nanos, World};
 use crate::nodes::{ClusterNode, member_settings};
 
 /// How long watchers or a hash may make no progress.
 const MAX_STALL: Nanos = Nanos::from_secs(1);
-/// A hash takes a step every 20 ms. It may wait behind another one, and a compaction restarts it.
+/// A hash takes a step every 20 ms. It may wait behind other ones.
 const MAX_HASH_STEP_TIME: Nanos = Nanos::from_millis(80);
+/// A record takes this much of a step beside its own bytes, if the index has to be asked about it.
+const RECORD_COST_BYTES: u64 = 1_280;
 
 #[derive(Default)]
 pub(super) struct SlowClients {
@@ -37,11 +40,15 @@ impl SlowClients {
         }
     }
 
-    /// The operator's hash makes progress while a member takes steps for it. A hash that never ends
-    /// takes steps too, so the size of the largest store limits the extension.
+    /// The operator's hash makes progress while a member takes steps for it, and so does one that
+    /// delays a compaction. A hash that never ends takes steps too, so the size of the largest store
+    /// limits the extension.
     pub(super) fn wait_for_hash(&mut self, world: &World<Cluster>, deadline: &mut Deadline) {
         let operator = world.system().operator_in(&world.view());
-        if !deadline.has_passed(world.now()) || !operator.is_some_and(|it| it.wants_hash()) {
+        let is_late =
+            deadline.has_passed(world.now()) && operator.is_some_and(|it| it.wants_hash());
+        let is_delaying = running(world).any(|(_, it)| it.store().delayed_compaction().is_some());
+        if !is_late && !is_delaying {
             return;
         }
         let (mut taken, mut needed) = (0, 0);
@@ -49,11 +56,15 @@ impl SlowClients {
             let Some(node) = node.as_member() else { continue };
             let step_bytes =
                 member_settings::config(&world.system().schedule, id, false, 0).upkeep_bytes;
+            let segments = node.member.store().segments();
+            let cost = segments.iter().map(|it| it.data_bytes + it.records * RECORD_COST_BYTES);
             taken += node.monitor.hash_steps();
-            needed = needed.max(node.member.store().taken_bytes() / step_bytes.max(1) as u64);
+            needed = needed.max(cost.sum::<u64>() / step_bytes.max(1) as u64);
         }
         let advanced = self.hash_steps.advanced_at(taken, world.now());
         let limit = deadline.planned + MAX_HASH_STEP_TIME * needed;
-        deadline.extend(Exception::SlowHash, limit.min(advanced + MAX_STALL));
+        // The space is freed only after the hash.
+        let then = if is_delaying { deadline.after_change } else { MAX_STALL };
+        deadline.extend(Exception::SlowHash, limit.min(advanced + then));
     }
 }

@@ -5,6 +5,9 @@
 //! its own start. The initiator names a revision and a compacted revision, at which all members
 //! must have the same hash. It raises the alarm CORRUPT for each member that differs from the
 //! majority, or, like etcd, for member 0 if there is no majority.
+//!
+//! A client's hash pins its history from its first step on, so it ends however often the store is
+//! compacted. A comparison gives way to a compaction instead, since nobody waits for it.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -37,6 +40,24 @@ pub(crate) struct Hashes {
 struct HashJob {
     requester: Requester,
     hashing: Hashing,
+}
+
+impl HashJob {
+    /// Begins a client's hash at the present state, or answers why that is not possible.
+    fn for_client(
+        token: RequestToken,
+        request: &Request,
+        core: &Core,
+        actions: &mut Actions,
+    ) -> Option<HashJob> {
+        let (requester, revision) = match request {
+            Request::HashKv(revision) => (Requester::HashKv(token, *revision), *revision),
+            _ => (Requester::Hash(token, core.state.cluster.encode()), None),
+        };
+        let begun = Hashing::begin(&core.state.store, revision);
+        let hashing = begun.map_err(|error| actions.reply(core, token, Err(error.into()))).ok()?;
+        Some(HashJob { requester, hashing })
+    }
 }
 
 /// The receiver of a hash.
@@ -89,16 +110,11 @@ impl Hashes {
         core: &Core,
         actions: &mut Actions,
     ) {
-        let (requester, revision) = match request {
-            Request::HashKv(revision) => (Requester::HashKv(token, *revision), *revision),
-            _ => (Requester::Hash(token, core.state.cluster.encode()), None),
-        };
         if self.jobs.len() >= MAX_HASH_JOBS {
             return actions.reply(core, token, Err(Error::TooManyRequests));
         }
-        match Hashing::begin(&core.state.store, revision) {
-            Ok(hashing) => self.begin(requester, hashing, actions),
-            Err(error) => actions.reply(core, token, Err(error.into())),
+        if let Some(job) = HashJob::for_client(token, request, core, actions) {
+            self.begin(job.requester, job.hashing, actions);
         }
     }
 
@@ -129,8 +145,11 @@ impl Hashes {
     }
 
     /// Advances the first job by one step.
-    pub(crate) fn step(&mut self, core: &Core, actions: &mut Actions, disk: &dyn Disk) {
+    pub(crate) fn step(&mut self, core: &mut Core, actions: &mut Actions, disk: &dyn Disk) {
         let Some(mut job) = self.jobs.pop_front() else { return };
+        if job.requester.client().is_some() {
+            job.hashing.pin(&mut core.state.store);
+        }
         match job.hashing.step(&core.state.store, disk, core.config.upkeep_bytes) {
             Ok(None) => {
                 self.jobs.push_front(job);
@@ -155,16 +174,18 @@ impl Hashes {
         }
     }
 
-    /// Restarts or drops a hash that a compaction has overtaken.
-    fn restart(&mut self, requester: Requester, core: &Core, actions: &mut Actions) {
-        match requester {
-            Requester::HashKv(token, revision) => {
-                self.hash_for_client(token, &Request::HashKv(revision), core, actions);
-            }
-            Requester::Hash(token, _) => self.hash_for_client(token, &Request::Hash, core, actions),
+    /// Restarts or drops a hash that a compaction has overtaken. A client's keeps its turn.
+    fn restart(&mut self, requester: Requester, core: &mut Core, actions: &mut Actions) {
+        let (token, request) = match requester {
+            Requester::HashKv(token, revision) => (token, Request::HashKv(revision)),
+            Requester::Hash(token, _) => (token, Request::Hash),
             // The hash would not be comparable any more.
-            Requester::Member(_) => {}
-            Requester::Comparison => self.comparison = None,
+            Requester::Member(_) => return,
+            Requester::Comparison => return self.comparison = None,
+        };
+        if let Some(mut job) = HashJob::for_client(token, &request, core, actions) {
+            job.hashing.pin(&mut core.state.store);
+            self.jobs.push_front(job);
         }
     }
 

@@ -13,7 +13,7 @@ use quorate_history::{
 
 /// The files of a folder of the corpus, by name.
 fn files(verdict: &str) -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("histories").join(verdict);
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../histories").join(verdict);
     let entries = fs::read_dir(&folder).expect("the corpus has a folder for each verdict");
     let paths = entries.map(|entry| entry.expect("a readable folder").path());
     let mut files: Vec<PathBuf> =

@@ -65,7 +65,8 @@ fn a_wrong_expiry_is_blamed_with_the_grant_and_the_last_renewal() {
         ("etcd-lease-leaves-a-key", &[5, 4, 1]),
     ] {
         let path = format!("histories/invalid/{file}.jsonl");
-        let bytes = fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).expect("a file");
+        let bytes =
+            fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)).expect("a file");
         let ValidPrefix { violation, .. } =
             onset_of(&History::read(&bytes[..]).expect("a history"));
         assert_eq!(violation.guarantee, Guarantee::Leases, "{file}: {violation}");

@@ -8,7 +8,7 @@ use quorate_verifier::Verifier;
 
 /// The histories in a folder of the corpus, with their names.
 fn histories(folder: &str) -> Vec<(String, History)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("histories").join(folder);
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../histories").join(folder);
     let files = std::fs::read_dir(&folder).expect("the corpus has a folder for each verdict");
     let mut histories = Vec::new();
     for file in files {

@@ -33,7 +33,7 @@ fn read(path: &Path, workload: Option<WorkloadKind>) -> History {
 
 #[test]
 fn samples_of_every_other_format_get_their_verdicts() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("histories/foreign/samples");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../histories/foreign/samples");
     let expected = fs::read_to_string(root.join("expected.tsv")).expect("it names the verdicts");
     let mut wrong = Vec::new();
     for line in expected.lines() {

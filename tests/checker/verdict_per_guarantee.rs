@@ -7,7 +7,7 @@ use quorate_history::History;
 
 /// The guarantees of a file that were judged, and those of them that were not kept.
 fn judged(file: &str) -> (Verdict, Vec<Guarantee>, Vec<(Guarantee, Verdict)>) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("histories").join(file);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../histories").join(file);
     let text = std::fs::read(&path).unwrap_or_else(|error| panic!("{file}: {error}"));
     let history = History::read(&text[..]).unwrap_or_else(|error| panic!("{file}: {error}"));
     let whole = check(&history, &Options::default()).verdict;

@@ -1,4 +1,4 @@
-//! The first seed of tests that try something new each time.
+//! The first seed of tests that try something new each time, and their allocator.
 #![expect(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -19,3 +19,7 @@ pub(crate) fn first_seed() -> Seed {
         }
     }
 }
+
+/// The program's allocator, with which schedules take a tenth less time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -21,6 +21,8 @@ const PROGRAMS: [(&str, &[&str]); 5] = [
     ("raft", &["raft-unit", "rules", "member"]),
     ("wal", &["wal-unit", "wal", "member"]),
 ];
+/// The packages that have nothing but tests to optimise.
+const TEST_PACKAGES: [&str; 2] = ["quorate-workspace", "tests-without-raft"];
 /// No program of tests takes this much processor time, unless it hangs.
 const MAX_TEST_CPU_S: u64 = 300;
 
@@ -45,8 +47,9 @@ impl Tests {
         eprintln!("builds the core's tests with the mutants in them");
         let names = PROGRAMS.iter().flat_map(|(_, names)| *names);
         let output = building::cargo(root, work, &["test", "--no-run"])
-            .args(["--package", "quorate-workspace", "--package", "quorate-raft"])
-            .args(cargo_build::optimised("quorate-workspace", 0))
+            .args(["--package", "quorate-raft"])
+            .args(TEST_PACKAGES.iter().flat_map(|package| ["--package", package]))
+            .args(TEST_PACKAGES.iter().flat_map(|package| cargo_build::optimised(package, 0)))
             .args(names.flat_map(|name| ["--test", name]))
             // The switches draw thousands of warnings, which nobody has to see.
             .args(["--message-format", "json"])

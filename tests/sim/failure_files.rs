@@ -53,8 +53,8 @@ fn the_report_names_the_violation_the_schedule_the_files_the_command_and_the_com
         investigate(&found(), out.path(), limits, &program).expect("the files can be written");
     let text = report.to_string();
     let parts = [
-        "EventBudget violated: a run ends",
         "1000 steps were not enough",
+        "\n  expected: a run ends within its event budget (EventBudget)\n",
         "in scenario smoke, seed 5, at ",
         "Not shrunk: ",
         "  3 members, snapshots every ",

@@ -12,6 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
+use quorate_sim::engine::Cancellation;
+
 use crate::error::Error;
 
 /// The exit code that a shell reports for a program killed by ^C.
@@ -51,6 +53,12 @@ impl Interrupt {
     /// Whether the command should end.
     pub fn is_raised(&self) -> bool {
         self.0.load(Relaxed)
+    }
+
+    /// Does `work`, whose runs and whose shrinking ^C cuts short.
+    pub fn cancelling<T>(&self, work: impl FnOnce() -> T) -> T {
+        let interrupt = self.clone();
+        Cancellation::when(move || interrupt.is_raised()).scope(work)
     }
 
     /// The flag itself, for other threads.

@@ -13,8 +13,10 @@ use quorate_judge::input::{name_of, read};
 use quorate_judge::{Judge, Judgement};
 use quorate_page::trace::TraceEvent;
 use quorate_page::{Finding, TracedRun};
+use quorate_sim::engine::WorldTime;
 use quorate_sim::engine::campaign::repro::Head;
-use serde_json::json;
+use quorate_sim::engine::campaign::{Failure, FailureKind};
+use serde_json::{Value, json};
 
 use crate::history_args::{self, FormatName};
 
@@ -59,7 +61,7 @@ pub(crate) fn draw_as(
         None => &run.history(file)?,
     };
     let of_run = judgement.is_none().then(|| Judge::new().history(history).ok()).flatten();
-    let finding = judgement.map(Judgement::finding).or_else(|| run.finding(of_run.as_ref()));
+    let finding = judgement.map(Judgement::finding).or_else(|| run.finding(history));
     let title = run.title.unwrap_or_else(|| name_of(file));
     let mut page = TracedRun::new(title, history, &run.trace, finding);
     page.anomalies = judgement.or(of_run.as_ref()).map(Judgement::drawings).unwrap_or_default();
@@ -92,8 +94,7 @@ pub(crate) fn write(file: &Path, out: &Path, content: &[u8], output: &Output) ->
 pub(crate) struct RunFiles {
     /// The run's scenario and seed, if it has a repro file.
     pub(crate) title: Option<String>,
-    /// The name of the violated invariant or guarantee, and what was seen instead.
-    violated: Option<(String, String)>,
+    failure: Option<Failure>,
     pub(crate) trace: Vec<TraceEvent>,
 }
 
@@ -112,7 +113,8 @@ impl RunFiles {
         if let Some(Head { schedule, expected, .. }) = Head::read(&folder.join("repro.toml")) {
             run.title = Some(format!("{}, seed {}", schedule.scenario, schedule.seed));
             let text = |field| Some(expected.get(field)?.as_str()?.to_owned());
-            run.violated = text("violation").zip(text("message"));
+            let violated = text("violation").zip(text("message"));
+            run.failure = violated.map(|(violation, message)| failure(folder, &violation, message));
         }
         Ok(run)
     }
@@ -124,11 +126,28 @@ impl RunFiles {
         History::read(&text[..]).map_err(|error| failed(&error))
     }
 
-    /// The run's violation, with the operations that show it if the clients have seen it.
-    fn finding(&self, judgement: Option<&Judgement>) -> Option<Finding> {
-        let (violation, message) = self.violated.as_ref()?;
-        let operations = judgement.and_then(Judgement::counterexample).unwrap_or_default().to_vec();
-        let at = self.trace.last().map(|event| event.time);
-        Some(Finding { operations, ..Finding::of_violation(violation, message, at) })
+    /// The run's failure, with the operations that show it if the clients have seen it.
+    fn finding(&self, history: &History) -> Option<Finding> {
+        let end = WorldTime::from_nanos(self.trace.last().map_or(u64::MAX, |event| event.time));
+        let finding = self.failure.clone()?.at(end, 0).finding(history);
+        Some(Finding { at: finding.at.filter(|at| *at != u64::MAX), ..finding })
     }
+}
+
+/// The failure in a run's `failure.json`. An older folder has only what its repro file names, which
+/// may be a failure of the history.
+fn failure(folder: &Path, violation: &str, message: String) -> Failure {
+    let read = || {
+        let fields: Value =
+            serde_json::from_slice(&fs::read(folder.join("failure.json")).ok()?).ok()?;
+        let kind = serde_json::from_value(fields["kind"].clone()).ok()?;
+        let text = |name: &str| fields[name].as_str();
+        Some(Failure::new(
+            kind,
+            text("violation")?,
+            text("guarantee")?,
+            text("message")?.to_owned(),
+        ))
+    };
+    read().unwrap_or_else(|| Failure::new(FailureKind::History, violation, "", message))
 }

@@ -21,6 +21,7 @@
 //! | input files | [`document`], [`quantity`], [`files`] |
 
 pub mod campaign;
+mod cancellation;
 mod clock;
 mod delta_debugging;
 mod deprecated;
@@ -52,6 +53,7 @@ pub mod workload;
 mod world;
 mod world_config;
 
+pub use cancellation::Cancellation;
 pub use clock::{Clock, DriftPpm};
 pub use delta_debugging::minimize;
 pub use deprecated::*;

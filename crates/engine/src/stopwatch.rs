@@ -10,7 +10,9 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use cpu_time::ThreadTime;
+use cpu_time::{ProcessTime, ThreadTime};
+
+use crate::files;
 
 /// The real time since it was started.
 #[derive(Clone, Copy, Debug)]
@@ -33,6 +35,18 @@ impl Stopwatch {
     pub fn is_over(&self, limit: Option<Duration>) -> bool {
         limit.is_some_and(|limit| self.elapsed() >= limit)
     }
+}
+
+/// The processor time of this process so far, as `time` counts it: that of all its threads and, on
+/// Linux, of the children that it has waited for.
+#[must_use]
+pub fn process_time() -> Duration {
+    const TICK_MS: u64 = 10;
+    let stat = files::read("/proc/self/stat".as_ref()).unwrap_or_default();
+    // The fields `cutime` and `cstime`, counted from the end of the program's name.
+    let children = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(13).take(2);
+    let ticks: u64 = children.filter_map(|ticks| ticks.parse::<u64>().ok()).sum();
+    ProcessTime::now().as_duration() + Duration::from_millis(ticks * TICK_MS)
 }
 
 thread_local! {

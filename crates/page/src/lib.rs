@@ -13,10 +13,12 @@
 //! | [`trace`] | the typed events of a run |
 //! | `explanation` | the search for the steps that led to a failure, and their sentences |
 //! | `describe_operations` | descriptions of operations and values |
+//! | `excerpt` | the part of a long line that a report quotes |
 //! | `page_data` | the scripts' data, with parts from `timeline_lanes`, `space_time_diagram` and `transaction_anomalies` |
 //! | `perfetto_and_mermaid` | exports for other tools |
 
 mod describe_operations;
+mod excerpt;
 mod explanation;
 mod page_data;
 mod perfetto_and_mermaid;

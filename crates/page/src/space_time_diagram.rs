@@ -93,8 +93,7 @@ pub(crate) fn of(
         let sender =
             links.causes[position].filter(|_| is_message).map_or(0, |cause| row - row_of[cause]);
         // A step that only prints gets only the rows of its output.
-        let own =
-            sentence.without_output(event.output.len()).map(|text| (mark(event), sender, text));
+        let own = sentence.without_output().map(|text| (mark(event), sender, text));
         let lines = event.output.iter().map(|line| {
             let mark = if matches!(line, Output::Stderr(_)) { Mark::Stderr } else { Mark::Stdout };
             (mark, 0, line.text().to_owned())

@@ -516,7 +516,8 @@
     $("finding").hidden = false;
     $("finding").classList.toggle("sound", finding.is_sound);
     $("headline").textContent = finding.sentences[0] || "";
-    $("reasons").textContent = finding.sentences.slice(1).join(" ");
+    // A failed run has lines, such as the last ones of a node; a history has sentences.
+    $("reasons").textContent = finding.sentences.slice(1).join(finding.at == null ? " " : "\n");
     for (const position of [...forcing].sort((one, other) => one - other).slice(0, 12)) {
       const item = document.createElement("li"), button = document.createElement("button");
       button.type = "button";

@@ -19,6 +19,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use crate::excerpt::excerpt;
+
 #[deprecated(note = "use `DiskOutcome`")]
 pub use self::DiskOutcome as DiskFate;
 #[deprecated(note = "use `SendOutcome`")]

@@ -20,8 +20,8 @@ use crate::simulation::{Options, simulate};
 use crate::{Cluster, Plan};
 
 const OUTPUT_FILE: &str = "output.log";
-/// How many words of a message distinguish its failure from others.
-const SIGNATURE_WORDS: usize = 24;
+/// How many words at each end of a long message distinguish its failure from others.
+const SIGNATURE_WORDS: usize = 8;
 
 impl Subject for Cluster {
     type Schedule = Plan;
@@ -145,40 +145,23 @@ impl Schedule for Plan {
     }
 
     fn signature(failure: &Failure) -> String {
+        if failure.kind == FailureKind::History {
+            return failure.signature();
+        } else if failure.violation != NODE_ENDED {
+            return failure.violation.clone();
+        }
         let line = failure.message.lines().next().unwrap_or_default();
-        // A real system may break one guarantee by several bugs, which the checker's sentence tells
-        // apart.
-        let line = match failure.kind {
-            FailureKind::History => match line.split_once(": ") {
-                // The sentence about an anomaly of transactions follows its name.
-                Some((anomaly, _)) if !anomaly.contains(' ') => {
-                    return format!("{}: {anomaly}", failure.violation);
-                }
-                _ => without_operations(line),
-            },
-            _ if failure.violation == NODE_ENDED => line.to_owned(),
-            _ => return failure.violation.clone(),
-        };
         // Words with digits are times, ids and places, which differ from run to run.
         let words = line
             .split(|it: char| !it.is_alphanumeric())
             .filter(|word| word.len() > 1 && !word.contains(char::is_numeric));
-        let words: Vec<_> = words.take(SIGNATURE_WORDS).collect();
+        let mut words: Vec<_> = words.collect();
+        // So do the words at which a long line was cut.
+        if line.contains('…') && words.len() > 2 * SIGNATURE_WORDS {
+            words.drain(SIGNATURE_WORDS..words.len() - SIGNATURE_WORDS);
+        }
         format!("{}: {}", failure.violation, words.join(" "))
     }
-}
-
-/// The main clause of a sentence of the checker, without what stands in parentheses and quotes:
-/// operations, keys and values.
-fn without_operations(sentence: &str) -> String {
-    let (mut depth, mut is_quoted) = (0, false);
-    let is_outside = |character: &char| {
-        is_quoted ^= *character == '"';
-        depth +=
-            i32::from(!is_quoted) * (i32::from(*character == '(') - i32::from(*character == ')'));
-        depth == 0 && !is_quoted
-    };
-    sentence.chars().filter(is_outside).take_while(|character| *character != ',').collect()
 }
 
 /// Ends the faults as early as the failure allows.
@@ -326,17 +309,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn histories_are_told_apart_by_the_checkers_sentence() {
-        let signature = |message: &str| {
-            Plan::signature(&Failure::new(FailureKind::History, "watches", "", message.to_owned()))
+    fn nodes_that_end_are_told_apart_by_the_end_of_a_long_error() {
+        let signature = |cut: &str, error: &str| {
+            let message = format!("n0 has ended: {0} {cut}…{0} {error}", "some field ".repeat(20));
+            Plan::signature(&Failure::new(FailureKind::Panic, NODE_ENDED, "", message))
         };
-        let missed = signature(r#"operation 9 (watch "a)") was not told of key "abc" (put (7))"#);
-        assert_eq!(missed, signature(r#"operation 12 (watch from "b") was not told of key "xy""#));
-        assert_ne!(missed, signature(r#"operation 9 (watch "a") was told twice of key "abc""#));
-        assert_eq!(signature("G1c: T1 and T2 form a cycle"), signature("G1c: T3, T4 and T5 do"));
-        assert_ne!(
-            signature("G1c: T1 and T2 form a cycle"),
-            signature("G0: T1 and T2 form a cycle")
-        );
+        assert_eq!(signature("fie", "no entry 7"), signature("field", "no entry 12"));
+        assert_ne!(signature("fie", "no entry 7"), signature("fie", "bad checksum"));
     }
 }

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::LazyLock;
 
 use quorate_engine::campaign::{Failure, FailureKind};
+use quorate_engine::trace::excerpt;
 use regex_lite::Regex;
 
 pub(crate) const NODE_ENDED: &str = "NodeEnded";
@@ -63,31 +64,63 @@ pub(crate) struct LastLines {
     lines: VecDeque<String>,
     /// The last line that looks like a fatal error.
     fatal_error: Option<String>,
+    /// The error that began the chain of which `fatal_error` is the last.
+    cause: Option<String>,
+    awaits: Awaited,
+}
+
+/// What the next line without indentation is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Awaited {
+    #[default]
+    Anything,
+    /// Python names the error after its frames.
+    Error,
+    /// Rust names the place of a panic, and then its message.
+    Message,
 }
 
 impl LastLines {
     pub(crate) fn push(&mut self, line: &str) {
-        let line: String = line
-            .chars()
-            .take(QUOTED_CHARACTERS)
-            .map(|it| if it.is_control() { ' ' } else { it })
-            .collect();
-        if FATAL_ERROR_PATTERN.is_match(&line) {
-            self.fatal_error = Some(line.clone());
-        }
+        let quoted = excerpt(line, QUOTED_CHARACTERS).replace(char::is_control, " ");
+        self.note_error(line, &quoted);
         if self.lines.len() == QUOTED_LINES {
             self.lines.pop_front();
         }
-        self.lines.push_back(line);
+        self.lines.push_back(quoted);
+    }
+
+    fn note_error(&mut self, line: &str, quoted: &str) {
+        if line.trim().is_empty() || line.starts_with(char::is_whitespace) {
+            return;
+        }
+        let awaited = std::mem::take(&mut self.awaits);
+        if let Some(cause) = quoted.strip_prefix("Caused by: ") {
+            self.cause = Some(cause.to_owned());
+        } else if let (Awaited::Message, Some(place)) = (awaited, &mut self.fatal_error) {
+            place.extend([" ", quoted]);
+        } else if line.starts_with("Traceback (most recent call last)") {
+            self.awaits = Awaited::Error;
+        } else if awaited == Awaited::Error || FATAL_ERROR_PATTERN.is_match(line) {
+            self.fatal_error = Some(quoted.to_owned());
+            self.cause = None;
+            if line.contains("panicked at") && line.ends_with(':') {
+                self.awaits = Awaited::Message;
+            }
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.lines.is_empty()
     }
 
-    /// The line that best says why the program has ended.
-    pub(crate) fn reason(&self) -> Option<&str> {
-        self.fatal_error.as_deref().or(self.lines.back().map(String::as_str))
+    /// The words that best say why the program has ended.
+    pub(crate) fn reason(&self) -> Option<String> {
+        let last = self.lines.iter().rfind(|line| !line.trim().is_empty());
+        match (&self.fatal_error, &self.cause) {
+            (Some(error), Some(cause)) => Some(format!("{error}, caused by {cause}")),
+            (error, cause) => error.as_ref().or(cause.as_ref()).or(last).cloned(),
+        }
     }
 
     /// Further lines for a message about the program.
@@ -109,7 +142,7 @@ mod tests {
     fn reason(output: &str) -> String {
         let mut lines = LastLines::default();
         output.lines().for_each(|line| lines.push(line));
-        lines.reason().unwrap().to_owned()
+        lines.reason().unwrap()
     }
 
     #[test]
@@ -123,6 +156,20 @@ mod tests {
             reason("java.io.IOException: no epoch\n\tat A.b(A.java:1)"),
             "java.io.IOException: no epoch"
         );
-        assert_eq!(reason("started\nbye"), "bye");
+        assert_eq!(reason("started\nbye\n\n"), "bye");
+    }
+
+    #[test]
+    fn the_reason_has_the_cause_of_an_error() {
+        let rust = "thread 'main' panicked at src/log.rs:7:5:\nno such entry\nnote: run with …";
+        assert_eq!(reason(rust), "thread 'main' panicked at src/log.rs:7:5: no such entry");
+        let java =
+            "a.StartException: no log\n\tat A.b(A.java:1)\nCaused by: a.Gone: disk\n\t... 3 more";
+        assert_eq!(reason(java), "a.StartException: no log, caused by a.Gone: disk");
+        let python =
+            "OSError: old\nTraceback (most recent call last):\n  File \"a\"\nTorn: record 3";
+        assert_eq!(reason(python), "Torn: record 3");
+        let long = format!("{} fatal: cannot open: no space left\nbye", "field=value ".repeat(99));
+        assert!(reason(&long).ends_with("cannot open: no space left"));
     }
 }

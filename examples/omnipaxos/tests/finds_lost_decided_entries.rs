@@ -8,7 +8,7 @@ fn report(variable: &str, value: &str) -> String {
     let output = example.env_remove("QUORATE_REPLAY").env(variable, value).output();
     let output = output.expect("the example starts");
     let report = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(!output.status.success() && report.contains("linearizability violated"), "{report}");
+    assert!(!output.status.success() && report.contains("(linearizability)"), "{report}");
     report
 }
 
@@ -19,6 +19,6 @@ fn a_stale_read_is_found_and_replayed() {
     let (_, command) = found.split_once("QUORATE_REPLAY=").expect("it says how to replay");
     let (plan, _) = command.split_once(" cargo run").expect("and with which command");
     let replayed = report("QUORATE_REPLAY", plan);
-    let violation = found.lines().find(|line| line.contains("answered")).expect("it names a read");
+    let violation = found.lines().find_map(|line| Some(line.split_once(" faults: ")?.1)).expect("it names a read");
     assert!(replayed.contains(violation), "{violation} in {replayed}");
 }

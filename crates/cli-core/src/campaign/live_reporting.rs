@@ -5,12 +5,14 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::io;
 use std::mem;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use quorate_sim::engine::campaign::{
-    CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Schedule, Subject,
-    investigate,
+    CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Schedule, ShrinkLimits,
+    Subject, investigate,
 };
+use quorate_sim::engine::stopwatch::{Stopwatch, process_time};
 
 use crate::build_info;
 use crate::error::Error;
@@ -35,6 +37,8 @@ pub(crate) struct Campaign<S> {
     pub(crate) file: Option<PathBuf>,
     /// Whether to save the progress before the first run too.
     pub(crate) saves_at_start: bool,
+    /// The time for shrinking each failure, which replaces the subject's limits.
+    pub(crate) shrink_time: Option<Duration>,
 }
 
 /// Prints and saves the progress of a running campaign.
@@ -113,11 +117,10 @@ impl<'a, S: Subject> Observer<'a, S> {
         }
     }
 
-    /// Prints a line for each scenario that is done while others still run. The summary at the end
-    /// has them all.
+    /// Prints a line for each scenario that is done, if there are several.
     fn print_finished_scenarios(&mut self, report: &Report) {
         while let Some(scenario) = report.scenarios.get(self.done)
-            && self.done + 1 < report.scenarios.len()
+            && report.scenarios.len() > 1
             && scenario.runs.seeds >= self.campaign.options.share(self.done)
         {
             self.done += 1;
@@ -166,21 +169,31 @@ impl<'a, S: Subject> Observer<'a, S> {
         self.progress.update(seeds, message + doing);
     }
 
-    /// Shrinks a failure, writes its files and reports it, even if the files cannot be written.
+    /// Announces a failure at once. Then shrinks it, writes its files and reports it, even if the
+    /// files cannot be written.
     fn report_failure(&mut self, report: &mut Report, found: &Found<S::Schedule>) {
+        let Campaign { plan, options, out, shrink_time, .. } = self.campaign;
+        let output = self.output;
         let number = report.failures.len().to_string();
-        let doing = if self.campaign.plan.shrink { "shrinking" } else { "writing" };
+        let (scenario, seed) = found.schedule.origin();
+        let doing = if plan.shrink { "shrinking" } else { "writing" };
+        if !found.failure.is_hang() {
+            let what = found.failure.headline();
+            let place = format!("in scenario {scenario}, seed {seed}");
+            let notice = format!("found failure {number}: {what}\n  {place}; {doing} its schedule");
+            self.progress.suspend(|| output.message(notice));
+        }
         self.show_progress(report, &format!(", {doing} failure {number}"));
-        let mut subjects = self.campaign.options.batches.iter().map(|batch| &batch.scenario);
-        let subject = subjects.find(|subject| subject.name() == found.schedule.origin().0);
-        let mut limits = subject.map(|subject| subject.limits().shrink).unwrap_or_default();
-        // After an interrupt the user waits for the end, so the schedule is written without
-        // shrinking.
-        if !self.campaign.plan.shrink || self.interrupt.is_raised() {
+        let mut subjects = options.batches.iter().map(|batch| &batch.scenario);
+        let subject = subjects.find(|subject| subject.name() == scenario);
+        let usual = subject.map(|subject| subject.limits().shrink).unwrap_or_default();
+        let mut limits = shrink_time.map_or(usual, ShrinkLimits::of_time);
+        if !plan.shrink {
             limits.reruns = 1;
         }
-        let (out, output) = (&self.campaign.out, self.output);
-        let written = investigate(found, out, limits, &build_info::current());
+        let watch = Stopwatch::start();
+        let written =
+            self.interrupt.cancelling(|| investigate(found, out, limits, &build_info::current()));
         let finding = report.failures.last_mut().expect("it was just found");
         if let Ok(written) = &written {
             // The report shows the shrunk failure, as the files do.
@@ -194,6 +207,12 @@ impl<'a, S: Subject> Observer<'a, S> {
             Ok(written) => output.data(format_failure(written, &number, output)),
             Err(_) => output.data(format_failure(found, &number, output)),
         });
+        if let Ok(written) = &written
+            && plan.shrink
+            && (self.interrupt.is_raised() || watch.is_over(limits.time))
+        {
+            self.progress.suspend(|| output.message(shrink_further(&written.artifacts.repro)));
+        }
         if let Err(error) = written
             && !found.failure.is_hang()
         {
@@ -221,7 +240,8 @@ impl<'a, S: Subject> Observer<'a, S> {
     fn write(&mut self, report: &Report) -> io::Result<()> {
         self.saved_at_ns = report.wall_ns;
         let Campaign { plan, out, .. } = self.campaign;
-        let record = Record::new(build_info::current(), plan.clone(), report.clone());
+        let mut record = Record::new(build_info::current(), plan.clone(), report.clone());
+        record.report.set_processor_time(self.processor_time());
         let record = record.of_subject(S::Schedule::SUBJECT);
         match &self.file {
             Some(file) => record.write(file)?,
@@ -230,8 +250,15 @@ impl<'a, S: Subject> Observer<'a, S> {
         Ok(())
     }
 
-    /// Saves the results and says how to resume. Returns [`Exit::Error`] if files were not written.
-    pub(crate) fn finish(mut self, report: &Report) -> Exit {
+    /// The processor time of this process, and of those that ran the campaign before.
+    fn processor_time(&self) -> Duration {
+        Duration::from_nanos(self.campaign.report.total().cpu_ns) + process_time()
+    }
+
+    /// Completes the results and saves them. Returns [`Exit::Error`] if files were not written, and
+    /// the command that resumes the campaign if it is not complete.
+    pub(crate) fn finish(mut self, report: &mut Report) -> (Exit, Option<String>) {
+        report.set_processor_time(self.processor_time());
         if self.has_results(report)
             && let Err(error) = self.write(report)
         {
@@ -247,18 +274,22 @@ impl<'a, S: Subject> Observer<'a, S> {
             }
             Ended::InPart | Ended::Stopped => Some(String::new()),
         };
-        if let (Some(file), Some(more)) = (self.file, more) {
-            let (file, command) = (file.display(), S::Schedule::SUBJECT);
-            self.output.message(format_args!("to go on: quorate {command} --resume {file}{more}"));
-        }
-        self.exit
+        let resume = self.file.zip(more).map(|(file, more)| {
+            format!("quorate {} --resume {}{more}", S::Schedule::SUBJECT, file.display())
+        });
+        (self.exit, resume)
     }
+}
+
+/// Says how to continue after shrinking has ended early.
+pub fn shrink_further(repro: &Path) -> String {
+    format!("shrinking was cut short; to shrink further: quorate shrink {}", repro.display())
 }
 
 /// Formats a failure's report so that it stands out in a long output.
 pub fn format_failure(report: &impl Display, number: &str, output: &Output) -> String {
     let (text, paint) = (report.to_string(), output.paint());
     let (first, rest) = text.split_once('\n').unwrap_or((&text, ""));
-    let (title, number) = (paint.bold_red("failure"), paint.bold_red(number));
-    format!("{title} {number}\n{}\n{rest}\n\n", paint.bold(first))
+    let title = paint.bold_red(format_args!("failure {number}:"));
+    format!("{title} {}\n{rest}\n\n", paint.bold(first))
 }

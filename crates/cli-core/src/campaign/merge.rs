@@ -11,7 +11,7 @@ use crate::exit_codes::Exit;
 use crate::output::Output;
 
 /// Merges the campaigns at these paths.
-pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
+pub(crate) fn run(paths: &[PathBuf], is_verbose: bool, output: &Output) -> Result<Exit, Error> {
     let (mut files, mut records) = (Vec::new(), Vec::new());
     for path in paths {
         let file = Record::find(path)?;
@@ -56,7 +56,7 @@ pub(crate) fn run(paths: &[PathBuf], output: &Output) -> Result<Exit, Error> {
         explain_missing_shards(paths, &files, &records, output);
     }
     summary::failed_runs(&report, output);
-    summary::show(&report, output);
+    summary::show(&report, None, is_verbose, output);
     Ok(Exit::of_campaign(&report))
 }
 

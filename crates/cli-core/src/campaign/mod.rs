@@ -4,9 +4,11 @@
 mod live_reporting;
 mod merge;
 mod summary;
+mod tables;
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
+use std::io::{self, IsTerminal as _};
 use std::num::{NonZeroU64, NonZeroUsize};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,8 +21,8 @@ use quorate_sim::engine::campaign::{
     self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Shard, ShardError, Subject,
 };
 
-pub use self::live_reporting::format_failure;
 use self::live_reporting::{Campaign, Observer};
+pub use self::live_reporting::{format_failure, shrink_further};
 use crate::build_info;
 use crate::error::Error;
 use crate::exit_codes::Exit;
@@ -69,6 +71,14 @@ pub struct CampaignArgs {
     /// Write failing schedules without shrinking them; 'quorate shrink' can do that later
     #[arg(long)]
     pub no_shrink: bool,
+    /// Shrink each failure for at most this long [default: for a fixed number of runs and steps,
+    /// which gives the same result on every machine]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, conflicts_with = "no_shrink")]
+    pub shrink_for: Option<Duration>,
+    /// Print the tables of scenarios, faults, marks and exceptions, and leave nothing out of the
+    /// summary
+    #[arg(long)]
+    pub verbose: bool,
     /// The directory for the history, schedules and trace of failing seeds, and for the results of
     /// the campaign
     #[arg(long, value_name = "DIR", default_value = "out")]
@@ -92,7 +102,7 @@ pub struct CampaignArgs {
         num_args = 1..,
         conflicts_with_all = [
             "scenarios", "seeds", "from", "seed", "shard", "out", "resume", "jobs", "time_limit",
-            "max_failures", "no_shrink"
+            "max_failures", "no_shrink", "shrink_for"
         ]
     )]
     pub merge: Vec<PathBuf>,
@@ -111,7 +121,7 @@ pub fn run<S: Subject + 'static>(
     output: &Output,
 ) -> Result<Exit, Error> {
     if !args.merge.is_empty() {
-        return merge::run(&args.merge, output);
+        return merge::run(&args.merge, args.verbose, output);
     }
     let campaign = match &args.resume {
         Some(path) => resume(path, find, args)?,
@@ -144,9 +154,14 @@ pub fn run<S: Subject + 'static>(
     if let (Err(error), 0) = (&ran, report.total().seeds) {
         return Err(Error::of_sentence(error));
     }
-    let written = observer.finish(&report);
+    let (written, resume) = observer.finish(&mut report);
+    // On a terminal, the summary's last lines say the same.
+    let is_repeated = ran.is_ok() && !output.is_json() && io::stdout().is_terminal();
+    if let Some(command) = resume.as_ref().filter(|_| !is_repeated) {
+        output.message(format_args!("to go on: {command}"));
+    }
     ran.map_err(|error| Error::of_sentence(&error))?;
-    summary::show(&report, output);
+    summary::show(&report, resume.as_deref(), args.verbose, output);
     Ok(Exit::of_campaign(&report).and(written))
 }
 
@@ -180,6 +195,7 @@ fn begin<S: Subject>(
         file: None,
         // `--merge` needs a file from every shard.
         saves_at_start: args.shard.is_some(),
+        shrink_time: args.shrink_for,
     })
 }
 
@@ -209,7 +225,7 @@ fn resume<S: Subject>(
         plan.time_limit_ns = Some(report.wall_ns.saturating_add(nanos(more)));
     }
     plan.max_failures = args.max_failures.unwrap_or(plan.max_failures);
-    plan.shrink &= !args.no_shrink;
+    plan.shrink = plan.shrink && !args.no_shrink || args.shrink_for.is_some();
     let out = file.parent().unwrap_or(Path::new("")).to_owned();
     let mut options = options(&plan, find, report.from, report.shard, args.jobs, &out)?;
     let left = |limit: Duration| limit.saturating_sub(Duration::from_nanos(report.wall_ns));
@@ -220,7 +236,8 @@ fn resume<S: Subject>(
         let what = format!("{scenario}: the scenario has changed since {name} was written");
         return Err(Error::with_remedy(what, "restore the file, or begin a new campaign"));
     }
-    Ok(Campaign { plan, options, report, out, file: Some(file), saves_at_start: true })
+    let shrink_time = args.shrink_for;
+    Ok(Campaign { plan, options, report, out, file: Some(file), saves_at_start: true, shrink_time })
 }
 
 fn options<S: Subject>(

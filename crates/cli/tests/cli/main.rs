@@ -7,6 +7,7 @@ mod check_explanations;
 mod common;
 mod convert_history;
 mod documented_formats;
+mod failure_reports;
 mod generate_history;
 mod inspect_store;
 mod json_logs;

@@ -17,7 +17,7 @@ use crate::common::{Run, finish, quorate, write};
 
 /// A node that overwrites its file without a sync, and ends if the file is gone when it starts
 /// again.
-const FORGETFUL: &str = r#"
+pub(crate) const FORGETFUL: &str = r#"
 length = "1s"
 [nodes]
 command = """
@@ -39,7 +39,7 @@ factor = 2
 "#;
 
 /// A folder with this cluster file, unless the machine forbids ptrace.
-fn folder_with(cluster: &str) -> Option<TempDir> {
+pub(crate) fn folder_with(cluster: &str) -> Option<TempDir> {
     if let Err(reason) = quorate_run::check_machine() {
         eprintln!("this test did not run: {reason}");
         return None;
@@ -49,7 +49,7 @@ fn folder_with(cluster: &str) -> Option<TempDir> {
     Some(folder)
 }
 
-fn run_in(folder: &TempDir, args: &str) -> Run {
+pub(crate) fn run_in(folder: &TempDir, args: &str) -> Run {
     finish(quorate().current_dir(folder).args(args.split(' ')), "")
 }
 
@@ -118,7 +118,7 @@ fn bad_input_is_named_and_ends_with_2() {
 }
 
 /// The living processes whose command line has this word.
-fn processes_with(word: &str) -> usize {
+pub(crate) fn processes_with(word: &str) -> usize {
     let entries = std::fs::read_dir("/proc").expect("Linux").flatten();
     let lines = entries.filter_map(|entry| std::fs::read(entry.path().join("cmdline")).ok());
     lines.filter(|line| String::from_utf8_lossy(line).contains(word)).count()

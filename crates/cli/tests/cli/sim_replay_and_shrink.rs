@@ -84,7 +84,7 @@ fn number(line: &Value, field: &str) -> u64 {
 
 #[test]
 fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
-    let args = ["sim", "smoke", "--seeds", "20", "--from", "1", "--jobs", "2"];
+    let args = ["sim", "smoke", "--seeds", "20", "--from", "1", "--jobs", "2", "--verbose"];
     let run = storm().run(&args).expect_code(0);
     for part in [
         "scenario   schedules   operations",
@@ -152,7 +152,8 @@ fn a_failing_seed_is_reported_in_order_and_leaves_files_that_replay() {
     let workdir = storm();
     let run = workdir.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
     let parts = [
-        "EventBudget violated",
+        "failure 1: 1500 steps were not enough",
+        "\n  expected: a run ends within its event budget (EventBudget)\n",
         "in scenario storm, seed 5",
         "Shrunk in",
         "out/storm-5/history.jsonl",
@@ -199,7 +200,7 @@ fn runs_that_fail_in_the_same_way_are_one_failure() {
     let workdir = storm();
     let args = ["sim", "storm.toml", "--from", "1", "--seeds", "13", "--max-failures", "2"];
     let text = workdir.run(&args).expect_code(1).stdout;
-    assert_eq!(text.matches("EventBudget violated").count(), 1, "{text}");
+    assert_eq!(text.matches("(EventBudget)").count(), 1, "{text}");
     let row = "\n    13 runs, first storm 1: quorate replay out/storm-1/repro.toml\n";
     assert!(text.contains(row), "{text}");
     assert!(text.contains("13 runs failed, in 1 way in 13 schedules from seed 1 on"), "{text}");
@@ -219,7 +220,7 @@ fn no_shrink_writes_the_schedule_as_it_was_generated() {
 fn a_cluster_that_only_recovers_too_late_exits_with_4() {
     let workdir = hasty();
     let run = workdir.run(&["sim", "hasty.toml", "--seed", "1"]).expect_code(4);
-    assert!(run.stdout.contains("Liveness violated"), "{}", run.stdout);
+    assert!(run.stdout.contains("within a bound (Liveness)\n"), "{}", run.stdout);
     workdir.run(&["replay", "out/hasty-1/repro.toml"]).expect_code(4);
 }
 

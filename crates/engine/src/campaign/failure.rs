@@ -1,14 +1,14 @@
-//! The failure of a run, and the signatures by which failures are grouped: a bug that a thousand
-//! seeds meet is one line of a report.
+//! The failure of a run, and the words in which every report begins.
 
 use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Stop, System, World, WorldTime, panics};
+use crate::{Seed, Stop, System, World, WorldTime, panics};
 
 const HANG: &str = "Hang";
+const PANIC: &str = "Panic";
 pub(super) const NONDETERMINISM: &str = "Nondeterminism";
 
 /// The failure of a run.
@@ -76,7 +76,7 @@ impl Failure {
 
     /// A panic, with the text of [`panics::catch`].
     pub fn of_panic(message: String) -> Failure {
-        Failure::new(FailureKind::Panic, "Panic", "no input makes the code panic", message)
+        Failure::new(FailureKind::Panic, PANIC, "no input makes the code panic", message)
     }
 
     /// A run that has used up its budget of events.
@@ -130,62 +130,57 @@ impl Failure {
         self.violation == NONDETERMINISM
     }
 
-    /// The part that failures of one bug have in common, as far as a campaign can tell: the
-    /// violation, and the message without its numbers.
+    /// What happened, in one line.
     #[must_use]
-    pub fn signature(&self) -> String {
-        let Failure { kind, violation, message, .. } = self;
-        match (kind, message.rsplit_once('(')) {
-            _ if self.is_nondeterminism() => violation.clone(),
-            // The operations that refute a history differ from run to run.
-            (FailureKind::History | FailureKind::Undecided | FailureKind::Storm, _) => {
-                violation.clone()
-            }
-            // A panic's message ends with its source location.
-            (FailureKind::Panic, Some((_, location))) => format!("{violation}: {location}"),
-            _ => format!("{violation}: {}", without_numbers(message)),
+    pub fn headline(&self) -> String {
+        let line = self.message.trim().lines().next().unwrap_or_default();
+        match self.kind {
+            FailureKind::Undecided => format!("the checker could not decide the history: {line}"),
+            _ if line.is_empty() => format!("the check {} failed", self.violation),
+            _ if self.violation == PANIC => format!("the code panicked: {line}"),
+            _ => line.to_owned(),
         }
     }
-}
 
-/// Replaces each number by `#`.
-fn without_numbers(text: &str) -> String {
-    let mut blanked = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter.is_ascii_digit() {
-            true if blanked.ends_with('#') => {}
-            true => blanked.push('#'),
-            false => blanked.push(letter),
+    /// What should have happened, and the name of that rule.
+    #[must_use]
+    pub fn expectation(&self) -> String {
+        match self.statement.as_str() {
+            "" => format!("expected: no violation ({})", self.violation),
+            statement => format!("expected: {statement} ({})", self.violation),
         }
     }
-    blanked
+
+    /// The beginning of a report: the [headline](Failure::headline), the
+    /// [expectation](Failure::expectation), the place, and the rest of the message.
+    #[must_use]
+    pub fn heading(&self, scenario: &str, seed: Seed) -> String {
+        let Failure { at, step, .. } = self;
+        let place = format!("in scenario {scenario}, seed {seed}, at {at}, step {step}");
+        let lines = [self.headline(), self.expectation(), place];
+        Vec::from_iter(lines.into_iter().chain(self.details())).join("\n  ")
+    }
+
+    /// The lines of the message after its first.
+    pub(super) fn details(&self) -> impl Iterator<Item = String> {
+        let lines = self.message.trim().lines().skip(1);
+        lines.map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned())
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn failed(kind: FailureKind, violation: &str, message: &str) -> String {
-        Failure::new(kind, violation, "", message.to_owned()).signature()
-    }
-
     #[test]
-    fn failures_that_differ_only_in_numbers_have_one_signature() {
-        let term = |message| failed(FailureKind::Invariant, "MessageTerm", message);
-        let one = term("n1 sent a message of term 3, but 2 is on its disk");
-        assert_eq!(one, term("n12 sent a message of term 30, but 29 is on its disk"));
-        assert_eq!(one, "MessageTerm: n# sent a message of term #, but # is on its disk");
-        assert_ne!(one, term("n1 answered in term 3, but 2 is on its disk"));
-    }
-
-    #[test]
-    fn signatures_distinguish_panics_by_place_and_histories_by_guarantee() {
-        let panic = |message| failed(FailureKind::Panic, "Panic", message);
-        let one = panic("index 3 is gone (raft/log.rs:7:5)");
-        assert_eq!(one, panic("index 4 is gone (raft/log.rs:7:5)"));
-        assert_ne!(one, panic("index 3 is gone (raft/log.rs:9:5)"));
-        let history = |violation, message| failed(FailureKind::History, violation, message);
-        assert_eq!(history("revisions", "put a"), history("revisions", "delete b"));
-        assert_ne!(history("revisions", "put a"), history("linearizability", "put a"));
+    fn a_heading_says_what_happened_and_then_what_was_expected() {
+        let panic = Failure::of_panic("terms differ\n  left: 1 (log.rs:7:5)".to_owned());
+        assert_eq!(
+            panic.heading("smoke", Seed(3)),
+            "the code panicked: terms differ\n  expected: no input makes the code panic (Panic)\n  \
+             in scenario smoke, seed 3, at 0.000 s, step 0\n  left: 1 (log.rs:7:5)"
+        );
+        assert_eq!(Failure::of_invariant("\ntwo leaders".to_owned()).headline(), "two leaders");
+        assert_eq!(Failure::of_invariant(String::new()).headline(), "the check Invariant failed");
     }
 }

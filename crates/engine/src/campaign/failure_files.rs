@@ -6,14 +6,15 @@ use std::path::{Path, PathBuf};
 use quorate_history::{Model, Recorder};
 use quorate_judge::text::Paint;
 use quorate_judge::{Judge, Judgement, Verdict};
-use quorate_page::{ExplainedStep, Finding, TracedRun};
+use quorate_page::{ExplainedStep, TracedRun};
 use serde_json::json;
 
+use super::blame::violation_of;
 use super::{
     Expected, Failure, FailureKind, FailureReport, Found, Happening, Outcome, Program, RunOptions,
     Schedule, ShrinkLimits, Shrunk, shrink,
 };
-use crate::{WorldTime, files, trace};
+use crate::{Cancellation, TraceHash, WorldTime, files, trace};
 
 /// The files of a failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +46,8 @@ impl Artifacts {
     }
 }
 
-/// Shrinks a failure and writes it into the directory `NAME-SEED` below `out`.
+/// Shrinks a failure and writes it into the directory `NAME-SEED` below `out`. Once the thread's
+/// [`Cancellation`] is due, it writes the best schedule so far.
 ///
 /// # Errors
 /// The operating system's error when a file cannot be written, a time-out for a run that
@@ -64,18 +66,31 @@ pub fn investigate<S: Schedule>(
         ));
     }
     let artifacts = Artifacts::at::<S>(out.join(format!("{}-{seed}", name.replace("::", "-"))));
-    let full = found.schedule.run(RunOptions::default()).map_err(io::Error::other)?;
-    let expected = Expected::new(full.failure.as_ref(), full.trace_hash, program);
-    files::write(&artifacts.repro_full, found.schedule.to_text(&expected).as_bytes())?;
+    let write_original = |hash| {
+        let text = repro_text(&*found.schedule, Some(&found.failure), hash, program);
+        files::write(&artifacts.repro_full, text.as_bytes())
+    };
+    // The schedule is saved even if the process is killed while it shrinks.
+    write_original(None)?;
     // An undecided history shows no bug in the schedule, so it is not worth shrinking.
     let undecided = found.failure.kind == FailureKind::Undecided;
     let limits = if undecided { ShrinkLimits { reruns: 1, ..limits } } else { limits };
-    let Shrunk { schedule, outcome, failure, reruns, passing } =
+    let Shrunk { schedule, outcome, failure, reruns, passing, lacks_trace, original_hash } =
         shrink(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
-    let happened = write(&artifacts.directory, &*schedule, &outcome, program)?;
+    write_original(original_hash)?;
+    let hash = (!lacks_trace || original_hash.is_some()).then_some(outcome.trace_hash);
+    let mut happened =
+        write_run(&artifacts.directory, &*schedule, &outcome, Some(&failure), hash, program)?;
+    if lacks_trace {
+        let replay = schedule.replay_command(&artifacts.repro);
+        let folder = artifacts.directory.display();
+        let text = format!("no time was left for a trace; to write one: {replay} --out {folder}");
+        happened.insert(0, Happening { at: failure.at, text });
+    }
     let ours = S::chronicle(&outcome.trace);
     let without = passing.map(|(entry, passing)| {
-        let run = (!ours.is_empty()).then(|| passing.run(RunOptions { trace: true }).ok());
+        let is_wanted = !ours.is_empty() && !Cancellation::current().is_due();
+        let run = is_wanted.then(|| passing.run(RunOptions { trace: true }).ok());
         let mut theirs = run.flatten().map(|run| S::chronicle(&run.trace)).unwrap_or_default();
         let same = ours.iter().zip(&theirs).take_while(|(one, other)| one == other).count();
         (entry, theirs.split_off(same))
@@ -106,23 +121,50 @@ pub fn write<S: Schedule>(
     outcome: &Outcome,
     program: &Program,
 ) -> io::Result<Vec<Happening>> {
+    let hash = Some(outcome.trace_hash);
+    write_run(directory, schedule, outcome, outcome.failure.as_ref(), hash, program)
+}
+
+/// The text of a repro file. A schedule has no `hash` before one of its runs has ended.
+fn repro_text(
+    schedule: &impl Schedule,
+    failure: Option<&Failure>,
+    hash: Option<TraceHash>,
+    program: &Program,
+) -> String {
+    let trace_hash = hash.map(|hash| hash.to_string()).unwrap_or_default();
+    let expected = Expected::new(failure, TraceHash::default(), program);
+    schedule.to_text(&Expected { trace_hash, ..expected })
+}
+
+/// `failure` is the one that the report names. It is not the outcome's if two runs have differed.
+fn write_run<S: Schedule>(
+    directory: &Path,
+    schedule: &S,
+    outcome: &Outcome,
+    failure: Option<&Failure>,
+    hash: Option<TraceHash>,
+    program: &Program,
+) -> io::Result<Vec<Happening>> {
     let artifacts = Artifacts::at::<S>(directory.to_owned());
-    let expected = Expected::new(outcome.failure.as_ref(), outcome.trace_hash, program);
-    files::write(&artifacts.repro, schedule.to_text(&expected).as_bytes())?;
+    let repro = repro_text(schedule, outcome.failure.as_ref(), hash, program);
+    files::write(&artifacts.repro, repro.as_bytes())?;
+    if let Some(Failure { kind, violation, statement, message, .. }) = failure {
+        let fields = json!({ "kind": kind, "violation": violation, "guarantee": statement, "message": message });
+        files::write(&directory.join("failure.json"), format!("{fields}\n").as_bytes())?;
+    }
     let nothing = Recorder::new(Model::Register, serde_json::Map::new()).into_history();
     let history = outcome.history.as_ref().unwrap_or(&nothing);
-    let finding =
-        outcome.failure.as_ref().map(|Failure { violation, statement, message, at, .. }| {
-            let mut finding = Finding::of_violation(violation, message, Some(at.as_nanos()));
-            finding.sentences.push(format!("The rule: {statement}."));
-            Finding { operations: outcome.refuting.clone(), ..finding }
-        });
+    let mut finding = failure.map(|failure| failure.finding(history));
+    if let Some(finding) = finding.as_mut().filter(|it| it.operations.is_empty()) {
+        finding.operations.clone_from(&outcome.refuting);
+    }
     let (name, seed) = schedule.origin();
     let mut run = TracedRun::new(format!("{name}, seed {seed}"), history, &outcome.trace, finding);
     let (mut operations, mut page) = (Vec::new(), Vec::new());
     history.write(&mut operations)?;
     files::write(&artifacts.history, &operations)?;
-    let judgement = judge_again(outcome, &artifacts.history);
+    let judgement = judge_again(failure, &artifacts.history);
     run.anomalies = judgement.as_ref().map(Judgement::drawings).unwrap_or_default();
     let lines: String =
         trace::to_lines(&outcome.trace).iter().map(|it| format!("{it}\n")).collect();
@@ -140,17 +182,23 @@ pub fn write<S: Schedule>(
         files::write(&directory.join("cause.jsonl"), lines.as_bytes())?;
     }
     let step = |it: ExplainedStep| Happening { at: WorldTime::from_nanos(it.time), text: it.text };
-    let verdict = judgement.zip(outcome.failure.as_ref()).map(|(judgement, failure)| Happening {
-        at: failure.at,
-        text: format!("history.jsonl is invalid:\n{}", judgement.details(Paint::new(false))),
+    let verdict = judgement.zip(failure).map(|(judgement, failure)| {
+        let text = match violation_of(&judgement).filter(|_| !failure.is_explained_by(&judgement)) {
+            None => format!("history.jsonl is invalid:\n{}", judgement.details(Paint::new(false))),
+            Some(other) => format!(
+                "history.jsonl has another violation too ({}), which 'quorate check' explains",
+                other.guarantee
+            ),
+        };
+        Happening { at: failure.at, text }
     });
     Ok(steps.into_iter().map(step).chain(verdict).collect())
 }
 
 /// Explains an invalid history. It reads the history's file, so that the explanation has line
 /// numbers. `None` if only a user's judge rejects the history.
-fn judge_again(outcome: &Outcome, file: &Path) -> Option<Judgement> {
-    outcome.failure.as_ref().filter(|failure| failure.kind == FailureKind::History)?;
+fn judge_again(failure: Option<&Failure>, file: &Path) -> Option<Judgement> {
+    failure.filter(|failure| failure.kind == FailureKind::History)?;
     let judgement = Judge::new().file(file).ok()?;
     matches!(judgement.verdict(), Verdict::Invalid(_)).then_some(judgement)
 }

@@ -7,7 +7,7 @@ use quorate_history::units::TimeUnit;
 use quorate_judge::text::{count, plural};
 use serde_json::{Value, json};
 
-use super::{Artifacts, Failure, FailureKind, Program, Schedule};
+use super::{Artifacts, Failure, Program, Schedule};
 use crate::WorldTime;
 
 /// A report lists only this many events of the passing run.
@@ -40,8 +40,8 @@ pub enum Failed<S> {
 
 /// The report of a shrunk failure.
 ///
-/// Its text names, in this order: the violation and where it happened; the shrunk schedule; the
-/// paths; the command that replays it; the commit.
+/// Its text names, in this order: what happened, what was expected, and where; the shrunk
+/// schedule; the steps; the paths; the command that replays it; the commit.
 #[derive(Debug)]
 pub struct FailureReport<S> {
     /// How the shrunk schedule fails.
@@ -171,35 +171,28 @@ impl<S: Schedule> FailureReport<S> {
     }
 }
 
-/// Writes the violation and where it happened, in three lines.
-fn write_heading(
-    f: &mut fmt::Formatter<'_>,
-    failure: &Failure,
-    schedule: &impl Schedule,
-) -> fmt::Result {
-    let Failure { kind, violation, statement, message, at, step } = failure;
-    let what = if *kind == FailureKind::Undecided { "left open" } else { "violated" };
+fn heading(failure: &Failure, schedule: &impl Schedule) -> String {
     let (scenario, seed) = schedule.origin();
-    writeln!(f, "{violation} {what}: {statement}\n  {message}")?;
-    write!(f, "  in scenario {scenario}, seed {seed}, at {at}, step {step}")
+    failure.heading(scenario, seed)
 }
 
 impl<S: Schedule> fmt::Display for Found<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_heading(f, &self.failure, &*self.schedule)
+        f.write_str(&heading(&self.failure, &*self.schedule))
     }
 }
 
 impl<S: Schedule> fmt::Display for FailureReport<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_heading(f, &self.failure, &*self.schedule)?;
-        writeln!(f, "\n")?;
+        writeln!(f, "{}\n", heading(&self.failure, &*self.schedule))?;
         match &self.not_shrunk {
             Some(reason) => writeln!(f, "Not shrunk: {reason}.")?,
             None => self.write_schedule(f).and_then(|()| self.write_happenings(f))?,
         }
         let Artifacts { directory, history, repro, repro_full, trace, page } = &self.artifacts;
         let own = S::NAMED_FILES.iter().map(|(label, name)| (*label, directory.join(name)));
+        // Only a traced run has them.
+        let own = own.filter(|(_, file)| file.exists());
         let usual = [("page", page), ("history", history), ("trace", trace), ("repro", repro)];
         let usual = usual.into_iter().chain([("unshrunk", repro_full)]);
         for (label, file) in usual.map(|(label, file)| (label, file.clone())).chain(own) {

@@ -7,6 +7,7 @@
 //! [`investigate`] shrinks a failure and writes its folder. [`until_failure`] is the shortcut for
 //! tests.
 
+mod blame;
 mod failure;
 mod failure_files;
 mod failure_report;
@@ -20,6 +21,7 @@ mod run_tally;
 mod seed_queue;
 mod shard;
 mod shrink;
+mod signature;
 mod subject_traits;
 mod workers;
 
@@ -207,8 +209,10 @@ pub fn until_failure<S: Subject>(
         let (stop, spawn) = (AtomicBool::new(false), |work| drop(scope.spawn(work)));
         let ended = run_batches(&mut report, &options, &stop, &mut observer, &spawn);
         if !ended.unwrap_or_else(|error| panic!("{error}")) {
-            for Finding { scenario, seed, violation, message, .. } in &report.failures {
-                say(format!("{scenario}: seed {seed} fails with {violation}: {message}"));
+            for finding @ Finding { scenario, seed, violation, .. } in &report.failures {
+                let failure = finding.failure();
+                let what = format!("{}\n  {}", failure.headline(), failure.expectation());
+                say(format!("{scenario}: seed {seed} fails with {violation}: {what}"));
             }
             say("a run hangs, so this process ends".to_owned());
             process::exit(101);
@@ -272,7 +276,12 @@ fn run_batches<'a, S: Subject + 'a>(
             if is_full(report) {
                 workers.begin_no_more();
             }
+            let is_new = matches!(failed, Some(Failed::Anew(_)));
             observer(report, failed);
+            // More failures may be waiting, and the observer takes its time with each.
+            if is_new && is_stopped() {
+                break;
+            }
             let is_further = report.scenarios[task.batch].runs.seeds > options.share(task.batch);
             if is_further && !options.needs_more_seeds(task.batch, report) {
                 break;

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_checker::{Options, Verdict, check, isolation};
 use quorate_history::{EventKind, History, OperationId, Step};
 
-use super::{Failure, FailureKind};
+use super::Failure;
 use crate::trace::TraceEvent;
 use crate::{Nanos, System, TraceHash, World, WorldTime};
 
@@ -93,34 +92,6 @@ impl Outcome {
             self.refuting = refuting;
         }
         self.history = Some(history);
-    }
-}
-
-impl Failure {
-    /// Judges a history, at the level that its header names if it does. A failure comes with the
-    /// operations that show it.
-    pub fn of_history(history: &History) -> Option<(Failure, Vec<OperationId>)> {
-        let level = history
-            .header()
-            .consistency()
-            .filter(|level| !level.is_strict() && isolation::applies_to(history));
-        let report = match level {
-            Some(level) => isolation::check(history, level, &Options::default()).report,
-            None => check(history, &Options::default()),
-        };
-        let (kind, violation, message, refuting) = match report.verdict {
-            Verdict::Valid => return None,
-            Verdict::Invalid(it) => {
-                let name =
-                    level.map_or_else(|| it.guarantee.to_string(), |level| level.to_string());
-                (FailureKind::History, name, it.message, it.operations)
-            }
-            Verdict::Unknown { reason } => {
-                (FailureKind::Undecided, "UndecidedHistory".to_owned(), reason, Vec::new())
-            }
-        };
-        let statement = "the clients' history is one that a single, correct store may give";
-        Some((Failure::new(kind, &violation, statement, message), refuting))
     }
 }
 

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::run_tally::nanos;
 use super::seed_queue::Task;
 use super::{ANSWERED, NO_ANSWER, NO_SERVER, UNDECIDED};
 use super::{CampaignOptions, Failure, FailureKind, Shard, Subject, Tally};
@@ -75,7 +77,7 @@ pub struct ScenarioReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
     /// The part that the failures of these runs have in common: the violation, and the message
-    /// without its numbers.
+    /// without its values.
     pub signature: String,
     /// The scenario of the first failing run, which was investigated.
     pub scenario: String,
@@ -261,6 +263,21 @@ impl Report {
         })
     }
 
+    /// Raises or lowers the scenarios' processor times in proportion, so that their sum is `total`.
+    /// The runs alone do not account for shrinking, or for the runs that were not counted.
+    pub fn set_processor_time(&mut self, total: Duration) {
+        let counted = u128::from(self.total().cpu_ns).max(1);
+        let mut left = nanos(total);
+        for ScenarioReport { runs, .. } in &mut self.scenarios {
+            let share = u128::from(runs.cpu_ns) * u128::from(nanos(total)) / counted;
+            runs.cpu_ns = left.min(share as u64);
+            left -= runs.cpu_ns;
+        }
+        if let Some(first) = self.scenarios.first_mut() {
+            first.runs.cpu_ns += left;
+        }
+    }
+
     /// Why the campaign proves too little, if it does. Small campaigns need not reach their marks.
     pub fn shortcomings(&self) -> Vec<Shortcoming> {
         let mut found = Vec::new();
@@ -364,6 +381,11 @@ impl Report {
 }
 
 impl Finding {
+    /// The failure of the first run, without its time.
+    pub fn failure(&self) -> Failure {
+        Failure::new(self.kind, &self.violation, &self.guarantee, self.message.clone())
+    }
+
     /// The scenarios and seeds of the runs that had this failure.
     pub fn runs(&self) -> impl Iterator<Item = (&str, Seed)> {
         let others = self.others.iter().map(|(scenario, seed)| (scenario.as_str(), *seed));

@@ -1,18 +1,20 @@
 //! Shrinks a failing schedule to a smaller one that fails in the same way.
 //!
-//! 'The same way' means the same invariant, or the same guarantee. Every candidate is run. A
+//! 'The same way' means the same [signature](Schedule::signature). Every candidate is run. A
 //! schedule's draws are keyed, so the remaining entries behave much as they did before. The
 //! [subject](Schedule::shrink) says which candidates there are.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::{Failure, FailureKind, Outcome, RunOptions, Schedule, nondeterminism};
+use super::{Failure, Outcome, RunOptions, Schedule, nondeterminism};
 use crate::stopwatch::Stopwatch;
-use crate::{Fault, Nanos, minimize};
+use crate::{Cancellation, Fault, Nanos, TraceHash, minimize};
 
 /// At most this many schedules that lack one entry are run to find one that passes.
 const MAX_PASSING_CANDIDATES: usize = 4;
+/// After a cancellation, the traced run of the best schedule may still take this long.
+const TRACE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The limits of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +24,7 @@ pub struct ShrinkLimits {
     /// The limit on the steps of all runs together. Unlike a time limit, it gives the same result
     /// on every machine.
     pub steps: u64,
-    /// Real time after which no further run is begun.
+    /// Real time after which the search ends.
     pub time: Option<Duration>,
 }
 
@@ -33,13 +35,21 @@ impl Default for ShrinkLimits {
     }
 }
 
+impl ShrinkLimits {
+    /// No limit but this much real time. The result then depends on the machine.
+    #[must_use]
+    pub fn of_time(time: Duration) -> ShrinkLimits {
+        ShrinkLimits { reruns: u32::MAX, steps: u64::MAX, time: Some(time) }
+    }
+}
+
 /// The smallest schedule that was found.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Shrunk<S> {
     /// The schedule.
     pub schedule: Arc<S>,
-    /// The outcome of the schedule, with a trace.
+    /// The outcome of the schedule, with a trace unless a [`Cancellation`] left no time for one.
     pub outcome: Outcome,
     /// The failure of the schedule; [nondeterminism](Failure::is_nondeterminism) if it did not
     /// repeat.
@@ -48,9 +58,14 @@ pub struct Shrunk<S> {
     pub reruns: u32,
     /// An entry in words, and the schedule without it, which passes.
     pub passing: Option<(String, Arc<S>)>,
+    /// Whether the traced run was cancelled.
+    pub(super) lacks_trace: bool,
+    /// The trace hash of the schedule before shrinking, if a run of it has ended.
+    pub(super) original_hash: Option<TraceHash>,
 }
 
-/// Makes `schedule`, which fails as `failure` says, smaller.
+/// Makes `schedule`, which fails as `failure` says, smaller. Once the thread's [`Cancellation`] is
+/// due, it returns the best schedule so far.
 ///
 /// # Errors
 /// If the schedule cannot be run.
@@ -59,28 +74,61 @@ pub fn shrink<S: Schedule>(
     failure: &Failure,
     limits: ShrinkLimits,
 ) -> Result<Shrunk<S>, String> {
+    let stop = Cancellation::current();
+    let end = end_of_search(stop.clone(), limits.time);
     let mut shrinker = Shrinker {
         best: schedule.clone(),
-        took_effect: Vec::new(),
         failure: failure.clone(),
+        signature: S::signature(failure),
+        outcome: None,
         limits,
         reruns: 0,
         steps: 0,
-        watch: Stopwatch::start(),
+        end: end.clone(),
     };
     let repeats = !failure.is_nondeterminism();
+    let mut original_hash = None;
     let mut passing = None;
-    if repeats && shrinker.attempt(schedule.clone()) && !shrinker.is_over() {
-        S::shrink(&mut shrinker);
-        passing = longest_passing(&shrinker.best);
-    }
-    let Shrinker { best, mut failure, reruns, .. } = shrinker;
+    end.scope(|| {
+        if repeats && shrinker.attempt_by(schedule.clone(), |it, _| it.run(RunOptions::default())) {
+            original_hash = shrinker.outcome.as_ref().map(|outcome| outcome.trace_hash);
+            if !shrinker.is_over() {
+                S::shrink(&mut shrinker);
+                passing = longest_passing(&shrinker.best);
+            }
+        }
+    });
+    let Shrinker { best, mut failure, outcome: untraced, reruns, .. } = shrinker;
+    let is_original = best == *schedule;
     let schedule = Arc::new(best);
-    let outcome = schedule.run(RunOptions { trace: true })?;
+    let timeout = delayed(stop, TRACE_TIMEOUT);
+    let traced = timeout.scope(|| schedule.run(RunOptions { trace: true }));
+    let lacks_trace = traced.is_err() && timeout.is_due();
+    let outcome = if lacks_trace {
+        untraced.unwrap_or_else(|| Outcome { failure: Some(failure.clone()), ..Outcome::default() })
+    } else {
+        let outcome = traced?;
+        original_hash = original_hash.or(is_original.then_some(outcome.trace_hash));
+        outcome
+    };
     if repeats && outcome.failure.as_ref() != Some(&failure) {
         failure = nondeterminism::explain(&schedule, [Some(&failure), outcome.failure.as_ref()]);
     }
-    Ok(Shrunk { schedule, outcome, failure, reruns, passing })
+    Ok(Shrunk { schedule, outcome, failure, reruns, passing, lacks_trace, original_hash })
+}
+
+/// Due with `stop`, or once `time` has passed.
+fn end_of_search(stop: Cancellation, time: Option<Duration>) -> Cancellation {
+    let watch = Stopwatch::start();
+    Cancellation::when(move || stop.is_due() || watch.is_over(time))
+}
+
+/// Due `delay` after `stop` was first seen to be.
+fn delayed(stop: Cancellation, delay: Duration) -> Cancellation {
+    let since = OnceLock::new();
+    Cancellation::when(move || {
+        stop.is_due() && since.get_or_init(Stopwatch::start).is_over(Some(delay))
+    })
 }
 
 /// A search for a smaller schedule, within its limits.
@@ -91,45 +139,48 @@ pub struct Shrinker<S> {
     pub best: S,
     /// The failure of `best`.
     pub failure: Failure,
-    /// Whether each fault of `best` takes effect.
-    took_effect: Vec<bool>,
+    /// The signature of the original failure.
+    signature: String,
+    /// The outcome of `best`, once it has run.
+    outcome: Option<Outcome>,
     limits: ShrinkLimits,
     reruns: u32,
     steps: u64,
-    watch: Stopwatch,
+    end: Cancellation,
 }
 
 impl<S: Schedule> Shrinker<S> {
     /// Whether a limit is reached. No attempt succeeds from then on.
     pub fn is_over(&self) -> bool {
-        let ShrinkLimits { reruns, steps, time } = self.limits;
-        self.reruns >= reruns || self.steps >= steps || self.watch.is_over(time)
+        self.reruns >= self.limits.reruns || self.steps >= self.limits.steps || self.end.is_due()
     }
 
     /// Runs a candidate, and takes it if it fails in the same way.
     pub fn attempt(&mut self, candidate: S) -> bool {
+        self.attempt_by(candidate, S::run_candidate)
+    }
+
+    fn attempt_by(
+        &mut self,
+        candidate: S,
+        run: fn(&Arc<S>, &Failure) -> Result<Outcome, String>,
+    ) -> bool {
         if self.is_over() {
             return false;
         }
         self.reruns += 1;
         let candidate = Arc::new(candidate);
         // A schedule that cannot be run does not fail, so it is no candidate.
-        let Ok(outcome) = candidate.run_candidate(&self.failure) else { return false };
+        let Ok(outcome) = run(&candidate, &self.failure) else { return false };
         self.steps += outcome.events;
-        let Some(failure) = outcome.failure.filter(|other| self.is_the_same(other)) else {
-            return false;
+        let is_the_same = |other: &Failure| {
+            other.violation == self.failure.violation && S::signature(other) == self.signature
         };
-        (self.failure, self.took_effect) = (failure, outcome.took_effect);
+        let Some(failure) = outcome.failure.clone().filter(is_the_same) else { return false };
+        self.failure = failure;
+        self.outcome = Some(outcome);
         self.best = Arc::unwrap_or_clone(candidate);
         true
-    }
-
-    /// Compares violations by name. Panics and unnamed invariants share a name, so their signatures
-    /// have to match too.
-    fn is_the_same(&self, other: &Failure) -> bool {
-        let is_unnamed = other.kind == FailureKind::Panic || other.violation == Failure::INVARIANT;
-        self.failure.violation == other.violation
-            && (!is_unnamed || S::signature(&self.failure) == S::signature(other))
     }
 
     /// Changes the best schedule and tries it. An unchanged schedule is not run.
@@ -165,7 +216,8 @@ impl<S: Schedule> Shrinker<S> {
 
     /// Removes the faults without an effect, and then as many of the others as it can.
     pub fn remove_faults(&mut self) {
-        let mut took_effect = std::mem::take(&mut self.took_effect).into_iter();
+        let took_effect = self.outcome.as_mut().map(|it| std::mem::take(&mut it.took_effect));
+        let mut took_effect = took_effect.into_iter().flatten();
         self.attempt_with(|it| it.faults_mut().retain(|_| took_effect.next().unwrap_or(true)));
         self.remove_from(S::faults_mut);
     }
@@ -189,6 +241,7 @@ fn longest_passing<S: Schedule>(schedule: &S) -> Option<(String, Arc<S>)> {
     });
     let candidates = without_fault.chain(schedule.without_one_entry()).take(MAX_PASSING_CANDIDATES);
     candidates
+        .take_while(|_| !Cancellation::current().is_due())
         .map(|(without, less)| (without, Arc::new(less)))
         .find(|(_, less)| less.run(RunOptions::default()).is_ok_and(|run| run.failure.is_none()))
 }

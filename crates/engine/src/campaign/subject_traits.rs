@@ -84,7 +84,8 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// Runs the schedule, and judges the run.
     ///
     /// # Errors
-    /// Why the schedule cannot be run, as `problem; remedy`. An error ends the campaign.
+    /// Why the schedule cannot be run, as `problem; remedy`. An error ends the campaign. A slow
+    /// run also ends with an error once its [`Cancellation`](crate::Cancellation) is due.
     fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String>;
 
     /// The schedule's faults.
@@ -132,7 +133,8 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
         Vec::new()
     }
 
-    /// The key that groups the failures of one bug. A campaign investigates only the first of them.
+    /// The key that groups the failures of one bug. A campaign investigates only the first of them,
+    /// and shrinking keeps the key.
     fn signature(failure: &Failure) -> String {
         failure.signature()
     }

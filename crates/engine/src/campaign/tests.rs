@@ -6,13 +6,19 @@ use serde::{Deserialize, Serialize};
 
 use super::*;
 use crate::trace::{Kind, TraceEvent};
-use crate::{Fault, Nanos, NodeId, ScheduledFault, WorldTime, files};
+use crate::{Cancellation, Fault, Nanos, NodeId, ScheduledFault, WorldTime, files};
+
+static IS_IN_SLOW_RUN: AtomicBool = AtomicBool::new(false);
 
 /// What seed 3 does; the others pass.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 enum Toy {
     Passes,
     FailsByFault,
+    /// Which failure it has depends on the faults that are left.
+    FailsInTwoWays,
+    /// Only a cancellation ends a run with less than three faults, or a traced one.
+    FailsSlowly,
     Varies,
     CannotRun,
     Hangs,
@@ -56,7 +62,7 @@ impl Schedule for ToyRun {
         (&self.scenario, self.seed)
     }
 
-    fn run(self: &Arc<Self>, _: RunOptions) -> Result<Outcome, String> {
+    fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {
         static RUNS: AtomicU64 = AtomicU64::new(0);
         let exited =
             Failure::new(FailureKind::Panic, "NodeExited", "no node ends", "n2".to_owned());
@@ -69,6 +75,19 @@ impl Schedule for ToyRun {
                 let strikes = self.faults.iter().any(|it| it.fault.nodes() == [NodeId(2)]);
                 outcome.failure = strikes.then_some(exited);
             }
+            Toy::FailsInTwoWays => {
+                let how = if self.faults.len() < 2 { "twice of" } else { "nothing of" };
+                let message = format!("operation {} was told {how} a key", self.faults.len());
+                outcome.failure = Some(Failure::new(FailureKind::History, "watches", "", message));
+            }
+            Toy::FailsSlowly if self.faults.len() < 3 || options.trace => {
+                IS_IN_SLOW_RUN.store(!self.faults.is_empty(), Ordering::Relaxed);
+                while !self.faults.is_empty() && !Cancellation::current().is_due() {
+                    thread::yield_now();
+                }
+                return Err("it was cancelled".to_owned());
+            }
+            Toy::FailsSlowly => outcome.failure = Some(exited),
             Toy::Varies => {
                 let run = RUNS.fetch_add(1, Ordering::Relaxed);
                 outcome.trace_hash.mix(run);
@@ -133,6 +152,23 @@ fn a_failure_of_the_subjects_own_kind_is_shrunk_and_leaves_its_files() {
     let (schedule, expected) = repro::read::<ToyRun>(&report.artifacts.repro).unwrap();
     assert_eq!((&schedule, expected.violation.as_deref()), (&*report.schedule, Some("NodeExited")));
     assert_eq!(repro::Head::read(&report.artifacts.repro).unwrap().subject, "toy");
+}
+
+#[test]
+fn shrinking_does_not_turn_one_anomaly_into_another() {
+    let report = investigated(Toy::FailsInTwoWays, &tempfile::tempdir().unwrap());
+    assert_eq!(report.failure.message, "operation 2 was told nothing of a key");
+}
+
+#[test]
+fn a_cancellation_ends_shrinking_with_the_best_schedule_even_if_its_trace_takes_too_long() {
+    let out = tempfile::tempdir().unwrap();
+    let stop = Cancellation::when(|| IS_IN_SLOW_RUN.load(Ordering::Relaxed));
+    let report = stop.scope(|| investigated(Toy::FailsSlowly, &out));
+    let (schedule, expected) = repro::read::<ToyRun>(&report.artifacts.repro).unwrap();
+    assert!((3..=5).contains(&schedule.faults.len()) && schedule == *report.schedule);
+    assert_eq!(expected.violation.as_deref(), Some("NodeExited"));
+    assert!(report.to_string().contains("no time was left for a trace"), "{report}");
 }
 
 #[test]

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use super::seed_queue::{Queue, Task};
 use super::{Failure, Tally};
+use crate::Cancellation;
 use crate::stopwatch::Stopwatch;
 
 /// The number of runs that may wait to be counted while the campaign looks into a failure. Each
@@ -33,7 +34,7 @@ pub(super) type Spawn<'s, 'a> = &'s dyn Fn(Box<dyn FnOnce() + Send + 'a>);
 
 /// Once this is dropped, each thread ends with its present run.
 pub(super) struct Workers {
-    /// Tells the threads to begin no further run.
+    /// Tells the threads to begin no further run, and cancels their present ones.
     over: Arc<AtomicBool>,
     /// How many of the threads share a processor.
     sharing: u32,
@@ -59,13 +60,16 @@ impl Workers {
             let (over, tasks, sender, run) =
                 (over.clone(), tasks.clone(), sender.clone(), run.clone());
             let next = move || tasks.lock().unwrap_or_else(PoisonError::into_inner).next();
+            let is_over = Cancellation::when(move || over.load(Relaxed));
             spawn(Box::new(move || {
-                while !over.load(Relaxed)
+                while !is_over.is_due()
                     && is_time()
                     && let Some(task) = next()
-                    && sender.send(catch_unwind(AssertUnwindSafe(|| run(task)))).is_ok()
-                {
-                }
+                    && let result = catch_unwind(AssertUnwindSafe(|| is_over.scope(|| run(task))))
+                    // A run that was cancelled has no true result.
+                    && !is_over.is_due()
+                    && sender.send(result).is_ok()
+                {}
             }));
         }
         let processors = thread::available_parallelism().map_or(1, NonZeroUsize::get);
@@ -77,8 +81,8 @@ impl Workers {
         self.over.store(true, Relaxed);
     }
 
-    /// Waits for the next run's result, or reports it as hanging; `None` if no further run was
-    /// begun.
+    /// Waits for the next run's result, or reports it as hanging; `None` if that run was not
+    /// begun, or was cancelled.
     ///
     /// # Panics
     /// If a worker thread has panicked.

@@ -11,6 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{env, thread};
 
+use quorate_history::units::{self, Syntax};
+
 use super::campaign_adapter::{Test, TestPlan};
 use super::{Failure, Found, Subject};
 use crate::campaign::{self, Program, Report, Schedule as _, ShrinkLimits, Subject as _};
@@ -28,7 +30,7 @@ pub fn run(subject: &impl Subject, seeds: u64, within: Option<Duration>) {
     let name = name.filter(|name| name != "main");
     let test = Test { subject, name: name.as_ref().unwrap_or(&program.1), is_test: name.is_some() };
     let mut out = program.0.join("fuzz").join(&program.1);
-    let mut limits = test.limits().shrink;
+    let mut limits = shrink_time().map_or(test.limits().shrink, ShrinkLimits::of_time);
     let found = if let Some(file) = env::var("QUORATE_REPLAY").ok().filter(|it| !it.is_empty()) {
         (out, limits) = (out.join("replayed"), ShrinkLimits { reruns: 1, ..limits });
         replay(test, &file)
@@ -43,17 +45,20 @@ pub fn run(subject: &impl Subject, seeds: u64, within: Option<Duration>) {
             assert!(!report.proves_nothing(), "{}\n{}", report.summary(), ADVICE);
             say(test, &report.summary());
         }
+        if let Some(campaign::Found { schedule, failure }) = &found {
+            say(test, &format!("shrinking seed {}: {}", schedule.seed, failure.headline()));
+        }
         found
     };
     let Some(found) = found else { return };
     let (seed, had) = (found.schedule.seed, found.schedule.faults().len());
     match campaign::investigate(&found, &out, limits, &Program::default()) {
-        Ok(report) if report.failure.is_nondeterminism() => panic!("seed {seed} fails:\n{report}"),
+        Ok(report) if report.failure.is_nondeterminism() => panic!("seed {seed} fails: {report}"),
         Ok(report) => {
             let left = report.schedule.faults().len();
-            panic!("seed {seed} fails, with {left} of its {had} faults:\n{report}")
+            panic!("seed {seed} fails, with {left} of its {had} faults: {report}")
         }
-        Err(error) => panic!("seed {seed} fails:\n{found}\n{}: {error}", out.display()),
+        Err(error) => panic!("seed {seed} fails: {found}\n{}: {error}", out.display()),
     }
 }
 
@@ -110,6 +115,14 @@ fn first_seed() -> Seed {
         Ok(text) => text.parse().unwrap_or_else(|error| panic!("QUORATE_SEED: {error}")),
         Err(_) => Seed(RandomState::new().hash_one("quorate") >> 16),
     }
+}
+
+/// The time in `QUORATE_SHRINK_FOR`.
+fn shrink_time() -> Option<Duration> {
+    let text = env::var("QUORATE_SHRINK_FOR").ok().filter(|text| !text.is_empty())?;
+    let time = units::parse_duration(&text, Syntax::Lenient);
+    assert!(time.is_some(), "QUORATE_SHRINK_FOR: '{text}' is not a duration, such as 30s or 5m");
+    time
 }
 
 /// Cargo's target folder, and this program's name without the hash that cargo adds for tests.

@@ -280,8 +280,12 @@ fn a_seed_is_judged_and_explained_at_the_chosen_level() {
     };
     assert!(at(Consistency::SNAPSHOT_ISOLATION).find(1, 1).is_none());
     let said = complaint(&at(Consistency::SERIALIZABLE), 1);
-    for part in ["\nserializable violated", "T1 ─rw→ T2", " serializable, violated by G2-item"]
-    {
+    for part in [
+        " faults: G2-item: ",
+        "may give (serializable)\n",
+        "T1 ─rw→ T2",
+        " serializable, violated by G2-item",
+    ] {
         assert!(said.contains(part), "{part} in {said}");
     }
 }

@@ -7,11 +7,14 @@ use quorate_history::{EtcdOp, Op, OperationId, Step};
 use serde_json::Value;
 
 use super::causal_links::CausalLinks;
+use super::stack_traces::{self, LineId, StackTrace};
 use crate::Wording;
-use crate::trace::{DiskAction, DiskOperation, DiskOutcome, Kind, Sent, TraceEvent};
+use crate::trace::{DiskAction, DiskOperation, DiskOutcome, Kind, Sent, TraceEvent, excerpt};
 
-/// Longer quotations from a system or a client are truncated.
+/// Longer quotations from a system or a client are shortened.
 const MAX_QUOTE_CHARS: usize = 160;
+/// The same for errors and printed lines.
+const MAX_LINE_CHARS: usize = 300;
 /// A sentence has at most this many clauses.
 const MAX_CLAUSES: usize = 5;
 
@@ -20,8 +23,11 @@ const MAX_CLAUSES: usize = 5;
 pub(crate) struct Sentence {
     /// The node's name; empty for an event of the world.
     pub(crate) subject: String,
-    /// The node's input, then its actions, then the lines that it printed.
+    /// The node's input, then its actions, then the lines that it printed. None if the event only
+    /// continues a stack trace.
     pub(crate) clauses: Vec<String>,
+    /// How many of the clauses are printed lines.
+    printed: usize,
     /// The marks that the step reached.
     pub(crate) marks: String,
 }
@@ -39,10 +45,9 @@ impl Sentence {
         self.join(&clauses, clauses.len() < self.clauses.len())
     }
 
-    /// The sentence without its last `lines` clauses, which are printed output; `None` if no clause
-    /// is left.
-    pub(crate) fn without_output(&self, lines: usize) -> Option<String> {
-        let clauses = self.clauses[..self.clauses.len().saturating_sub(lines)].iter();
+    /// The sentence without the printed lines; `None` if no clause is left.
+    pub(crate) fn without_output(&self) -> Option<String> {
+        let clauses = self.clauses[..self.clauses.len() - self.printed].iter();
         let clauses: Vec<&str> = clauses.map(String::as_str).collect();
         (!clauses.is_empty()).then(|| self.join(&clauses, false))
     }
@@ -53,7 +58,7 @@ impl Sentence {
             text += &format!(" ({})", self.marks);
         }
         // A terminal would interpret control characters.
-        let text = format!("{} {text}", self.subject);
+        let text = format!("{} {text}", self.subject).replace(['\t', '\n'], " ");
         text.trim_start().chars().map(|it| if it.is_control() { '\u{fffd}' } else { it }).collect()
     }
 }
@@ -68,6 +73,7 @@ pub(crate) fn of_events(links: &CausalLinks<'_>, wording: Wording) -> Vec<Senten
         explained: explained.filter_map(|event| event.node).collect(),
         open: BTreeMap::new(),
         dropped: BTreeMap::new(),
+        stack_traces: stack_traces::find(links.events),
     };
     for (message, fault) in &links.undelivered {
         fault.iter().for_each(|fault| writer.dropped.entry(*fault).or_default().push(*message));
@@ -84,6 +90,7 @@ struct Writer<'a> {
     open: BTreeMap<(u32, u32), Vec<OperationId>>,
     /// The messages that each fault dropped.
     dropped: BTreeMap<usize, Vec<(usize, usize)>>,
+    stack_traces: BTreeMap<LineId, Option<StackTrace>>,
 }
 
 impl Writer<'_> {
@@ -122,12 +129,14 @@ impl Writer<'_> {
         if !has_operations {
             clauses.extend(self.of_messages(position, node, &clauses));
         }
-        clauses.extend(event.output.iter().map(|line| format!("prints {}", quote(line.text()))));
+        let output = self.of_output(position);
+        let printed = output.len();
+        clauses.extend(output);
         match (&event.kind, &clauses[..]) {
             (Kind::Message { .. }, [_]) if !has_operations && self.links.is_server(node) => {
                 clauses.push("shows no reaction".to_owned());
             }
-            (_, []) => clauses.push("runs".to_owned()),
+            (_, []) if event.output.is_empty() => clauses.push("runs".to_owned()),
             _ => {}
         }
         // A step that answers a client omits its marks, which only count such answers.
@@ -137,8 +146,25 @@ impl Writer<'_> {
         Sentence {
             subject: self.links.name(node),
             clauses,
+            printed,
             marks: Vec::from_iter(marks).join(", "),
         }
+    }
+
+    /// A clause for each printed line, and one for a whole stack trace.
+    fn of_output(&self, position: usize) -> Vec<String> {
+        let lines = self.links.events[position].output.iter().enumerate();
+        let clauses = lines.filter_map(|(index, line)| {
+            let Some(trace) = self.stack_traces.get(&(position, index)) else {
+                return Some(format!("prints “{}”", cut_line(line.text())));
+            };
+            let StackTrace { error, cause, frame } = trace.as_ref()?;
+            let mut clause = format!("prints a stack trace: “{}”", cut_line(error));
+            clause.extend(frame.iter().map(|frame| format!(" at {}", cut(frame))));
+            clause.extend(cause.iter().map(|cause| format!(", caused by “{}”", cut_line(cause))));
+            Some(clause)
+        });
+        clauses.collect()
     }
 
     fn of_world(&self, position: usize) -> Vec<String> {
@@ -208,10 +234,10 @@ impl Writer<'_> {
                     )
                 }
                 (Step::Fail(error), _) => {
-                    format!("gets the error {}{from} for its {request}", quote(error))
+                    format!("gets the error “{}”{from} for its {request}", cut_line(error))
                 }
                 (Step::Info(error), _) => {
-                    format!("learns no outcome of its {request}: {}", cut(error))
+                    format!("learns no outcome of its {request}: {}", cut_line(error))
                 }
             });
             if matches!(step, Step::Ok(_) | Step::Fail(_) | Step::Info(_)) {
@@ -252,9 +278,14 @@ impl Writer<'_> {
             Kind::Damage { files } => {
                 format!("has its {} damaged by a fault", files.replace('-', " "))
             }
-            _ => return event.error.as_ref().map(|error| format!("fails: {}", cut(error))),
+            _ => return event.error.as_ref().map(|error| format!("fails: {}", cut_line(error))),
         };
-        Some(event.error.as_ref().map_or(text.clone(), |error| format!("{text} ({})", cut(error))))
+        Some(
+            event
+                .error
+                .as_ref()
+                .map_or(text.clone(), |error| format!("{text} ({})", cut_line(error))),
+        )
     }
 
     /// A clause for each pair of file and outcome.
@@ -418,10 +449,11 @@ fn quote(text: &str) -> String {
 }
 
 fn cut(text: &str) -> String {
-    match text.char_indices().nth(MAX_QUOTE_CHARS) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
+    excerpt(text, MAX_QUOTE_CHARS)
+}
+
+fn cut_line(text: &str) -> String {
+    excerpt(text, MAX_LINE_CHARS)
 }
 
 /// A message of a trace line as text, cut if it is long.

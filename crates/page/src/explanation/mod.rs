@@ -5,6 +5,7 @@ pub(crate) mod describe_event;
 mod extract_facts;
 mod relevance;
 mod relevance_weights;
+mod stack_traces;
 
 use std::fmt;
 

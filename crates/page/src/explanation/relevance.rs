@@ -35,12 +35,13 @@ pub(super) fn choose(
     sentences: &[Sentence],
     finding: &Finding,
 ) -> Vec<(usize, Option<usize>)> {
-    let shown = steps_of(links, &finding.operations).map(|(position, ..)| position + 1).max();
+    let shown = steps_of(links, finding).map(|(position, ..)| position + 1).max();
     let at = finding.at.unwrap_or(u64::MAX);
     let end = shown.unwrap_or_else(|| links.events.partition_point(|event| event.time <= at));
     let index = Index::new(links, &sentences[..end]);
     let mut search = Search {
         links,
+        sentences,
         index: &index,
         weights: vec![0.0; end],
         suspects: BTreeSet::new(),
@@ -123,7 +124,8 @@ impl Index {
             let rarest = worded.iter().map(|clause| counts[clause]).min().unwrap_or(1);
             let usual = f64::from(rarest).powf(RAREST_CLAUSE_SHARE)
                 * f64::from(alike[index.patterns[position]]).powf(1.0 - RAREST_CLAUSE_SHARE);
-            index.surprise.push(effect(links, position) * usual.powf(-RARITY_EXPONENT));
+            let effect = if worded.is_empty() { 0.0 } else { effect(links, position) };
+            index.surprise.push(effect * usual.powf(-RARITY_EXPONENT));
         }
         index
     }
@@ -185,6 +187,7 @@ fn only_sends(links: &CausalLinks<'_>, position: usize) -> bool {
 
 struct Search<'a> {
     links: &'a CausalLinks<'a>,
+    sentences: &'a [Sentence],
     index: &'a Index,
     /// For each event, the weight that it has received from the failure and the chosen events.
     weights: Vec<f64>,
@@ -201,8 +204,12 @@ impl Search<'_> {
     /// Chooses the steps in which the failure shows, and weights the others by the finding's facts.
     fn start(&mut self, finding: &Finding) {
         let (links, end) = (self.links, self.weights.len());
-        let [violation, rule] = [finding.sentences.first(), finding.sentences.get(1)].map(|text| {
-            let mut facts = extract_facts::of_text(text.map_or("", String::as_str));
+        let [headline, rule] =
+            [0, 1].map(|at| finding.sentences.get(at).map_or("", String::as_str));
+        // The rule ends with its name, which says as much as the headline.
+        let (rule, name) = rule.rsplit_once('(').unwrap_or((rule, ""));
+        let [violation, rule] = [&format!("{name}: {headline}"), rule].map(|text| {
+            let mut facts = extract_facts::of_text(text);
             // `revision 4` is not about entry 4, if the run speaks of revisions at all.
             let known: Vec<Fact> = facts
                 .iter()
@@ -237,6 +244,7 @@ impl Search<'_> {
                 earlier = BEFORE_REPETITION_FACTOR;
             }
         }
+        anchors.extend(self.quoted_output(headline));
         let suspects = self.suspects.clone();
         self.follow(&violation, end, &suspects, earlier * VIOLATION_WEIGHT);
         self.follow(&rule, end, &suspects, earlier * RULE_WEIGHT);
@@ -258,20 +266,24 @@ impl Search<'_> {
     }
 
     /// The client's step with the wrong answer, and the steps that answered the refuting
-    /// operations.
+    /// operations. A wrong notification of a watch comes with the one before it.
     fn answering_steps(&mut self, finding: &Finding) -> Vec<usize> {
         let (links, mut anchors, mut seen) = (self.links, Vec::new(), BTreeSet::new());
-        let mut shown: Vec<_> = steps_of(links, &finding.operations).collect();
+        let mut shown: Vec<_> = steps_of(links, finding).collect();
         shown.sort_by_key(|(position, id, _)| (finding.wrong == Some(*id), *position));
+        if let Some(((_, watch, Step::Watch(_)), earlier)) = shown.split_last() {
+            let before =
+                earlier.iter().rfind(|it| it.1 == *watch && matches!(it.2, Step::Watch(_)));
+            anchors.extend(before.map(|(position, ..)| *position));
+        }
         for (position, id, step) in shown.into_iter().rev() {
             let is_answer = matches!(links.events[position].kind, Kind::Message { .. })
                 && !matches!(step, Step::Invoke(_));
             let answered = links.causes[position].filter(|_| is_answer);
             if seen.is_empty() {
                 anchors.push(position);
-                self.suspects.extend(
-                    anchors.iter().chain(&answered).filter_map(|step| links.events[*step].node),
-                );
+                let steps = [position].into_iter().chain(answered);
+                self.suspects.extend(steps.filter_map(|step| links.events[step].node));
             }
             if seen.insert(id) && anchors.len() < 6 {
                 anchors.push(answered.unwrap_or(position));
@@ -280,12 +292,26 @@ impl Search<'_> {
         anchors
     }
 
+    /// The step that printed the words which the headline quotes after its colon, as the last words
+    /// of a node.
+    fn quoted_output(&self, headline: &str) -> Option<usize> {
+        let quoted = extract_facts::of_text(headline.split_once(": ")?.1);
+        let shared =
+            |at: &usize| quoted.iter().filter(|it| self.index.facts[*at].contains(it)).count();
+        let printing = (0..self.weights.len()).filter(|at| {
+            let event = &self.links.events[*at];
+            !event.output.is_empty() && event.node.is_some_and(|it| self.suspects.contains(&it))
+        });
+        printing.max_by_key(shared).filter(|at| shared(at) * 2 > quoted.len())
+    }
+
     /// The last step, unless the failure was detected later, or the step is routine and its node is
     /// no suspect.
     fn failing_step(&mut self, finding: &Finding) -> Option<usize> {
         let events = &self.links.events[..self.weights.len()];
-        let (last, node) =
-            events.iter().enumerate().rev().find_map(|(at, it)| Some((at, it.node?)))?;
+        let mut steps =
+            (0..events.len()).rev().filter(|at| !self.sentences[*at].clauses.is_empty());
+        let (last, node) = steps.find_map(|at| Some((at, events[at].node?)))?;
         let is_at_once = finding.at.is_none_or(|at| at == events[last].time);
         let is_involved = self.suspects.is_empty()
             || self.suspects.contains(&node)
@@ -474,12 +500,16 @@ impl Search<'_> {
     }
 }
 
-/// The steps of clients in which these operations had an event.
+/// The steps of clients in which the finding's operations had an event. A watch goes on after its
+/// wrong notification, so its later ones are left out.
 fn steps_of<'a>(
     links: &'a CausalLinks<'a>,
-    operations: &'a [OperationId],
+    finding: &'a Finding,
 ) -> impl Iterator<Item = (usize, OperationId, &'a Step)> {
+    let until = finding.valid_until.or(finding.at).unwrap_or(u64::MAX);
     let all =
         links.observed.iter().flat_map(|(at, all)| all.iter().map(|(id, step)| (*at, *id, *step)));
-    all.filter(|(_, id, _)| operations.contains(id))
+    all.filter(move |(at, id, _)| {
+        finding.operations.contains(id) && links.events[*at].time <= until
+    })
 }

@@ -205,3 +205,62 @@ fn a_text_names_numbers_with_their_nouns_and_names_and_files() {
     assert_eq!(of_text("commits"), of_text("committed"));
     assert_eq!(of_text("after 10 s"), [], "neither a filler nor a duration is a fact");
 }
+
+/// What a node prints before it ends, and the one step that shows it.
+const STACK_TRACES: [(&str, &str); 7] = [
+    (
+        "panic: no entry\n\ngoroutine 1 [running]:\nmain.step(0x1)\n\t/src/log.go:7 +0x1d\n\
+         created by main.main\n\t/src/main.go:3 +0x2\nexit status 2",
+        "“panic: no entry” at /src/log.go:7",
+    ),
+    (
+        "FATAL\tno entry\ngo.uber.org/zap.(*Logger).Fatal\n\t/go/go.uber.org/zap/logger.go:1\n\
+         main.step\n\t/src/log.go:7",
+        "“FATAL no entry” at /src/log.go:7",
+    ),
+    (
+        "Exception in thread \"main\" a.Failed: no entry\n\tat a.Log.read(Log.java:7)\n\
+         Caused by: java.io.EOFException: torn\n\tat a.In.read(In.java:2)\n\t... 1 more",
+        "“Exception in thread \"main\" a.Failed: no entry” at a.Log.read(Log.java:7), caused by \
+         “java.io.EOFException: torn”",
+    ),
+    (
+        "Traceback (most recent call last):\n  File \"s.py\", line 2, in get\n    log[7]\n\
+         KeyError: 7\n\nDuring handling of the above exception, another exception occurred:\n\n\
+         Traceback (most recent call last):\n  File \"s.py\", line 9, in <module>\n    get()\n  \
+         File \"s.py\", line 4, in get\n    raise Torn()\nTorn: no entry",
+        "“Torn: no entry” at File \"s.py\", line 4, in get, caused by “KeyError: 7”",
+    ),
+    (
+        "thread 'main' panicked at src/log.rs:7:5:\nno entry\nstack backtrace:\n   0: log::read\n\
+         \x20            at ./src/log.rs:7:5\nnote: Some details are omitted",
+        "“thread 'main' panicked at src/log.rs:7:5: no entry”",
+    ),
+    (
+        "thread 'main' (7) panicked at src/log.rs:7:5:\nno entry\nnote: run with `RUST_BACKTRACE=1`",
+        "“thread 'main' (7) panicked at src/log.rs:7:5: no entry”",
+    ),
+    (
+        "/s.js:7\n  throw new Error(why);\n  ^\n\nError: no entry\n    at read (/s.js:7:9)\n    \
+         at node:internal/main:1:2 {\n  code: 'E'\n}\n\nNode.js v18.0.0",
+        "“Error: no entry” at read (/s.js:7:9)",
+    ),
+];
+
+#[test]
+fn a_stack_trace_is_one_step_with_its_error() {
+    for (printed, expected) in STACK_TRACES {
+        let mut script = Script::new(2);
+        for line in ["loading"].into_iter().chain(printed.lines()) {
+            script.step(0, Kind::Run).output.push(Output::Stderr(line.to_owned()));
+            script.ping(1, 1, 1);
+        }
+        script.step(0, Kind::Halt).error = Some("exit code 1".to_owned());
+        let response =
+            script.explain(Finding::of_violation("Ended", "n0 has ended: no entry", None));
+        let mut prints =
+            response.iter().filter(|it| it.contains("prints") && !it.contains("loading"));
+        let expected = format!("n0 prints a stack trace: {expected}");
+        assert_eq!((prints.next(), prints.next()), (Some(&expected), None), "{response:#?}");
+    }
+}

@@ -144,7 +144,7 @@ impl Kernel {
                     Event::Timer(timer, setting) => self.fire_timer(timer, setting),
                     Event::Network(event) => self.handle_network_event(event),
                 }
-            } else if self.now >= limit {
+            } else if self.now >= limit || self.is_cancelled() {
                 return None;
             } else if let Some(thread) = self.choose_thread() {
                 self.step(thread);
@@ -152,6 +152,11 @@ impl Kernel {
                 self.now = self.events.next_time().map_or(limit, |next| next.min(limit));
             }
         }
+    }
+
+    /// Whether the run's result is no longer wanted.
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.tracer.is_cancelled()
     }
 
     fn new_id(&mut self) -> u32 {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::trace::Kind;
+use quorate_engine::trace::{Kind, excerpt};
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
 use serde_json::{Map, Value, json};
 
@@ -188,7 +188,7 @@ impl Simulation<'_> {
             });
         handled.map_err(|why| {
             let node = self.clients[index].node;
-            let (name, line) = (self.plan.machine(node).name(), line.chars().take(QUOTED_CHARACTERS).collect::<String>());
+            let (name, line) = (self.plan.machine(node).name(), excerpt(line, QUOTED_CHARACTERS));
             let text = format!(
                 "the client {name} has printed `{line}`, but {why}; a client answers each line of its input with one line \
                  such as {{\"type\":\"ok\",\"result\":{{\"value\":1}}}} or {{\"type\":\"info\",\"error\":\"timeout\"}}, \

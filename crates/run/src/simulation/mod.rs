@@ -17,7 +17,7 @@ use std::time::Duration;
 use quorate_engine::campaign::{Outcome, owned_names};
 use quorate_engine::stopwatch::{self, CpuStopwatch};
 use quorate_engine::trace::Kind;
-use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
+use quorate_engine::{Cancellation, EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
 
 use self::clients::Client;
 use self::command_execution::{Job, Role};
@@ -112,7 +112,10 @@ pub(crate) struct Run {
 
 /// Runs a plan. No process is left when it returns. The error says why the plan cannot be run.
 pub(crate) fn simulate(plan: &Plan, options: Options<'_>) -> Result<Run, String> {
-    on_own_thread(|| Simulation::new(plan, options).map_err(cannot_trace)?.run(options))
+    let cancellation = Cancellation::current();
+    let run = || Simulation::new(plan, options).map_err(cannot_trace)?.run(options);
+    crate::tracee::adopt_orphans();
+    on_own_thread(|| cancellation.scope(run))
 }
 
 /// Checks that this machine can run plans.
@@ -186,7 +189,12 @@ impl<'a> Simulation<'a> {
 
     fn run(mut self, options: Options<'_>) -> Result<Run, String> {
         let until = options.until.map_or(WorldTime::from_nanos(u64::MAX), |(time, _)| time);
-        let failure = self.go_until(until).err().map(EarlyExit::into_failure).transpose()?;
+        let ended = self.go_until(until);
+        // Whatever the end of a cancelled run looks like, it says nothing about the programs.
+        if self.kernel.is_cancelled() {
+            return Err("the run was cancelled; run it again".to_owned());
+        }
+        let failure = ended.err().map(EarlyExit::into_failure).transpose()?;
         let leave = |folder: &Path| {
             let cannot = |error| {
                 format!("cannot write below {}: {error}; name another folder", folder.display())
@@ -217,7 +225,8 @@ impl<'a> Simulation<'a> {
         let budget = STEP_BUDGET + STEPS_PER_SECOND * self.plan.world.fault_time.as_millis() / 1000;
         self.after(self.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
         self.node_ids().try_for_each(|node| self.start_node(node))?;
-        while self.phase != Phase::Over && self.kernel.now() < until {
+        while self.phase != Phase::Over && self.kernel.now() < until && !self.kernel.is_cancelled()
+        {
             let limit = self
                 .agenda
                 .next_time()

@@ -20,7 +20,7 @@ use syscalls::Sysno;
 
 pub(crate) use self::launch::{Program, launch, try_tracing};
 pub(crate) use self::memory::Memory;
-pub(crate) use self::tracer::{Stop, Tracer};
+pub(crate) use self::tracer::{Stop, Tracer, adopt_orphans};
 pub(crate) use self::vdso::{MAX_CLOCK_READS, SCRATCH_BYTES, SharedPages};
 pub(crate) use self::watchdog::Stuck;
 

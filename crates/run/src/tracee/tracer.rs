@@ -45,6 +45,8 @@ pub(crate) struct Tracer {
     alive: BTreeSet<Pid>,
     /// Stops of threads for which nobody has waited yet.
     unseen: BTreeMap<Pid, Stop>,
+    /// Processes that have ended, and that Linux keeps for a parent which never really waits.
+    zombies: Vec<Pid>,
     pub(super) watchdog: Watchdog,
     processor: Option<usize>,
 }
@@ -53,13 +55,18 @@ impl Tracer {
     /// A thread that computes for `spin_limit` without a system call is killed.
     pub(crate) fn new(spin_limit: Duration) -> io::Result<Tracer> {
         let watchdog = Watchdog::start(spin_limit)?;
-        let (alive, unseen) = Default::default();
-        Ok(Tracer { alive, unseen, watchdog, processor: keep_to_one_processor() })
+        let (alive, unseen, zombies) = Default::default();
+        Ok(Tracer { alive, unseen, zombies, watchdog, processor: keep_to_one_processor() })
     }
 
     /// Why the watchdog has killed a thread, if it has.
     pub(crate) fn stuck(&self) -> Option<Stuck> {
         self.watchdog.stuck()
+    }
+
+    /// Whether the run's [`Cancellation`](quorate_engine::Cancellation) was found to be due.
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.watchdog.is_cancelled()
     }
 
     pub(super) fn adopt(&mut self, tid: Pid) {
@@ -112,6 +119,7 @@ impl Tracer {
         let (tid, status) = (Pid::from_raw(tid.as_raw_nonzero().get()), status.as_raw());
         if !libc::WIFSTOPPED(status) {
             self.alive.remove(&tid);
+            self.zombies.extend(kill(tid, None).is_ok().then_some(tid));
             return Some((tid, Stop::Gone(status)));
         }
         let stop = match (status >> 16, libc::WSTOPSIG(status)) {
@@ -152,9 +160,21 @@ impl Drop for Tracer {
             let _ = kill(*thread, Signal::SIGKILL);
         }
         while !self.alive.is_empty() && self.next_stop(None).is_some() {}
+        // Their parents have ended, so they are our children now.
+        for zombie in
+            self.zombies.iter().filter_map(|it| rustix::process::Pid::from_raw(it.as_raw()))
+        {
+            let _ = waitpid(Some(zombie), WaitOptions::NOHANG);
+        }
         let mut tracers = TRACERS.lock().unwrap_or_else(PoisonError::into_inner);
         self.processor.and_then(|processor| tracers.get_mut(&processor).map(|count| *count -= 1));
     }
+}
+
+/// Makes this process the parent of the programs' orphans. Linux adds the processor time of a
+/// process only to that of the parent which waits for it, and the programs' own waits are simulated.
+pub(crate) fn adopt_orphans() {
+    let _ = rustix::process::set_child_subreaper(Some(rustix::process::getpid()));
 }
 
 /// Campaigns report the processor time of the programs as well.

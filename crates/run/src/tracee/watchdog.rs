@@ -1,5 +1,5 @@
 //! Interrupts a thread that does not reach its next stop, and finally kills it. This is the only
-//! part of a run that reads real time.
+//! part of a run that reads real time, so it also looks out for the run's [`Cancellation`].
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use quorate_engine::Cancellation;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// A thread is interrupted after it has computed for this long, and again whenever that time has
@@ -42,6 +43,7 @@ struct Shared {
     /// The number of the turn or call, and below it the thread that it waits for, or 0.
     wait: AtomicU64,
     may_interrupt: AtomicBool,
+    is_cancelled: AtomicBool,
     stuck: OnceLock<Stuck>,
 }
 
@@ -49,10 +51,12 @@ impl Watchdog {
     pub(super) fn start(spin_limit: Duration) -> io::Result<Watchdog> {
         let (shared, (running, ended)) = (Arc::<Shared>::default(), mpsc::channel());
         let watched = Arc::clone(&shared);
+        let cancellation = Cancellation::current();
         let watch = move || {
             let (mut last, mut used_at_first, mut looks_asleep) = (0, Duration::ZERO, 0);
             let mut interruption = FIRST_INTERRUPTION;
             while ended.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                let was_cancelled = watched.is_cancelled.swap(cancellation.is_due(), Relaxed);
                 let wait = watched.wait.load(Relaxed);
                 let thread = Pid::from_raw(wait as u32 as i32);
                 let Some((is_asleep, used)) = state_of(thread) else { continue };
@@ -69,6 +73,9 @@ impl Watchdog {
                 let stuck = match used > spin_limit {
                     true => Stuck::Spinning,
                     false if looks_asleep > MAX_CHECKS_ASLEEP => Stuck::Asleep,
+                    // A cancelled run would have ended at the thread's next stop.
+                    false if was_cancelled && !used.is_zero() => Stuck::Spinning,
+                    false if was_cancelled && looks_asleep > 1 => Stuck::Asleep,
                     false => continue,
                 };
                 // While the tracer waits for the thread, its id cannot be reused.
@@ -93,6 +100,10 @@ impl Watchdog {
     pub(super) fn waits_for(&mut self, thread: Option<Pid>) {
         let thread = thread.map_or(0, |thread| thread.as_raw() as u64);
         self.shared.wait.store(u64::from(self.waits) << 32 | thread, Relaxed);
+    }
+
+    pub(super) fn is_cancelled(&self) -> bool {
+        self.shared.is_cancelled.load(Relaxed)
     }
 
     pub(super) fn stuck(&self) -> Option<Stuck> {

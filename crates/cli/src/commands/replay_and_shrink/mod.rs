@@ -11,12 +11,13 @@ use std::time::Duration;
 
 use clap::Args;
 use quorate_cli_core::build_info;
-use quorate_cli_core::campaign::format_failure;
+use quorate_cli_core::campaign::{format_failure, shrink_further};
 use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{
     RoundedNanos, parse_count, parse_duration, parse_seed, plural,
 };
+use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
 use quorate_run::Cluster;
@@ -25,6 +26,7 @@ use quorate_sim::engine::campaign::repro::{self, Head};
 use quorate_sim::engine::campaign::{
     self, Expected, Found, Outcome, RunOptions, Schedule, ShrinkLimits, investigate,
 };
+use quorate_sim::engine::stopwatch::Stopwatch;
 use quorate_sim::scenario::Scenario;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -71,7 +73,7 @@ pub(crate) struct ShrinkArgs {
     #[arg(long, value_name = "N", default_value = "2000", value_parser = parse_count::<NonZeroU32>)]
     pub(crate) reruns: NonZeroU32,
     /// Stop trying after this time
-    #[arg(long = "for", value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(long = "for", alias = "shrink-for", value_name = "DURATION", value_parser = parse_duration)]
     pub(crate) time_limit: Option<Duration>,
     /// The directory for the smaller schedule, its history and its trace
     #[arg(long, value_name = "DIR", default_value = "out/shrunk")]
@@ -242,14 +244,9 @@ fn format_text(comparison: &Comparison<'_>, paint: Paint) -> String {
     );
     match &outcome.failure {
         Some(failure) => {
-            let first = format!("{} violated: {}", failure.violation, failure.statement);
-            text += &format!(
-                "{}\n  {}\n  at {}, step {}\n",
-                paint.bold_red(first),
-                failure.message,
-                failure.at,
-                failure.step
-            );
+            let heading = failure.heading(scenario, *seed);
+            let (first, rest) = heading.split_once('\n').unwrap_or((&heading, ""));
+            text = format!("{}\n{rest}\n{text}", paint.bold_red(first));
         }
         None => text += &format!("{}\n", paint.bold_green("no violation")),
     }
@@ -262,6 +259,7 @@ fn format_text(comparison: &Comparison<'_>, paint: Paint) -> String {
     };
     text += &match same_trace {
         true => format!("trace    {same}: {hash}\n"),
+        false if expected.trace_hash.is_empty() => format!("trace    {hash}, none was recorded\n"),
         false => format!("trace    {other}: {hash}, it was {}\n", expected.trace_hash),
     };
     let (was, is) = (&expected.commit, &build_info::current().commit);
@@ -284,7 +282,13 @@ pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> 
 fn shrink_file<S: Subject>(name: &str, args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
     let (schedule, expected) = repro::read::<S::Schedule>(&repro_file(name))?;
     let schedule = Arc::new(schedule);
-    let Some(failure) = run_schedule(&schedule, name, false)?.failure else {
+    let interrupt = Interrupt::listen()?;
+    let first = interrupt.cancelling(|| run_schedule(&schedule, name, false));
+    if first.is_err() && interrupt.is_raised() {
+        output.message(format_args!("stopped before the first run had ended; {name} is unchanged"));
+        return Ok(Exit::Undecided);
+    }
+    let Some(failure) = first?.failure else {
         let what = format!("{name} does not fail, so there is nothing to shrink");
         return Err(match expected.violation {
             Some(_) => Error::with_remedy(
@@ -295,17 +299,23 @@ fn shrink_file<S: Subject>(name: &str, args: &ShrinkArgs, output: &Output) -> Re
         });
     };
     let exit = Exit::from(failure.kind);
+    output.message(format_args!("{}\n  in {name}; shrinking its schedule", failure.headline()));
     let progress = Progress::new(None);
     progress.update(0, format!("shrinking {name}"));
     let limits = ShrinkLimits { reruns: args.reruns.get(), steps: u64::MAX, time: args.time_limit };
+    let found = Found::new(schedule, failure);
+    let watch = Stopwatch::start();
     let written =
-        investigate(&Found::new(schedule, failure), &args.out, limits, &build_info::current());
+        interrupt.cancelling(|| investigate(&found, &args.out, limits, &build_info::current()));
     drop(progress);
     let report = written.map_err(|error| cannot_write(&args.out, &error))?;
     if output.is_json() {
         output.json(&report.to_json());
     } else {
         output.data(format_failure(&report, "1 of 1", output));
+    }
+    if interrupt.is_raised() || watch.is_over(limits.time) {
+        output.message(shrink_further(&report.artifacts.repro));
     }
     Ok(exit)
 }

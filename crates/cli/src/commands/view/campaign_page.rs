@@ -68,10 +68,9 @@ fn failure(text: &mut String, finding: &Finding, from: &Path) {
     let runs = 1 + finding.others.len() as u64;
     let _ = write!(
         text,
-        "<article><h2>{}: {}</h2><p>{}</p><p>{}, the first {} {}",
-        escaped(&finding.violation),
-        escaped(&finding.message),
-        escaped(&finding.guarantee),
+        "<article><h2>{}</h2><p>{}</p><p>{}, the first {} {}",
+        escaped(&finding.failure().headline()),
+        escaped(&finding.failure().expectation()),
         plural(runs, "run"),
         escaped(&finding.scenario),
         finding.seed,

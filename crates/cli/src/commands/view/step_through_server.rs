@@ -11,8 +11,8 @@ use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::output::Output;
+use quorate_page::TracedRun;
 use quorate_page::trace::{self, Kind, TraceEvent};
-use quorate_page::{Finding, TracedRun};
 use quorate_sim::cluster::{self, Outcome, RunOptions};
 use quorate_sim::repro::Repro;
 use quorate_sim::schedule::Schedule;
@@ -84,7 +84,7 @@ fn answer(
     match path {
         "/page" => Ok(("text/html; charset=utf-8", page(run).map_err(|error| error.to_string())?)),
         "/outcome" => in_json(&json!({ "text": match &run.outcome.failure {
-            Some(failure) => format!("{}: {}", failure.violation, failure.message),
+            Some(failure) => failure.headline(),
             None => "no violation".to_owned(),
         } })),
         "/state" => {
@@ -140,10 +140,7 @@ fn variant<'r>(
 
 fn page(run: &CachedRun) -> std::io::Result<Vec<u8>> {
     let CachedRun { schedule, outcome, .. } = run;
-    let finding = outcome.failure.as_ref().map(|failure| {
-        let at = Some(failure.at.as_nanos());
-        Finding::of_violation(&failure.violation, &failure.message, at)
-    });
+    let finding = outcome.failure.as_ref().map(|failure| failure.finding(&outcome.history));
     let title = format!("{}, seed {}{}", schedule.scenario, schedule.seed, run.changes);
     let mut page = Vec::new();
     TracedRun::new(title, &outcome.history, &run.events, finding).write_page(&mut page)?;

@@ -1,0 +1,166 @@
+//! Tests how campaigns read: a failure's first lines, the end of shrinking, and the summary.
+
+use std::io::{BufRead as _, BufReader, Read as _};
+use std::process::{Command, Stdio};
+
+use serde_json::{Value, json};
+
+use crate::common::{Run, finish, quorate, write};
+use crate::run_programs::{FORGETFUL, folder_with, run_in};
+use crate::sim_replay_and_shrink::{end, read, storm};
+
+#[test]
+fn every_command_begins_a_failure_with_the_same_two_lines() {
+    let workdir = storm();
+    let found = workdir.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
+    let heading = "1500 steps were not enough: a message storm or an endless loop\n  \
+                   expected: a run ends within its event budget (EventBudget)\n  in scenario storm";
+    assert!(found.stdout.starts_with(&format!("failure 1: {heading}")), "{found:?}");
+    assert!(found.stderr.starts_with("found failure 1: 1500 steps were not"), "{found:?}");
+    let replayed = workdir.run(&["replay", "out/storm-5"]).expect_code(1).stdout;
+    assert!(replayed.starts_with(heading), "{replayed}");
+    let shrunk = workdir.run(&["shrink", "out/storm-5", "--reruns", "2"]).expect_code(1).stdout;
+    assert!(shrunk.starts_with(&format!("failure 1 of 1: {heading}")), "{shrunk}");
+
+    workdir.run(&["view", "out/storm-5", "--out", "again.html"]).expect_code(0);
+    let page = read(&workdir.path("out/storm-5/index.html"));
+    assert!(read(&workdir.path("again.html")) == page, "'view' draws the same page");
+    workdir.run(&["view", "out"]).expect_code(0);
+    let campaign = read(&workdir.path("page.html"));
+    assert!(
+        campaign.contains("<h2>1500 steps") && campaign.contains("<p>expected: "),
+        "{campaign}"
+    );
+}
+
+#[test]
+fn shrinking_ends_when_its_time_is_over() {
+    let workdir = storm();
+    let args = ["sim", "storm.toml", "--seed", "5", "--shrink-for"];
+    let short = workdir.run(&[&args[..], &["1ns"]].concat()).expect_code(1);
+    assert!(short.stdout.contains("\nNot shrunk: "), "{short:?}");
+    assert!(short.stderr.contains("quorate shrink out/storm-5/repro.toml"), "{short:?}");
+    let replayed = workdir.run(&["replay", "out/storm-5/repro-full.toml"]).expect_code(1).stdout;
+    assert!(replayed.contains("outcome  the same\ntrace    the same"), "{replayed}");
+    let long = workdir.run(&[&args[..], &["1h"]].concat()).expect_code(1);
+    assert!(long.stdout.contains("\nShrunk in ") && !long.stderr.contains("cut short"), "{long:?}");
+}
+
+/// Sends a signal once standard error has a line with `words`, and waits for the end.
+fn signal_after(command: &mut Command, words: &str, signal: &str) -> Run {
+    let mut child =
+        command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+    let mut messages = BufReader::new(child.stderr.take().expect("it was piped"));
+    let mut stderr = String::new();
+    while !stderr.contains(words) {
+        assert_ne!(messages.read_line(&mut stderr).expect("it is UTF-8"), 0, "{stderr}");
+    }
+    end(&child, signal);
+    let output = child.wait_with_output().expect("it ends");
+    messages.read_to_string(&mut stderr).expect("it is UTF-8");
+    let stdout = String::from_utf8(output.stdout).expect("it is UTF-8");
+    Run { code: output.status.code().expect("it has ended by itself"), stdout, stderr }
+}
+
+/// The node fails while all of its faults are there. Without its power losses, which the shrinker
+/// soon removes, it computes without end: only a cancellation ends that run.
+fn cluster_with_endless_candidates() -> String {
+    let endless = "(sleep 0.9; while :; do :; done) &";
+    let start = format!("[ {{start}} = 0 ] && {endless}\necho up;");
+    FORGETFUL.replace("echo up;", &start).replace("[nodes]", "[nodes]\nspin_limit = \"1h\"")
+}
+
+#[test]
+fn a_signal_ends_shrinking_within_a_run_and_leaves_a_schedule_that_replays() {
+    let Some(folder) = folder_with(&cluster_with_endless_candidates()) else { return };
+    let campaign = "run cluster.toml --seed 1 --format json";
+    for (args, signal) in [(campaign, "-INT"), ("shrink out/cluster-1 --format json", "-TERM")] {
+        let mut command = quorate();
+        command.current_dir(&folder).args(args.split(' '));
+        let run = signal_after(&mut command, "shrinking its schedule", signal).expect_code(1);
+        assert!(run.stderr.contains("shrinking was cut short"), "{run:?}");
+        let lines = run.json_lines();
+        assert_eq!(lines.iter().filter(|line| line["violation"] == "NodeEnded").count(), 1);
+        let repro = lines[0]["repro"].as_str().expect("it was written");
+        let replayed = run_in(&folder, &format!("replay {repro}")).expect_code(1).stdout;
+        assert!(replayed.contains("outcome  the same"), "{replayed}");
+    }
+    let timed = run_in(&folder, "run cluster.toml --seed 1 --shrink-for 2s").expect_code(1);
+    assert!(timed.stderr.contains("shrinking was cut short"), "{timed:?}");
+}
+
+#[test]
+fn the_processor_time_is_that_of_the_process_and_its_programs() {
+    // A child of the node's shell does the work.
+    let work = "(i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done); echo up;";
+    let Some(folder) = folder_with(&FORGETFUL.replace("echo up;", work)) else { return };
+    let mut shell = Command::new("sh");
+    let script = r#""$0" run cluster.toml --seed 1 --format json; cat /proc/$$/stat >&2"#;
+    shell.current_dir(&folder).args(["-c", script]).arg(quorate().get_program());
+    let run = finish(&mut shell, "");
+    let children = run.stderr.rsplit(')').next().expect("it is there").split_whitespace();
+    let ticks = children.skip(13).take(2).map(|ticks| ticks.parse::<u64>().expect("a number"));
+    let measured_ms = ticks.sum::<u64>() * 10;
+    let lines = run.json_lines();
+    let reported_ms = lines[1]["cpu_ns"].as_u64().expect("a number") / 1_000_000;
+    // Linux rounds to ticks, and the process has yet to end when it reports.
+    assert!(reported_ms.abs_diff(measured_ms) <= 60 + measured_ms / 10, "{reported_ms}: {run:?}");
+}
+
+#[test]
+fn the_summary_fits_a_screen_whatever_happened_and_verbose_leaves_nothing_out() {
+    let workdir = storm();
+    workdir.run(&[
+        "sim",
+        "--seeds",
+        "2",
+        "--from",
+        "0x9d7161cda269",
+        "--max-failures",
+        "1",
+        "smoke",
+        "storm.toml",
+    ]);
+    let mut record: Value =
+        serde_json::from_str(&read(&workdir.path("out/campaign.json"))).expect("it is JSON");
+    let names = Vec::from_iter((0..19).map(|number| format!("a-long-scenario-{number}")));
+    let scenario = |name: &String| {
+        let mut scenario = record["report"]["scenarios"][0].clone();
+        scenario["name"] = json!(name);
+        scenario["runs"]["seeds"] = json!(2_000);
+        scenario["unreached"] = json!(["torn-tail-repaired", "snapshot-installed"]);
+        scenario
+    };
+    let failure = |name: &String| {
+        let mut failure = record["report"]["failures"][0].clone();
+        failure["signature"] = json!(name);
+        failure["scenario"] = json!(name);
+        failure["message"] = json!(format!("{} in {name}", "something long went wrong ".repeat(9)));
+        failure
+    };
+    let scenarios = Value::from_iter(names.iter().map(scenario));
+    let failures = Value::from_iter(names[..10].iter().map(failure));
+    record["report"]["scenarios"] = scenarios;
+    record["report"]["failures"] = failures;
+    record["plan"]["scenarios"] = json!(names);
+    write(&workdir.path("out"), "campaign.json", &record.to_string());
+
+    let short = workdir.run(&["sim", "--merge", "out"]).expect_code(1).stdout;
+    assert!(short.lines().count() <= 24, "{short}");
+    assert!(short.lines().all(|line| line.chars().count() <= 100), "{short}");
+    for part in [
+        "ran          38,000 schedules of 19 scenarios",
+        "\nnot reached  a-long-scenario-0: torn-tail-repaired, snapshot-installed; ",
+        "tested too little",
+        "\nfailure 1    something long",
+        "and 5 more",
+        "\nnext         open out/storm-",
+        "\n10 failures in 38,000 schedules",
+    ] {
+        assert!(short.contains(part), "{part:?} in\n{short}");
+    }
+    let long = workdir.run(&["sim", "--merge", "out", "--verbose"]).expect_code(1).stdout;
+    for part in ["\nMarks reached\n", "\nfailure 10 ", "a-long-scenario-18:"] {
+        assert!(long.contains(part) && !short.contains(part), "{part:?} in\n{long}");
+    }
+}

@@ -1,0 +1,85 @@
+//! Finds the answer that is to blame for an invalid history, so that a failure's headline, its
+//! steps, its page and `quorate check` speak of the same one.
+
+use quorate_checker::{Options, Verdict, Violation, check, isolation};
+use quorate_history::{Consistency, History, OperationId};
+use quorate_judge::{Judge, Judgement};
+use quorate_page::Finding;
+
+use super::{Failure, FailureKind};
+
+impl Failure {
+    /// Judges a history, at the level that its header names if it does. A failure comes with the
+    /// operations that show it.
+    pub fn of_history(history: &History) -> Option<(Failure, Vec<OperationId>)> {
+        let (kind, violation, message, refuting) = match verdict(history) {
+            Verdict::Valid => return None,
+            Verdict::Invalid(any) => {
+                // The checker stops at any violation, and the judge goes back to the first one.
+                let judgement = Judge::new().history(history).ok();
+                let first = judgement.as_ref().and_then(violation_of);
+                let it = first.filter(|first| first.guarantee == any.guarantee).unwrap_or(&any);
+                let level = weak_level(history);
+                let name = level.map_or_else(|| it.guarantee.to_string(), |it| it.to_string());
+                (FailureKind::History, name, it.message.clone(), it.operations.clone())
+            }
+            Verdict::Unknown { reason } => {
+                (FailureKind::Undecided, "UndecidedHistory".to_owned(), reason, Vec::new())
+            }
+        };
+        let statement = "the clients' history is one that a single, correct store may give";
+        Some((Failure::new(kind, &violation, statement, message), refuting))
+    }
+
+    /// The failure as a page shows it, with the answer that is to blame if it is one of `history`.
+    #[must_use]
+    pub fn finding(&self, history: &History) -> Finding {
+        let sentences = [self.headline(), self.expectation()].into_iter().chain(self.details());
+        let at = Some(self.at.as_nanos());
+        let finding = Finding { sentences: sentences.collect(), at, ..Finding::default() };
+        if self.kind != FailureKind::History {
+            return finding;
+        }
+        let judgement = Judge::new().history(history).ok();
+        if let Some(judgement) = judgement.filter(|it| self.is_explained_by(it)) {
+            let Finding { wrong, valid_until, .. } = judgement.finding();
+            let mut operations = judgement.counterexample().unwrap_or_default().to_vec();
+            operations.extend(wrong.filter(|wrong| !operations.contains(wrong)));
+            return Finding { operations, wrong, valid_until, ..finding };
+        }
+        // An earlier answer breaks another guarantee, or only a user's judge rejects the history.
+        let Verdict::Invalid(Violation { message, operations, .. }) = verdict(history) else {
+            return finding;
+        };
+        let lengths = Vec::from_iter(1..=history.events().len());
+        let completing = lengths.partition_point(|length| {
+            !matches!(verdict(&history.beginning(*length)), Verdict::Invalid(it) if it.message == message)
+        });
+        let at = history.events().get(completing).map(|event| event.time.0).or(at);
+        Finding { wrong: operations.first().copied(), operations, at, ..finding }
+    }
+
+    /// Whether the judgement is about this very failure.
+    pub(super) fn is_explained_by(&self, judgement: &Judgement) -> bool {
+        violation_of(judgement).is_some_and(|violation| violation.message == self.message)
+    }
+}
+
+pub(super) fn violation_of(judgement: &Judgement) -> Option<&Violation> {
+    match judgement.verdict() {
+        Verdict::Invalid(violation) => Some(violation),
+        Verdict::Valid | Verdict::Unknown { .. } => None,
+    }
+}
+
+fn weak_level(history: &History) -> Option<Consistency> {
+    let level = history.header().consistency();
+    level.filter(|level| !level.is_strict() && isolation::applies_to(history))
+}
+
+fn verdict(history: &History) -> Verdict {
+    match weak_level(history) {
+        Some(level) => isolation::check(history, level, &Options::default()).report.verdict,
+        None => check(history, &Options::default()).verdict,
+    }
+}

@@ -38,7 +38,9 @@ const DEPENDENT_REASON: &str = "another violation prevents this check";
 pub(crate) fn in_words(each: &[(Guarantee, Verdict)], whole: &Verdict) -> String {
     let main_reason = reason(whole);
     let mut lines: Vec<(String, String)> = Vec::new();
-    for (guarantee, verdict) in each {
+    // Another violation of the verdict's own guarantee would only blame a second operation.
+    let is_main = |guarantee| matches!(whole, Verdict::Invalid(it) if it.guarantee == guarantee);
+    for (guarantee, verdict) in each.iter().filter(|(guarantee, _)| !is_main(*guarantee)) {
         let Some(reason) = reason(verdict).filter(|reason| Some(*reason) != main_reason) else {
             continue;
         };

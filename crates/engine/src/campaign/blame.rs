@@ -83,3 +83,60 @@ fn verdict(history: &History) -> Verdict {
         None => check(history, &Options::default()).verdict,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_history::Model;
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::trace::{Kind, TraceEvent, TracedRun};
+
+    /// Two watches are told of revisions 3, 2 and 3, the second watch first.
+    fn history_of_two_wrong_watches() -> History {
+        let put = json!({ "f": "put", "key": "other", "value": "v" });
+        let watch = json!({ "f": "watch", "key": "k" });
+        let mut events = Vec::new();
+        for id in [1, 2] {
+            events.push((id, json!({ "type": "invoke", "op": put })));
+            events.push((id, json!({ "type": "ok", "result": { "revision": id + 1 } })));
+        }
+        events.extend([3, 4].map(|id| (id, json!({ "type": "invoke", "op": watch }))));
+        for (id, revision) in [(4, 3), (4, 2), (3, 3), (3, 2), (4, 3), (3, 3)] {
+            events.push((id, json!({ "type": "watch", "response": { "revision": revision } })));
+        }
+        let header = json!({ "format": "quorate-history", "version": 1, "model": Model::Etcd, "source": {} });
+        let line = |((id, mut event), time): ((u64, Value), u64)| {
+            event["time"] = json!(time);
+            event["client"] = json!(id);
+            event["id"] = json!(id);
+            format!("{event}\n")
+        };
+        let lines: String = events.into_iter().zip(1..).map(line).collect();
+        History::read(format!("{header}\n{lines}").as_bytes()).expect("it is a history")
+    }
+
+    #[test]
+    fn headline_steps_and_judge_blame_the_first_wrong_notification() {
+        let history = history_of_two_wrong_watches();
+        let (failure, _) = Failure::of_history(&history).expect("it is invalid");
+        assert!(failure.headline().starts_with("operation 4 "), "{failure}");
+        let judgement = Judge::new().history(&history).expect("it has no options").to_string();
+        assert!(judgement.contains("✗ 4") && !judgement.contains("peration 3"), "{judgement}");
+
+        let step = |event: &quorate_history::Event| match event.kind {
+            quorate_history::EventKind::Operation { id, .. } => {
+                let kind = Kind::Operation { id: id.0 };
+                TraceEvent::of_node(event.time.0, event.time.0, id.0 as u32, kind)
+            }
+            _ => unreachable!("the history has only operations"),
+        };
+        let trace = Vec::from_iter(history.events().iter().map(step));
+        let finding = failure.at(crate::WorldTime::from_nanos(99), 99).finding(&history);
+        assert_eq!(finding.wrong, Some(OperationId(4)));
+        let steps = TracedRun::new("", &history, &trace, Some(finding)).explain().steps;
+        let [.., before, wrong] = &steps[..] else { panic!("{steps:?}") };
+        assert!(before.text.contains("client 4 gets “no event up to revision 3”"), "{steps:?}");
+        assert!(wrong.text.contains("client 4 gets “no event up to revision 2”"), "{steps:?}");
+    }
+}

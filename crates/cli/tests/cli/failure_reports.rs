@@ -12,7 +12,7 @@ use crate::sim_replay_and_shrink::{end, read, storm};
 #[test]
 fn every_command_begins_a_failure_with_the_same_two_lines() {
     let workdir = storm();
-    let found = workdir.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
+    let found = workdir.run(&["sim", "storm.toml", "--seed", "5", "--no-shrink"]).expect_code(1);
     let heading = "1500 steps were not enough: a message storm or an endless loop\n  \
                    expected: a run ends within its event budget (EventBudget)\n  in scenario storm";
     assert!(found.stdout.starts_with(&format!("failure 1: {heading}")), "{found:?}");
@@ -116,6 +116,7 @@ fn the_summary_fits_a_screen_whatever_happened_and_verbose_leaves_nothing_out() 
         "2",
         "--from",
         "0x9d7161cda269",
+        "--no-shrink",
         "--max-failures",
         "1",
         "smoke",

@@ -1,0 +1,60 @@
+# shellcheck shell=bash
+# What the scripts of this folder share. They read it from the repository's root.
+
+# The last release: 0.3.0.
+release=10da813d
+
+# not_run REASON: ends a script that cannot do its work. That passes, except with CI=true.
+not_run() {
+    if [ "${CI:-}" = true ]; then
+        echo "CI=true leaves nothing out, but $1" >&2
+        exit 1
+    fi
+    echo "NOT RUN: $1"
+    exit 0
+}
+
+may_install() {
+    [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null
+}
+
+# Runs apt-get, which may have no lists of packages yet. It shows the errors of its last attempt.
+apt_get() {
+    local -x DEBIAN_FRONTEND=noninteractive
+    local command=(apt-get --yes --no-install-recommends "$@")
+    "${command[@]}" >/dev/null 2>&1 || { apt-get update && "${command[@]}"; } >/dev/null
+}
+
+# need PROGRAM[:PACKAGE]…: installs Debian's package of each program that is missing, or ends as `not_run` does.
+need() {
+    local tool
+    for tool; do
+        if ! command -v "${tool%:*}" >/dev/null && may_install; then
+            apt_get install "${tool#*:}" || true
+        fi
+        command -v "${tool%:*}" >/dev/null || not_run "${tool%:*} is missing; Debian has it in ${tool#*:}"
+    done
+}
+
+need_commit() {
+    git cat-file -e "$1^{commit}" 2>/dev/null || not_run "this clone lacks the commit $1; fetch the whole history"
+}
+
+# cargo_of_release COMMAND ARGUMENT…: runs cargo on the release's code, with its results in target/released/target.
+# The release gets our profiles and our build folder, so the dependencies that we have built serve it too. Cargo
+# keeps its crates apart from ours by their version.
+cargo_of_release() {
+    local source=$PWD/target/released/$release
+    if [ ! -d "$source" ]; then
+        rm -rf "$source.new"
+        mkdir -p "$source.new"
+        git archive "$release" | tar -x -C "$source.new"
+        mv "$source.new" "$source"
+    fi
+    {
+        git show "$release:Cargo.toml" | sed '/^\[profile\./,$d'
+        sed -n '/^\[profile\./,$p' Cargo.toml
+    } >"$source/Cargo.toml"
+    CARGO_TARGET_DIR=$PWD/target/released/target CARGO_BUILD_BUILD_DIR=$PWD/target \
+        cargo "$1" --locked --manifest-path "$source/Cargo.toml" "${@:2}"
+}

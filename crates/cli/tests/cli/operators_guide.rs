@@ -2,28 +2,16 @@
 //! one shell.
 //!
 //! With `QUORATE_RELEASED`, the cluster is founded by that program, and upgraded to this one.
-#![expect(
-    clippy::disallowed_methods,
-    clippy::disallowed_types,
-    reason = "real processes, files and time are what this test is about"
-)]
+#![expect(clippy::disallowed_methods, reason = "it reads pages, logs and the environment")]
 
-use std::fs::{self, File};
-use std::io::{self, Write as _};
 use std::net::TcpListener;
-use std::os::unix::fs::symlink;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
-use std::sync::mpsc;
-use std::time::Duration;
-use std::{env, thread};
+use std::{env, fs};
 
-use rustix::process::{Pid, Signal, kill_process_group};
+use crate::markdown_commands::{PROGRAM, Shell, blocks};
+use crate::prerequisites::has_tools;
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 const TOOLS: [&str; 4] = ["bash", "curl", "etcdctl", "openssl"];
-const GUIDE_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The pages in the order of the guide. Each has the test's own commands, which check the page's
 /// effect and prepare the next page.
@@ -100,8 +88,7 @@ fn guide() -> PathBuf {
 /// All blocks of `sh` on a page.
 fn commands(page: &str) -> String {
     let text = fs::read_to_string(guide().join(page)).expect(page);
-    let blocks = text.split("```").skip(1).step_by(2);
-    let commands: String = blocks.filter_map(|block| block.strip_prefix("sh\n")).collect();
+    let commands: String = blocks(&text, "sh").collect();
     assert!(!commands.is_empty(), "{page} has no commands");
     commands
 }
@@ -115,35 +102,6 @@ fn free_ports() -> impl Iterator<Item = String> {
     (rand::random_range(26_000..26_800)..).filter(is_free).map(|port| port.to_string())
 }
 
-/// Runs a script, and ends all that it has started. `None` if it does not end in time.
-fn run(script: &str, folder: &Path) -> Option<ExitStatus> {
-    fs::write(folder.join("guide.sh"), script).expect("the folder can be written");
-    let output = File::create(folder.join("guide.log")).expect("the folder can be written");
-    let path = env::var_os("PATH").unwrap_or_default();
-    let path = env::join_paths([folder.join("bin")].into_iter().chain(env::split_paths(&path)));
-    // The caller's settings for etcd, etcdctl, curl or a proxy must not reach the script.
-    let mut shell = Command::new("bash")
-        .arg("guide.sh")
-        .current_dir(folder)
-        .env_clear()
-        .env("HOME", folder)
-        .env("PATH", path.expect("no folder has a colon"))
-        .env("new_program", PROGRAM)
-        .envs(["client_port", "peer_port", "metrics_port"].into_iter().zip(free_ports()))
-        .stdin(Stdio::null())
-        .stdout(output.try_clone().expect("a second handle"))
-        .stderr(output)
-        .process_group(0)
-        .spawn()
-        .expect("bash starts");
-    let group = Pid::from_child(&shell);
-    let (ends, ended) = mpsc::channel();
-    thread::spawn(move || ends.send(shell.wait().expect("bash ends")));
-    let status = ended.recv_timeout(GUIDE_TIMEOUT).ok();
-    let _ = kill_process_group(group, Signal::KILL);
-    status
-}
-
 /// The last lines of the shell's output, and of each member's.
 fn logs(folder: &Path) -> String {
     let tail = |name| {
@@ -151,29 +109,20 @@ fn logs(folder: &Path) -> String {
         let lines: Vec<&str> = text.lines().collect();
         format!("== {name}\n{}\n", lines[lines.len().saturating_sub(30)..].join("\n"))
     };
-    ["one", "two", "three", "four", "guide"].map(tail).concat()
+    ["one", "two", "three", "four", "shell"].map(tail).concat()
 }
 
 #[test]
 fn the_commands_of_the_guide_do_what_it_says() {
-    let path = env::var_os("PATH").unwrap_or_default();
-    let is_there = |tool| env::split_paths(&path).any(|folder| folder.join(tool).is_file());
-    let missing: Vec<&str> = TOOLS.into_iter().filter(|tool| !is_there(*tool)).collect();
-    if !missing.is_empty() {
-        // The harness would hide a line of `eprintln!`.
-        let _ =
-            writeln!(io::stderr(), "NOT RUN: the guide's commands need {}", missing.join(" and "));
+    if !has_tools(&TOOLS) {
         return;
     }
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let folder = folder.path();
-    let first_program = env::var_os("QUORATE_RELEASED").unwrap_or(PROGRAM.into());
-    fs::create_dir(folder.join("bin")).expect("the folder can be written");
-    symlink(first_program, folder.join("bin/quorate")).expect("the folder can be written");
-
+    let shell = Shell::new(env::var_os("QUORATE_RELEASED").unwrap_or(PROGRAM.into()));
+    let ports = ["client_port", "peer_port", "metrics_port"].into_iter().zip(free_ports());
+    let variables = ports.chain([("new_program", PROGRAM.to_owned())]);
     let pages = PAGES.map(|(page, checks)| format!("{}{checks}{INVARIANT}", commands(page)));
-    let status = run(&format!("{PRELUDE}{}", pages.concat()), folder);
-    assert!(status.is_some_and(|status| status.success()), "{status:?}\n{}", logs(folder));
+    let status = shell.run(&format!("{PRELUDE}{}", pages.concat()), variables);
+    assert!(status.is_some_and(|status| status.success()), "{status:?}\n{}", logs(shell.folder()));
 }
 
 #[test]

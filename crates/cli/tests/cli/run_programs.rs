@@ -1,9 +1,5 @@
 //! Tests `quorate run` as a whole. The supervisor has tests of its own, in `crates/run`.
-#![expect(
-    clippy::disallowed_methods,
-    clippy::print_stderr,
-    reason = "the tests read folders and /proc, and say if they cannot run"
-)]
+#![expect(clippy::disallowed_methods, reason = "the tests read folders and /proc")]
 
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
@@ -14,6 +10,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::common::{Run, finish, quorate, write};
+use crate::prerequisites::may_trace;
 
 /// A node that overwrites its file without a sync, and ends if the file is gone when it starts
 /// again.
@@ -40,8 +37,7 @@ factor = 2
 
 /// A folder with this cluster file, unless the machine forbids ptrace.
 pub(crate) fn folder_with(cluster: &str) -> Option<TempDir> {
-    if let Err(reason) = quorate_run::check_machine() {
-        eprintln!("this test did not run: {reason}");
+    if !may_trace() {
         return None;
     }
     let folder = TempDir::new().expect("a folder");

@@ -35,7 +35,11 @@ fn main() {
         ["@probe", name] => syscall_probes::run(name),
         _ => {
             let forbidden = quorate_run::check_machine().err();
-            forbidden.iter().for_each(|reason| eprintln!("these tests did not run: {reason}"));
+            if let Some(reason) = &forbidden {
+                let is_ci = std::env::var_os("CI").is_some_and(|value| value == "true");
+                assert!(!is_ci, "CI=true leaves nothing out, but {reason}");
+                eprintln!("NOT RUN: {reason}");
+            }
             let tests = [
                 planted_mistakes::tests(),
                 simulated_linux::tests(),

@@ -1,6 +1,6 @@
 //! A data directory of a released version opens whole.
 //!
-//! `old-data-directory` has the files of release 93cae02's `quorate serve --snapshot-count 10`,
+//! `old-data-directory` has the files of release 0.1.0's `quorate serve --snapshot-count 10`,
 //! each compressed. A client put 25 values to four keys, deleted two and compacted at revision 10;
 //! then the server was killed. The expected answers are those that it gave.
 
@@ -31,7 +31,7 @@ fn unpack(from: &Path, to: &Path) -> std::io::Result<()> {
 }
 
 #[tokio::test]
-async fn the_data_of_93cae02_have_their_history_and_take_new_writes() {
+async fn the_data_of_the_first_release_have_their_history_and_take_new_writes() {
     let folder = TempDir::new().expect("a folder");
     let kept = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cli/old-data-directory");
     unpack(&kept, folder.path()).expect("there is room");

@@ -1,6 +1,6 @@
 //! Kills servers with -9 under load, on a real disk, and judges the clients' history.
 //!
-//! The servers are the real binary, the clients the crate `etcd-client`, the judge `quorate check`.
+//! The servers are the real binary, the clients use our gRPC stubs, and `quorate check` judges.
 //! `QUORATE_KILLS` sets how often servers are killed, `QUORATE_SEED` what clients ask and when that
 //! happens (as far as real time lets it). `QUORATE_RELEASED` names the program from which a cluster
 //! is upgraded; without it the upgrade is a rolling restart of this one.

@@ -121,7 +121,7 @@ impl Group {
         let has_older_members = self.0.iter().any(|it| it.program != Path::new(crate::PROGRAM));
         let member = &mut self.0[member];
         let mut process = member.process.take().expect("it runs");
-        // Members of 2e0a0455 do not tell one that has fallen silent of its removal.
+        // Members of 0.2.0 do not tell one that has fallen silent of its removal.
         if has_older_members {
             terminate(&process);
         }

@@ -79,7 +79,7 @@ pub(crate) enum Command {
     Convert(ConvertArgs),
     /// Generate a valid history of any size
     Generate(GenerateArgs),
-    /// Search the whole state space of an abstract model; without a name, list the models
+    /// Search all states of a model of the protocol or of the shipped core; without a name, list the models
     Model(ModelArgs),
     /// Check the trace of a simulated run against the specification of the protocol
     Trace(TraceArgs),

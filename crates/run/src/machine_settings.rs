@@ -11,8 +11,9 @@ pub(crate) enum FileSystem {
     /// its new length without the new data.
     #[default]
     Posix,
-    /// As in ext4: any sync makes all earlier names durable, and the others are lost from the end.
-    /// A file grows only as far as its data has reached the disk.
+    /// Any sync makes all earlier names durable, and the others are lost from the end. A file grows
+    /// only as far as its data has reached the disk. ext4 can lose more: a rename, although other
+    /// files were synced after it.
     Journaled,
 }
 

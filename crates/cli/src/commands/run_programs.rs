@@ -13,7 +13,8 @@ use quorate_sim::engine::files;
 const DEFAULT_SEEDS: u64 = 100;
 
 const EXAMPLES: &str = "\
-A cluster file says how nodes and clients start (docs/testing/any-program.md has all fields):
+A cluster file says how nodes and clients start. In quorate's source repository,
+docs/tutorial.md has a whole example, and docs/testing/any-program.md all fields.
 
   [nodes]
   count = 3
@@ -32,7 +33,8 @@ Examples:
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, mut_arg("seeds", |seeds| seeds
     .help("How many seeds of each cluster to run [default: 100; with --for, no limit]")
-    .long_help(None)))]
+    .long_help(None)),
+    mut_arg("seed", |seed| seed.help("Run this one seed of each cluster, decimal or 0x…")))]
 pub(crate) struct RunArgs {
     /// Cluster files
     #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge"])]

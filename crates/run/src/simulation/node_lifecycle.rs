@@ -116,7 +116,8 @@ impl Simulation<'_> {
         let mut text = format!("{id} has ended with {status}{reason}{}", job.last_lines.quoted());
         if node.has_lost_power && self.plan.machines.file_system == FileSystem::Posix {
             text += "\n  Its disk has lost power before, and may lose all that POSIX allows. \
-                     To lose only what ext4 does, put `file_system = \"journaled\"` into [nodes].";
+                     `file_system = \"journaled\"` in [nodes] loses less, even less than ext4 can: \
+                     a failure that it hides may still be real.";
         }
         if self.phase == Phase::Starting {
             text += "\n  No fault has struck yet. If all seeds fail like this, correct the node's command.";

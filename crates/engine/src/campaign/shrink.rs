@@ -4,6 +4,7 @@
 //! schedule's draws are keyed, so the remaining entries behave much as they did before. The
 //! [subject](Schedule::shrink) says which candidates there are.
 
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -148,6 +149,11 @@ pub struct Shrinker<S> {
     steps: u64,
     end: Cancellation,
 }
+
+// Released programs may count on these, which the compiler does not derive for all the fields. A
+// candidate's run that panics leaves the best schedule as it was.
+impl<S: UnwindSafe> UnwindSafe for Shrinker<S> {}
+impl<S: RefUnwindSafe> RefUnwindSafe for Shrinker<S> {}
 
 impl<S: Schedule> Shrinker<S> {
     /// Whether a limit is reached. No attempt succeeds from then on.

@@ -157,7 +157,7 @@ impl Summary<'_> {
                     "try more seeds, as with --for 1h"
                 }
                 Ended::Complete => "change the scenario, so that its runs test what it requires",
-                _ => "run the rest of the campaign, and merge it again",
+                _ => "run the seeds that are missing",
             };
             let tables = if self.is_verbose { "" } else { "; --verbose has the tables" };
             steps.push(format!("{step}{tables}"));

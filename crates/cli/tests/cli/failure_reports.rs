@@ -22,9 +22,12 @@ fn every_command_begins_a_failure_with_the_same_two_lines() {
     let shrunk = workdir.run(&["shrink", "out/storm-5", "--reruns", "2"]).expect_code(1).stdout;
     assert!(shrunk.starts_with(&format!("failure 1 of 1: {heading}")), "{shrunk}");
 
-    workdir.run(&["view", "out/storm-5", "--out", "again.html"]).expect_code(0);
-    let page = read(&workdir.path("out/storm-5/index.html"));
-    assert!(read(&workdir.path("again.html")) == page, "'view' draws the same page");
+    workdir.run(&["view", "out/storm-5", "--as", "mermaid", "--out", "run.mmd"]).expect_code(0);
+    let drawn = read(&workdir.path("run.mmd"));
+    assert!(
+        drawn.contains(": 1500 steps were not enough") && !drawn.contains("EventBudget"),
+        "{drawn}"
+    );
     workdir.run(&["view", "out"]).expect_code(0);
     let campaign = read(&workdir.path("page.html"));
     assert!(
@@ -62,19 +65,16 @@ fn signal_after(command: &mut Command, words: &str, signal: &str) -> Run {
     Run { code: output.status.code().expect("it has ended by itself"), stdout, stderr }
 }
 
-/// The node fails while all of its faults are there. Without its power losses, which the shrinker
-/// soon removes, it computes without end: only a cancellation ends that run.
+/// Seed 2 fails. A run that passes gets to a check which only a cancellation ends.
 fn cluster_with_endless_candidates() -> String {
-    let endless = "(sleep 0.9; while :; do :; done) &";
-    let start = format!("[ {{start}} = 0 ] && {endless}\necho up;");
-    FORGETFUL.replace("echo up;", &start).replace("[nodes]", "[nodes]\nspin_limit = \"1h\"")
+    format!("spin_limit = '2m'\ncheck = 'while :; do :; done'{FORGETFUL}")
 }
 
 #[test]
 fn a_signal_ends_shrinking_within_a_run_and_leaves_a_schedule_that_replays() {
     let Some(folder) = folder_with(&cluster_with_endless_candidates()) else { return };
-    let campaign = "run cluster.toml --seed 1 --format json";
-    for (args, signal) in [(campaign, "-INT"), ("shrink out/cluster-1 --format json", "-TERM")] {
+    let campaign = "run cluster.toml --seed 2 --format json";
+    for (args, signal) in [(campaign, "-INT"), ("shrink out/cluster-2 --format json", "-TERM")] {
         let mut command = quorate();
         command.current_dir(&folder).args(args.split(' '));
         let run = signal_after(&mut command, "shrinking its schedule", signal).expect_code(1);
@@ -85,7 +85,7 @@ fn a_signal_ends_shrinking_within_a_run_and_leaves_a_schedule_that_replays() {
         let replayed = run_in(&folder, &format!("replay {repro}")).expect_code(1).stdout;
         assert!(replayed.contains("outcome  the same"), "{replayed}");
     }
-    let timed = run_in(&folder, "run cluster.toml --seed 1 --shrink-for 2s").expect_code(1);
+    let timed = run_in(&folder, "run cluster.toml --seed 2 --shrink-for 2s").expect_code(1);
     assert!(timed.stderr.contains("shrinking was cut short"), "{timed:?}");
 }
 
@@ -95,7 +95,7 @@ fn the_processor_time_is_that_of_the_process_and_its_programs() {
     let work = "(i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done); echo up;";
     let Some(folder) = folder_with(&FORGETFUL.replace("echo up;", work)) else { return };
     let mut shell = Command::new("sh");
-    let script = r#""$0" run cluster.toml --seed 1 --format json; cat /proc/$$/stat >&2"#;
+    let script = r#""$0" run cluster.toml --seed 2 --format json; cat /proc/$$/stat >&2"#;
     shell.current_dir(&folder).args(["-c", script]).arg(quorate().get_program());
     let run = finish(&mut shell, "");
     let children = run.stderr.rsplit(')').next().expect("it is there").split_whitespace();

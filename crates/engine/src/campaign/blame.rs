@@ -103,7 +103,10 @@ mod tests {
         }
         events.extend([3, 4].map(|id| (id, json!({ "type": "invoke", "op": watch }))));
         for (id, revision) in [(4, 3), (4, 2), (3, 3), (3, 2), (4, 3), (3, 3)] {
-            events.push((id, json!({ "type": "watch", "result": { "revision": revision } })));
+            events.push((
+                id,
+                json!({ "type": "watch", "result": { "revision": revision, "progress": true } }),
+            ));
         }
         let header = json!({ "format": "quorate-history", "version": 1, "model": Model::Etcd, "source": {} });
         let line = |((id, mut event), time): ((u64, Value), u64)| {

@@ -4,6 +4,7 @@
 //! kinds of tables. The compiler then builds each struct's reader four times, which made up a third
 //! of the code of `quorate-sim`. Here a struct is offered one kind of table and nothing else.
 
+use std::borrow::Cow;
 use std::fmt::{self, Display};
 use std::ops::Range;
 use std::vec;
@@ -52,7 +53,7 @@ enum Kind {
     Float(f64),
     Text(String),
     /// The name of an entry. Unlike a text, it can stand for a number.
-    Name(String),
+    Name(Cow<'static, str>),
     List(Vec<Value>),
     /// Names and values in turn.
     Table(Vec<Value>),
@@ -84,7 +85,7 @@ impl Value {
             DeValue::Table(table) => {
                 let mut entries = Vec::new();
                 for (name, value) in table {
-                    let kind = Kind::Name(name.get_ref().to_string());
+                    let kind = Kind::Name(name.get_ref().to_string().into());
                     entries.extend([Value { kind, span: name.span() }, Value::of(value)?]);
                 }
                 Some(Kind::Table(entries))
@@ -94,14 +95,19 @@ impl Value {
     }
 
     /// The entries of a table, which is to become the struct `name` or, without a name, a map.
-    fn entries(self, name: &str, fields: &[&str], expected: &dyn Expected) -> Result<Items, Error> {
+    fn entries(
+        self,
+        name: &str,
+        fields: &[&'static str],
+        expected: &dyn Expected,
+    ) -> Result<Items, Error> {
         let Range { start, end } = self.span;
         let here = |kind| Value { kind, span: start..end };
         // `toml::Spanned` and `toml::value::Datetime` ask for themselves by such names.
         let entries = if name.starts_with("$__") {
             let values =
                 [self, here(Kind::Unsigned(end as u64)), here(Kind::Unsigned(start as u64))];
-            let names = fields.iter().rev().map(|name| here(Kind::Name((*name).to_owned())));
+            let names = fields.iter().rev().map(|name| here(Kind::Name(Cow::Borrowed(name))));
             names.zip(values).flat_map(<[Value; 2]>::from).collect()
         } else if let Kind::Table(entries) = self.kind {
             entries
@@ -124,7 +130,8 @@ impl Value {
             Kind::Signed(number) => Unexpected::Signed(*number),
             Kind::Unsigned(number) => Unexpected::Unsigned(*number),
             Kind::Float(number) => Unexpected::Float(*number),
-            Kind::Text(text) | Kind::Name(text) => Unexpected::Str(text),
+            Kind::Text(text) => Unexpected::Str(text),
+            Kind::Name(name) => Unexpected::Str(name),
             Kind::List(_) => Unexpected::Seq,
             Kind::Table(_) => Unexpected::Map,
         };
@@ -149,7 +156,8 @@ impl<'de> de::Deserializer<'de> for Value {
             Kind::Signed(number) => visitor.visit_i64(number),
             Kind::Unsigned(number) => visitor.visit_u64(number),
             Kind::Float(number) => visitor.visit_f64(number),
-            Kind::Text(text) | Kind::Name(text) => visitor.visit_str(&text),
+            Kind::Text(text) | Kind::Name(Cow::Owned(text)) => visitor.visit_str(&text),
+            Kind::Name(Cow::Borrowed(name)) => visitor.visit_borrowed_str(name),
             Kind::List(_) => self.deserialize_seq(visitor),
             Kind::Table(_) => self.deserialize_map(visitor),
         }
@@ -196,7 +204,7 @@ impl<'de> de::Deserializer<'de> for Value {
         visitor: V,
     ) -> Result<V::Value, Error> {
         match &self.kind {
-            Kind::Text(variant) | Kind::Name(variant) => {
+            Kind::Text(variant) | Kind::Name(Cow::Owned(variant)) => {
                 visitor.visit_enum(StrDeserializer::new(variant))
             }
             Kind::Table(entries) if entries.len() == 2 => {
@@ -209,7 +217,8 @@ impl<'de> de::Deserializer<'de> for Value {
 
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match &self.kind {
-            Kind::Text(name) | Kind::Name(name) => visitor.visit_str(name),
+            Kind::Text(name) | Kind::Name(Cow::Owned(name)) => visitor.visit_str(name),
+            Kind::Name(Cow::Borrowed(name)) => visitor.visit_str(name),
             _ => Err(self.is_not(&visitor)),
         }
     }

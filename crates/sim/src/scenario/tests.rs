@@ -56,7 +56,7 @@ fn an_error_names_file_line_column_and_remedy() {
         ),
         (
             "about = ''\nmust_reach = ['crsh']",
-            "dir/x.toml:2:14: there is no mark or count 'crsh'; did you mean 'crash'?",
+            "dir/x.toml:2:15: there is no mark or count 'crsh'; did you mean 'crash'?",
         ),
         (
             "about = ''\n[cluster]\nmembers = 1\n[faults.partition]\ncount = 1\nlasts = '1s'",

@@ -63,7 +63,7 @@ impl Clock {
 
     /// The clock's reading at `now`, which must not lie before the last change.
     pub fn local(&self, now: WorldTime) -> LocalTime {
-        debug_assert!(now >= self.anchor_world, "a clock was read before its last change");
+        assert!(now >= self.anchor_world, "a clock was read before its last change");
         self.anchor_local.saturating_add(self.elapsed(now.since(self.anchor_world)))
     }
 

@@ -158,7 +158,7 @@ impl<S: System> World<S> {
                 self.state.now = self.state.now.max(until);
                 return Ok(false);
             };
-            debug_assert!(time >= self.state.now, "world time went back");
+            assert!(time >= self.state.now, "world time went back");
             self.state.now = time;
             self.dispatch(event)?;
         }

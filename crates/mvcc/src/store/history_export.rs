@@ -121,10 +121,9 @@ impl HistoryReader {
         // above the compaction are kept, and need no lookup.
         let is_kept = |record: &Record| {
             let is_later = record.revision.main > self.compacted;
-            debug_assert!(
-                !is_later || keyspace.index().keeps(record, self.compacted),
-                "{record:?}"
-            );
+            if cfg!(feature = "slow-assertions") {
+                assert!(!is_later || keyspace.index().keeps(record, self.compacted), "{record:?}");
+            }
             is_later || keyspace.index().keeps(record, self.compacted)
         };
         let mut walk = match self.done {

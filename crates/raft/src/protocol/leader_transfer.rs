@@ -56,7 +56,7 @@ impl Raft {
         if matches!(self.role, RoleState::Leader(_)) || !may_lead {
             return;
         }
-        debug_assert_ne!(leader, self.id, "a leader does not transfer leadership to itself");
+        assert_ne!(leader, self.id, "a leader does not transfer leadership to itself");
         self.campaign(true);
     }
 }

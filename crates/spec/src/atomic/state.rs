@@ -73,7 +73,7 @@ impl Log {
     /// The log with `entry` appended.
     #[must_use]
     pub fn and(self, entry: Entry) -> Log {
-        debug_assert!(self.len() < MAX_LOG_ENTRIES && entry.term > 0);
+        assert!(self.len() < MAX_LOG_ENTRIES && entry.term > 0);
         let bits = u16::from(entry.brings << 3 | entry.term);
         Log(self.0 | bits << (self.len() as u32 * ENTRY_BITS))
     }

@@ -176,7 +176,7 @@ struct BitWriter {
 
 impl BitWriter {
     fn put(&mut self, bits: u32, value: u32) {
-        debug_assert!(u64::from(value) < 1 << bits);
+        assert!(u64::from(value) < 1 << bits);
         if self.free < bits {
             self.at += 1;
             self.free = u32::BITS;

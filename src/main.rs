@@ -1,6 +1,5 @@
 //! The program that `cargo run` starts in a clone. It has only `quorate sim`, which needs less than
 //! half of the build. For any other command it has cargo build and run the whole `quorate`.
-#![expect(clippy::disallowed_methods, reason = "a program reads its arguments and environment")]
 
 use std::env;
 use std::ffi::OsString;

@@ -55,6 +55,8 @@ pub(crate) struct Observer<'a, S> {
     file: Option<PathBuf>,
     /// The campaign's wall time at the last save.
     saved_at_ns: u64,
+    /// The process's processor time before the campaign. After `cargo run` it is that of the build.
+    inherited_time: Duration,
     has_reported_error: bool,
     /// [`Exit::Error`] once a failure's files or the final results could not be written.
     exit: Exit,
@@ -75,6 +77,7 @@ impl<'a, S: Subject> Observer<'a, S> {
             announced: BTreeSet::new(),
             file: campaign.file.clone(),
             saved_at_ns: campaign.report.wall_ns,
+            inherited_time: process_time(),
             has_reported_error: false,
             exit: Exit::Success,
         }
@@ -252,7 +255,8 @@ impl<'a, S: Subject> Observer<'a, S> {
 
     /// The processor time of this process, and of those that ran the campaign before.
     fn processor_time(&self) -> Duration {
-        Duration::from_nanos(self.campaign.report.total().cpu_ns) + process_time()
+        Duration::from_nanos(self.campaign.report.total().cpu_ns)
+            + process_time().saturating_sub(self.inherited_time)
     }
 
     /// Completes the results and saves them. Returns [`Exit::Error`] if files were not written, and

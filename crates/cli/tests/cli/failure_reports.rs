@@ -108,6 +108,22 @@ fn the_processor_time_is_that_of_the_process_and_its_programs() {
 }
 
 #[test]
+fn the_processor_time_leaves_out_what_the_process_did_before_it_became_quorate() {
+    let folder = storm();
+    let script = r#"(i=0; while [ $i -lt 500000 ]; do i=$((i+1)); done); cat /proc/$$/stat >&2
+        exec "$0" sim smoke --seed 1 --jobs 1 --format json"#;
+    let mut shell = Command::new("sh");
+    shell.current_dir(folder.path("")).args(["-c", script]).arg(quorate().get_program());
+    let run = finish(&mut shell, "");
+    let Some((_, fields)) = run.stderr.split_once(')') else { return };
+    let ticks = fields.split_whitespace().nth(13).and_then(|ticks| ticks.parse::<u64>().ok());
+    let before_ns = ticks.expect("it is a number") * 10_000_000;
+    let summary = &run.json_lines()[0];
+    let [cpu_ns, wall_ns] = ["cpu_ns", "wall_ns"].map(|it| summary[it].as_u64().expect(it));
+    assert!(cpu_ns < wall_ns + before_ns / 2, "{run:?}");
+}
+
+#[test]
 fn the_summary_fits_a_screen_whatever_happened_and_verbose_leaves_nothing_out() {
     let workdir = storm();
     workdir.run(&[

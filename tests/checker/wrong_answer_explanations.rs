@@ -214,3 +214,18 @@ fn the_named_transactions_contradict_each_other_by_themselves() {
     }
     assert!(told_of > 500, "only {told_of} were invalid");
 }
+
+#[test]
+fn a_write_that_the_client_begins_right_after_its_wrong_answer_is_no_possible_value() {
+    let mut recorder = Recorder::new(Model::Register, serde_json::Map::new());
+    let write = |value: i64| RegisterOp::Write { key: "x".into(), value: value.into() };
+    let first = recorder.invoke(Time(1), ClientId(0), write(1));
+    recorder.ok(Time(2), first, RegisterResult::Write {});
+    let read = recorder.invoke(Time(3), ClientId(0), RegisterOp::Read { key: "x".into() });
+    recorder.ok(Time(4), read, RegisterResult::Read { value: Some(Value::Null) });
+    let next = recorder.invoke(Time(4), ClientId(0), write(2));
+    recorder.ok(Time(5), next, RegisterResult::Write {});
+    let reasons =
+        reasons(&recorder.into_history(), read, &Options::default()).expect("it is small");
+    assert_eq!((reasons.possible, reasons.possible_late), (vec![Value::from(1)], Vec::new()));
+}

@@ -159,7 +159,12 @@ fn candidates<'a>(operations: &[Operation<'a>], wrong: usize) -> Vec<(&'a Value,
     let last = before.max_by_key(|it| it.invoked);
     let since = last.map_or(0, |last| last.invoked);
     let mut candidates = vec![(last.and_then(value_after).unwrap_or(&Value::Null), false)];
-    let may_follow = |it: &&Operation<'_>| it.completed >= since && !is_without_effect(it);
+    // Equal times count as concurrent, but the client began its next operation after the answer.
+    let is_next = |it: &Operation<'_>| {
+        it.client == wrong_op.client && it.id > wrong_op.id && it.invoked >= wrong_op.completed
+    };
+    let may_follow =
+        |it: &&Operation<'_>| it.completed >= since && !is_without_effect(it) && !is_next(it);
     let mut writers: Vec<_> = others().filter(may_follow).collect();
     writers.sort_by_key(|it| it.completed == NEVER);
     for (operation, value) in writers.into_iter().filter_map(|it| Some((it, written(it)?))) {

@@ -185,6 +185,9 @@ fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error>
     } else {
         output.data(format_text(&comparison, output.paint()));
     }
+    if args.seed.is_some() && !output.is_json() {
+        output.message("the seed ran twice; 'outcome' and 'trace' compare these two runs");
+    }
     if let (Some(seed), Some(_)) = (args.seed, &outcome.failure) {
         let (files, command) =
             ("its history, its trace and a smaller schedule", S::Schedule::SUBJECT);

@@ -13,7 +13,9 @@ use quorate_run::{Cluster, Plan};
 
 use crate::{cluster, run, test, tests};
 
-const MAX_SEEDS: u64 = 40;
+/// Which seeds fail depends on how this program was compiled, and some faults show their mistake in
+/// only one seed of twenty.
+const MAX_SEEDS: u64 = 200;
 const CRASH: &str = "[faults.crash]\ncount = 2\ndown = '50ms'";
 const POWER_LOSS: &str = "[faults.power_loss]\ncount = 3\ndown = '50ms'\nvictims = 'all'";
 
@@ -32,7 +34,7 @@ const PLANTED: [(&str, &str); 19] = [
     ("gives-up", "[faults.one_way]\ncount = 2\nlasts = '300ms'"),
     ("gives-up", "[faults.slow_link]\ncount = 2\nlasts = '300ms'\nextra = '300ms'"),
     ("gives-up", "[faults.noise]\ncount = 2\nlasts = '300ms'\nloss = '20%'"),
-    ("gives-up", "[faults.pause]\ncount = 3\nlasts = '200ms'"),
+    ("gives-up", "[faults.pause]\ncount = 8\nlasts = '130ms'"),
     ("counts-on-speed", "[faults.slow_disk]\ncount = 3\nlasts = '400ms'\nfactor = 100"),
     ("compares-clocks", "[faults.clock_jump]\ncount = 1\nby = '1s'"),
     ("compares-clocks", "[faults.clock_drift]\ncount = 1\nlasts = '1s'\ndrift = '20%'"),

@@ -55,6 +55,6 @@ cargo_of_release() {
         git show "$release:Cargo.toml" | sed '/^\[profile\./,$d'
         sed -n '/^\[profile\./,$p' Cargo.toml
     } >"$source/Cargo.toml"
-    CARGO_TARGET_DIR=$PWD/target/released/target CARGO_BUILD_BUILD_DIR=$PWD/target \
+    CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$PWD/target/released/target CARGO_BUILD_BUILD_DIR=$PWD/target \
         cargo "$1" --locked --manifest-path "$source/Cargo.toml" "${@:2}"
 }

@@ -10,6 +10,7 @@ mod disk_space;
 mod durable_before_sending;
 mod first_start_check;
 mod hash_check;
+mod hung_disks;
 mod large_reads;
 mod leases;
 mod local_log_repair;

@@ -4,7 +4,8 @@ use quorate_raft::NodeId;
 
 use super::cluster_harness::{Group, SECOND, put};
 use quorate_member::{
-    Config, Error, KnownMember, MembersRequest, Request, ResponseBody, Timer, Version,
+    Attributes, Config, Error, KnownMember, MembersRequest, Request, ResponseBody, Standing, Timer,
+    Version,
 };
 
 fn named(config: &mut Config) {
@@ -196,4 +197,78 @@ fn a_single_member_grows() {
     let mut group = settled(1);
     group.join();
     ask(&mut group, 0, add(2, false)).expect("or nothing could ever grow");
+}
+
+fn standing(group: &Group, at: usize, peer: u64) -> Standing {
+    group.members[at].admission().of(NodeId(peer))
+}
+
+#[test]
+fn a_peer_is_refused_as_removed_only_once_that_is_committed() {
+    let mut group = settled(3);
+    group.ask(0, Request::Members(remove(3)));
+    group.messages.clear();
+    group.settle();
+    assert!(!group.members[0].view().configuration.contains(NodeId(3)));
+    assert_eq!(standing(&group, 0, 3), Standing::Admitted, "it may lead next, and drop the entry");
+    assert!(group.members[0].peers().iter().any(|peer| peer.attributes.peer_urls == [url(3)]));
+
+    group.beat(0);
+    for at in [0, 1] {
+        assert_eq!(standing(&group, at, 3), Standing::Removed);
+        assert_eq!(group.members[at].peers().len(), 2);
+    }
+    group.write([put("the log", "records the commit")]);
+    group.power_loss(1);
+    assert_eq!(standing(&group, 1, 3), Standing::Removed, "also without a leader");
+}
+
+#[test]
+fn only_a_member_without_a_leader_admits_a_peer_that_it_does_not_know() {
+    let mut group = settled(3);
+    assert_eq!([0, 1].map(|at| standing(&group, at, 9)), [Standing::Unknown; 2]);
+    group.fire(1, Timer::Election);
+    assert_eq!(standing(&group, 1, 9), Standing::Admitted, "it may have missed its addition");
+}
+
+#[test]
+fn a_follower_confirms_its_own_removal_once_a_peer_refuses_it() {
+    let mut group = settled(3);
+    let removal = group.ask(2, Request::Members(remove(3)));
+    group.settle();
+    assert!(!group.members[2].is_removed() && !group.replies.contains_key(&removal));
+    assert_eq!(standing(&group, 0, 3), Standing::Removed);
+
+    group.members[2].note_removal();
+    group.fire(2, Timer::Upkeep);
+    assert!(group.members[2].is_removed());
+    let body = group.answer(removal).expect("it has happened").body;
+    let ResponseBody::Members { members, .. } = body else { panic!("{body:?}") };
+    assert_eq!(Vec::from_iter(members.iter().map(|member| member.id.0)), [1, 2]);
+}
+
+#[test]
+fn a_founder_that_has_not_started_is_listed_and_keeps_its_url() {
+    let mut group = Group::with(3, named);
+    let founders = Vec::from_iter((1..=3).map(|id| {
+        let (name, peer_urls) = (format!("founder {id}"), vec![url(id)]);
+        let attributes = Attributes { name, peer_urls, ..Attributes::default() };
+        KnownMember { id: NodeId(id), is_learner: false, attributes }
+    }));
+    group.members.iter_mut().for_each(|member| member.set_initial_members(founders.clone()));
+    group.campaign(0);
+    group.settle();
+    // The third one publishes nothing, since its timer never fires.
+    for index in [0, 1] {
+        group.fire(index, Timer::Upkeep);
+        group.settle();
+    }
+    let members = ask(&mut group, 1, MembersRequest::List).expect("there is a leader");
+    assert_eq!((&*members[1].attributes.name, &members[2]), ("member 2", &founders[2]));
+
+    let again = MembersRequest::Add { id: NodeId(4), peer_urls: vec![url(3)], is_learner: true };
+    let moved = MembersRequest::Update { id: NodeId(2), peer_urls: vec![url(3)] };
+    for request in [again, moved] {
+        assert_eq!(ask(&mut group, 1, request), Err(Error::PeerUrlsExist));
+    }
 }

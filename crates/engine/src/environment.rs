@@ -100,6 +100,8 @@ pub(crate) struct Process<M> {
     pub(crate) disk: Option<Box<NodeDisk>>,
     /// The factor by which slow-disk faults multiply the disk's latency, minus one.
     pub(crate) slowness: u64,
+    /// Set by [`World::hang_disk`](crate::World::hang_disk), with the completion that is held back.
+    pub(crate) hung_disk: Option<Option<DiskEpoch>>,
     pub(crate) incarnation: u32,
     pub(crate) running: bool,
     /// Whether its machine is being replaced. Not even healing starts the process before the new
@@ -188,6 +190,7 @@ impl<M: Clone> WorldState<M> {
             streams: NameTable::new(),
             disk: node.has_disk.then(|| Box::new(NodeDisk::new(seed, NodeId(index as u32)))),
             slowness: 0,
+            hung_disk: None,
             incarnation: 0,
             running: false,
             between_machines: false,

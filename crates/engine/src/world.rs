@@ -280,6 +280,11 @@ impl<S: System> World<S> {
             }
             Event::Disk { node, epoch } => {
                 let is_current = self.state.disk(node).is_current(epoch);
+                if is_current && let Some(held) = &mut self.state.processes[node.index()].hung_disk
+                {
+                    *held = Some(epoch);
+                    return Ok(());
+                }
                 let may_misdirect = is_current && !self.state.without_effect.is_empty();
                 let misdirected = if may_misdirect { self.misdirect_write(node) } else { None };
                 let completion = self.state.disk(node).complete(epoch);

@@ -72,6 +72,7 @@ pub use backup_and_restore::{BackupStart, write_out};
 pub use codec::{conf_change as membership, kv as wire, leader_requests as leader_request_codec};
 pub use config::{Config, Retention};
 pub use consensus::log_journal::{Entry, EntryKind};
+pub use features::membership::admission::{Admission, Standing};
 pub use features::membership::first_start_check::FirstStartMessage;
 pub use member::Member;
 pub use recovery::{

@@ -8,16 +8,16 @@ use tokio::sync::watch;
 #[derive(Clone, Debug)]
 pub struct Faults(Arc<Switches>);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Switches {
     is_paused: watch::Sender<bool>,
     is_partitioned: watch::Sender<bool>,
+    is_disk_hung: watch::Sender<bool>,
 }
 
 impl Faults {
     pub(crate) fn none() -> Faults {
-        let (is_paused, is_partitioned) = (watch::Sender::new(false), watch::Sender::new(false));
-        Faults(Arc::new(Switches { is_paused, is_partitioned }))
+        Faults(Arc::default())
     }
 
     /// Pauses the member as long as this is on, as if its process had been stopped by a signal. Its
@@ -29,6 +29,11 @@ impl Faults {
     /// Partitions the member from the other members as long as this is on. Clients still reach it.
     pub fn set_partitioned(&self, is_on: bool) {
         self.0.is_partitioned.send_replace(is_on);
+    }
+
+    /// Lets the disk begin no batch of writes as long as this is on. Reads go on.
+    pub fn set_disk_hung(&self, is_on: bool) {
+        self.0.is_disk_hung.send_replace(is_on);
     }
 
     /// The old name of [`Faults::set_paused`].
@@ -49,10 +54,17 @@ impl Faults {
 
     /// Waits as long as the member is paused.
     pub(crate) async fn wait_while_paused(&self) {
-        if *self.0.is_paused.borrow() {
-            let mut is_paused = self.0.is_paused.subscribe();
-            // The sender lives as long as `self`.
-            let _ = is_paused.wait_for(|is_paused| !is_paused).await;
-        }
+        wait_while(&self.0.is_paused).await;
+    }
+
+    pub(crate) async fn wait_while_disk_hangs(&self) {
+        wait_while(&self.0.is_disk_hung).await;
+    }
+}
+
+async fn wait_while(switch: &watch::Sender<bool>) {
+    if *switch.borrow() {
+        // The sender outlives the wait.
+        let _ = switch.subscribe().wait_for(|is_on| !is_on).await;
     }
 }

@@ -1,66 +1,94 @@
-//! The ids and names of the cluster's current members, and the ids of removed ones.
+//! The peers as the member saw them last: their names, their addresses, and who may connect.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use quorate_member::{Admission, Attributes, KnownMember, Standing};
 use quorate_raft::NodeId;
 use tokio::sync::watch;
 
-use crate::options::InitialMember;
+use crate::options::Url;
 
-/// The driver updates the registry; the peer service and the log read it.
-#[derive(Clone, Debug)]
+/// The addresses of at most this many callers are kept, since any id may be admitted for a while.
+const MAX_CALLERS: usize = 64;
+
+/// The driver updates the registry; the peer service, the links and the log read it.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct MemberRegistry {
-    names: Arc<RwLock<BTreeMap<NodeId, String>>>,
-    /// The members whose removal this one knows to be committed.
-    removed: watch::Sender<BTreeSet<NodeId>>,
+    peers: Arc<Mutex<Peers>>,
+    admission: watch::Sender<Admission>,
+}
+
+#[derive(Debug, Default)]
+struct Peers {
+    listed: BTreeMap<NodeId, Attributes>,
+    /// The addresses that admitted callers gave for themselves. A member that has missed a peer's
+    /// addition or move could not answer it otherwise.
+    callers: BTreeMap<NodeId, Vec<Url>>,
 }
 
 impl MemberRegistry {
-    pub(crate) fn of(members: &[InitialMember]) -> MemberRegistry {
-        let names = members.iter().map(|member| (member.id, member.name.clone())).collect();
-        MemberRegistry { names: Arc::new(RwLock::new(names)), removed: watch::Sender::default() }
+    fn peers(&self) -> MutexGuard<'_, Peers> {
+        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn read(&self) -> RwLockReadGuard<'_, BTreeMap<NodeId, String>> {
-        self.names.read().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn update(&self, listed: Vec<KnownMember>, admission: &Admission) {
+        if *self.admission.borrow() != *admission {
+            self.admission.send_replace(admission.clone());
+        }
+        let mut peers = self.peers();
+        peers.listed = listed.into_iter().map(|member| (member.id, member.attributes)).collect();
+        peers.callers.retain(|id, _| admission.of(*id) == Standing::Admitted);
     }
 
-    /// Replaces the members. One that has no name yet keeps the name by which it was known.
-    pub(crate) fn update(&self, members: impl IntoIterator<Item = (NodeId, String)>) {
-        let mut names = self.names.write().unwrap_or_else(PoisonError::into_inner);
-        let mut before = std::mem::take(&mut *names);
-        for (id, name) in members {
-            let earlier = before.remove(&id).unwrap_or_default();
-            names.insert(id, if name.is_empty() { earlier } else { name });
+    /// Notes where a peer that has connected says that it is reached.
+    pub(crate) fn note_caller(&self, caller: NodeId, urls: Vec<Url>) {
+        let mut peers = self.peers();
+        if peers.callers.len() < MAX_CALLERS || peers.listed.contains_key(&caller) {
+            peers.callers.insert(caller, urls);
         }
     }
 
     pub(crate) fn contains(&self, member: NodeId) -> bool {
-        self.read().contains_key(&member)
+        self.peers().listed.contains_key(&member)
     }
 
-    /// Records a removal, which has to be committed: a peer shuts down when it is notified of its
-    /// removal.
-    pub(crate) fn mark_removed(&self, member: NodeId) {
-        self.removed.send_if_modified(|removed| removed.insert(member));
+    /// The addresses that the list of members has for one of them.
+    pub(crate) fn listed_urls(&self, member: NodeId) -> Vec<String> {
+        self.peers().listed.get(&member).map(|it| it.peer_urls.clone()).unwrap_or_default()
     }
 
-    pub(crate) fn is_removed(&self, member: NodeId) -> bool {
-        self.removed.borrow().contains(&member)
+    /// The addresses of all peers, in the order in which to try them.
+    pub(crate) fn urls(&self) -> BTreeMap<NodeId, Vec<Url>> {
+        let peers = self.peers();
+        let parse = |listed: &Attributes| {
+            Vec::from_iter(listed.peer_urls.iter().filter_map(|url| url.parse::<Url>().ok()))
+        };
+        let mut all = BTreeMap::from_iter(peers.listed.iter().map(|(id, it)| (*id, parse(it))));
+        for (id, given) in &peers.callers {
+            let urls = all.entry(*id).or_default();
+            let further = Vec::from_iter(given.iter().filter(|url| !urls.contains(url)).cloned());
+            urls.extend(further);
+        }
+        all
     }
 
-    /// Waits until the member is removed.
-    pub(crate) async fn removal(&self, member: NodeId) {
-        // The wait fails only without a sender, and `self` has one.
-        let _ = self.removed.subscribe().wait_for(|removed| removed.contains(&member)).await;
+    pub(crate) fn standing(&self, peer: NodeId) -> Standing {
+        self.admission.borrow().of(peer)
+    }
+
+    /// Waits until a peer is no longer admitted, and returns its standing then.
+    pub(crate) async fn refusal(&self, peer: NodeId) -> Standing {
+        let mut admission = self.admission.subscribe();
+        let changed = admission.wait_for(|it| it.of(peer) != Standing::Admitted).await;
+        changed.expect("`self` has a sender").of(peer)
     }
 
     /// The member's name for messages.
     pub(crate) fn name(&self, member: NodeId) -> MemberName {
-        let name = self.read().get(&member).cloned().filter(|name| !name.is_empty());
-        MemberName { id: member, name }
+        let name = self.peers().listed.get(&member).map(|listed| listed.name.clone());
+        MemberName { id: member, name: name.filter(|name| !name.is_empty()) }
     }
 }
 

@@ -19,6 +19,8 @@ pub(crate) struct MemberStatus {
     pub(crate) role: Role,
     /// Whether it has caught up with a leader since its start, and so answers reads.
     pub(crate) is_caught_up: bool,
+    /// See [`Member::is_disk_stalled`].
+    pub(crate) is_disk_stalled: bool,
     /// Whether authentication is enabled.
     pub(crate) has_auth: bool,
     /// The number of writes that wait to be committed.
@@ -72,18 +74,16 @@ impl MemberStatus {
             is_learner: !view.configuration.is_voter(view.id),
             role: view.role,
             is_caught_up: member.is_caught_up(),
+            is_disk_stalled: member.is_disk_stalled(),
             has_auth: member.cluster_state().auth().is_enabled(),
             proposals: member.proposals(),
             bytes: segments.iter().map(|segment| segment.data_bytes + segment.keys_bytes).sum(),
             live_bytes: segments.iter().map(|segment| segment.live_bytes).sum(),
             alarms: member.cluster_state().alarms().list(None).collect(),
-            members: member.cluster_state().members().cloned().collect(),
+            members: member.members(),
             newcomer: member.newcomer(),
             joining: member.joining(),
-            successor: (view.progress.iter())
-                .filter(|peer| peer.id != view.id && view.configuration.is_voter(peer.id))
-                .max_by_key(|peer| (peer.confirmed_round, peer.matched))
-                .map(|peer| peer.id),
+            successor: member.successor(),
             statistics: Statistics::of(member),
         }
     }

@@ -263,6 +263,14 @@ pub(crate) struct InitialMember {
     pub(crate) peer_urls: Vec<Url>,
 }
 
+impl InitialMember {
+    pub(crate) fn as_known(&self) -> quorate_member::KnownMember {
+        let peer_urls = self.peer_urls.iter().map(Url::to_string).collect();
+        let attributes = Attributes { name: self.name.clone(), peer_urls, ..Attributes::default() };
+        quorate_member::KnownMember { id: self.id, is_learner: false, attributes }
+    }
+}
+
 /// Which member of which cluster a server runs.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {

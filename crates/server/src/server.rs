@@ -5,6 +5,7 @@ mod leader_transfer;
 mod member_identity;
 mod prepare_data_dir;
 mod startup;
+pub(crate) mod watchdog;
 
 use std::future::Future;
 use std::time::Duration;
@@ -186,6 +187,7 @@ impl Server {
                 }
             }
             error = failed(&mut self.listeners) => Err(error),
+            never = watchdog::watch(&self.member) => match never {},
         };
         self.stop.send_replace(true);
         // A slower shutdown is abandoned: the log survives that like a crash.

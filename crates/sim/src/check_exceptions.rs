@@ -20,6 +20,8 @@ exceptions! {
     /// Fault model: the operator reuses ids, which a server never does. A new machine without a
     /// leader does not hear that its id has run before from a peer that has missed the removal.
     AnswerAboutFormerMachine,
+    /// Fault model: for the same reason, a peer that has missed an id's return does not refuse it.
+    RemovedIdReturns,
     /// StartsAgain: only the log holds the vote, so a member may refuse to start if it is damaged.
     RefusesDamagedLog,
     /// StartsAgain: a damaged member whose log names no peer cannot fetch what it lost.

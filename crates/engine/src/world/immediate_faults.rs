@@ -2,6 +2,7 @@
 //! faults.
 
 use super::{Stop, World};
+use crate::environment::Event;
 use crate::fault::Fault;
 use crate::fault_and_event_counters::Count;
 use crate::ids::NodeId;
@@ -29,6 +30,24 @@ impl<S: System> World<S> {
         for node in nodes {
             self.state.processes[node.index()].kept_down = false;
             self.wake_now(*node);
+        }
+    }
+
+    /// Lets a node's disk complete no batch until it is [resumed](World::resume_disk). Reads go on.
+    ///
+    /// # Panics
+    /// When there is no such node.
+    pub fn hang_disk(&mut self, node: NodeId) {
+        self.state.processes[node.index()].hung_disk.get_or_insert(None);
+    }
+
+    /// Lets a disk that [hangs](World::hang_disk) complete its batch, and go on.
+    ///
+    /// # Panics
+    /// When there is no such node.
+    pub fn resume_disk(&mut self, node: NodeId) {
+        if let Some(epoch) = self.state.processes[node.index()].hung_disk.take().flatten() {
+            self.state.queue.push(self.state.now, Event::Disk { node, epoch });
         }
     }
 

@@ -19,6 +19,9 @@ use crate::consensus::apply_queue::ApplyQueue;
 use crate::consensus::log_journal::{Entry, EntryKind, Journal};
 use crate::consensus::read_lease::ReadLease;
 
+/// If more messages wait for a disk that hangs, the oldest count as lost.
+const MAX_HELD_MESSAGES: usize = 1 << 16;
+
 #[derive(Debug)]
 pub(crate) struct Consensus {
     pub(crate) raft: Raft,
@@ -88,6 +91,9 @@ impl Consensus {
 
     /// Holds a message back until `write` is durable.
     pub(crate) fn hold(&mut self, write: IoId, message: PeerMessage) {
+        if self.held.len() == MAX_HELD_MESSAGES {
+            self.held.pop_front();
+        }
         self.held.push_back((write, message));
     }
 

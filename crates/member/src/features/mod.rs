@@ -5,6 +5,7 @@
 //! also take `&mut Core`, to work on the files of the store and the journal. Leases use the queue
 //! of pending reads, and they and watches look up auth tokens.
 
+pub(crate) mod disk_stall;
 pub(crate) mod leases;
 pub(crate) mod maintenance;
 pub(crate) mod membership;

@@ -1,7 +1,7 @@
 //! Accessors for drivers, invariants and traces.
 
 use quorate_mvcc::{Damage, LeaseId, Manifest, Store, Ttl, Watches};
-use quorate_raft::{LogIndex, ProtocolView};
+use quorate_raft::{LogIndex, NodeId, ProtocolView};
 use quorate_wal::Rot;
 
 use super::Member;
@@ -10,6 +10,7 @@ use crate::api::members::{KnownMember, Version};
 use crate::api::work_counters::Activity;
 use crate::codec::conf_change;
 use crate::consensus::log_journal::Entry;
+use crate::features::disk_stall::successors;
 use crate::state::cluster_metadata::ClusterState;
 use crate::time::Time;
 
@@ -128,6 +129,18 @@ impl Member {
     #[must_use]
     pub fn is_writing(&self) -> bool {
         self.core.consensus.journal.is_writing()
+    }
+
+    /// Whether the batch in flight has taken several election timeouts, and far longer than usual.
+    #[must_use]
+    pub fn is_disk_stalled(&self) -> bool {
+        self.disk_stall.is_stalled()
+    }
+
+    /// If this member leads, the voter that can take over soonest.
+    #[must_use]
+    pub fn successor(&self) -> Option<NodeId> {
+        successors(&self.view()).first().map(|(id, _)| *id)
     }
 
     /// Whether the store exceeds its quota.

@@ -8,6 +8,7 @@ use super::Member;
 use super::requests::validate;
 use crate::api::error::Error;
 use crate::api::inputs_and_outputs::{Output, PeerMessage, Ticket};
+use crate::api::members::MembersRequest;
 use crate::api::request::{Request, RequestId, RequestToken};
 use crate::codec::conf_change;
 use crate::codec::leader_requests;
@@ -24,6 +25,9 @@ impl Member {
         let leader = self.core.consensus.raft.leader().ok_or(Error::NoLeader)?;
         let id = self.requests.proposals.next_id();
         self.requests.proposals.wait(id, token, deadline);
+        if *request == Request::Members(MembersRequest::Remove(self.core.config.id)) {
+            self.requests.proposals.mark_as_own_removal(id);
+        }
         if leader != self.core.config.id {
             self.forward_to_leader(leader, id, request);
             return Ok(());

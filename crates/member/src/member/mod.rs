@@ -9,6 +9,7 @@ mod large_reads;
 mod long_work_control;
 mod membership_and_transfer;
 mod on_snapshot_durable;
+mod peers;
 mod raft_effects;
 mod requests;
 
@@ -20,6 +21,7 @@ use quorate_vfs::Disk;
 
 use crate::action_queue::{Action, Actions};
 use crate::api::inputs_and_outputs::{BatchId, HaltReason, Input, Output, PeerMessage, Timer};
+use crate::api::members::KnownMember;
 use crate::api::peer_store_messages::StoreMessage;
 use crate::api::request::{Request, ResponseBody};
 use crate::api::work_counters::Activity;
@@ -28,6 +30,7 @@ use crate::consensus::log_journal::{Journal, StoredSnapshot};
 use crate::consensus::read_lease::ReadLease;
 use crate::consensus::{Consensus, snapshot_of};
 use crate::core::Core;
+use crate::features::disk_stall::DiskStall;
 use crate::features::leases::lessor::Lessor;
 use crate::features::leases::{Leases, Proposal};
 use crate::features::maintenance::auto_compaction::AutoCompaction;
@@ -35,6 +38,7 @@ use crate::features::maintenance::hash_check::Hashes;
 use crate::features::maintenance::local_log_scrub_and_repair::LogRepair;
 use crate::features::maintenance::quota::Quota;
 use crate::features::maintenance::store_compaction_and_repair::StoreMaintenance;
+use crate::features::membership::admission::Admission;
 use crate::features::membership::announce_attributes::Announcements;
 use crate::features::membership::first_start_check::{FirstStart, FirstStartMessage};
 use crate::features::membership::strict_reconfiguration::FollowerHealth;
@@ -70,6 +74,11 @@ pub struct Member {
     announcements: Announcements,
     activity: Activity,
     first_start: FirstStart,
+    admission: Admission,
+    /// The members that this one knew at its first start.
+    initial_members: Vec<KnownMember>,
+    is_told_of_removal: bool,
+    disk_stall: DiskStall,
     /// Empty whenever no feature is at work.
     actions: Actions,
     pub(crate) outputs: VecDeque<Output>,
@@ -122,6 +131,10 @@ impl Member {
             announcements: Announcements::default(),
             activity: Activity::default(),
             first_start: FirstStart::default(),
+            admission: Admission::default(),
+            initial_members: Vec::new(),
+            is_told_of_removal: false,
+            disk_stall: DiskStall::default(),
             core: Core {
                 config,
                 now: Time(0),
@@ -177,9 +190,11 @@ impl Member {
             }
         };
         self.leases.advance_clock(self.core.now);
+        self.disk_stall.advance_clock(&self.core);
         match input {
             // The message is for an earlier member at this address.
             Input::Peer(message) if message.to() != self.core.config.id => {}
+            Input::Peer(message) if !self.has_room_for(&message) => {}
             Input::Peer(PeerMessage::Raft { message, .. })
                 if !self.first_start.admits(&message, &self.core, &mut self.actions) => {}
             Input::Peer(message) => match FirstStartMessage::of(&message) {
@@ -202,7 +217,10 @@ impl Member {
                 self.watches.handle((stream, request), &self.core, tokens, actions, disk);
             }
             Input::Timer(timer) => self.handle_timer(timer, disk),
-            Input::Disk { batch, result: Ok(()) } => self.handle_durable(batch, disk),
+            Input::Disk { batch, result: Ok(()) } => {
+                self.disk_stall.batch_completed();
+                self.handle_durable(batch, disk);
+            }
             Input::Disk { result: Err(error), .. } => {
                 // After a failed sync nobody knows which pages are on the disk, and a second sync
                 // would not say (fsyncgate).
@@ -240,6 +258,15 @@ impl Member {
     #[must_use]
     pub fn work_done(&self) -> u64 {
         self.core.state.store.work_done()
+    }
+
+    /// Whether the member takes a peer's message, or treats it as lost. A leader goes on sending to
+    /// a follower whose disk hangs, whose memory would fill up.
+    #[must_use]
+    pub fn has_room_for(&self, message: &PeerMessage) -> bool {
+        !self.disk_stall.is_stalled()
+            || !matches!(message, PeerMessage::Raft { payloads, .. } if !payloads.is_empty())
+            || self.core.unwritten_bytes() < self.core.config.max_unwritten_bytes
     }
 
     /// Takes the next output. The driver has to begin outputs in this order.
@@ -326,7 +353,10 @@ impl Member {
                 self.step(Event::Timer(TimerKind::Election));
             }
             Timer::Jitter => self.step(Event::Timer(TimerKind::Jitter)),
-            Timer::Heartbeat => self.step(Event::Timer(TimerKind::Heartbeat)),
+            Timer::Heartbeat => {
+                self.step(Event::Timer(TimerKind::Heartbeat));
+                self.disk_stall.hand_over_if_stalled(&self.core, &mut self.actions);
+            }
             Timer::Housekeeping => self.expire_requests(),
             Timer::Compaction => {
                 self.has_pending_work = false;
@@ -431,6 +461,8 @@ impl Member {
             self.housekeeping = true;
             self.outputs.push_back(Output::SetTimer(Timer::Housekeeping));
         }
+        self.disk_stall.update(&self.core);
+        self.admission.update(&self.core);
     }
 
     fn apply_and_answer(&mut self, disk: &dyn Disk) {

@@ -90,6 +90,12 @@ impl Member {
     fn write(&mut self, client: ClientRequest) -> Result<(), Error> {
         let ClientRequest { token, credential, request, deadline } = client;
         let identity = identify(&mut self.requests.tokens, credential.as_deref(), &self.core)?;
+        if let Request::Members(members) = &request
+            && let Err(taken) = self.check_founders_urls(members)
+        {
+            self.core.state.permit(identity.as_ref(), &request)?;
+            return Err(taken);
+        }
         match &request {
             Request::Members(_) | Request::ChangeMembers(_) if request.changes_membership() => {
                 self.core.state.permit(identity.as_ref(), &request)?;
@@ -364,7 +370,10 @@ impl Member {
         }
     }
 
-    pub(super) fn reply(&mut self, token: RequestToken, result: Result<ResponseBody, Error>) {
+    pub(super) fn reply(&mut self, token: RequestToken, mut result: Result<ResponseBody, Error>) {
+        if let Ok(ResponseBody::Members { members, .. }) = &mut result {
+            self.fill_in_founders(members);
+        }
         let result = result.map(|body| self.core.response(body));
         self.outputs.push_back(Output::Reply { token, result });
     }

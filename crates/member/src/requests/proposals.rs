@@ -26,6 +26,7 @@ pub(crate) struct PendingWrite {
     /// The encoded write.
     pub(crate) payload: Bytes,
     attempt: Attempt,
+    is_own_removal: bool,
 }
 
 /// The outcome of the last attempt to get a write into the log.
@@ -55,9 +56,24 @@ impl Proposals {
     }
 
     pub(crate) fn wait(&mut self, id: RequestId, token: RequestToken, deadline: Time) {
-        let waiting =
-            PendingWrite { token, deadline, payload: Bytes::new(), attempt: Attempt::Final };
+        let waiting = PendingWrite {
+            token,
+            deadline,
+            payload: Bytes::new(),
+            attempt: Attempt::Final,
+            is_own_removal: false,
+        };
         self.waiting.insert(id, waiting);
+    }
+
+    /// Notes that a request removes this member, which therefore may never get its entry.
+    pub(crate) fn mark_as_own_removal(&mut self, id: RequestId) {
+        self.waiting.entry(id).and_modify(|waiting| waiting.is_own_removal = true);
+    }
+
+    /// Removes those requests, and returns their tokens.
+    pub(crate) fn take_own_removals(&mut self) -> Vec<RequestToken> {
+        self.take_all(|waiting| waiting.is_own_removal).iter().map(|it| it.token).collect()
     }
 
     /// Notes that a write goes to the leader of this term, so that it can be repeated if it is

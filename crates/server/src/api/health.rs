@@ -1,21 +1,42 @@
 //! gRPC's health service, for load balancers.
 
+use std::time::Duration;
+
 use quorate_proto::health::health_check_response::ServingStatus;
 use quorate_proto::health::{HealthCheckRequest, HealthCheckResponse};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::Api;
+use crate::member_status::MemberStatus;
 use crate::net::stubs::health::health_server::Health;
+use crate::server::watchdog::STATUS_TIMEOUT;
 
 #[derive(Clone, Debug)]
 pub(crate) struct HealthService(pub(crate) Api);
 
-/// As in etcd, only the server as a whole has a status.
-fn status_of(service: &str) -> Result<HealthCheckResponse, Status> {
-    match service {
-        "" => Ok(HealthCheckResponse { status: ServingStatus::Serving as i32 }),
-        _ => Err(Status::not_found("unknown service")),
+/// How often a stream looks for a change of the status.
+const WATCH_INTERVAL: Duration = Duration::from_millis(500);
+
+impl Api {
+    /// The member's status for a health check, which must not wait for a member that hangs.
+    pub(crate) async fn probe_status(&self) -> Result<MemberStatus, String> {
+        match tokio::time::timeout(STATUS_TIMEOUT, self.member_status()).await {
+            Ok(Ok((_, status))) => Ok(status),
+            Ok(Err(refusal)) => Err(Status::from(refusal).message().to_owned()),
+            Err(_) => Err("the member does not respond".to_owned()),
+        }
+    }
+
+    /// As in etcd, only the server as a whole has a status.
+    async fn serving_status(&self, service: &str) -> ServingStatus {
+        if !service.is_empty() {
+            return ServingStatus::ServiceUnknown;
+        }
+        match self.probe_status().await {
+            Ok(status) if !status.is_disk_stalled => ServingStatus::Serving,
+            _ => ServingStatus::NotServing,
+        }
     }
 }
 
@@ -25,23 +46,30 @@ impl Health for HealthService {
         &self,
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<HealthCheckResponse>, Status> {
-        status_of(&request.into_inner().service).map(Response::new)
+        match self.0.serving_status(&request.into_inner().service).await {
+            ServingStatus::ServiceUnknown => Err(Status::not_found("unknown service")),
+            status => Ok(Response::new(HealthCheckResponse { status: status as i32 })),
+        }
     }
 
     type WatchStream = ReceiverStream<Result<HealthCheckResponse, Status>>;
 
-    /// Reports the server as serving. The stream ends when the server stops.
+    /// Reports the status, and each change of it. The stream ends when the server stops.
     async fn watch(
         &self,
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
-        let status = ServingStatus::ServiceUnknown as i32;
-        let service = request.into_inner().service;
-        let answer = status_of(&service).unwrap_or(HealthCheckResponse { status });
+        let (api, service) = (self.0.clone(), request.into_inner().service);
         Ok(self.0.stream(false, |answers| async move {
-            // The client may be gone.
-            let _ = answers.send(Ok(answer)).await;
-            std::future::pending().await
+            let mut reported = None;
+            loop {
+                let status = api.serving_status(&service).await;
+                if reported.replace(status) != Some(status) {
+                    // The client may be gone.
+                    let _ = answers.send(Ok(HealthCheckResponse { status: status as i32 })).await;
+                }
+                tokio::time::sleep(WATCH_INTERVAL).await;
+            }
         }))
     }
 }

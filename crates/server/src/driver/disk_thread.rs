@@ -9,6 +9,7 @@ use quorate_vfs::{Disk, DiskError, DiskOp};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use crate::fault_injection::Faults;
 use crate::member_channel::MemberHandle;
 use crate::metrics::Metrics;
 
@@ -29,7 +30,7 @@ pub(crate) async fn serve(
     mut disk: impl Disk,
     mut batches: mpsc::UnboundedReceiver<DiskBatch>,
     member: MemberHandle,
-    metrics: Metrics,
+    (metrics, faults): (Metrics, Faults),
     skips_syncs: bool,
 ) -> Option<DiskError> {
     while let Some(DiskBatch { batch, mut operations }) = batches.recv().await {
@@ -37,6 +38,7 @@ pub(crate) async fn serve(
             operations.retain(|operation| !operation.is_sync());
         }
         let begun = Instant::now();
+        faults.wait_while_disk_hangs().await;
         let result = DiskOp::execute_all(&operations, &mut disk);
         metrics.synced(&operations, begun.elapsed());
         let failed = result.clone().err();
@@ -67,7 +69,13 @@ mod tests {
                 .send(DiskBatch { batch: BatchId(1), operations })
                 .expect("the receiver is there");
             drop(batches);
-            let failed = serve(MemDisk::new(), submitted, member, Metrics::default(), skips_syncs);
+            let failed = serve(
+                MemDisk::new(),
+                submitted,
+                member,
+                (Metrics::default(), Faults::none()),
+                skips_syncs,
+            );
             assert_eq!(failed.await.is_none(), skips_syncs);
         }
     }

@@ -28,7 +28,7 @@ pub(crate) struct EventLogger {
     not_ready: (NotReadyReason, Option<Instant>),
     /// Becomes true once the member serves clients.
     pub(crate) ready: watch::Sender<bool>,
-    /// Whether the member knows a leader.
+    /// Whether the member knows a leader, and can follow it.
     pub(crate) has_leader: watch::Sender<bool>,
     /// Whether the member is a learner.
     pub(crate) is_learner: watch::Sender<bool>,
@@ -36,6 +36,8 @@ pub(crate) struct EventLogger {
     snapshot: LogIndex,
     applied: LogIndex,
     abstains: bool,
+    is_disk_stalled: bool,
+    is_handing_over: bool,
     health: Health,
     damage_logged: Option<Instant>,
     alarms: Vec<Alarm>,
@@ -94,6 +96,8 @@ impl EventLogger {
             snapshot: view.snapshot.index,
             applied: member.applied(),
             abstains: view.abstains,
+            is_disk_stalled: false,
+            is_handing_over: false,
             health: Health::default(),
             damage_logged: None,
             alarms: Vec::new(),
@@ -106,13 +110,45 @@ impl EventLogger {
 
     /// Compares the member with its last state, and logs the changes.
     pub(crate) fn observe(&mut self, member: &Member, now: Instant) {
+        self.log_stalled_disk(member);
         self.log_leader(member);
+        // Clients leave a member without a leader. Those of a follower whose disk hangs have to as
+        // well, or they would lose their leases.
+        let has_leader = match self.leadership {
+            Leadership::Nobody => false,
+            Leadership::Itself(_) => true,
+            Leadership::Other(..) => !self.is_disk_stalled,
+        };
+        if has_leader != *self.has_leader.borrow() {
+            self.has_leader.send_replace(has_leader);
+        }
         self.log_vote(member);
         self.log_readiness(member, now);
         self.log_snapshot(member);
         self.log_recovered_log(member);
         self.log_damage_changes(member, now);
         self.log_alarms(member);
+    }
+
+    fn log_stalled_disk(&mut self, member: &Member) {
+        let is_stalled = member.is_disk_stalled();
+        match (std::mem::replace(&mut self.is_disk_stalled, is_stalled), is_stalled) {
+            (false, true) => warn!(
+                "its disk does not answer: a write has taken several election timeouts, and the \
+                 member fails its health checks until that is done"
+            ),
+            (true, false) => info!("its disk answers again"),
+            _ => {}
+        }
+        let successor = member.view().transfer.filter(|_| is_stalled);
+        if !std::mem::replace(&mut self.is_handing_over, successor.is_some())
+            && let Some(successor) = successor
+        {
+            warn!(
+                "hands the leadership over to {}, whose disk answers",
+                self.names.name(successor)
+            );
+        }
     }
 
     fn log_alarms(&mut self, member: &Member) {
@@ -161,7 +197,6 @@ impl EventLogger {
         if leadership != Leadership::Nobody {
             self.metrics.leader_changed();
         }
-        self.has_leader.send_replace(leadership != Leadership::Nobody);
         self.leadership = leadership;
     }
 

@@ -126,7 +126,6 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
         if let Err(reason) = self.perform_outputs() {
             return DriverExit::Halted(reason);
         }
-        self.membership.update(&self.member, &mut self.links);
         let mut busy_since = Instant::now();
         loop {
             tokio::select! {
@@ -157,7 +156,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             let done = match turn {
                 Turn::Timer(timer) => {
                     if timer == Timer::Upkeep
-                        && self.membership.update(&self.member, &mut self.links)
+                        && self.membership.update(&mut self.member, &mut self.links)
                     {
                         return DriverExit::Removed;
                     }
@@ -229,9 +228,7 @@ impl<R: AsRef<dyn Disk>> Driver<R> {
             }
             Event::Status(answer) => {
                 // The receiver may be gone.
-                let mut status = MemberStatus::of(&self.member);
-                self.membership.complete(&mut status.members);
-                let _ = answer.send(status);
+                let _ = answer.send(MemberStatus::of(&self.member));
             }
             Event::Authorize(token, needs_root, answer) => {
                 let _ = answer.send(self.member.authorize(token.as_deref(), needs_root));

@@ -4,7 +4,6 @@ use axum::response::{IntoResponse as _, Response};
 use hyper::StatusCode;
 use quorate_member::AlarmKind;
 use serde_json::json;
-use tonic::Status;
 
 use super::gateway::json_response;
 use crate::api::Api;
@@ -97,13 +96,14 @@ impl Check {
 
     /// Returns the reason if the check fails.
     async fn run(self, api: &Api) -> Result<(), String> {
-        let status = api.member_status().await;
-        let (_, status) = status.map_err(|refusal| Status::from(refusal).message().to_owned())?;
+        let status = api.probe_status().await?;
         let is_corrupt = status.alarms.iter().any(|alarm| alarm.kind == AlarmKind::Corrupt);
         match self {
             Check::DataCorruption if is_corrupt => Err("alarm activated: CORRUPT".to_owned()),
             Check::NonLearner if status.is_learner => Err("not supported for learner".to_owned()),
             Check::DataCorruption | Check::NonLearner => Ok(()),
+            // A read from memory would still succeed.
+            _ if status.is_disk_stalled => Err("the disk does not answer".to_owned()),
             // Liveness probes run this check. A member that has started reads nothing until it has
             // heard of a leader, and another restart would not help it.
             Check::SerializableRead if !status.is_caught_up => Ok(()),
@@ -115,7 +115,7 @@ impl Check {
 
 /// Returns the reason, in etcd's words, if the member is not healthy.
 async fn health(api: &Api, query: &str) -> Result<(), String> {
-    let (_, status) = api.member_status().await.map_err(|_| "SERVER STOPPED")?;
+    let status = api.probe_status().await.map_err(|_| "SERVER STOPPED")?;
     let mut alarms = status.alarms.iter().map(|alarm| match alarm.kind {
         AlarmKind::NoSpace => "NOSPACE",
         AlarmKind::Corrupt => "CORRUPT",

@@ -40,6 +40,8 @@ fn of_consensus(status: &MemberStatus, text: &mut Exposition) {
     text.gauge("etcd_server_has_leader", help).value(u8::from(status.leader.is_some()));
     let help = "1 while this member leads its cluster, else 0.";
     text.gauge("etcd_server_is_leader", help).value(u8::from(status.leader == Some(status.member)));
+    let help = "1 while this member's disk does not answer, else 0.";
+    text.gauge("quorate_disk_stalled", help).value(u8::from(status.is_disk_stalled));
     let help = "1 while this member has no vote, else 0.";
     text.gauge("etcd_server_is_learner", help).value(u8::from(status.is_learner));
     let help = "Index of the last log entry that this member knows to be committed.";

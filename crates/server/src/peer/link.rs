@@ -30,7 +30,7 @@ use crate::member_registry::{MemberName, MemberRegistry};
 use crate::metrics::{Metrics, PeerCounts};
 use crate::net::stubs::quoratepb::peer_client::PeerClient;
 use crate::net::{self, Certificates, Spawner};
-use crate::options::{InitialMember, Url};
+use crate::options::Url;
 
 /// How many messages of consensus may wait for one peer.
 const CONSENSUS_QUEUE_CAPACITY: usize = 4_096;
@@ -56,6 +56,9 @@ const UNREACHABLE_LOG_DELAY: Duration = Duration::from_secs(5);
 
 /// The status with which a peer reports that this member was removed from the cluster.
 pub(super) const REMOVED_CODE: Code = Code::Aborted;
+
+/// The header in which a caller gives its own peer URLs, separated by commas.
+pub(super) const URLS_HEADER: &str = "quorate-peer-urls";
 
 /// The links to all peers. Their tasks end when this is dropped.
 #[derive(Debug)]
@@ -114,15 +117,13 @@ enum Disconnect {
 }
 
 impl Links {
-    /// Opens links to all members but this one.
-    pub(crate) fn open(
+    pub(crate) fn new(
         own: (u64, NodeId),
-        members: &[InitialMember],
         (member, names, metrics, faults): (&MemberHandle, &MemberRegistry, &Metrics, &Faults),
         certificates: Option<&Arc<Certificates>>,
         thread: &Spawner,
     ) -> Links {
-        let mut links = Links {
+        Links {
             own,
             certificates: certificates.cloned(),
             member: member.clone(),
@@ -132,9 +133,7 @@ impl Links {
             open: BTreeMap::new(),
             removed: Arc::default(),
             thread: thread.clone(),
-        };
-        links.update(members.iter().map(|member| (member.id, member.peer_urls.clone())).collect());
-        links
+        }
     }
 
     /// Replaces the members and their URLs. A link to a member whose URLs are not known yet stays
@@ -309,6 +308,9 @@ impl Peer {
         let mut measured = Box::pin(self.probe(client.clone()));
         let mut request = tonic::Request::new(ReceiverStream::new(stream));
         Versions::add_ours(request.metadata_mut());
+        if let Ok(urls) = self.names.listed_urls(NodeId(self.hello.from)).join(",").parse() {
+            request.metadata_mut().insert(URLS_HEADER, urls);
+        }
         let mut call = Box::pin(client.deliver(request));
         let (settles, mut settled) = (Instant::now() + MIN_ESTABLISHED_AGE, None);
         loop {
@@ -416,10 +418,9 @@ mod tests {
         let (queue, mut queued) = queue();
         let config = quorate_member::Config::new(NodeId(1), 1, None, 0);
         let (member, _) = crate::member_channel::open(&config);
-        let mut links = Links::open(
+        let mut links = Links::new(
             (1, NodeId(1)),
-            &[],
-            (&member, &MemberRegistry::of(&[]), &Metrics::default(), &Faults::none()),
+            (&member, &MemberRegistry::default(), &Metrics::default(), &Faults::none()),
             None,
             &Spawner::start("member").expect("the system gives a thread"),
         );

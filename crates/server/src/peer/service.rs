@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use prost::Message as _;
-use quorate_member::Input;
+use quorate_member::{Input, Standing};
 use quorate_proto::quoratepb::{
     Acquaintance, Delivered, Frame, Hello, Introduced, Introduction, frame,
 };
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::warn;
 
-use super::link::REMOVED_CODE;
+use super::link::{REMOVED_CODE, URLS_HEADER};
 use super::protocol_version::Versions;
 use super::wire;
 use crate::fault_injection::Faults;
@@ -80,19 +80,7 @@ impl PeerService {
             )));
         }
         let from = NodeId(from);
-        self.refuse_removed(from)?;
-        if !self.members.contains(from) {
-            return Err(Status::permission_denied(format!(
-                "member {:x} does not belong to this cluster",
-                from.0
-            )));
-        }
-        Ok(from)
-    }
-
-    /// Refuses a peer that was removed from the cluster. It may not know that yet.
-    fn refuse_removed(&self, peer: NodeId) -> Result<(), Status> {
-        if self.members.is_removed(peer) { Err(removed()) } else { Ok(()) }
+        check_standing(from, self.members.standing(from)).map(|()| from)
     }
 
     /// Hands a peer's messages to the member, until the peer closes the connection.
@@ -137,14 +125,24 @@ impl PeerService {
         if self.faults.is_partitioned() {
             return Ok(());
         }
-        self.refuse_removed(peer)?;
+        check_standing(peer, self.members.standing(peer))?;
         let notified = self.member.notify(Input::Peer(message)).await;
         notified.map_err(|_| Status::unavailable("etcdserver: server stopped"))
     }
 }
 
-fn removed() -> Status {
-    Status::new(REMOVED_CODE, "the member has been permanently removed from the cluster")
+fn check_standing(peer: NodeId, standing: Standing) -> Result<(), Status> {
+    match standing {
+        Standing::Admitted => Ok(()),
+        Standing::Unknown => Err(Status::permission_denied(format!(
+            "member {:x} does not belong to this cluster",
+            peer.0
+        ))),
+        Standing::Removed => Err(Status::new(
+            REMOVED_CODE,
+            "the member has been permanently removed from the cluster",
+        )),
+    }
 }
 
 /// The refusals that were logged, and when.
@@ -163,18 +161,21 @@ impl Peer for PeerService {
         request: Request<Streaming<Frame>>,
     ) -> Result<Response<Delivered>, Status> {
         let versions = Versions::of(request.metadata());
+        let urls = request.metadata().get(URLS_HEADER).and_then(|urls| urls.to_str().ok());
+        let urls = urls.unwrap_or_default().split(',').filter_map(|url| url.parse().ok()).collect();
         let mut frames = request.into_inner();
         let mut stop = self.stop.clone();
         let mut peer = None;
         let listen = async {
             let greeted = *peer.insert(self.check_greeting(frames.message().await?)?);
             versions.check()?;
+            self.members.note_caller(greeted, urls);
             tokio::select! {
                 biased;
                 received = self.receive(greeted, frames) => received?,
                 // A peer may have the entry that removes it, and never hear that the entry is
                 // committed. Then it sends nothing that could be refused.
-                () = self.members.removal(greeted) => return Err(removed()),
+                standing = self.members.refusal(greeted) => check_standing(greeted, standing)?,
             }
             Ok(Response::new(Delivered {}))
         };

@@ -26,7 +26,7 @@ use crate::member_channel::{self, MemberHandle, Outbox};
 use crate::member_registry::MemberRegistry;
 use crate::metrics::Metrics;
 use crate::net::{self, Clock, Signer, Spawner};
-use crate::options::Identity;
+use crate::options::{Identity, InitialMember};
 use crate::peer::{Links, PeerService};
 use crate::settings::Settings;
 
@@ -62,16 +62,23 @@ pub(super) fn assemble(
     let (mut member, recovery) = Member::start(config.clone(), &mut disk, clock.now())
         .map_err(|error| StartError::Recovery { data_dir: data_dir.clone(), error })?;
     member.set_strict_reconfiguration(settings.strict_reconfig_check);
+    member.set_initial_members(identity.members.iter().map(InitialMember::as_known).collect());
     check_name(options, identity, &member)?;
 
     let (metrics, faults) = (Metrics::default(), Faults::none());
     let (stop, stopping) = watch::channel(false);
     let (batches, submitted) = mpsc::unbounded_channel();
     let skips_syncs = settings.unsafe_no_fsync;
-    let disk = disk_thread::serve(disk, submitted, handle.clone(), metrics.clone(), skips_syncs);
+    let disk = disk_thread::serve(
+        disk,
+        submitted,
+        handle.clone(),
+        (metrics.clone(), faults.clone()),
+        skips_syncs,
+    );
     let disk = net::spawn("disk", disk)?;
     let thread = Spawner::start("member")?;
-    let names = MemberRegistry::of(&identity.members);
+    let names = MemberRegistry::default();
     let startup = Startup { settings, identity, config, handle, names, metrics, faults, thread };
     let about = startup.about(&member, recovery, &listeners);
     let driver = startup.driver(member, reader, clock, batches, &listeners);
@@ -127,7 +134,7 @@ impl Startup<'_> {
 
     fn driver<R>(
         &self,
-        member: Member,
+        mut member: Member,
         reader: R,
         clock: Clock,
         disk: DiskQueue,
@@ -137,17 +144,15 @@ impl Startup<'_> {
         let timing = settings.options.timing;
         let logger =
             EventLogger::new(&member, names.clone(), timing.election_timeout, metrics.clone());
-        let mut links = Links::open(
+        let mut links = Links::new(
             (identity.cluster_id, identity.id),
-            &identity.members,
             (handle, names, metrics, faults),
             listeners.certificates.as_ref(),
             thread,
         );
-        let mut membership =
-            MembershipTracker::new(names.clone(), identity.members.clone(), identity.joins);
+        let mut membership = MembershipTracker::new(names.clone());
         // The peer service has to refuse removed members even before the driver runs.
-        membership.update(&member, &mut links);
+        membership.update(&mut member, &mut links);
         Driver {
             member,
             reader,

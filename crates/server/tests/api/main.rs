@@ -24,6 +24,7 @@ mod membership;
 mod metrics;
 mod operator_tasks;
 mod permissions;
+mod sick_members;
 mod support;
 mod tls_and_http;
 mod watches;

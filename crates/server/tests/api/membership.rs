@@ -34,7 +34,7 @@ pub(crate) fn members_of(server: &Running) -> ClusterClient<Channel> {
     ClusterClient::new(channel)
 }
 
-async fn add(server: &Running, url: &Url, is_learner: bool) -> u64 {
+pub(crate) async fn add(server: &Running, url: &Url, is_learner: bool) -> u64 {
     let peer_ur_ls = vec![url.to_string()];
     let added = until_ok(|| {
         let (mut members, peer_ur_ls) = (members_of(server), peer_ur_ls.clone());

@@ -12,7 +12,7 @@ use quorate_proto::etcdserverpb::{
 };
 use quorate_server::client::{self, KvClient, LeaseClient, MaintenanceClient, WatchClient};
 use quorate_server::{
-    InitialCluster, Options, RunError, Server, Settings, StartError, Timing, Url,
+    Faults, InitialCluster, Options, RunError, Server, Settings, StartError, Timing, Url,
 };
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -27,6 +27,7 @@ pub(crate) struct Running {
     pub(crate) member_id: u64,
     pub(crate) cluster_id: u64,
     pub(crate) client_url: Url,
+    pub(crate) faults: Faults,
     ready: Pin<Box<dyn Future<Output = ()> + Send>>,
     stop: oneshot::Sender<()>,
     ended: JoinHandle<Result<(), RunError>>,
@@ -50,6 +51,7 @@ impl Running {
             }
         };
         let about = server.about().clone();
+        let faults = server.faults().clone();
         let ready = Box::pin(server.ready());
         let (stop, stopped) = oneshot::channel();
         let ended = tokio::spawn(server.run(async {
@@ -59,6 +61,7 @@ impl Running {
             member_id: about.member_id,
             cluster_id: about.cluster_id,
             client_url: about.client_urls[0].clone(),
+            faults,
             ready,
             stop,
             ended,

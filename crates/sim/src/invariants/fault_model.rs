@@ -61,19 +61,24 @@ impl ShadowCluster {
     /// The members that stay down after the faults: those that the schedule names, unless a quorum
     /// or one of the operator's `planned` changes needs them.
     pub(crate) fn absent(&self, phases: &Phases, planned: &[PlannedChange]) -> Vec<NodeId> {
-        let leaving = Vec::from_iter(planned.iter().flat_map(|it| it.action.leaving()));
         let down = self.members.iter().filter(|replica| phases.stay_down && !replica.running);
         let down = Vec::from_iter(down.map(|replica| replica.node));
         let others = phases.absent.iter().filter(|node| !down.contains(node));
         let mut absent = Vec::new();
         for node in down.iter().chain(others).take(phases.absent.len()) {
             absent.push(*node);
-            let is_needed = planned.iter().any(|it| it.action.members().contains(node));
-            if is_needed || !self.can_do_without(&absent, &leaving) {
+            if self.needs_any(&absent, planned) {
                 absent.pop();
             }
         }
         absent
+    }
+
+    /// Whether a quorum or one of the operator's `planned` changes needs any of these members.
+    pub(crate) fn needs_any(&self, nodes: &[NodeId], planned: &[PlannedChange]) -> bool {
+        let leaving = Vec::from_iter(planned.iter().flat_map(|it| it.action.leaving()));
+        planned.iter().flat_map(|it| it.action.members()).any(|node| nodes.contains(&node))
+            || !self.can_do_without(nodes, &leaving)
     }
 
     /// Whether the others are a quorum. While a disk is damaged, every member may be needed.
@@ -118,10 +123,21 @@ impl ShadowCluster {
         })
     }
 
+    /// The position of the last committed entry that has removed a member.
+    pub(crate) fn last_removal(&self, member: usize) -> Option<usize> {
+        let is_in = |at: usize| self.groups.get(self.committed[at].group).group.contains(member);
+        (1..self.committed.len()).rfind(|at| is_in(at - 1) && !is_in(*at))
+    }
+
+    /// Whether any log has added a member again after its last committed removal.
+    pub(crate) fn was_added_again(&self, member: usize) -> bool {
+        let removal = self.last_removal(member).unwrap_or(usize::MAX) as u64;
+        self.groups.iter().any(|it| it.since.0 > removal && it.group.contains(member))
+    }
+
     /// Whether `member` has a new machine, and the log of `peer` lacks the old one's removal.
     pub(crate) fn knows_former_machine(&self, peer: usize, member: usize) -> bool {
-        let is_in = |at: usize| self.groups.get(self.committed[at].group).group.contains(member);
-        let removal = (1..self.committed.len()).rfind(|at| is_in(at - 1) && !is_in(*at));
+        let removal = self.last_removal(member);
         let log = self.members[peer].current_log();
         self.members[member].was_replaced
             && removal.is_some_and(|at| log.get(at) != self.committed.get(at))

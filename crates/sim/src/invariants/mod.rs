@@ -98,6 +98,7 @@ invariants! { |schedule, members|
     reference_model, no_early_expiry, watch_prefix => reference_model::AsDocumented::new(schedule);
     place_kept => place_kept::PlaceKept;
     removal_keeps_quorum, read_index_confirmed => removal_keeps_quorum::KeepsQuorum::new(members);
+    removed_if_committed => removed_if_committed::RemovedIfCommitted;
     follows_specification => follows_specification::Specification::default();
     bounded_step_work => bounded_step_work::BoundedSteps::new(schedule);
     time_bounds => time_bounds::TimeBounds;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_history::{ClientId, EtcdOp, History, Model, Recorder};
-use quorate_member::{FirstStartMessage, Member};
+use quorate_member::{FirstStartMessage, Member, Standing};
 use quorate_mvcc::Revision;
 use quorate_raft::{Configuration, LogIndex};
 use quorate_vfs::DiskPath;
@@ -222,6 +222,11 @@ impl Cluster {
         match message {
             Message::Request { id, .. } => self.arrives_first(from, *id),
             Message::Peer(message)
+                if !self.admits(member, from) || !member.has_room_for(message) =>
+            {
+                false
+            }
+            Message::Peer(message)
                 if FirstStartMessage::of(message) == Some(FirstStartMessage::HasStarted) =>
             {
                 let (view, shadow) = (member.view(), self.shadow());
@@ -230,6 +235,18 @@ impl Cluster {
                 !shadow.exceptions.allow(Exception::AnswerAboutFormerMachine, is_misled)
             }
             _ => true,
+        }
+    }
+
+    /// Whether a member admits a peer's connection, as a server would enforce it.
+    fn admits(&self, member: &Member, peer: NodeId) -> bool {
+        match member.admission().of(to_raft_id(peer)) {
+            Standing::Admitted => true,
+            Standing::Unknown => false,
+            Standing::Removed => {
+                let returns = self.shadow().was_added_again(peer.index());
+                self.shadow().exceptions.allow(Exception::RemovedIdReturns, returns)
+            }
         }
     }
 

@@ -3,6 +3,9 @@
 //! In some runs a few members stay down at first. The others, who are a quorum, have to elect a
 //! leader, commit, serve every kind of request and finish changes of the membership without them.
 //! Then the absent members return, and within the same bound all members have to recover.
+//!
+//! In some runs a member's disk hangs, mostly the leader's. It resumes only when the others have
+//! served every kind of request.
 
 use quorate_member::{Attributes, Member};
 use quorate_mvcc::{Revision, SegmentId};
@@ -44,7 +47,23 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
     }
     world.system_mut().enter(Phase::Recovery);
     let mut deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
+    let hung = hang_disk(world, schedule);
     world.run_until(world.now() + MIN_RECOVERY)?;
+    if let Some(node) = hung {
+        let mut slow = SlowClients::default();
+        let missing = deadline.wait(world, |world, deadline| {
+            slow.wait_for_hash(world, deadline);
+            missing_at_members(world, Some(LogIndex::ZERO))
+        })?;
+        if let Some(missing) = missing {
+            return Ok(Some(format!("and while the disk of {node} hangs, {missing}")));
+        }
+        world.resume_disk(node);
+        let now = world.now();
+        world.system_mut().absent.pop();
+        world.system_mut().record_fault(now, json!({ "kind": "disk_resumes", "node": node }));
+        deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
+    }
     let counts = &mut world.system_mut().counts;
     counts.newest_after_heal = counts.newest;
     if !absent.is_empty() {
@@ -62,6 +81,24 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
         world.mark(Exception::RefusingMemberStaysDown.mark());
     }
     Ok(missing)
+}
+
+/// Lets the schedule's disk hang, if the others can do without its member, which counts as absent.
+fn hang_disk(world: &mut World<Cluster>, schedule: &Schedule) -> Option<NodeId> {
+    let (plan, system) = (schedule.hung_disk()?, world.system());
+    let leader = leader(world).map(|leader| to_node(leader.view().id));
+    let node = leader.filter(|_| plan.prefers_leader).unwrap_or(plan.node);
+    let absent = [&system.absent[..], &[node]].concat();
+    let planned = system.planned_changes(&world.view());
+    if system.absent.contains(&node) || system.shadow().needs_any(&absent, planned) {
+        return None;
+    }
+    world.hang_disk(node);
+    world.mark(if leader == Some(node) { "leaders-disk-hung" } else { "followers-disk-hung" });
+    let now = world.now();
+    world.system_mut().absent = absent;
+    world.system_mut().record_fault(now, json!({ "kind": "disk_hangs", "node": node }));
+    Some(node)
 }
 
 /// Heals all nodes but the absent.

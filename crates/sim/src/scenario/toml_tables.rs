@@ -117,6 +117,8 @@ const MARKS: &[&str] = &[
     "linearizable-read-at-follower",
     "leader-observed",
     "live-without-some",
+    "leaders-disk-hung",
+    "followers-disk-hung",
     "lock-asked-for-again",
     "lock-found-lost",
     "lock-given-up-in-the-row",

@@ -8,6 +8,7 @@
 mod buffer_sizes;
 mod cluster_config;
 mod fault_trigger;
+mod hung_disk;
 mod message_kind;
 mod syntax;
 mod work_per_step;
@@ -39,6 +40,7 @@ pub use auth::{AuthAction, Keys, Permits, ROOT};
 use cluster_config::MAX_DRIFT_PPM;
 pub use cluster_config::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
 pub use fault_trigger::Moment;
+pub(crate) use hung_disk::FORMAT_WITHOUT_HUNG_DISKS;
 pub use kv::{Action, ClientPlan, Keeps, Key, OperationError, PlannedOperation, Value};
 pub use leases::{Lease, LeaseAction};
 pub use locks::{Ending, LockerPlan, Turn, Wants};
@@ -51,8 +53,9 @@ pub(crate) use work_per_step::{FORMAT_WITHOUT_STEPS, StepsPlan};
 /// The version of the schedule format. A change of meaning raises it.
 ///
 /// Format 2 added spares, the operator, snapshots, limits and leases. In format 3 the seed also
-/// draws a limit for the members' steps, and the sizes of each member's buffers and queues.
-pub const FORMAT: u32 = 3;
+/// draws a limit for the members' steps, and the sizes of each member's buffers and queues. In
+/// format 4 it also draws a disk that hangs.
+pub const FORMAT: u32 = 4;
 /// The oldest format that is still read.
 pub const OLDEST_FORMAT: u32 = 1;
 

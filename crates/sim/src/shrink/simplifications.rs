@@ -2,15 +2,21 @@
 
 use crate::engine::{Fault, NodeId};
 use crate::schedule::{
-    FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule, SnapshotPlan, WAL_SEGMENT_BYTES,
+    FORMAT_WITHOUT_HUNG_DISKS, FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule, SnapshotPlan,
+    WAL_SEGMENT_BYTES,
 };
 
 /// Each function removes one special feature of the run, if the schedule has it.
-pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 21] = [
+pub(super) const SIMPLIFICATIONS: [fn(&mut Schedule); 22] = [
     |schedule| schedule.watchers.clear(),
     |schedule| schedule.lockers.clear(),
     |schedule| schedule.operator.operations.clear(),
     |schedule| schedule.phases.absent.clear(),
+    |schedule| {
+        if schedule.hung_disk().is_some() {
+            schedule.format = FORMAT_WITHOUT_HUNG_DISKS;
+        }
+    },
     |schedule| schedule.phases.at_rest.clear(),
     |schedule| (schedule.phases.quiet, schedule.phases.at_rest) = (false, Vec::new()),
     |schedule| schedule.phases.altered = None,

@@ -25,6 +25,7 @@ pub(super) enum Promise {
     Heartbeat,
     StepDown,
     AbortTransfer,
+    HandOver,
     Replicate,
     Commit,
     Apply,
@@ -34,6 +35,7 @@ pub(super) enum Promise {
     TimeOut,
     RetryRead,
     RetryWrite,
+    KeepLease(Ttl),
     ExpireLease(Ttl),
     ExpireRenewedLease(Ttl),
     /// Holds the lease's rank in the order of ids.
@@ -76,6 +78,7 @@ impl Promise {
             Self::Heartbeat => (0, heartbeat, "send heartbeats"),
             Self::StepDown => (election, 2 * election, "step down without a quorum"),
             Self::AbortTransfer => (election, 2 * election, "abort a leadership transfer"),
+            Self::HandOver => (2 * election, 8 * election, "hand over for a stalled disk"),
             Self::Replicate => (0, 0, "send entries that fit the window"),
             Self::Commit => (0, 0, "advance its commit index"),
             Self::Apply => (0, 2 * work_pause, "apply the next committed entry"),
@@ -85,6 +88,7 @@ impl Promise {
             Self::TimeOut => (request, time_out, "time out an unanswered request"),
             Self::RetryRead => (0, config.read_retry_ns + housekeeping, "ask its leader again"),
             Self::RetryWrite => (0, 0, "forward a lost write to the new leader"),
+            Self::KeepLease(ttl) => (ttl.0.saturating_mul(SECOND), u64::MAX, "keep it"),
             Self::ExpireLease(ttl) => (0, life(ttl, 0), "revoke it"),
             // A renewal may wait at the leader for as long as any request.
             Self::ExpireRenewedLease(ttl) => (0, life(ttl, time_out), "revoke it"),

@@ -216,6 +216,10 @@ impl Elections {
             clock.check_not_early(Promise::AbortTransfer, since);
         }
         let Some(to) = view.transfer else { return };
+        // No client has asked for a transfer that begins at a timer.
+        if self.transfer.is_none() && timer == Some(Timer::Heartbeat) {
+            clock.check_not_early(Promise::HandOver, messages.writing_since);
+        }
         let (_, since, was_ready) = self.transfer.get_or_insert((to, clock.now, false));
         clock.check_not_late(Promise::AbortTransfer, *since);
         let is_ready = view.progress.iter().any(|it| (it.id, it.matched) == (to, last));

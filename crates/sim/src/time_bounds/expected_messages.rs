@@ -4,7 +4,7 @@ use quorate_member::{Member, PeerMessage};
 use quorate_raft::{Body, Configuration, LogIndex, NodeId};
 
 use super::bounds_table::Promise;
-use super::clock::Clock;
+use super::clock::{Clock, Instant};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -26,6 +26,8 @@ pub(super) enum Kind {
 pub(super) struct Messages {
     /// Whether the disk has a batch that it has not completed.
     pub(super) is_writing: bool,
+    /// When the member last had no such batch.
+    pub(super) writing_since: Instant,
     expected: Vec<(NodeId, Kind)>,
     /// The messages of this step, each with the two kinds that it counts as.
     sent: Vec<(NodeId, [Kind; 2])>,
@@ -57,7 +59,7 @@ impl Messages {
     }
 
     pub(super) fn check(&mut self, clock: &mut Clock) {
-        let Messages { is_writing, expected, sent } = self;
+        let Messages { is_writing, expected, sent, .. } = self;
         expected.retain(|(to, kind)| !sent.iter().any(|it| it.0 == *to && it.1.contains(kind)));
         sent.clear();
         if let Some((to, kind)) = expected.first().filter(|_| !*is_writing) {

@@ -26,6 +26,10 @@ pub(super) struct Expiry {
     leases: BTreeMap<LeaseId, (GrantNumber, Instant, Ttl)>,
     /// When the last renewal of each lease arrived.
     renewals: BTreeMap<LeaseId, Instant>,
+    /// For each lease: when it last had whole seconds left and how many, and the last commit index
+    /// that was seen before those had passed.
+    alive: BTreeMap<LeaseId, (Instant, Ttl, LogIndex)>,
+    last_index: LogIndex,
     /// A revision that is not compacted, and a time at which it existed.
     revision: Option<(Revision, Instant)>,
     /// When an alarm may last have refused an entry.
@@ -37,6 +41,7 @@ impl Expiry {
     pub(super) fn restart(&mut self) {
         if self.leads_since.take().is_some() {
             self.leases.clear();
+            self.alive.clear();
             self.revision = None;
         }
     }
@@ -49,6 +54,27 @@ impl Expiry {
         }) = input
         {
             self.renewals.insert(*id, now);
+        }
+    }
+
+    /// A renewal waits until the leader has applied what was committed at its arrival. So a leader
+    /// revokes no lease before it has applied all that was committed in the lease's lifetime.
+    pub(super) fn check_revocations(&mut self, member: &Member, clock: &mut Clock) {
+        let view = member.view();
+        let before = std::mem::replace(&mut self.last_index, view.log.last_index());
+        if view.role != Role::Leader || self.alive.is_empty() || member.applied() >= view.commit {
+            return;
+        }
+        for entry in (before.0..self.last_index.0).filter_map(|at| member.entry(LogIndex(at + 1))) {
+            if let Some(Request::Lease(LeaseRequest::Revoke(revoke))) = entry.request()
+                && revoke.grant.is_some()
+                && self.alive.get(&revoke.id).is_some_and(|(.., commit)| *commit > member.applied())
+            {
+                let id = LeaseId::to_wire(Some(revoke.id));
+                clock.violation.get_or_insert(format!(
+                    "revokes lease {id} before it has applied the entries that a renewal waits for"
+                ));
+            }
         }
     }
 
@@ -82,6 +108,13 @@ impl Expiry {
                 *known = new;
             }
             let (_, since, left) = *known;
+            if let Some(left @ Ttl(1..)) = member.lease_time_left(id) {
+                self.alive.insert(id, (now, left, view.commit));
+            } else if let Some((seen, left, commit)) = self.alive.get_mut(&id)
+                && clock.is_early(Promise::KeepLease(*left), *seen)
+            {
+                *commit = view.commit;
+            }
             let is_over = |at: &Instant| clock.is_late(Promise::ExpireRenewedLease(lease.ttl), *at);
             let adoption = || Promise::AdoptLease(self.leases.range(..=id).count());
             if is_idle

@@ -84,6 +84,9 @@ impl Monitor {
         self.clock.advance(reading, self.timer);
         self.messages.is_writing &= !matches!(input, Input::Disk { .. });
         let now = self.clock.now;
+        if !self.messages.is_writing {
+            self.messages.writing_since = now;
+        }
         if let Input::Peer(PeerMessage::Raft { message, .. }) = input {
             self.elections.note_message(message, member, &self.clock, &mut self.messages);
             self.replication.note_message(message, member, &self.clock, &mut self.messages);
@@ -130,6 +133,7 @@ impl Monitor {
         clock.check_not_late(Promise::Maintenance, self.last_maintenance);
         self.elections.check(member, timer, clock, messages);
         self.replication.check(member, timer, self.blocked_at, clock, messages);
+        self.expiry.check_revocations(member, clock);
         self.expiry.note_step(member, clock.now);
         messages.check(clock);
         if let Some(timer @ (Timer::Heartbeat | Timer::Housekeeping | Timer::Upkeep)) = timer {

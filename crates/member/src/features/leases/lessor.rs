@@ -51,6 +51,10 @@ struct LeaderState {
     entries: VecDeque<(LogIndex, LeaseId)>,
     /// `Ok`: the position in the current round of checkpoints. `Err`: when the next round begins.
     checkpoints: Result<Cursor, Time>,
+    /// All that was committed at this time is applied.
+    applied_as_of: Time,
+    /// A later time, and the commit index then.
+    awaited: (Time, LogIndex),
 }
 
 /// The last lease that was looked at, in the order of their ids.
@@ -96,6 +100,8 @@ impl Lessor {
             in_flight: BTreeMap::new(),
             entries: VecDeque::new(),
             checkpoints: Err(Time(since.0.saturating_add(self.checkpoint_ns))),
+            applied_as_of: since,
+            awaited: (since, LogIndex::ZERO),
         });
     }
 
@@ -161,11 +167,22 @@ impl Lessor {
         }
     }
 
+    /// Advances the time up to which leases may expire, as far as applying has kept up.
+    pub(crate) fn follow_commit(&mut self, applied: LogIndex, commit: LogIndex) {
+        let (now, Some(leader)) = (self.clock.now, &mut self.leader) else { return };
+        let (then, awaited) = leader.awaited;
+        if applied >= awaited {
+            leader.applied_as_of = if applied >= commit { now } else { then };
+            leader.awaited = (now, commit);
+        }
+    }
+
     /// The lease whose deadline passed first, if its revocation may be proposed now.
     pub(crate) fn due(&self) -> Option<LeaseId> {
         let leader = self.leader.as_ref()?;
         let (deadline, id) = leader.queue.first()?;
-        let is_due = *deadline <= self.clock.now && leader.entries.len() < self.max_pending_entries;
+        let is_due =
+            *deadline <= leader.applied_as_of && leader.entries.len() < self.max_pending_entries;
         is_due.then_some(*id)
     }
 

@@ -15,6 +15,10 @@
 //!   before that.
 //! - If the log has a checkpoint of a lease, a renewal first clears it through the log, so that the
 //!   next leader does not count from it.
+//!
+//! A renewal is answered only once the entries before it are applied, which a slow disk or damage
+//! may delay. So a lease expires only after the leader has applied all that was committed at its
+//! deadline, and has thereby served the renewals that came in time.
 
 pub(crate) mod lessor;
 
@@ -318,6 +322,7 @@ impl Leases {
         let (term, leads) = (raft.term(), core.consensus.leads());
         if leads && self.lessor.counts_in(term) {
             self.lessor.applied(applied);
+            self.lessor.follow_commit(applied, raft.commit());
             return;
         }
         self.lessor.stop();

@@ -24,6 +24,9 @@ const MAX_LEARNER_LAG_ENTRIES: u64 = 5_000;
 pub(crate) struct FollowerHealth {
     term: Term,
     by_member: BTreeMap<NodeId, Silence>,
+    /// The followers that lacked entries at the last quorum check, each with its match index, and
+    /// whether that had not moved since the check before. A disk that hangs looks like that.
+    lagging: BTreeMap<NodeId, (LogIndex, bool)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -42,8 +45,13 @@ impl FollowerHealth {
         }
         let view = core.consensus.raft.view();
         if self.term != view.term {
-            *self = FollowerHealth { term: view.term, by_member: BTreeMap::new() };
+            *self = FollowerHealth { term: view.term, ..FollowerHealth::default() };
         }
+        let lagging = view.progress.iter().filter(|it| it.matched < view.commit).map(|it| {
+            let before = self.lagging.get(&it.id).map(|(matched, _)| *matched);
+            (it.id, (it.matched, before == Some(it.matched)))
+        });
+        self.lagging = lagging.collect();
         for follower in view.progress {
             if !follower.active {
                 let silence = Silence { found: core.now, lasts: true };
@@ -85,7 +93,7 @@ impl FollowerHealth {
     fn check_health(&self, change: &MembershipChange, core: &Core) -> Result<(), Error> {
         let configuration = core.consensus.raft.view().configuration;
         let voters = &configuration.voters;
-        let healthy = || voters.iter().filter(|voter| self.in_contact(**voter, core).1).count();
+        let healthy = || voters.iter().filter(|voter| self.is_healthy(**voter, core)).count();
         let Some(change) = single(&change.changes, voters) else { return Ok(()) };
         let is_known = configuration.contains(change.member());
         let is_healthy = match change {
@@ -108,9 +116,19 @@ impl FollowerHealth {
             return true;
         }
         let others = || configuration.voters.iter().filter(|voter| **voter != id);
-        let healthy = others().filter(|voter| self.in_contact(**voter, core).1).count();
+        let healthy = others().filter(|voter| self.is_healthy(**voter, core)).count();
         // Raft refuses a change that would leave no voter.
         others().count() == 0 || healthy > others().count() / 2
+    }
+
+    /// Whether a member has answered for the whole health interval, and writes its entries.
+    fn is_healthy(&self, member: NodeId, core: &Core) -> bool {
+        let view = core.consensus.raft.view();
+        let is_stuck = view
+            .progress
+            .iter()
+            .any(|it| it.id == member && self.lagging.get(&member) == Some(&(it.matched, true)));
+        self.in_contact(member, core).1 && !(is_stuck && self.term == view.term)
     }
 
     /// Whether the leader is in contact with a member now, and whether it has been for the whole

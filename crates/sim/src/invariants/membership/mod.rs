@@ -5,3 +5,4 @@ pub(super) mod learner_promotion;
 pub(super) mod no_disjoint_quorums;
 pub(super) mod one_pending_configuration;
 pub(super) mod removal_keeps_quorum;
+pub(super) mod removed_if_committed;

@@ -275,6 +275,10 @@ impl Change<'_> {
 }
 
 impl Groups {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &GroupInForce> {
+        self.0.iter()
+    }
+
     fn new() -> Groups {
         Groups(vec![GroupInForce { since: LogIndex::ZERO, group: Group::default() }])
     }

@@ -1,0 +1,131 @@
+//! Notices that the disk has stopped answering, and has a leader hand over then.
+//!
+//! Such a leader still sends heartbeats, and its followers commit without it, so Raft would keep
+//! it. But it applies nothing, and so renews no lease.
+//!
+//! Slow disks must not cause elections without end. So a leader hands over only to a member that
+//! has written the same entry several times as fast, and a disk that was slow lately gets more time.
+
+use std::collections::VecDeque;
+
+use quorate_raft::{Event, LogIndex, NodeId, ProtocolView};
+
+use crate::action_queue::{Action, Actions};
+use crate::core::Core;
+
+/// The election timeouts after which a batch counts as stalled, at least and at most.
+const MIN_TIMEOUTS: u64 = 2;
+const MAX_TIMEOUTS: u64 = 8;
+/// For this long, batches may take twice as long as the slowest one that has completed.
+const MEMORY_NS: u64 = 600_000_000_000;
+/// How many times as long as a follower the leader may take for an entry. With equal disks it takes
+/// up to twice as long, since the entry may have to wait for the batch before.
+const MAX_LATENCY_RATIO: u64 = 4;
+
+/// Times are nanoseconds in which the member was running.
+#[derive(Debug, Default)]
+pub(crate) struct DiskStall {
+    now: u64,
+    last_reading: u64,
+    /// When the batch in flight was submitted.
+    submitted_at: Option<u64>,
+    /// The duration of the slowest recent batch, and when it completed.
+    slowest: (u64, u64),
+    is_stalled: bool,
+    /// As a leader: its appends that are not durable here, in order.
+    appends: VecDeque<Append>,
+    /// The handovers that were begun during this stall.
+    attempts: usize,
+}
+
+#[derive(Debug)]
+struct Append {
+    last: LogIndex,
+    at: u64,
+    /// How long the fastest other voter took to write it.
+    follower_latency: Option<u64>,
+}
+
+impl DiskStall {
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.is_stalled
+    }
+
+    /// Advances the time before a step. A pause or a jump of the clock says nothing about the disk.
+    pub(crate) fn advance_clock(&mut self, core: &Core) {
+        let gap = core.now.0 - std::mem::replace(&mut self.last_reading, core.now.0);
+        self.now += gap.min(core.config.election_timeout_ns);
+    }
+
+    pub(crate) fn batch_completed(&mut self) {
+        let took = self.submitted_at.take().map_or(0, |since| self.now - since);
+        if took >= self.slowest_recently() {
+            self.slowest = (took, self.now);
+        }
+        self.attempts = 0;
+    }
+
+    fn slowest_recently(&self) -> u64 {
+        let (took, at) = self.slowest;
+        if self.now - at < MEMORY_NS { took } else { 0 }
+    }
+
+    /// Follows the disk and the followers after a step.
+    pub(crate) fn update(&mut self, core: &Core) {
+        let timeout = core.config.election_timeout_ns;
+        let limit = (2 * self.slowest_recently())
+            .clamp(timeout.saturating_mul(MIN_TIMEOUTS), timeout.saturating_mul(MAX_TIMEOUTS));
+        self.is_stalled = core.consensus.journal.is_writing()
+            && self.now - *self.submitted_at.get_or_insert(self.now) >= limit;
+        if !core.consensus.leads() {
+            return self.appends.clear();
+        }
+        let view = core.consensus.raft.view();
+        let last = view.log.last_index();
+        if self.appends.back().is_none_or(|append| append.last < last) {
+            self.appends.push_back(Append { last, at: self.now, follower_latency: None });
+        }
+        self.appends.drain(..self.appends.partition_point(|it| it.last <= view.durable_index));
+        let voters = view.progress.iter().filter(|peer| view.configuration.is_voter(peer.id));
+        let matched = voters.map(|peer| peer.matched).max().unwrap_or(LogIndex::ZERO);
+        let first = self.appends.partition_point(|append| append.follower_latency.is_some());
+        for append in self.appends.range_mut(first..).take_while(|it| it.last <= matched) {
+            append.follower_latency = Some(self.now - append.at);
+        }
+    }
+
+    /// Begins a handover, if this member leads and only its disk is stalled.
+    pub(crate) fn hand_over_if_stalled(&mut self, core: &Core, actions: &mut Actions) {
+        let view = core.consensus.raft.view();
+        if !self.is_stalled || view.transfer.is_some() {
+            return;
+        }
+        let mut successors = successors(&view);
+        successors.retain(|(_, matched)| *matched > view.durable_index);
+        if successors.is_empty() {
+            return;
+        }
+        let is_outpaced = self.appends.iter().any(|append| {
+            let waited = self.now - append.at;
+            append.follower_latency.is_some_and(|took| waited > took * MAX_LATENCY_RATIO)
+        });
+        if is_outpaced {
+            // A successor may have failed since its last answer, so each attempt takes the next.
+            let (to, _) = successors[self.attempts % successors.len()];
+            self.attempts += 1;
+            actions.push(Action::Step(Event::Transfer { to }));
+        } else {
+            // The followers may have been slow too, and have recovered since: a new entry shows it.
+            actions.push(Action::AddEntry);
+        }
+    }
+}
+
+/// The other voters and their match indexes, ordered by how soon each could take over. One whose
+/// disk hangs still answers heartbeats, but lacks committed entries.
+pub(crate) fn successors(view: &ProtocolView<'_>) -> Vec<(NodeId, LogIndex)> {
+    let mut voters =
+        Vec::from_iter(view.progress.iter().filter(|peer| view.configuration.is_voter(peer.id)));
+    voters.sort_by_key(|peer| (peer.matched >= view.commit, peer.confirmed_round, peer.matched));
+    voters.iter().rev().map(|peer| (peer.id, peer.matched)).collect()
+}

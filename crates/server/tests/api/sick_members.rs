@@ -1,0 +1,162 @@
+//! Tests that a member which hangs, or is out of date, neither harms the others nor is stranded.
+
+use std::time::Duration;
+
+use quorate_proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseKeepAliveRequest, MemberPromoteRequest, MemberRemoveRequest,
+    MoveLeaderRequest, StatusRequest,
+};
+use quorate_server::{InitialState, Options, RunError};
+use tempfile::TempDir;
+use tokio::time::{sleep, timeout};
+use tonic::Request;
+
+use crate::http_client::get;
+use crate::membership::{add, members_of, options};
+use crate::metrics::until_metric;
+use crate::support::{Running, TEST_TIMEOUT, alone, free_urls, put, refusal, until_ok};
+
+async fn start_all(options: &[Options]) -> Vec<Running> {
+    let mut members = Vec::new();
+    for options in options {
+        members.push(Running::start(options).await);
+    }
+    for member in &mut members {
+        member.is_ready().await;
+    }
+    members
+}
+
+async fn leader_at(member: &Running) -> u64 {
+    let status = member.client().maintenance.status(StatusRequest {}).await;
+    status.expect("it answers").into_inner().leader
+}
+
+/// Makes `to` the leader of `members`.
+async fn move_leader(members: &[Running], to: u64) {
+    let moved = async {
+        for member in members.iter().cycle() {
+            if leader_at(member).await == to {
+                return;
+            }
+            let request = MoveLeaderRequest { target_id: to };
+            let _ = member.client().maintenance.move_leader(request).await;
+            sleep(Duration::from_millis(20)).await;
+        }
+    };
+    timeout(TEST_TIMEOUT, moved).await.expect("it leads in time");
+}
+
+async fn write_at(member: &Running) {
+    until_ok(|| {
+        let mut client = member.client();
+        async move { client.put(put("key", "value")).await }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_whose_disk_hangs_hands_over_fails_its_checks_and_sends_its_clients_away() {
+    let folder = TempDir::new().expect("a folder");
+    let members = start_all(&crate::cluster::members(folder.path(), 3)).await;
+    let [sick, healthy, _] = &members[..] else { unreachable!() };
+    move_leader(&members, sick.member_id).await;
+    let grant = LeaseGrantRequest { ttl: 60, id: 7 };
+    healthy.client().lease.lease_grant(grant).await.expect("it is granted");
+
+    sick.faults.set_disk_hung(true);
+    write_at(healthy).await;
+    let renewal = until_ok(|| async {
+        let renewals = tokio_stream::once(LeaseKeepAliveRequest { id: 7 });
+        healthy.client().lease.lease_keep_alive(renewals).await?.into_inner().message().await
+    });
+    assert_eq!(renewal.await.expect("there is an answer").ttl, 60);
+    assert_ne!(leader_at(healthy).await, sick.member_id);
+    until_metric(sick, "quorate_disk_stalled", 1.0).await;
+    for path in ["/health", "/health?serializable=true", "/livez", "/readyz"] {
+        let answer = get(&sick.client_url, path).await;
+        assert!(answer.code == 503 && answer.body.contains("the disk does not answer"), "{path}");
+        assert_eq!(get(&healthy.client_url, path).await.code, 200, "{path}");
+    }
+    let mut read = Request::new(crate::support::get("key"));
+    read.metadata_mut().insert("hasleader", "true".parse().expect("a header"));
+    assert_eq!(refusal(sick.client().range_with(read).await).1, "etcdserver: no leader");
+
+    sick.faults.set_disk_hung(false);
+    write_at(sick).await;
+    for member in members {
+        member.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_member_whose_thread_hangs_fails_its_liveness_check() {
+    let folder = TempDir::new().expect("a folder");
+    let member = start_all(&[alone(folder.path())]).await.remove(0);
+    member.faults.set_paused(true);
+    // The member may finish the turn that it is waiting for.
+    let failed = async {
+        loop {
+            let answer = get(&member.client_url, "/livez").await;
+            if answer.body.contains("the member does not respond") {
+                return answer.code;
+            }
+        }
+    };
+    assert_eq!(timeout(TEST_TIMEOUT, failed).await.expect("the check does not hang"), 503);
+    member.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_whose_removal_of_a_peer_was_dropped_follows_that_peer() {
+    let folder = TempDir::new().expect("a folder");
+    let options = crate::cluster::members(folder.path(), 3);
+    let mut members = start_all(&options).await;
+    move_leader(&members, members[0].member_id).await;
+    let (old, id) = (members.remove(0), members[0].member_id);
+    old.faults.set_partitioned(true);
+    // The leader appends the removal before it notices the partition.
+    let mut client = members_of(&old);
+    let removal = client.member_remove(MemberRemoveRequest { id });
+    let _ = timeout(Duration::from_millis(200), removal).await;
+    move_leader(&members, id).await;
+    write_at(&members[0]).await;
+    old.stop().await;
+
+    let old = start_all(&options[..1]).await.remove(0);
+    write_at(&old).await;
+    for member in members.into_iter().chain([old]) {
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_follows_a_leader_that_joined_while_it_was_down_and_confirms_its_own_removal() {
+    let folder = TempDir::new().expect("a folder");
+    let urls = free_urls(4);
+    let founders = [0, 1, 2].map(|own| options(&folder, own, &urls[..3], InitialState::New));
+    let mut members = start_all(&founders).await;
+    members.remove(2).stop().await;
+    let id = add(&members[0], &urls[3], true).await;
+    members.extend(start_all(&[options(&folder, 3, &urls, InitialState::Existing)]).await);
+    assert_eq!(get(&members[2].client_url, "/health").await.code, 200, "a learner is healthy");
+    until_ok(|| {
+        let mut client = members_of(&members[0]);
+        async move { client.member_promote(MemberPromoteRequest { id }).await }
+    })
+    .await;
+    move_leader(&members, id).await;
+
+    let late = start_all(&founders[2..]).await.remove(0);
+    write_at(&late).await;
+    let removal = until_ok(|| {
+        let (mut client, id) = (members_of(&late), late.member_id);
+        async move { client.member_remove(MemberRemoveRequest { id }).await }
+    });
+    assert_eq!(removal.await.into_inner().members.len(), 3);
+    let ended = timeout(TEST_TIMEOUT, late.ended()).await.expect("it stops in time");
+    assert!(matches!(ended, Err(RunError::Removed)), "{ended:?}");
+    for member in members {
+        member.stop().await;
+    }
+}

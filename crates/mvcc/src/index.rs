@@ -113,6 +113,11 @@ impl VisibleKey<'_> {
         let newest = self.visible.is_newest.then(|| self.chunk.history(self.at))?;
         newest.metadata()
     }
+
+    /// The length of the visible value, if the index has it.
+    pub(crate) fn value_len(&self) -> Option<usize> {
+        self.metadata()?.value_len
+    }
 }
 
 impl Default for Index {
@@ -240,15 +245,16 @@ impl Index {
         revision: Revision,
         location: Location,
         lease: Option<LeaseId>,
+        value_len: usize,
     ) -> (Generation, Option<KeyState>) {
         match self.locate(key) {
             Ok(position) => self.update(position, |history| {
                 let before = history.state();
-                history.put(revision, location, lease);
+                history.put(revision, location, lease, value_len);
                 (history.generation().expect("a key that was written exists"), before)
             }),
             Err(position) => {
-                let history = KeyIndex::create(revision, location, lease);
+                let history = KeyIndex::create(revision, location, lease, value_len);
                 let generation = history.generation().expect("a key that is created exists");
                 self.insert(position, key, history);
                 (generation, None)
@@ -261,6 +267,7 @@ impl Index {
     pub(crate) fn restore(
         &mut self,
         record: &Record,
+        value_len: usize,
         location: Location,
         compacted: Revision,
     ) -> Result<(), &'static str> {
@@ -268,11 +275,11 @@ impl Index {
             return Err("a change has no key");
         }
         match self.locate(&record.kv.key) {
-            Ok(position) => {
-                self.update(position, |history| history.restore_next(record, location, compacted))
-            }
+            Ok(position) => self.update(position, |history| {
+                history.restore_next(record, value_len, location, compacted)
+            }),
             Err(position) => {
-                let history = KeyIndex::restore_first(record, location, compacted)?;
+                let history = KeyIndex::restore_first(record, value_len, location, compacted)?;
                 self.insert(position, &record.kv.key, history);
                 Ok(())
             }

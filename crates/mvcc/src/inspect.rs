@@ -60,7 +60,8 @@ pub fn survey(disk: &dyn Disk, dir: &DiskPath, manifest: &Manifest) -> Result<Su
             survey.damage.extend(checked.err());
             let location = Location::new(slot, entry.offset, entry.frame_len);
             let dead = |dead| log.note_dead(dead);
-            let loaded = index.load(&entry.record, location, manifest.compacted, dead);
+            let loaded =
+                index.load(&entry.record, entry.value_len(), location, manifest.compacted, dead);
             if let Err(reason) = loaded
                 && survey.lost.is_empty()
             {

@@ -54,16 +54,16 @@ pub(crate) fn read_range(
     let view = View { keyspace, disk, at, budget: Budget::UNLIMITED };
     let mut read =
         RangeRead::new(request, response_limit.remaining().expect("the response is wanted"));
-    let mut kvs = Vec::new();
+    let mut output = Output::new(u64::MAX, None);
     while !read.is_done() {
-        read.step(request, view, response_limit, &mut kvs)?;
+        read.step(request, view, response_limit, &mut output)?;
         // Further passes over the range would all fall into this one step.
         if matches!(&read.phase, Phase::Sorting(sort) if sort.has_overflowed()) {
             *response_limit = ResponseLimit::TooLarge;
             return Err(Failure::TooLarge);
         }
     }
-    Ok(RangeResponse { kvs, ..read.outline(current) })
+    Ok(RangeResponse { kvs: output.kvs, ..read.outline(current) })
 }
 
 /// Whether the previous key-values of a delete exceed `bytes`.
@@ -78,8 +78,30 @@ pub(crate) fn prev_kvs_exceed(
     request.prev_kv && found.map(|found| with_value(&found)).any(|cost| !response_limit.take(cost))
 }
 
+/// Computes the size of a key-value in some encoding, from its other fields and the length of its
+/// value. The value itself may be missing.
+pub type KeySize = fn(&KeyValue, usize) -> u64;
+
+/// Takes the keys that a step finds.
+pub(crate) struct Output {
+    pub(crate) kvs: Vec<KeyValue>,
+    /// How much memory further keys may take.
+    credit: u64,
+    /// The memory for the key at which the credit has run out.
+    pub(crate) next_key_bytes: Option<u64>,
+    /// If set, the keys only add to `measured`.
+    size: Option<KeySize>,
+    pub(crate) measured: u64,
+}
+
+impl Output {
+    pub(crate) fn new(credit: u64, size: Option<KeySize>) -> Output {
+        Output { kvs: Vec::new(), credit, next_key_bytes: None, size, measured: 0 }
+    }
+}
+
 /// The progress of reading one range.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct RangeRead {
     phase: Phase,
     count: u64,
@@ -89,7 +111,7 @@ pub(crate) struct RangeRead {
     sort_bytes: u64,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Phase {
     /// These keys are not counted yet.
     Counting(RemainingKeys),
@@ -116,16 +138,17 @@ impl RangeRead {
     }
 
     /// Continues until the budget is spent or a phase ends, and adds the next keys of the response
-    /// to `kvs`. A step that meets a damaged record adds none, and can be repeated.
+    /// to `output`. A step that meets a damaged record adds none, and can be repeated.
     pub(crate) fn step(
         &mut self,
         request: &RangeRequest,
         view: View<'_>,
         response_limit: &mut ResponseLimit,
-        kvs: &mut Vec<KeyValue>,
+        output: &mut Output,
     ) -> Result<(), Failure> {
         let mut batch = Batch {
             request,
+            output,
             found: Vec::new(),
             left: self.left,
             more: false,
@@ -146,13 +169,13 @@ impl RangeRead {
                         WalkControl::CONTINUE
                     })
                 })?;
-                batch.fetch(view, response_limit, kvs)?;
+                batch.fetch(view, response_limit)?;
                 self.phase = rest.map_or(Phase::Done, Phase::Listing);
             }
             Phase::Sorting(sort) if sort.is_ranking() => sort.rank(request, view, self.left)?,
             Phase::Sorting(sort) => {
                 view.visit_each(sort.keys(), |found| batch.add(found));
-                batch.fetch(view, response_limit, kvs)?;
+                batch.fetch(view, response_limit)?;
                 if batch.more || !sort.advance(request, batch.found.len()) {
                     self.phase = Phase::Done;
                 }
@@ -178,6 +201,7 @@ impl RangeRead {
 /// into the response limit.
 struct Batch<'a> {
     request: &'a RangeRequest,
+    output: &'a mut Output,
     found: Vec<VisibleKey<'a>>,
     left: u64,
     more: bool,
@@ -190,23 +214,32 @@ impl<'a> Batch<'a> {
             self.more = true;
             return WalkControl::Stop;
         }
-        if !self.response_limit.take(cost(self.request, &found)) {
+        let bytes = cost(self.request, &found);
+        if bytes > self.output.credit {
+            self.output.next_key_bytes = Some(bytes);
+            return WalkControl::Pause;
+        }
+        if !self.response_limit.take(bytes) {
             return WalkControl::Stop;
         }
+        self.output.credit -= bytes;
         self.left -= 1;
         self.found.push(found);
-        WalkControl::Continue { reserved: fetch_work(self.request, &found) }
+        let reserved = match self.output.size.is_some() && found.value_len().is_some() {
+            true => RECORD_WORK + found.key_len() as u64,
+            false => fetch_work(self.request, &found),
+        };
+        WalkControl::Continue { reserved }
     }
 
-    fn fetch(
-        &self,
-        view: View<'_>,
-        response_limit: &mut ResponseLimit,
-        kvs: &mut Vec<KeyValue>,
-    ) -> Result<(), Failure> {
+    fn fetch(&mut self, view: View<'_>, response_limit: &mut ResponseLimit) -> Result<(), Failure> {
         if self.response_limit.is_wanted() {
-            let fetched = view.fetch(&self.found, self.request.keys_only)?;
-            if kvs.is_empty() { *kvs = fetched } else { kvs.extend(fetched) }
+            let (keys_only, kvs) = (self.request.keys_only, &mut self.output.kvs);
+            match self.output.size {
+                Some(size) => self.output.measured += view.measure(&self.found, keys_only, size)?,
+                None if kvs.is_empty() => *kvs = view.fetch(&self.found, keys_only)?,
+                None => kvs.extend(view.fetch(&self.found, keys_only)?),
+            }
         }
         *response_limit = self.response_limit;
         response_limit.complete(())

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use quorate_mvcc::{
-    Compare, CompareResult, CompareTarget, DeleteRangeRequest, Error, Failure, Manifest,
+    Compare, CompareResult, CompareTarget, DeleteRangeRequest, Error, Failure, KeyValue, Manifest,
     PutRequest, RangeRequest, RequestOp, ResponseOp, Revision, Scan, ScanPart, SortOrder,
     SortTarget, Store, TxnRequest,
 };
@@ -124,6 +124,14 @@ struct PendingScan {
     parts: Vec<ScanPart>,
     expected: Result<ResponseOp, Error>,
     is_rewound: bool,
+    /// A measuring copy from the first step that has returned keys, and how many parts precede it.
+    copy: Option<(Scan, usize)>,
+}
+
+/// A size that depends on all that a measuring scan has to know.
+fn size(kv: &KeyValue, value_len: usize) -> u64 {
+    let numbers = kv.create_revision.0 + 3 * kv.mod_revision.0 + 5 * kv.version;
+    (numbers as usize + 7 * kv.key.len() + 11 * value_len + usize::from(kv.lease.is_some())) as u64
 }
 
 impl PendingScan {
@@ -142,24 +150,49 @@ impl PendingScan {
         };
         let mut scan = scan.inspect_err(|error| assert_eq!(expected, Err(*error))).ok()?;
         scan.limit_sorts(work);
-        Some(PendingScan { scan, work, parts: Vec::new(), expected, is_rewound: false })
+        Some(PendingScan { scan, work, parts: Vec::new(), expected, is_rewound: false, copy: None })
     }
 
     /// Returns false once the scan has given its answer twice.
     fn step(&mut self, store: &Store, disk: &MemDisk) -> bool {
-        let before = store.work_done();
+        let (before, known) = (store.work_done(), self.parts.len());
+        // Some steps have no space for their first key.
+        let bytes = self.scan.next_key_bytes().unwrap_or(0).max(self.work * 7 % 500);
+        self.scan.limit_steps(bytes);
         if let Err(failure) = self.scan.step(store, disk, store.budget(self.work), &mut self.parts)
         {
             assert_eq!(self.expected.clone().map_err(Failure::Refused), Err(failure));
             return false;
         }
         assert!(store.work_done() - before < self.work + 1_500, "one key exceeds the budget");
+        let kvs = self.parts[known..].iter().flat_map(|part| &part.kvs);
+        let held: usize = kvs.map(|kv| size_of_val(kv) + kv.key.len() + kv.value.len()).sum();
+        assert!(held as u64 <= bytes, "a step has returned {held} bytes instead of {bytes}");
+        if !self.parts.is_empty() {
+            self.copy.get_or_insert_with(|| (self.scan.measuring(size), self.parts.len()));
+        }
         if !self.scan.is_done() {
             return true;
         }
+        self.check_copy(store, disk);
         assert_eq!(Ok(self.scan.response(std::mem::take(&mut self.parts))), self.expected);
         self.scan.rewind();
         !std::mem::replace(&mut self.is_rewound, true)
+    }
+
+    /// The copy has to measure the keys that the scan has returned since.
+    fn check_copy(&mut self, store: &Store, disk: &MemDisk) {
+        let Some((mut copy, known)) = self.copy.take() else { return };
+        while !copy.is_done() {
+            let (before, mut parts) = (store.work_done(), Vec::new());
+            assert_eq!(copy.step(store, disk, store.budget(self.work), &mut parts), Ok(()));
+            assert!(parts.is_empty() && store.work_done() - before < self.work + 1_500);
+        }
+        let mut sizes = vec![0; copy.sizes().len()];
+        for part in &self.parts[known..] {
+            sizes[part.range] += part.kvs.iter().map(|kv| size(kv, kv.value.len())).sum::<u64>();
+        }
+        assert_eq!(copy.sizes(), sizes);
     }
 }
 

@@ -11,6 +11,8 @@
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
+
 use crate::response::KeyValue;
 use crate::revision::{LeaseId, Revision};
 use crate::revision_log::{Location, Record};
@@ -36,22 +38,37 @@ struct OlderChanges {
     changes: VecDeque<Change>,
 }
 
-/// The creation of a generation, and the number of its writes.
+/// The creation of a generation, the number of its writes, and the length of its newest value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Generation {
     /// The revision that created the key.
     pub(crate) created: Revision,
-    /// The number of writes since: the version of the newest.
-    pub(crate) version: i64,
+    /// If negative, the complement of the value's length (upper half) and the version (lower half).
+    /// Otherwise a version that leaves no space for a length. Another field would make each key a
+    /// sixth larger.
+    packed: i64,
 }
 
 impl Generation {
     /// The placeholder for a deleted key, which is never read.
-    const ENDED: Generation = Generation { created: Revision(0), version: 0 };
+    const ENDED: Generation = Generation { created: Revision(0), packed: 0 };
 
-    /// The generation after a stored write.
-    fn of(record: &Record) -> Generation {
-        Generation { created: record.kv.create_revision, version: record.kv.version }
+    /// `version` must not be negative.
+    pub(crate) fn new(created: Revision, version: i64, value_len: usize) -> Generation {
+        let packed = match (u32::try_from(version), i32::try_from(value_len)) {
+            (Ok(_), Ok(value_len)) => !(i64::from(value_len) << 32 | version),
+            _ => version,
+        };
+        Generation { created, packed }
+    }
+
+    /// The number of writes since the creation: the version of the newest.
+    pub(crate) fn version(self) -> i64 {
+        if self.packed < 0 { i64::from(!self.packed as u32) } else { self.packed }
+    }
+
+    fn value_len(self) -> Option<usize> {
+        (self.packed < 0).then_some((!self.packed >> 32) as usize)
     }
 }
 
@@ -81,6 +98,8 @@ pub(crate) struct KeyMetadata {
     pub(crate) mod_revision: Revision,
     pub(crate) version: i64,
     pub(crate) lease: Option<LeaseId>,
+    /// `None` if the index has no space for it, as after 2³² writes of the key.
+    pub(crate) value_len: Option<usize>,
 }
 
 impl KeyMetadata {
@@ -91,7 +110,14 @@ impl KeyMetadata {
             mod_revision: kv.mod_revision,
             version: kv.version,
             lease: kv.lease,
+            value_len: Some(kv.value.len()),
         }
+    }
+
+    /// The key-value with this key, and without its value.
+    pub(crate) fn with_key(self, key: Bytes) -> KeyValue {
+        let KeyMetadata { create_revision, mod_revision, version, lease, .. } = self;
+        KeyValue { key, value: Bytes::new(), create_revision, mod_revision, version, lease }
     }
 }
 
@@ -167,17 +193,24 @@ impl KeyIndex {
         revision: Revision,
         location: Location,
         lease: Option<LeaseId>,
+        value_len: usize,
     ) -> KeyIndex {
-        let generation = Generation { created: revision, version: 1 };
+        let generation = Generation::new(revision, 1, value_len);
         let newest = Change::new(revision, false, location);
         KeyIndex { newest, generation, lease, older: None }
     }
 
     /// Adds a write. Begins a generation if the key is deleted, else continues it.
-    pub(crate) fn put(&mut self, revision: Revision, location: Location, lease: Option<LeaseId>) {
+    pub(crate) fn put(
+        &mut self,
+        revision: Revision,
+        location: Location,
+        lease: Option<LeaseId>,
+        value_len: usize,
+    ) {
         self.generation = match self.generation() {
-            Some(Generation { created, version }) => Generation { created, version: version + 1 },
-            None => Generation { created: revision, version: 1 },
+            Some(living) => Generation::new(living.created, living.version() + 1, value_len),
+            None => Generation::new(revision, 1, value_len),
         };
         self.lease = lease;
         self.push(Change::new(revision, false, location));
@@ -198,6 +231,7 @@ impl KeyIndex {
     /// at `compacted` cannot begin a key with it.
     pub(crate) fn restore_first(
         record: &Record,
+        value_len: usize,
         location: Location,
         compacted: Revision,
     ) -> Result<KeyIndex, &'static str> {
@@ -210,13 +244,13 @@ impl KeyIndex {
                 KeyIndex { newest, generation: Generation::ENDED, lease: None, older: None };
             return if stays { Ok(index) } else { Err("a tombstone deletes a missing key") };
         }
-        let generation = Generation::of(record);
-        let is_first = generation.created == revision && generation.version == 1;
+        let KeyValue { create_revision: created, version, .. } = record.kv;
+        let is_first = created == revision && version == 1;
         // Each earlier write took its own revision, above the initial one.
-        let has_past = generation.version > 1
-            && generation.created > Revision::INITIAL
-            && revision.0 - generation.created.0 >= generation.version - 1;
+        let has_past =
+            version > 1 && created > Revision::INITIAL && revision.0 - created.0 >= version - 1;
         if is_first || (has_past && revision <= compacted) {
+            let generation = Generation::new(created, version, value_len);
             Ok(KeyIndex { newest, generation, lease: record.kv.lease, older: None })
         } else {
             Err("the earlier versions of a key are missing")
@@ -227,6 +261,7 @@ impl KeyIndex {
     pub(crate) fn restore_next(
         &mut self,
         record: &Record,
+        value_len: usize,
         location: Location,
         compacted: Revision,
     ) -> Result<(), &'static str> {
@@ -244,8 +279,9 @@ impl KeyIndex {
             self.tombstone(revision, location);
             return Ok(());
         }
-        self.put(revision, location, record.kv.lease);
-        if self.generation == Generation::of(record) {
+        self.put(revision, location, record.kv.lease, value_len);
+        let KeyValue { create_revision, version, .. } = record.kv;
+        if self.generation.created == create_revision && self.generation.version() == version {
             Ok(())
         } else {
             Err("a write is not the next of its generation")
@@ -323,9 +359,14 @@ impl KeyIndex {
 
     /// The summary of the newest write, `None` if the key is deleted.
     pub(crate) fn metadata(&self) -> Option<KeyMetadata> {
-        let Generation { created, version } = self.generation()?;
-        let mod_revision = self.newest.revision();
-        Some(KeyMetadata { create_revision: created, mod_revision, version, lease: self.lease })
+        let generation = self.generation()?;
+        Some(KeyMetadata {
+            create_revision: generation.created,
+            mod_revision: self.newest.revision(),
+            version: generation.version(),
+            lease: self.lease,
+            value_len: generation.value_len(),
+        })
     }
 
     fn older_changes(&self) -> Option<&VecDeque<Change>> {

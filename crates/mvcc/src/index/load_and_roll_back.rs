@@ -16,6 +16,7 @@ impl Index {
     pub(crate) fn load(
         &mut self,
         record: &Record,
+        value_len: usize,
         location: Location,
         compacted: Revision,
         mut dead: impl FnMut(Location),
@@ -23,7 +24,7 @@ impl Index {
         self.meter.add(CHANGE_WORK);
         let revision = record.revision.main;
         if revision > compacted {
-            return self.restore(record, location, compacted);
+            return self.restore(record, value_len, location, compacted);
         }
         // The compaction drops the key's earlier changes, and a tombstone below its revision too.
         let is_dead = record.is_tombstone && revision < compacted;
@@ -31,7 +32,11 @@ impl Index {
             dead(location);
         }
         let Ok(position) = self.locate(&record.kv.key) else {
-            return if is_dead { Ok(()) } else { self.restore(record, location, compacted) };
+            return if is_dead {
+                Ok(())
+            } else {
+                self.restore(record, value_len, location, compacted)
+            };
         };
         let history = self.chunks[position.chunk].history(position.at);
         if history.newest_revision() >= revision {
@@ -41,7 +46,7 @@ impl Index {
         if is_dead {
             self.remove(position);
         } else {
-            let only = KeyIndex::restore_first(record, location, compacted)?;
+            let only = KeyIndex::restore_first(record, value_len, location, compacted)?;
             self.update(position, |history| *history = only);
         }
         Ok(())

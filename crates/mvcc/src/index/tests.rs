@@ -38,6 +38,7 @@ impl Twin {
             mod_revision: revision,
             version: before.map_or(1, |before| before.version + 1),
             lease,
+            value_len: Some(value_len_at(revision)),
         };
         changes.push(Change { revision, location, written: Some(metadata) });
     }
@@ -79,6 +80,11 @@ impl Twin {
         self.keys.retain(|_, changes| !changes.is_empty());
         dropped
     }
+}
+
+/// The length of the value that the tests write at a revision.
+fn value_len_at(revision: Revision) -> usize {
+    revision.0 as usize % 5 * 70_001
 }
 
 /// Checks the structural invariants of an index.
@@ -136,11 +142,12 @@ impl Pair {
         self.revision = self.revision.next();
         let location = self.location();
         let lease = LeaseId::from_wire((self.written % 3) as i64);
-        let generation = self.index.put(key, self.revision, location, lease);
+        let value_len = value_len_at(self.revision);
+        let generation = self.index.put(key, self.revision, location, lease, value_len);
         self.twin.put(key, self.revision, location, lease);
         let newest = self.twin.keys[key].last().and_then(|change| change.written);
         let newest = newest.expect("it was just written");
-        let expected = Generation { created: newest.create_revision, version: newest.version };
+        let expected = Generation::new(newest.create_revision, newest.version, value_len);
         assert_eq!(generation.0, expected);
     }
 
@@ -479,6 +486,24 @@ fn a_restored_change_beyond_all_revisions_is_refused() {
     };
     let revision = ChangeRevision { main: Revision(i64::MAX), sub: 0 };
     let record = Record { revision, is_tombstone: false, kv };
-    let refused = index.restore(&record, Location::nth(1), Revision::NEVER_COMPACTED);
+    let refused = index.restore(&record, 0, Location::nth(1), Revision::NEVER_COMPACTED);
     assert_eq!(refused, Err("a revision is out of range"));
+}
+
+#[test]
+fn a_version_beyond_32_bits_is_exact_and_displaces_the_length_of_the_value() {
+    let (version, compacted) = (i64::from(u32::MAX), Revision(1 << 40));
+    let kv =
+        KeyValue { key: "a".into(), create_revision: Revision(2), version, ..KeyValue::default() };
+    let revision = ChangeRevision { main: compacted, sub: 0 };
+    let record = Record { revision, is_tombstone: false, kv };
+    let mut index = Index::default();
+    let newest = |index: &Index| {
+        let metadata = index.get(b"a").and_then(KeyIndex::metadata).expect("the key exists");
+        (metadata.version, metadata.value_len)
+    };
+    assert_eq!(index.restore(&record, 7, Location::nth(1), compacted), Ok(()));
+    assert_eq!(newest(&index), (version, Some(7)));
+    index.put(b"a", compacted.next(), Location::nth(2), None, 8);
+    assert_eq!(newest(&index), (version + 1, None));
 }

@@ -23,9 +23,11 @@ impl Keyspace {
     pub(crate) fn load_record(
         &mut self,
         record: &Record,
+        value_len: usize,
         location: Location,
     ) -> Result<(), &'static str> {
-        self.index.load(record, location, self.compacted, |dead| self.log.note_dead(dead))
+        self.index
+            .load(record, value_len, location, self.compacted, |dead| self.log.note_dead(dead))
     }
 
     /// Appends a change of another store, whose last compaction was `compacted`.
@@ -48,7 +50,9 @@ impl Keyspace {
         }
         let Keyspace { index, log, digest, .. } = self;
         let location = log.next_location(&record);
-        index.load(&record, location, compacted, |dead| log.note_dead(dead))?;
+        index.load(&record, record.kv.value.len(), location, compacted, |dead| {
+            log.note_dead(dead)
+        })?;
         digest.record(&record);
         log.push(record);
         self.current = revision.main;

@@ -145,9 +145,10 @@ impl<'a> Writer<'a> {
         };
         let mut record = Record { revision, is_tombstone: false, kv };
         let location = log.next_location(&record);
-        let (generation, before) = index.put(&request.key, revision.main, location, lease);
+        let (generation, before) =
+            index.put(&request.key, revision.main, location, lease, value.len());
         record.kv.create_revision = generation.created;
-        record.kv.version = generation.version;
+        record.kv.version = generation.version();
         digest.record(&record);
         log.push(record);
         leases.attach(&request.key, lease_of(before), lease);

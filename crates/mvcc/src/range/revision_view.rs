@@ -1,6 +1,7 @@
 //! The store at one revision, for one step of a read: walks that end when the budget is spent.
 //!
-//! Guarantees that each walk gets past at least one key, however small the budget is.
+//! Guarantees that each walk gets past at least one key, however small the budget is, unless its
+//! visitor pauses.
 
 use bytes::Bytes;
 use quorate_vfs::Disk;
@@ -10,6 +11,7 @@ use crate::index::VisibleKey;
 use crate::index::key_index::KeyMetadata;
 use crate::key_range::KeyRange;
 use crate::keyspace::Keyspace;
+use crate::range::KeySize;
 use crate::request::RangeRequest;
 use crate::response::KeyValue;
 use crate::revision::Revision;
@@ -19,7 +21,7 @@ use crate::work_budget::Budget;
 use crate::work_meter::{KEY_WORK, RECORD_WORK};
 
 /// The keys that a walk has yet to visit, in etcd's convention.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct RemainingKeys {
     pub(crate) key: Bytes,
     pub(crate) range_end: Bytes,
@@ -49,6 +51,8 @@ impl RemainingKeys {
 pub(crate) enum WalkControl {
     /// Continue, and reserve this much of the budget for the caller's later work on the key.
     Continue { reserved: u64 },
+    /// Leave this key and the remaining ones to the next step.
+    Pause,
     /// Skip the remaining keys.
     Stop,
 }
@@ -83,11 +87,13 @@ impl<'s> View<'s> {
         let mut entries = self.keyspace.index().entries(keys.range(), self.at);
         let (mut all_reserved, mut is_spent) = (0, false);
         while let Some(entry) = if descends { entries.next_back() } else { entries.next() } {
-            if is_spent {
-                return Ok(Some(keys.resuming_at(entry.key(), descends)));
-            }
-            match entry.found().map_or(Ok(WalkControl::CONTINUE), &mut visit)? {
+            let control = match is_spent {
+                true => WalkControl::Pause,
+                false => entry.found().map_or(Ok(WalkControl::CONTINUE), &mut visit)?,
+            };
+            match control {
                 WalkControl::Continue { reserved } => all_reserved += reserved,
+                WalkControl::Pause => return Ok(Some(keys.resuming_at(entry.key(), descends))),
                 WalkControl::Stop => break,
             }
             is_spent = self.budget.remaining(self.keyspace) <= all_reserved;
@@ -127,12 +133,30 @@ impl<'s> View<'s> {
     }
 
     fn without_value(self, found: &VisibleKey<'_>) -> Result<KeyValue, Damage> {
-        let KeyMetadata { create_revision, mod_revision, version, lease } = self.metadata(found)?;
-        let (key, value) = (found.key(), Bytes::new());
         if found.metadata().is_some() {
-            self.keyspace.count_work(RECORD_WORK + key.len() as u64);
+            self.keyspace.count_work(RECORD_WORK + found.key_len() as u64);
         }
-        Ok(KeyValue { key, value, create_revision, mod_revision, version, lease })
+        Ok(self.metadata(found)?.with_key(found.key()))
+    }
+
+    /// The size of the keys that [`View::fetch`] would return. Fetches only the records of which the
+    /// index lacks something.
+    pub(crate) fn measure(
+        self,
+        found: &[VisibleKey<'_>],
+        keys_only: bool,
+        size: KeySize,
+    ) -> Result<u64, Damage> {
+        let measure = |found: &VisibleKey<'_>| match found.value_len() {
+            _ if keys_only => Ok(size(&self.without_value(found)?, 0)),
+            Some(value_len) => Ok(size(&self.without_value(found)?, value_len)),
+            None => {
+                let mut kv = self.kv(found)?;
+                let value = std::mem::take(&mut kv.value);
+                Ok(size(&kv, value.len()))
+            }
+        };
+        found.iter().map(measure).sum()
     }
 
     /// A key's metadata. Fetches the record only if the write is not the key's newest.

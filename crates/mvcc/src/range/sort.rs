@@ -17,7 +17,7 @@ use crate::request::{RangeRequest, SortOrder, SortTarget};
 use crate::response_limit::KEY_VALUE_BYTES;
 use crate::work_meter::RECORD_WORK;
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     Number(i64),
     Value(Bytes),
@@ -25,7 +25,7 @@ enum Rank {
 }
 
 /// A key with its sort value.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Ranked(Rank, Bytes);
 
 impl Ranked {
@@ -56,7 +56,7 @@ impl Ranked {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Sort {
     /// The range that this pass has yet to rank, and how many more candidates it takes.
     unranked: Option<(RemainingKeys, u64)>,
@@ -64,7 +64,7 @@ pub(super) struct Sort {
 }
 
 /// The first keys in sort order that were not returned yet.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct TopKeys {
     kept: BTreeSet<Ranked>,
     bytes: u64,

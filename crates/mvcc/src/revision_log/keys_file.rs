@@ -58,6 +58,11 @@ impl KeysEntry {
     pub(crate) fn body_len(&self) -> u32 {
         self.frame_len - HEADER_BYTES as u32
     }
+
+    /// The length of the value that the record has on the disk.
+    pub(crate) fn value_len(&self) -> usize {
+        self.body_len() as usize - self.record.body_len_with(0)
+    }
 }
 
 /// Verifies a keys file against the segment's info. The error has the offset of the damage.
@@ -114,7 +119,7 @@ impl KeysWriter {
         segment: &mut SegmentInfo,
         out: &mut Vec<u8>,
     ) {
-        let value_len = entry.frame_len as usize - HEADER_BYTES - entry.record.body_len_with(0);
+        let value_len = entry.value_len();
         let fields = EntryFields { record: &entry.record, value_len, body_crc: entry.body_crc };
         self.put(&fields, offset, segment, out);
     }

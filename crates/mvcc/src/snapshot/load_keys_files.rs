@@ -128,7 +128,7 @@ impl SegmentLoader {
         self.newest = Some(record.revision);
         (self.records, self.end) = (self.records + 1, u64::from(entry.end()));
         let location = Location::new(self.slot, *offset, *frame_len);
-        keyspace.load_record(record, location)
+        keyspace.load_record(record, entry.value_len(), location)
     }
 
     fn check_end(&self) -> Result<(), &'static str> {

@@ -10,8 +10,8 @@ use quorate_vfs::Disk;
 
 use crate::compaction::pinned_revisions::Pin;
 use crate::error::{Error, Failure};
-use crate::range::RangeRead;
 use crate::range::revision_view::{RemainingKeys, View, WalkControl};
+use crate::range::{KeySize, Output, RangeRead};
 use crate::request::{CompareTarget, RangeRequest, RequestOp, SortTarget, TxnRequest};
 use crate::response::{KeyValue, RangeResponse, ResponseOp, TxnResponse};
 use crate::response_limit::ResponseLimit;
@@ -23,7 +23,7 @@ use crate::work_meter::KEY_WORK;
 
 /// A read in progress. Until it is dropped, later compactions [free
 /// nothing](Store::delayed_compaction).
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Scan {
     request: RequestOp,
     /// The store's revision when the scan began.
@@ -44,6 +44,11 @@ pub struct Scan {
     reading: Option<RangeRead>,
     response_limit: ResponseLimit,
     sort_bytes: u64,
+    step_bytes: u64,
+    next_key_bytes: Option<u64>,
+    /// Set if the scan measures its keys instead of returning them.
+    size: Option<KeySize>,
+    sizes: Vec<u64>,
 }
 
 /// The next keys of a scan's response.
@@ -54,6 +59,14 @@ pub struct ScanPart {
     pub range: usize,
     /// The keys; never empty.
     pub kvs: Vec<KeyValue>,
+}
+
+impl ScanPart {
+    /// Keys for [`Scan::response`] to put into a range.
+    #[must_use]
+    pub fn new(range: usize, kvs: Vec<KeyValue>) -> ScanPart {
+        ScanPart { range, kvs }
+    }
 }
 
 impl Scan {
@@ -70,6 +83,10 @@ impl Scan {
             reading: None,
             response_limit: ResponseLimit::UNBOUNDED,
             sort_bytes: u64::MAX,
+            step_bytes: u64::MAX,
+            next_key_bytes: None,
+            size: None,
+            sizes: Vec::new(),
         }
     }
 
@@ -87,6 +104,33 @@ impl Scan {
     /// Limits the memory for sorting. A sort that needs more passes over its range several times.
     pub fn limit_sorts(&mut self, bytes: u64) {
         self.sort_bytes = bytes;
+    }
+
+    /// Limits the memory for the keys of each further step. A step ends before a key that would
+    /// exceed it, even if that is its first: see [`Scan::next_key_bytes`].
+    pub fn limit_steps(&mut self, bytes: u64) {
+        self.step_bytes = bytes;
+    }
+
+    /// The memory for the next key, if the last step has ended because that key did not fit.
+    #[must_use]
+    pub fn next_key_bytes(&self) -> Option<u64> {
+        self.next_key_bytes
+    }
+
+    /// A copy whose steps add up the [sizes](Scan::sizes) of the remaining keys, and return none.
+    /// The index suffices for that, except for keys that have changed since the read's revision.
+    /// The copy sorts in memory of its own.
+    #[must_use]
+    pub fn measuring(&self, size: KeySize) -> Scan {
+        Scan { size: Some(size), step_bytes: u64::MAX, ..self.clone() }
+    }
+
+    /// The size of the keys that were [measured](Scan::measuring) so far, for each
+    /// [range](ScanPart::range) that is known so far.
+    #[must_use]
+    pub fn sizes(&self) -> &[u64] {
+        &self.sizes
     }
 
     /// How many keys a sort may have to hold; 0 if all ranges are in the order of their keys.
@@ -111,6 +155,7 @@ impl Scan {
     /// Makes the next steps return the same keys once more, without a limit on the response.
     pub fn rewind(&mut self) {
         self.outlines.clear();
+        self.sizes.fill(0);
         (self.reading, self.response_limit) = (None, ResponseLimit::UNBOUNDED);
     }
 
@@ -135,15 +180,18 @@ impl Scan {
         if !store.still_has(self.revision) {
             return Err(Error::Compacted.into());
         }
+        let mut output = Output::new(self.step_bytes, self.size);
+        self.next_key_bytes = None;
         while !self.is_done() {
             // Operations that meet no key take time as well.
             store.count_work(KEY_WORK);
             if self.undecided.is_empty() {
-                self.read(store, view, parts)?
+                self.read(store, view, &mut output, parts)?
             } else {
                 self.decide(view)?
             }
-            if budget.is_spent(store) {
+            self.next_key_bytes = output.next_key_bytes;
+            if budget.is_spent(store) || self.next_key_bytes.is_some() {
                 break;
             }
         }
@@ -173,7 +221,10 @@ impl Scan {
                 let branch = if holds { txn.success } else { txn.failure };
                 self.undecided.extend(branch.into_iter().rev());
             }
-            Some(RequestOp::Range(range)) => self.ranges.push(range),
+            Some(RequestOp::Range(range)) => {
+                self.ranges.push(range);
+                self.sizes.push(0);
+            }
             _ => unreachable!("it was one of these just now"),
         }
         Ok(())
@@ -183,6 +234,7 @@ impl Scan {
         &mut self,
         store: &Store,
         view: View<'_>,
+        output: &mut Output,
         parts: &mut Vec<ScanPart>,
     ) -> Result<(), Failure> {
         let range = self.outlines.len();
@@ -192,10 +244,10 @@ impl Scan {
             return Err(Error::Compacted.into());
         }
         let read = self.reading.get_or_insert_with(|| RangeRead::new(request, self.sort_bytes));
-        let mut kvs = Vec::new();
-        read.step(request, View { at, ..view }, &mut self.response_limit, &mut kvs)?;
-        if !kvs.is_empty() {
-            parts.push(ScanPart { range, kvs });
+        read.step(request, View { at, ..view }, &mut self.response_limit, output)?;
+        self.sizes[range] += std::mem::take(&mut output.measured);
+        if !output.kvs.is_empty() {
+            parts.push(ScanPart { range, kvs: std::mem::take(&mut output.kvs) });
         }
         if let Some(read) = self.reading.take_if(|read| read.is_done()) {
             self.outlines.push(read.outline(self.revision));

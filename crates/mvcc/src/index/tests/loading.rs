@@ -59,7 +59,9 @@ proptest! {
 
         let (mut index, mut reported) = (Index::default(), Vec::new());
         for (record, location) in records.values() {
-            let loaded = index.load(record, *location, compacted, |dead| reported.push(dead));
+            let value_len = value_len_at(record.revision.main);
+            let loaded =
+                index.load(record, value_len, *location, compacted, |dead| reported.push(dead));
             assert_eq!(loaded, Ok(()));
         }
         reported.sort();
@@ -91,7 +93,7 @@ proptest! {
         for (number, (key, puts)) in writes.iter().enumerate() {
             let location = Location::nth(1_000_000 + number as u64);
             if *puts {
-                let (_, state) = pair.index.put(key, revision, location, None);
+                let (_, state) = pair.index.put(key, revision, location, None, 1);
                 undo.push((key, state));
             } else {
                 pair.index.delete(KeyRange::Key(key), revision, |_, state, _| {

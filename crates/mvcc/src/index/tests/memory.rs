@@ -14,7 +14,7 @@ fn bytes_a_key(keys: u64, order: impl Fn(u64) -> u64, writes: u64) -> u64 {
         for write in 0..writes * keys {
             let revision = Revision(2 + write as i64);
             let key = numbered(order(write % keys) as u32);
-            index.put(&key, revision, Location::nth(write), None);
+            index.put(&key, revision, Location::nth(write), None, 0);
         }
     });
     let first_and_last = [numbered(0), numbered(keys as u32 - 1)];

@@ -30,10 +30,10 @@ pub(super) async fn answer(
         (_, ListResponse::Whole(other)) => wrong_kind("range", &other),
         (header, ListResponse::Streamed(scan)) => {
             let mut list = List::begin(api.clone(), header, scan).await;
-            while let Some(mut step) = list.next().await? {
-                list.deliver(send_keys(std::mem::take(&mut step.parts), answers)).await?;
+            while let Some(parts) = list.next().await? {
+                list.deliver(send_keys(parts, answers)).await?;
             }
-            let Response::ResponseRange(last) = list.response(Vec::new()) else {
+            let Response::ResponseRange(last) = list.summary() else {
                 unreachable!("the scan is of a range");
             };
             last

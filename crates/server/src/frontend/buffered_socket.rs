@@ -14,6 +14,11 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A write that would grow the buffer beyond this goes to the socket without a copy.
 const MAX_BUFFERED_BYTES: usize = 64 << 10;
+/// A buffer for more than this gets its full size at once, and begins this far into its allocation.
+/// Large allocations begin at a page, and HTTP/2 and TLS put a few bytes before each payload. So
+/// each copy would end up a few bytes further into a page than it came from, which is 20 times
+/// slower on AMD's Zen 3.
+const HALF_PAGE_BYTES: usize = 2 << 10;
 
 /// A shared handle: the HTTP/2 library writes through one, and its task flushes through another.
 #[derive(Debug)]
@@ -107,7 +112,15 @@ impl<C: AsyncWrite + Unpin> AsyncWrite for Inner<C> {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let Inner { connection, buffer } = &mut *self;
-        if buffer.len() + bytes.len() <= MAX_BUFFERED_BYTES {
+        let len = buffer.len() + bytes.len();
+        if len <= MAX_BUFFERED_BYTES {
+            if len > buffer.capacity().max(HALF_PAGE_BYTES) {
+                let mut larger = BytesMut::with_capacity(HALF_PAGE_BYTES + MAX_BUFFERED_BYTES);
+                larger.resize(HALF_PAGE_BYTES, 0);
+                larger.extend_from_slice(buffer);
+                larger.advance(HALF_PAGE_BYTES);
+                *buffer = larger;
+            }
             buffer.extend_from_slice(bytes);
             return Poll::Ready(Ok(bytes.len()));
         }

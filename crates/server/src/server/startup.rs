@@ -179,7 +179,7 @@ impl Startup<'_> {
             self.identity.cluster_id,
             (logger.has_leader.subscribe(), logger.is_learner.subscribe()),
             (request_timeout, MAX_LEADERLESS_ELECTION_TIMEOUTS * election_timeout),
-            ListBudget::new(settings.list_memory_bytes, max_message_bytes, settings.max_list_bytes),
+            ListBudget::new(settings.list_memory_bytes, settings.max_list_bytes),
         );
         Services {
             api,

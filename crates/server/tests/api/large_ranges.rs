@@ -23,7 +23,7 @@ use crate::grpc_framing::framed;
 use crate::http_client;
 use crate::support::{Running, TEST_TIMEOUT, all, alone, get, put, range, refusal};
 
-/// Memory for one step of one list, and for no whole answer.
+/// Memory for the steps of two lists, and for one large key.
 const SMALL_BUDGET_BYTES: u64 = 2 << 20;
 
 /// A server with 2.6 MB in values of many sizes, and its keys as single reads return them.
@@ -46,8 +46,8 @@ async fn filled(change: impl FnOnce(&mut Settings)) -> (TempDir, Running, Vec<Ke
     (folder, server, kvs)
 }
 
-/// Begins a list of all keys on a connection of its own, and reads none of it.
-async fn stalled(server: &Running, deadline: &str) -> Incoming {
+/// Begins a list on a connection of its own, and reads none of it.
+async fn stalled(server: &Running, list: &RangeRequest, deadline: &str) -> Incoming {
     let socket = TokioIo::new(http_client::connect(&server.client_url).await);
     let mut builder = http2::Builder::new(TokioExecutor::new());
     let handshake = builder.initial_stream_window_size(65_535).handshake(socket);
@@ -56,7 +56,7 @@ async fn stalled(server: &Running, deadline: &str) -> Incoming {
     let request = Request::post("http://test/etcdserverpb.KV/Range")
         .header("content-type", "application/grpc")
         .header("grpc-timeout", deadline)
-        .body(http_body_util::Full::new(bytes::Bytes::from(framed(&all()))));
+        .body(http_body_util::Full::new(bytes::Bytes::from(framed(list))));
     let mut body =
         client.send_request(request.expect("it is valid")).await.expect("it begins").into_body();
     body.frame().await.expect("keys come").expect("they are sound");
@@ -146,7 +146,7 @@ async fn the_gateway_streams_the_text_of_a_whole_answer() {
 async fn a_slow_client_gets_its_revision_while_writes_and_a_compaction_pass() {
     let (_folder, server, kvs) =
         filled(|settings| settings.list_memory_bytes = SMALL_BUDGET_BYTES).await;
-    let (slow, mut client) = (stalled(&server, "1H").await, server.client());
+    let (slow, mut client) = (stalled(&server, &all(), "1H").await, server.client());
     client.put(put("k39", "new")).await.expect("it is written");
     client.compact(42).await.expect("it is compacted");
     assert_eq!(client.range(get("k39")).await.expect("it is read").kvs[0].value, "new");
@@ -158,14 +158,51 @@ async fn a_slow_client_gets_its_revision_while_writes_and_a_compaction_pass() {
 }
 
 #[tokio::test]
+async fn pages_are_answered_while_stalled_lists_hold_all_memory() {
+    let (_folder, server, kvs) =
+        filled(|settings| settings.list_memory_bytes = SMALL_BUDGET_BYTES).await;
+    let by_creation = |list| RangeRequest { sort_target: 2, sort_order: 1, ..list };
+    server.client().put(put("j", vec![1; 1 << 20])).await.expect("it is written");
+    // All three sort. The first one holds the large key, and the others a step each.
+    let large_key_first = RangeRequest { sort_order: 2, ..by_creation(all()) };
+    let mut slow = Vec::new();
+    for list in [large_key_first, by_creation(range("k", "l")), by_creation(range("k", "l"))] {
+        slow.push(stalled(&server, &list, "1H").await);
+    }
+    let page = RangeRequest { limit: 4, ..range("k05", "l") };
+    for page in [page.clone(), by_creation(page)] {
+        let answer = server.client().range(page).await.expect("it is read");
+        assert!(answer.kvs == kvs[5..9] && (answer.count, answer.more) == (35, true));
+    }
+    for slow in slow {
+        assert_eq!(read_on(slow).await.0, Code::Ok, "no list was ended for the pages");
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn a_list_at_an_old_revision_has_the_lengths_of_the_old_values() {
+    let (_folder, server, kvs) = filled(|_| {}).await;
+    let mut client = server.client();
+    for key in ["k00", "k20", "k21", "k39", "k40"] {
+        client.put(put(key, "new")).await.expect("it is written");
+    }
+    let old = client.range(RangeRequest { revision: 41, ..all() }).await.expect("it is read");
+    assert!(old.kvs == kvs);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn a_stalled_list_frees_its_memory_with_its_client_at_its_deadline_or_for_others() {
     let (_folder, server, kvs) =
         filled(|settings| settings.list_memory_bytes = SMALL_BUDGET_BYTES).await;
-    drop(stalled(&server, "1H").await);
-    for (deadline, code) in [("5S", Code::DeadlineExceeded), ("1H", Code::ResourceExhausted)] {
-        let slow = stalled(&server, deadline).await;
+    // The first key takes all memory for large keys, and is more than a connection buffers.
+    server.client().put(put("j", vec![1; 1 << 20])).await.expect("it is written");
+    drop(stalled(&server, &all(), "1H").await);
+    for (deadline, code) in [("3S", Code::DeadlineExceeded), ("1H", Code::ResourceExhausted)] {
+        let slow = stalled(&server, &all(), deadline).await;
         // The second one waits for longer than other requests may.
-        assert!(server.client().range(all()).await.expect("it gets its turn").kvs == kvs);
+        assert!(server.client().range(all()).await.expect("it gets its turn").kvs[1..] == kvs);
         assert_eq!(read_on(slow).await.0, code);
     }
     server.stop().await;

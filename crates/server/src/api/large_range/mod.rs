@@ -5,12 +5,11 @@
 
 mod memory_budget;
 
-use std::collections::VecDeque;
 use std::pin::pin;
 use std::time::Duration;
 
 use quorate_member::{Error, Request, ResponseBody};
-use quorate_mvcc::{KeyValue, ResponseOp, Scan, ScanPart};
+use quorate_mvcc::{KeySize, KeyValue, ResponseOp, Scan, ScanPart};
 use quorate_proto::etcdserverpb::ResponseHeader;
 use quorate_proto::etcdserverpb::response_op::Response;
 use tokio::sync::oneshot;
@@ -24,10 +23,6 @@ use crate::member_channel::Refusal;
 
 /// The size of the chunks that a connection gets. It buffers a few of them outside the budget.
 pub(crate) const CHUNK_BYTES: usize = 64 << 10;
-/// One list takes at most `1 / MIN_LISTS_PER_POOL` of the pool for sorts or for whole answers.
-const MIN_LISTS_PER_POOL: u64 = 4;
-/// The memory that a sort reserves for each key, up to the request's limit.
-const SORTED_KEY_BYTES: u64 = 16 << 10;
 /// How long a client may take for the keys of one step while other lists wait for their memory.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause before a list checks again whether a damaged record is repaired.
@@ -58,22 +53,7 @@ impl PendingList {
     }
 }
 
-/// The keys of one scan step, and their reserved memory.
-pub(crate) struct KeyBatch {
-    pub(crate) parts: Vec<ScanPart>,
-    reservation: Reservation,
-}
-
-impl KeyBatch {
-    /// Counts each key twice: it may keep as many other bytes of a disk read alive, or be held
-    /// together with its encoding.
-    fn bytes(&self) -> u64 {
-        let bytes = |kv: &KeyValue| 2 * (size_of::<KeyValue>() + kv.key.len() + kv.value.len());
-        self.parts.iter().flat_map(|part| &part.kvs).map(bytes).sum::<usize>() as u64
-    }
-}
-
-/// The structure and sizes of a list, as its first pass has measured them.
+/// The structure and sizes of a list, which precede its keys in a message.
 pub(crate) struct Outline {
     /// The response, with one empty key as a placeholder for the keys of each non-empty range.
     pub(crate) response: Response,
@@ -84,111 +64,81 @@ pub(crate) struct Outline {
 pub(crate) struct List {
     api: Api,
     header: ResponseHeader,
-    /// `None` once the list needs no more steps of the member.
+    /// `None` during a step, and after one that has failed.
     scan: Option<Box<Scan>>,
     sort_reservation: Option<Reservation>,
-    /// All keys, if the first pass could cache them.
-    cached: VecDeque<KeyBatch>,
+    /// For the keys of the last step.
+    step_reservation: Option<Reservation>,
 }
 
 impl List {
     /// Waits for the memory to sort in, if the scan needs any.
     pub(crate) async fn begin(api: Api, header: ResponseHeader, mut scan: Box<Scan>) -> List {
-        let sorts = &api.lists.sorts;
-        let wanted = scan.sorted_keys().saturating_mul(SORTED_KEY_BYTES);
-        let bytes = wanted.min(sorts.bytes() / MIN_LISTS_PER_POOL);
+        let (bytes, sort_reservation) = api.lists.for_sort(scan.sorted_keys()).await;
         scan.limit_sorts(bytes);
-        let sort_reservation = if bytes > 0 { Some(sorts.take(bytes).await) } else { None };
-        List { api, header, scan: Some(scan), sort_reservation, cached: VecDeque::new() }
+        List { api, header, scan: Some(scan), sort_reservation, step_reservation: None }
     }
 
-    /// The first pass. It is needed because a gRPC message begins with its length, and the index
-    /// knows the sizes of records only roughly. It caches the keys if the budget allows; otherwise
-    /// the second pass reads them again.
-    pub(crate) async fn measure(&mut self, size: fn(&KeyValue) -> u64) -> Result<Outline, Refusal> {
-        let budget = self.api.lists.clone();
-        if let (Some(scan), Some(bytes)) = (&mut self.scan, budget.max_list_bytes) {
+    /// Reads the first keys, and measures the others without reading them, since a gRPC message
+    /// begins with its length. In this order a short answer takes one pass, and no range is counted
+    /// or ranked again only to find its first keys.
+    pub(crate) async fn measure(
+        &mut self,
+        size: KeySize,
+    ) -> Result<(Outline, Vec<ScanPart>), Refusal> {
+        if let (Some(scan), Some(bytes)) = (&mut self.scan, self.api.lists.max_list_bytes) {
             scan.limit_answer(bytes);
         }
-        let (mut cached, mut cache_budget) =
-            (Some(VecDeque::new()), budget.whole_answers.bytes() / MIN_LISTS_PER_POOL);
-        let (mut placeholders, mut sizes) = (Vec::<ScanPart>::new(), Vec::new());
-        while let Some(mut step) = self.next().await? {
-            for part in &mut step.parts {
-                let kvs = std::mem::replace(&mut part.kvs, vec![KeyValue::default()]);
-                if placeholders.last().is_none_or(|last| last.range != part.range) {
-                    placeholders.push(part.clone());
-                    sizes.push(0);
-                }
-                sizes[placeholders.len() - 1] += kvs.iter().map(size).sum::<u64>();
-                part.kvs = kvs;
-            }
-            if sizes.iter().sum::<u64>() > u64::from(u32::MAX) {
-                return Err(Refusal::Member(Error::AnswerTooLarge { took_effect: false }));
-            }
-            cached = cached.and_then(|mut cached| {
-                let bytes = step.bytes();
-                cache_budget = cache_budget.checked_sub(bytes)?;
-                cached.push_back(KeyBatch {
-                    reservation: budget.whole_answers.try_take(bytes)?,
-                    ..step
-                });
-                Some(cached)
-            });
+        let first = self.next().await?.unwrap_or_default();
+        let mut rest = Box::new(self.scan.as_ref().expect("no step has failed").measuring(size));
+        while !rest.is_done() {
+            rest = step(&self.api, rest).await?.0;
         }
-        let response = self.response(placeholders);
-        match cached {
-            Some(cached) => (self.cached, self.scan, self.sort_reservation) = (cached, None, None),
-            None => self.scan.iter_mut().for_each(|scan| scan.rewind()),
+        self.sort_reservation.iter_mut().for_each(Reservation::halve);
+        let mut sizes = rest.sizes().to_vec();
+        for part in &first {
+            sizes[part.range] += part.kvs.iter().map(|kv| size(kv, kv.value.len())).sum::<u64>();
         }
-        Ok(Outline { response, sizes })
+        if sizes.iter().sum::<u64>() > u64::from(u32::MAX) {
+            return Err(Refusal::Member(Error::AnswerTooLarge { took_effect: false }));
+        }
+        let non_empty = (0..sizes.len()).filter(|range| sizes[*range] > 0);
+        let placeholders = non_empty.map(|range| ScanPart::new(range, vec![KeyValue::default()]));
+        let response = response(self.header, &rest, placeholders.collect());
+        sizes.retain(|size| *size > 0);
+        Ok((Outline { response, sizes }, first))
     }
 
-    /// Builds the response with these keys. The scan has to be done.
-    pub(super) fn response(&self, parts: Vec<ScanPart>) -> Response {
-        match self.scan.as_ref().expect("no step has failed").response(parts) {
-            ResponseOp::Range(range) => {
-                Response::ResponseRange(kv_responses::from_range(self.header, range))
-            }
-            ResponseOp::Txn(txn) => Response::ResponseTxn(kv_responses::from_txn(self.header, txn)),
-            other => unreachable!("a scan answered with {other:?}"),
-        }
+    /// The response without its keys. The scan has to be done.
+    pub(super) fn summary(&self) -> Response {
+        response(self.header, self.scan.as_ref().expect("no step has failed"), Vec::new())
     }
 
-    /// The next keys. The caller has to drop the previous batch first, or lists might deadlock.
-    pub(crate) async fn next(&mut self) -> Result<Option<KeyBatch>, Refusal> {
-        let (budget, mut blocked_since) = (&self.api.lists, None);
-        while let Some(scan) = self.scan.take_if(|scan| !scan.is_done()) {
-            let turn = budget.steps.acquire().await.expect("nobody closes it");
-            let reservation = budget.parts.take(budget.max_step_bytes).await;
-            let stepped = self.api.member.continue_scan(scan).await?;
-            self.scan = Some(stepped.scan);
-            let mut step = KeyBatch { parts: stepped.parts, reservation };
-            if !step.parts.is_empty() {
-                step.reservation.shrink_to(step.bytes());
-                return Ok(Some(step));
-            }
-            drop((turn, step));
-            if !stepped.is_blocked {
-                blocked_since = None;
-            } else if blocked_since.get_or_insert_with(Instant::now).elapsed()
-                < self.api.request_timeout
-            {
-                sleep(REPAIR_POLL_INTERVAL).await;
-            } else {
-                return Err(Refusal::Member(Error::TimedOut));
+    /// The next keys. The caller has to be done with the previous ones, whose memory this releases.
+    pub(crate) async fn next(&mut self) -> Result<Option<Vec<ScanPart>>, Refusal> {
+        while let Some(mut scan) = self.scan.take_if(|scan| !scan.is_done()) {
+            self.step_reservation = None;
+            let first_key_bytes = scan.next_key_bytes().unwrap_or(0);
+            let (bytes, reservation) = self.api.lists.for_step(first_key_bytes).await;
+            self.step_reservation = reservation;
+            scan.limit_steps(bytes);
+            let (scan, parts) = step(&self.api, scan).await?;
+            self.sort_reservation.take_if(|_| scan.is_done());
+            self.scan = Some(scan);
+            if !parts.is_empty() {
+                return Ok(Some(parts));
             }
         }
-        Ok(self.cached.pop_front())
+        Ok(None)
     }
 
-    /// Waits until the client has read a batch. The client may be arbitrarily slow, unless other
-    /// lists wait for the memory that this one holds.
+    /// Waits until the client has read a step's keys. The client may be arbitrarily slow, unless
+    /// other lists wait for the memory that this one holds.
     pub(crate) async fn deliver(&self, sending: impl Future<Output = ()>) -> Result<(), Status> {
-        let (mut sending, budget) = (pin!(sending), &self.api.lists);
+        let mut sending = pin!(sending);
         while timeout(STALL_TIMEOUT, &mut sending).await.is_err() {
-            let holds_parts = self.scan.is_some() && budget.parts.is_awaited();
-            if holds_parts || self.sort_reservation.is_some() && budget.sorts.is_awaited() {
+            let mut held = self.step_reservation.iter().chain(&self.sort_reservation);
+            if held.any(Reservation::is_awaited) {
                 return Err(Status::resource_exhausted(
                     "etcdserver: the client reads its answer too slowly while others wait for \
                      memory; read faster, or raise --list-memory-bytes",
@@ -196,5 +146,34 @@ impl List {
             }
         }
         Ok(())
+    }
+}
+
+/// Has the member take a step of a scan. Waits while a damaged record keeps the scan from going on.
+async fn step(api: &Api, mut scan: Box<Scan>) -> Result<(Box<Scan>, Vec<ScanPart>), Refusal> {
+    let mut blocked_since = None;
+    loop {
+        let turn = api.lists.turns.acquire().await.expect("nobody closes it");
+        let stepped = api.member.continue_scan(scan).await?;
+        drop(turn);
+        if !stepped.is_blocked || !stepped.parts.is_empty() {
+            return Ok((stepped.scan, stepped.parts));
+        }
+        if blocked_since.get_or_insert_with(Instant::now).elapsed() >= api.request_timeout {
+            return Err(Refusal::Member(Error::TimedOut));
+        }
+        scan = stepped.scan;
+        sleep(REPAIR_POLL_INTERVAL).await;
+    }
+}
+
+/// The response of a scan that is done, with these keys.
+fn response(header: ResponseHeader, scan: &Scan, parts: Vec<ScanPart>) -> Response {
+    match scan.response(parts) {
+        ResponseOp::Range(range) => {
+            Response::ResponseRange(kv_responses::from_range(header, range))
+        }
+        ResponseOp::Txn(txn) => Response::ResponseTxn(kv_responses::from_txn(header, txn)),
+        other => unreachable!("a scan answered with {other:?}"),
     }
 }

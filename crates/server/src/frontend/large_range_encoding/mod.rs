@@ -48,14 +48,15 @@ pub(super) async fn body(
     format: Format,
     deadline: Option<Instant>,
 ) -> Result<Body, Status> {
-    let envelope = (format.envelope)(list.measure(protobuf::size).await?)?.into_iter();
+    let (outline, first) = list.measure(protobuf::size).await?;
+    let envelope = (format.envelope)(outline)?.into_iter();
     let (frames, body) = mpsc::channel(1);
     tokio::spawn(async move {
         let writer = Writer { format, envelope, range: None, chunk: Vec::new(), frames: &frames };
         let ended = tokio::select! {
             biased;
             () = frames.closed() => return,
-            ended = grpc_deadline::within(deadline, writer.write(list)) => {
+            ended = grpc_deadline::within(deadline, writer.write(list, first)) => {
                 ended.and_then(|ended| ended)
             }
         };
@@ -87,9 +88,10 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    async fn write(mut self, mut list: List) -> Result<(), Status> {
-        while let Some(mut step) = list.next().await? {
-            list.deliver(self.write_keys(std::mem::take(&mut step.parts))).await?;
+    async fn write(mut self, mut list: List, first: Vec<ScanPart>) -> Result<(), Status> {
+        list.deliver(self.write_keys(first)).await?;
+        while let Some(parts) = list.next().await? {
+            list.deliver(self.write_keys(parts)).await?;
         }
         drop(list);
         self.write_envelope();
@@ -117,7 +119,7 @@ impl Writer<'_> {
     }
 
     fn write_envelope(&mut self) {
-        self.chunk.extend(self.envelope.next().expect("both passes find the same keys"));
+        self.chunk.extend(self.envelope.next().expect("a list has the keys that were measured"));
     }
 
     async fn flush(&mut self) {

@@ -25,12 +25,12 @@ pub(in crate::frontend) const PROTOBUF: Format = Format {
 };
 
 /// The encoded size of a key. A field's tag takes a byte, and a field that is zero is omitted.
-pub(super) fn size(kv: &KeyValue) -> u64 {
+pub(super) fn size(kv: &KeyValue, value_len: usize) -> u64 {
     let number = |value: u64| if value == 0 { 0 } else { 1 + encoded_len_varint(value) as u64 };
     let bytes = |len: u64| number(len) + len;
     let numbers = [kv.create_revision.0, kv.mod_revision.0, kv.version, LeaseId::to_wire(kv.lease)];
     let numbers: u64 = numbers.into_iter().map(|value| number(value as u64)).sum();
-    bytes(numbers + bytes(kv.key.len() as u64) + bytes(kv.value.len() as u64))
+    bytes(numbers + bytes(kv.key.len() as u64) + bytes(value_len as u64))
 }
 
 fn envelope(outline: Outline) -> Result<Envelope, Status> {

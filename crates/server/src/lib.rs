@@ -13,9 +13,10 @@
 //!                                        │    ▼
 //!                                      driver/disk_thread: owns the disk
 //! ```
-//! `peer/service` and `peer/link` run on the driver's thread, between its turns. The driver never
-//! waits for a disk, a peer or a client. While the disk is busy, writes accumulate at the member
-//! and form the next batch: group commit.
+//! `peer/service` and `peer/link` run on the driver's thread, between its turns; a connection
+//! at the peer port stays on a thread for strangers until a member has greeted on it. The driver
+//! never waits for a disk, a peer or a client. While the disk is busy, writes accumulate at the
+//! member and form the next batch: group commit.
 //!
 //! # Modules
 //! The main modules, each of which imports only later ones:

@@ -125,7 +125,7 @@ fn more_connections_than_files_do_not_end_the_member_which_raises_its_limit_if_i
 }
 
 #[test]
-fn the_ports_for_peers_and_metrics_refuse_beyond_limits_of_their_own() {
+fn beyond_limits_of_their_own_the_port_for_peers_evicts_strangers_and_that_for_metrics_refuses() {
     let folder = TempDir::new().expect("a folder");
     let serving = limited(&folder, "ulimit -n 200");
     // Sends the first bytes, and waits for the member's reply. The member may close at once.
@@ -136,16 +136,16 @@ fn the_ports_for_peers_and_metrics_refuse_beyond_limits_of_their_own() {
     };
     let ask = |field| open(field, b"GET /version HTTP/1.1\r\nhost: test\r\n\r\n").1;
     let mut held = Vec::new();
-    for field in ["peer_urls", "metrics_urls"] {
+    for (field, status) in [("peer_urls", b"404"), ("metrics_urls", b"503")] {
         let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
         held.extend((0..10).map(|_| open(field, preface).0));
         // While the member is refusing one connection, it closes further ones without a reply.
         #[expect(clippy::disallowed_methods, reason = "a test that waits for a process")]
-        let is_refused = (0..400).any(|_| {
+        let is_answered = (0..400).any(|_| {
             std::thread::sleep(std::time::Duration::from_millis(50));
-            ask(field).ends_with(b"503")
+            ask(field).ends_with(status)
         });
-        assert!(is_refused, "{field}");
+        assert!(is_answered, "{field}");
     }
     assert_eq!(&ask("client_urls"), b"HTTP/1.1 200");
     let (_, said) = serving.stop(Signal::TERM);

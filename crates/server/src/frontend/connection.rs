@@ -14,7 +14,7 @@ use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::{http1, http2};
 use hyper::service::Service;
 use hyper::{Request, Response, StatusCode, Version};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::sync::oneshot;
 use tonic::Code;
 use tonic::body::Body;
@@ -23,9 +23,11 @@ use super::authority_header::ValidAuthority;
 use super::buffered_socket::BufferedSocket;
 use super::handler_trait::{Client, Handler, ResponseFuture, Upgrade};
 use super::handshake::OpenConnection;
+use super::peer_threads::{Executor, PeerConnection};
 use super::port_access;
 use super::port_state::Port;
 use crate::member_channel::ConnectionId;
+use crate::peer::Admission;
 use crate::settings::PortKind;
 
 /// How many requests a client may cancel at once before the connection counts as an attack. etcd
@@ -53,6 +55,7 @@ struct ConnectionService {
     client: Client,
     is_tls: bool,
     is_beyond_limit: bool,
+    admission: Option<Admission>,
     /// Set by the first request.
     is_used: Arc<AtomicBool>,
 }
@@ -62,8 +65,11 @@ impl Service<Request<Incoming>> for ConnectionService {
     type Error = Infallible;
     type Future = ResponseFuture;
 
-    fn call(&self, request: Request<Incoming>) -> ResponseFuture {
+    fn call(&self, mut request: Request<Incoming>) -> ResponseFuture {
         self.is_used.store(true, Relaxed);
+        if let Some(admission) = &self.admission {
+            request.extensions_mut().insert(admission.clone());
+        }
         let refusal = match self.is_beyond_limit {
             true => Some(unavailable(&request, &self.port.too_many())),
             false => self.port.access.refusal(&request, self.is_tls),
@@ -90,6 +96,7 @@ pub(super) async fn serve(
     OpenConnection { socket, user, is_tls, is_http2, is_beyond_limit }: OpenConnection,
     port: Arc<Port>,
     handler: Arc<dyn Handler>,
+    peer: Option<PeerConnection>,
     stopped: impl Future<Output = ()>,
 ) {
     let connection = ConnectionId(NEXT_CONNECTION.fetch_add(1, Relaxed));
@@ -101,6 +108,7 @@ pub(super) async fn serve(
         client,
         is_tls,
         is_beyond_limit,
+        admission: peer.as_ref().map(|peer| peer.admission.clone()),
         is_used: Arc::clone(&is_used),
     };
     let stopped = async {
@@ -121,7 +129,8 @@ pub(super) async fn serve(
     }
     let socket = BufferedSocket::new(socket);
     let halves = tokio::io::join(ValidAuthority::new(socket.share()), socket.share());
-    let connection = http2_builder(&port).serve_connection(TokioIo::new(halves), service);
+    let connection =
+        http2_builder(&port, Executor(peer)).serve_connection(TokioIo::new(halves), service);
     let (working, ended) = oneshot::channel::<()>();
     let work = async {
         until_closed(connection, stopped, |it| it.graceful_shutdown()).await;
@@ -138,8 +147,8 @@ pub(super) async fn serve(
     }
 }
 
-fn http2_builder(port: &Port) -> http2::Builder<TokioExecutor> {
-    let mut builder = http2::Builder::new(TokioExecutor::new());
+fn http2_builder(port: &Port, executor: Executor) -> http2::Builder<Executor> {
+    let mut builder = http2::Builder::new(executor);
     builder
         .timer(TokioTimer::new())
         // Only plain HTTP responses get a date, which `http.rs` adds.

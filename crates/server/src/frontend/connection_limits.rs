@@ -18,7 +18,8 @@ const MAX_PEER_CONNECTIONS: u64 = 256;
 const MAX_METRICS_CONNECTIONS: u64 = 256;
 /// How many connections beyond a limit get an error response. Further ones are just closed.
 const MAX_REFUSALS: u64 = 16;
-/// At the limit, a new connection evicts those that have been in their handshake for this long.
+/// At the limit, a new connection evicts those that have taken this long for a stage of their
+/// handshake, or for their greeting as a peer.
 const MIN_EVICTION_AGE: Duration = Duration::from_secs(1);
 /// How long the new connection waits for the permit of an evicted one.
 const PERMIT_TIMEOUT: Duration = Duration::from_millis(100);
@@ -104,18 +105,32 @@ impl ConnectionLimit {
         Some(Permit { _held: held, is_refused: true })
     }
 
+    /// Waits for a permit, and evicts connections meanwhile.
+    pub(super) async fn wait(&self) -> Permit {
+        loop {
+            if self.served.available_permits() == 0 {
+                self.full.notify_waiters();
+            }
+            if let Some(permit) = self.next_free().await {
+                return permit;
+            }
+        }
+    }
+
     /// Upgrades the permit of a refused connection, if an eviction frees one in time.
     pub(super) async fn reconsider(&self, permit: Permit) -> Permit {
         if !permit.is_refused {
             return permit;
         }
-        match timeout(PERMIT_TIMEOUT, Arc::clone(&self.served).acquire_owned()).await {
-            Ok(Ok(held)) => Permit { _held: held, is_refused: false },
-            _ => permit,
-        }
+        self.next_free().await.unwrap_or(permit)
     }
 
-    /// Resolves when a connection that starts its handshake now is to be evicted.
+    async fn next_free(&self) -> Option<Permit> {
+        let held = timeout(PERMIT_TIMEOUT, Arc::clone(&self.served).acquire_owned()).await;
+        Some(Permit { _held: held.ok()?.ok()?, is_refused: false })
+    }
+
+    /// Resolves when a connection that begins to keep us waiting now is to be evicted.
     pub(super) async fn evicted(&self) {
         sleep(MIN_EVICTION_AGE).await;
         self.full.notified().await;

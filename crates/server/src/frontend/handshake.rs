@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::time::timeout;
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::server::Acceptor;
+use tokio_rustls::{Accept, LazyConfigAcceptor};
 
 use super::connection_limits::Permit;
 use super::counted_socket::CountedSocket;
@@ -44,11 +45,7 @@ pub(super) async fn open(
     port: &Port,
 ) -> Result<Option<OpenConnection>, String> {
     let limit = port.connections.handshake_timeout;
-    let opened = tokio::select! {
-        opened = timeout(limit, handshake(accepted, permit, port)) => opened,
-        () = port.limit.evicted() => return Err("evicted while idle in its handshake".to_owned()),
-    };
-    match opened {
+    match timeout(limit, handshake(accepted, permit, port)).await {
         Ok(Ok(opened)) => Ok(Some(opened)),
         Ok(Err(error)) => match error.kind() {
             io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => Ok(None),
@@ -64,35 +61,64 @@ async fn handshake(
     port: &Port,
 ) -> io::Result<OpenConnection> {
     let (from, is_beyond_limit) = (accepted.remote_address(), permit.is_refused);
-    let mut socket = accepted.into_socket()?;
+    let mut socket = match port.peer_threads {
+        Some(_) => accepted.into_movable_socket()?,
+        None => accepted.into_socket()?,
+    };
     let is_tls = if let [url] = &port.urls[..] {
         url.is_tls()
     } else {
         // Larger reads bypass this buffer.
         let mut peeked = BufReader::with_capacity(1, socket);
-        let is_tls = peeked.fill_buf().await? == [TLS_HANDSHAKE];
+        let is_tls = unless_evicted(port, peeked.fill_buf()).await? == [TLS_HANDSHAKE];
         socket = Box::new(peeked);
         is_tls
     };
     let (socket, user) = if is_tls {
-        encrypt(socket, from, port).await?
+        let signed = sign(socket, port).await?;
+        unless_evicted(port, identify(signed, from, port)).await?
     } else {
         (socket, CertificateUser::default())
     };
     let mut socket = CountedSocket::new(socket, permit, port.traffic.clone());
-    loop {
-        if let Some(is_http2) = is_http2(socket.peek_further().await?) {
-            return Ok(OpenConnection { socket, user, is_tls, is_http2, is_beyond_limit });
+    let detect_version = async {
+        loop {
+            if let Some(is_http2) = is_http2(socket.peek_further().await?) {
+                return Ok(is_http2);
+            }
         }
+    };
+    let is_http2 = unless_evicted(port, detect_version).await?;
+    Ok(OpenConnection { socket, user, is_tls, is_http2, is_beyond_limit })
+}
+
+/// Runs a stage in which the caller has to act. It is not evicted while it waits for us.
+async fn unless_evicted<T>(
+    port: &Port,
+    stage: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
+    tokio::select! {
+        done = stage => done,
+        () = port.limit.evicted() => Err(io::Error::other("evicted while idle in its handshake")),
     }
 }
 
-async fn encrypt(
-    socket: Box<dyn Socket>,
+/// Reads the caller's first message of TLS, and signs the answer.
+async fn sign(socket: Box<dyn Socket>, port: &Port) -> io::Result<Accept<Box<dyn Socket>>> {
+    let hello = unless_evicted(port, LazyConfigAcceptor::new(Acceptor::default(), socket)).await?;
+    let _turn = match &port.peer_threads {
+        Some(threads) => Some(threads.turn_to_sign().await),
+        None => None,
+    };
+    Ok(hello.into_stream(port.certificates.server()))
+}
+
+async fn identify(
+    signed: Accept<Box<dyn Socket>>,
     from: Option<SocketAddr>,
     port: &Port,
 ) -> io::Result<(Box<dyn Socket>, CertificateUser)> {
-    let socket = TlsAcceptor::from(port.certificates.server()).accept(socket).await?;
+    let socket = signed.await?;
     let Some(presented) = socket.get_ref().1.peer_certificates().and_then(<[_]>::first).cloned()
     else {
         return Ok((Box::new(socket), CertificateUser::default()));

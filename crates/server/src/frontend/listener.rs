@@ -14,6 +14,7 @@ use super::connection_limits::{self, Permit};
 use super::handler_trait::Handler;
 use super::handshake;
 use super::listening_socket::{AcceptedSocket, ListeningSocket};
+use super::peer_threads::{PeerConnection, PeerThreads};
 use super::port_access::PortAccess;
 use super::port_state::Port;
 use super::rejection_log::RejectionLog;
@@ -21,8 +22,13 @@ use crate::error::StartError;
 use crate::metrics::Traffic;
 use crate::net::tls::Certificates;
 use crate::options::{SocketAddress, Url};
+use crate::peer::Admission;
 use crate::settings::{ListenAddress, PortKind, Settings};
 
+/// How many connections may wait to be accepted. The system may allow fewer.
+const BACKLOG: u32 = 4_096;
+/// The same at the peer port, where a member's turn has to come before its handshake times out.
+const PEER_BACKLOG: u32 = 256;
 /// The pause after a connection that could not be accepted.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(5);
 /// How long a connection stays open after the member has stopped, for its last answers.
@@ -71,7 +77,9 @@ impl Listeners {
                 PortKind::Peers => (1, &of_peers),
                 PortKind::Metrics => (2, &of_clients),
             };
-            let socket = ListeningSocket::bind(socket, settings.connections.reuse_port).await?;
+            let backlog = if *serves == PortKind::Peers { PEER_BACKLOG } else { BACKLOG };
+            let socket =
+                ListeningSocket::bind(socket, settings.connections.reuse_port, backlog).await?;
             let bound =
                 |url: &Url| socket.address().map_or(url.clone(), Url::of).with_tls(url.is_tls());
             let port = Port {
@@ -84,6 +92,7 @@ impl Listeners {
                 traffic: Traffic::default(),
                 limit: Arc::clone(&limits[kind]),
                 refusals: Arc::clone(&refusals[kind]),
+                peer_threads: None,
             };
             listeners[kind].push(Listener { socket, port });
         }
@@ -101,6 +110,12 @@ impl Listener {
     /// Sets the counter for the bytes of its connections.
     pub(super) fn counted_in(mut self, traffic: Traffic) -> Listener {
         self.port.traffic = traffic;
+        self
+    }
+
+    /// Makes this a listener for peers.
+    pub(super) fn with_threads(mut self, threads: Arc<PeerThreads>) -> Listener {
+        self.port.peer_threads = Some(threads);
         self
     }
 
@@ -150,6 +165,11 @@ impl Port {
     async fn next(&self, socket: &ListeningSocket) -> (AcceptedSocket, Permit) {
         loop {
             match socket.accept().await {
+                // A member that was refused would compete with the strangers anew at each attempt.
+                // In the system's queue its turn comes.
+                Ok(accepted) if self.peer_threads.is_some() => {
+                    return (accepted, self.limit.wait().await);
+                }
                 Ok(accepted) => match self.limit.admit() {
                     Some(permit) => return (accepted, permit),
                     None => self.refusals.add(accepted.remote_address(), &self.too_many()),
@@ -191,10 +211,24 @@ impl Port {
             opened = Box::pin(handshake::open(accepted, permit, &self)) => opened,
             () = stopped(stop.clone()) => return,
         };
-        match opened {
-            Ok(Some(opened)) => connection::serve(opened, self, handler, stopped(stop)).await,
-            Ok(None) => {}
-            Err(why) => self.refusals.add(from, &why),
+        let opened = match opened {
+            Ok(Some(opened)) => opened,
+            Ok(None) => return,
+            Err(why) => return self.refusals.add(from, &why),
+        };
+        let Some(threads) = self.peer_threads.clone() else {
+            return connection::serve(opened, self, handler, None, stopped(stop)).await;
+        };
+        let peer = PeerConnection { threads, admission: Admission::default() };
+        let serving = connection::serve(
+            opened,
+            Arc::clone(&self),
+            handler,
+            Some(peer.clone()),
+            stopped(stop),
+        );
+        if !peer.run(Box::pin(serving), self.limit.evicted()).await {
+            self.refusals.add(from, "evicted, as it has not greeted as a member");
         }
     }
 }

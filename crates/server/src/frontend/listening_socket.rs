@@ -9,14 +9,13 @@ use std::time::Duration;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener, UnixStream};
 
+use super::peer_threads::MovableSocket;
 use crate::error::StartError;
 use crate::net::Socket;
 use crate::options::SocketAddress;
 
 /// After this long without traffic, the system checks that the other machine is still there.
 const TCP_KEEPALIVE: Duration = Duration::from_secs(30);
-/// How many connections may wait to be accepted. The system may allow fewer.
-const BACKLOG: u32 = 4_096;
 
 #[derive(Debug)]
 pub(super) enum ListeningSocket {
@@ -35,9 +34,10 @@ impl ListeningSocket {
     pub(super) async fn bind(
         address: &SocketAddress,
         reuse_port: bool,
+        backlog: u32,
     ) -> Result<ListeningSocket, StartError> {
         match address {
-            &SocketAddress::Tcp(address) => bind_tcp(address, reuse_port)
+            &SocketAddress::Tcp(address) => bind_tcp(address, reuse_port, backlog)
                 .map(ListeningSocket::Tcp)
                 .map_err(|source| StartError::Listen { address, source }),
             SocketAddress::Unix(path) => match bind_unix(path).await {
@@ -81,14 +81,14 @@ impl Drop for ListeningSocket {
     }
 }
 
-fn bind_tcp(address: SocketAddr, reuse_port: bool) -> io::Result<TcpListener> {
+fn bind_tcp(address: SocketAddr, reuse_port: bool, backlog: u32) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     socket.set_reuseaddr(true)?;
     if reuse_port {
         socket.set_reuseport(true)?;
     }
     socket.bind(address)?;
-    socket.listen(BACKLOG)
+    socket.listen(backlog)
 }
 
 /// Replaces the socket that a killed process has left, but no other file, and no socket in use.
@@ -115,6 +115,20 @@ impl AcceptedSocket {
         Ok(match self {
             AcceptedSocket::Tcp(stream, _) => Box::new(TcpStream::from_std(stream)?),
             AcceptedSocket::Unix(stream) => Box::new(UnixStream::from_std(stream)?),
+        })
+    }
+
+    /// Like [`AcceptedSocket::into_socket`], for a connection that may move to another runtime.
+    pub(super) fn into_movable_socket(self) -> io::Result<Box<dyn Socket>> {
+        Ok(match self {
+            AcceptedSocket::Tcp(stream, _) => {
+                let register_here = |stream: TcpStream| TcpStream::from_std(stream.into_std()?);
+                Box::new(MovableSocket::new(TcpStream::from_std(stream)?, register_here))
+            }
+            AcceptedSocket::Unix(stream) => {
+                let register_here = |stream: UnixStream| UnixStream::from_std(stream.into_std()?);
+                Box::new(MovableSocket::new(UnixStream::from_std(stream)?, register_here))
+            }
         })
     }
 }

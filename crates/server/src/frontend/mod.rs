@@ -3,7 +3,8 @@
 //! A request passes [`listener`], [`handshake`], [`connection`], [`port_access`] and [`router`]. A
 //! gRPC call goes on to [`grpc`], and from there to [`kv_fast_path`] or to tonic's
 //! [services](serve_clients_and_peers). Any other request goes to [`http`], which has the JSON
-//! [`gateway`] and the [`health_probes`].
+//! [`gateway`] and the [`health_probes`]. A connection at the peer port also passes
+//! [`peer_threads`].
 //!
 //! With `--cfg madsim`, `simulated/frontend.rs` replaces this module.
 
@@ -25,6 +26,7 @@ mod large_range_encoding;
 mod listener;
 mod listening_socket;
 mod message_limits;
+mod peer_threads;
 mod port_access;
 mod port_state;
 mod rejection_log;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::connection_limits::ConnectionLimit;
+use super::peer_threads::PeerThreads;
 use super::port_access::PortAccess;
 use super::rejection_log::RejectionLog;
 use crate::metrics::Traffic;
@@ -21,6 +22,8 @@ pub(super) struct Port {
     pub(super) traffic: Traffic,
     pub(super) limit: Arc<ConnectionLimit>,
     pub(super) refusals: Arc<RejectionLog>,
+    /// Set at the peer port.
+    pub(super) peer_threads: Option<Arc<PeerThreads>>,
 }
 
 impl Port {

@@ -21,6 +21,7 @@ use super::kv_fast_path::KvFastPath;
 use super::listener::ConnectionQueue;
 use super::listener::Listener;
 use super::message_limits::MessageLimits;
+use super::peer_threads::PeerThreads;
 use super::router::ClientRouter;
 use crate::api::Services;
 use crate::api::cluster::ClusterService;
@@ -148,19 +149,21 @@ impl Services {
     }
 }
 
-/// Serves the other members, whose messages may have `max_frame` bytes.
+/// Serves the other members, whose messages may have `max_frame` bytes. `thread` is the
+/// member's.
 pub(crate) fn serve_peers(
     listeners: Vec<Listener>,
     service: PeerService,
     max_frame: usize,
     thread: &Spawner,
     stop: &watch::Receiver<bool>,
-) -> Vec<Serving> {
+) -> io::Result<Vec<Serving>> {
     let peers = Arc::new(PeerServer::new(service).max_decoding_message_size(max_frame));
-    listeners
-        .into_iter()
-        .map(|listener| thread.spawn(listener.serve(peers.clone(), stop)))
-        .collect()
+    let threads = Arc::new(PeerThreads::start(thread)?);
+    let serve = |listener: Listener| {
+        threads.strangers.spawn(listener.with_threads(threads.clone()).serve(peers.clone(), stop))
+    };
+    Ok(listeners.into_iter().map(serve).collect())
 }
 
 impl Handler for PeerServer<PeerService> {

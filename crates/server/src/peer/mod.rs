@@ -3,12 +3,14 @@
 //! This module owns the connections and their frames. It may lose messages, as consensus expects of
 //! a network, and never changes one.
 
+mod admission;
 mod join;
 mod link;
 mod protocol_version;
 mod service;
 mod wire;
 
+pub(crate) use admission::Admission;
 pub use join::JoinError;
 pub(crate) use join::{KnownCluster, introduce};
 pub(crate) use link::Links;

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::warn;
 
+use super::admission::{Admission, SharedStatus};
 use super::link::{REMOVED_CODE, URLS_HEADER};
 use super::protocol_version::Versions;
 use super::wire;
@@ -34,6 +35,7 @@ pub(crate) struct PeerService {
     /// The members of the cluster.
     members: MemberRegistry,
     refused: Arc<Mutex<LoggedRefusals>>,
+    status: SharedStatus,
     stop: watch::Receiver<bool>,
 }
 
@@ -52,6 +54,7 @@ impl PeerService {
             cluster_id,
             members,
             refused: Arc::default(),
+            status: SharedStatus::default(),
             stop,
         }
     }
@@ -163,6 +166,7 @@ impl Peer for PeerService {
         let versions = Versions::of(request.metadata());
         let urls = request.metadata().get(URLS_HEADER).and_then(|urls| urls.to_str().ok());
         let urls = urls.unwrap_or_default().split(',').filter_map(|url| url.parse().ok()).collect();
+        let admission = request.extensions().get::<Admission>().cloned().unwrap_or_default();
         let mut frames = request.into_inner();
         let mut stop = self.stop.clone();
         let mut peer = None;
@@ -170,6 +174,7 @@ impl Peer for PeerService {
             let greeted = *peer.insert(self.check_greeting(frames.message().await?)?);
             versions.check()?;
             self.members.note_caller(greeted, urls);
+            admission.grant();
             tokio::select! {
                 biased;
                 received = self.receive(greeted, frames) => received?,
@@ -193,7 +198,7 @@ impl Peer for PeerService {
 
     /// The answer holds no secrets, since only members may connect here.
     async fn introduce(&self, _: Request<Introduction>) -> Result<Response<Introduced>, Status> {
-        let status = self.member.status().await;
+        let status = self.status.of(&self.member).await;
         let status = status.map_err(|_| Status::unavailable("etcdserver: server stopped"))?;
         let members = status.members.into_iter().chain(status.joining);
         let members = members.map(|member| Acquaintance {

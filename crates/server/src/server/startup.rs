@@ -211,7 +211,7 @@ impl Startup<'_> {
             stop.clone(),
         );
         let max_frame = max_frame(&self.config);
-        serving.extend(frontend::serve_peers(peers, service, max_frame, &self.thread, stop));
+        serving.extend(frontend::serve_peers(peers, service, max_frame, &self.thread, stop)?);
         Ok(serving)
     }
 }

@@ -78,12 +78,12 @@ pub(crate) fn serve_peers(
     _max_frame: usize,
     thread: &Spawner,
     stop: &watch::Receiver<bool>,
-) -> Vec<Serving> {
+) -> io::Result<Vec<Serving>> {
     let serve = |listener: Listener| {
         let router = Server::builder().add_service(PeerServer::new(service.clone()));
         thread.spawn(listener.serve(router, stop.clone()))
     };
-    listeners.into_iter().map(serve).collect()
+    Ok(listeners.into_iter().map(serve).collect())
 }
 
 impl Services {

@@ -278,6 +278,32 @@ async fn a_stopped_server_has_closed_its_silent_connections_and_freed_its_ports(
 }
 
 #[tokio::test]
+async fn strangers_at_the_peer_port_are_answered_without_the_thread_of_the_member() {
+    // The member's thread hangs in the first line that it logs, until this test lets it go.
+    let (resume, resumed) = std::sync::mpsc::channel::<()>();
+    let (hangs, mut hung) = tokio::sync::mpsc::unbounded_channel();
+    let resumed = std::sync::Mutex::new(resumed);
+    let log = tracing_subscriber::fmt().with_writer(move || {
+        if std::thread::current().name() == Some("member") && hangs.send(()).is_ok() {
+            let _ = resumed.lock().map(|resumed| resumed.recv());
+        }
+        std::io::sink()
+    });
+    let _listening = tracing::subscriber::set_default(log.finish());
+
+    let folder = TempDir::new().expect("a folder");
+    let root = Identity::self_signed(authority("root"));
+    let mut options = crate::cluster::encrypted_members(folder.path(), 1).remove(0);
+    options.peer_tls = root.sign(local("member")).files(folder.path(), &[&root]);
+    let (server, url) = (Running::start(&options).await, &options.listen_peer_urls[0]);
+    timeout(TEST_TIMEOUT, hung.recv()).await.expect("the member logs its election");
+    assert!(!root.admits(url, &Identity::self_signed(local("stranger"))).await);
+    assert!(root.admits(url, &root.sign(local("no member"))).await);
+    drop(resume);
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn a_client_learns_the_limit_of_streams_and_may_send_much_metadata() {
     let folder = TempDir::new().expect("a folder");
     let server = start(&folder, |it| it.connections.max_concurrent_streams = 7).await;

@@ -120,11 +120,11 @@ func (c *cluster) start(m *member, state string) {
 	c.started = append(c.started, m)
 }
 
-func (m *member) connect(identity *tls.Config) *grpc.ClientConn {
+func (m *member) connect(identity *tls.Config, options ...grpc.DialOption) *grpc.ClientConn {
 	fastBackoff := backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1, MaxDelay: time.Second}
-	connection, err := grpc.NewClient(m.address, grpc.WithTransportCredentials(credentials.NewTLS(identity)),
+	connection, err := grpc.NewClient(m.address, append(options, grpc.WithTransportCredentials(credentials.NewTLS(identity)),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: fastBackoff, MinConnectTimeout: time.Minute}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))...)
 	must("connect", err)
 	return connection
 }

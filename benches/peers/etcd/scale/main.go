@@ -20,6 +20,7 @@ var (
 	load     = flag.Float64("load", 1, "a multiplier for the fixed request rates")
 	lists    = flag.String("lists", "1,4,8", "in 'lists': how many run at once")
 	listMB   = flag.Int("list-mb", 228, "in 'lists', 'hash' and 'snapshot': the megabytes of the objects")
+	readers  = flag.Int("readers", 120, "in 'slow': how many clients read slowly")
 	keys     = flag.Int("keys", 1_000_000, "in 'delete': how many keys are deleted")
 	storeMB  = flag.Int("store-mb", 256, "in 'store': the megabytes of the values")
 	value    = flag.Int("value-bytes", 4096, "in 'store': the size of a value")
@@ -34,7 +35,8 @@ type scenario struct {
 }
 
 var scenarios = []scenario{
-	{"put", 3, puts}, {"get", 3, gets}, {"update", 3, updates}, {"page", 3, pages}, {"renew", 3, renewals},
+	{"put", 3, puts}, {"get", 3, gets}, {"update", 3, updates}, {"page", 3, pages}, {"slow", 3, pagesBesideSlowReaders},
+	{"renew", 3, renewals},
 	{"lists", 3, duringLists}, {"delete", 3, duringDelete}, {"hash", 3, duringHash}, {"snapshot", 3, duringSnapshot},
 	{"store", 1, largeStore},
 }
@@ -43,7 +45,7 @@ func main() {
 	flag.Usage = usage
 	flag.Parse()
 	servers, chosen := chosenServers(), chosenScenarios()
-	if len(servers) == 0 || *duration <= 0 || *load <= 0 || min(*listMB, *keys, *storeMB, *value) <= 0 {
+	if len(servers) == 0 || *duration <= 0 || *load <= 0 || min(*listMB, *readers, *keys, *storeMB, *value) <= 0 {
 		usage()
 	}
 	interrupted := make(chan os.Signal, 1)

@@ -13,11 +13,12 @@ import (
 )
 
 const (
-	clients     = 300
-	listers     = 12
-	objectCount = 10_000
-	pageKeys    = 500
-	leaseTTL    = 3600
+	clients        = 300
+	listers        = 12
+	objectCount    = 10_000
+	pageKeys       = 500
+	pagesPerSecond = 30
+	leaseTTL       = 3600
 )
 
 // Clients share one connection to each member, as those in an API server do.
@@ -43,17 +44,19 @@ func (c *cluster) saturated(name string, inFlight int, send request) {
 	defer cancel()
 	startTime, before := time.Now(), c.processorTime()
 	var sent atomic.Int64
+	latencies := make([][]time.Duration, inFlight)
 	var all sync.WaitGroup
 	for client := range inFlight {
 		all.Go(func() {
 			for time.Since(startTime) < *duration {
+				begun := time.Now()
 				must("measure "+name+" at "+c.name, send(ctx, client, int(sent.Add(1))))
+				latencies[client] = append(latencies[client], time.Since(begun))
 			}
 		})
 	}
 	all.Wait()
-	c.record(name+": processor time", "µs", (c.processorTime()-before).Seconds()*1e6/float64(sent.Load()))
-	c.record(name+": answered", "/s", float64(sent.Load())/time.Since(startTime).Seconds())
+	c.recordRequests(name, slices.Concat(latencies...), time.Since(startTime), c.processorTime()-before)
 }
 
 // Sends requests at a fixed rate, the same for both servers. Latency counts from when a request was
@@ -77,10 +80,15 @@ func (c *cluster) paced(name string, perSecond float64, send request) {
 		})
 	}
 	all.Wait()
+	c.recordRequests(name, latencies, time.Since(startTime), c.processorTime()-before)
+}
+
+func (c *cluster) recordRequests(name string, latencies []time.Duration, elapsed, processorTime time.Duration) {
 	slices.Sort(latencies)
-	c.record(name+": processor time", "µs", (c.processorTime()-before).Seconds()*1e6/float64(len(latencies)))
+	c.record(name+": processor time", "µs", processorTime.Seconds()*1e6/float64(len(latencies)))
+	c.record(name+": median", "ms", latencies[len(latencies)/2].Seconds()*1e3)
 	c.record(name+": 99th percentile", "ms", latencies[len(latencies)*99/100].Seconds()*1e3)
-	c.record(name+": answered", "/s", float64(len(latencies))/time.Since(startTime).Seconds())
+	c.record(name+": answered", "/s", float64(len(latencies))/elapsed.Seconds())
 }
 
 func puts(c *cluster) {
@@ -140,16 +148,20 @@ func (m *member) watchNamespaces() {
 	}()
 }
 
-// Reads the pages of a list. Each response also counts the objects up to the end of the range.
 func pages(c *cluster) {
 	c.fill(objectCount, objectBytes)
-	c.requests("page of 500", 30, listers, func(ctx context.Context, client, number int) error {
+	c.requests("page of 500", pagesPerSecond, listers, readPage(c.kv))
+}
+
+// Reads the pages of a list. Each response also counts the objects up to the end of the range.
+func readPage(kv func(client int) pb.KVClient) request {
+	return func(ctx context.Context, client, number int) error {
 		skipped := number * pageKeys % objectCount
 		first := []byte(namespace(skipped * namespaces / objectCount))
-		page, err := c.kv(client).Range(ctx, &pb.RangeRequest{Key: first, RangeEnd: prefixEnd(podPrefix), Limit: pageKeys})
+		page, err := kv(client).Range(ctx, &pb.RangeRequest{Key: first, RangeEnd: prefixEnd(podPrefix), Limit: pageKeys})
 		err = expect("keys", int64(len(page.GetKvs())), pageKeys, err)
 		return expect("counted", page.GetCount(), objectCount-skipped, err)
-	})
+	}
 }
 
 func renewals(c *cluster) {

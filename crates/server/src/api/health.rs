@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use quorate_proto::health::health_check_response::ServingStatus;
-use quorate_proto::health::{HealthCheckRequest, HealthCheckResponse};
+use quorate_proto::health::{
+    HealthCheckRequest, HealthCheckResponse, HealthListRequest, HealthListResponse,
+};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
@@ -50,6 +52,14 @@ impl Health for HealthService {
             ServingStatus::ServiceUnknown => Err(Status::not_found("unknown service")),
             status => Ok(Response::new(HealthCheckResponse { status: status as i32 })),
         }
+    }
+
+    async fn list(
+        &self,
+        _: Request<HealthListRequest>,
+    ) -> Result<Response<HealthListResponse>, Status> {
+        let status = HealthCheckResponse { status: self.0.serving_status("").await as i32 };
+        Ok(Response::new(HealthListResponse { statuses: [(String::new(), status)].into() }))
     }
 
     type WatchStream = ReceiverStream<Result<HealthCheckResponse, Status>>;

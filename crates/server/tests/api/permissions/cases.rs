@@ -102,6 +102,7 @@ pub(super) const METHODS: &[Method] = &[
     // etcd ends a refused stream without saying why.
     ("v3electionpb.Election/Observe", "election/observe", &[(r#"{"name":"ay9l"}"#, Permission)]),
     ("grpc.health.v1.Health/Check", "", &[("{}", Nothing)]),
+    ("grpc.health.v1.Health/List", "", &[("{}", Nothing)]),
     ("grpc.health.v1.Health/Watch", "", &[("{}", Nothing)]),
     ("etcdserverpb.Auth/Authenticate", "auth/authenticate", &[(UNKNOWN_NAME, Nothing)]),
     ("etcdserverpb.Auth/AuthStatus", "auth/status", &[("{}", NoInvalidToken)]),

@@ -310,7 +310,7 @@ fn watch(key: &'static str) -> StreamRequest {
 
 /// A token expires after five minutes without use, and a stream that only listens never uses it.
 #[test]
-fn a_stream_outlives_its_token_but_not_its_user() {
+fn a_watch_outlives_its_token_but_not_its_user() {
     let (mut group, _, alice) = guarded(1);
     let stream = StreamId(1);
     let ask = |group: &mut Group, request| group.input(0, Input::Watch { stream, request });
@@ -323,12 +323,12 @@ fn a_stream_outlives_its_token_but_not_its_user() {
     }
     group.now.0 += 360_000_000_000;
     as_root(&mut group, AuthRequest::UserAdd { name: "bob".into(), password: Some("#".into()) });
-    for key in ["a", "secret"] {
-        ask(&mut group, watch(key));
-    }
+    ask(&mut group, watch("a"));
+    as_root(&mut group, AuthRequest::Disable);
+    does(&mut group, None, Request::Auth(AuthRequest::Enable)).expect("anybody may do that");
     let root = log_in(&mut group, "root");
     does(&mut group, Some(&root), put("a", "2")).expect("root may do that");
-    let expected = ["0: Created", "1: Created", "-1: Canceled(NotPermitted)", "0: 1", "1: 1"];
+    let expected = ["0: Created", "-1: Canceled(InvalidToken)", "0: 1"];
     assert_eq!(
         (told(&mut group, stream), &group.ended[..]),
         (expected.map(str::to_owned).to_vec(), &[][..])
@@ -340,6 +340,29 @@ fn a_stream_outlives_its_token_but_not_its_user() {
     let ended = (0, stream, Error::Auth(AuthError::InvalidToken));
     assert_eq!(group.ended, [ended], "it is told so once, whatever it watched");
     assert!(group.members[0].watches().is_empty());
+}
+
+#[test]
+fn the_watches_of_a_certificate_outlast_a_new_password_but_not_the_user() {
+    let (mut group, root, _) = guarded(1);
+    let stream = StreamId(1);
+    let ask = |group: &mut Group, request| group.input(0, Input::Watch { stream, request });
+    let certificate = StreamRequest::Identify(quorate_auth::vouched("alice", None));
+    for request in [certificate, StreamRequest::Room(1 << 20), watch("a")] {
+        ask(&mut group, request);
+    }
+    let as_root = |group: &mut Group, request| {
+        does(group, Some(&root), request).expect("root may do that");
+    };
+    let change = AuthRequest::UserChangePassword { name: "alice".into(), password: "+".into() };
+    as_root(&mut group, Request::Auth(change));
+    as_root(&mut group, put("a", "2"));
+    ask(&mut group, watch("a"));
+    assert_eq!(told(&mut group, stream), ["0: Created", "0: 1", "1: Created"]);
+    as_root(&mut group, Request::Auth(AuthRequest::UserDelete { name: "alice".into() }));
+    let canceled = ["0: Canceled(NotPermitted)", "1: Canceled(NotPermitted)"];
+    assert_eq!(told(&mut group, stream), canceled);
+    assert_eq!(group.ended, []);
 }
 
 #[test]

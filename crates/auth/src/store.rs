@@ -85,6 +85,12 @@ impl AuthStore {
         given >= self.tokens_since && user.is_some_and(|user| given >= user.since)
     }
 
+    /// Whether `user` has existed, with the same password, ever since `revision`.
+    #[must_use]
+    pub fn is_unchanged_since(&self, user: &str, revision: AuthRevision) -> bool {
+        self.users.get(user).is_some_and(|user| revision >= user.since)
+    }
+
     /// Applies the request of log entry `index`. A new token contains that index.
     ///
     /// # Errors

@@ -49,7 +49,7 @@ pub enum Input {
 /// A request on a client's stream of watches. Streams need no opening.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StreamRequest {
-    /// From now on the stream belongs to the user of this token.
+    /// From now on new watches need this token to be valid. Existing ones outlive it.
     Identify(String),
     /// Creates a watch.
     Create(WatchRequest),

@@ -53,12 +53,12 @@ struct DeferredRequests {
 
 /// The user of a stream.
 #[derive(Debug)]
-enum StreamUser {
-    /// The user of this token: it was not looked up yet, or is not known here.
-    Token(String),
-    /// The identified user, valid until it is deleted or gets a new password. The token itself may
-    /// expire, since a stream that only listens never uses it again.
-    Identity(Identity),
+struct StreamUser {
+    /// Each new watch needs this token to be valid, as in etcd.
+    token: String,
+    /// The user for whom the token last stood. Existing watches outlive the token, until this user
+    /// is deleted or gets a new password.
+    identity: Option<Identity>,
 }
 
 impl WatchStreams {
@@ -107,9 +107,7 @@ impl WatchStreams {
     /// in at a member that is ahead of this one. Zero while authentication is off.
     fn known_at(&self, stream: StreamId, core: &Core) -> LogIndex {
         match self.users.get(&stream) {
-            Some(StreamUser::Token(token)) if core.state.cluster.auth.is_enabled() => {
-                issued_at(Some(token))
-            }
+            Some(user) if core.state.cluster.auth.is_enabled() => issued_at(Some(&user.token)),
             _ => LogIndex::ZERO,
         }
     }
@@ -178,18 +176,16 @@ impl WatchStreams {
     ) {
         match request {
             StreamRequest::Identify(token) => {
-                self.users.insert(stream, StreamUser::Token(token));
-                if !self.must_wait(stream, core) {
-                    // Looks the token up before it expires. If it is invalid, the first watch is
-                    // refused.
-                    let _ = self.identify(stream, core, tokens);
+                let identity = self.users.remove(&stream).and_then(|user| user.identity);
+                self.users.insert(stream, StreamUser { token, identity });
+            }
+            StreamRequest::Create(watch) => {
+                match permit(self.identify(stream, core, tokens), &watch, core) {
+                    Ok(()) => self.watches.create(stream, watch, &core.state.store),
+                    Err(Error::Auth(error)) => self.watches.refuse(stream, refusal(error)),
+                    Err(error) => self.end(stream, error, actions),
                 }
             }
-            StreamRequest::Create(watch) => match self.permit(stream, &watch, core, tokens) {
-                Ok(()) => self.watches.create(stream, watch, &core.state.store),
-                Err(Error::Auth(error)) => self.watches.refuse(stream, refusal(error)),
-                Err(error) => self.end(stream, error, actions),
-            },
             StreamRequest::Cancel(watch) => self.watches.cancel(stream, watch, CancelReason::Asked),
             StreamRequest::Progress => self.watches.request_progress(stream),
             StreamRequest::Room(_) | StreamRequest::Close => {
@@ -198,53 +194,40 @@ impl WatchStreams {
         }
     }
 
-    /// The user of a stream; `None` while authentication is off. The token is looked up once, and
-    /// later calls check that the user is unchanged.
+    /// The user for whom a stream's token stands now; `None` while authentication is off.
     fn identify(
         &mut self,
         stream: StreamId,
         core: &Core,
         tokens: &mut Tokens,
     ) -> Result<Option<Identity>, AuthError> {
-        let auth = &core.state.cluster.auth;
-        match self.users.get(&stream).filter(|_| auth.is_enabled()) {
-            None => Ok(None),
-            Some(StreamUser::Identity(identity))
-                if auth.honours(&identity.user, identity.revision) =>
-            {
-                Ok(Some(Identity { user: identity.user.clone(), revision: auth.revision() }))
-            }
-            Some(StreamUser::Identity(_)) => Err(AuthError::InvalidToken),
-            Some(StreamUser::Token(token)) => {
-                let identity = identify(tokens, Some(token), core)?;
-                if let Some(identity) = identity.clone() {
-                    self.users.insert(stream, StreamUser::Identity(identity));
-                }
-                Ok(identity)
-            }
+        let Some(user) = self.users.get_mut(&stream) else { return Ok(None) };
+        let identity = identify(tokens, Some(&user.token), core)?;
+        if identity.is_some() {
+            user.identity.clone_from(&identity);
         }
+        Ok(identity)
     }
 
-    /// Checks that the stream's user may read the watched keys.
-    fn permit(
+    /// The user of a stream's existing watches.
+    fn watching_user(
         &mut self,
         stream: StreamId,
-        watch: &WatchRequest,
         core: &Core,
         tokens: &mut Tokens,
-    ) -> Result<(), Error> {
-        let identity = self.identify(stream, core, tokens)?;
-        // A watch of the empty key begins with the first one that can exist.
-        let first = Bytes::from_static(&[0]);
-        let key = if watch.key.is_empty() { first } else { watch.key.clone() };
-        let range_end = watch.range_end.clone();
-        let read = RangeRequest { key, range_end, ..RangeRequest::default() };
-        core.state.check_request(identity.as_ref(), &Request::Range(read))
+    ) -> Result<Option<Identity>, AuthError> {
+        let auth = &core.state.cluster.auth;
+        match self.users.get(&stream).and_then(|user| user.identity.as_ref()) {
+            Some(known) if auth.is_unchanged_since(&known.user, known.revision) => {
+                Ok(Some(Identity { user: known.user.clone(), revision: auth.revision() }))
+            }
+            _ => self.identify(stream, core, tokens),
+        }
     }
 
     /// Rechecks all watches after a change of users, roles or alarms. Cancels a watch whose user
     /// may no longer read its keys (etcd lets it go on). Ends a stream whose user is deleted or has
-    /// a new password.
+    /// a new password, unless a certificate names the user.
     pub(crate) fn recheck(&mut self, core: &Core, tokens: &mut Tokens, actions: &mut Actions) {
         // A deferred stream may be ready now.
         self.ready_at = LogIndex::ZERO;
@@ -256,7 +239,7 @@ impl WatchStreams {
             if ended == Some(stream) {
                 continue;
             }
-            match self.permit(stream, &watch, core, tokens) {
+            match permit(self.watching_user(stream, core, tokens), &watch, core) {
                 Ok(()) => {}
                 Err(Error::Auth(AuthError::PermissionDenied)) => {
                     self.watches.cancel(stream, id, CancelReason::NotPermitted);
@@ -337,6 +320,20 @@ impl WatchStreams {
             actions.set_timer(Timer::Watches);
         }
     }
+}
+
+/// Checks that a user may read the watched keys.
+fn permit(
+    identity: Result<Option<Identity>, AuthError>,
+    watch: &WatchRequest,
+    core: &Core,
+) -> Result<(), Error> {
+    // A watch of the empty key begins with the first one that can exist.
+    let first = Bytes::from_static(&[0]);
+    let key = if watch.key.is_empty() { first } else { watch.key.clone() };
+    let range_end = watch.range_end.clone();
+    let read = RangeRequest { key, range_end, ..RangeRequest::default() };
+    core.state.check_request(identity?.as_ref(), &Request::Range(read))
 }
 
 fn refusal(error: AuthError) -> CancelReason {

@@ -37,6 +37,8 @@ pub(crate) struct User {
     /// Logins before this revision are invalid. Adding the user, changing the password and
     /// disabling authentication advance it.
     logged_out: AuthRevision,
+    /// The revision that added the user or last changed the password.
+    password_set: AuthRevision,
 }
 
 impl Auth {
@@ -47,6 +49,11 @@ impl Auth {
     /// Whether a login as this user at this revision is still valid.
     pub(crate) fn honours(&self, login: &Identity) -> bool {
         self.users.get(&login.user).is_some_and(|user| login.revision >= user.logged_out)
+    }
+
+    /// Whether the watches of such a login go on. They outlast a pause of authentication.
+    pub(crate) fn keeps_watches_of(&self, login: &Identity) -> bool {
+        self.users.get(&login.user).is_some_and(|user| login.revision >= user.password_set)
     }
 
     /// An administrator has the role `root`. Changes to other users since the login do not matter.
@@ -139,7 +146,12 @@ impl Auth {
             }
             Request::UserAdd { name, password } => {
                 require(!name.is_empty(), UserEmpty)?;
-                let user = User { password: password.clone(), roles: BTreeSet::new(), logged_out };
+                let user = User {
+                    password: password.clone(),
+                    roles: BTreeSet::new(),
+                    logged_out,
+                    password_set: logged_out,
+                };
                 require(users.insert(name.clone(), user).is_none(), UserExists)?;
             }
             Request::UserDelete { name } => {
@@ -151,6 +163,7 @@ impl Auth {
                 let user = users.get_mut(name).ok_or(UserNotFound)?;
                 user.password = user.password.take().map(|_| password.clone());
                 user.logged_out = logged_out;
+                user.password_set = logged_out;
             }
             Request::UserGrantRole { name, role } => {
                 let user = users.get_mut(name).ok_or(UserNotFound)?;

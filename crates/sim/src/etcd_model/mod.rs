@@ -156,6 +156,24 @@ impl Model {
         at: LogIndex,
         credential: Option<&str>,
     ) -> Result<Option<Identity>, Error> {
+        self.identify_if(at, credential, auth::Auth::honours)
+    }
+
+    /// Like [`Model::identify`], for a watch that exists already.
+    pub(crate) fn identify_watcher(
+        &self,
+        at: LogIndex,
+        credential: Option<&str>,
+    ) -> Result<Option<Identity>, Error> {
+        self.identify_if(at, credential, auth::Auth::keeps_watches_of)
+    }
+
+    fn identify_if(
+        &self,
+        at: LogIndex,
+        credential: Option<&str>,
+        is_valid: fn(&auth::Auth, &Identity) -> bool,
+    ) -> Result<Option<Identity>, Error> {
         let auth = &self.state(at).auth;
         let Some(credential) = credential.filter(|_| auth.enabled) else { return Ok(None) };
         // A server vouches for the user of a certificate, and for the user and revision of a signed
@@ -170,7 +188,7 @@ impl Model {
                 .map(|at| Identity { user: user.into(), revision: AuthRevision(at) }),
             None => self.tokens.get(credential).filter(|it| it.0 <= at).map(|it| it.1.clone()),
         };
-        let login = login.filter(|login| auth.honours(login)).ok_or(AuthError::InvalidToken)?;
+        let login = login.filter(|login| is_valid(auth, login)).ok_or(AuthError::InvalidToken)?;
         Ok(Some(Identity { revision: auth.revision(), ..login }))
     }
 }

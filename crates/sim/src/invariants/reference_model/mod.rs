@@ -22,10 +22,10 @@ mod tests;
 mod token_lifetimes;
 mod watch_permissions;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_member::{Config, Request};
-use quorate_mvcc::{Revision, StreamId};
+use quorate_mvcc::{Revision, StreamId, WatchId};
 
 use super::fault_model::unnoticed_jumps;
 use super::no_early_expiry::NoEarlyExpiry;
@@ -68,6 +68,8 @@ struct MemberRecord {
     tokens: TokenLifetimes,
     /// The auth token of each watch stream.
     streams: BTreeMap<StreamId, String>,
+    /// The watches that were open when they were last checked.
+    watches: BTreeSet<(StreamId, WatchId)>,
     /// How often the member has found damage in its store.
     damage_found: u64,
 }
@@ -105,6 +107,7 @@ impl AsDocumented {
             logged: Vec::new(),
             tokens: TokenLifetimes::new(schedule.cluster.token_ttl().as_nanos()),
             streams: BTreeMap::new(),
+            watches: BTreeSet::new(),
             damage_found: 0,
         };
         AsDocumented {

@@ -31,7 +31,7 @@ use quorate_mvcc::RangeRequest;
 use quorate_proto::etcdserverpb::ResponseHeader;
 use tokio::sync::mpsc;
 use tokio::sync::watch::Receiver;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
@@ -49,6 +49,9 @@ use crate::metrics::Metrics;
 
 /// How many responses of a stream may be queued for its connection.
 pub(crate) const STREAM_QUEUE_CAPACITY: usize = 4;
+/// Replaces a signed token that has expired. No member knows it, so it is refused while
+/// authentication is on.
+const EXPIRED_TOKEN: &str = "expired";
 
 /// Carries requests to the member and answers back, for all services: it reads the caller's token,
 /// waits for a leader where one is needed, adds the header, and turns errors into etcd's.
@@ -74,6 +77,8 @@ pub(crate) struct Api {
 struct Caller {
     /// The token that the client got when it logged in.
     token: Option<String>,
+    /// When a signed token expires. The server verifies it only once, and a call may outlast it.
+    expires: Option<Instant>,
     /// etcd's `hasleader`: a member without a leader has to refuse the request.
     needs_leader: bool,
 }
@@ -89,9 +94,22 @@ impl Caller {
     fn of(metadata: &MetadataMap) -> Caller {
         let text = |name| metadata.get(name).and_then(|value| value.to_str().ok());
         let token = || text("token").or_else(|| text("authorization")).map(without_scheme);
-        let token = crate::net::verified_identity(metadata).or_else(|| token().map(str::to_owned));
-        Caller { token, needs_leader: text("hasleader") == Some("true") }
+        let (token, valid_for) = match crate::net::verified_identity(metadata) {
+            Some((identity, valid_for)) => (Some(identity), valid_for),
+            None => (token().map(str::to_owned), None),
+        };
+        let expires = valid_for.and_then(|time| Instant::now().checked_add(time));
+        Caller { token, expires, needs_leader: text("hasleader") == Some("true") }
     }
+
+    /// The token to show to the member now.
+    fn into_token(self) -> Option<String> {
+        if has_passed(self.expires) { Some(EXPIRED_TOKEN.to_owned()) } else { self.token }
+    }
+}
+
+fn has_passed(time: Option<Instant>) -> bool {
+    time.is_some_and(|time| time <= Instant::now())
 }
 
 impl Api {
@@ -117,6 +135,10 @@ impl Api {
     /// A clone for the tasks of the current runtime, with a batcher of its own.
     pub(crate) fn for_this_thread(&self) -> Api {
         Api { member: self.member.for_this_thread(), ..self.clone() }
+    }
+
+    pub(crate) fn lists(&self) -> Arc<ListBudget> {
+        Arc::clone(&self.lists)
     }
 
     /// Sends a request to the member, with the caller that the metadata describes.
@@ -172,7 +194,7 @@ impl Api {
         if *self.is_learner.borrow() && !request.is_serializable() {
             return Err(Refusal::Learner);
         }
-        self.member.send_with(caller.token, request, scan_sender)
+        self.member.send_with(caller.into_token(), request, scan_sender)
     }
 
     fn header_of(&self, answer: &Response) -> ResponseHeader {
@@ -266,7 +288,7 @@ impl Api {
         }
         let check = || async {
             let verdict =
-                self.member.authorize(caller.token.clone(), needs == Privilege::Root).await;
+                self.member.authorize(caller.clone().into_token(), needs == Privilege::Root).await;
             verdict.map_err(|MemberStopped| Refusal::Stopped)
         };
         let mut verdict = check().await?;

@@ -16,10 +16,11 @@ use quorate_proto::etcdserverpb::watch_create_request::FilterType;
 use quorate_proto::etcdserverpb::watch_request::RequestUnion;
 use quorate_proto::mvccpb;
 use quorate_proto::mvccpb::event::EventType;
+use tokio::time::Instant;
 use tokio_stream::Stream;
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use super::{Api, Caller, kv_responses};
+use super::{Api, Caller, EXPIRED_TOKEN, has_passed, kv_responses};
 use crate::member_channel::{ConnectionId, MemberStopped, Refusal, WatchStream};
 use crate::net::stubs::etcdserverpb::watch_server::Watch;
 
@@ -59,6 +60,7 @@ impl Watch for WatchService {
             leaderless: caller
                 .needs_leader
                 .then(|| -> BoxFuture<()> { Box::pin(async move { monitor.leaderless().await }) }),
+            token_expires: caller.expires,
             sending: None,
             used_credit: 0,
             is_over: false,
@@ -79,6 +81,8 @@ pub(crate) struct Responses {
     requests: Option<Streaming<pb::WatchRequest>>,
     /// Ends once there has been no leader for too long, if the client needs one.
     leaderless: Option<BoxFuture<()>>,
+    /// When the stream's signed token expires, until the member has been told of it.
+    token_expires: Option<Instant>,
     /// A request that waits for space in the member's queue.
     sending: Option<BoxFuture<Result<(), MemberStopped>>>,
     /// The credit that responses have used and that is not returned yet.
@@ -118,7 +122,7 @@ impl Responses {
             let Some(requests) = &mut self.requests else { break };
             match Pin::new(requests).poll_next(context) {
                 Poll::Ready(Some(request)) => {
-                    self.sending = to_request(request?).map(|request| self.send(request));
+                    self.sending = to_request(request?).map(|request| self.forward(request));
                 }
                 Poll::Ready(None) => self.requests = None,
                 Poll::Pending => break,
@@ -132,6 +136,21 @@ impl Responses {
             self.used_credit = 0;
         }
         Poll::Ready(Ok(from_response(&self.api, response)))
+    }
+
+    /// Sends a client's request. If the token has expired, the member first gets an invalid one,
+    /// so that it refuses new watches.
+    fn forward(&mut self, request: StreamRequest) -> BoxFuture<Result<(), MemberStopped>> {
+        if !has_passed(self.token_expires) {
+            return self.send(request);
+        }
+        self.token_expires = None;
+        let expiry = self.stream.send(StreamRequest::Identify(EXPIRED_TOKEN.to_owned()));
+        let request = self.stream.send(request);
+        Box::pin(async move {
+            expiry.await?;
+            request.await
+        })
     }
 
     fn send(&self, request: StreamRequest) -> BoxFuture<Result<(), MemberStopped>> {

@@ -14,10 +14,12 @@ use tonic::codegen::{Service as _, StdError};
 use tonic::service::Routes;
 use tonic::{Code, Status};
 
+use super::compression::{self, Gzip};
 use super::grpc_deadline;
 use super::handler_trait::{Client, ResponseFuture};
 use super::kv_fast_path::KvFastPath;
 use super::message_limits::{LimitedMessages, MessageBoundaries, MessageLimits};
+use crate::api::large_range::ListBudget;
 use crate::api::watch::WatchService;
 use crate::member_channel::ConnectionId;
 use crate::metrics::{Call, Method, Metrics};
@@ -38,6 +40,8 @@ pub(crate) struct Grpc {
     pub(crate) watch: WatchServer<WatchService>,
     pub(crate) signer: Option<Arc<Signer>>,
     pub(crate) limits: MessageLimits,
+    /// Has the memory in which large responses are compressed.
+    pub(crate) lists: Arc<ListBudget>,
     pub(crate) metrics: Metrics,
 }
 
@@ -89,14 +93,26 @@ impl Grpc {
         if method.is_none() && path != REFLECTION_PATH {
             return refuse(StatusCode::OK, unknown(path));
         }
+        let gzip = match Gzip::take_from(request.headers_mut()) {
+            Ok(gzip) => gzip,
+            Err(unknown) => return refuse(StatusCode::OK, unknown),
+        };
         let version = request.headers().get("client-api-version").map(|value| value.as_bytes());
         let call = method.map(|method| Call::begin(Arc::clone(method), version));
         let request = request.map(|body| match method {
             Some(method) if !method.takes_stream() => LimitedMessages::first(body, self.limits),
             _ => LimitedMessages::all(body, self.limits, method.cloned()),
         });
+        let request = request.map(|messages| messages.in_gzip(gzip.requests));
         let answer = self.route(request, method.map(|method| &**method), deadline, connection);
-        Box::pin(finish(answer, deadline, call))
+        if !gzip.responses {
+            return Box::pin(finish(answer, deadline, call));
+        }
+        let lists = Arc::clone(&self.lists);
+        Box::pin(async move {
+            let response = finish(answer, deadline, call).await?;
+            Ok(compression::compress(response, lists))
+        })
     }
 
     fn route<B>(

@@ -4,11 +4,12 @@
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
-use hyper::header::{ALLOW, CONTENT_TYPE, DATE};
+use hyper::header::{ALLOW, CONTENT_ENCODING, CONTENT_TYPE, DATE};
 use hyper::{Method, Request, StatusCode};
 use quorate_raft::{NodeId, Role};
 use serde_json::json;
 
+use super::compression;
 use super::cors::Cors;
 use super::gateway::{self, Gateway, json_response};
 use super::handler_trait::Client;
@@ -80,7 +81,7 @@ impl Http {
         }
         let answer = match page {
             Endpoint::Probe(probe) => Some(probe.answer(&self.api, &self.metrics, query).await),
-            Endpoint::Metrics => self.scrape().await,
+            Endpoint::Metrics => self.scrape(compression::prefers_gzip(request.headers())).await,
             Endpoint::Version => Some(version()),
             Endpoint::Variables => self.variables().await,
         };
@@ -95,10 +96,17 @@ impl Http {
             && self.api.member_status().await.is_ok_and(|(_, status)| status.has_auth)
     }
 
-    async fn scrape(&self) -> Option<Response> {
+    async fn scrape(&self, in_gzip: bool) -> Option<Response> {
         let (_, status) = self.api.member_status().await.ok()?;
         let kind = [(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")];
-        Some((kind, self.metrics.render(&status, self.quota_bytes)).into_response())
+        let text = self.metrics.render(&status, self.quota_bytes);
+        Some(match in_gzip {
+            true => {
+                let packed = compression::gzip(text.as_bytes());
+                (kind, [(CONTENT_ENCODING, "gzip")], packed).into_response()
+            }
+            false => (kind, text).into_response(),
+        })
     }
 
     /// `/debug/vars`: etcd's variables, without those about Go's runtime and the command line.

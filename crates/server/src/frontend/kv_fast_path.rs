@@ -2,8 +2,8 @@
 //! of streams. That costs more than the member's work on a put, and tonic cannot send a message in
 //! chunks.
 //!
-//! Nearly every request is uncompressed, and arrives in one frame along with its headers. tonic
-//! decodes the others, so a malformed message gets tonic's error.
+//! Nearly every request arrives in one frame along with its headers. tonic decodes the others,
+//! so a malformed message gets tonic's error.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use quorate_proto::etcdserverpb as pb;
 use tokio::time::Instant;
 use tokio_stream::StreamExt;
 use tonic::body::Body;
-use tonic::codec::{Codec as _, CompressionEncoding};
+use tonic::codec::Codec as _;
 use tonic::codegen::{Service, StdError};
 use tonic::metadata::MetadataMap;
 use tonic::{Status, Streaming};
@@ -29,8 +29,6 @@ use crate::api::kv::{KvService, Unary};
 use crate::api::large_range::{List, ListResponse, PendingList};
 use crate::net::codec::{Codec, framed};
 use crate::net::stubs::etcdserverpb::kv_server::KvServer;
-
-const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 
 /// The KV service, and tonic's server as the fallback.
 pub(crate) struct KvFastPath {
@@ -54,26 +52,16 @@ impl KvFastPath {
         let format = request.extensions().get().copied().unwrap_or(Some(&PROTOBUF));
         let Some(format) = format else { return self.server.clone().call(request.map(Body::new)) };
         let call = Call { service: Arc::clone(&self.service), format, deadline };
-        let encoding = match request.headers().get(ENCODING).map(HeaderValue::as_bytes) {
-            None | Some(b"identity") => None,
-            Some(b"gzip") => Some(CompressionEncoding::Gzip),
-            Some(_) => return self.server.clone().call(request.map(Body::new)),
-        };
         match method {
-            "Range" => self.call::<pb::RangeRequest, B>(request, encoding, call),
-            "Put" => self.call::<pb::PutRequest, B>(request, encoding, call),
-            "Txn" => self.call::<pb::TxnRequest, B>(request, encoding, call),
-            "DeleteRange" => self.call::<pb::DeleteRangeRequest, B>(request, encoding, call),
+            "Range" => self.call::<pb::RangeRequest, B>(request, call),
+            "Put" => self.call::<pb::PutRequest, B>(request, call),
+            "Txn" => self.call::<pb::TxnRequest, B>(request, call),
+            "DeleteRange" => self.call::<pb::DeleteRangeRequest, B>(request, call),
             _ => self.server.clone().call(request.map(Body::new)),
         }
     }
 
-    fn call<U, B>(
-        &self,
-        request: Request<LimitedMessages<B>>,
-        encoding: Option<CompressionEncoding>,
-        call: Call,
-    ) -> ResponseFuture
+    fn call<U, B>(&self, request: Request<LimitedMessages<B>>, call: Call) -> ResponseFuture
     where
         U: Unary<Answer: Message> + Message + Default + 'static,
         B: HttpBody<Data = Bytes, Error: Into<StdError>> + Send + Unpin + 'static,
@@ -87,12 +75,8 @@ impl KvFastPath {
             });
         }
         let decoder = Codec::<(), U>::default().decoder();
-        let mut messages = Streaming::new_request(
-            decoder,
-            Body::new(body),
-            encoding,
-            Some(self.max_message_bytes),
-        );
+        let mut messages =
+            Streaming::new_request(decoder, Body::new(body), None, Some(self.max_message_bytes));
         Box::pin(async move {
             let message = messages.next().await;
             drop(messages);

@@ -1,17 +1,18 @@
-//! Limits the messages of a gRPC request: their size, the time that each takes to arrive, and their
-//! number if the method takes only one.
+//! Limits the messages of a gRPC request: their size before and after decompression, the time that
+//! each takes to arrive, and their number if the method takes only one.
 
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use hyper::body::{Body, Frame};
 use tokio::time::{Sleep, sleep};
 use tonic::Status;
 use tonic::codegen::StdError;
 
+use super::compression::{COMPRESSED_FLAG, decompress};
 use crate::metrics::Method;
 use crate::net::codec::PREFIX_BYTES;
 
@@ -78,7 +79,7 @@ impl MessageBoundaries {
 
 type NextFrame = Option<Result<Frame<Bytes>, Status>>;
 
-/// The body of a gRPC request, within its limits.
+/// The body of a gRPC request, decompressed and within its limits.
 pub(super) struct LimitedMessages<B> {
     /// `None` after an error, or after the only message.
     body: Option<B>,
@@ -90,6 +91,8 @@ pub(super) struct LimitedMessages<B> {
     counted_in: Option<Arc<Method>>,
     /// Runs while a message is incomplete, or the message of a unary call is missing.
     timer: Option<Pin<Box<Sleep>>>,
+    /// If the request is in gzip, the bytes that are not decompressed yet.
+    compressed: Option<BytesMut>,
     peeked: Option<NextFrame>,
 }
 
@@ -107,6 +110,7 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> LimitedMessages<B> {
             takes_one: false,
             counted_in,
             timer: None,
+            compressed: None,
             peeked: None,
         }
     }
@@ -116,14 +120,42 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> LimitedMessages<B> {
         LimitedMessages { takes_one: true, ..LimitedMessages::all(body, limits, None) }
     }
 
-    /// The only message, if it has arrived in one piece and is not compressed. It stays in the
-    /// body.
+    /// Says whether the client may compress its messages.
+    pub(super) fn in_gzip(self, is_gzip: bool) -> LimitedMessages<B> {
+        LimitedMessages { compressed: is_gzip.then(BytesMut::new), ..self }
+    }
+
+    /// The only message, if it has arrived in one piece. It stays in the body.
     pub(super) fn peek(&mut self) -> Option<Bytes> {
-        let Poll::Ready(chunk) = self.poll_chunk(&mut Context::from_waker(Waker::noop())) else {
+        let Poll::Ready(chunk) = self.poll_plain(&mut Context::from_waker(Waker::noop())) else {
             return None;
         };
         let bytes = self.peeked.insert(chunk).as_ref()?.as_ref().ok()?.data_ref()?;
-        (self.body.is_none() && bytes[0] == 0).then(|| bytes.slice(PREFIX_BYTES..))
+        self.body.is_none().then(|| bytes.slice(PREFIX_BYTES..))
+    }
+
+    /// Decompresses one message at a time, since a small chunk may hold many large ones.
+    fn poll_plain(&mut self, context: &mut Context<'_>) -> Poll<NextFrame> {
+        let plain = loop {
+            let Some(compressed) = &mut self.compressed else { return self.poll_chunk(context) };
+            if let Some(end) = MessageBoundaries::default().pass(compressed) {
+                break decompress(compressed.split_to(end).freeze(), self.limits.max_bytes);
+            }
+            let has_begun = !compressed.is_empty();
+            match ready!(self.poll_chunk(context)) {
+                Some(Ok(frame)) if frame.is_data() => {
+                    let data = frame.data_ref().expect("it is data");
+                    self.compressed.get_or_insert_default().extend_from_slice(data);
+                }
+                Some(Ok(_)) | None if has_begun => break Err(Status::internal("unexpected EOF")),
+                other => return Poll::Ready(other),
+            }
+        };
+        if plain.is_err() {
+            self.body = None;
+            self.compressed = None;
+        }
+        Poll::Ready(Some(plain.map(Frame::data)))
     }
 
     fn poll_chunk(&mut self, context: &mut Context<'_>) -> Poll<NextFrame> {
@@ -150,16 +182,13 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> LimitedMessages<B> {
         Poll::Ready(Some(chunk))
     }
 
-    /// Checks the size limit, and returns the part of `data` that the service gets.
+    /// Checks each prefix, and returns the part of `data` that the service gets.
     fn check(&mut self, mut data: Bytes) -> Result<Bytes, Status> {
         let mut checked = 0;
         loop {
             let end = self.boundaries.pass(&data[checked..]);
-            let (length, max) = (self.boundaries.length(), self.limits.max_bytes);
-            if length > max && (end.is_some() || self.boundaries.passed >= PREFIX_BYTES) {
-                // etcd's text.
-                let what = format!("grpc: received message larger than max ({length} vs. {max})");
-                return Err(Status::resource_exhausted(what));
+            if end.is_some() || self.boundaries.passed >= PREFIX_BYTES {
+                self.check_prefix()?;
             }
             let Some(end) = end else { return Ok(data) };
             checked += end;
@@ -172,6 +201,25 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> LimitedMessages<B> {
             self.counted_in.iter().for_each(|method| method.received());
         }
     }
+
+    /// The refusals have etcd's texts.
+    fn check_prefix(&self) -> Result<(), Status> {
+        let (length, max) = (self.boundaries.length(), self.limits.max_bytes);
+        if length > max {
+            let what = format!("grpc: received message larger than max ({length} vs. {max})");
+            return Err(Status::resource_exhausted(what));
+        }
+        match self.boundaries.prefix[0] {
+            0 => Ok(()),
+            COMPRESSED_FLAG if self.compressed.is_some() => Ok(()),
+            COMPRESSED_FLAG => {
+                Err(Status::internal("grpc: compressed flag set with identity or empty encoding"))
+            }
+            flag => {
+                Err(Status::internal(format!("grpc: received unexpected payload format {flag}")))
+            }
+        }
+    }
 }
 
 impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Body for LimitedMessages<B> {
@@ -181,7 +229,7 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Body for LimitedMessa
     fn poll_frame(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<NextFrame> {
         match self.peeked.take() {
             Some(chunk) => Poll::Ready(chunk),
-            None => self.poll_chunk(context),
+            None => self.poll_plain(context),
         }
     }
 }
@@ -193,6 +241,7 @@ mod tests {
     use tonic::Code;
 
     use super::*;
+    use crate::frontend::compression::gzip;
 
     const LIMITS: MessageLimits =
         MessageLimits { max_bytes: 3, timeout: Duration::from_millis(10) };
@@ -221,6 +270,26 @@ mod tests {
             assert_eq!(first.peek().as_deref(), (size >= 7).then_some(&b"ab"[..]), "{size}");
             assert_eq!(read(first).await.as_deref(), Ok(&THREE[..7]), "{size}");
         }
+    }
+
+    #[tokio::test]
+    async fn compressed_messages_come_out_plain_however_they_are_cut() {
+        let compressed = |plain: &[u8]| {
+            let packed = gzip(plain);
+            [&[COMPRESSED_FLAG][..], &(packed.len() as u32).to_be_bytes(), &packed].concat()
+        };
+        let sent = [compressed(b"ab"), vec![0; PREFIX_BYTES], compressed(b"cde")].concat();
+        let received = async |bytes: &[u8], size| {
+            let frames = bytes.chunks(size).map(Bytes::copy_from_slice).map(Frame::data);
+            let body = StreamBody::new(tokio_stream::iter(frames.map(Ok::<_, Status>)));
+            read(LimitedMessages::all(body, MessageLimits::new(50), None).in_gzip(true)).await
+        };
+        for size in 1..=sent.len() {
+            assert_eq!(received(&sent, size).await.as_deref(), Ok(THREE), "{size}");
+            assert_eq!(received(&sent[..sent.len() - 1], size).await, Err(Code::Internal));
+        }
+        assert!(received(&compressed(&[0; 50]), 9).await.is_ok());
+        assert_eq!(received(&compressed(&[0; 51]), 9).await, Err(Code::ResourceExhausted));
     }
 
     #[tokio::test]

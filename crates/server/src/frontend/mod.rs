@@ -10,6 +10,7 @@
 
 mod authority_header;
 mod buffered_socket;
+mod compression;
 mod connection;
 mod connection_limits;
 mod cors;

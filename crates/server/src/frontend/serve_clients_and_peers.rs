@@ -7,7 +7,6 @@ use std::sync::Arc;
 use hyper::Request;
 use hyper::body::Incoming;
 use tokio::sync::{Semaphore, watch};
-use tonic::codec::CompressionEncoding;
 use tonic::codegen::Service as _;
 use tonic::service::Routes;
 use tonic_reflection::server::v1::{ServerReflection, ServerReflectionServer};
@@ -90,26 +89,22 @@ impl Services {
 
     fn router(&self, gateway_calls: Arc<Semaphore>) -> ClientRouter {
         let api = &self.api;
-        let gzip = CompressionEncoding::Gzip;
-        let kv = KvServer::new(self.kv())
-            .max_decoding_message_size(self.max_message_bytes)
-            .max_encoding_message_size(usize::MAX)
-            .accept_compressed(gzip);
-        let watch = WatchServer::new(WatchService(api.clone()))
-            .max_encoding_message_size(usize::MAX)
-            .accept_compressed(gzip);
-        let lease = LeaseServer::new(LeaseService(api.clone()))
-            .max_encoding_message_size(usize::MAX)
-            .accept_compressed(gzip);
-        let cluster = ClusterServer::new(ClusterService(api.clone()));
-        let services = Routes::new(lease)
-            .add_service(MaintenanceServer::new(self.maintenance()).accept_compressed(gzip))
-            .add_service(AuthServer::new(self.auth()).accept_compressed(gzip))
-            .add_service(cluster.accept_compressed(gzip))
-            .add_service(LockServer::new(LockService(api.clone())))
-            .add_service(ElectionServer::new(ElectionService(api.clone())))
-            .add_service(HealthServer::new(HealthService(api.clone())))
-            .add_service(reflection_service());
+        // `MessageLimits` limits the requests of all services, so tonic's own limit is lifted.
+        macro_rules! unlimited {
+            ($server:expr) => {
+                $server.max_decoding_message_size(usize::MAX)
+            };
+        }
+        let kv = unlimited!(KvServer::new(self.kv()));
+        let watch = unlimited!(WatchServer::new(WatchService(api.clone())));
+        let services = Routes::new(unlimited!(LeaseServer::new(LeaseService(api.clone()))))
+            .add_service(unlimited!(MaintenanceServer::new(self.maintenance())))
+            .add_service(unlimited!(AuthServer::new(self.auth())))
+            .add_service(unlimited!(ClusterServer::new(ClusterService(api.clone()))))
+            .add_service(unlimited!(LockServer::new(LockService(api.clone()))))
+            .add_service(unlimited!(ElectionServer::new(ElectionService(api.clone()))))
+            .add_service(unlimited!(HealthServer::new(HealthService(api.clone()))))
+            .add_service(unlimited!(reflection_service()));
         let grpc = Arc::new(Grpc {
             routes: services.prepare(),
             kv: KvFastPath {
@@ -120,6 +115,7 @@ impl Services {
             watch,
             signer: self.signer.clone(),
             limits: MessageLimits::new(self.max_message_bytes),
+            lists: api.lists(),
             metrics: self.metrics.clone(),
         });
         let gateway = Gateway { grpc: Arc::clone(&grpc), calls: gateway_calls };

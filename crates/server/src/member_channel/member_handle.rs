@@ -5,9 +5,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use quorate_member::{
-    BackupStart, Config, Error, Input, Request, Response, StreamRequest, StreamResponse,
-};
+use quorate_member::{BackupStart, Config, Error, Input, Request, Response, StreamRequest};
 use quorate_mvcc::{HistoryPart, HistoryReader, Revision, Scan, ScanPart, StreamId};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -378,11 +376,6 @@ impl WatchStream {
     ) -> impl Future<Output = Result<(), MemberStopped>> + Send + use<> {
         let (member, stream) = (self.member.clone(), self.id);
         async move { member.notify(Input::Watch { stream, request }).await }
-    }
-
-    /// The next response; `None` once the member has ended. Dropping the future loses no response.
-    pub(crate) async fn next(&mut self) -> Option<Result<StreamResponse, Error>> {
-        std::future::poll_fn(|context| self.poll_next(context)).await.map(|queued| queued.result)
     }
 
     /// Polls for the next response, with the credit that it has used.

@@ -5,6 +5,7 @@
 //! this process, so that no client can forge it.
 
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use quorate_auth::vouched;
@@ -15,6 +16,8 @@ use crate::credentials::without_scheme;
 
 /// gRPC transmits binary headers in base64.
 const IDENTITY_HEADER: &str = "quorate-vouched-bin";
+/// Stands for the time of an identity that does not expire.
+const FOR_EVER: u64 = u64::MAX;
 
 /// The user that the client's certificate names, encoded as the value of the header.
 #[derive(Clone, Debug, Default)]
@@ -23,7 +26,7 @@ pub(crate) struct CertificateUser(Option<HeaderValue>);
 impl CertificateUser {
     /// As in etcd, a certificate needs no auth revision: the owner of its key is the user.
     pub(crate) fn named(name: &str) -> CertificateUser {
-        CertificateUser(Some(header(&vouched(name, None))))
+        CertificateUser(Some(header(&vouched(name, None), None)))
     }
 
     pub(crate) fn is_named(&self) -> bool {
@@ -37,9 +40,11 @@ fn secret() -> &'static [u8; 16] {
     SECRET.get_or_init(rand::random)
 }
 
-fn header(verified_identity: &str) -> HeaderValue {
-    let value =
-        BinaryMetadataValue::from_bytes(&[&secret()[..], verified_identity.as_bytes()].concat());
+/// The secret, the nanoseconds for which the identity is valid, and the identity.
+fn header(verified_identity: &str, valid_for: Option<Duration>) -> HeaderValue {
+    let nanos = valid_for.and_then(|time| u64::try_from(time.as_nanos()).ok()).unwrap_or(FOR_EVER);
+    let fields = [&secret()[..], &nanos.to_be_bytes(), verified_identity.as_bytes()];
+    let value = BinaryMetadataValue::from_bytes(&fields.concat());
     HeaderValue::from_bytes(value.as_encoded_bytes()).expect("base64 can stand in a header")
 }
 
@@ -52,7 +57,8 @@ pub(crate) fn vouch(headers: &mut HeaderMap, user: &CertificateUser, signer: Opt
     let identity = match headers.get("token").or_else(|| headers.get(AUTHORIZATION)) {
         Some(token) => signer.and_then(|signer| {
             let token = token.to_str().ok()?;
-            signer.verify(without_scheme(token)).as_deref().map(header)
+            let (identity, valid_for) = signer.verify(without_scheme(token))?;
+            Some(header(&identity, valid_for))
         }),
         // A gateway in front of the member presents its own certificate, not its caller's.
         None if headers.contains_key("grpcgateway-accept") => None,
@@ -63,8 +69,10 @@ pub(crate) fn vouch(headers: &mut HeaderMap, user: &CertificateUser, signer: Opt
     }
 }
 
-/// The identity that [`vouch`] has added.
-pub(crate) fn verified_identity(metadata: &MetadataMap) -> Option<String> {
-    let verified_identity = metadata.get_bin(IDENTITY_HEADER)?.to_bytes().ok()?;
-    String::from_utf8(verified_identity.strip_prefix(&secret()[..])?.to_vec()).ok()
+/// The identity that [`vouch`] has added, and for how long it is valid.
+pub(crate) fn verified_identity(metadata: &MetadataMap) -> Option<(String, Option<Duration>)> {
+    let fields = metadata.get_bin(IDENTITY_HEADER)?.to_bytes().ok()?;
+    let (nanos, identity) = fields.strip_prefix(&secret()[..])?.split_first_chunk()?;
+    let nanos = Some(u64::from_be_bytes(*nanos)).filter(|nanos| *nanos != FOR_EVER);
+    Some((String::from_utf8(identity.to_vec()).ok()?, nanos.map(Duration::from_nanos)))
 }

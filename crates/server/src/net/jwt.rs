@@ -144,13 +144,16 @@ impl Signer {
             .map_err(|error| Status::internal(format!("the token cannot be signed: {error}")))
     }
 
-    /// Returns the verified identity of the token's user, if the token is valid.
-    pub(super) fn verify(&self, token: &str) -> Option<String> {
+    /// Returns the verified identity of the token's user, if the token is valid, and the time that
+    /// the token has left.
+    pub(super) fn verify(&self, token: &str) -> Option<(String, Option<Duration>)> {
         let claims = decode::<Claims>(token, &self.verifies, &self.validation).ok()?.claims;
         let now = now().as_secs_f64();
         let is_current =
             claims.exp.is_none_or(|exp| now < exp) && claims.nbf.is_none_or(|nbf| now >= nbf);
-        is_current.then(|| vouched(&claims.username, Some(AuthRevision(claims.revision as u64))))
+        let identity = vouched(&claims.username, Some(AuthRevision(claims.revision as u64)));
+        let left = claims.exp.and_then(|exp| Duration::try_from_secs_f64(exp - now).ok());
+        is_current.then_some((identity, left))
     }
 }
 

@@ -57,7 +57,7 @@ impl Signer {
     }
 }
 
-pub(crate) fn verified_identity(_: &MetadataMap) -> Option<String> {
+pub(crate) fn verified_identity(_: &MetadataMap) -> Option<(String, Option<std::time::Duration>)> {
     None
 }
 

@@ -17,7 +17,12 @@ use crate::jwt_and_certificate_logins::add_users;
 use crate::support::{Running, TEST_TIMEOUT, alone, get, put, refusal};
 use crate::tls_and_http::{Authority, channel, encrypted, files, write};
 
-fn signing(folder: &TempDir, method: &str, private: Option<&str>, public: Option<&str>) -> Options {
+pub(crate) fn signing(
+    folder: &TempDir,
+    method: &str,
+    private: Option<&str>,
+    public: Option<&str>,
+) -> Options {
     let tokens = SignedTokens {
         method: method.to_owned(),
         private_key: private.map(|key| write(folder.path(), "private.pem", key)),
@@ -28,7 +33,7 @@ fn signing(folder: &TempDir, method: &str, private: Option<&str>, public: Option
 }
 
 /// Starts a member with the users `root` and `ann`, and returns a token of `root`.
-async fn log_in(options: &Options) -> (Running, AuthClient<Channel>, String) {
+pub(crate) async fn log_in(options: &Options) -> (Running, AuthClient<Channel>, String) {
     let mut server =
         Running::start_with(&with(Settings::new(options.clone()), |it| it.bcrypt_cost = 4)).await;
     server.is_ready().await;
@@ -40,7 +45,7 @@ async fn log_in(options: &Options) -> (Running, AuthClient<Channel>, String) {
     (server, auth, token)
 }
 
-fn showing<T>(token: &str, message: T) -> Request<T> {
+pub(crate) fn showing<T>(token: &str, message: T) -> Request<T> {
     with(Request::new(message), |it| {
         it.metadata_mut().insert("token", token.parse().expect("it is ASCII"));
     })

@@ -3,9 +3,11 @@
 #![cfg(not(madsim))]
 
 mod auth;
+mod auth_changes;
 mod certificate_helpers;
 mod certificates;
 mod cluster;
+mod compression;
 mod connections;
 mod disaster_recovery;
 mod gateway;

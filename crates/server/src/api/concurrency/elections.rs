@@ -1,17 +1,21 @@
 //! The Election service: one of several candidates leads, and observers receive what it proclaims.
 
-use quorate_member::ResponseBody;
+use bytes::Bytes;
 use quorate_member::recipes::{
     Acquisition, Departure, LockKey, Observation, RecipeError, Step, leader, led_by, proclaim,
     proclaimed,
 };
-use quorate_mvcc::{KeyValue, LeaseId, Revision};
+use quorate_member::{ResponseBody, StreamResponse};
+use quorate_mvcc::{EventKind, KeyValue, LeaseId, Revision, WatchNews, WatchRequest};
+use quorate_proto::etcdserverpb::ResponseHeader;
 use quorate_proto::v3electionpb as pb;
+use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::{WaiterGuard, from_recipe};
+use super::{WaiterGuard, from_recipe, from_refusal, next_events};
 use crate::api::{Api, Caller, kv_responses, wrong_kind};
+use crate::member_channel::Refusal;
 use crate::net::stubs::v3electionpb::election_server::Election;
 
 #[derive(Clone, Debug)]
@@ -52,7 +56,7 @@ impl Election for ElectionService {
     ) -> Result<Response<pb::ProclaimResponse>, Status> {
         let (metadata, _, message) = request.into_parts();
         let request = proclaim(&to_lock_key(message.leader)?, message.value);
-        match self.0.call(&metadata, request).await? {
+        match self.0.call(&metadata, request).await.map_err(from_refusal)? {
             (header, ResponseBody::Txn(answer)) => {
                 proclaimed(&answer).map_err(from_recipe)?;
                 Ok(Response::new(pb::ProclaimResponse { header: Some(header) }))
@@ -66,7 +70,7 @@ impl Election for ElectionService {
         request: Request<pb::LeaderRequest>,
     ) -> Result<Response<pb::LeaderResponse>, Status> {
         let (metadata, _, message) = request.into_parts();
-        match self.0.call(&metadata, leader(&message.name)).await? {
+        match self.0.call(&metadata, leader(&message.name)).await.map_err(from_refusal)? {
             (header, ResponseBody::Range(answer)) => {
                 let kv = led_by(&answer).map_err(from_recipe)?.clone();
                 let kv = Some(kv_responses::from_key_value(kv));
@@ -84,25 +88,8 @@ impl Election for ElectionService {
     ) -> Result<Response<Self::ObserveStream>, Status> {
         let (metadata, _, message) = request.into_parts();
         let (api, caller) = (self.0.clone(), Caller::of(&metadata));
-        Ok(self.0.stream(caller.needs_leader, |answers| async move {
-            let mut observation = Observation::of(message.name);
-            loop {
-                let message = match observation.next() {
-                    Step::Done(error) => return Err(from_recipe(error)),
-                    Step::Wait(watch) => {
-                        api.wait_for(&caller, watch).await?;
-                        observation.woken();
-                        continue;
-                    }
-                    Step::Ask(request) => request,
-                };
-                let answer = api.try_call(&caller, message).await?;
-                let header = answer.as_ref().ok().map(|answer| api.header_of(answer));
-                let Some(proclamation) = observation.answered(answer) else { continue };
-                if answers.send(Ok(to_response(header, proclamation))).await.is_err() {
-                    return Ok(());
-                }
-            }
+        Ok(self.0.stream(caller.needs_leader, |answers| {
+            Observer { api, caller, answers, last_sent: None }.observe(message.name)
         }))
     }
 
@@ -118,9 +105,69 @@ impl Election for ElectionService {
     }
 }
 
-fn to_response(
-    header: Option<quorate_proto::etcdserverpb::ResponseHeader>,
-    proclamation: KeyValue,
-) -> pb::LeaderResponse {
-    pb::LeaderResponse { header, kv: Some(kv_responses::from_key_value(proclamation)) }
+/// A client that observes an election.
+struct Observer {
+    api: Api,
+    caller: Caller,
+    answers: mpsc::Sender<Result<pb::LeaderResponse, Status>>,
+    /// The key and the revision of the last value that the client got.
+    last_sent: Option<(Bytes, Revision)>,
+}
+
+impl Observer {
+    /// Runs until it is refused. `Api::stream` drops it when the client leaves.
+    async fn observe(mut self, name: Bytes) -> Result<(), Status> {
+        let mut observation = Observation::of(name);
+        loop {
+            match observation.next() {
+                Step::Done(RecipeError::Refused(error)) => {
+                    return Err(Refusal::Member(error).into());
+                }
+                Step::Done(error) => return Err(from_recipe(error)),
+                Step::Wait(watch) => {
+                    match watch.range_end.is_empty() {
+                        true => self.follow_leader(watch).await?,
+                        false => self.api.wait_for(&self.caller, watch).await?,
+                    }
+                    observation.woken();
+                }
+                Step::Ask(request) => {
+                    let answer = self.api.try_call(&self.caller, request).await?;
+                    let header = answer.as_ref().ok().map(|answer| self.api.header_of(answer));
+                    if let Some(proclamation) = observation.answered(answer) {
+                        self.send(header, proclamation).await;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Sends each value of the leader's key, until the key is deleted or its watch ends. As in
+    /// etcd, the values come from the watch, which outlives the client's token.
+    async fn follow_leader(&mut self, watch: WatchRequest) -> Result<(), Refusal> {
+        let mut stream = self.api.watch(&self.caller, watch).await?;
+        while let Some(StreamResponse { member, term, response }) = next_events(&mut stream).await?
+        {
+            let header = self.api.header(member.0, term.0, response.revision.0);
+            let WatchNews::Events { events, .. } = response.news else { continue };
+            for event in &events {
+                if event.kind == EventKind::Delete {
+                    return Ok(());
+                }
+                self.send(Some(header), event.kv.clone()).await;
+            }
+        }
+        Ok(())
+    }
+
+    async fn send(&mut self, header: Option<ResponseHeader>, proclamation: KeyValue) {
+        // After a watch has ended, the leader is read again, and may have the same value.
+        let sent = Some((proclamation.key.clone(), proclamation.mod_revision));
+        if self.last_sent != sent {
+            self.last_sent = sent;
+            let kv = Some(kv_responses::from_key_value(proclamation));
+            // The client may be gone.
+            let _ = self.answers.send(Ok(pb::LeaderResponse { header, kv })).await;
+        }
+    }
 }

@@ -6,25 +6,27 @@
 pub(crate) mod elections;
 pub(crate) mod locks;
 
+use std::future::poll_fn;
 use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_member::recipes::{Acquisition, Departure, RecipeError, Step};
 use quorate_member::{
     Error, LeaseRequest, LeaseResponse, Request, Response, ResponseBody, StreamRequest,
+    StreamResponse,
 };
 use quorate_mvcc::{LeaseId, Ttl, WatchNews, WatchRequest};
 use quorate_proto::etcdserverpb::ResponseHeader;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::{Api, Caller, wrong_kind};
-use crate::member_channel::{ConnectionId, MemberStopped, Refusal};
+use crate::member_channel::{ConnectionId, MemberStopped, Refusal, WatchStream};
 
 /// The pause before a request is retried after a transient refusal.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// The TTL of the lease for a client that names none: etcd's default.
 const DEFAULT_TTL_SECONDS: i64 = 60;
-/// Only the first event of a watch matters, so it needs little flow-control credit.
+/// A watch is of one key, or ends at its first event, so it needs little flow-control credit.
 const WATCH_CREDIT_BYTES: u64 = 1 << 16;
 
 /// The interface of the recipes, each with its own type of outcome.
@@ -48,7 +50,8 @@ impl WaiterGuard {
     pub(super) fn new(api: &Api, caller: &Caller, acquisition: &Acquisition) -> WaiterGuard {
         WaiterGuard {
             api: api.clone(),
-            caller: caller.clone(),
+            // The key also has to go if the wait has outlasted a signed token.
+            caller: Caller { expires: None, ..caller.clone() },
             key: Some(acquisition.key().clone()),
         }
     }
@@ -115,24 +118,23 @@ impl Api {
         &self,
         caller: &Caller,
         watch: WatchRequest,
-    ) -> Result<(), Status> {
-        let stopped = |MemberStopped| Refusal::Stopped;
-        let mut stream = self.open_stream(ConnectionId::default()).await?;
-        if let Some(token) = caller.token.clone() {
-            stream.send(StreamRequest::Identify(token)).await.map_err(stopped)?;
+    ) -> Result<(), Refusal> {
+        next_events(&mut self.watch(caller, watch).await?).await.map(drop)
+    }
+
+    /// Opens a stream with one watch.
+    pub(super) async fn watch(
+        &self,
+        caller: &Caller,
+        watch: WatchRequest,
+    ) -> Result<WatchStream, Refusal> {
+        let stream = self.open_stream(ConnectionId::default()).await?;
+        let identify = caller.clone().into_token().map(StreamRequest::Identify);
+        let begin = [StreamRequest::Room(WATCH_CREDIT_BYTES), StreamRequest::Create(watch)];
+        for request in identify.into_iter().chain(begin) {
+            stream.send(request).await.map_err(|MemberStopped| Refusal::Stopped)?;
         }
-        stream.send(StreamRequest::Room(WATCH_CREDIT_BYTES)).await.map_err(stopped)?;
-        stream.send(StreamRequest::Create(watch)).await.map_err(stopped)?;
-        loop {
-            match stream.next().await.ok_or(MemberStopped).map_err(stopped)? {
-                Ok(news) if news.response.news == WatchNews::Created => {}
-                Ok(_) => return Ok(()),
-                Err(_) => {
-                    tokio::time::sleep(RETRY_DELAY).await;
-                    return Ok(());
-                }
-            }
-        }
+        Ok(stream)
     }
 
     /// The lease that the client names, or a new one.
@@ -141,9 +143,31 @@ impl Api {
             return Ok(lease);
         }
         let grant = LeaseRequest::Grant { id: None, ttl: Ttl::from_wire(DEFAULT_TTL_SECONDS) };
-        match self.call_as(caller, Request::Lease(grant)).await? {
+        match self.call_as(caller, Request::Lease(grant)).await.map_err(from_refusal)? {
             (_, ResponseBody::Lease(LeaseResponse::Granted(granted))) => Ok(granted.id),
             (_, other) => wrong_kind("grant", &other),
+        }
+    }
+}
+
+/// The next response of a stream with one watch, unless the watch has ended.
+pub(super) async fn next_events(
+    stream: &mut WatchStream,
+) -> Result<Option<StreamResponse>, Refusal> {
+    loop {
+        let queued = poll_fn(|context| stream.poll_next(context)).await.ok_or(Refusal::Stopped)?;
+        let credit = stream.send(StreamRequest::Room(queued.credit));
+        credit.await.map_err(|MemberStopped| Refusal::Stopped)?;
+        match queued.result {
+            Ok(reply) => match reply.response.news {
+                WatchNews::Created | WatchNews::Progress => {}
+                WatchNews::Events { .. } => return Ok(Some(reply)),
+                WatchNews::Canceled(_) => return Ok(None),
+            },
+            Err(_) => {
+                tokio::time::sleep(RETRY_DELAY).await;
+                return Ok(None);
+            }
         }
     }
 }
@@ -151,7 +175,16 @@ impl Api {
 /// The error as etcd's own services for locks and elections return it.
 pub(super) fn from_recipe(error: RecipeError) -> Status {
     match error {
-        RecipeError::Refused(error) => Refusal::Member(error).into(),
+        RecipeError::Refused(error) => from_refusal(Refusal::Member(error)),
         other => Status::unknown(other.to_string()),
+    }
+}
+
+/// etcd's services for locks and elections pass on the text of an error without its code. The code
+/// on which clients try another member is kept.
+pub(super) fn from_refusal(refusal: impl Into<Status>) -> Status {
+    match refusal.into() {
+        status if status.code() == Code::Unavailable => status,
+        status => Status::unknown(status.message()),
     }
 }

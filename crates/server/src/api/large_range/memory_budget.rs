@@ -17,8 +17,7 @@ use super::CHUNK_BYTES;
 const PERMIT_BYTES: u64 = 1 << 10;
 /// How many scan steps may be queued at the member, where they delay the messages of peers.
 const MAX_QUEUED_STEPS: usize = 2;
-/// The keys of a step. Smaller steps wake threads more often; larger ones leave the processor's
-/// cache before they are sent, and the allocator returns their memory to the system in between.
+/// The keys of a step. Smaller steps wake threads more often, and larger ones were no faster.
 const STEP_BYTES: u64 = 256 << 10;
 /// What a list may take for a step or a sort without a reservation: no more than its connection
 /// buffers anyway.
@@ -81,6 +80,11 @@ impl ListBudget {
         };
         (if reservation.is_some() { bytes } else { UNRESERVED_BYTES }, reservation)
     }
+
+    /// Reserves the memory to hold an answer whole, if that much is free.
+    pub(crate) fn try_reserve(&self, bytes: u64) -> Option<Reservation> {
+        self.steps.try_take(bytes)
+    }
 }
 
 /// Memory that lists reserve in FIFO order.
@@ -93,7 +97,7 @@ struct Pool {
 
 /// Reserved memory. Dropping it returns the memory to its pool.
 #[derive(Debug)]
-pub(super) struct Reservation {
+pub(crate) struct Reservation {
     held: OwnedSemaphorePermit,
     /// How many lists wait for the pool.
     waiting: Arc<AtomicUsize>,
@@ -147,6 +151,10 @@ impl Reservation {
     /// Whether another list waits for this memory.
     pub(super) fn is_awaited(&self) -> bool {
         self.waiting.load(Relaxed) > 0
+    }
+
+    pub(crate) fn shrink_to(&mut self, bytes: u64) {
+        drop(self.held.split(self.held.num_permits().saturating_sub(permits(bytes) as usize)));
     }
 }
 

@@ -16,8 +16,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
-pub(crate) use self::memory_budget::ListBudget;
-use self::memory_budget::Reservation;
+pub(crate) use self::memory_budget::{ListBudget, Reservation};
 use super::{Api, Caller, PendingRequest, kv_responses};
 use crate::member_channel::Refusal;
 

@@ -103,7 +103,7 @@ struct Fixture {
     tokens: BTreeMap<Identity, String>,
 }
 
-fn described_methods() -> BTreeMap<String, MethodDescriptor> {
+pub(crate) fn described_methods() -> BTreeMap<String, MethodDescriptor> {
     let pool = DescriptorPool::decode(quorate_proto::SERVICES).expect("they are descriptors");
     let methods = pool.services().flat_map(|service| service.methods().collect::<Vec<_>>());
     let path = |method: &MethodDescriptor| {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math/rand"
 	"os"
+	"slices"
+	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -24,6 +26,8 @@ func main() {
 	migrate := flag.Bool("move", false, "move a store to quorate and back, instead of comparing answers")
 	nothing := flag.String("nothing", "", "with -speed: also measure this binary of ../nothing, the gRPC baseline")
 	etcdBinary := flag.String("handover", "", "measure the gap when a leader stops, and compare with this etcd binary")
+	compression := flag.String("compression", "", "call every method in every encoding, and compare with this etcd binary")
+	auth := flag.String("auth", "", "change users and roles under open streams, and compare with this etcd binary")
 	etcdDir := flag.String("serve-etcd", "", "internal: run the embedded etcd in this directory")
 	flag.Parse()
 	if *etcdDir != "" {
@@ -31,8 +35,14 @@ func main() {
 		return
 	}
 	if *quorate == "" {
-		fmt.Fprintln(os.Stderr, "usage: beside-etcd -quorate PATH [-seed N] [-requests N] [-move | -speed [-nothing PATH] | -handover PATH]")
+		fmt.Fprintln(os.Stderr, "usage: beside-etcd -quorate PATH [-seed N] [-requests N] [-move | -speed [-nothing PATH] | -handover PATH | -compression PATH | -auth PATH]")
 		os.Exit(2)
+	}
+	if *compression != "" {
+		os.Exit(compareSuite(compressionSuite, acceptedOfCompression, *quorate, *compression))
+	}
+	if *auth != "" {
+		os.Exit(compareSuite(authSuite, acceptedOfAuth, *quorate, *auth))
 	}
 	if *measureSpeed {
 		dir, err := os.MkdirTemp("", "beside-etcd")
@@ -118,9 +128,25 @@ func newEndpoint(name, address string) *endpoint {
 	}
 }
 
+// What `must` does before it ends the program, last first.
+var cleanups struct {
+	sync.Mutex
+	steps []func()
+}
+
+func beforeExit(step func()) {
+	cleanups.Lock()
+	defer cleanups.Unlock()
+	cleanups.steps = append(cleanups.steps, step)
+}
+
 func must(action string, err error) {
 	if err != nil {
+		cleanups.Lock()
 		fmt.Fprintf(os.Stderr, "cannot %s: %v\n", action, err)
+		for _, step := range slices.Backward(cleanups.steps) {
+			step()
+		}
 		os.Exit(2)
 	}
 }

@@ -8,7 +8,7 @@ use std::process::{Command, ExitCode};
 use clap::Parser;
 use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::conclude;
-use quorate_cli_core::output::{ColorWhen, Format, GlobalArgs, Output};
+use quorate_cli_core::output::{ColorWhen, Format, GlobalArgs, Output, exit_with_usage};
 use quorate_cli_core::sim::{self, SimArgs};
 
 /// The allocator of the whole program, so that a campaign is as fast here as there.
@@ -38,7 +38,8 @@ fn main() -> ExitCode {
             Err(error) => conclude(&output, &|| Err(cannot_start_cargo(&error))),
         };
     }
-    let Cli { global, command: Subcommand::Sim(args) } = Cli::parse();
+    let Cli { global, command: Subcommand::Sim(args) } =
+        Cli::try_parse().unwrap_or_else(|error| exit_with_usage(&error));
     let output = Output::new(global.format, global.color);
     conclude(&output, &|| sim::run(&args, &output))
 }

@@ -1,12 +1,12 @@
 //! The errors that stop a command: bad usage, bad input, a refusal by the system.
-#![expect(clippy::disallowed_types, reason = "an error shows the line of the file that is wrong")]
 
 use std::fmt;
-use std::fs::File;
-use std::io::{BufRead, BufReader, Error as IoError, ErrorKind};
+use std::io::{Error as IoError, ErrorKind};
 use std::path::Path;
 
+use quorate_history::user_text::{printable, shell_path};
 use quorate_sim::campaign::RecordError;
+use quorate_sim::engine::files;
 use quorate_sim::repro::ReproError;
 use quorate_sim::scenario::ScenarioError;
 use quorate_sim::{DocumentError, Location};
@@ -39,6 +39,12 @@ impl Error {
         }
     }
 
+    /// Begins the error with the name of what it is about.
+    #[must_use]
+    pub fn about(self, name: impl fmt::Display) -> Self {
+        Self { what: format!("{name}: {}", self.what), ..self }
+    }
+
     /// A file that cannot be read.
     pub fn unreadable(file: &Path, error: &IoError) -> Self {
         quorate_judge::Error::unreadable(file, error).into()
@@ -50,7 +56,7 @@ impl Error {
         match folder {
             Some(folder) if error.kind() == ErrorKind::NotFound => Self::with_remedy(
                 format!("cannot write {}: there is no folder {}", file.display(), folder.display()),
-                format!("make it with 'mkdir -p {}', or name another one", folder.display()),
+                format!("name another one, or make it: mkdir -p {}", shell_path(folder)),
             ),
             _ => Self::with_remedy(
                 format!("cannot write {}: {error}", file.display()),
@@ -85,6 +91,10 @@ impl From<ScenarioError> for Error {
     fn from(error: ScenarioError) -> Self {
         match error {
             ScenarioError::Invalid(error) => error.into(),
+            ScenarioError::Repro { file } => Error::with_remedy(
+                format!("{file}: this is a repro file, not a scenario"),
+                format!("run it again with: quorate replay {}", shell_path(&file)),
+            ),
             other => Error::of_sentence(&other.to_string()),
         }
     }
@@ -123,9 +133,9 @@ impl Excerpt {
     /// Reads the line from the file; `None` if there is no such line, or no file, as for a built-in
     /// scenario.
     fn of(place: &Location) -> Option<Self> {
-        let file = BufReader::new(File::open(Path::new(&place.file)).ok()?);
-        let text: Result<String, IoError> = file.lines().nth(place.line.checked_sub(1)?)?;
-        Some(Self { line: place.line, column: place.column, text: text.ok()? })
+        let text = files::read(Path::new(&place.file)).ok()?;
+        let text = text.lines().nth(place.line.checked_sub(1)?)?.to_owned();
+        Some(Self { line: place.line, column: place.column, text })
     }
 }
 
@@ -134,8 +144,9 @@ impl fmt::Display for Excerpt {
         let number = self.line.to_string();
         writeln!(f, "  {number} | {}", self.text)?;
         // Keep tabs, so that the caret lines up with its character.
-        let before = self.text.chars().take(self.column.saturating_sub(1));
-        let before: String = before.map(|c| if c == '\t' { c } else { ' ' }).collect();
+        let before: String = self.text.chars().take(self.column.saturating_sub(1)).collect();
+        let before: String =
+            printable(&before).chars().map(|c| if c == '\t' { c } else { ' ' }).collect();
         write!(f, "  {:width$} | {before}^", "", width = number.len())
     }
 }

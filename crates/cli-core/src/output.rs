@@ -1,5 +1,5 @@
 //! Prints for all commands: data to standard output, everything else to standard error. This module
-//! owns the colors and handles a closed pipe.
+//! owns the colors, keeps all other escape codes from the terminal, and handles a closed pipe.
 
 use std::env;
 use std::fmt;
@@ -9,6 +9,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use clap::{Args, ValueEnum};
+use quorate_history::user_text::printable;
 pub use quorate_judge::text::Paint;
 use serde::Serialize;
 
@@ -94,7 +95,7 @@ impl Output {
 
     /// Writes one or more lines of data.
     pub fn data(&self, lines: impl fmt::Display) {
-        let mut text = lines.to_string();
+        let mut text = filtered(&lines.to_string(), self.data);
         if !text.ends_with('\n') {
             text.push('\n');
         }
@@ -106,7 +107,7 @@ impl Output {
         self.data(serde_json::to_string(object).expect("reports serialize to JSON"));
     }
 
-    /// Writes bytes of data as they are. An error is kept for [`Self::close`].
+    /// Writes bytes as they are, so they must hold no text of a user's. An error is kept for [`Self::close`].
     pub fn write(&self, bytes: &[u8]) {
         if self.reader_gone() {
             return;
@@ -146,6 +147,7 @@ impl Output {
         if let Some(log) = self.json_log {
             return log(level, Location::caller(), &line.to_string(), None);
         }
+        let line = filtered(&line.to_string(), self.messages);
         // If standard error is gone, there is nowhere left to report that.
         let _ = writeln!(io::stderr().lock(), "{prefix}{line}");
     }
@@ -178,6 +180,48 @@ impl Output {
             Some(error) => Err(Error::new(format!("cannot write to standard output: {error}"))),
         }
     }
+}
+
+/// Makes a text [`printable`], except for what `paint` has colored.
+fn filtered(text: &str, paint: Paint) -> String {
+    let styles: [fn(Paint, char) -> String; 6] =
+        [Paint::bold, Paint::dim, Paint::bold_green, Paint::green, Paint::yellow, Paint::bold_red];
+    let samples = styles.map(|style| style(paint, ' '));
+    let codes = samples.iter().filter_map(|sample| sample.split_once(' '));
+    let mut shown = String::with_capacity(text.len());
+    let mut reset = "";
+    for (number, part) in text.split('\x1b').enumerate() {
+        let is_next = |code: &str| code.strip_prefix('\x1b').is_some_and(|it| part.starts_with(it));
+        if number > 0 {
+            match codes.clone().find(|(on, off)| is_next(on) || is_next(off)) {
+                Some((on, off)) => {
+                    shown.push('\x1b');
+                    reset = if is_next(on) { off } else { "" };
+                }
+                None => shown += &printable("\x1b"),
+            }
+        }
+        shown += &printable(part);
+    }
+    // A user's text may have one of these codes too, and its color must not last.
+    shown + reset
+}
+
+/// Prints clap's help or error, and exits. An error may quote an argument.
+pub fn exit_with_usage(error: &clap::Error) -> ! {
+    let words = Vec::from_iter(env::args_os().map(|word| word.to_string_lossy().into_owned()));
+    let output = Output::new(Format::Text, ColorWhen::Never);
+    if error.kind() == clap::error::ErrorKind::InvalidUtf8 {
+        output.error(&Error::with_remedy(
+            "a name on the command line is not UTF-8",
+            "if it is that of a folder, run quorate in that folder; else rename the file",
+        ));
+    } else if error.use_stderr() && words.iter().any(|word| printable(word) != **word) {
+        output.message(error.to_string().trim_end());
+    } else {
+        error.exit();
+    }
+    std::process::exit(error.exit_code())
 }
 
 fn colored(when: ColorWhen, stream: &impl IsTerminal) -> bool {

@@ -7,6 +7,7 @@ use std::io::{self, IsTerminal, Write as _};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use quorate_history::user_text::printable;
 
 /// The maximum refresh rate of the bar.
 const DRAWS_PER_SECOND: u8 = 10;
@@ -39,7 +40,7 @@ impl Progress {
 
     /// Sets how many pieces are done, and the text beside the bar.
     pub fn update(&self, done: u64, message: impl Into<Cow<'static, str>>) {
-        self.bar.set_message(message);
+        self.bar.set_message(printable(&message.into()).into_owned());
         // A campaign may go on beyond its plan.
         self.bar.set_position(done.min(self.bar.length().unwrap_or(u64::MAX)));
         let done = self.bar.position();

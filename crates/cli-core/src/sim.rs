@@ -43,6 +43,7 @@ pub fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
         DEFAULT_SEEDS,
         &|name, _| Ok(Scenario::find(name)?),
         &args.campaign,
+        "",
         output,
     )
 }

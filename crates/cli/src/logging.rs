@@ -8,6 +8,7 @@ use std::io::{self, Write as _};
 use std::panic::{self, Location};
 
 use clap::ValueEnum;
+use quorate_history::user_text::printable;
 use serde_json::{Value, json};
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber};
@@ -62,7 +63,7 @@ pub(crate) fn init(level: LogLevel, format: LogFormat) {
     };
     let ours = Targets::new().with_target("quorate", level);
     let lines = tracing_subscriber::fmt::layer()
-        .with_writer(io::stderr)
+        .with_writer(|| PrintableStderr)
         .with_target(false)
         .with_ansi(false)
         // If standard error is gone, there is nowhere left to report that.
@@ -73,6 +74,20 @@ pub(crate) fn init(level: LogLevel, format: LogFormat) {
         LogFormat::Json => {
             registry.with(lines.event_format(JsonFormatter).with_filter(ours)).init()
         }
+    }
+}
+
+/// Standard error for whole lines, which may quote what clients and peers have sent.
+struct PrintableStderr;
+
+impl io::Write for PrintableStderr {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        io::stderr().write_all(printable(&String::from_utf8_lossy(line)).as_bytes())?;
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 
@@ -130,7 +145,7 @@ impl JsonLine {
     /// Writes the line in one call, so that the lines of threads do not interleave.
     fn write(&self) {
         // If standard error is gone, there is nowhere left to report that.
-        let _ = io::stderr().write_all(format!("{self}\n").as_bytes());
+        let _ = PrintableStderr.write_all(format!("{self}\n").as_bytes());
     }
 }
 

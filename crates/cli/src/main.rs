@@ -26,7 +26,7 @@ use std::process::ExitCode;
 use clap::{ColorChoice, CommandFactory, FromArgMatches, ValueEnum as _};
 use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::{Exit, conclude};
-use quorate_cli_core::output::{ColorWhen, Format, Log, Output};
+use quorate_cli_core::output::{ColorWhen, Format, Log, Output, exit_with_usage};
 use quorate_cli_core::sim;
 
 use args::{Cli, Command, CompletionsArgs};
@@ -91,7 +91,7 @@ fn parse(
             let (what, rest) = text.split_once("\n\n").unwrap_or((&text, "try '--help'"));
             Err(Error::with_remedy(what.trim_start_matches("error: ").trim(), rest.trim()))
         }
-        Err(error) => error.exit(),
+        Err(error) => exit_with_usage(&error),
     }
 }
 

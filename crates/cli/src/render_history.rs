@@ -16,6 +16,7 @@ use quorate_page::{Finding, TracedRun};
 use quorate_sim::engine::WorldTime;
 use quorate_sim::engine::campaign::repro::Head;
 use quorate_sim::engine::campaign::{Failure, FailureKind};
+use quorate_sim::engine::files;
 use serde_json::{Value, json};
 
 use crate::history_args::{self, FormatName};
@@ -104,7 +105,7 @@ impl RunFiles {
             return Ok(RunFiles::default());
         };
         let mut run = RunFiles::default();
-        if let Ok(trace) = fs::read_to_string(folder.join("trace.jsonl")) {
+        if let Ok(trace) = files::read(&folder.join("trace.jsonl")) {
             let lines = trace.lines().map(serde_json::from_str).collect::<Result<_, _>>();
             run.trace = lines.map_err(|error| {
                 Error::new(format!("{}: {error}", folder.join("trace.jsonl").display()))
@@ -122,8 +123,8 @@ impl RunFiles {
     fn history(&self, file: &Path) -> Result<History, Error> {
         let failed =
             |error: &dyn std::fmt::Display| Error::new(format!("{}: {error}", name_of(file)));
-        let text = fs::read(file).map_err(|error| failed(&error))?;
-        History::read(&text[..]).map_err(|error| failed(&error))
+        let text = files::read(file).map_err(|error| failed(&error))?;
+        History::read(text.as_bytes()).map_err(|error| failed(&error))
     }
 
     /// The run's failure, with the operations that show it if the clients have seen it.
@@ -139,7 +140,7 @@ impl RunFiles {
 fn failure(folder: &Path, violation: &str, message: String) -> Failure {
     let read = || {
         let fields: Value =
-            serde_json::from_slice(&fs::read(folder.join("failure.json")).ok()?).ok()?;
+            serde_json::from_str(&files::read(&folder.join("failure.json")).ok()?).ok()?;
         let kind = serde_json::from_value(fields["kind"].clone()).ok()?;
         let text = |name: &str| fields[name].as_str();
         Some(Failure::new(

@@ -3,7 +3,10 @@
 //! Scenarios, repro files and the files of other subjects share this module. It knows none of them.
 
 mod collect_toml_errors;
+mod decode;
 mod deserializer;
+mod lookalike;
+mod syntax_errors;
 
 use std::fmt;
 
@@ -12,6 +15,9 @@ use thiserror::Error;
 use toml::de::{DeTable, DeValue};
 
 pub use collect_toml_errors::{Misfit, misfit, mismatch, read_all};
+pub(crate) use decode::decode;
+use decode::normalized;
+pub use lookalike::Lookalike;
 
 /// A mistake in a document, with its location and its remedy.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -65,14 +71,21 @@ impl Location {
 ///
 /// Errors of our own types are expected in the form `what; remedy`.
 pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, DocumentError> {
+    let text = &normalized(text);
     let value = deserializer::Value::parse(text).and_then(T::deserialize);
     value.map_err(|error| locate(file, text, error))
 }
 
 fn locate(file: &str, text: &str, error: deserializer::Error) -> DocumentError {
-    let (message, offset) = *error.0;
-    let (what, remedy) = explain(&message);
-    let place = Location::of_offset(file, text, offset.unwrap_or(0));
+    let deserializer::Mistake { what, remedy, offset } = *error.0;
+    error_in(Location::of_offset(file, text, offset.unwrap_or(0)), what, remedy)
+}
+
+/// A wrong name or value that `what` quotes may look right, so the remedy names its lookalike.
+fn error_in(place: Location, what: String, mut remedy: String) -> DocumentError {
+    if let Some(found) = what.chars().find_map(Lookalike::of) {
+        remedy = format!("{remedy} (it has {})", found.name());
+    }
     DocumentError { place, what, remedy, others: Vec::new() }
 }
 
@@ -81,13 +94,8 @@ fn locate(file: &str, text: &str, error: deserializer::Error) -> DocumentError {
 /// The error points at the innermost part of the path that is written down, since the wrong value
 /// may be a default.
 pub fn error_at(file: &str, text: &str, path: &str, what: String, remedy: String) -> DocumentError {
-    let offset = offset_of(text, path);
-    DocumentError {
-        place: Location::of_offset(file, text, offset),
-        what,
-        remedy,
-        others: Vec::new(),
-    }
+    let text = &normalized(text);
+    error_in(Location::of_offset(file, text, offset_of(text, path)), what, remedy)
 }
 
 fn offset_of(text: &str, path: &str) -> usize {
@@ -112,31 +120,6 @@ const MISSING_FIELD_PREFIX: &str = "the field '";
 /// Extracts the field's name from a message about a missing field.
 fn missing_field(what: &str) -> Option<&str> {
     what.strip_prefix(MISSING_FIELD_PREFIX)?.strip_suffix("' is missing")
-}
-
-/// Splits a parser's message into the mistake and the remedy.
-fn explain(message: &str) -> (String, String) {
-    let names: Vec<&str> = message.split('`').skip(1).step_by(2).collect();
-    if let (true, [unknown, known @ ..]) = (message.starts_with("unknown"), names.as_slice()) {
-        let noun = if message.starts_with("unknown variant") { "value" } else { "field" };
-        return (format!("unknown {noun} '{unknown}'"), remedy_for_unknown(unknown, known));
-    }
-    if let (true, [missing, ..]) = (message.starts_with("missing field"), names.as_slice()) {
-        return (format!("{MISSING_FIELD_PREFIX}{missing}' is missing"), "add it".to_owned());
-    }
-    if let Some((what, remedy)) = message.split_once("; ") {
-        return (what.to_owned(), remedy.to_owned());
-    }
-    if let Some((what, expected)) = message.split_once(", expected ") {
-        let expected = match expected {
-            "u32" => "a whole number from 0 to 4294967295",
-            "u64" => "a whole number that is not negative",
-            other => other,
-        };
-        return (what.to_owned(), format!("give {expected}"));
-    }
-    let what = message.split('\n').collect::<Vec<_>>().join(", ");
-    (what, "correct the TOML at this place".to_owned())
 }
 
 /// The remedy for an unknown name.
@@ -188,6 +171,33 @@ mod tests {
         }
         let broken = error("number = 1\nnumber =\n");
         assert!(broken.starts_with("x.toml:2:"), "{broken}");
+    }
+
+    #[test]
+    fn slips_get_a_remedy_that_mends_them() {
+        for (text, expected) in [
+            ("number = “1 {a}”", "typographic quote (U+201C); replace it by a straight quote"),
+            ("number = \"1”", "typographic quote (U+201D); replace it"),
+            ("\u{a0} number = 1", "no-break space (U+00A0); replace it by a plain space"),
+            ("'number\u{200b}' = 1", "(it has an invisible character (U+200B))"),
+            ("number = \"a\\d\"", "; write each backslash twice"),
+            ("number = \"C:\\Users\"", "; write each backslash twice"),
+            ("number = 10s", "a range in quotes"),
+            ("number = 1\nnumber = 2", "; remove one of the two"),
+            ("number = 1\n[[table]]", "; write its header in single brackets"),
+            ("number = 1\ntable = 2", "; give a table, whose fields are number, table"),
+            ("number = 'a; b, expected c'", "\"a; b, expected c\"; give a whole number"),
+            ("'a`; b' = 1", "unknown field 'a`; b'; remove it"),
+        ] {
+            let said = error(text);
+            assert!(said.contains(expected), "{text}: {said}");
+        }
+    }
+
+    #[test]
+    fn a_text_of_several_lines_has_no_carriage_returns() {
+        let table: toml::Table = read("f", "\u{feff}a = '''\r\nb\r\n'''\r\n").unwrap();
+        assert_eq!(table["a"].as_str(), Some("b\n"));
     }
 
     #[test]

@@ -10,9 +10,10 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::Path;
 
-/// The text of a file.
+/// The text of a file, with line feeds and without a byte-order mark, whichever of the usual
+/// encodings and line endings an editor has saved it with.
 pub fn read(path: &Path) -> io::Result<String> {
-    std::fs::read_to_string(path)
+    crate::document::decode(&std::fs::read(path)?)
 }
 
 /// Writes a whole file, and creates the missing directories above it.

@@ -25,6 +25,8 @@ mod reader;
 mod recorder;
 mod spelling_suggestions;
 pub mod units;
+#[doc(hidden)]
+pub mod user_text;
 mod well_formed;
 mod writer;
 

@@ -42,9 +42,10 @@ pub(crate) fn notes(name: &str, remarks: &Remarks, verdict: &Verdict) -> Vec<Str
         ));
     }
     if let (Verdict::Invalid(_), Some(value)) = (verdict, &remarks.doubtful_initial) {
+        let word = quorate_history::user_text::shell_word(value.to_string());
         notes.push(format!(
             "{name}: if registers start with {value}, which is read before anybody wrote it, say so with \
-             --initial {value}"
+             --initial{}{word}", if word.starts_with('-') { '=' } else { ' ' }
         ));
     }
     notes

@@ -1,5 +1,6 @@
 //! A cluster as a subject of the engine's campaigns.
 
+use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use quorate_engine::{
     DigestHasher, Fault, Nanos, NodeConfig, NodeId, ScheduledFault, Seed, WorldTime,
 };
 use quorate_history::Model;
+use quorate_history::user_text::printable;
 
 use crate::early_exit::NODE_ENDED;
 use crate::simulation::{Options, simulate};
@@ -81,6 +83,14 @@ impl Schedule for Plan {
 
     fn to_text(&self, expected: &Expected) -> String {
         repro::to_text(self, expected)
+    }
+
+    fn saved_in(&self, folder: &Path) -> Cow<'_, Plan> {
+        Cow::Owned(self.relative_to(folder))
+    }
+
+    fn read_from(self, file: &Path) -> Plan {
+        self.located(file)
     }
 
     fn size(&self) -> Size {
@@ -241,6 +251,7 @@ impl Plan {
                 own.iter().map(String::as_str).chain(event.output.iter().map(|line| line.text()))
             {
                 let line = line.replace(|it: char| it.is_control() && it != '\t', " ");
+                let line = printable(&line);
                 let _ = writeln!(
                     log,
                     "{:4}.{:06} {name:3} {line}",
@@ -269,7 +280,13 @@ impl Plan {
                 || matches!(fault, Fault::SlowDisk { factor: 0, .. })
         };
         self.world.config(0).check().or_else(|error| mistake(&error.to_string()))?;
-        if nodes == 0
+        if !self.directory.is_dir() {
+            Err(format!(
+                "there is no folder {}, in which the commands start; name the folder of the cluster \
+                 file with --directory",
+                self.directory.display()
+            ))
+        } else if nodes == 0
             || machines > 500
             || self.clients.running.is_empty()
             || !self.clients.running.iter().all(is_client)

@@ -25,6 +25,8 @@ pub(crate) struct Values<'a> {
     /// The path of the program that runs.
     pub(crate) quorate: &'a str,
     pub(crate) variables: &'a BTreeMap<String, String>,
+    /// Whether the values of `variables` may have placeholders themselves.
+    pub(crate) expands_variables: bool,
 }
 
 /// A machine by its role and its number in that role.
@@ -89,6 +91,12 @@ impl Values<'_> {
             "start" => self.start.to_string(),
             "seed" => self.seed.to_string(),
             "quorate" => format!("'{}'", self.quorate.replace('\'', r"'\''")),
+            _ if self.expands_variables => {
+                // A value that leads back to its own name ends as an unknown one.
+                let mut others = self.variables.clone();
+                let value = others.remove(name).ok_or(name)?;
+                Values { variables: &others, ..self }.expand(&value)?
+            }
             _ => self.variables.get(name).cloned().ok_or(name)?,
         })
     }
@@ -118,7 +126,9 @@ mod tests {
     use super::*;
 
     fn expand(template: &str) -> Result<String, String> {
-        let variables = BTreeMap::from([("size".to_owned(), "7".to_owned())]);
+        let variables =
+            [("size", "7"), ("log", "{data}/{name}-{size}"), ("a", "{b}"), ("b", "{a}")];
+        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         let quorate = "/it's/quorate";
         Values {
             machine: Machine::Node(1),
@@ -127,6 +137,7 @@ mod tests {
             seed: 9,
             quorate,
             variables: &variables,
+            expands_variables: true,
         }
         .expand(template)
     }
@@ -137,6 +148,12 @@ mod tests {
         assert_eq!(expand("{addresses}").unwrap(), "10.0.0.1,10.0.0.2,10.0.0.3");
         assert_eq!(expand("{each:{name}=:{size}} {id}").unwrap(), "n0=:7,n1=:7,n2=:7 1");
         assert_eq!(expand("{quorate}").unwrap(), r"'/it'\''s/quorate'");
+    }
+
+    #[test]
+    fn a_variable_may_have_placeholders_but_not_itself() {
+        assert_eq!(expand("{log}").unwrap(), "/quorate/data/n1-7");
+        assert_eq!(expand("{a}"), Err("a".to_owned()));
     }
 
     #[test]

@@ -5,6 +5,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `cluster_file`, `plan` | the programs to run, and their faults and actions |
+//! | `project_folder` | finds a repro file's programs, and shows them at a fixed path |
 //! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
 //! | `kernel` | answers system calls from simulated clocks, disks and a network |
 //! | `tracee` | holds the real threads, by ptrace and seccomp |
@@ -24,6 +25,7 @@ mod command_placeholders;
 mod early_exit;
 mod machine_settings;
 mod plan;
+mod project_folder;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod kernel;

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use quorate_engine::nemesis::WorldPlan;
 use quorate_engine::workload::TransactionKind;
 use quorate_engine::{Nanos, NodeId, Seed, WorldTime};
 use quorate_history::{Consistency, Model};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::command_placeholders::Machine;
 use crate::machine_settings::{FileSystem, Scheduling};
@@ -22,12 +22,22 @@ pub struct Plan {
     /// The name of its cluster file, and the seed that drew it.
     pub(crate) scenario: String,
     pub(crate) seed: Seed,
-    /// Where the commands start.
+    /// Where the commands start. A repro file has the way there from its own folder.
+    #[serde(serialize_with = "as_text")]
     pub(crate) directory: PathBuf,
+    /// The name of the cluster file, which marks that folder.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cluster_file: Option<String>,
+    /// Where that folder was when the plan was drawn.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) origin: Option<PathBuf>,
+    /// Whether the plan was read from a repro file.
+    #[serde(skip)]
+    pub(crate) is_replay: bool,
     /// The commands' `PATH`. Defaults to the supervisor's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) path: Option<String>,
-    /// Folders that programs do not see in listings, since campaigns write to them.
+    /// Folders in `directory` that programs do not see in listings, since campaigns write to them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) unlisted: Vec<PathBuf>,
     /// The seed of the clients' operations, and the value of `{seed}`.
@@ -48,6 +58,11 @@ pub struct Plan {
     #[serde(default, rename = "action", skip_serializing_if = "Vec::is_empty")]
     pub(crate) actions: Vec<ScheduledAction>,
     pub(crate) world: WorldPlan,
+}
+
+/// TOML has no way to write a path that is not UTF-8.
+fn as_text<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&path.to_string_lossy())
 }
 
 /// The settings that all machines share.

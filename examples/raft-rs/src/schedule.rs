@@ -139,7 +139,7 @@ impl campaign::Schedule for Schedule {
     }
 
     fn replay_command(&self, file: &Path) -> String {
-        format!("cargo run --release -- --replay {}", file.display())
+        format!("cargo run --release -- --replay {}", quorate_history::user_text::shell_path(file))
     }
 }
 

@@ -8,6 +8,7 @@ use std::mem;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_history::user_text::shell_path;
 use quorate_sim::engine::campaign::{
     CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Schedule, ShrinkLimits,
     Subject, investigate,
@@ -260,8 +261,8 @@ impl<'a, S: Subject> Observer<'a, S> {
     }
 
     /// Completes the results and saves them. Returns [`Exit::Error`] if files were not written, and
-    /// the command that resumes the campaign if it is not complete.
-    pub(crate) fn finish(mut self, report: &mut Report) -> (Exit, Option<String>) {
+    /// the command that resumes the campaign if it is not complete, with the `repeated` options.
+    pub(crate) fn finish(mut self, report: &mut Report, repeated: &str) -> (Exit, Option<String>) {
         report.set_processor_time(self.processor_time());
         if self.has_results(report)
             && let Err(error) = self.write(report)
@@ -279,7 +280,11 @@ impl<'a, S: Subject> Observer<'a, S> {
             Ended::InPart | Ended::Stopped => Some(String::new()),
         };
         let resume = self.file.zip(more).map(|(file, more)| {
-            format!("quorate {} --resume {}{more}", S::Schedule::SUBJECT, file.display())
+            format!(
+                "quorate {} --resume {}{repeated}{more}",
+                S::Schedule::SUBJECT,
+                shell_path(file)
+            )
         });
         (self.exit, resume)
     }
@@ -287,7 +292,7 @@ impl<'a, S: Subject> Observer<'a, S> {
 
 /// Says how to continue after shrinking has ended early.
 pub fn shrink_further(repro: &Path) -> String {
-    format!("shrinking was cut short; to shrink further: quorate shrink {}", repro.display())
+    format!("shrinking was cut short; to shrink further: quorate shrink {}", shell_path(repro))
 }
 
 /// Formats a failure's report so that it stands out in a long output.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use quorate_history::user_text::shell_path;
 use quorate_sim::campaign::{Ended, MergeError, Merged, Overlap, Record, merge, uneven_shards};
 
 use super::summary;
@@ -47,7 +48,8 @@ pub(crate) fn run(paths: &[PathBuf], is_verbose: bool, output: &Output) -> Resul
     }
     for (file, command) in stopped.into_iter().map(|at| (&files[at], records[at].subject())) {
         output.message(format_args!(
-            "{file} has not ended; to go on: quorate {command} --resume {file}"
+            "{file} has not ended; to go on: quorate {command} --resume {}",
+            shell_path(file)
         ));
     }
     if !missing.is_empty() {

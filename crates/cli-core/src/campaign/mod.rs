@@ -112,12 +112,14 @@ pub struct CampaignArgs {
 type Finder<'a, S> = &'a dyn Fn(&str, &Path) -> Result<S, Error>;
 
 /// Runs a campaign and prints its summary, or merges campaigns. Without `--seeds` and `--for`, each
-/// subject gets `default_seeds`.
+/// subject gets `default_seeds`. `repeated` has the options that `--resume` needs again, each after
+/// a space.
 pub fn run<S: Subject + 'static>(
     names: Vec<String>,
     default_seeds: u64,
     find: Finder<'_, S>,
     args: &CampaignArgs,
+    repeated: &str,
     output: &Output,
 ) -> Result<Exit, Error> {
     if !args.merge.is_empty() {
@@ -154,7 +156,7 @@ pub fn run<S: Subject + 'static>(
     if let (Err(error), 0) = (&ran, report.total().seeds) {
         return Err(Error::of_sentence(error));
     }
-    let (written, resume) = observer.finish(&mut report);
+    let (written, resume) = observer.finish(&mut report, repeated);
     // On a terminal, the summary's last lines say the same.
     let is_repeated = ran.is_ok() && !output.is_json() && io::stdout().is_terminal();
     if let Some(command) = resume.as_ref().filter(|_| !is_repeated) {

@@ -3,6 +3,7 @@
 
 use std::fmt::Write;
 
+use quorate_history::user_text::shell_path;
 use quorate_judge::text::wrapped;
 use quorate_sim::campaign::{Ended, Finding, Report, Shard, Shortcoming, Tally};
 use quorate_sim::engine::campaign::ANSWERED;
@@ -148,7 +149,7 @@ impl Summary<'_> {
 
     fn add_next_steps(&mut self, resume: Option<&str>) {
         let repro = self.report.failures.iter().find_map(|finding| finding.repro.as_ref());
-        let open = repro.map(|it| format!("open {}", it.with_file_name("index.html").display()));
+        let open = repro.map(|it| format!("open {}", shell_path(it.with_file_name("index.html"))));
         let resume = resume.map(|command| format!("to go on: {command}"));
         let mut steps = Vec::from_iter(open.into_iter().chain(resume));
         if steps.is_empty() && self.report.failures.is_empty() {
@@ -207,7 +208,7 @@ fn runs_of(finding: &Finding) -> String {
     let Some(repro) = repro else {
         return format!("    {runs}, first {scenario} {seed}: no repro file");
     };
-    let replay = format!("quorate replay {}", repro.display());
+    let replay = format!("quorate replay {}", shell_path(repro));
     let line = format!("    {runs}, first {scenario} {seed}: {replay}");
     // The path names the scenario and the seed as well.
     if line.chars().count() > WIDTH { format!("    {runs}: {replay}") } else { line }

@@ -212,6 +212,6 @@ fn create_data_dir(
         options.name,
     ));
     // A different name or peer address would make it another member.
-    output.data(format_args!("start it with: {}", args.serve_command(&dir)));
+    output.data(format_args!("start it with: {}", args.serve_command(&options.data_dir)));
     Ok(Exit::Success)
 }

@@ -7,6 +7,7 @@ use quorate_cli_core::campaign::{self, CampaignArgs};
 use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
+use quorate_history::user_text::shell_word;
 use quorate_run::Cluster;
 use quorate_sim::engine::files;
 
@@ -52,8 +53,7 @@ fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
 }
 
 /// Reads a cluster file, if this machine can run it.
-pub(crate) fn read_cluster(name: &str) -> Result<Cluster, Error> {
-    let path = Path::new(name);
+pub(crate) fn read_cluster(path: &Path) -> Result<Cluster, Error> {
     let text = files::read(path).map_err(|error| Error::unreadable(path, &error))?;
     let cluster = Cluster::from_text(path, &text)?;
     quorate_run::check_machine().map_err(|reason| Error::of_sentence(&reason))?;
@@ -61,7 +61,7 @@ pub(crate) fn read_cluster(name: &str) -> Result<Cluster, Error> {
 }
 
 pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
-    let clusters = args.clusters.iter().map(|file| read_cluster(file));
+    let clusters = args.clusters.iter().map(|file| read_cluster(file.as_ref()));
     let mut clusters = clusters.collect::<Result<Vec<_>, _>>()?;
     for (name, value) in &args.set {
         // `--resume` names no cluster files.
@@ -73,16 +73,18 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         }
     }
     let find = |file: &str, out: &Path| {
-        let mut cluster = read_cluster(file)?;
+        let mut cluster = read_cluster(file.as_ref())?;
         for (name, value) in &args.set {
             cluster.set(name, value);
         }
         Ok(cluster.without_listing(out))
     };
-    campaign::run(args.clusters.clone(), DEFAULT_SEEDS, &find, &args.campaign, output)
+    let words = args.set.iter().map(|(name, value)| shell_word(format!("{name}={value}")));
+    let repeated = words.fold(String::new(), |text, word| text + " --set " + &word);
+    campaign::run(args.clusters.clone(), DEFAULT_SEEDS, &find, &args.campaign, &repeated, output)
 }
 
 /// Whether a file is a cluster file rather than a scenario.
-pub(crate) fn is_cluster_file(name: &str) -> bool {
-    files::read(Path::new(name)).is_ok_and(|text| Cluster::is_meant_by(&text))
+pub(crate) fn is_cluster_file(path: &Path) -> bool {
+    files::read(path).is_ok_and(|text| Cluster::is_meant_by(&text))
 }

@@ -305,7 +305,7 @@ fn a_cluster_that_stops_answering_is_no_pass() {
     assert_eq!(output.status.code(), Some(4), "{output:?}");
     assert!(output.stdout.starts_with(b"unknown"), "{output:?}");
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(said.contains("etcdctl del --prefix 'quorate-record/"), "{said}");
+    assert!(said.contains("etcdctl del --prefix -- quorate-record/"), "{said}");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use quorate_history::user_text::shell_path;
 use quorate_history::{Model, Recorder};
 use quorate_judge::text::Paint;
 use quorate_judge::{Judge, Judgement, Verdict};
@@ -67,7 +68,8 @@ pub fn investigate<S: Schedule>(
     }
     let artifacts = Artifacts::at::<S>(out.join(format!("{}-{seed}", name.replace("::", "-"))));
     let write_original = |hash| {
-        let text = repro_text(&*found.schedule, Some(&found.failure), hash, program);
+        let schedule = found.schedule.saved_in(&artifacts.directory);
+        let text = repro_text(&*schedule, Some(&found.failure), hash, program);
         files::write(&artifacts.repro_full, text.as_bytes())
     };
     // The schedule is saved even if the process is killed while it shrinks.
@@ -83,7 +85,7 @@ pub fn investigate<S: Schedule>(
         write_run(&artifacts.directory, &*schedule, &outcome, Some(&failure), hash, program)?;
     if lacks_trace {
         let replay = schedule.replay_command(&artifacts.repro);
-        let folder = artifacts.directory.display();
+        let folder = shell_path(&artifacts.directory);
         let text = format!("no time was left for a trace; to write one: {replay} --out {folder}");
         happened.insert(0, Happening { at: failure.at, text });
     }
@@ -147,7 +149,7 @@ fn write_run<S: Schedule>(
     program: &Program,
 ) -> io::Result<Vec<Happening>> {
     let artifacts = Artifacts::at::<S>(directory.to_owned());
-    let repro = repro_text(schedule, outcome.failure.as_ref(), hash, program);
+    let repro = repro_text(&*schedule.saved_in(directory), outcome.failure.as_ref(), hash, program);
     files::write(&artifacts.repro, repro.as_bytes())?;
     if let Some(Failure { kind, violation, statement, message, .. }) = failure {
         let fields = json!({ "kind": kind, "violation": violation, "guarantee": statement, "message": message });

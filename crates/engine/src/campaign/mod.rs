@@ -32,6 +32,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{process, thread};
 
+use quorate_history::user_text::printable;
+
 use crate::stopwatch::{CpuStopwatch, Stopwatch};
 use crate::{NoiseSeed, Seed, Stream};
 
@@ -193,7 +195,7 @@ pub fn until_failure<S: Subject>(
         max_failures: NonZeroUsize::MIN,
     };
     // This bypasses the test harness, which shows captured output only when the test ends.
-    let say = |line: String| drop(writeln!(io::stderr(), "{line}"));
+    let say = |line: String| drop(writeln!(io::stderr(), "{}", printable(&line)));
     let (mut report, mut found, mut due) = (Report::new(&options), None, PROGRESS_INTERVAL_S);
     let mut observer = |report: &mut Report, failed| {
         if let Some(Failed::Anew(anew)) = failed {

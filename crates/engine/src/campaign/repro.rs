@@ -5,6 +5,7 @@
 use std::path::Path;
 use std::{fmt, io};
 
+use quorate_history::user_text::printable;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -153,6 +154,7 @@ pub fn to_text<S: Schedule + Serialize>(schedule: &S, expected: &Expected) -> St
     let (subject, expected) = (S::SUBJECT.to_owned(), expected.clone());
     let body = toml::to_string(&File { format: FORMAT, subject, expected, schedule });
     let (scenario, seed) = schedule.origin();
+    let scenario = printable(scenario).replace('\n', " ");
     format!(
         "# A run of quorate's simulator, explicitly: scenario {scenario}, seed {seed}.\n\
          # Run it again with: {}\n{}",
@@ -169,7 +171,7 @@ pub fn to_text<S: Schedule + Serialize>(schedule: &S, expected: &Expected) -> St
 pub fn read<S: Schedule + DeserializeOwned>(path: &Path) -> Result<(S, Expected), ReproError> {
     let file = path.display().to_string();
     match files::read(path) {
-        Ok(text) => Ok(parse(&file, &text)?),
+        Ok(text) => Ok(parse_at(path, &text)?),
         Err(source) => Err(ReproError::Unreadable { file, source }),
     }
 }
@@ -182,6 +184,14 @@ pub fn parse<S: Schedule + DeserializeOwned>(
     file: &str,
     text: &str,
 ) -> Result<(S, Expected), DocumentError> {
+    parse_at(Path::new(file), text)
+}
+
+fn parse_at<S: Schedule + DeserializeOwned>(
+    path: &Path,
+    text: &str,
+) -> Result<(S, Expected), DocumentError> {
+    let file = &path.display().to_string();
     let refuse =
         |path, what, remedy: &str| Err(document::error_at(file, text, path, what, remedy.into()));
     if text.trim().is_empty() {
@@ -207,7 +217,7 @@ pub fn parse<S: Schedule + DeserializeOwned>(
             return refuse(path, what, "replay it with the version that wrote it");
         }
     }
-    document::read(file, text).map(|file: File<S>| (file.schedule, file.expected))
+    document::read(file, text).map(|file: File<S>| (file.schedule.read_from(path), file.expected))
 }
 
 pub(super) fn default_subject() -> String {

@@ -1,9 +1,12 @@
 //! The traits that a system implements to be tested by a campaign.
 
+use std::borrow::Cow;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+
+use quorate_history::user_text::shell_path;
 
 use super::{Expected, Failure, Happening, Outcome, RunOptions, ShrinkLimits, Shrinker, Size};
 use crate::trace::TraceEvent;
@@ -97,6 +100,19 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// The contents of the schedule's file: usually [`repro::to_text`](super::repro::to_text).
     fn to_text(&self, expected: &Expected) -> String;
 
+    /// The schedule as a file in `folder` holds it. A schedule that names other files makes their
+    /// paths relative here.
+    #[must_use]
+    fn saved_in(&self, _folder: &Path) -> Cow<'_, Self> {
+        Cow::Borrowed(self)
+    }
+
+    /// Undoes [`Schedule::saved_in`] for a schedule that was read from `file`.
+    #[must_use]
+    fn read_from(self, _file: &Path) -> Self {
+        self
+    }
+
     /// The number of the schedule's entries.
     fn size(&self) -> Size {
         Size { faults: self.faults().len(), changes: 0, operations: 0 }
@@ -141,6 +157,6 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
 
     /// The command that replays the schedule's file.
     fn replay_command(&self, file: &Path) -> String {
-        format!("quorate replay {}", file.display())
+        format!("quorate replay {}", shell_path(file))
     }
 }

@@ -9,7 +9,7 @@ use std::ops::Range;
 use serde::de::DeserializeOwned;
 use toml::de::{DeTable, DeValue};
 
-use super::{DocumentError, error_at, missing_field, read};
+use super::{DocumentError, error_at, missing_field, normalized, read};
 
 /// A value that parses, but is out of range or conflicts with others.
 #[derive(Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ pub fn read_all<T: DeserializeOwned>(
 ) -> Result<T, DocumentError> {
     // Errors of the whole document point at its start. An empty first line separates them from
     // errors of the first table.
-    let text = format!("\n{text}");
+    let text = format!("\n{}", normalized(text));
     let mut draft = Draft { text, stand_ins: Vec::new(), changed: Vec::new() };
     let mut found = Vec::new();
     for _ in 0..MAX_PARSE_ATTEMPTS {

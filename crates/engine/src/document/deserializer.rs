@@ -14,21 +14,58 @@ use serde::de::{self, DeserializeSeed, Error as _, Expected, Unexpected, Visitor
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-/// A mistake, and its offset in the text once that is known.
+use super::{MISSING_FIELD_PREFIX, remedy_for_unknown, syntax_errors};
+
 #[derive(Debug)]
-pub(super) struct Error(pub(super) Box<(String, Option<usize>)>);
+pub(super) struct Error(pub(super) Box<Mistake>);
+
+#[derive(Debug)]
+pub(super) struct Mistake {
+    pub(super) what: String,
+    pub(super) remedy: String,
+    /// Its offset in the text, once that is known.
+    pub(super) offset: Option<usize>,
+}
 
 impl Error {
+    fn new(what: impl Into<String>, remedy: impl Into<String>) -> Error {
+        Error(Box::new(Mistake { what: what.into(), remedy: remedy.into(), offset: None }))
+    }
+
     /// Places the mistake, unless a value further inside has done so.
     fn at(mut self, offset: usize) -> Error {
-        self.0.1.get_or_insert(offset);
+        self.0.offset.get_or_insert(offset);
         self
+    }
+
+    /// Splits `what; remedy`. Only the first part quotes the user's text.
+    fn of_sentence(message: &str) -> Error {
+        let parts = message.rsplit_once("; ");
+        let (what, remedy) = parts.unwrap_or((message, "correct the value at this place"));
+        Error::new(what, remedy)
+    }
+
+    /// Asks for what serde expects, in the words of TOML.
+    fn expecting(what: String, expected: &dyn Expected) -> Error {
+        let expected = expected.to_string();
+        let expected = match expected.as_str() {
+            "u8" => "a whole number from 0 to 255",
+            "u16" => "a whole number from 0 to 65535",
+            "u32" => "a whole number from 0 to 4294967295",
+            "u64" | "usize" => "a whole number that is not negative",
+            "i32" | "i64" => "a whole number",
+            "a boolean" => "true or false, without quotes",
+            "a string" => "a text in quotes",
+            "a sequence" => "a list in [brackets], or tables with headers in [[double brackets]]",
+            other => other,
+        };
+        Error::new(what, format!("give {expected}"))
     }
 }
 
 impl Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.0)
+        write!(f, "{}; {}", self.0.what, self.0.remedy)
     }
 }
 
@@ -36,7 +73,36 @@ impl std::error::Error for Error {}
 
 impl de::Error for Error {
     fn custom<T: Display>(message: T) -> Error {
-        Error(Box::new((message.to_string(), None)))
+        Error::of_sentence(&message.to_string())
+    }
+
+    fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Error {
+        let found = match found {
+            Unexpected::Seq => Unexpected::Other("list"),
+            Unexpected::Map => Unexpected::Other("table"),
+            other => other,
+        };
+        Error::expecting(format!("invalid type: {found}"), expected)
+    }
+
+    fn invalid_value(found: Unexpected<'_>, expected: &dyn Expected) -> Error {
+        Error::expecting(format!("invalid value: {found}"), expected)
+    }
+
+    fn invalid_length(len: usize, expected: &dyn Expected) -> Error {
+        Error::expecting(format!("invalid length {len}"), expected)
+    }
+
+    fn unknown_variant(name: &str, known: &'static [&'static str]) -> Error {
+        Error::new(format!("unknown value '{name}'"), remedy_for_unknown(name, known))
+    }
+
+    fn unknown_field(name: &str, known: &'static [&'static str]) -> Error {
+        Error::new(format!("unknown field '{name}'"), remedy_for_unknown(name, known))
+    }
+
+    fn missing_field(name: &'static str) -> Error {
+        Error::new(format!("{MISSING_FIELD_PREFIX}{name}' is missing"), "add it")
     }
 }
 
@@ -62,14 +128,16 @@ enum Kind {
 impl Value {
     pub(super) fn parse(text: &str) -> Result<Value, Error> {
         let root = DeTable::parse(text).map_err(|error| {
-            Error::custom(error.message()).at(error.span().map_or(0, |span| span.start))
+            let offset = error.span().map_or(0, |span| span.start);
+            let (what, remedy) = syntax_errors::explain(error.message(), text, offset);
+            Error::new(what, remedy).at(offset)
         })?;
         Value::of(&Spanned::new(root.span(), DeValue::Table(root.into_inner())))
     }
 
     fn of(value: &Spanned<DeValue<'_>>) -> Result<Value, Error> {
         let span = value.span();
-        let too_large = || Error::custom("the number is too large; give a smaller one");
+        let too_large = || Error::new("the number is too large", "give a smaller one");
         let kind = match value.get_ref() {
             DeValue::Boolean(value) => Some(Kind::Boolean(*value)),
             DeValue::Integer(it) => (i64::from_str_radix(it.as_str(), it.radix())
@@ -95,12 +163,7 @@ impl Value {
     }
 
     /// The entries of a table, which is to become the struct `name` or, without a name, a map.
-    fn entries(
-        self,
-        name: &str,
-        fields: &[&'static str],
-        expected: &dyn Expected,
-    ) -> Result<Items, Error> {
+    fn entries(self, name: &str, fields: &[&'static str]) -> Result<Items, Error> {
         let Range { start, end } = self.span;
         let here = |kind| Value { kind, span: start..end };
         // `toml::Spanned` and `toml::value::Datetime` ask for themselves by such names.
@@ -112,7 +175,7 @@ impl Value {
         } else if let Kind::Table(entries) = self.kind {
             entries
         } else {
-            return Err(self.is_not(expected));
+            return Err(self.is_no_table(fields));
         };
         Ok(Items(entries.into_iter()))
     }
@@ -122,6 +185,18 @@ impl Value {
         let Kind::Name(name) = &self.kind else { return self };
         let number = DeValue::parse(name).ok().and_then(|value| Value::of(&value).ok());
         number.unwrap_or(self)
+    }
+
+    fn is_no_table(&self, fields: &[&str]) -> Error {
+        let is_table = |value: &Value| matches!(value.kind, Kind::Table(_));
+        match (&self.kind, fields) {
+            (Kind::List(values), _) if values.iter().any(is_table) => Error::new(
+                "this is a list of tables, and there can be only one",
+                "write its header in single brackets",
+            ),
+            (_, []) => self.is_not(&"a table, as in { name = value }"),
+            _ => self.is_not(&format!("a table, whose fields are {}", fields.join(", ")).as_str()),
+        }
     }
 
     fn is_not(&self, expected: &dyn Expected) -> Error {
@@ -193,7 +268,7 @@ impl<'de> de::Deserializer<'de> for Value {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Error> {
-        let table = self.entries(name, fields, &visitor)?;
+        let table = self.entries(name, fields)?;
         visitor.visit_map(table)
     }
 
@@ -208,7 +283,7 @@ impl<'de> de::Deserializer<'de> for Value {
                 visitor.visit_enum(StrDeserializer::new(variant))
             }
             Kind::Table(entries) if entries.len() == 2 => {
-                let table = self.entries("", &[], &visitor)?;
+                let table = self.entries("", &[])?;
                 visitor.visit_enum(MapAccessDeserializer::new(table))
             }
             _ => Err(self.is_not(&"a name, or a table with one entry")),

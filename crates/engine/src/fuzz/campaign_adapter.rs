@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_history::user_text::shell_word;
 use quorate_history::{History, OperationId};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -256,7 +257,8 @@ impl campaign::Schedule for TestPlan<'_> {
 
     fn replay_command(&self, file: &Path) -> String {
         let Test { name, is_test, .. } = self.test;
+        let name = shell_word(name);
         let command = if is_test { format!("test {name} -- --exact") } else { "run".to_owned() };
-        format!("QUORATE_REPLAY={} cargo {command}", file.display())
+        format!("QUORATE_REPLAY={} cargo {command}", shell_word(file))
     }
 }

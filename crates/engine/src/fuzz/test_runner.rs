@@ -12,6 +12,7 @@ use std::time::Duration;
 use std::{env, thread};
 
 use quorate_history::units::{self, Syntax};
+use quorate_history::user_text::printable;
 
 use super::campaign_adapter::{Test, TestPlan};
 use super::{Failure, Found, Subject};
@@ -52,14 +53,15 @@ pub fn run(subject: &impl Subject, seeds: u64, within: Option<Duration>) {
     };
     let Some(found) = found else { return };
     let (seed, had) = (found.schedule.seed, found.schedule.faults().len());
-    match campaign::investigate(&found, &out, limits, &Program::default()) {
-        Ok(report) if report.failure.is_nondeterminism() => panic!("seed {seed} fails: {report}"),
+    let text = match campaign::investigate(&found, &out, limits, &Program::default()) {
+        Ok(report) if report.failure.is_nondeterminism() => format!("seed {seed} fails: {report}"),
         Ok(report) => {
             let left = report.schedule.faults().len();
-            panic!("seed {seed} fails, with {left} of its {had} faults: {report}")
+            format!("seed {seed} fails, with {left} of its {had} faults: {report}")
         }
-        Err(error) => panic!("seed {seed} fails: {found}\n{}: {error}", out.display()),
-    }
+        Err(error) => format!("seed {seed} fails: {found}\n{}: {error}", out.display()),
+    };
+    panic!("{}", printable(&text));
 }
 
 const ADVICE: &str = "This test proves nothing. Servers have to start, and clients have to get \
@@ -106,7 +108,7 @@ pub(super) fn replay<'a>(test: Test<'a>, file: &str) -> Option<campaign::Found<T
 /// Prints past the test harness, which would hide the output of a passing test.
 fn say(test: Test<'_>, text: &str) {
     // A closed stdout is not an error.
-    let _ = writeln!(io::stdout(), "{}: {text}", test.name);
+    let _ = writeln!(io::stdout(), "{}: {}", test.name, printable(text));
 }
 
 /// The seed in `QUORATE_SEED`, else a fresh one.

@@ -8,7 +8,7 @@ use quorate_engine::{
 use quorate_history::Model;
 
 use super::Cluster;
-use super::toml_tables::{ClusterFile, NodeSpec, StepSpec, TriggeredKind};
+use super::toml_tables::{ClusterFile, NodeNumber, NodeSpec, StepSpec, TriggeredKind};
 use crate::machine_settings::Scheduling;
 use crate::plan::{ActionStep, ClientsPlan, Machines, NodePlan, Plan, Protocol, ScheduledAction};
 
@@ -41,6 +41,9 @@ impl Cluster {
             scenario: self.name.clone(),
             seed,
             directory: self.directory.clone(),
+            cluster_file: Some(self.file_name.clone()),
+            origin: Some(self.directory.display().to_string().into()),
+            is_replay: false,
             unlisted: self.unlisted.clone(),
             path: self.path.clone(),
             // A command may pass this seed to a program that reads 32 bits.
@@ -99,7 +102,7 @@ fn scheduling(file: &ClusterFile, stream: &mut Stream) -> Scheduling {
 
 fn node(file: &ClusterFile, id: u32) -> NodePlan {
     let NodeSpec { command, prepare, ready, environment } =
-        file.node.get(&id.to_string()).cloned().unwrap_or_default();
+        file.node.get(&NodeNumber(id)).cloned().unwrap_or_default();
     let all = file.nodes.clone();
     NodePlan {
         command: command.or(all.command).expect("the file was checked"),

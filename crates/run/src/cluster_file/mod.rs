@@ -4,6 +4,7 @@
 mod generate_plan;
 mod toml_tables;
 mod validate;
+mod validate_commands;
 
 use std::path::{Path, PathBuf};
 
@@ -11,11 +12,13 @@ use quorate_engine::document::{self, DocumentError};
 
 use self::toml_tables::ClusterFile;
 pub(crate) use self::toml_tables::output_pattern;
+use crate::project_folder::{SHOWN_FOLDER, resolved, shown_search_path};
 
 /// A cluster file that has been read and checked.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     pub(crate) name: String,
+    file_name: String,
     pub(crate) text: String,
     unlisted: Vec<PathBuf>,
     directory: PathBuf,
@@ -38,13 +41,14 @@ impl Cluster {
     /// The errors in the file.
     pub fn from_text(path: &Path, text: &str) -> Result<Cluster, DocumentError> {
         let file = document::read_all(&path.display().to_string(), text, ClusterFile::check)?;
-        let folder =
-            path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let directory = resolved(path.parent().unwrap_or(path));
+        let search_path = std::env::var_os("PATH");
         let cluster = Cluster {
             name: path.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
             text: text.to_owned(),
-            directory: folder.canonicalize().unwrap_or_else(|_| folder.to_owned()),
-            path: std::env::var("PATH").ok(),
+            file_name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
+            path: search_path.map(|it| shown_search_path(&it, &directory, SHOWN_FOLDER.as_ref())),
+            directory,
             unlisted: Vec::new(),
             file,
         };
@@ -66,8 +70,14 @@ impl Cluster {
     #[must_use]
     pub fn without_listing(mut self, folder: &Path) -> Cluster {
         let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
-        let first = folder.strip_prefix(&self.directory).ok().and_then(|below| below.iter().next());
-        self.unlisted.extend(first.map(|name| self.directory.join(name)));
+        // The folder may be a link out of the project, or be named by a link into it.
+        let mut paths = folder
+            .ancestors()
+            .map(|it| resolved(it.parent().unwrap_or(it)).join(it.file_name().unwrap_or_default()));
+        let first = paths.find_map(|it| {
+            Some(it.strip_prefix(&self.directory).ok()?.iter().next()?.display().to_string())
+        });
+        self.unlisted.extend(first.map(PathBuf::from));
         self.unlisted.dedup();
         self
     }

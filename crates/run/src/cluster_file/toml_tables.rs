@@ -49,7 +49,7 @@ pub(super) struct ClusterFile {
     pub(super) nodes: NodesSpec,
     /// `[node.ID]`
     #[serde(default)]
-    pub(super) node: BTreeMap<String, NodeSpec>,
+    pub(super) node: BTreeMap<NodeNumber, NodeSpec>,
     pub(super) clients: ClientsSpec,
     /// Placeholders, and the values from which each run draws one.
     #[serde(default)]
@@ -84,6 +84,24 @@ pub(super) struct NodesSpec {
     pub(super) file_system: FileSystem,
     #[serde(default)]
     pub(super) strict_disks: bool,
+}
+
+/// The `ID` of `[node.ID]`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(try_from = "String")]
+pub(super) struct NodeNumber(pub(super) u32);
+
+impl TryFrom<String> for NodeNumber {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<NodeNumber, String> {
+        let number = text.parse().ok().filter(|number: &u32| number.to_string() == text);
+        number.map(NodeNumber).ok_or_else(|| {
+            format!(
+                "there is no node '{text}'; write [nodes] for all nodes, or [node.0] for the first"
+            )
+        })
+    }
 }
 
 /// `[node.ID]`: what differs for one node.

@@ -1,15 +1,13 @@
 //! Checks the values of a cluster file against each other.
 
-use std::collections::BTreeMap;
-
 use quorate_engine::Nanos;
-use quorate_engine::document::{Misfit, misfit};
+use quorate_engine::document::{Lookalike, Misfit, misfit};
 use quorate_engine::nemesis::{FaultKind, Nemesis};
 use quorate_engine::quantity::Choices;
 use quorate_history::{Model, closest};
 
-use super::toml_tables::{ClusterFile, RESET, RESTART, StepSpec, output_pattern};
-use crate::command_placeholders::{Machine, NAMES, Values, is_name};
+use super::toml_tables::{ClusterFile, NodeNumber, RESET, RESTART, StepSpec, output_pattern};
+use crate::command_placeholders::NAMES;
 use crate::plan::Protocol;
 
 /// Each role's machines have their addresses in one block of 256.
@@ -19,14 +17,19 @@ const MAX_KEYS: u32 = 10_000;
 const MAX_ACTIONS: u32 = 10_000;
 const MAX_TIME: Nanos = Nanos::from_secs(24 * 3600);
 
-type Checked = Result<(), Misfit>;
+pub(super) type Checked = Result<(), Misfit>;
 
-fn require(holds: bool, path: &str, what: impl Into<String>, remedy: impl Into<String>) -> Checked {
+pub(super) fn require(
+    holds: bool,
+    path: &str,
+    what: impl Into<String>,
+    remedy: impl Into<String>,
+) -> Checked {
     if holds { Ok(()) } else { misfit(path, what, remedy) }
 }
 
 /// Requires that a name is one of the known ones.
-fn require_known(path: &str, kind: &str, name: &str, known: &[&str]) -> Checked {
+pub(super) fn require_known(path: &str, kind: &str, name: &str, known: &[&str]) -> Checked {
     let remedy = match closest(name, known.iter().copied()) {
         Some(near) => format!("did you mean '{near}'?"),
         None => format!("choose from {}", known.join(", ")),
@@ -35,8 +38,16 @@ fn require_known(path: &str, kind: &str, name: &str, known: &[&str]) -> Checked 
 }
 
 fn check_pattern(path: &str, pattern: &str) -> Checked {
+    if let Some(found) = Lookalike::unseen_in(pattern) {
+        let remedy =
+            format!("{}; if it is meant, write its number as in \\x{{A0}}", found.remedy());
+        return misfit(path, format!("the pattern has {}", found.name()), remedy);
+    }
     match regex_lite::Regex::new(pattern) {
         Ok(_) => Ok(()),
+        Err(_) if NAMES.iter().any(|name| pattern.contains(&format!("{{{name}}}"))) => {
+            misfit(path, "a regular expression cannot have a placeholder", "write .* in its place")
+        }
         Err(error) => misfit(
             path,
             format!("this is no regular expression: {error}"),
@@ -94,10 +105,9 @@ impl ClusterFile {
             "the number is out of range",
             format!("give 1 to {MAX_PROCESSORS}"),
         )?;
-        for (id, node) in &self.node {
-            let is_node = (0..count).any(|number| number.to_string() == *id);
+        for (NodeNumber(id), node) in &self.node {
             require(
-                is_node,
+                *id < count,
                 &format!("node.{id}"),
                 format!("there is no node '{id}'"),
                 format!("the ids go from 0 to {}", count - 1),
@@ -107,7 +117,7 @@ impl ClusterFile {
                 .try_for_each(|ready| check_pattern(&format!("node.{id}.ready"), ready))?;
         }
         for id in 0..count {
-            let own = self.node.get(&id.to_string()).and_then(|node| node.command.as_ref());
+            let own = self.node.get(&NodeNumber(id)).and_then(|node| node.command.as_ref());
             let has_command = own
                 .or(self.nodes.command.as_ref())
                 .is_some_and(|command| !command.trim().is_empty());
@@ -280,92 +290,5 @@ impl ClusterFile {
             )?;
         }
         Ok(())
-    }
-
-    fn check_templates(&self) -> Checked {
-        for (name, values) in &self.vary {
-            let (path, is_free) = (format!("vary.{name}"), !NAMES.contains(&name.as_str()));
-            require(
-                is_name(name) && is_free,
-                &path,
-                format!("'{name}' cannot be a placeholder"),
-                "choose a new name of small letters, digits and _",
-            )?;
-            let are_plain = !values.is_empty()
-                && values.iter().all(|value| !value.is_array() && !value.is_table());
-            require(
-                are_plain,
-                &path,
-                "these are no values for a command",
-                "give a list of texts or numbers",
-            )?;
-        }
-        let variables: BTreeMap<_, _> =
-            self.vary.keys().map(|name| (name.clone(), String::new())).collect();
-        let values = Values {
-            machine: Machine::Node(0),
-            count: 1,
-            start: 0,
-            seed: 0,
-            quorate: "",
-            variables: &variables,
-        };
-        let known: Vec<&str> =
-            NAMES.into_iter().chain(self.vary.keys().map(String::as_str)).collect();
-        for (path, template) in self.templates() {
-            require(
-                !template.contains('\0'),
-                &path,
-                "a command cannot hold a zero byte",
-                "take it out",
-            )?;
-            if let Err(name) = values.expand(template) {
-                require_known(&path, "placeholder", &name, &known)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// All strings with placeholders, each with its key in the file.
-    fn templates(&self) -> Vec<(String, &String)> {
-        let mut all = Vec::new();
-        let (nodes, clients) = (&self.nodes, &self.clients);
-        let mut texts = vec![
-            ("setup".to_owned(), &self.setup),
-            ("check".to_owned(), &self.check),
-            ("nodes.command".to_owned(), &nodes.command),
-            ("nodes.prepare".to_owned(), &nodes.prepare),
-            ("clients.command".to_owned(), &clients.command),
-            ("clients.endpoints".to_owned(), &clients.endpoints),
-            ("clients.options".to_owned(), &clients.options),
-        ];
-        let mut environments = vec![
-            ("nodes".to_owned(), &nodes.environment),
-            ("clients".to_owned(), &clients.environment),
-        ];
-        for (id, node) in &self.node {
-            texts.extend([
-                (format!("node.{id}.command"), &node.command),
-                (format!("node.{id}.prepare"), &node.prepare),
-            ]);
-            environments.push((format!("node.{id}"), &node.environment));
-        }
-        for (name, action) in &self.actions {
-            texts.extend([
-                (format!("actions.{name}.command"), &action.command),
-                (format!("actions.{name}.then"), &action.then),
-            ]);
-            let of_steps = action.steps.iter().flat_map(|step| [&step.command, &step.then]);
-            texts.extend(of_steps.map(|text| (format!("actions.{name}.steps"), text)));
-        }
-        all.extend(texts.into_iter().filter_map(|(path, text)| Some((path, text.as_ref()?))));
-        for (table, environment) in environments {
-            all.extend(
-                environment
-                    .iter()
-                    .map(|(name, value)| (format!("{table}.environment.{name}"), value)),
-            );
-        }
-        all
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NoiseSeed};
 
 use crate::machine_settings::{FileSystem, Scheduling};
+use crate::project_folder::Mount;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
@@ -22,6 +23,9 @@ pub(crate) struct Config {
     pub(crate) start_date: u64,
     /// Entries of the host's temporary folders that programs see beside their own.
     pub(crate) host_entries: Vec<PathBuf>,
+    /// The folder in which commands start.
+    pub(crate) project: Mount,
+    pub(crate) mounts: Vec<Mount>,
     /// Folders that no listing shows, since they change between a run and its replay.
     pub(crate) unlisted: Vec<PathBuf>,
     /// How much processor time a thread may use without a system call.

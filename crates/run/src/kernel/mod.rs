@@ -60,6 +60,7 @@ pub(crate) struct Kernel {
     files: IdMap<FileId, OpenFile>,
     timers: IdMap<TimerId, Timer>,
     links: net::Links,
+    mounts: fs::Mounts,
     faults: Vec<ActiveFault>,
     /// The numbers of the faults that have changed anything.
     effective_faults: BTreeSet<usize>,
@@ -99,6 +100,7 @@ impl Kernel {
             files: IdMap::new(),
             timers: IdMap::new(),
             links: net::Links::default(),
+            mounts: fs::Mounts::new(&config),
             faults: Vec::new(),
             effective_faults: BTreeSet::new(),
             last_id: 0,

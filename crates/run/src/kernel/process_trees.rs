@@ -108,7 +108,7 @@ impl Kernel {
             let output = Output { job, stream, line: Vec::new() };
             self.add_file(node, FileKind::Output(output), libc::O_WRONLY)
         });
-        let mut process = Process::new(node, job, program.directory.clone());
+        let mut process = Process::new(node, job, program.shown_directory.clone());
         process.descriptors = [(0, stdin), (1, stdout), (2, stderr)].into();
         let (first, thread) = self.add_process(process, tracee);
         self.jobs.insert(job, Job { first, status: None, input });

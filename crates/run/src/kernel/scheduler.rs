@@ -198,8 +198,8 @@ impl Kernel {
             Some(Stuck::Spinning) => {
                 let limit = self.config.spin_limit;
                 let action = format!("computes for more than {limit:?} without a system call");
-                let remedy = "if it waits for another thread, make it yield or sleep; \
-                              if it has that much to do, raise `spin_limit`";
+                let remedy = "if it waits for another thread, make it yield or sleep, \
+                              and if it has that much to do, raise `spin_limit`";
                 self.refuse(process, action, remedy);
             }
             Some(Stuck::Asleep) => {

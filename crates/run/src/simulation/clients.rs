@@ -7,6 +7,7 @@ use quorate_engine::trace::{Kind, excerpt};
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
 use serde_json::{Map, Value, json};
 
+use super::answers::check_result;
 use super::command_execution::Role;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::{EarlyExit, LastLines, QUOTED_CHARACTERS};
@@ -62,21 +63,6 @@ fn event(value: Value) -> Event {
         Value::Object(event) => event,
         _ => Event::new(),
     }
-}
-
-/// A history may leave out what was read. A client that did so would pass every run.
-fn check_fields(operation: &Value, result: &Value) -> Result<(), String> {
-    let name = match operation["f"].as_str() {
-        Some("read" | "get") => "value",
-        Some("cas") => "succeeded",
-        Some("txn") => "responses",
-        _ => return Ok(()),
-    };
-    let field = result
-        .get(name)
-        .ok_or_else(|| format!("the result of {operation} needs the field \"{name}\""))?;
-    let mut parts = operation["ops"].as_array().into_iter().flatten().enumerate();
-    parts.try_for_each(|(at, part)| check_fields(part, &field[at]))
 }
 
 impl Simulation<'_> {
@@ -176,6 +162,8 @@ impl Simulation<'_> {
     }
 
     pub(super) fn handle_client_line(&mut self, index: usize, line: &str) -> RunResult {
+        // .NET begins its output with a byte-order mark.
+        let line = line.trim_start_matches('\u{feff}');
         if line.trim().is_empty() {
             return Ok(());
         }
@@ -210,7 +198,7 @@ impl Simulation<'_> {
         let (field, empty) = if is_ok { ("result", json!({})) } else { ("error", json!("")) };
         let content = answer.remove(field).filter(|content| !content.is_null()).unwrap_or(empty);
         if is_ok {
-            check_fields(operation, &content)?;
+            check_result(self.plan.clients.model, operation, &content)?;
         }
         match content.as_str() {
             Some(error) => client.last_lines.push(error),
@@ -238,8 +226,12 @@ impl Simulation<'_> {
             Some("invoke") => self.invoke(index, number("client")?, number("id")?, event),
             kind => {
                 let (node, own_id) = (client.node, number("id")?);
-                let &(number, id, _) =
+                let &(number, id, ref invocation) =
                     client.open.get(&own_id).ok_or("no operation with this id is open")?;
+                if let (Some("ok"), Some(operation)) = (kind, invocation.get("op")) {
+                    let result = event.get("result").unwrap_or(&Value::Null);
+                    check_result(self.plan.clients.model, operation, result)?;
+                }
                 if kind != Some("watch") {
                     client.open.remove(&own_id);
                 }

@@ -66,11 +66,14 @@ impl Simulation<'_> {
             seed,
             quorate: &self.quorate,
             variables: &plan.variables,
+            expands_variables: !plan.is_legacy(),
         };
         let expand = |template: &str| {
-            values
-                .expand(template)
-                .map_err(|name| EarlyExit::CannotRun(format!("there is no placeholder {{{name}}}")))
+            values.expand(template).map_err(|name| {
+                EarlyExit::CannotRun(format!(
+                    "there is no placeholder {{{name}}}; correct its name"
+                ))
+            })
         };
         let mut environment: BTreeMap<_, _> =
             ENVIRONMENT.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
@@ -82,12 +85,16 @@ impl Simulation<'_> {
         for (name, value) in own {
             environment.insert(name.clone(), expand(value)?);
         }
-        let program =
-            Program { command: expand(command)?, directory: plan.directory.clone(), environment };
+        let program = Program {
+            command: expand(command)?,
+            directory: plan.directory.clone(),
+            shown_directory: plan.shown_directory(),
+            environment,
+        };
         let job = self.kernel.spawn(node, &program, matches!(role, Role::Client(_))).map_err(
             |error| {
                 EarlyExit::CannotRun(format!(
-                    "cannot start a command in {}: {error}; check that the folder exists",
+                    "cannot start a command in {}: {error}; check the permissions of the folder, and the length of the command",
                     plan.directory.display()
                 ))
             },
@@ -130,11 +137,16 @@ impl Simulation<'_> {
     pub(super) fn handle_end(&mut self, id: JobId, status: ExitStatus) -> RunResult {
         let Some(job) = self.jobs.remove(&id) else { return Ok(()) };
         let name = self.plan.machine(job.node).name();
+        let remedy = match self.plan.is_replay {
+            true => {
+                "install or build what it lacks, name the folder of the programs with --directory, \
+                 or search your own PATH with --path \"$PATH\""
+            }
+            false => "correct the command in the cluster file, or install what it lacks",
+        };
         let fails = |what: &str| {
             let lines = job.last_lines.quoted();
-            EarlyExit::CannotRun(format!(
-                "{what} has ended with {status}; correct the command in the cluster file{lines}"
-            ))
+            EarlyExit::CannotRun(format!("{what} has ended with {status}; {remedy}{lines}"))
         };
         match job.role {
             _ if status.code().is_some_and(|code| EXEC_FAILURE_CODES.contains(&code)) => {
@@ -165,12 +177,8 @@ fn search_path(plan: &Plan) -> String {
 }
 
 /// The entries of the host's temporary folders that a plan names. Its programs may lie there.
-pub(super) fn host_entries(plan: &Plan, quorate: &str) -> Vec<PathBuf> {
-    let text = format!(
-        "{quorate} {} {}",
-        search_path(plan),
-        serde_json::to_string(plan).unwrap_or_default()
-    );
+pub(super) fn host_entries(plan: &Plan, quorate: &Path) -> Vec<PathBuf> {
+    let text = format!("{} {}", search_path(plan), serde_json::to_string(plan).unwrap_or_default());
     let words = text
         .split(|character: char| character.is_whitespace() || "\"'\\:=,;<>()".contains(character));
     let entry = |path: &Path| {
@@ -180,10 +188,11 @@ pub(super) fn host_entries(plan: &Plan, quorate: &str) -> Vec<PathBuf> {
     // A path that does not exist is one that a program is to create.
     let paths = words
         .map(Path::new)
-        .chain([&plan.directory, Path::new(quorate)])
+        .chain([&plan.directory, quorate])
+        .chain(plan.origin.iter().flat_map(|origin| origin.ancestors()))
         .filter(|path| path.exists());
     let mut entries: Vec<PathBuf> = paths.filter_map(entry).collect();
-    if TEMPORARY_FOLDERS.iter().any(|folder| plan.directory == Path::new(folder)) {
+    if TEMPORARY_FOLDERS.iter().any(|folder| plan.shown_directory() == Path::new(folder)) {
         entries.extend(
             plan.directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()),
         );

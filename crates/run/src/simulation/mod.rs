@@ -1,6 +1,7 @@
 //! One run of a plan: the nodes start, the clients work while faults strike, and then the system
 //! has to recover.
 
+mod answers;
 mod clients;
 mod command_execution;
 mod faults;
@@ -29,6 +30,7 @@ use self::workload::Workload;
 use crate::early_exit::EarlyExit;
 use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
 use crate::plan::Plan;
+use crate::project_folder::Mount;
 
 /// A run may have this many steps, and as many more for each second in which faults strike.
 const STEP_BUDGET: u64 = 5_000_000;
@@ -150,7 +152,7 @@ fn cannot_trace(error: io::Error) -> String {
 
 impl<'a> Simulation<'a> {
     fn new(plan: &'a Plan, options: Options<'_>) -> io::Result<Simulation<'a>> {
-        let quorate = std::env::current_exe()?.display().to_string();
+        let quorate = std::env::current_exe()?;
         let machine = |(clock, node): (&quorate_engine::NodeConfig, u32)| {
             let machine = plan.machine(NodeId(node));
             MachineConfig { name: machine.name(), address: machine.address(), clock: clock.clone() }
@@ -165,13 +167,15 @@ impl<'a> Simulation<'a> {
             processors: plan.machines.processors,
             start_date: plan.machines.start_date,
             host_entries: command_execution::host_entries(plan, &quorate),
-            unlisted: plan.unlisted.clone(),
+            project: Mount { shown: plan.shown_directory(), real: plan.directory.clone() },
+            mounts: plan.mounts(&quorate),
+            unlisted: plan.unlisted.iter().map(|name| plan.directory.join(name)).collect(),
             spin_limit: Duration::from_nanos(plan.machines.spin_limit.as_nanos()),
             is_traced: options.is_traced,
         };
         Ok(Simulation {
             plan,
-            quorate,
+            quorate: plan.shown_program(&quorate).display().to_string(),
             kernel: Kernel::new(config)?,
             agenda: EventQueue::new(),
             phase: Phase::Starting,
@@ -205,7 +209,7 @@ impl<'a> Simulation<'a> {
         let history = self
             .history
             .read()
-            .map_err(|error| format!("the clients' events are no history: {error}"))?;
+            .map_err(|error| format!("the clients' events are no history: {error}; let them print the events of docs/formats.md"))?;
         let (kernel, mut outcome) = (&mut self.kernel, Outcome::default());
         outcome.failure = failure.map(|failure| failure.at(kernel.now(), kernel.stops()));
         (outcome.trace_hash, outcome.events) = (kernel.hash(), kernel.stops());

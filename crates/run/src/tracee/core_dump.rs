@@ -52,7 +52,8 @@ impl Mapping {
 pub(crate) fn write(threads: &[(u32, &Tracee)], path: &Path) -> io::Result<PathBuf> {
     let (_, first) = threads.first().ok_or(io::ErrorKind::NotFound)?;
     let of_process = |name: &str| format!("/proc/{}/{name}", first.tid);
-    let maps = std::fs::read_to_string(of_process("maps"))?;
+    let maps = std::fs::read(of_process("maps"))?;
+    let maps = String::from_utf8_lossy(&maps);
     let readable = |mapping: &Mapping| mapping.flags & 4 != 0 && !mapping.path.starts_with("[vvar");
     let mappings: Vec<Mapping> = maps.lines().filter_map(Mapping::parse).filter(readable).collect();
     let mut notes: Vec<u8> = threads.iter().flat_map(|(id, thread)| status(*id, thread)).collect();

@@ -20,6 +20,7 @@ use seccompiler::{
 };
 use syscalls::Sysno;
 
+use super::vdso::auxiliary_value;
 use super::{Stop, Tracee, Tracer};
 
 /// Calls that concern only the caller's own memory, never wait, and have the same result each time.
@@ -43,19 +44,25 @@ const STACK_BYTES: u64 = 8 << 20;
 const MAX_OPEN_FILES: u64 = 16_384;
 /// The shell's stack is free this far below its pointer.
 const SCRATCH_BELOW_STACK: u64 = 4096;
+/// An interpreter may be a script itself, and each puts up to two arguments before the script's path.
+const MAX_INTERPRETER_ARGUMENTS: u64 = 12;
 
 /// A command line for `/bin/sh`, and its surroundings.
 #[derive(Clone, Debug)]
 pub(crate) struct Program {
     pub(crate) command: String,
     pub(crate) directory: PathBuf,
+    /// The path at which the command sees its directory.
+    pub(crate) shown_directory: PathBuf,
     pub(crate) environment: BTreeMap<String, String>,
 }
 
 /// Returns the program's first thread, stopped within the `execve` of its shell.
 pub(crate) fn launch(tracer: &mut Tracer, program: &Program) -> io::Result<Tracee> {
     let mut shell = Command::new("/bin/sh")
-        .args(["-c", r#"read -r line; [ "$line" = go ] && exec /bin/sh -c "$0""#, &program.command])
+        .args(["-c", r#"read -r line; PWD=$1; [ "$line" = go ] && exec /bin/sh -c "$0""#])
+        .arg(&program.command)
+        .arg(&program.shown_directory)
         .env_clear()
         .envs(&program.environment)
         .current_dir(&program.directory)
@@ -80,10 +87,30 @@ pub(crate) fn launch(tracer: &mut Tracer, program: &Program) -> io::Result<Trace
     }
 }
 
+impl Tracee {
+    /// Overwrites the path by which a program was just executed with another of the same length.
+    /// A script's interpreter has it among its arguments too.
+    pub(crate) fn replace_program_path(&self, old: &[u8], new: &[u8]) -> nix::Result<()> {
+        let memory = self.memory();
+        let stack = self.registers.rsp;
+        let [count] = memory.read_words(stack)?;
+        let mut addresses = vec![auxiliary_value(memory, stack, libc::AT_EXECFN)?];
+        for number in 1..=count.min(MAX_INTERPRETER_ARGUMENTS) {
+            addresses.extend(memory.read_words::<1>(stack + 8 * number)?);
+        }
+        addresses.retain(|address| memory.read_c_string(*address).is_ok_and(|text| text == old));
+        addresses.into_iter().try_for_each(|address| memory.write(address, new))
+    }
+}
+
 /// Checks that this machine allows all that a launch takes.
 pub(crate) fn try_tracing() -> io::Result<()> {
-    let program =
-        Program { command: String::new(), directory: "/".into(), environment: BTreeMap::new() };
+    let program = Program {
+        command: String::new(),
+        directory: "/".into(),
+        shown_directory: "/".into(),
+        environment: BTreeMap::new(),
+    };
     let mut tracer = Tracer::new(std::time::Duration::MAX)?;
     let mut tracee = launch(&mut tracer, &program)?;
     Ok(super::SharedPages::new()?.install(&mut tracee, &mut tracer, [0; 16]).map(drop)?)

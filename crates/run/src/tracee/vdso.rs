@@ -176,7 +176,7 @@ impl SharedPages {
 
 /// A value of the auxiliary vector, which lies on a new stack after the arguments and the
 /// environment.
-fn auxiliary_value(memory: Memory, stack: u64, kind: u64) -> nix::Result<u64> {
+pub(super) fn auxiliary_value(memory: Memory, stack: u64, kind: u64) -> nix::Result<u64> {
     let [arguments] = memory.read_words(stack)?;
     let mut at = stack + 8 * (arguments + 2);
     while memory.read_words(at)? != [0] {

@@ -4,6 +4,7 @@
 
 use std::io;
 
+use quorate_history::user_text::shell_word;
 use quorate_member::{HaltReason, Peers, RecoveryError, Remedy};
 use quorate_mvcc::OpenError;
 use quorate_vfs::DiskError;
@@ -31,14 +32,16 @@ impl StartError {
                     .to_owned(),
             ),
             StartError::Join(JoinError::Unknown(urls)) => Some(format!(
-                "add it first, with 'etcdctl member add NAME --peer-urls={urls}' at another member"
+                "add it first, at another member: etcdctl member add NAME --peer-urls={}",
+                shell_word(urls)
             )),
             StartError::Join(JoinError::Alone(_)) => Some(
                 "list this member and the running ones in --initial-cluster, with their peer URLs"
                     .to_owned(),
             ),
             StartError::OtherMember { owner, name, .. } => Some(format!(
-                "name the --data-dir of '{name}', or start the member with --name '{owner}'"
+                "name the --data-dir of '{name}', or start the member with --name={}",
+                shell_word(owner)
             )),
             StartError::Listen { .. } | StartError::ListenUnix { .. } | StartError::System(_) => {
                 None

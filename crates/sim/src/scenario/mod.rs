@@ -90,7 +90,8 @@ pub enum ScenarioError {
     },
     /// The file is a repro file: it describes a single run.
     #[error(
-        "{file}: this is a repro file, not a scenario; run it again with: quorate replay {file}"
+        "{file}: this is a repro file, not a scenario; run it again with: quorate replay {}",
+        quorate_history::user_text::shell_path(.file)
     )]
     Repro {
         /// The file.

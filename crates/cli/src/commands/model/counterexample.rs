@@ -1,6 +1,6 @@
 //! Counterexamples of models as files: `quorate model … --out FILE` writes one, and `quorate replay
 //! FILE` follows it again. The model decides which steps are possible.
-#![expect(clippy::disallowed_methods, reason = "it reads and writes these files")]
+#![expect(clippy::disallowed_methods, reason = "it writes these files")]
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,6 +11,7 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_models::{Outcome, Parameter, Report, RunOptions, Trail, Verdict, replay};
 use quorate_sim::document;
+use quorate_sim::engine::files;
 use serde::{Deserialize, Serialize};
 
 /// The version of the file format. A change of meaning raises it.
@@ -53,15 +54,15 @@ impl CounterexampleFile {
     }
 
     /// Reads a file; `None` if it is not a model's counterexample.
-    pub(crate) fn read(name: &str) -> Result<Option<Self>, Error> {
+    pub(crate) fn read(file: &Path) -> Result<Option<Self>, Error> {
         // A schedule of the simulator has neither of these fields.
         let is_ours = |text: &String| {
             toml::from_str::<toml::Table>(text)
                 .is_ok_and(|table| table.contains_key("model") || table.contains_key("steps"))
         };
-        let Some(text) = fs::read_to_string(name).ok().filter(is_ours) else { return Ok(None) };
-        let trail: Self =
-            document::read(name, &text).map_err(|error| Error::new(error.to_string()))?;
+        let Some(text) = files::read(file).ok().filter(is_ours) else { return Ok(None) };
+        let name = file.display().to_string();
+        let trail: Self = document::read(&name, &text)?;
         if trail.format != FORMAT {
             let what =
                 format!("{name} has format {}, and this program knows {FORMAT}", trail.format);

@@ -25,6 +25,7 @@ use quorate_cli_core::flag_value_parsers::{
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
+use quorate_history::user_text::shell_path;
 use quorate_models::{
     Bounds, Expectation, ModelInfo, Outcome, Parameter, PropertyReport, Report, RunOptions,
     Verdict, explore, registry, run as search,
@@ -156,7 +157,7 @@ pub(crate) fn run(args: &ModelArgs, output: &Output) -> Result<Exit, Error> {
         match CounterexampleFile::of(&report) {
             Some(trail) => {
                 trail.write(file)?;
-                output.message(format_args!("to replay it: quorate replay {file_name}"));
+                output.message(format_args!("to replay it: quorate replay {}", shell_path(file)));
             }
             None => {
                 output.message(format_args!("no counterexample: nothing is written to {file_name}"))

@@ -16,6 +16,7 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{parse_duration, parse_seed, plural};
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
+use quorate_history::user_text::shell_word;
 use quorate_record::{Feature, Recorder, Recording};
 use quorate_sim::Seed;
 
@@ -89,7 +90,8 @@ pub(crate) fn run(args: &RecordArgs, output: &Output) -> Result<Exit, Error> {
     let recording = recorder.record(args.duration, interrupt.flag());
     if let Some(error) = &recording.cleanup_error {
         output.warning(format_args!(
-            "keys may be left ({error}); remove them with: etcdctl del --prefix '{prefix}'"
+            "keys may be left ({error}); remove them with: etcdctl del --prefix -- {}",
+            shell_word(&prefix)
         ));
     }
     let mut writer = BufWriter::new(file);

@@ -1,6 +1,7 @@
 //! `quorate replay` runs one schedule again, and `quorate shrink` minimizes it. The engine carries
 //! out and judges the runs.
 
+mod project_args;
 mod stop_for_debugger;
 
 use std::io;
@@ -20,7 +21,8 @@ use quorate_cli_core::flag_value_parsers::{
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
-use quorate_run::Cluster;
+use quorate_history::user_text::shell_path;
+use quorate_run::{Cluster, Plan};
 use quorate_sim::Seed;
 use quorate_sim::engine::campaign::repro::{self, Head};
 use quorate_sim::engine::campaign::{
@@ -31,6 +33,7 @@ use quorate_sim::scenario::Scenario;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
+use self::project_args::ProjectArgs;
 use crate::commands::model::counterexample::CounterexampleFile;
 use crate::commands::run_programs::{is_cluster_file, read_cluster};
 
@@ -45,7 +48,7 @@ Examples:
 pub(crate) struct ReplayArgs {
     /// A repro file, a model's counterexample, or with --seed a scenario or a cluster file
     #[arg(value_name = "REPRO|SCENARIO")]
-    pub(crate) what: String,
+    pub(crate) what: PathBuf,
     /// The seed of the scenario, decimal or 0x…
     #[arg(long, value_name = "S", value_parser = parse_seed)]
     pub(crate) seed: Option<Seed>,
@@ -56,6 +59,8 @@ pub(crate) struct ReplayArgs {
     /// a core file of each process in --out [default there: out/stopped]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(crate) until: Option<Duration>,
+    #[command(flatten)]
+    project: ProjectArgs,
 }
 
 const SHRINK_EXAMPLES: &str = "\
@@ -78,23 +83,34 @@ pub(crate) struct ShrinkArgs {
     /// The directory for the smaller schedule, its history and its trace
     #[arg(long, value_name = "DIR", default_value = "out/shrunk")]
     pub(crate) out: PathBuf,
+    #[command(flatten)]
+    project: ProjectArgs,
 }
 
 /// A scenario or a cluster.
 trait Subject: campaign::Subject<Schedule: DeserializeOwned> + Sized {
     /// Resolves a name or a path from the command line.
-    fn find(name: &str) -> Result<Self, Error>;
+    fn find(name: &Path) -> Result<Self, Error>;
+
+    /// The schedule, if it is one that runs a user's programs.
+    fn plan(_schedule: &mut Self::Schedule) -> Option<&mut Plan> {
+        None
+    }
 }
 
 impl Subject for Scenario {
-    fn find(name: &str) -> Result<Scenario, Error> {
-        Ok(Scenario::find(name)?)
+    fn find(name: &Path) -> Result<Scenario, Error> {
+        Ok(Scenario::find(&name.to_string_lossy())?)
     }
 }
 
 impl Subject for Cluster {
-    fn find(name: &str) -> Result<Cluster, Error> {
+    fn find(name: &Path) -> Result<Cluster, Error> {
         read_cluster(name)
+    }
+
+    fn plan(schedule: &mut Plan) -> Option<&mut Plan> {
+        Some(schedule)
     }
 }
 
@@ -106,21 +122,21 @@ macro_rules! with_subject {
             "sim" => $function::<Scenario> $arguments,
             "run" => $function::<Cluster> $arguments,
             other => Err(Error::with_remedy(
-                format!("{} is a run of '{other}', which this program does not know", $name),
+                format!("{} is a run of '{other}', which this program does not know", $name.display()),
                 "replay it with the program that wrote it",
             )),
         }
     };
 }
 
-fn subject_of(name: &str) -> String {
+fn subject_of(name: &Path) -> String {
     let other = || if is_cluster_file(name) { "run" } else { "sim" }.to_owned();
     Head::read(&repro_file(name)).map_or_else(other, |head| head.subject)
 }
 
 /// Resolves a run's folder to its `repro.toml`; other paths stay as they are.
-fn repro_file(name: &str) -> PathBuf {
-    Some(Path::new(name).join("repro.toml")).filter(|file| file.is_file()).unwrap_or(name.into())
+fn repro_file(name: &Path) -> PathBuf {
+    Some(name.join("repro.toml")).filter(|file| file.is_file()).unwrap_or(name.into())
 }
 
 /// Runs a schedule again, and reports whether the outcome is the same.
@@ -129,45 +145,49 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         && let Some(trail) = CounterexampleFile::read(&args.what)?
     {
         if let Some(out) = &args.out {
-            let what = format!("{} is a model's counterexample, and leaves no files", args.what);
-            return Err(Error::with_remedy(what, format!("leave out --out {}", out.display())));
+            let what =
+                format!("{} is a model's counterexample, and leaves no files", args.what.display());
+            return Err(Error::with_remedy(what, format!("leave out --out {}", shell_path(out))));
         }
-        return trail.replay(&args.what, output);
+        return trail.replay(&args.what.to_string_lossy(), output);
     }
     match args.until {
         None => with_subject!(&args.what, replay(args, output)),
         Some(time) if subject_of(&args.what) == "run" => stop_for_debugger::run(args, time, output),
         Some(_) => Err(Error::with_remedy(
-            format!("{} is not a run of 'quorate run', which --until needs", args.what),
+            format!("{} is not a run of 'quorate run', which --until needs", args.what.display()),
             "step through a run of the simulator with 'quorate view --serve'",
         )),
     }
 }
 
 fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
-    let name = &args.what;
-    let (schedule, expected) = match args.seed {
-        // The schedule runs twice, since no earlier run was recorded.
-        Some(seed) => {
-            let schedule = Arc::new(S::find(name)?.schedule(seed));
-            let first = run_schedule(&schedule, name, false)?;
-            (
-                schedule,
-                Expected::new(first.failure.as_ref(), first.trace_hash, &build_info::current()),
-            )
-        }
-        None => match repro::read(&repro_file(name)) {
-            Ok((schedule, expected)) => (Arc::new(schedule), expected),
-            Err(_) if S::find(name).is_ok() => {
+    let path = &args.what;
+    let word = shell_path(path);
+    let (mut schedule, expected) = match args.seed {
+        Some(seed) => (S::find(path)?.schedule(seed), None),
+        None => match repro::read(&repro_file(path)) {
+            Ok((schedule, expected)) => (schedule, Some(expected)),
+            Err(_) if S::find(path).is_ok() => {
                 return Err(Error::with_remedy(
-                    format!("{name} is a scenario, and stands for many schedules"),
-                    format!("choose one with --seed, as in: quorate replay {name} --seed 42"),
+                    format!("{} is a scenario, and stands for many schedules", path.display()),
+                    format!("choose one with --seed, as in: quorate replay {word} --seed 42"),
                 ));
             }
             Err(error) => return Err(error.into()),
         },
     };
-    let outcome = run_schedule(&schedule, name, args.out.is_some())?;
+    let directory = args.project.apply(S::plan(&mut schedule), output)?;
+    let schedule = Arc::new(schedule);
+    let expected = match expected {
+        Some(expected) => expected,
+        // The schedule runs twice, since no earlier run was recorded.
+        None => {
+            let first = run_schedule(&schedule, path, false)?;
+            Expected::new(first.failure.as_ref(), first.trace_hash, &build_info::current())
+        }
+    };
+    let outcome = run_schedule(&schedule, path, args.out.is_some())?;
     if let Some(out) = &args.out {
         campaign::write(out, &*schedule, &outcome, &build_info::current())
             .map_err(|error| cannot_write(out, &error))?;
@@ -181,7 +201,11 @@ fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error>
         expected: &expected,
     };
     if output.is_json() {
-        output.json(&to_json(&comparison));
+        let mut line = to_json(&comparison);
+        if let Some(directory) = directory {
+            line["directory"] = json!(directory.to_string_lossy());
+        }
+        output.json(&line);
     } else {
         output.data(format_text(&comparison, output.paint()));
     }
@@ -191,7 +215,7 @@ fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error>
     if let (Some(seed), Some(_)) = (args.seed, &outcome.failure) {
         let (files, command) =
             ("its history, its trace and a smaller schedule", S::Schedule::SUBJECT);
-        output.message(format_args!("for {files}: quorate {command} {name} --seed {seed}"));
+        output.message(format_args!("for {files}: quorate {command} {word} --seed {seed}"));
     }
     Ok(outcome.failure.map_or(Exit::Success, |failure| Exit::from(failure.kind)))
 }
@@ -210,10 +234,10 @@ fn cannot_write(out: &Path, error: &io::Error) -> Error {
     Error::with_remedy(what, "name another folder with --out")
 }
 
-fn run_schedule(schedule: &Arc<impl Schedule>, name: &str, trace: bool) -> Result<Outcome, Error> {
+fn run_schedule(schedule: &Arc<impl Schedule>, path: &Path, trace: bool) -> Result<Outcome, Error> {
     schedule
         .run(RunOptions { trace })
-        .map_err(|reason| Error::of_sentence(&format!("{name}: {reason}")))
+        .map_err(|reason| Error::of_sentence(&reason).about(path.display()))
 }
 
 fn to_json(comparison: &Comparison<'_>) -> serde_json::Value {
@@ -274,19 +298,21 @@ fn format_text(comparison: &Comparison<'_>, paint: Paint) -> String {
 
 /// Finds a smaller schedule that fails in the same way, and writes its files.
 pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
-    let name = args.repro.display().to_string();
-    if CounterexampleFile::read(&name)?.is_some() {
+    let name = args.repro.display();
+    if CounterexampleFile::read(&args.repro)?.is_some() {
         let what = format!("{name} is a model's counterexample, not a schedule of the simulator");
         return Err(Error::with_remedy(what, "it is already minimal"));
     }
-    with_subject!(&name, shrink_file(&name, args, output))
+    with_subject!(&args.repro, shrink_file(args, output))
 }
 
-fn shrink_file<S: Subject>(name: &str, args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
-    let (schedule, expected) = repro::read::<S::Schedule>(&repro_file(name))?;
+fn shrink_file<S: Subject>(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
+    let name = args.repro.display();
+    let (mut schedule, expected) = repro::read::<S::Schedule>(&repro_file(&args.repro))?;
+    args.project.apply(S::plan(&mut schedule), output)?;
     let schedule = Arc::new(schedule);
     let interrupt = Interrupt::listen()?;
-    let first = interrupt.cancelling(|| run_schedule(&schedule, name, false));
+    let first = interrupt.cancelling(|| run_schedule(&schedule, &args.repro, false));
     if first.is_err() && interrupt.is_raised() {
         output.message(format_args!("stopped before the first run had ended; {name} is unchanged"));
         return Ok(Exit::Undecided);

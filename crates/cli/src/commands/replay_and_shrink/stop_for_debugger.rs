@@ -1,12 +1,13 @@
 //! `quorate replay --until`: stops a run of `quorate run` for a look with a debugger.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use quorate_cli_core::build_info;
 use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
+use quorate_history::user_text::shell_path;
 use quorate_run::Plan;
 use quorate_sim::engine::WorldTime;
 use quorate_sim::engine::campaign::{self as engine, Subject as _, repro};
@@ -17,10 +18,11 @@ use crate::commands::run_programs::read_cluster;
 
 /// Stops a run at `time`, and writes each node's files and core dumps.
 pub(super) fn run(args: &ReplayArgs, time: Duration, output: &Output) -> Result<Exit, Error> {
-    let plan = match args.seed {
+    let mut plan = match args.seed {
         Some(seed) => read_cluster(&args.what)?.schedule(seed),
         None => repro::read::<Plan>(&repro_file(&args.what))?.0,
     };
+    args.project.apply(Some(&mut plan), output)?;
     let folder = args.out.clone().unwrap_or_else(|| PathBuf::from("out/stopped"));
     if folder.join("n0").exists() {
         let what = format!("{} has the nodes of another run", folder.display());
@@ -35,9 +37,11 @@ pub(super) fn run(args: &ReplayArgs, time: Duration, output: &Output) -> Result<
     if output.is_json() {
         let cores: Vec<_> = cores
             .iter()
-            .map(|(program, core)| json!({ "program": program, "core": core }))
+            .map(|(program, core)| json!({ "program": program.to_string_lossy(), "core": core.to_string_lossy() }))
             .collect();
-        output.json(&json!({ "virtual_ns": stopped, "folder": folder, "cores": cores }));
+        output.json(
+            &json!({ "virtual_ns": stopped, "folder": folder.to_string_lossy(), "cores": cores }),
+        );
         return Ok(Exit::Success);
     }
     let how = if stopped < time { "the run has ended" } else { "stopped" };
@@ -46,14 +50,7 @@ pub(super) fn run(args: &ReplayArgs, time: Duration, output: &Output) -> Result<
         folder.join("NAME/data").display()
     ));
     for (program, core) in cores {
-        output.data(format_args!("  gdb {} {}", quoted(&program), quoted(&core)));
+        output.data(format_args!("  gdb {} {}", shell_path(program), shell_path(core)));
     }
     Ok(Exit::Success)
-}
-
-/// Quotes a path for a shell, if necessary.
-fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    let is_plain = text.chars().all(|it| it.is_alphanumeric() || "/._-+".contains(it));
-    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }

@@ -6,7 +6,7 @@ mod network_flags;
 
 use std::collections::BTreeSet;
 use std::num::{NonZeroU32, NonZeroU64};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ use quorate_cli_core::flag_value_parsers::{
     parse_bytes, parse_count, parse_duration, parse_number,
 };
 use quorate_cli_core::output::Output;
+use quorate_history::user_text::{shell_path, shell_word};
 use quorate_server::{
     About, InitialCluster, InitialState, Limits, LoginTokens, Options, OptionsError, Retention,
     RunError, ServeError, Settings, Timing, Url,
@@ -66,11 +67,12 @@ pub(crate) struct FoundingArgs {
 impl FoundingArgs {
     /// The command that starts the member from its directory after it was founded with these
     /// options.
-    pub(crate) fn serve_command(&self, data_dir: &str) -> String {
-        let mut command = format!("quorate serve --data-dir {data_dir}");
+    pub(crate) fn serve_command(&self, data_dir: &Path) -> String {
+        let mut command = format!("quorate serve --data-dir {}", shell_path(data_dir));
         let mut add_flag = |flag: &str, value: String, default: &str| {
             if value != default {
-                command += &format!(" --{flag} {value}");
+                let separator = if value.starts_with('-') { '=' } else { ' ' };
+                command += &format!(" --{flag}{separator}{}", shell_word(value));
             }
         };
         add_flag("name", self.name.clone(), "default");

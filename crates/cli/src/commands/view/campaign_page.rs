@@ -5,12 +5,14 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
+use quorate_history::user_text::shell_path;
 use quorate_sim::campaign::{Finding, Record, Tally};
 
 const STYLE: &str = ":root{color-scheme:light dark}body{font:14px/1.5 system-ui,sans-serif;max-width:70rem;margin:1rem auto;\
     padding:0 1rem}table{border-collapse:collapse;margin:.3rem 0 1rem}td,th{padding:.1rem .8rem .1rem 0;text-align:left}\
     table{display:block;overflow-x:auto}td.n{text-align:right;font-variant-numeric:tabular-nums}.bar{background:#0072b2;height:.7rem;min-width:1px}\
-    article{border-left:4px solid #d55e00;padding-left:.8rem;margin:.8rem 0}.never{color:#d55e00}h2{margin-top:1.6rem}";
+    article{border-left:4px solid #d55e00;padding-left:.8rem;margin:.8rem 0}.never{color:#d55e00}h2{margin-top:1.6rem}\
+    code{white-space:pre-wrap}";
 
 /// Renders the page. Links to failures are relative to `from`, the page's directory.
 pub(super) fn page(record: &Record, from: &Path) -> String {
@@ -77,8 +79,8 @@ fn failure(text: &mut String, finding: &Finding, from: &Path) {
     );
     if let Some(repro) = &finding.repro {
         let page = repro.with_file_name("index.html");
-        let link = page.strip_prefix(from).unwrap_or(&page).display().to_string();
-        let replay = format!("quorate replay {}", repro.display());
+        let link = url_of(page.strip_prefix(from).unwrap_or(&page));
+        let replay = format!("quorate replay {}", shell_path(repro));
         let _ = write!(
             text,
             ": <a href=\"{}\">look at it</a>, <code>{}</code>",
@@ -87,6 +89,15 @@ fn failure(text: &mut String, finding: &Finding, from: &Path) {
         );
     }
     *text += "</p></article>";
+}
+
+/// A path as a link, in which `#`, `?`, `%` and `:` would have a meaning.
+fn url_of(path: &Path) -> String {
+    let encode = |byte: &u8| match byte.is_ascii_alphanumeric() || b"/._-".contains(byte) {
+        true => char::from(*byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    path.as_os_str().as_encoded_bytes().iter().map(encode).collect()
 }
 
 /// Compares how often each kind of fault struck in all runs and in failed runs. A fault that is

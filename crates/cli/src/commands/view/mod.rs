@@ -14,6 +14,7 @@ use quorate_cli_core::flag_value_parsers::parse_address;
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
 use quorate_history::WorkloadKind;
+use quorate_history::user_text::shell_path;
 use quorate_judge::{Consistency, Judge, input};
 use quorate_sim::campaign::Record;
 
@@ -70,7 +71,7 @@ fn folder_of(named: &Path) -> &Path {
 /// The error for a folder without a run or a campaign. It suggests a history below, if there is
 /// one.
 fn nothing_to_show(folder: &Path) -> Error {
-    let campaign = format!("quorate sim --out {}", folder.display());
+    let campaign = format!("quorate sim --out {}", shell_path(folder));
     if !folder.exists() {
         let what = format!("there is no file or folder {}", folder.display());
         let remedy = format!("check the path for a typo, or run a campaign first: {campaign}");
@@ -78,7 +79,7 @@ fn nothing_to_show(folder: &Path) -> Error {
     }
     let what = format!("{}: this folder holds neither a campaign nor a run", folder.display());
     let remedy = match input::history_below(folder) {
-        Some(file) => format!("name a file in it, as in: quorate view {}", file.display()),
+        Some(file) => format!("name a file in it, as in: quorate view {}", shell_path(file)),
         None => format!("run a campaign first: {campaign}"),
     };
     Error::with_remedy(what, remedy)

@@ -11,6 +11,7 @@ use syscalls::Sysno;
 
 use super::contents::Contents;
 use super::inode::{Inode, InodeKind, OpenInode};
+use super::mounts::Mounts;
 use super::paths::{Follow, HostPath, Target, errno_of};
 use crate::kernel::Kernel;
 use crate::kernel::descriptors::FileKind;
@@ -65,11 +66,15 @@ impl Kernel {
     fn open_on_host(&mut self, call: Call, host: &HostPath, given: u64, flags: u64) -> Answer {
         let kind = host.path.metadata().map(|metadata| metadata.file_type());
         let is_in_a_folder = || host.path.parent().is_some_and(Path::is_dir);
+        if kind.as_ref().is_ok_and(std::fs::FileType::is_file) && !has(flags, libc::O_ACCMODE) {
+            self.check_shell_script(call, host, given)?;
+            self.mounts.note_opened(host);
+        }
         match kind {
             Ok(kind) if kind.is_dir() => {
                 require(!has(flags, libc::O_ACCMODE | libc::O_CREAT), Errno::EISDIR)?;
                 require(!(has(flags, libc::O_NOFOLLOW) && host.path.is_symlink()), Errno::ELOOP)?;
-                let inode = Inode::detached(InodeKind::HostDirectory(host.path.clone()));
+                let inode = Inode::detached(InodeKind::HostDirectory(host.shown.clone()));
                 Ok(self.open_file(call, OpenInode::of(inode), flags)?.0)
             }
             Ok(kind) if kind.is_fifo() || kind.is_char_device() || kind.is_block_device() => {
@@ -104,7 +109,7 @@ impl Kernel {
         let file = self.file(call, descriptor)?;
         let FileKind::Inode(open) = &mut self.files[file].kind else { return fail(Errno::ENOTDIR) };
         if open.offset == 0 {
-            let entries = entries_of(&open.inode.borrow(), &self.config.unlisted)?;
+            let entries = entries_of(&open.inode.borrow(), &self.mounts, &self.config.unlisted)?;
             open.listing = entries.into_iter().enumerate().map(encode_entry).rev().collect();
         }
         let mut bytes = Vec::new();
@@ -125,6 +130,7 @@ type DirectoryEntry = (OsString, u64, u32);
 
 fn entries_of(
     directory: &Inode,
+    mounts: &Mounts,
     unlisted: &[std::path::PathBuf],
 ) -> Result<Vec<DirectoryEntry>, Errno> {
     let mut entries: Vec<DirectoryEntry> = match &directory.kind {
@@ -133,7 +139,7 @@ fn entries_of(
             .map(|(name, inode)| (name.clone(), inode.borrow().number, inode.borrow().format()))
             .collect(),
         InodeKind::HostDirectory(path) => {
-            let path = path.canonicalize().map_err(|error| errno_of(&error))?;
+            let path = mounts.real(path).canonicalize().map_err(|error| errno_of(&error))?;
             let is_in_proc = path.starts_with("/proc");
             let entries = path.read_dir().map_err(|error| errno_of(&error))?.flatten();
             let describe = |entry: std::fs::DirEntry| {
@@ -144,7 +150,11 @@ fn entries_of(
                     metadata.mode(),
                 ))
             };
-            entries.filter(|entry| !unlisted.contains(&entry.path())).filter_map(describe).collect()
+            // A repro file has the names as text.
+            let is_listed = |entry: &std::fs::DirEntry| {
+                unlisted.iter().all(|it| it.to_string_lossy() != entry.path().to_string_lossy())
+            };
+            entries.filter(is_listed).filter_map(describe).collect()
         }
         _ => return Err(Errno::ENOTDIR),
     };

@@ -13,7 +13,7 @@ use crate::kernel::Kernel;
 use crate::kernel::descriptors::{FileId, FileKind};
 use crate::kernel::syscall_result::{Answer, Call, NoResult, fail, has, require};
 
-const MAX_LINKS: u32 = 40;
+pub(super) const MAX_LINKS: u32 = 40;
 
 /// Whether a link at the end of a path is followed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,8 +34,10 @@ pub(in crate::kernel) enum Target {
 pub(in crate::kernel) struct HostPath {
     /// An absolute path by which the supervisor finds the file.
     pub(in crate::kernel) path: PathBuf,
+    /// The absolute path at which the program sees it.
+    pub(in crate::kernel) shown: PathBuf,
     /// Whether Linux would find it by the program's own arguments.
-    pub(super) is_as_given: bool,
+    pub(in crate::kernel) is_as_given: bool,
 }
 
 /// A simulated directory entry, existing or not.
@@ -130,14 +132,13 @@ impl Kernel {
         let Ok(file) = self.file(call, descriptor) else {
             require(self.is_open(call.thread, descriptor as u32), Errno::EBADF)?;
             let link = self.host_proc(call.thread).join(format!("fd/{}", descriptor as u32));
-            return Ok(Target::Host(HostPath {
-                path: link.read_link().unwrap_or(link),
-                is_as_given: false,
-            }));
+            let path = link.read_link().unwrap_or(link);
+            let shown = self.mounts.shown(&path);
+            return Ok(Target::Host(HostPath { path, shown, is_as_given: false }));
         };
         let FileKind::Inode(open) = &self.files[file].kind else { return Ok(Target::Open(file)) };
         if let InodeKind::HostDirectory(path) = &open.inode.borrow().kind {
-            return Ok(Target::Host(HostPath { path: path.clone(), is_as_given: false }));
+            return Ok(self.on_host(path.clone(), None));
         }
         let is_directory = open.inode.borrow().is_directory();
         let path = is_directory.then(|| self.machines[call.node.index()].tree.path_of(&open.inode));
@@ -152,11 +153,11 @@ impl Kernel {
         follow: Follow,
     ) -> Answer<Target> {
         let process = &self.processes[call.process];
-        let (start, is_as_given) = match directory as i32 {
+        let (start, is_known_to_linux) = match directory as i32 {
             _ if path.is_absolute() => (PathBuf::new(), true),
             libc::AT_FDCWD => (process.directory.clone(), process.is_in_host_directory),
             _ => match self.resolve_descriptor(call, directory)? {
-                Target::Host(host) => (host.path, false),
+                Target::Host(host) => (host.shown, false),
                 Target::Entry(entry) if entry.path.is_absolute() => (entry.path, false),
                 Target::Entry(entry) if entry.inode()?.borrow().is_directory() => {
                     return fail(Errno::ENOENT);
@@ -164,20 +165,28 @@ impl Kernel {
                 _ => return fail(Errno::ENOTDIR),
             },
         };
-        self.walk_path(call, HostPath { path: start.join(path), is_as_given }, follow, MAX_LINKS)
+        let in_linux = is_known_to_linux.then(|| self.mounts.real(&start).join(path));
+        self.walk_path(call, start.join(path), in_linux, follow, MAX_LINKS)
+    }
+
+    /// `in_linux` is the file that Linux would find by the program's own arguments.
+    pub(super) fn on_host(&self, shown: PathBuf, in_linux: Option<PathBuf>) -> Target {
+        let path = self.mounts.real(&shown);
+        Target::Host(HostPath { is_as_given: in_linux.as_ref() == Some(&path), path, shown })
     }
 
     /// Linux follows the host's links, so they are taken for directories here.
     fn walk_path(
         &self,
         call: Call,
-        given: HostPath,
+        given: PathBuf,
+        in_linux: Option<PathBuf>,
         follow: Follow,
         links_left: u32,
     ) -> Answer<Target> {
         let tree = &self.machines[call.node.index()].tree;
         let (mut path, mut was_simulated) = (PathBuf::new(), false);
-        let mut components = given.path.components();
+        let mut components = given.components();
         while let Some(component) = components.next() {
             match component {
                 Component::ParentDir => _ = path.pop(),
@@ -197,12 +206,7 @@ impl Kernel {
                 InodeKind::Link(target) if !is_last || follow == Follow::Yes => {
                     let path = path.with_file_name("").join(target).join(rest);
                     let links_left = links_left.checked_sub(1).ok_or(Errno::ELOOP)?;
-                    return self.walk_path(
-                        call,
-                        HostPath { path, is_as_given: false },
-                        follow,
-                        links_left,
-                    );
+                    return self.walk_path(call, path, None, follow, links_left);
                 }
                 InodeKind::Directory(_) => {}
                 _ => require(is_last, Errno::ENOTDIR)?,
@@ -217,13 +221,15 @@ impl Kernel {
         }
         match self.synthetic(call, &path, follow)? {
             Some(target) => Ok(target),
-            None if was_simulated => Ok(Target::Host(HostPath { path, is_as_given: false })),
-            None => Ok(Target::Host(given)),
+            None if was_simulated => Ok(self.on_host(path, None)),
+            None => Ok(self.on_host(given, in_linux)),
         }
     }
 
     fn is_simulated(&self, path: &Path) -> bool {
-        Tree::covers(path) && !self.config.host_entries.iter().any(|entry| path.starts_with(entry))
+        Tree::covers(path)
+            && !self.mounts.covers(path)
+            && !self.config.host_entries.iter().any(|entry| path.starts_with(entry))
     }
 
     /// The address of a path by which Linux finds a file of the host. `given` is that of the
@@ -253,7 +259,7 @@ impl Kernel {
             Target::Host(host) => {
                 let argument = self.host_argument(call, &host, path)?;
                 self.execute(call, syscalls::Sysno::chdir, &[argument])?;
-                (host.path.canonicalize().map_err(|error| errno_of(&error))?, true)
+                (self.mounts.canonical(&host).map_err(|error| errno_of(&error))?, true)
             }
             Target::Entry(entry) if entry.inode()?.borrow().is_directory() => (entry.path, false),
             _ => return fail(Errno::ENOTDIR),

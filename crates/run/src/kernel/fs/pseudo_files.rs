@@ -3,12 +3,14 @@
 //! The host's own would differ from run to run. Most are simply not there, as programs expect of
 //! containers.
 
+use std::ffi::OsStr;
 use std::fmt::Write as _;
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use super::contents::Contents;
 use super::inode::{Device, Inode, InodeKind};
-use super::paths::{Entry, Follow, HostPath, Target};
+use super::paths::{Entry, Follow, Target};
 use crate::kernel::Kernel;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::syscall_result::{Answer, Call};
@@ -107,7 +109,7 @@ impl Kernel {
         let text = |text: String| Some(InodeKind::File(Contents::of(text.as_bytes())));
         let kind = match *names {
             ["exe" | "auxv" | "cmdline" | "environ" | "comm" | "limits"] | ["fd"] => {
-                return Ok(Target::Host(HostPath { path: on_host, is_as_given: false }));
+                return Ok(self.on_host(on_host, None));
             }
             ["fd", number] => match (number.parse(), follow) {
                 (Ok(descriptor), Follow::Yes) => return self.resolve_descriptor(call, descriptor),
@@ -118,7 +120,7 @@ impl Kernel {
             },
             [] => Some(InodeKind::Directory([].into())),
             ["cwd"] => Some(InodeKind::Link(process.directory.clone())),
-            ["maps"] => text(memory_map(&on_host)),
+            ["maps"] => text(self.memory_map(&on_host)),
             ["statm"] => text(format!("{USED_PAGES} {USED_PAGES} 0 0 0 0 0\n")),
             ["status"] => {
                 let (name, threads, used) = (&process.name, process.threads.len(), USED_PAGES * 4);
@@ -146,7 +148,8 @@ impl Kernel {
 
     fn link_of_descriptor(&self, call: Call, descriptor: u64) -> Option<PathBuf> {
         let Ok(file) = self.file(call, descriptor) else {
-            return self.host_proc(call.thread).join(format!("fd/{descriptor}")).read_link().ok();
+            let link = self.host_proc(call.thread).join(format!("fd/{descriptor}"));
+            return Some(self.mounts.shown(&link.read_link().ok()?));
         };
         let path = match &self.files[file].kind {
             FileKind::Inode(open) => self.machines[call.node.index()].tree.path_of(&open.inode),
@@ -154,18 +157,20 @@ impl Kernel {
         };
         Some(path.unwrap_or_else(|| format!("anon_inode:[{}]", file.0).into()))
     }
-}
 
-/// A process's memory map, without the devices and inodes of the host.
-fn memory_map(on_host: &Path) -> String {
-    let real = std::fs::read(on_host).unwrap_or_default();
-    String::from_utf8_lossy(&real).lines().fold(String::new(), |mut text, line| {
-        if let [range, modes, offset, _, inode, ref path @ ..] =
-            line.splitn(6, ' ').collect::<Vec<_>>()[..]
-        {
-            let (inode, path) = (u8::from(inode != "0"), path.concat());
-            let _ = writeln!(text, "{range} {modes} {offset} 00:00 {inode} {}", path.trim_start());
+    /// A process's memory map, without the devices, inodes and paths of the host.
+    fn memory_map(&self, on_host: &Path) -> String {
+        let real = std::fs::read(on_host).unwrap_or_default();
+        let mut text = String::new();
+        for line in real.split(|byte| *byte == b'\n') {
+            let fields = Vec::from_iter(line.splitn(6, |byte| *byte == b' '));
+            let [range, modes, offset, _, inode, ref path @ ..] = fields[..] else { continue };
+            let start = [range, modes, offset].join(&b' ');
+            let start = String::from_utf8_lossy(&start);
+            let path =
+                self.mounts.shown(OsStr::from_bytes(path.concat().trim_ascii_start()).as_ref());
+            let _ = writeln!(text, "{start} 00:00 {} {}", u8::from(inode != b"0"), path.display());
         }
         text
-    })
+    }
 }

@@ -224,7 +224,9 @@ impl Kernel {
         [directory, path, address, len]: [u64; 4],
     ) -> Answer {
         let target = match self.resolve(call, directory, path, Follow::No)? {
-            Target::Host(host) => host.path.read_link().map_err(|error| errno_of(&error))?,
+            Target::Host(host) => {
+                self.mounts.shown(&host.path.read_link().map_err(|error| errno_of(&error))?)
+            }
             Target::Entry(entry) => match &entry.inode()?.borrow().kind {
                 InodeKind::Link(target) => target.clone(),
                 _ => return fail(Errno::EINVAL),

@@ -1,12 +1,15 @@
 //! New threads, new processes and new programs.
 
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
+
 use nix::errno::Errno;
 use nix::libc;
 use syscalls::Sysno;
 
 use super::{Process, ProcessId, ThreadId};
 use crate::kernel::Kernel;
-use crate::kernel::fs::{Follow, Target};
+use crate::kernel::fs::{Follow, HostPath, Target};
 use crate::kernel::scheduler::{OnSignal, WaitKey};
 use crate::kernel::syscall_result::{Answer, Call, NoResult, fail, has, linux_answer, unsupported};
 use crate::tracee::Stop;
@@ -126,11 +129,23 @@ impl Kernel {
                 });
             }
         };
-        let path = self.host_argument(call, &host, path)?;
+        host.check_interpreter_line()?;
+        self.mounts.note_opened(&host);
+        let stand_in = self.enter_folder_of(call, &host)?;
+        let path = match &stand_in {
+            Some(stand_in) => self.write_scratch(call, &[stand_in, &[0][..]].concat())?,
+            None => self.host_argument(call, &host, path)?,
+        };
         let tracee = &mut self.threads[call.thread].tracee;
         match tracee.begin(&mut self.tracer, Sysno::execve, &[path, arguments, environment]) {
             Stop::Exec(_) => {}
-            stop => return linux_answer(tracee.result(stop)),
+            stop => {
+                let result = tracee.result(stop);
+                if stand_in.is_some() {
+                    self.restore_directory(call)?;
+                }
+                return linux_answer(result);
+            }
         }
         // Linux has ended the other threads, and the caller goes on with the id of the process.
         let mut thread = self.remove_thread(call.thread);
@@ -152,7 +167,40 @@ impl Kernel {
             return unsupported("a program that is not made for 64-bit x86");
         }
         self.forget_closed_descriptors(id);
+        if let Some(stand_in) = stand_in {
+            let tracee = &self.threads[id].tracee;
+            tracee.replace_program_path(&stand_in, host.shown.as_os_str().as_bytes())?;
+            self.restore_directory(Call { thread: id, memory: tracee.memory(), ..call })?;
+        }
         Err(NoResult::Handled)
+    }
+
+    /// Linux copies a program's path onto its stack, where a real path would move every address.
+    /// So the caller enters the folder of a program in a mount, and executes a stand-in such as
+    /// `.////name`, which is as long as the shown path and is overwritten by it.
+    fn enter_folder_of(&mut self, call: Call, host: &HostPath) -> Answer<Option<Vec<u8>>> {
+        let is_needed = !host.is_as_given && host.path != host.shown && host.path.is_file();
+        let (true, Some(folder), Some(name)) =
+            (is_needed, host.path.parent(), host.path.file_name())
+        else {
+            return Ok(None);
+        };
+        self.chdir_in_linux(call, folder)?;
+        let slashes = vec![b'/'; host.shown.as_os_str().len() - name.len() - 1];
+        Ok(Some([b".", &slashes[..], name.as_bytes()].concat()))
+    }
+
+    fn restore_directory(&mut self, call: Call) -> Answer {
+        let process = &self.processes[call.process];
+        match process.is_in_host_directory {
+            true => self.chdir_in_linux(call, &self.mounts.real(&process.directory)),
+            false => Ok(0),
+        }
+    }
+
+    fn chdir_in_linux(&mut self, call: Call, real: &Path) -> Answer {
+        let path = self.write_scratch(call, &[real.as_os_str().as_bytes(), &[0]].concat())?;
+        self.execute(call, Sysno::chdir, &[path])
     }
 
     /// Prepares a thread whose `execve` has just loaded a program.

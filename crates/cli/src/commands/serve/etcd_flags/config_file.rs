@@ -1,13 +1,13 @@
 //! Reads etcd's YAML config file as leniently as etcd does.
 //!
 //! Its keys are the flags' names. Those for certificates and sockets have sections of their own.
-#![expect(clippy::disallowed_methods, reason = "etcd has a file of settings")]
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
 use quorate_cli_core::error::Error;
+use quorate_sim::document::Lookalike;
+use quorate_sim::engine::files;
 use serde_json::{Map, Value};
 
 use super::table::{self, Handling};
@@ -52,7 +52,16 @@ pub(super) fn read(file: &Path) -> Result<FileSettings, Error> {
     let wrong = |what: String| {
         Error::with_remedy(in_file(&what), "write it as etcd's: 'name: value' on each line")
     };
-    let text = fs::read_to_string(file).map_err(|error| Error::unreadable(file, &error))?;
+    let text = files::read(file).map_err(|error| Error::unreadable(file, &error))?;
+    // YAML takes these characters for letters, and so would start another server than was meant.
+    for (line, number) in text.lines().zip(1..) {
+        if let Some(found) = Lookalike::as_syntax(line) {
+            return Err(Error::with_remedy(
+                format!("{}:{number}: this line has {}", file.display(), found.name()),
+                format!("{}; if it is meant, put the value in straight quotes", found.remedy()),
+            ));
+        }
+    }
     let mut settings = FileSettings::default();
     match serde_yaml_ng::from_str(&text).map_err(|error| wrong(error.to_string()))? {
         Value::Object(keys) => settings.add_all("", keys).map_err(wrong)?,

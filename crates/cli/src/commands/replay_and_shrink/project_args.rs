@@ -1,0 +1,55 @@
+//! The options that tell a repro file of `quorate run` where its programs are.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use clap::Args;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::output::Output;
+use quorate_run::Plan;
+
+#[derive(Debug, Args)]
+pub(super) struct ProjectArgs {
+    /// Start the commands of a run of 'quorate run' in this folder [default: that of the cluster
+    /// file, as found from the repro file]
+    #[arg(long, value_name = "DIR")]
+    directory: Option<PathBuf>,
+    /// Give those commands this PATH, which may change the run [default: the recorded one]
+    #[arg(long, value_name = "PATH")]
+    path: Option<OsString>,
+}
+
+impl ProjectArgs {
+    /// Changes the plan, if the run has one, and returns the folder of its programs. A message
+    /// names that folder unless it is the working directory.
+    pub(super) fn apply(
+        &self,
+        plan: Option<&mut Plan>,
+        output: &Output,
+    ) -> Result<Option<PathBuf>, Error> {
+        let Some(plan) = plan else {
+            return match (&self.directory, &self.path) {
+                (None, None) => Ok(None),
+                _ => Err(Error::with_remedy(
+                    "only a run of 'quorate run' has programs to find",
+                    "leave out --directory and --path",
+                )),
+            };
+        };
+        if let Some(folder) = &self.directory {
+            plan.set_directory(folder);
+        }
+        if let Some(path) = &self.path {
+            plan.set_path(path);
+        }
+        let folder = plan.directory();
+        let is_here = std::env::current_dir().is_ok_and(|here| here == folder);
+        if !is_here && folder.is_dir() && !output.is_json() {
+            output.message(format_args!(
+                "running the programs in {}; --directory names another folder",
+                folder.display()
+            ));
+        }
+        Ok(Some(folder.to_owned()))
+    }
+}

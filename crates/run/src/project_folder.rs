@@ -1,0 +1,162 @@
+//! The folder of a cluster file: how a repro file finds it, and where programs see it.
+
+use std::path::{Component, Path, PathBuf};
+
+use crate::{Plan, TEMPORARY_FOLDERS};
+
+/// Where programs see the folder, so that no run depends on its real path. Each parent up to
+/// `/quorate/host` stands for the real folder's, since programs resolve `..` in the text of a path.
+pub(crate) const SHOWN_FOLDER: &str = "/quorate/host/_/_/_/_/_/_";
+/// Where programs see the folder of `{quorate}`.
+const SHOWN_BINARIES: &str = "/quorate/bin";
+
+/// A folder of the host, and the path at which programs see it.
+#[derive(Clone, Debug)]
+pub(crate) struct Mount {
+    pub(crate) shown: PathBuf,
+    pub(crate) real: PathBuf,
+}
+
+impl Plan {
+    /// The folder in which the commands start.
+    #[must_use]
+    pub fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    /// Lets the commands start in another folder, such as a copy of the project.
+    pub fn set_directory(&mut self, folder: &Path) {
+        self.directory = resolved(folder);
+    }
+
+    /// Gives the commands another `PATH`.
+    pub fn set_path(&mut self, path: &std::ffi::OsStr) {
+        self.path = Some(shown_search_path(path, &self.directory, &self.shown_directory()));
+    }
+
+    /// Whether the plan is from a file of the first layout. Its programs saw real paths, and have to see the
+    /// same ones again.
+    pub(crate) fn is_legacy(&self) -> bool {
+        self.cluster_file.is_none()
+    }
+
+    /// The working directory of the commands, as they see it.
+    pub(crate) fn shown_directory(&self) -> PathBuf {
+        let origin = self.origin.as_ref().unwrap_or(&self.directory);
+        match self.is_legacy() && (*origin == self.directory || !is_shared(origin)) {
+            true => origin.clone(),
+            false => SHOWN_FOLDER.into(),
+        }
+    }
+
+    /// The value of `{quorate}` for the program at this real path.
+    pub(crate) fn shown_program(&self, real: &Path) -> PathBuf {
+        match real.file_name().filter(|_| !self.is_legacy()) {
+            Some(name) => Path::new(SHOWN_BINARIES).join(name),
+            None => real.to_owned(),
+        }
+    }
+
+    /// The folders that programs see at paths of their own, if `quorate` runs them.
+    pub(crate) fn mounts(&self, quorate: &Path) -> Vec<Mount> {
+        let with_parents = |shown: &Path, is_needed: fn(&Path) -> bool| {
+            let real = self.directory.ancestors().chain(std::iter::repeat(Path::new("/")));
+            let parents = shown.ancestors().skip(1).take_while(|parent| is_needed(parent));
+            let pairs = std::iter::once(shown).chain(parents).zip(real);
+            Vec::from_iter(
+                pairs.map(|(shown, real)| Mount { shown: shown.into(), real: real.into() }),
+            )
+        };
+        let mut mounts = with_parents(SHOWN_FOLDER.as_ref(), |it| it != Path::new("/quorate"));
+        let real = quorate.parent().unwrap_or(quorate).to_owned();
+        mounts.push(Mount { shown: SHOWN_BINARIES.into(), real });
+        // A command or a program may have the folder's first path written into it.
+        if let Some(origin) = self.origin.as_ref().filter(|origin| !is_shared(origin)) {
+            mounts.extend(with_parents(origin, |parent| !parent.exists()));
+        }
+        mounts
+    }
+
+    /// The plan with the way to its directory from `folder`.
+    pub(crate) fn relative_to(&self, folder: &Path) -> Plan {
+        let folder = resolved(folder);
+        let common = folder.iter().zip(&self.directory).take_while(|(a, b)| a == b).count();
+        let up = folder.iter().skip(common).map(|_| Component::ParentDir.as_os_str());
+        let way: PathBuf = up.chain(self.directory.iter().skip(common)).collect();
+        let directory = if way.as_os_str().is_empty() { ".".into() } else { way };
+        Plan { directory, ..self.clone() }
+    }
+
+    /// Finds the directory of a plan that was read from `file`.
+    pub(crate) fn located(mut self, file: &Path) -> Plan {
+        let file = resolved(file);
+        let here = file.parent().unwrap_or(&file);
+        let name = self.cluster_file.clone().unwrap_or_else(|| format!("{}.toml", self.scenario));
+        let has_cluster_file = |folder: &PathBuf| {
+            let path = folder.join(&name);
+            path.is_file() && path != file
+        };
+        let written = self.directory.clone();
+        self.is_replay = true;
+        let found = if written.is_relative() {
+            // The file may have been copied out of its folder, or sent by itself.
+            let down: PathBuf = written.iter().skip_while(|name| *name == "..").collect();
+            let near = |folder: &Path| [folder.join(&down), folder.to_owned()];
+            let candidates =
+                [here.join(&written)].into_iter().chain(here.ancestors().flat_map(near));
+            let mut candidates = candidates.chain(self.origin.clone()).chain(near(".".as_ref()));
+            let last_resort = || self.origin.clone().unwrap_or_else(|| here.join(&written));
+            candidates.find(has_cluster_file).unwrap_or_else(last_resort)
+        } else if self.is_legacy() && self.origin.is_none() {
+            self.origin = Some(written.clone());
+            for folder in &mut self.unlisted {
+                *folder = folder.strip_prefix(&written).unwrap_or(folder).to_owned();
+            }
+            // Only a file in the output folder of a copy is known to belong to that copy.
+            let is_output_of = |folder: &PathBuf| {
+                self.unlisted
+                    .iter()
+                    .any(|out| out.is_relative() && here.starts_with(folder.join(out)))
+            };
+            let candidates = here.ancestors().chain([Path::new(".")]).map(Path::to_owned);
+            let mut candidates = candidates.filter(has_cluster_file);
+            candidates.find(|folder| is_output_of(folder) || !written.is_dir()).unwrap_or(written)
+        } else {
+            written
+        };
+        self.set_directory(&found);
+        self
+    }
+}
+
+/// Whether a folder holds much that is not the project's, and would not move with it.
+pub(crate) fn is_shared(folder: &Path) -> bool {
+    let is_home = std::env::var_os("HOME").is_some_and(|home| folder == home);
+    is_home
+        || folder.parent().is_none()
+        || TEMPORARY_FOLDERS.iter().any(|it| folder == Path::new(it))
+}
+
+/// A `PATH` whose entries within the project's folder move with it.
+pub(crate) fn shown_search_path(path: &std::ffi::OsStr, real: &Path, shown: &Path) -> String {
+    let entries = std::env::split_paths(path).map(|entry| {
+        let moves = entry.is_absolute() && !is_shared(real);
+        let within = resolved(&entry).strip_prefix(real).map(|rest| shown.join(rest));
+        within.ok().filter(|_| moves).unwrap_or(entry).display().to_string()
+    });
+    Vec::from_iter(entries).join(":")
+}
+
+/// An absolute path without links, as far as it exists.
+pub(crate) fn resolved(path: &Path) -> PathBuf {
+    let path = std::path::absolute(Path::new(".").join(path)).unwrap_or_else(|_| path.to_owned());
+    let mut real = PathBuf::new();
+    for component in path.components() {
+        match component {
+            Component::ParentDir => _ = real.pop(),
+            name => real.push(name),
+        }
+        real = real.canonicalize().unwrap_or(real);
+    }
+    real
+}

@@ -54,6 +54,7 @@ pub use models::etcd_responses::{
 pub use models::kv::{KvOp, KvResult};
 pub use models::register::{RegisterOp, RegisterResult};
 pub use reader::Reader;
+pub use reader::event_counts::{EventCount, Reason};
 #[doc(hidden)]
 pub use reader::in_both_ways;
 pub use reader::unchecked_input::Remarks;

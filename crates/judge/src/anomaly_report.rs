@@ -11,7 +11,8 @@ use serde::Serialize;
 use crate::text::{Paint, plural, wrapped};
 use crate::text_timeline::{Row, WIDTH, rows};
 
-/// The text shows at most this many transactions of an anomaly, and as many edges.
+/// The text shows at most this many transactions of an anomaly. After as many edges it shows only
+/// those that a name may rest on.
 const MAX_ROWS: usize = 20;
 
 /// The levels that a history keeps and the anomalies that it has, with the names of the JSON's
@@ -36,6 +37,8 @@ struct Anomaly {
     summary: String,
     transactions: Vec<Row>,
     cycle: Vec<Edge>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    premises: Vec<Edge>,
 }
 
 #[derive(Debug, Serialize)]
@@ -74,7 +77,13 @@ impl Levels {
 
     /// The anomalies that the level forbids; each line follows a line break.
     pub(crate) fn anomalies_in_words(&self, paint: Paint) -> String {
-        self.anomalies.iter().filter(|it| !it.allowed).map(|it| it.in_words(paint)).collect()
+        self.shown().filter(|it| !it.allowed).map(|it| it.in_words(paint)).collect()
+    }
+
+    /// The anomalies, without one that would add nothing to the first wrong answer.
+    fn shown(&self) -> impl Iterator<Item = &Anomaly> {
+        let adds_nothing = self.lacks_example() && self.anomalies[0].premises.is_empty();
+        self.anomalies.iter().skip(adds_nothing.into())
     }
 
     /// The report's lines about levels, each as a label and a text.
@@ -111,8 +120,7 @@ impl Levels {
 
     /// All anomalies, as a page draws them.
     pub(crate) fn drawings(&self) -> Vec<quorate_page::Anomaly> {
-        let drawn = self.anomalies.iter().skip(self.lacks_example().into());
-        drawn.map(|anomaly| anomaly.drawing(self.consistency)).collect()
+        self.shown().map(|anomaly| anomaly.drawing(self.consistency)).collect()
     }
 }
 
@@ -137,6 +145,7 @@ impl Anomaly {
             summary: found.summary.clone(),
             transactions: found.operations.iter().filter_map(transaction).collect(),
             cycle: found.cycle.iter().map(edge).collect(),
+            premises: found.premises.iter().map(edge).collect(),
         }
     }
 
@@ -160,15 +169,11 @@ impl Anomaly {
             );
         }
         if !self.cycle.is_empty() {
-            text.push('\n');
+            text += &format!("\n{}", edges_in_words(&self.cycle));
         }
-        let arrow = |edge: &Edge| format!("T{} ─{}→ T{}", edge.from, edge.kind, edge.to);
-        let width = self.cycle.iter().map(|edge| arrow(edge).chars().count()).max().unwrap_or(0);
-        for edge in self.cycle.iter().take(MAX_ROWS) {
-            let mut label = arrow(edge);
-            for line in wrapped(&edge.text, WIDTH.saturating_sub(width + 6)) {
-                text += &format!("\n    {:width$}  {line}", std::mem::take(&mut label));
-            }
+        if !self.premises.is_empty() {
+            let caption = if self.cycle.is_empty() { "" } else { "\n    The cycle rests on:" };
+            text += &format!("\n{caption}{}", edges_in_words(&self.premises));
         }
         text + "\n"
     }
@@ -187,6 +192,30 @@ impl Anomaly {
         self.cycle
             .iter()
             .for_each(|edge| drawing.add_edge(edge.from, edge.to, edge.kind, &edge.text));
+        for edge in &self.premises {
+            drawing.add_premise(edge.from, edge.to, edge.kind, &edge.text);
+        }
         drawing
     }
+}
+
+/// A line or more for each edge, each after a line break.
+fn edges_in_words(edges: &[Edge]) -> String {
+    let is_shown =
+        |(at, edge): &(usize, &Edge)| *at < MAX_ROWS || !matches!(edge.kind, "ww" | "wr");
+    let shown: Vec<_> = edges.iter().enumerate().filter(is_shown).map(|(_, edge)| edge).collect();
+    let arrow = |edge: &Edge| format!("T{} ─{}→ T{}", edge.from, edge.kind, edge.to);
+    let width = shown.iter().map(|edge| arrow(edge).chars().count()).max().unwrap_or(0);
+    let mut text = String::new();
+    for edge in &shown {
+        let mut label = arrow(edge);
+        for line in wrapped(&edge.text, WIDTH.saturating_sub(width + 6)) {
+            text += &format!("\n    {:width$}  {line}", std::mem::take(&mut label));
+        }
+    }
+    if let more @ 1.. = edges.len() - shown.len() {
+        let more = plural(more as u64, "more edge");
+        text += &format!("\n    and {more} of ww or wr: --format json lists all");
+    }
+    text
 }

@@ -136,5 +136,6 @@ fn add_evidence(
         }
     };
     let certificate = certificate.filter(|_| wanted.certificate);
-    judged.proof = certificate.map(|certificate| Proof { consistency: Some(level), certificate });
+    judged.proof =
+        certificate.map(|certificate| Proof { consistency: Some(level), from: None, certificate });
 }

@@ -84,9 +84,11 @@ pub(crate) fn add_evidence(
         if let (Some(Certificate::Valid { order }), true) = (&certificate, wanted.witness) {
             judged.witness = Some(order.clone());
         }
-        judged.proof = certificate
-            .filter(|_| wanted.certificate)
-            .map(|certificate| Proof { consistency: None, certificate });
+        judged.proof = certificate.filter(|_| wanted.certificate).map(|certificate| Proof {
+            consistency: None,
+            from: None,
+            certificate,
+        });
     }
 }
 

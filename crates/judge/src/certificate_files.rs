@@ -6,14 +6,16 @@ use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
-use quorate_history::{Certificate, Consistency, History};
+use quorate_history::{Certificate, Consistency, FileFormat, History};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Error;
-use crate::find_and_verify_evidence;
+use crate::{find_and_verify_evidence, memory_budget};
 
 const FORMAT: &str = "quorate-certificate";
 const VERSION: u64 = 1;
+/// Parsing a line takes up to this many times its length.
+const BYTES_PER_LINE_BYTE: u64 = 24;
 const WRITTEN_BY: &str = "certificates are written by: quorate check FILE --certificate FILE";
 
 /// A certificate, with the level that it is about.
@@ -23,6 +25,9 @@ pub struct Proof {
     /// `None` for the guarantees of the history's model.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consistency: Option<Consistency>,
+    /// The format in which the history was read, if the caller chose one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<FileFormat>,
     /// An order that explains all answers, or a few answers that have none.
     #[serde(flatten)]
     pub certificate: Certificate,
@@ -48,12 +53,13 @@ impl Proof {
         }
     }
 
-    /// Checks it against a history, as `quorate verify` does.
+    /// Checks it against a history. [`Proof::verify_file`] also tells a limit from a false proof.
     ///
     /// # Errors
     /// Why it proves nothing, in one sentence.
     pub fn verify(&self, history: &History) -> Result<(), String> {
         find_and_verify_evidence::verify(history, self.consistency, &self.certificate)
+            .map_err(|refusal| refusal.reason)
     }
 
     /// Its line in a file of certificates, which names the file of the history.
@@ -66,7 +72,8 @@ impl Proof {
     /// Reads a file of certificates: for each line, the file of the history and its proof.
     ///
     /// # Errors
-    /// If the file cannot be read or is empty, and for each line that is no certificate.
+    /// If the file cannot be read or is empty, and for each line that is no certificate or
+    /// [too large](Error::is_too_large).
     pub fn read(
         path: &Path,
     ) -> Result<impl Iterator<Item = Result<(PathBuf, Self), Error>>, Error> {
@@ -86,6 +93,14 @@ impl Proof {
 
 fn parse(line: &str, location: &str) -> Result<Line<Proof>, Error> {
     let remedy = WRITTEN_BY;
+    let needed = BYTES_PER_LINE_BYTE * line.len() as u64;
+    if let Some(left) = memory_budget::bytes_left().filter(|left| *left < needed) {
+        let what = format!(
+            "{location}: it may take more memory than the {} MiB that are left",
+            left >> 20
+        );
+        return Err(Error { is_too_large: true, ..Error::new(what) });
+    }
     let parsed: Line<Proof> = serde_json::from_str(line).map_err(|error| {
         Error::with_remedy(format!("{location}: no certificate: {error}"), remedy)
     })?;

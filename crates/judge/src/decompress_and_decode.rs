@@ -4,7 +4,8 @@
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use flate2::bufread::MultiGzDecoder;
-use ruzstd::decoding::StreamingDecoder;
+use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
+use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
 use crate::memory_budget::MemoryBudget;
 
@@ -29,9 +30,10 @@ pub(crate) fn decode<'a>(
             let text = MultiGzDecoder::new(Cursor::new(head).chain(input));
             return decode_boxed(text, budget);
         }
-        [0x28, 0xb5, 0x2f, 0xfd] => {
-            let text = StreamingDecoder::new(Cursor::new(head).chain(input));
-            return decode_boxed(text.map_err(io::Error::other)?, budget);
+        // The second is a skippable frame, with which pzstd begins.
+        [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18] => {
+            let input = Cursor::new(head).chain(input);
+            return decode_boxed(ZstdFrames { input, frame: FrameDecoder::new() }, budget);
         }
         [0xef, 0xbb, 0xbf, ..] => return Ok(Box::new(Cursor::new(head.split_off(3)).chain(input))),
         [0xff, 0xfe, ..] => utf_16(u16::from_le_bytes, 2),
@@ -58,6 +60,34 @@ fn decode_boxed<'a>(
 ) -> io::Result<Box<dyn BufRead + 'a>> {
     let text: Box<dyn Read + 'a> = Box::new(text);
     decode(BufReader::with_capacity(BUFFER_BYTES, text), budget)
+}
+
+/// Decompresses all frames of a zstd file. Joined files have several, and ruzstd's own reader ends
+/// after the first.
+struct ZstdFrames<R> {
+    input: R,
+    frame: FrameDecoder,
+}
+
+impl<R: BufRead> Read for ZstdFrames<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        use ReadFrameHeaderError::SkipFrame;
+        while self.frame.can_collect() == 0 {
+            if !self.frame.is_finished() {
+                let block = BlockDecodingStrategy::UptoBlocks(1);
+                self.frame.decode_blocks(&mut self.input, block).map_err(io::Error::other)?;
+            } else if self.input.fill_buf()?.is_empty() {
+                return Ok(0);
+            } else if let Err(error) = self.frame.reset(&mut self.input) {
+                let FrameDecoderError::ReadFrameHeaderError(SkipFrame { length, .. }) = error
+                else {
+                    return Err(io::Error::other(error));
+                };
+                io::copy(&mut self.input.by_ref().take(length.into()), &mut io::sink())?;
+            }
+        }
+        self.frame.read(buffer)
+    }
 }
 
 #[cfg(test)]
@@ -97,11 +127,13 @@ mod tests {
             little.clone(),
             big,
             [gzip.clone(), gzip].concat().into_iter().take(usize::MAX).collect(),
-            zstd,
+            zstd.clone(),
         ] {
             let found = decoded(&bytes).expect("it is text");
             assert!(found.starts_with(text), "{found:?}");
         }
+        let joined = [&zstd[..], b"\x50\x2a\x4d\x18\x01\0\0\0x", &zstd].concat();
+        assert_eq!(decoded(&joined).expect("it is text"), text.repeat(2), "each frame is read");
         assert_eq!(decoded(b"").expect("nothing is text"), "");
         assert!(decoded(&little[..little.len() - 1]).is_err(), "half a letter is none");
     }

@@ -24,6 +24,11 @@ impl Error {
         Self { remedy: Some(remedy.into()), ..Self::new(what) }
     }
 
+    /// Whether the input may be sound, but does not fit into the free memory.
+    pub fn is_too_large(&self) -> bool {
+        self.is_too_large
+    }
+
     /// A file that cannot be read.
     pub fn unreadable(file: &Path, error: &IoError) -> Self {
         match error.kind() {

@@ -84,7 +84,7 @@ impl Explanation {
 
     /// The sentences and transactions of an anomaly. No single answer is the wrong one.
     pub(crate) fn of_anomaly(history: &History, anomaly: &Anomaly) -> Self {
-        let edges = anomaly.cycle.iter().map(|edge| edge.sentence.clone());
+        let edges = anomaly.cycle.iter().chain(&anomaly.premises).map(|edge| edge.sentence.clone());
         let summary = format!("{}: {}", anomaly.name(), anomaly.summary);
         let sentences = std::iter::once(summary).chain(edges).collect();
         let rows = rows(history, &anomaly.operations);

@@ -3,13 +3,11 @@
 use std::cell::{Cell, LazyCell};
 
 use quorate_checker::{Options, Verdict, certify};
-use quorate_history::{Certificate, Consistency, EventKind, History, KvOp, Op, OperationId, Step};
+use quorate_history::{Certificate, Consistency, History, OperationId};
 use quorate_verifier::{Budget, Verifier, verify_at_within};
 
 use crate::memory_budget;
 
-/// The verifier holds an operation, or a part of a transaction, in about this much memory.
-const VERIFIER_BYTES_PER_OPERATION: u64 = 2048;
 /// A try at smaller evidence may take this many steps more than twice those of the last accepted
 /// one. Fewer answers can make a search hard that was easy.
 const EXTRA_STEPS_PER_TRY: u64 = 20_000;
@@ -31,7 +29,7 @@ pub(crate) fn find(
     verdict: &Verdict,
     options: &Options<'_>,
 ) -> Option<Evidence> {
-    let verifier = LazyCell::new(|| require_memory(history).map(|()| Verifier::of(history)));
+    let verifier = LazyCell::new(|| Verifier::within(history, &mut all_free_memory()));
     let left =
         Cell::new(options.steps.saturating_add(STEPS_PER_OPERATION * history.operations() as u64));
     let (last_accepted, is_cut) = (Cell::new(None), Cell::new(false));
@@ -67,14 +65,15 @@ pub(crate) fn find_at(
     shrinks: bool,
     options: &Options<'_>,
 ) -> Option<Evidence> {
-    require_memory(history).ok()?;
+    let free_bytes = free_bytes();
     let out_of_time = || options.is_out_of_time();
     // Each try reads the whole history again. The first one does so for free.
     let mut tries = 1 + options.steps / (STEPS_PER_OPERATION * history.operations().max(1) as u64);
     let mut left = options.steps;
     let mut refutes = |operations: Vec<OperationId>| {
         tries = tries.checked_sub(1).filter(|_| !out_of_time())?;
-        let mut budget = Budget::new(left, options.memory_bytes, &out_of_time);
+        let mut budget =
+            Budget::new(left, options.memory_bytes, &out_of_time).with_free_memory(free_bytes);
         let result =
             verify_at_within(history, level, &Certificate::Invalid { operations }, &mut budget);
         left = budget.steps_left();
@@ -92,38 +91,32 @@ pub(crate) fn find_at(
     Some(Evidence { certificate: Certificate::Invalid { operations }, is_minimal })
 }
 
+/// Why a certificate was not accepted.
+pub(crate) struct Refusal {
+    pub(crate) reason: String,
+    /// The verifier reached a limit, so the certificate may be true.
+    pub(crate) is_at_limit: bool,
+}
+
 /// Checks a certificate with the memory that the system has left.
 pub(crate) fn verify(
     history: &History,
     level: Option<Consistency>,
     certificate: &Certificate,
-) -> Result<(), String> {
-    require_memory(history)?;
-    let budget = &mut Budget::new(u64::MAX, memory_budget::for_search(), &|| false);
-    match level {
+) -> Result<(), Refusal> {
+    let budget = &mut all_free_memory();
+    let result = match level {
         Some(level) => verify_at_within(history, level, certificate, budget),
-        None => Verifier::of(history).verify_within(certificate, budget),
-    }
+        None => Verifier::within(history, budget)
+            .and_then(|verifier| verifier.verify_within(certificate, budget)),
+    };
+    result.map_err(|reason| Refusal { reason, is_at_limit: budget.is_exhausted() })
 }
 
-/// Fails unless the verifier's copy of a history fits into the free memory.
-fn require_memory(history: &History) -> Result<(), String> {
-    let parts = history.events().iter().map(|event| match &event.kind {
-        EventKind::Operation { step, .. } => match step {
-            Step::Invoke(Op::Kv(KvOp::Txn { ops })) => 1 + ops.len(),
-            Step::Invoke(Op::Etcd(_)) | Step::Watch(_) => 2,
-            Step::Invoke(_) => 1,
-            _ => 0,
-        },
-        _ => 0,
-    });
-    let needed = parts.sum::<usize>() as u64 * VERIFIER_BYTES_PER_OPERATION;
-    match memory_budget::bytes_left().filter(|left| *left < needed) {
-        Some(left) => Err(format!(
-            "the verifier needs about {} MiB of memory, and {} MiB are left",
-            needed >> 20,
-            left >> 20
-        )),
-        None => Ok(()),
-    }
+fn all_free_memory() -> Budget<'static> {
+    Budget::new(u64::MAX, u64::MAX, &|| false).with_free_memory(free_bytes())
+}
+
+fn free_bytes() -> u64 {
+    memory_budget::bytes_left().unwrap_or(u64::MAX)
 }

@@ -16,6 +16,7 @@ use quorate_history::{
 use crate::decompress_and_decode::decode;
 use crate::error::Error;
 use crate::memory_budget::MemoryBudget;
+use crate::unchecked_input_notes::{notes, report_lines};
 
 const READ_BUFFER_BYTES: usize = 1 << 18;
 
@@ -48,6 +49,24 @@ pub fn read_as(
     read_noting(file, format, workload, MemoryBudget::free(), &mut Remarks::default())
 }
 
+/// Like [`read_as`], and also returns a line for each part that was skipped, moved or assumed.
+///
+/// # Errors
+/// Like [`read_as`].
+pub fn read_with_notes(
+    file: &Path,
+    format: Option<FileFormat>,
+    workload: Option<WorkloadKind>,
+) -> Result<(History, Vec<String>), Error> {
+    let (name, mut remarks) = (name_of(file), Remarks::default());
+    let history = read_noting(file, format, workload, MemoryBudget::free(), &mut remarks)?;
+    let mut all = notes(&name, &remarks, false);
+    all.extend(
+        report_lines(&remarks).iter().map(|(label, text)| format!("{name}: {label} {text}")),
+    );
+    Ok((history, all))
+}
+
 /// Like [`read_as`], and adds remarks about the parts that were not read.
 pub(crate) fn read_noting(
     file: &Path,
@@ -61,8 +80,7 @@ pub(crate) fn read_noting(
         return read_from(&name, io::stdin().lock(), format, workload, budget, remarks);
     }
     if file.is_dir() {
-        let report = read_report(file, format, budget)?;
-        remarks.count_all(&report);
+        let report = read_report(file, format, budget, remarks)?;
         return as_workload(&name, report, workload);
     }
     let open = File::open(file).and_then(|open| budget.after(open.metadata()?.len()).map(|_| open));
@@ -155,6 +173,7 @@ fn read_report(
     folder: &Path,
     format: Option<FileFormat>,
     budget: MemoryBudget,
+    remarks: &mut Remarks,
 ) -> Result<History, Error> {
     let name = folder.display();
     if let Some(format) = format.filter(|f| *f != FileFormat::EtcdReport) {
@@ -176,7 +195,7 @@ fn read_report(
             },
         ));
     }
-    History::read_report(&files, &name.to_string())
+    History::read_report_noting(&files, &name.to_string(), remarks)
         .map_err(|error| in_file(&folder.join(error.file).display().to_string(), &error.error))
 }
 

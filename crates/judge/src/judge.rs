@@ -215,6 +215,7 @@ impl<'a> Judge<'a> {
             history = Cow::Owned(history.into_owned().starting_with(value));
             (remarks.initial, remarks.doubtful_initial) = (None, None);
         }
+        remarks.count_skipped_by_workload(&history);
         let level = by_consistency_level::choose(&name, &history, self.consistency)?;
         let operations = history.operations() - history.operations_before();
         let mut judged = Judgement::new(name, Some(model), operations, remarks);
@@ -229,6 +230,9 @@ impl<'a> Judge<'a> {
                 by_consistency_level::judge(&mut judged, &history, level, &self.limits, wanted)
             }
             None => by_model::judge(&mut judged, &history, &self.limits, wanted),
+        }
+        if let Some(proof) = &mut judged.proof {
+            proof.from = self.format;
         }
         if let Cow::Owned(history) = history {
             judged.history = Some(history);

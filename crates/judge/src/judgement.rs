@@ -17,7 +17,7 @@ use crate::counterexample_report::Counterexample;
 use crate::explain_violation::Explanation;
 use crate::guarantee_report;
 use crate::text::{Paint, plural, sentence};
-use crate::unchecked_input_notes::notes;
+use crate::unchecked_input_notes::{self, notes, report_lines};
 use crate::verdict_scope::Coverage;
 
 /// The result for one history. It displays as the report of `quorate check`, and serializes as the
@@ -135,7 +135,8 @@ impl Judgement {
 
     /// What the verdict does not cover, and what it assumes: a line for each.
     pub fn notes(&self) -> Vec<String> {
-        let mut notes = notes(&self.name, &self.remarks, &self.verdict);
+        let is_invalid = matches!(self.verdict, Verdict::Invalid(_));
+        let mut notes = notes(&self.name, &self.remarks, is_invalid);
         notes.extend(self.no_proof.iter().map(|reason| format!("{}: {reason}", self.name)));
         notes
     }
@@ -164,10 +165,10 @@ impl Judgement {
             self.level_lines().map(|(label, line)| format!("\n  {label:<11} {line}")).collect();
         match (&self.verdict, &self.explanation) {
             (Verdict::Invalid(violation), Some(explanation)) => {
-                text += &match self.levels.as_ref().filter(|levels| !levels.lacks_example()) {
-                    Some(levels) => levels.anomalies_in_words(paint),
-                    None => explanation.in_words(paint),
-                };
+                if self.levels.as_ref().is_none_or(Levels::lacks_example) {
+                    text += &explanation.in_words(paint);
+                }
+                text.extend(self.levels.iter().map(|levels| levels.anomalies_in_words(paint)));
                 if self.levels.is_none() {
                     text += &format!("\n  guarantee:  {}", violation.guarantee);
                 }
@@ -182,7 +183,9 @@ impl Judgement {
             (Verdict::Unknown { reason }, _) => text += &format!("\n  {reason}{levels}"),
             _ => text += &levels,
         }
-        text + &guarantee_report::in_words(&self.each, &self.verdict) + &self.coverage.in_words()
+        text + &guarantee_report::in_words(&self.each, &self.verdict)
+            + &self.coverage.in_words()
+            + &unchecked_input_notes::in_words(&self.remarks)
     }
 
     /// The results as a page shows them.
@@ -192,9 +195,10 @@ impl Judgement {
             // The drawing has the sentences of the edges.
             finding.sentences.truncate(1);
         }
-        finding.sentences.extend(
-            self.level_lines().map(|(label, line)| sentence("", &format!("{label} {line}"))),
-        );
+        let lines = self.level_lines().chain(report_lines(&self.remarks));
+        finding
+            .sentences
+            .extend(lines.map(|(label, line)| sentence("", &format!("{label} {line}"))));
         finding
     }
 

@@ -26,7 +26,7 @@
 //! | options | `judge`, `limits`, `memory_budget` |
 //! | reading | [`input`], `decompress_and_decode`, `error` |
 //! | checking | `streaming`, `by_model`, `by_consistency_level` |
-//! | certificates | `find_and_verify_evidence`, `certificate_files` |
+//! | certificates | `find_and_verify_evidence`, `certificate_files`, `verification` |
 //! | result | `judgement`, `json_report`, `verdict_scope`, `unchecked_input_notes` |
 //! | report | `explain_violation`, `anomaly_report`, `guarantee_report`, `counterexample_report`, `text_timeline`, [`text`] |
 
@@ -51,6 +51,7 @@ pub mod text;
 mod text_timeline;
 mod unchecked_input_notes;
 mod verdict_scope;
+mod verification;
 
 pub use certificate_files::Proof;
 pub use error::Error;
@@ -60,3 +61,4 @@ pub use quorate_checker::Verdict;
 /// The types of histories and their recorder, so that a user needs no dependency but this crate.
 pub use quorate_history as history;
 pub use quorate_history::Consistency;
+pub use verification::Verification;

@@ -13,6 +13,9 @@ const BYTES_PER_OPERATION: u64 = 1536;
 /// The length of the prefix from which the number of operations per byte is estimated.
 const SAMPLE_BYTES: u64 = 64 << 10;
 
+/// The C library reserves up to this much address space for each thread: a stack and an arena.
+const RESERVED_BYTES_PER_THREAD: u64 = 66 << 20;
+
 /// The memory that a history may take, and how much of its text has been read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MemoryBudget {
@@ -97,15 +100,41 @@ pub(crate) fn for_search() -> u64 {
 
 /// The number of bytes that are left; `None` if the system does not say.
 pub(crate) fn bytes_left() -> Option<u64> {
-    let limits = [address_space(), machine(), cgroup()];
+    let limits = [address_space(), data_segment(), machine(), cgroup()];
     limits.into_iter().flatten().min()
 }
 
-/// The bytes that `ulimit -v` leaves. That limit also counts reserved memory, which can be as much
-/// again.
+/// The bytes that `ulimit -v` leaves.
+///
+/// The size of the address space does not tell: allocators reserve more of it when the limit lets
+/// them, mimalloc a whole GiB, and then serve requests from there. So this charges a constant for
+/// reservations, and a higher limit never leaves less.
 fn address_space() -> Option<u64> {
     let limit = number_after("/proc/self/limits", "Max address space")?;
-    Some(limit.saturating_sub(number_after("/proc/self/status", "VmSize:")? * 1024) / 2)
+    let threads = number_after("/proc/self/status", "Threads:")?;
+    let reserved = mapped_files()? + threads * RESERVED_BYTES_PER_THREAD;
+    // Under a low limit the threads get no arenas.
+    left_of_mappings(limit.saturating_sub(reserved).max(limit / 8))
+}
+
+/// The bytes that `ulimit -d` leaves. That limit counts all writable mappings.
+fn data_segment() -> Option<u64> {
+    left_of_mappings(number_after("/proc/self/limits", "Max data size")?)
+}
+
+/// The heap's mappings can be twice as large as the memory that it uses.
+fn left_of_mappings(limit: u64) -> Option<u64> {
+    Some((limit / 2).saturating_sub(number_after("/proc/self/status", "RssAnon:")? * 1024))
+}
+
+/// The address space of the program and its libraries.
+fn mapped_files() -> Option<u64> {
+    let size = |line: &str| {
+        let (start, end) = line.split_once(' ')?.0.split_once('-')?;
+        Some(u64::from_str_radix(end, 16).ok()? - u64::from_str_radix(start, 16).ok()?)
+    };
+    let maps = fs::read("/proc/self/maps").ok()?;
+    String::from_utf8_lossy(&maps).lines().filter(|line| line.contains('/')).map(size).sum()
 }
 
 fn machine() -> Option<u64> {

@@ -1,10 +1,46 @@
 //! The notes of a report: the parts of a file that no verdict covers, and the assumptions about it.
 
-use quorate_checker::Verdict;
-use quorate_history::Remarks;
+use quorate_history::{EventCount, Remarks};
+
+use crate::text::plural;
+
+/// The text names at most this many clients.
+const MAX_NAMED_CLIENTS: usize = 20;
+
+/// The report's lines about what was skipped, moved or assumed, each as a label and a text.
+pub(crate) fn report_lines(remarks: &Remarks) -> Vec<(&'static str, String)> {
+    let counted = |count: &EventCount| {
+        let place = count.line.map_or_else(String::new, |line| match count.events {
+            1 => format!(", in line {line}"),
+            _ => format!(", from line {line}"),
+        });
+        format!("{}{place}: {}", plural(count.events, "event"), count.reason.in_words())
+    };
+    let mut lines = Vec::new();
+    lines.extend(remarks.skipped.iter().map(|count| ("skipped:", counted(count))));
+    lines.extend(remarks.out_of_order.iter().map(|count| ("order:", counted(count))));
+    lines.extend(remarks.assumed.iter().map(|reading| ("assumed:", reading.clone())));
+    let mut clients: Vec<_> = remarks.named_clients.iter().collect();
+    clients.sort_by_key(|(_, number)| **number);
+    let shown = clients.iter().take(MAX_NAMED_CLIENTS);
+    let mut shown: Vec<_> = shown.map(|(name, number)| format!("{number} is {name:?}")).collect();
+    if clients.len() > shown.len() {
+        shown.push("--format json lists all".to_owned());
+    }
+    if !shown.is_empty() {
+        lines.push(("clients:", shown.join(", ")));
+    }
+    lines
+}
+
+/// Those lines, each after a line break.
+pub(crate) fn in_words(remarks: &Remarks) -> String {
+    let lines = report_lines(remarks).into_iter();
+    lines.map(|(label, text)| format!("\n  {label:<11} {text}")).collect()
+}
 
 /// One line for each remark about the file `name`.
-pub(crate) fn notes(name: &str, remarks: &Remarks, verdict: &Verdict) -> Vec<String> {
+pub(crate) fn notes(name: &str, remarks: &Remarks, is_invalid: bool) -> Vec<String> {
     let mut notes = Vec::new();
     for (field, line) in &remarks.unknown_fields {
         notes.push(format!(
@@ -41,7 +77,7 @@ pub(crate) fn notes(name: &str, remarks: &Remarks, verdict: &Verdict) -> Vec<Str
             remarks.unobserved, remarks.answers
         ));
     }
-    if let (Verdict::Invalid(_), Some(value)) = (verdict, &remarks.doubtful_initial) {
+    if let Some(value) = remarks.doubtful_initial.as_ref().filter(|_| is_invalid) {
         let word = quorate_history::user_text::shell_word(value.to_string());
         notes.push(format!(
             "{name}: if registers start with {value}, which is read before anybody wrote it, say so with \

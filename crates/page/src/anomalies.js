@@ -7,7 +7,8 @@
 /**
  * @typedef {{operation: number, name: string, place: string, parts: string[]}} Transaction
  * @typedef {{from: number, to: number, kind: string, sentence: string}} Edge
- * @typedef {{name: string, summary: string, transactions: Transaction[], edges: Edge[]}} Anomaly What `transaction_anomalies.rs` writes.
+ * @typedef {{name: string, summary: string, transactions: Transaction[], edges: Edge[], premises: Edge[]}} Anomaly
+ * What `transaction_anomalies.rs` writes.
  */
 
 /**
@@ -21,15 +22,16 @@ function showAnomalies(anomalies, reveal) {
   for (const shown of document.querySelectorAll("#views, #views [data-view=anomalies]")) shown.removeAttribute("hidden");
 
   /** @param {Anomaly} anomaly */
-  function card({ name, summary, transactions, edges }) {
+  function card({ name, summary, transactions, edges, premises }) {
     const graph = make("div", edges.length ? "graph cycle" : "graph");
     edges.forEach((edge, at) => {
       const from = transactions.filter(({ operation }) => operation === edge.from);
       graph.append(...from.map(box), arrow(edge, at + 1 === edges.length ? "back" : "down"));
     });
     const others = transactions.filter(({ operation }) => edges.every(({ from }) => from !== operation));
-    const caption = edges.length && others.length ? make("p", "caption", "The cycle also rests on:") : "";
-    return make("article", "", make("h2", "", name), make("p", "", summary), graph, caption, ...others.map(box));
+    const caption = edges.length && others.length + premises.length ? make("p", "caption", "The cycle also rests on:") : "";
+    const support = [...others.map(box), ...premises.map((edge) => arrow(edge, "premise"))];
+    return make("article", "", make("h2", "", name), make("p", "", summary), graph, caption, ...support);
   }
 
   /** @param {Transaction} transaction */
@@ -43,7 +45,7 @@ function showAnomalies(anomalies, reveal) {
 
   /**
    * @param {Edge} edge
-   * @param {"down" | "back"} way
+   * @param {"down" | "back" | "premise"} way A premise is only a label and a sentence.
    */
   function arrow({ kind, sentence }, way) {
     const edge = make("div", `edge ${way}`, make("b", "", kind), make("span", "", sentence));

@@ -10,6 +10,7 @@ pub struct Anomaly {
     summary: String,
     transactions: Vec<Transaction>,
     edges: Vec<Edge>,
+    premises: Vec<Edge>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -37,6 +38,7 @@ impl Anomaly {
             summary: summary.into(),
             transactions: Vec::new(),
             edges: Vec::new(),
+            premises: Vec::new(),
         }
     }
 
@@ -55,5 +57,10 @@ impl Anomaly {
     /// `to`.
     pub fn add_edge(&mut self, from: OperationId, to: OperationId, kind: &str, sentence: &str) {
         self.edges.push(Edge { from, to, kind: kind.into(), sentence: sentence.into() });
+    }
+
+    /// Adds an edge outside the cycle that the anomaly rests on.
+    pub fn add_premise(&mut self, from: OperationId, to: OperationId, kind: &str, sentence: &str) {
+        self.premises.push(Edge { from, to, kind: kind.into(), sentence: sentence.into() });
     }
 }

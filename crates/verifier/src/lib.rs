@@ -7,6 +7,7 @@
 //! is short enough to audit in one reading.
 
 mod isolation;
+mod memory_estimates;
 mod models;
 mod refutation;
 mod search_limits;
@@ -71,6 +72,15 @@ impl Verifier {
             }
         }
         Self { model: history.model(), own_rules: history.header().own_rules(), calls }
+    }
+
+    /// Like [`Verifier::of`], within the budget's [free memory](Budget::with_free_memory).
+    ///
+    /// # Errors
+    /// How much memory it would take, in one sentence.
+    pub fn within(history: &History, budget: &mut Budget<'_>) -> Result<Self, String> {
+        budget.hold_history(memory_estimates::as_json(history))?;
+        Ok(Self::of(history))
     }
 
     /// Checks a certificate.

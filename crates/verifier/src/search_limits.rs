@@ -4,6 +4,8 @@
 pub struct Budget<'a> {
     steps: u64,
     memory_bytes: u64,
+    /// The memory for the copy of the history and the search together.
+    free_bytes: u64,
     out_of_time: &'a dyn Fn() -> bool,
     is_exhausted: bool,
 }
@@ -11,7 +13,32 @@ pub struct Budget<'a> {
 impl<'a> Budget<'a> {
     /// Steps are weighed by the size of what they copy, so that a million take about a second.
     pub fn new(steps: u64, memory_bytes: u64, out_of_time: &'a dyn Fn() -> bool) -> Self {
-        Self { steps, memory_bytes, out_of_time, is_exhausted: false }
+        Self { steps, memory_bytes, free_bytes: u64::MAX, out_of_time, is_exhausted: false }
+    }
+
+    /// Also limits the verifier's copy of the history. A search gets at most half of the rest,
+    /// since it only estimates its use.
+    #[must_use]
+    pub fn with_free_memory(self, free_bytes: u64) -> Self {
+        Self { free_bytes, ..self }
+    }
+
+    pub(crate) fn free_bytes(&self) -> u64 {
+        self.free_bytes
+    }
+
+    /// Takes the memory for a copy of the history, which replaces any earlier copy.
+    pub(crate) fn hold_history(&mut self, bytes: u64) -> Result<(), String> {
+        let Some(rest) = self.free_bytes.checked_sub(bytes) else {
+            self.is_exhausted = true;
+            return Err(format!(
+                "the verifier needs about {} MiB of memory, and {} MiB are left",
+                bytes.div_ceil(1 << 20),
+                self.free_bytes >> 20
+            ));
+        };
+        self.memory_bytes = self.memory_bytes.min(rest / 2);
+        Ok(())
     }
 
     /// The steps that were not taken.

@@ -2,8 +2,8 @@
 
 use quorate_checker::isolation::{self, IsolationReport};
 use quorate_checker::{Options, TransactionKind, Verdict, Workload};
-use quorate_history::{Consistency, EventKind, History, Model, Time};
-use quorate_verifier::verify_at;
+use quorate_history::{Certificate, Consistency, EventKind, History, Model, OperationId, Time};
+use quorate_verifier::{Budget, verify_at, verify_at_within};
 
 use crate::common::first_seed;
 
@@ -193,4 +193,21 @@ fn completions_alone_are_held_to_their_sessions_and_prove_nothing_about_real_tim
     };
     assert_eq!(with_reader(0).anomalies[0].name(), "G-single-process");
     assert_eq!(with_reader(1).strongest[0].name(), "strong-session-serializable");
+}
+
+#[test]
+fn the_verifier_tells_its_limits_from_a_false_certificate() {
+    let level = Consistency::SERIALIZABLE;
+    let history = generated(TransactionKind::ListAppend, level, 300, 1);
+    let proof = check_and_verify(&history, level, "300 transactions").certificate.expect("a proof");
+    let outcome = |certificate: &Certificate, free_bytes| {
+        let mut budget = Budget::new(u64::MAX, u64::MAX, &|| false).with_free_memory(free_bytes);
+        let is_proved = verify_at_within(&history, level, certificate, &mut budget).is_ok();
+        (is_proved, budget.is_exhausted())
+    };
+    assert_eq!(outcome(&proof, u64::MAX), (true, false));
+    assert_eq!(outcome(&proof, 1_000), (false, true));
+    assert_eq!(outcome(&Certificate::Valid { order: Vec::new() }, u64::MAX), (false, false));
+    let too_many = Certificate::Invalid { operations: (1..=300).map(OperationId).collect() };
+    assert_eq!(outcome(&too_many, u64::MAX), (false, true));
 }

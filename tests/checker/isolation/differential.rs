@@ -1,7 +1,8 @@
 //! Checker and verifier against the search through all orders, at every level.
 
+use quorate_checker::isolation::{Anomaly, DependencyKind};
 use quorate_checker::{Options, isolation};
-use quorate_history::{Certificate, Consistency, Effect, Isolation, OperationId};
+use quorate_history::{Certificate, Consistency, Effect, Isolation, OperationId, Precedence};
 use quorate_verifier::verify_at;
 
 use super::oracle;
@@ -78,6 +79,9 @@ fn compare_levels(case: &Case, seed: u64) -> Vec<bool> {
                 assert_eq!(verify_at(&history, level, certificate), Ok(()), "{}", context());
             }
         }
+        for anomaly in report.anomalies.iter().chain(&report.allowed) {
+            assert_eq!(check_edges(case, anomaly), Ok(()), "{anomaly:?}: {}", context());
+        }
         assert!(report.strongest.iter().copied().all(holds), "{}", context());
         for forged in
             certificates.iter().filter(|it| matches!(it, Certificate::Valid { .. }) != holds(level))
@@ -96,4 +100,46 @@ fn compare_levels(case: &Case, seed: u64) -> Vec<bool> {
         }
     }
     truths
+}
+
+/// Checks that an anomaly has the edges that its name and its level rest on, and that these are
+/// true.
+fn check_edges(case: &Case, anomaly: &Anomaly) -> Result<(), &'static str> {
+    use DependencyKind::{Process, ReadWrite, RealTime, WriteRead};
+    let require = |holds: bool, what| holds.then_some(()).ok_or(what);
+    let (name, cycle) = (anomaly.name(), &anomaly.cycle);
+    let edges = || cycle.iter().chain(&anomaly.premises);
+    for (kind, suffix, precedence) in
+        [(Process, "-process", Precedence::Session), (RealTime, "-realtime", Precedence::RealTime)]
+    {
+        let is_shown = edges().any(|edge| edge.kind == kind);
+        require(is_shown == name.ends_with(suffix), "the suffix names an edge")?;
+        // The search of linearizability refutes only the strict level, whatever it needs.
+        let is_needed = anomaly.violates.precedence() == precedence;
+        require(is_shown == is_needed || name == "no-valid-order", "the level needs an edge")?;
+    }
+    for edge in edges() {
+        let [from, to] = [edge.from, edge.to].map(|id| &case.txns[id.0 as usize - 1]);
+        let is_true = match edge.kind {
+            Process => from.client == to.client && edge.from < edge.to,
+            RealTime => from.completed < to.invoked,
+            _ => true,
+        };
+        require(is_true, "the edge is true")?;
+        let is_listed = [edge.from, edge.to].iter().all(|id| anomaly.operations.contains(id));
+        require(is_listed, "its transactions are listed")?;
+    }
+    let neighbours = || cycle.iter().zip(cycle.iter().cycle().skip(1));
+    require(neighbours().all(|(one, next)| one.to == next.from), "the cycle is closed")?;
+    let count = |kind| cycle.iter().filter(|edge| edge.kind == kind).count();
+    let has_two_in_a_row = neighbours().any(|(a, b)| a.kind == ReadWrite && b.kind == ReadWrite);
+    let fits = match anomaly.kind.name() {
+        "G0" => !cycle.is_empty() && count(WriteRead) + count(ReadWrite) == 0,
+        "G1c" => count(WriteRead) > 0 && count(ReadWrite) == 0,
+        "G-single" => count(ReadWrite) == 1,
+        "G-nonadjacent" => count(ReadWrite) > 1 && !has_two_in_a_row,
+        "G2-item" => has_two_in_a_row,
+        _ => cycle.is_empty(),
+    };
+    require(fits, "the cycle is of its kind")
 }

@@ -117,7 +117,7 @@ impl Levels {
         };
         let mut all: Vec<_> =
             self.known_anomalies().filter(|it| !is_implied(it)).cloned().collect();
-        let name = |anomaly: &Anomaly| (anomaly.violates.precedence(), anomaly.kind);
+        let name = |anomaly: &Anomaly| (anomaly.precedence(), anomaly.kind);
         all.sort_by_key(|it| {
             (name(it), !is_forbidden(it), it.operations.len(), it.violates.isolation())
         });
@@ -170,6 +170,7 @@ fn linearize(
                     Decision::Refuted(Anomaly {
                         violates: level,
                         summary,
+                        premises: transactions.real_time_between(&violation.operations),
                         ..no_valid_order(violation.operations)
                     })
                 }

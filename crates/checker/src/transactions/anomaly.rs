@@ -18,23 +18,35 @@ pub struct Anomaly {
     /// The dependencies of the cycle, of which each begins where the last one ends. Some kinds need
     /// none.
     pub cycle: Vec<Dependency>,
+    /// The edges of sessions or of real time that the anomaly rests on besides its cycle, such as
+    /// those that order two writes.
+    pub premises: Vec<Dependency>,
 }
 
 impl Anomaly {
     pub(super) fn new(kind: AnomalyKind, operations: Vec<OperationId>, summary: String) -> Self {
         let violates = Consistency::new(kind.forbidden_by(), Precedence::Unordered);
-        Self { kind, violates, operations, summary, cycle: Vec::new() }
+        Self { kind, violates, operations, summary, cycle: Vec::new(), premises: Vec::new() }
     }
 
-    /// The kind's name, with `-process` or `-realtime` if the anomaly rests on that order.
+    /// The kind's name, with `-process` or `-realtime` if the anomaly has such an edge.
     #[must_use]
     pub fn name(&self) -> String {
-        let suffix = match self.violates.precedence() {
+        let suffix = match self.precedence() {
             Precedence::Unordered => "",
             Precedence::Session => "-process",
             Precedence::RealTime => "-realtime",
         };
         format!("{}{suffix}", self.kind.name())
+    }
+
+    /// The order that its edges take from the clients or the clock.
+    pub(crate) fn precedence(&self) -> Precedence {
+        match self.cycle.iter().chain(&self.premises).map(|edge| edge.kind).max() {
+            Some(DependencyKind::RealTime) => Precedence::RealTime,
+            Some(DependencyKind::Process) => Precedence::Session,
+            _ => Precedence::Unordered,
+        }
     }
 }
 

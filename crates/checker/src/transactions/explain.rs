@@ -1,15 +1,15 @@
 //! Turns a cycle, or the search's refutation of a level, into an anomaly with a sentence for each
 //! dependency.
 
-use quorate_history::{Consistency, Isolation, OperationId};
+use quorate_history::{Consistency, Isolation, OperationId, Precedence};
 
 use super::accesses_by_key::{Txn, printable};
 use super::anomaly::{Anomaly, AnomalyKind, Dependency, DependencyKind};
 use super::commit_order_search::{Solution, solve};
-use super::cycles;
 use super::dependencies::{Dependencies, Edge};
 use super::topological_order::Order;
 use super::version_order::{Key, Observation, Status};
+use super::{cycles, precedence_edges};
 use crate::budget::Budget;
 use crate::delta_debugging::shrink_while;
 
@@ -24,9 +24,8 @@ pub(super) fn refutation(
 ) -> Anomaly {
     let core = observation.restricted(core);
     let mut refutes = |kept: &[Txn], level| {
-        budget.spend((core.transactions.len() + core.keys.len()) as u64).ok()?;
-        let few = core.restricted(kept);
-        Some(matches!(solve(&few, &Dependencies::of(&few), level, budget).ok()?, Solution::Core(_)))
+        budget.spend(size(&core)).ok()?;
+        has_no_order(&core.restricted(kept), level, budget)
     };
     let mut kept: Vec<Txn> = (0..core.transactions.len() as Txn).collect();
     shrink_while(&mut kept, |kept| refutes(kept, level));
@@ -36,15 +35,37 @@ pub(super) fn refutation(
     weaker.sort_by_key(|it| it.precedence());
     let level = weaker.into_iter().find(|&it| refutes(&kept, it) == Some(true)).unwrap_or(level);
     let few = core.restricted(&kept);
-    let mut anomaly = gravest_cycle(&few, level)
+    let forced = gravest_cycle(&few, level);
+    let shows_precedence = forced.as_ref().map_or(Precedence::Unordered, Anomaly::precedence);
+    let mut anomaly = forced
         .or_else(|| cycle_in_likely_order(few.clone(), level))
         .unwrap_or_else(|| no_valid_order(Vec::new()));
     anomaly.violates = level;
+    if shows_precedence != level.precedence() {
+        precedence_edges::add_needed(&mut anomaly, &few, |loose| {
+            budget.spend(size(loose)).ok()?;
+            has_no_order(loose, level, budget)
+        });
+    }
     add_missing(&mut anomaly.operations, few.transactions.iter().map(|it| it.id));
     let is_shared = |key: &&Key<'_>| key.versions.iter().any(|it| it.txn != key.versions[0].txn);
     let ordered = few.keys.iter().filter(|key| key.ordered > 0).filter(is_shared);
     add_missing(&mut anomaly.operations, ordered.filter_map(|key| witness(&few, key, key.ordered)));
     anomaly
+}
+
+/// The steps that it takes to set a search up.
+const fn size(observation: &Observation<'_>) -> u64 {
+    (observation.transactions.len() + observation.keys.len()) as u64
+}
+
+/// `None` if a limit is reached.
+fn has_no_order(
+    few: &Observation<'_>,
+    level: Consistency,
+    budget: &mut Budget<'_>,
+) -> Option<bool> {
+    Some(matches!(solve(few, &Dependencies::of(few), level, budget).ok()?, Solution::Core(_)))
 }
 
 pub(crate) fn no_valid_order(operations: Vec<OperationId>) -> Anomaly {
@@ -93,26 +114,22 @@ pub(super) fn cycle(observation: &Observation<'_>, kind: AnomalyKind, edges: &[E
     for edge in edges {
         let (first, second) =
             (observation.transaction(edge.from), observation.transaction(edge.to));
-        let (from, to) = (first.id, second.id);
-        let key =
-            (edge.kind < DependencyKind::Process).then(|| &observation.keys[edge.key as usize]);
-        let (sentence, evidence) = match (edge.kind, key) {
-            (DependencyKind::WriteWrite, Some(key)) => write_write(observation, key, edge),
-            (DependencyKind::WriteRead, Some(key)) => (write_read(observation, key, edge), None),
-            (_, Some(key)) => read_write(observation, key, edge),
-            (DependencyKind::Process, _) => {
-                (format!("Client {} ran T{from} before T{to}.", first.client), None)
-            }
-            _ => (format!("T{from} completed before T{to} began."), None),
+        if edge.kind >= DependencyKind::Process {
+            cycle.push(match edge.kind {
+                DependencyKind::Process => precedence_edges::of_session(first, second),
+                _ => precedence_edges::of_real_time(first, second),
+            });
+            continue;
+        }
+        let key = &observation.keys[edge.key as usize];
+        let (sentence, evidence) = match edge.kind {
+            DependencyKind::WriteWrite => write_write(observation, key, edge),
+            DependencyKind::WriteRead => (write_read(observation, key, edge), None),
+            _ => read_write(observation, key, edge),
         };
         witnesses.extend(evidence);
-        cycle.push(Dependency {
-            from,
-            to,
-            kind: edge.kind,
-            key: key.map(|it| it.name.clone()),
-            sentence,
-        });
+        let key = Some(key.name.clone());
+        cycle.push(Dependency { from: first.id, to: second.id, kind: edge.kind, key, sentence });
     }
     add_missing(&mut operations, witnesses);
     Anomaly { cycle, ..Anomaly::new(kind, operations, summary) }

@@ -6,7 +6,7 @@
 //! | derive the dependencies that these force | `dependencies` |
 //! | find a shortest cycle of each kind | `cycles` |
 //! | order the other writes, or prove that none fits | `commit_order_search`, `cdcl_order_solver`, `topological_order` |
-//! | put a cycle or a refutation into words | `explain` |
+//! | put a cycle or a refutation into words | `explain`, `precedence_edges` |
 
 mod accesses_by_key;
 mod anomaly;
@@ -18,12 +18,14 @@ mod explain;
 mod graph;
 mod inference;
 mod list_append_inference;
+mod precedence_edges;
 mod register_inference;
 mod single_key_anomalies;
 mod topological_order;
 mod version_order;
 
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 
 use quorate_history::{Consistency, Isolation, OperationId, Precedence};
 
@@ -123,14 +125,22 @@ impl<'o, 'a> Transactions<'o, 'a> {
                     && !options.is_out_of_time()
                     && let Some(edges) = cycles::shortest(graph, kind, precedence)
                 {
-                    anomalies.push(Anomaly {
-                        violates,
-                        ..explain::cycle(&inference.observation, kind.0, &edges)
-                    });
+                    let found = explain::cycle(&inference.observation, kind.0, &edges);
+                    // The search without this precedence may have missed a cycle that needs none.
+                    let violates = Consistency::new(violates.isolation(), found.precedence());
+                    anomalies.push(Anomaly { violates, ..found });
                 }
             }
         }
         anomalies
+    }
+
+    /// The edges of real time between these operations.
+    pub(crate) fn real_time_between(&self, operations: &[OperationId]) -> Vec<Dependency> {
+        let operations: BTreeSet<_> = operations.iter().collect();
+        let all = self.committed.0.observation.transactions.iter();
+        let named: Vec<_> = all.filter(|it| operations.contains(&it.id)).copied().collect();
+        precedence_edges::all_of_real_time(&named)
     }
 
     pub(crate) fn decide(&self, level: Consistency, budget: &mut Budget<'_>) -> Decision {

@@ -20,11 +20,6 @@ use crate::verdict::{Guarantee, Verdict};
 /// Limits the elements in a message.
 const MAX_LISTED: usize = 8;
 
-/// The queue of a call, whose key is the function and then the name of the queue.
-pub(super) fn name<'a>(call: &Call<'a>) -> &'a str {
-    call.key.split_once(' ').map_or("", |(_, name)| name)
-}
-
 fn is_drain(call: &Call<'_>) -> bool {
     call.key.starts_with("drain")
 }

@@ -43,9 +43,13 @@ fn judge(workload: WorkloadKind, operations: &[Operation<'_>], budget: &mut Budg
         operations.iter().map(|operation| Call::of(operation).ok_or_else(|| misfit(operation)));
     let calls: Vec<Call<'_>> = calls.collect::<Checked<_>>()?;
     match workload {
-        WorkloadKind::Bank => bank::check(&calls, false, budget),
-        WorkloadKind::BankAllowNegative => bank::check(&calls, true, budget),
-        WorkloadKind::UniqueIds => unique_ids::check(&calls, budget),
+        WorkloadKind::Bank | WorkloadKind::BankAllowNegative => {
+            let allows_negative = workload == WorkloadKind::BankAllowNegative;
+            independent(calls, name_after_function, |it| bank::check(it, allows_negative, budget))
+        }
+        WorkloadKind::UniqueIds => {
+            independent(calls, name_after_function, |ids| unique_ids::check(ids, budget))
+        }
         WorkloadKind::SetFinal => {
             independent(calls, |call| call.key, |set| sets::check_final(set, budget))
         }
@@ -53,10 +57,15 @@ fn judge(workload: WorkloadKind, operations: &[Operation<'_>], budget: &mut Budg
             independent(calls, |call| call.key, |set| sets::check_full(set, budget))
         }
         WorkloadKind::FifoQueue => {
-            independent(calls, fifo_queue::name, |queue| fifo_queue::check(queue, budget))
+            independent(calls, name_after_function, |queue| fifo_queue::check(queue, budget))
         }
         other => Err(unknown(format!("the rules of the workload {other} are not known here"))),
     }
+}
+
+/// The independent key of a call whose key starts with its function.
+fn name_after_function<'a>(call: &Call<'a>) -> &'a str {
+    call.key.split_once(' ').map_or("", |(_, name)| name)
 }
 
 /// Checks each of Jepsen's independent keys by itself. An invalid one outweighs an unknown one.
@@ -65,6 +74,9 @@ fn independent<'a>(
     name: fn(&Call<'a>) -> &'a str,
     mut check: impl FnMut(&[Call<'a>]) -> Checked,
 ) -> Checked {
+    if calls.is_empty() {
+        return check(&calls);
+    }
     calls.sort_by_key(name);
     let mut result = Ok(());
     for part in calls.chunk_by(|one, other| name(one) == name(other)) {

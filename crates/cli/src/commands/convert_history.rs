@@ -39,7 +39,9 @@ pub(crate) struct ConvertArgs {
 }
 
 pub(crate) fn run(args: &ConvertArgs, output: &Output) -> Result<Exit, Error> {
-    let history = input::read_as(&args.file, args.from.map(Into::into), args.model)?;
+    let (history, notes) =
+        input::read_with_notes(&args.file, args.from.map(Into::into), args.model)?;
+    notes.iter().for_each(|note| output.message(note));
     let Some(out) = &args.out else {
         let mut text = Vec::new();
         history.write(&mut text).expect("writing to a Vec cannot fail");

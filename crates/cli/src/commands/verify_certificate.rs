@@ -9,7 +9,7 @@ use clap::Args;
 use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
-use quorate_judge::{Consistency, Proof, input};
+use quorate_judge::{Consistency, Proof, Verification};
 use serde::Serialize;
 
 const EXAMPLES: &str = "\
@@ -52,9 +52,8 @@ struct VerifyLine {
     verdict: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     consistency: Option<Consistency>,
-    verified: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason: Option<String>,
+    #[serde(flatten)]
+    verification: Verification,
 }
 
 /// Checks every certificate in the files.
@@ -63,15 +62,25 @@ pub(crate) fn run(args: &VerifyArgs, output: &Output) -> Result<Exit, Error> {
     for path in &args.files {
         for (index, line) in Proof::read(path)?.enumerate() {
             let certificate = format!("{}:{}", path.display(), index + 1);
-            let (history, proof) = line?;
-            let reason = proof.verify(&input::read(&history, None)?).err();
-            let (verdict, consistency) = (proof.verdict(), proof.consistency);
-            if reason.is_some() {
-                exit = exit.and(Exit::Violation);
+            let (history, proof) = match line {
+                Err(error) if error.is_too_large() => {
+                    output.message(error);
+                    exit = exit.and(Exit::Undecided);
+                    continue;
+                }
+                line => line?,
+            };
+            let verification = proof.verify_file(&history)?;
+            verification.notes().iter().for_each(|note| output.message(note));
+            if !verification.verified {
+                exit = exit.and(if verification.undecided {
+                    Exit::Undecided
+                } else {
+                    Exit::Violation
+                });
             }
-            let verified = reason.is_none();
-            let result =
-                VerifyLine { certificate, history, verdict, consistency, verified, reason };
+            let (verdict, consistency) = (proof.verdict(), proof.consistency);
+            let result = VerifyLine { certificate, history, verdict, consistency, verification };
             if output.is_json() {
                 output.json(&result);
             } else {
@@ -87,13 +96,17 @@ fn format_result(result: &VerifyLine, output: &Output) -> String {
     let history = result.history.display();
     let level = result.consistency.filter(|level| !level.is_strict());
     let level = level.map_or_else(String::new, |level| format!(" at {level}"));
-    match &result.reason {
+    let heading = match &result.verification.reason {
         None => format!("{}  {history} is {}{level}", paint.green("proved  "), result.verdict),
         Some(reason) => format!(
             "{}  {history} is {}{level}, says {}: {reason}",
-            paint.bold_red("unproved"),
+            match result.verification.undecided {
+                true => paint.yellow("unknown "),
+                false => paint.bold_red("unproved"),
+            },
             result.verdict,
             result.certificate
         ),
-    }
+    };
+    heading + &result.verification.details()
 }

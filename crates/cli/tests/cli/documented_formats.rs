@@ -347,13 +347,24 @@ fn checks_and_certificates_have_the_fields_of_the_page() {
     let log = "jepsen.util - 0 :invoke :read nil\njepsen.util - 0 :ok :read 0\n\
                jepsen.util - worker :invoke :read nil\n";
     let log = write(folder.path(), "cut.log", log);
+    let joined = r#"{:process "a", :type :invoke, :f :acquire, :value "x", :time 5}
+{:process "a", :type :ok, :f :acquire, :value "x", :time 6}
+{:process :nemesis, :type :info, :f :kill}
+{:process "b", :type :invoke, :f :acquire, :value "y", :time 1}
+{:process "b", :type :ok, :f :acquire, :value "y", :time 2}"#;
+    let joined = write(folder.path(), "joined.edn", joined);
+    let stale = file("foreign/samples/transactions-stale-read.edn");
     let files = [&valid, &invalid, &of_jepsen, &skew, &unknown, text_of(&odd), text_of(&log)];
+    let files = [&files[..], &[text_of(&joined), &stale]].concat();
     let args = [&["check", "--minimize"], &files[..]].concat();
     hold("quorate check", 0, &json_lines(&args, 2));
 
     let proof = folder.path().join("proof.jsonl");
     run(["check", &valid, &invalid, &skew, "--certificate", text_of(&proof)]).expect_code(1);
     let text = read(&proof);
+    run(["check", text_of(&joined), "--from", "jepsen-edn", "--certificate", text_of(&proof)])
+        .expect_code(0);
+    let text = text + &read(&proof);
     let lines: Vec<Value> =
         text.lines().map(|line| serde_json::from_str(line).expect("it is JSON")).collect();
     hold("Certificates", 0, &lines);

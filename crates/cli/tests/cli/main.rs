@@ -4,6 +4,8 @@ mod campaign_resume_and_merge;
 mod check;
 mod check_consistency_levels;
 mod check_explanations;
+mod check_foreign_shapes;
+mod check_memory;
 mod common;
 mod convert_history;
 mod documented_formats;

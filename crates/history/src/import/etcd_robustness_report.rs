@@ -18,8 +18,8 @@ use crate::error::ReadError;
 use crate::{
     ClientId, Compare, CompareTarget, Data, DeleteRange, DeleteRangeResponse, EtcdOp, EtcdResponse,
     EtcdResult, Event, EventKind, Header, History, KeyValue, LeaseId, LeaseResponse, Model,
-    OperationId, Put, PutResponse, Range, RangeResponse, Relation, Revision, Step, Time, Txn,
-    TxnResponse, Version, Watch, WatchEvent, WatchEventKind, WatchResponse,
+    OperationId, Put, PutResponse, Range, RangeResponse, Reason, Relation, Remarks, Revision, Step,
+    Time, Txn, TxnResponse, Version, Watch, WatchEvent, WatchEventKind, WatchResponse,
 };
 
 /// A file of a report.
@@ -57,12 +57,13 @@ const REFUSALS: [&str; 3] = [
 pub(super) fn read(
     files: &[ReportFile],
     source: Map<String, Json>,
+    remarks: &mut Remarks,
 ) -> Result<History, ReportError> {
     let mut report = Report::default();
     for (index, file) in files.iter().enumerate() {
         let read = match file.name.ends_with("watch.json") {
             true => report.add_watches(index, &file.text),
-            false => report.add_requests(index, &file.text),
+            false => report.add_requests(index, &file.text, remarks),
         };
         read.map_err(|error| in_file(file, error))?;
     }
@@ -107,10 +108,16 @@ impl Report {
         self.steps.push(TimedStep { time, operation, step });
     }
 
-    fn add_requests(&mut self, file: usize, text: &str) -> Result<(), ImportError> {
+    fn add_requests(
+        &mut self,
+        file: usize,
+        text: &str,
+        remarks: &mut Remarks,
+    ) -> Result<(), ImportError> {
         for request in objects(text) {
             let (at, Request { client_id, input, call, output, completed }) = request?;
             let Some(op) = input.op(&output).map_err(|what| ImportError::new(at, what))? else {
+                remarks.skip(Reason::NoEffect, None);
                 continue;
             };
             let step = output.step(&op).map_err(|what| ImportError::new(at, what))?;

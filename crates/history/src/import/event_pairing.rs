@@ -2,16 +2,19 @@
 //! completions with invocations; a [`Workload`] translates the operations.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
 
+use super::canonical_values::canonical;
 use super::edn::{Form, Forms, Kind};
+use super::independent_keys::is_keyed_transaction;
 use super::micro_ops::is_transaction;
+use super::named_processes::{ClientNumbers, NEMESIS};
 use super::{Import, ImportError};
 use crate::jepsen_workload_names::WORKLOAD;
 use crate::spelling_suggestions::closest;
 use crate::{
-    ClientId, EventLocation, History, Model, Op, OpResult, OperationId, Recorder, Time,
+    ClientId, EventLocation, History, Model, Op, OpResult, OperationId, Reason, Recorder, Time,
     WorkloadKind,
 };
 
@@ -32,36 +35,49 @@ pub(super) struct Event<'a> {
     pub(super) at: usize,
     /// The source text.
     pub(super) text: &'a str,
-    /// The client's process; `None` for the nemesis.
+    /// The client's process; `None` for any other, such as the nemesis.
     pub(super) process: Option<u64>,
+    /// The name of that other process.
+    pub(super) name: Option<&'a str>,
     /// Events without a `:process` count as those of process 0.
     pub(super) names_process: bool,
     pub(super) kind: Type,
     /// The workload's function, such as `read`.
     pub(super) f: &'a str,
     pub(super) value: Form<'a>,
-    /// Only Porcupine's histories have a `:key` beside the value.
+    /// The `:key` beside the value, or the independent key that was split from it.
     pub(super) key: Option<Form<'a>>,
-    pub(super) time: Option<u64>,
+    pub(super) time: Option<Moment>,
+    /// Whether the event is concurrent with the previous one.
+    pub(super) is_tied: bool,
     pub(super) index: Option<u32>,
     /// Why the operation failed, or why its outcome is unknown.
     pub(super) error: Option<&'a str>,
 }
 
+/// A `:time`: its whole part, and the bits of its fraction, which sort as the fraction does.
+pub(super) type Moment = (u64, u32);
+
 /// Parses each map as an event.
-pub(super) fn events_of(
-    mut forms: Forms<'_>,
-) -> impl Iterator<Item = Result<Event<'_>, ImportError>> {
+pub(super) fn events_of<'a>(
+    mut forms: Forms<'a>,
+    clients: &ClientNumbers<'_>,
+) -> impl Iterator<Item = Result<Event<'a>, ImportError>> {
     std::iter::from_fn(move || {
         let mut fields = Fields::default();
         let map = forms.next_with(|name, value| fields.set(name, value))?;
-        Some(map.and_then(|map| Event::of_map(map, &fields)))
+        Some(map.and_then(|map| Event::of_map(map, &fields, clients)))
     })
 }
 
 /// The clients' events, without those of the nemesis.
 pub(super) fn of_clients<'e, 'a>(events: &'e [Event<'a>]) -> impl Iterator<Item = &'e Event<'a>> {
     events.iter().filter(|event| event.process.is_some())
+}
+
+/// The clients' invocations.
+pub(super) fn invocations<'e, 'a>(events: &'e [Event<'a>]) -> impl Iterator<Item = &'e Event<'a>> {
+    of_clients(events).filter(|event| event.kind == Type::Invoke)
 }
 
 /// The entries of an event's map that the import uses.
@@ -75,6 +91,8 @@ pub(super) struct Fields<'a> {
     pub(super) time: Option<Form<'a>>,
     pub(super) index: Option<Form<'a>>,
     pub(super) error: Option<Form<'a>>,
+    /// The name of one of these that the map has twice.
+    pub(super) repeated: Option<Form<'a>>,
 }
 
 impl<'a> Fields<'a> {
@@ -82,9 +100,9 @@ impl<'a> Fields<'a> {
     fn set(&mut self, name: Form<'a>, value: Form<'a>) {
         let field = match name.word() {
             Some("value") => &mut self.value,
-            Some("key") => &mut self.key,
             // Jepsen's records write nil for a field that was omitted.
             _ if value.is_nil() => return,
+            Some("key") => &mut self.key,
             Some("process") => &mut self.process,
             Some("type") => &mut self.kind,
             Some("f") => &mut self.f,
@@ -93,18 +111,27 @@ impl<'a> Fields<'a> {
             Some("error") => &mut self.error,
             _ => return,
         };
-        field.get_or_insert(value);
+        if field.replace(value).is_some() {
+            self.repeated = Some(name);
+        }
     }
 }
 
 impl<'a> Event<'a> {
-    fn of_map(map: Form<'a>, fields: &Fields<'a>) -> Result<Self, ImportError> {
+    fn of_map(
+        map: Form<'a>,
+        fields: &Fields<'a>,
+        clients: &ClientNumbers<'_>,
+    ) -> Result<Self, ImportError> {
         if map.kind != Kind::Map {
             return Err(
                 map.error("an operation has to be a map, as in {:process 0, :type :invoke, …}")
             );
         }
-        let event = Self::new(map.at, map.text, fields)?;
+        if let Some(name) = fields.repeated {
+            return Err(name.error(format!("this operation has {} twice: remove one", name.text)));
+        }
+        let event = Self::new(map.at, map.text, fields, clients)?;
         if fields.value.is_none() && event.process.is_some() {
             event.expect_no_value(map)?;
         }
@@ -130,7 +157,12 @@ impl<'a> Event<'a> {
     }
 
     /// Builds the event whose source is `text`, at offset `at`.
-    pub(super) fn new(at: usize, text: &'a str, fields: &Fields<'a>) -> Result<Self, ImportError> {
+    pub(super) fn new(
+        at: usize,
+        text: &'a str,
+        fields: &Fields<'a>,
+        clients: &ClientNumbers<'_>,
+    ) -> Result<Self, ImportError> {
         let missing = |name: &str| ImportError::new(at, format!("this operation has no :{name}"));
         let kind = fields.kind.ok_or_else(|| missing("type"))?;
         let kind = match kind.word() {
@@ -140,28 +172,39 @@ impl<'a> Event<'a> {
             Some("info") => Type::Info,
             _ => return Err(kind.error("a type is :invoke, :ok, :fail or :info")),
         };
-        let process = fields.process.map_or(Ok(Some(0)), process)?;
+        let process = fields.process.map_or(Ok(Some(0)), |form| process(form, clients))?;
+        let name = fields.process.filter(|_| process.is_none()).map(name_of);
         let value = fields.value.unwrap_or(Form::nil(at));
         let f = match fields.f {
-            Some(f) if process.is_none() => f.text,
+            Some(f) if process.is_none() => name_of(f),
             Some(f) => f.word().ok_or_else(|| f.error("a function is a keyword, as in :read"))?,
-            None if process.is_none() || matches!(kind, Type::Fail | Type::Info) => "txn",
-            None if is_transaction(value) || value.tuple::<0>().is_some() => "txn",
+            None if is_transaction(value) || is_keyed_transaction(value) => "txn",
+            None if process.is_none() => "",
+            None if matches!(kind, Type::Fail | Type::Info) || value.tuple::<0>().is_some() => {
+                "txn"
+            }
             None => return Err(missing("f")),
         };
         Ok(Self {
             at,
             text,
             process,
+            name,
             names_process: fields.process.is_some(),
             kind,
             f,
             value,
             key: fields.key,
             time: fields.time.map_or(Ok(None), time)?,
+            is_tied: false,
             index: fields.index.and_then(|index| index.integer()?.try_into().ok()),
             error: fields.error.map(|error| error.text),
         })
+    }
+
+    /// Whether the function has no argument, and returns data.
+    pub(super) fn is_query(&self) -> bool {
+        matches!(self.f, "read" | "get" | "dequeue" | "drain" | "generate")
     }
 
     /// The error for a function that the workload does not have.
@@ -171,23 +214,33 @@ impl<'a> Event<'a> {
     }
 }
 
-/// The number of a client, or `None` for the nemesis.
-fn process(form: Form<'_>) -> Result<Option<u64>, ImportError> {
+/// The number of a client, or `None` for another process.
+fn process(form: Form<'_>, clients: &ClientNumbers<'_>) -> Result<Option<u64>, ImportError> {
     match form.integer() {
         Some(number @ 0..) => Ok(Some(number as u64)),
-        _ if form.word().is_some() => Ok(None),
-        _ => Err(form.error("a process is a number, or :nemesis")),
+        _ if form.kind == Kind::Number => {
+            Err(form.error("a process is a number from 0, or a name"))
+        }
+        _ => Ok(clients.get(name_of(form)).copied()),
     }
 }
 
-fn time(form: Form<'_>) -> Result<Option<u64>, ImportError> {
-    // Spreadsheets and scripts may write the time with a fraction.
-    let fraction = || form.text.parse::<f64>().ok().filter(|time| *time >= 0.0);
-    match form.integer().or_else(|| Some(fraction()? as i64)) {
-        Some(time @ 0..) => Ok(Some(time as u64)),
+fn name_of(form: Form<'_>) -> &str {
+    form.word().unwrap_or(form.text)
+}
+
+fn time(form: Form<'_>) -> Result<Option<Moment>, ImportError> {
+    match form.integer() {
+        Some(time @ 0..) => Ok(Some((time as u64, 0))),
         // jepsen.history writes this for an event without a time.
         Some(-1) => Ok(None),
-        _ => Err(form.error("a time is a number of nanoseconds")),
+        // Scripts may write seconds with a fraction.
+        _ => match form.text.parse::<f64>() {
+            Ok(time) if time >= 0.0 => {
+                Ok(Some((time as i64 as u64, (time.fract().abs() as f32).to_bits())))
+            }
+            _ => Err(form.error("a time is a number of nanoseconds")),
+        },
     }
 }
 
@@ -201,31 +254,15 @@ pub(super) trait Workload {
     /// Translates an `:ok`.
     fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError>;
 
+    /// The part of an update's value that its completion repeats.
+    fn argument<'a>(&self, _f: &str, value: Form<'a>) -> Form<'a> {
+        value
+    }
+
     /// Translates a `:fail` that is a result rather than an error, such as a failed compare.
     fn fail_to_result(&self, _invoked: &Op, _event: &Event<'_>) -> Option<OpResult> {
         None
     }
-}
-
-/// Sorts events by `:index`, if all have one. Otherwise it sorts them by time, but only if the
-/// file's order is impossible.
-pub(super) fn sort(events: &mut [Event<'_>]) {
-    if events.iter().all(|event| event.index.is_some()) {
-        events.sort_by_key(|event| event.index);
-    } else if !is_paired(events) && events.iter().all(|event| event.time.is_some()) {
-        events.sort_by_key(|event| event.time);
-    }
-}
-
-/// Whether each process alternates between invocations and completions.
-fn is_paired(events: &[Event<'_>]) -> bool {
-    let mut open = BTreeSet::new();
-    let mut of_clients = events.iter().filter_map(|event| Some((event.process?, event.kind)));
-    of_clients.all(
-        |(process, kind)| {
-            if kind == Type::Invoke { open.insert(process) } else { open.remove(&process) }
-        },
-    )
 }
 
 /// Maps offsets to line numbers.
@@ -254,10 +291,10 @@ impl Import<'_> {
     /// Builds a history from events in real-time order, with `name` as the header's workload.
     ///
     /// Times increase strictly: an event gets its `:time`, or else its line number, but at least
-    /// its predecessor's time plus one. Events that come from one event of the file share a time.
+    /// its predecessor's time plus one. Tied events, and those from one event of the file, share a time.
     /// Without real time all events share one time, and so are concurrent.
     pub(super) fn record<'a, W: Workload>(
-        &self,
+        &mut self,
         name: Option<WorkloadKind>,
         mut workload: W,
         events: impl Iterator<Item = Result<Event<'a>, ImportError>>,
@@ -265,19 +302,23 @@ impl Import<'_> {
         let mut source = self.source.clone();
         source.extend(name.map(|name| (WORKLOAD.to_owned(), name.name().into())));
         let mut recorder = Recorder::new(W::MODEL, source);
-        let mut open: BTreeMap<u64, (OperationId, &str)> = BTreeMap::new();
+        let mut open: BTreeMap<u64, (OperationId, &str, Form<'_>)> = BTreeMap::new();
         let mut lines = Lines::of(self.text);
         let (mut now, mut locations, mut last) = (0, Vec::new(), None);
         for event in events {
             let event = event?;
             let line = lines.line(event.at);
             let is_more = last.replace(event.at) == Some(event.at);
-            if !is_more && self.has_real_time {
-                now = event.time.unwrap_or(line).max(now + 1);
+            if !is_more && !event.is_tied && self.has_real_time {
+                now = event.time.map_or(line, |(whole, _)| whole).max(now + 1);
             }
             let (index, is_timed) = (event.index, event.time.is_some() && self.has_real_time);
             locations.push(EventLocation { line: line as u32, index, is_timed, is_more });
             let Some(process) = event.process else {
+                if let Some(name) = event.name {
+                    let reason = if name == NEMESIS { Reason::Nemesis } else { Reason::NoClient };
+                    self.remarks.skip(reason, Some(line));
+                }
                 recorder.note(Time(now), event.text);
                 continue;
             };
@@ -287,12 +328,15 @@ impl Import<'_> {
                 };
                 let id =
                     recorder.invoke(Time(now), ClientId(process), workload.invoke_to_op(&event)?);
-                idle.insert((id, event.f));
+                idle.insert((id, event.f, event.value));
                 continue;
             }
-            let Some((id, _)) = open.remove(&process).filter(|(_, f)| *f == event.f) else {
+            let Some((id, _, invoked)) = open.remove(&process).filter(|it| it.1 == event.f) else {
                 return Err(unpaired(&event, process));
             };
+            if has_other_value(&workload, invoked, &event) {
+                self.remarks.skip(Reason::OtherValue, Some(line));
+            }
             let reason = || {
                 event
                     .error
@@ -311,6 +355,18 @@ impl Import<'_> {
         }
         Ok(recorder.into_history().with_locations(locations))
     }
+}
+
+/// Whether an update completes with a value that the workload ignores, and that is news.
+fn has_other_value(workload: &impl Workload, invoked: Form<'_>, event: &Event<'_>) -> bool {
+    let argument = |value| canonical(workload.argument(event.f, value)).into_owned();
+    event.kind == Type::Ok
+        && event.f != "txn"
+        && !event.is_query()
+        && !event.value.is_nil()
+        && event.value.text != invoked.text
+        && !is_transaction(event.value)
+        && argument(event.value) != argument(invoked)
 }
 
 fn unpaired(event: &Event<'_>, process: u64) -> ImportError {

@@ -4,20 +4,36 @@
 //! As in Elle, `:f`, `:process` and invocations are optional.
 
 use super::edn::Forms;
-use super::event_pairing::{Event, Type, events_of, of_clients, sort};
+use super::event_order::{LateEvents, sort};
+use super::event_pairing::{Event, Type, events_of, of_clients};
+use super::named_processes::{ClientNumbers, NEMESIS, parse_with_clients};
 use super::workloads::transactions::{self, Transactions};
-use super::{Import, ImportError, workloads};
-use crate::History;
+use super::{Import, ImportError, porcupine, workloads};
 use crate::jepsen_workload_names::NO_REAL_TIME;
+use crate::{History, Reason};
 
 /// The number of events at the start of a file that decide whether it is streamed.
 const HEAD_EVENTS: usize = 256;
 
 pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History, ImportError> {
+    let remarks = import.remarks.clone();
     if let Some(history) = stream(forms, import) {
         return Ok(history);
     }
-    let mut events: Vec<Event<'_>> = events_of(forms).collect::<Result<_, _>>()?;
+    *import.remarks = remarks;
+    let events = ordered_events(forms, import)?;
+    if porcupine::are_in(&events) {
+        return porcupine::record(events, import);
+    }
+    workloads::read(events, false, import)
+}
+
+/// All events in real-time order, each completion after an invocation.
+pub(super) fn ordered_events<'a>(
+    forms: Forms<'a>,
+    import: &mut Import<'_>,
+) -> Result<Vec<Event<'a>>, ImportError> {
+    let mut events = parse_with_clients(import, |clients| events_of(forms, clients).collect())?;
     if let Some(unnamed) = of_clients(&events).find(|event| !event.names_process)
         && of_clients(&events).any(|event| event.names_process)
     {
@@ -26,19 +42,21 @@ pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History,
             "this operation has no :process, and others have one",
         ));
     }
-    sort(&mut events);
+    sort(&mut events, import);
     if of_clients(&events).all(|event| event.kind != Type::Invoke) {
         import.has_real_time = false;
         import.leave_out(NO_REAL_TIME);
         events = with_invocations(events);
     }
-    workloads::read(events, false, import)
+    Ok(events)
 }
 
 /// Reads transactions without collecting their events first, for large histories. Returns `None`
-/// for a file that is out of order or invalid: the caller then sorts it, or reports the error.
+/// for a file that is out of order, has keys or named clients, or is invalid: the caller then reads
+/// it as a whole.
 fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
-    let head: Vec<Event<'_>> = events_of(forms).take(HEAD_EVENTS).collect::<Result<_, _>>().ok()?;
+    let clients = ClientNumbers::new();
+    let head = events_of(forms, &clients).take(HEAD_EVENTS).collect::<Result<Vec<_>, _>>().ok()?;
     let workload = transactions::workload_by_writes(&head)?;
     let is_other_chosen = import.workload.is_some_and(|chosen| chosen != workload);
     if is_other_chosen || workloads::detect(&head) != workload || !transactions::are_multi_op(&head)
@@ -46,15 +64,28 @@ fn stream(forms: Forms<'_>, import: &mut Import<'_>) -> Option<History> {
         return None;
     }
     import.starts_as_nil = transactions::are_of_elle(&head);
-    let mut previous = None;
-    let events = events_of(forms).map(|event| {
+    let mut previous = of_clients(&head).next()?.index.map(|_| -1);
+    let mut late = LateEvents::default();
+    let events = events_of(forms, &clients).map(|event| {
         let event = event?;
-        if !event.names_process || std::mem::replace(&mut previous, event.index) > event.index {
-            return Err(ImportError::new(event.at, "this event cannot be streamed"));
-        }
-        Ok(event)
+        let fits = event.name.map_or_else(
+            || {
+                let index = event.index.map(i64::from);
+                let is_late = event.time.is_some_and(|time| late.add(time, event.at));
+                let is_next = match (std::mem::replace(&mut previous, index), index) {
+                    (Some(previous), Some(index)) => previous < index,
+                    (None, None) => !is_late,
+                    _ => false,
+                };
+                is_next && event.names_process && event.key.is_none()
+            },
+            |name| name == NEMESIS,
+        );
+        fits.then_some(event).ok_or_else(|| ImportError::new(event.at, "it cannot be streamed"))
     });
-    import.record(Some(workload), Transactions::new(workload, true), events).ok()
+    let history = import.record(Some(workload), Transactions::new(workload, true), events).ok()?;
+    late.report(Reason::TimeIgnored, import);
+    Some(history)
 }
 
 /// Puts an invocation before each completion.

@@ -6,30 +6,33 @@
 
 use super::edn::{Form, Forms, Kind};
 use super::event_pairing::{Event, Fields, Type};
+use super::named_processes::{ClientNumbers, parse_with_clients};
 use super::{Import, ImportError, workloads};
-use crate::{History, Remarks};
+use crate::{History, Reason};
 
 /// The logger that writes the lines with events.
 pub(super) const LOGGER: &str = "jepsen.util";
 
 const TYPES: [&str; 4] = [":invoke", ":ok", ":fail", ":info"];
 
-pub(super) fn read(import: &mut Import<'_>, remarks: &mut Remarks) -> Result<History, ImportError> {
+pub(super) fn read(import: &mut Import<'_>) -> Result<History, ImportError> {
     let (text, mut end) = (import.text, 0);
     let lines = text.split_inclusive('\n').map(|line| {
         end += line.len();
         (end - line.len(), line)
     });
-    let mut events = Vec::new();
+    let remarks = &mut *import.remarks;
+    let mut spans = Vec::new();
     for (number, (start, line)) in (1..).zip(lines) {
-        if let Some(event) = event(text, start, line) {
-            events.push(event?);
+        if let Some(at) = event_offset(line) {
+            spans.push((start + at, start + line.trim_end().len()));
         } else if looks_like_event(line) {
+            remarks.skip(Reason::UnreadLine, Some(number));
             remarks.unread_lines += 1;
             remarks.first_unread.get_or_insert(number);
         }
     }
-    if let Some(line) = remarks.first_unread.filter(|_| events.is_empty()) {
+    if let Some(line) = remarks.first_unread.filter(|_| spans.is_empty()) {
         let at = text.split_inclusive('\n').take(line as usize - 1).map(str::len).sum();
         return Err(ImportError::new(
             at,
@@ -37,6 +40,9 @@ pub(super) fn read(import: &mut Import<'_>, remarks: &mut Remarks) -> Result<His
              process, a type, a function and a value, as in 'jepsen.util - 0 :invoke :read nil'",
         ));
     }
+    let events = parse_with_clients(import, |clients| {
+        spans.iter().map(|&(at, end)| event(&text[..end], at, clients)).collect()
+    })?;
     // These tests log `:fail` for a failed compare, and `:info` for an unknown outcome.
     workloads::read(events, true, import)
 }
@@ -46,10 +52,12 @@ pub(super) fn is_event(line: &str) -> bool {
     begin(line).is_some_and(|start| line[..start].trim().is_empty())
 }
 
-/// Whether a line has an event type that a keyword follows.
+/// Whether a keyword follows an event type, or a number at the start of the line.
 fn looks_like_event(line: &str) -> bool {
-    let mut words = line.split_ascii_whitespace();
-    words.any(|word| TYPES.contains(&word)) && words.next().is_some_and(|f| f.starts_with(':'))
+    let words = || line.split_ascii_whitespace();
+    words().zip(words().skip(1)).enumerate().any(|(at, (word, next))| {
+        next.starts_with(':') && (TYPES.contains(&word) || at == 0 && word.parse::<u64>().is_ok())
+    })
 }
 
 /// The offset of the event in a line: that of the process before the type.
@@ -62,13 +70,14 @@ fn begin(line: &str) -> Option<usize> {
     let before = prefixes.min_by_key(|before| before.len())?;
     let start = before.rfind([' ', '\t']).map_or(0, |space| space + 1);
     let process = &before[start..];
-    let is_process = process.starts_with(':') || process.bytes().all(|byte| byte.is_ascii_digit());
+    let is_process =
+        process.starts_with([':', '"']) || process.bytes().all(|byte| byte.is_ascii_digit());
     (is_process && !process.is_empty()).then_some(start)
 }
 
-/// Parses the event in a line, if there is one.
-fn event<'a>(text: &'a str, start: usize, line: &str) -> Option<Result<Event<'a>, ImportError>> {
-    let at = match line.split_once(LOGGER) {
+/// The offset of the event in a line of a log, if there is one.
+fn event_offset(line: &str) -> Option<usize> {
+    Some(match line.split_once(LOGGER) {
         Some((before, message)) => {
             // The event follows ` - ` or `: `; some logs print a number in brackets first.
             let message_at = before.len() + LOGGER.len();
@@ -78,13 +87,15 @@ fn event<'a>(text: &'a str, start: usize, line: &str) -> Option<Result<Event<'a>
             message_at + begin(message).or(otherwise)?
         }
         None => begin(line).filter(|_| is_event(line))?,
-    };
-    let end = start + line.trim_end().len();
-    Some(fields(&text[..end], start + at))
+    })
 }
 
 /// Parses the event from `at` to the end of `text`.
-fn fields(text: &str, at: usize) -> Result<Event<'_>, ImportError> {
+fn event<'a>(
+    text: &'a str,
+    at: usize,
+    clients: &ClientNumbers<'_>,
+) -> Result<Event<'a>, ImportError> {
     let fields: Vec<Form<'_>> = Forms::from(text, at).collect::<Result<_, _>>()?;
     let [process, kind, f, value, rest @ ..] = &fields[..] else {
         return Err(ImportError::new(
@@ -93,6 +104,11 @@ fn fields(text: &str, at: usize) -> Result<Event<'_>, ImportError> {
              copy it again",
         ));
     };
+    if let Some(kind) =
+        rest.windows(2).find(|pair| TYPES.contains(&pair[0].text) && pair[1].kind == Kind::Keyword)
+    {
+        return Err(kind[0].error("this line has a second operation: give each a line of its own"));
+    }
     let named = Fields {
         process: Some(*process),
         kind: Some(*kind),
@@ -100,7 +116,7 @@ fn fields(text: &str, at: usize) -> Result<Event<'_>, ImportError> {
         value: Some(*value),
         ..Fields::default()
     };
-    let mut event = Event::new(process.at, &text[at..], &named)?;
+    let mut event = Event::new(process.at, &text[at..], &named, clients)?;
     if matches!(event.kind, Type::Fail | Type::Info) {
         let is_reason = value.kind == Kind::Keyword;
         event.error = rest.first().or(is_reason.then_some(value)).map(|reason| reason.text);

@@ -1,16 +1,19 @@
 //! Imports histories from the formats of other tools into one of our models.
 //!
 //! Each format has a module that parses it, and each Jepsen workload has one in `workloads` that
-//! translates its operations. An event that fits no model is refused, never dropped or altered: a
-//! verdict has to cover what happened.
+//! translates its operations. An event that fits no model is refused, and one that is skipped or
+//! moved is counted in the [`Remarks`]: a verdict has to say what it covers.
 
 mod canonical_values;
 mod edn;
 mod etcd_robustness_report;
+mod event_order;
 mod event_pairing;
+mod independent_keys;
 mod jepsen_edn;
 mod jepsen_log;
 mod micro_ops;
+mod named_processes;
 mod porcupine;
 mod workloads;
 
@@ -19,6 +22,7 @@ mod tests;
 
 use std::io::{BufRead, Read};
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json, json};
 
 pub use etcd_robustness_report::{ReportError, ReportFile};
@@ -34,7 +38,8 @@ use crate::{History, Remarks, Value, WorkloadKind};
 const DETECTION_BYTES: u64 = 64 << 10;
 
 /// A format in which histories are written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum FileFormat {
     /// Our own: a header, then JSON Lines.
     Quorate,
@@ -76,7 +81,10 @@ impl FileFormat {
         let is_edn = text.starts_with(['{', '[', '(', '#', ';']) && !is_json;
         if is_edn && (has(":process") || has(":type") && !has(jepsen_log::LOGGER)) {
             let first = Forms::of(text).next().and_then(Result::ok);
-            let has_key = first.is_some_and(|event| event.get("key").is_some());
+            let has_key = first.is_some_and(|event| {
+                let f = event.get("f").and_then(edn::Form::word);
+                event.get("key").is_some() && f.is_some_and(porcupine::is_function)
+            });
             return Some(if has_key { Self::PorcupineKv } else { Self::JepsenEdn });
         }
         // Our own events have a type as well, and a client.
@@ -168,20 +176,14 @@ impl History {
             }
         };
         let source = format.source(name);
-        let mut import = Import {
-            text,
-            source,
-            workload,
-            is_reinterpreted: false,
-            has_real_time: true,
-            starts_as_nil: false,
-        };
+        let mut import =
+            Import { text, source, workload, remarks, has_real_time: true, starts_as_nil: false };
         let history = match format {
             FileFormat::Quorate => unreachable!("it was read above"),
-            FileFormat::JepsenLog => jepsen_log::read(&mut import, remarks),
+            FileFormat::JepsenLog => jepsen_log::read(&mut import),
             FileFormat::JepsenEdn => jepsen_edn::read(Forms::of(text), &mut import),
             FileFormat::JepsenJson => jepsen_edn::read(Forms::of_json(text), &mut import),
-            FileFormat::PorcupineKv => porcupine::read(&import),
+            FileFormat::PorcupineKv => porcupine::read(&mut import),
             FileFormat::EtcdReport => Err(ImportError::new(
                 0,
                 "this is what one client of etcd's robustness tests saw: it takes the whole report, \
@@ -189,9 +191,9 @@ impl History {
             )),
         };
         let history = history.map_err(|error| error.locate(&bytes))?;
-        remarks.count_all(&history);
-        remarks.is_reinterpreted = import.is_reinterpreted;
-        as_chosen(import.with_initial_value(history, remarks), workload, remarks)
+        import.remarks.count_all(&history);
+        let history = import.with_initial_value(history);
+        as_chosen(history, workload, remarks)
     }
 
     /// Reads the report `name` of etcd's robustness tests: the files `operations.json` and
@@ -201,7 +203,22 @@ impl History {
     /// The first input that is invalid or that the model cannot express, with its file and
     /// location.
     pub fn read_report(files: &[ReportFile], name: &str) -> Result<Self, ReportError> {
-        etcd_robustness_report::read(files, FileFormat::EtcdReport.source(name))
+        Self::read_report_noting(files, name, &mut Remarks::default())
+    }
+
+    /// Like [`History::read_report`], and notes in `remarks` what it skipped.
+    ///
+    /// # Errors
+    /// Those of [`History::read_report`].
+    pub fn read_report_noting(
+        files: &[ReportFile],
+        name: &str,
+        remarks: &mut Remarks,
+    ) -> Result<Self, ReportError> {
+        let source = FileFormat::EtcdReport.source(name);
+        let history = etcd_robustness_report::read(files, source, remarks)?;
+        remarks.count_all(&history);
+        Ok(history)
     }
 }
 
@@ -228,8 +245,7 @@ struct Import<'a> {
     source: Map<String, Json>,
     /// The workload that the caller chose.
     workload: Option<WorkloadKind>,
-    /// Whether the detected workload differs from the chosen one.
-    is_reinterpreted: bool,
+    remarks: &'a mut Remarks,
     /// Whether the file has invocations, and so a real-time order.
     has_real_time: bool,
     /// Whether the workload allows only nil as the initial value, as Elle's do.
@@ -244,17 +260,27 @@ impl Import<'_> {
         }
     }
 
+    /// Notes how values that may have several meanings are read.
+    fn assume(&mut self, reading: &str) {
+        self.remarks.assumed.push(reading.to_owned());
+    }
+
+    /// The line of an offset.
+    fn line_of(&self, at: usize) -> u64 {
+        1 + self.text[..at].matches('\n').count() as u64
+    }
+
     /// Gives registers the initial value that the history shows.
-    fn with_initial_value(&self, history: History, remarks: &mut Remarks) -> History {
+    fn with_initial_value(&mut self, history: History) -> History {
         match history.infer_initial() {
             Some(InferredInitial::Counter) => history.starting_with(&Value::Integer(0)),
             Some(InferredInitial::Agreed(start)) if !self.starts_as_nil => {
                 let history = history.starting_with(&start);
-                remarks.initial = Some(start);
+                self.remarks.initial = Some(start);
                 history
             }
             Some(InferredInitial::Agreed(start) | InferredInitial::Doubtful(start)) => {
-                remarks.doubtful_initial = Some(start);
+                self.remarks.doubtful_initial = Some(start);
                 history
             }
             None => history,

@@ -3,12 +3,30 @@
 
 use super::canonical_values::key;
 use super::edn::{Form, Forms};
-use super::event_pairing::{Event, Workload, events_of};
-use super::{Import, ImportError};
+use super::event_pairing::{Event, Workload, of_clients};
+use super::{FileFormat, Import, ImportError, independent_keys, jepsen_edn};
 use crate::{Data, History, KvOp, KvResult, Model, Op, OpResult};
 
-pub(super) fn read(import: &Import<'_>) -> Result<History, ImportError> {
-    import.record(None, Kv, events_of(Forms::of(import.text)))
+pub(super) fn read(import: &mut Import<'_>) -> Result<History, ImportError> {
+    record(jepsen_edn::ordered_events(Forms::of(import.text), import)?, import)
+}
+
+pub(super) fn is_function(f: &str) -> bool {
+    matches!(f, "get" | "put" | "append")
+}
+
+/// Whether the events of a file in Jepsen's form, such as JSON, are Porcupine's.
+pub(super) fn are_in(events: &[Event<'_>]) -> bool {
+    of_clients(events).next().is_some_and(|first| first.key.is_some() && is_function(first.f))
+}
+
+pub(super) fn record(
+    mut events: Vec<Event<'_>>,
+    import: &mut Import<'_>,
+) -> Result<History, ImportError> {
+    import.source.insert("format".to_owned(), FileFormat::PorcupineKv.name().into());
+    independent_keys::split(&mut events, None, import)?;
+    import.record(None, Kv, events.into_iter().map(Ok))
 }
 
 struct Kv;

@@ -2,6 +2,7 @@
 //! in requests, whose meaning they may change. It refuses all other invalid input, with the line
 //! and a remedy.
 
+pub(crate) mod event_counts;
 mod fast_path;
 mod misspelt_fields;
 mod result_fields;
@@ -24,7 +25,7 @@ use crate::spelling_suggestions::nearest;
 use crate::well_formed::Validator;
 use crate::{
     ClientId, Event, EventKind, EventLocation, Header, History, KvOp, Model, Op, OpResult,
-    OperationId, RegisterOp, Remarks, Step, Time, Version,
+    OperationId, Reason, RegisterOp, Remarks, Step, Time, Version,
 };
 
 /// Iterates over the events of a history, and ends after an error. Its memory grows with the
@@ -137,6 +138,10 @@ impl History {
         let line_of = |line: u64| ordered.lines[line as usize - 1];
         let read = Self::read_in_order(&ordered.text[..], remarks, line_of);
         remarks.unknown_fields.values_mut().for_each(|line| *line = line_of(*line));
+        remarks.skipped.iter_mut().for_each(|count| count.line = count.line.map(line_of));
+        if let Some(line) = ordered.first_late {
+            remarks.note_order(Reason::SortedByTime, ordered.late_events, line);
+        }
         remarks.first_late = ordered.first_late;
         remarks.first_fraction = ordered.first_fraction;
         read.map_err(|error| match error {

@@ -64,6 +64,8 @@ pub(crate) struct SortedHistory {
     pub(crate) lines: Vec<u64>,
     /// The first line in the file whose time is before that of an earlier line.
     pub(crate) first_late: Option<u64>,
+    /// The number of such lines.
+    pub(crate) late_events: u64,
     /// The first line in the file whose time has a fraction.
     pub(crate) first_fraction: Option<u64>,
 }
@@ -106,6 +108,7 @@ pub(crate) fn sort_lines(text: &[u8]) -> Option<SortedHistory> {
     let mut lines: Vec<Line<'_>> = Vec::new();
     let (mut header, mut latest) = (None, FractionalTime(0, 0.0));
     let (mut first_late, mut first_fraction) = (None, None);
+    let mut late_events = 0;
     for (number, text) in (1..).zip(str::from_utf8(text).ok()?.lines()) {
         if text.trim().is_empty() {
             continue;
@@ -120,6 +123,7 @@ pub(crate) fn sort_lines(text: &[u8]) -> Option<SortedHistory> {
         let moment = raw.map_or(Some(before), FractionalTime::of)?;
         if moment.order(&latest).is_lt() && raw.is_some() {
             first_late = first_late.or(Some(number));
+            late_events += 1;
         }
         if moment.1 > 0.0 {
             first_fraction = first_fraction.or(Some(number));
@@ -153,7 +157,13 @@ pub(crate) fn sort_lines(text: &[u8]) -> Option<SortedHistory> {
         }
     }
     let lines = std::iter::once(first).chain(lines.iter().map(|line| line.number)).collect();
-    Some(SortedHistory { text: ordered.into_bytes(), lines, first_late, first_fraction })
+    Some(SortedHistory {
+        text: ordered.into_bytes(),
+        lines,
+        first_late,
+        late_events,
+        first_fraction,
+    })
 }
 
 #[cfg(test)]

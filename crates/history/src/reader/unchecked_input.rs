@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::event_counts::{self, EventCount, Reason};
 use super::misspelt_fields::{is_observed, returns_state, shows_state};
 use crate::history_and_events::{Event, EventKind, Step};
 use crate::well_formed::Validator;
-use crate::{History, Op, OpResult, Value};
+use crate::{History, KvOp, KvResult, Op, OpResult, Value, WorkloadKind};
 
 /// The maximum number of entries in [`Remarks::unknown_fields`].
 const MAX_UNKNOWN_FIELDS: usize = 16;
@@ -16,6 +17,18 @@ const MAX_UNKNOWN_FIELDS: usize = 16;
 /// Remarks about a file: the parts that the reader skipped, and how much was observed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Remarks {
+    /// The events that were not judged, or only in part.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<EventCount>,
+    /// The events whose time or index contradicts their place in the file.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub out_of_order: Vec<EventCount>,
+    /// How values that may have several meanings were read, in words.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub assumed: Vec<String>,
+    /// The client's number for each process that has a name.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub named_clients: BTreeMap<String, u64>,
     /// The unknown fields, each with its first line. They are not judged.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unknown_fields: BTreeMap<String, u64>,
@@ -77,14 +90,31 @@ impl Remarks {
         self.is_anything_observed
     }
 
+    /// Counts an event that is not judged.
+    pub(crate) fn skip(&mut self, reason: Reason, line: Option<u64>) {
+        event_counts::add(&mut self.skipped, reason, 1, line);
+    }
+
+    /// Counts events that are out of order, of which the first is in `line`.
+    pub(crate) fn note_order(&mut self, reason: Reason, events: u64, line: u64) {
+        event_counts::add(&mut self.out_of_order, reason, events, Some(line));
+    }
+
     /// Counts the answer to an operation.
-    pub(crate) fn count(&mut self, answer: &OpResult, op: &Op) {
+    fn count(&mut self, answer: &OpResult, op: &Op, line: Option<u64>) {
         let has_revision = matches!(answer, OpResult::Etcd(answer) if answer.revision.is_some());
         self.is_anything_observed =
             self.is_anything_observed || has_revision || shows_state(answer, op);
         if returns_state(op) {
             self.answers += 1;
-            self.unobserved += u64::from(!is_observed(answer, op));
+            if !is_observed(answer, op) {
+                self.unobserved += 1;
+                self.skip(Reason::Unobserved, line);
+            } else if let OpResult::Kv(KvResult::Txn { responses: Some(all) }) = answer
+                && all.iter().any(|part| matches!(part, KvResult::Get { value: None }))
+            {
+                self.skip(Reason::ReadWithoutValue, line);
+            }
         }
     }
 
@@ -99,13 +129,16 @@ impl Remarks {
         match &event.kind {
             EventKind::Operation { client, id, step: Step::Ok(answer) } => {
                 if let Some(op) = validator.open(*client, *id) {
-                    self.count(answer, op);
+                    self.count(answer, op, Some(line));
                 }
             }
             EventKind::Operation { step: Step::Watch(_), .. } => self.is_anything_observed = true,
             EventKind::Operation { .. } => {}
             // Faults and notes are free-form.
-            EventKind::Fault(_) | EventKind::Note(_) => return true,
+            EventKind::Fault(_) | EventKind::Note(_) => {
+                self.skip(Reason::FaultOrNote, Some(line));
+                return true;
+            }
         }
         let mut is_all_known = true;
         for name in names(text).filter(|name| !is_known(name)) {
@@ -122,16 +155,56 @@ impl Remarks {
     /// Counts the observed and unobserved answers of a whole history.
     pub fn count_all(&mut self, history: &History) {
         let mut open = BTreeMap::new();
-        for event in history.events() {
+        for (at, event) in history.events().iter().enumerate() {
             let EventKind::Operation { id, step, .. } = &event.kind else { continue };
             match step {
                 Step::Invoke(op) => _ = open.insert(*id, op),
-                Step::Ok(answer) => self.count(answer, open.remove(id).expect("it was invoked")),
+                Step::Ok(answer) => {
+                    let op = open.remove(id).expect("it was invoked");
+                    self.count(answer, op, line_of(history, at));
+                }
                 Step::Watch(_) => self.is_anything_observed = true,
                 Step::Fail(_) | Step::Info(_) => _ = open.remove(id),
             }
         }
     }
+
+    /// Counts the answers that a workload with rules of its own does not look at.
+    pub fn count_skipped_by_workload(&mut self, history: &History) {
+        use WorkloadKind::{Bank, BankAllowNegative, LongFork, SetFinal};
+        let Some(workload) = history.header().own_rules() else { return };
+        let is_read = |op: &KvOp| matches!(op, KvOp::Get { .. });
+        let mut open = BTreeMap::new();
+        let mut last_reads = BTreeMap::new();
+        for (at, event) in history.events().iter().enumerate() {
+            let EventKind::Operation { client, step, .. } = &event.kind else { continue };
+            if let Step::Invoke(Op::Kv(op)) = step {
+                open.insert(client, op);
+            }
+            let (Step::Ok(_), Some(&op)) = (step, open.get(client)) else { continue };
+            let line = line_of(history, at);
+            match (workload, op) {
+                (Bank | BankAllowNegative, KvOp::Append { .. }) => {
+                    self.skip(Reason::Transfer, line)
+                }
+                (SetFinal, KvOp::Get { key }) => {
+                    if let Some(earlier) = last_reads.insert(key, line) {
+                        self.skip(Reason::EarlierRead, earlier);
+                    }
+                }
+                (LongFork, KvOp::Txn { ops })
+                    if ops.iter().any(is_read) && !ops.iter().all(is_read) =>
+                {
+                    self.skip(Reason::ReadBesideWrite, line);
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+fn line_of(history: &History, event: usize) -> Option<u64> {
+    history.location(event).map(|location| location.line.into())
 }
 
 /// The names of all fields in a line of JSON: strings that a colon follows.

@@ -12,7 +12,7 @@ use quorate_history::{
     OpResult, OperationId, Precedence, RegisterOp, RegisterResult, Step, Value,
 };
 
-use crate::{Budget, MAX_MEMORY_BYTES, Verifier};
+use crate::{Budget, MAX_MEMORY_BYTES, Verifier, memory_estimates};
 
 /// Checks a certificate for the verdict at a consistency level.
 ///
@@ -47,7 +47,9 @@ pub fn verify_at_within(
     if let Some(workload) = history.header().own_rules() {
         return Err(format!("there are no certificates for the workload {workload}"));
     }
+    budget.hold_history(memory_estimates::as_transactions(history, budget.free_bytes()))?;
     let all = Transactions::of(history);
+    let mut is_at_limit = false;
     let (result, strict_suffices) = match certificate {
         Certificate::Valid { order } => {
             let needs_sessions =
@@ -55,14 +57,29 @@ pub fn verify_at_within(
             (replay_commit_order::follow(&all, level, order), !needs_sessions)
         }
         Certificate::Invalid { operations } => {
-            (refutation::refute(&all, level, operations), level.is_strict())
+            let is_refuted = refutation::refute(&all, level, operations);
+            is_at_limit = is_refuted.is_none();
+            let result = match is_refuted {
+                Some(true) => Ok(()),
+                Some(false) => Err(format!("no contradiction to {level} is seen in these answers")),
+                None => Err("these transactions have too many orders to try them all".to_owned()),
+            };
+            (result, level.is_strict())
         }
     };
+    drop(all);
     // The verifier of linearizability also knows counters, and orders that go key by key.
     result.or_else(|reason| {
-        let is_proved =
-            strict_suffices && Verifier::of(history).verify_within(certificate, budget).is_ok();
-        is_proved.then_some(()).ok_or(reason)
+        if strict_suffices {
+            match Verifier::within(history, budget)?.verify_within(certificate, budget) {
+                Err(_) if !budget.is_exhausted() => {}
+                proved_or_at_limit => return proved_or_at_limit,
+            }
+        }
+        if is_at_limit {
+            budget.give_up::<()>();
+        }
+        Err(reason)
     })
 }
 
@@ -154,7 +171,8 @@ impl Writes {
 
 impl Transactions {
     fn of(history: &History) -> Self {
-        let (mut all, mut open) = (Vec::<Transaction>::new(), BTreeMap::new());
+        let (mut all, mut open) =
+            (Vec::<Transaction>::with_capacity(history.operations()), BTreeMap::new());
         let setup = history.initial_writes();
         for event in history.events() {
             let &EventKind::Operation { id, client, ref step } = &event.kind else { continue };
@@ -177,6 +195,7 @@ impl Transactions {
                 (all[position].completed, all[position].ops) =
                     (Some(time), micro_ops(op, Some(answer)));
             }
+            all[position].ops.shrink_to_fit();
         }
         let setup: Vec<_> = all.drain(..setup.min(all.len())).collect();
         let initial =

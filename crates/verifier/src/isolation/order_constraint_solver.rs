@@ -46,9 +46,11 @@ impl Relation {
 }
 
 impl Formula {
-    /// True only if no order of the events meets the formula.
-    pub(super) fn is_unsatisfiable(&self, events: usize) -> bool {
-        refutes(vec![self], Relation::new(events), 0, &mut 0)
+    /// Whether no order of the events meets the formula; `None` if a limit is reached.
+    pub(super) fn is_unsatisfiable(&self, events: usize) -> Option<bool> {
+        let mut work = 0;
+        let is_refuted = refutes(vec![self], Relation::new(events), 0, &mut work);
+        (is_refuted || work <= MAX_WORK).then_some(is_refuted)
     }
 
     /// The formula's value in every order that extends `known`, if that follows without a search.
@@ -81,7 +83,10 @@ fn refutes(mut open: Vec<&Formula>, mut known: Relation, depth: usize, work: &mu
     let mut has_learned = false;
     while let Some(formula) = open.pop() {
         match (formula.value(&known, work), formula) {
-            _ if *work > MAX_WORK || depth > MAX_DEPTH => return false,
+            _ if *work > MAX_WORK || depth > MAX_DEPTH => {
+                *work = MAX_WORK + 1;
+                return false;
+            }
             (Some(false), _) => return true,
             (Some(true), _) => {}
             (None, &Before(first, second)) => {

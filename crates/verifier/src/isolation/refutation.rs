@@ -16,18 +16,19 @@ use super::{Function, MicroOp, Transactions, WriteId};
 /// Keeps the formula within a few million subformulas.
 const MAX_TRANSACTIONS: usize = 200;
 
+/// Whether the transactions have no order; `None` if a limit is reached.
 pub(super) fn refute(
     history: &Transactions,
     level: Consistency,
     ids: &[OperationId],
-) -> Result<(), String> {
+) -> Option<bool> {
     let mut named: Vec<usize> =
         ids.iter().filter_map(|id| history.positions.get(id).copied()).collect();
     named.retain(|&txn| !history.all[txn].has_failed);
     named.sort_unstable();
     named.dedup();
     if named.len() > MAX_TRANSACTIONS {
-        return Err(format!("it names more than {MAX_TRANSACTIONS} transactions"));
+        return None;
     }
     let events = 2 * named.len();
     let constraints = Constraints {
@@ -38,10 +39,7 @@ pub(super) fn refute(
         seen: Vec::new(),
         if_seen: Vec::new(),
     };
-    let is_refuted = constraints.formula().is_unsatisfiable(events);
-    is_refuted
-        .then_some(())
-        .ok_or_else(|| format!("no contradiction to {level} is seen in these answers"))
+    constraints.formula().is_unsatisfiable(events)
 }
 
 struct Constraints<'t> {

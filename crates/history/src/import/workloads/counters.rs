@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::import::ImportError;
 use crate::import::canonical_values::key;
-use crate::import::edn::{Form, Kind};
-use crate::import::event_pairing::{Event, Type, Workload};
+use crate::import::edn::Kind;
+use crate::import::event_pairing::{Event, Type, Workload, invocations};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const COUNTER: Data = Data::short(b"counter");
@@ -14,21 +14,19 @@ const COUNTER: Data = Data::short(b"counter");
 pub(super) const UPDATE_FUNCTIONS: [&str; 7] =
     ["add", "increment", "inc", "decrement", "dec", "subtract", "sub"];
 
-pub(super) struct Counters {
-    /// Values are `[key number]`, as Jepsen's independent keys are written.
-    is_keyed: bool,
-}
+pub(super) struct Counters;
 
 impl Counters {
     /// Whether the events use counters rather than sets: a read returns a number, a function other
     /// than `:add` changes them, or the same value is added twice.
     pub(super) fn are_in(events: &[Event<'_>]) -> bool {
-        let this = Self::of(events);
+        let mut updates = invocations(events).filter(|event| !event.is_query());
+        let is_keyed = updates.all(|event| event.value.pair().is_some());
         let mut added = BTreeSet::new();
         let mut is_repeated = false;
         for event in events.iter().filter(|event| event.process.is_some()) {
             if event.f == "read" && event.kind == Type::Ok {
-                match this.split_value(event.value).1.kind {
+                match event.value.pair().filter(|_| is_keyed).map_or(event.value, |it| it.1).kind {
                     Kind::Number => return true,
                     Kind::Set | Kind::Sequence => return false,
                     _ => {}
@@ -36,25 +34,10 @@ impl Counters {
             } else if UPDATE_FUNCTIONS[1..].contains(&event.f) {
                 return true;
             } else if event.kind == Type::Invoke && event.f == "add" {
-                is_repeated |= !added.insert(event.value.text);
+                is_repeated |= !added.insert((event.key.map(key), event.value.text));
             }
         }
         is_repeated
-    }
-
-    pub(super) fn of(events: &[Event<'_>]) -> Self {
-        let mut changes =
-            events.iter().filter(|event| UPDATE_FUNCTIONS.contains(&event.f)).peekable();
-        let is_keyed = changes.peek().is_some();
-        Self { is_keyed: is_keyed && changes.all(|event| event.value.pair().is_some()) }
-    }
-
-    /// Splits an event's value into the counter's key and the argument.
-    fn split_value<'a>(&self, value: Form<'a>) -> (Data, Form<'a>) {
-        match value.pair().filter(|_| self.is_keyed) {
-            Some((name, value)) => (key(name), value),
-            None => (COUNTER, value),
-        }
     }
 }
 
@@ -62,7 +45,7 @@ impl Workload for Counters {
     const MODEL: Model = Model::Register;
 
     fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
-        let (key, value) = self.split_value(event.value);
+        let (key, value) = (event.key.map_or(COUNTER, key), event.value);
         if event.f == "read" {
             return Ok(RegisterOp::Read { key }.into());
         }
@@ -87,7 +70,7 @@ impl Workload for Counters {
             // Some tests return the increment and others the sum, and the file does not say which.
             return Ok(RegisterResult::Add { value: None }.into());
         }
-        let read = self.split_value(event.value).1;
+        let read = event.value;
         let value = match read.integer() {
             None if read.is_nil() => None,
             Some(number) => Some(Value::Integer(number)),

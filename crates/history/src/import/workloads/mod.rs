@@ -19,11 +19,19 @@ use self::register::Register;
 use self::sets::Sets;
 use self::transactions::{SingleRegisters, Transactions};
 use self::unique_ids::UniqueIds;
-use super::event_pairing::{Event, Type, of_clients};
+use super::event_pairing::{Event, Type, invocations, of_clients};
 use super::micro_ops::is_transaction;
-use super::{Import, ImportError};
+use super::{Import, ImportError, independent_keys, porcupine};
 use crate::jepsen_workload_names::NEVER_DEQUEUED;
-use crate::{History, WorkloadKind};
+use crate::{History, Reason, WorkloadKind};
+
+/// Whether any workload has this function.
+pub(super) fn is_function(f: &str) -> bool {
+    matches!(f, "read" | "write" | "cas" | "txn" | "broadcast" | "generate" | "transfer")
+        || matches!(f, "acquire" | "release" | "lock" | "unlock" | "enqueue" | "dequeue" | "drain")
+        || counters::UPDATE_FUNCTIONS.contains(&f)
+        || porcupine::is_function(f)
+}
 
 /// Detects the workload. If several fit, it returns the most common one.
 pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
@@ -34,12 +42,16 @@ pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
             WorkloadKind::Counter
         }
         Some("add") => WorkloadKind::Set,
+        Some("broadcast") => WorkloadKind::SetFull,
         Some("acquire" | "release" | "lock" | "unlock") => WorkloadKind::Mutex,
         Some("enqueue" | "dequeue" | "drain") => WorkloadKind::Queue,
         Some("generate") => WorkloadKind::UniqueIds,
         Some("transfer") => WorkloadKind::Bank,
         None if Bank::is_read_in(events) => WorkloadKind::Bank,
-        _ if of_clients(events).take(1).any(|first| is_transaction(first.value)) => {
+        _ if of_clients(events)
+            .take(1)
+            .any(|first| is_transaction(transactions::transaction(first))) =>
+        {
             if transactions::are_long_fork(events) {
                 WorkloadKind::LongFork
             } else {
@@ -53,13 +65,14 @@ pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
 /// Builds a history from events. With `fail_is_mismatch`, a `:fail` of a compare-and-set means that
 /// the compare did not hold.
 pub(super) fn read(
-    events: Vec<Event<'_>>,
+    mut events: Vec<Event<'_>>,
     fail_is_mismatch: bool,
     import: &mut Import<'_>,
 ) -> Result<History, ImportError> {
     let detected = detect(&events);
     let workload = import.workload.unwrap_or(detected);
-    import.is_reinterpreted = workload != detected;
+    import.remarks.is_reinterpreted = workload != detected;
+    split_keys(&mut events, workload, import)?;
     let (name, all) = (Some(workload), events.iter().copied().map(Ok));
     import.starts_as_nil = transactions::are_of_elle(&events);
     if matches!(workload, WorkloadKind::Queue | WorkloadKind::FifoQueue) {
@@ -74,16 +87,19 @@ pub(super) fn read(
             Transactions::new(workload, transactions::are_multi_op(&events)),
             all,
         ),
-        WorkloadKind::Counter => import.record(name, Counters::of(&events), all),
-        WorkloadKind::Set => import.record(name, Sets::of(&events).ordered(&events)?, all),
+        WorkloadKind::Counter => import.record(name, Counters, all),
+        WorkloadKind::Set => import.record(name, Sets::default().ordered(&events)?, all),
         WorkloadKind::Mutex => import.record(name, Mutex, all),
         WorkloadKind::LongFork => import.record(name, Transactions::new(workload, true), all),
-        WorkloadKind::SetFinal | WorkloadKind::SetFull => {
-            import.record(name, Sets::of(&events), all)
+        WorkloadKind::SetFinal | WorkloadKind::SetFull => import.record(name, Sets::default(), all),
+        WorkloadKind::Bank | WorkloadKind::BankAllowNegative => {
+            if invocations(&events).any(|it| !it.is_query() && it.value.tuple::<3>().is_some()) {
+                import.assume("a transfer is [from to amount]");
+            }
+            import.record(name, Bank, all)
         }
-        WorkloadKind::Bank | WorkloadKind::BankAllowNegative => import.record(name, Bank, all),
         WorkloadKind::UniqueIds => import.record(name, UniqueIds::default(), all),
-        WorkloadKind::FifoQueue => import.record(name, FifoQueues::of(&events), all),
+        WorkloadKind::FifoQueue => import.record(name, FifoQueues::default(), all),
         WorkloadKind::Queue => {
             import.record(name, queues::Elements, queues::by_element(events)?.into_iter().map(Ok))
         }
@@ -99,14 +115,32 @@ pub(super) fn read(
     }
 }
 
+fn split_keys(
+    events: &mut [Event<'_>],
+    workload: WorkloadKind,
+    import: &mut Import<'_>,
+) -> Result<(), ImportError> {
+    if workload == WorkloadKind::Mutex {
+        mutex::name_locks(events, import);
+        return Ok(());
+    }
+    independent_keys::split(events, Some(workload), import)?;
+    if matches!(workload, WorkloadKind::ListAppend | WorkloadKind::RwRegister) {
+        independent_keys::split_sessions(events, import);
+    }
+    Ok(())
+}
+
 /// Notes in the header the facts about dequeues that the import loses.
 fn note_gaps_of_queue(events: &[Event<'_>], import: &mut Import<'_>) {
-    let has_dequeue =
-        |kind| of_clients(events).any(|event| event.f != "enqueue" && event.kind == kind);
-    if has_dequeue(Type::Fail) {
+    let mut failed = of_clients(events).filter(|it| it.is_query() && it.kind == Type::Fail);
+    if let Some(first) = failed.next() {
+        let line = import.line_of(first.at);
+        import.remarks.skip(Reason::FailedDequeue, Some(line));
+        failed.for_each(|_| import.remarks.skip(Reason::FailedDequeue, None));
         import.leave_out("empty dequeues that are recorded as :fail");
     }
-    if !has_dequeue(Type::Ok) {
+    if !of_clients(events).any(|event| event.is_query() && event.kind == Type::Ok) {
         import.source.insert(NEVER_DEQUEUED.to_owned(), true.into());
     }
 }

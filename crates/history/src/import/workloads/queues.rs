@@ -15,6 +15,7 @@ use crate::import::ImportError;
 use crate::import::canonical_values::{canonical, key};
 use crate::import::edn::{Form, Kind};
 use crate::import::event_pairing::{Event, Type, Workload};
+use crate::import::independent_keys::qualified;
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 const QUEUED: Data = Data::short(b"queued");
@@ -51,9 +52,22 @@ struct Drain {
 
 /// Splits events so that each concerns one element. A dequeue that took none becomes a note.
 pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, ImportError> {
+    let mut queues: BTreeMap<Option<Data>, Vec<usize>> = BTreeMap::new();
+    for (at, event) in events.iter().enumerate().filter(|(_, event)| event.process.is_some()) {
+        queues.entry(event.key.map(key)).or_default().push(at);
+    }
+    let mut all = BTreeMap::new();
+    for indexes in queues.into_values() {
+        let own: Vec<_> = indexes.iter().map(|&at| events[at]).collect();
+        all.extend(replacements(&own)?.into_iter().map(|(at, parts)| (indexes[at], parts)));
+    }
+    Ok(replaced(events, all))
+}
+
+/// For the events of one queue, the replacements of the event at each index.
+fn replacements<'a>(events: &[Event<'a>]) -> Result<BTreeMap<usize, Vec<Event<'a>>>, ImportError> {
     let mut added: BTreeMap<Cow<'_, str>, Element<'_>> = BTreeMap::new();
     let mut open: BTreeMap<u64, usize> = BTreeMap::new();
-    // The replacements for the event at each index.
     let mut replacements: BTreeMap<usize, Vec<Event<'_>>> = BTreeMap::new();
     let (mut drains, mut unknown) = (Vec::new(), Vec::new());
     for (at, event) in events.iter().enumerate() {
@@ -93,7 +107,7 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Impor
                         has_all = has_all.max(element.invoked);
                     }
                     let process = nth(process, number);
-                    take(&mut replacements, &events, (from, Some(at)), process, "dequeue", element);
+                    take(&mut replacements, events, (from, Some(at)), process, "dequeue", element);
                 }
                 match kind {
                     Type::Ok if event.f == "drain" || event.value.is_nil() => {
@@ -108,16 +122,16 @@ pub(super) fn by_element(events: Vec<Event<'_>>) -> Result<Vec<Event<'_>>, Impor
     }
     let never_ended = open.into_iter().filter(|(_, from)| events[*from].f != "enqueue");
     unknown.extend(never_ended.map(|(process, from)| Taker { process, from, to: None }));
-    let drains = when_empty(&events, added.values(), drains, &unknown);
-    for (drain, name, by) in missed(&events, added.into_values(), drains, unknown) {
+    let drains = when_empty(events, added.values(), drains, &unknown);
+    for (drain, name, by) in missed(events, added.into_values(), drains, unknown) {
         if let Some(Taker { process, from, to }) = by {
-            take(&mut replacements, &events, (from, to), process, "dequeue", &name);
+            take(&mut replacements, events, (from, to), process, "dequeue", &name);
         }
         let process = events[drain.1].process.unwrap_or_default();
         let process = nth(process, replacements[&drain.1].len());
-        take(&mut replacements, &events, (drain.0, Some(drain.1)), process, MISSED, &name);
+        take(&mut replacements, events, (drain.0, Some(drain.1)), process, MISSED, &name);
     }
-    Ok(replaced(events, replacements))
+    Ok(replacements)
 }
 
 fn replaced<'a>(
@@ -250,7 +264,7 @@ impl Workload for Elements {
     const MODEL: Model = Model::Register;
 
     fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
-        let key = key(event.value);
+        let key = qualified(event, event.value);
         let (queued, taken) = (Value::Data(QUEUED), Value::Data(TAKEN));
         let (old, new) = match event.f {
             "enqueue" => (Value::Null, queued),

@@ -2,12 +2,12 @@
 //!
 //! Tests of one register write `v`, those of many `[key v]`, and those of etcd `[key [version v]]`.
 //! Since `v` may be a pair itself, the invocations of the whole history decide which of these it
-//! is.
+//! is. A compare-and-set has `[old new]` for `v`, or is `[key old new]`.
 
 use crate::import::ImportError;
 use crate::import::canonical_values::{canonical, key, scalar};
 use crate::import::edn::{Form, Kind};
-use crate::import::event_pairing::{Event, Type, Workload, of_clients};
+use crate::import::event_pairing::{Event, Type, Workload, invocations, of_clients};
 use crate::{Data, Model, Op, OpResult, RegisterOp, RegisterResult, Value};
 
 /// The key of the register in a test with only one.
@@ -36,70 +36,46 @@ pub(super) struct Register {
     /// Whether a `:fail` of a compare-and-set says that the compare did not hold. Otherwise it says
     /// only that nothing happened.
     fail_is_mismatch: bool,
-    is_keyed: bool,
     pub(super) has_versions: bool,
     values: Values,
 }
 
 impl Register {
     pub(super) fn of(events: &[Event<'_>], fail_is_mismatch: bool) -> Self {
-        let invocations = || of_clients(events).filter(|event| event.kind == Type::Invoke);
         let with_values = || {
             let is_answer = |event: &Event<'_>| event.kind == Type::Ok && event.f == "read";
             of_clients(events).filter(move |event| event.kind == Type::Invoke || is_answer(event))
         };
-        // The majority of invocations decides, so that a malformed one is refused and does not
-        // change the meaning of the others. Reads are the best evidence: they have no value that
-        // could be a pair.
-        let has_reads = invocations().any(|event| event.f == "read");
-        let deciding = || invocations().filter(|event| event.f == "read" || !has_reads);
-        let keyed = deciding().filter(|event| unwrapped(event.f, event.value).is_some()).count();
-        let is_keyed = 2 * keyed > deciding().count();
         // A client does not know the version when it invokes an operation.
-        let writes_pairs = invocations().filter_map(version).any(|it| !it.is_nil());
-        let asks_for_versions = invocations()
+        let writes_pairs = invocations(events).filter_map(version).any(|it| !it.is_nil());
+        let asks_for_versions = invocations(events)
             .any(|event| event.f == "read" && version(event).is_some_and(Form::is_nil));
-        let has_versions = is_keyed
-            && (asks_for_versions || !writes_pairs)
+        let has_versions = (asks_for_versions || !writes_pairs)
             && with_values().any(|event| version(event).is_some());
-        let shape = Self { fail_is_mismatch, is_keyed, has_versions, values: Values::default() };
-        let values = with_values().filter_map(|event| {
-            let (_, value) = shape.split_value(event).ok()?;
-            if event.f == "cas" { value.tuple() } else { Some([value; 2]) }
+        let shape = Self { fail_is_mismatch, has_versions, values: Values::default() };
+        let values = with_values().filter_map(|event| match event.f {
+            "cas" => shape.old_and_new(event),
+            f => Some([shape.argument(f, event.value); 2]),
         });
         Self { values: Values::among(values.flatten()), ..shape }
     }
 
-    /// Splits an event's value into the register's key and the argument.
-    fn split_value<'a>(&self, event: &Event<'a>) -> Result<(Data, Form<'a>), ImportError> {
-        if !self.is_keyed {
-            return Ok((SINGLE_KEY, event.value));
+    fn old_and_new<'a>(&self, event: &Event<'a>) -> Option<[Form<'a>; 2]> {
+        match event.value.tuple() {
+            Some([name, old, new]) if event.key?.at == name.at => Some([old, new]),
+            _ => self.argument(event.f, event.value).tuple(),
         }
-        let (name, value) = unwrapped(event.f, event.value).ok_or_else(|| self.misfit(event))?;
-        let versioned = unwrapped(event.f, value).filter(|_| self.has_versions);
-        Ok((key(name), versioned.map_or(value, |(_, value)| value)))
-    }
-
-    fn misfit(&self, event: &Event<'_>) -> ImportError {
-        let form = match (self.is_keyed, event.f) {
-            (true, "cas") => "[key [old new]]",
-            (true, _) => "[key value]",
-            (false, _) => "[old new]",
-        };
-        event
-            .value
-            .error(format!("{} is not a register's value, of the form {form}", event.value.text))
     }
 }
 
-/// Splits a key or a version from the argument of the function `f`, if the form has one.
-fn unwrapped<'a>(f: &str, form: Form<'a>) -> Option<(Form<'a>, Form<'a>)> {
+/// Splits a version from the argument of the function `f`, if the form has one.
+fn versioned<'a>(f: &str, form: Form<'a>) -> Option<(Form<'a>, Form<'a>)> {
     form.pair().filter(|(_, argument)| f != "cas" || argument.pair().is_some())
 }
 
 /// The version, if the event's value is read as `[key [version v]]`.
 fn version<'a>(event: &Event<'a>) -> Option<Form<'a>> {
-    Some(unwrapped(event.f, event.value.pair()?.1)?.0)
+    event.key.and(versioned(event.f, event.value)).map(|(version, _)| version)
 }
 
 impl Workload for Register {
@@ -109,12 +85,18 @@ impl Workload for Register {
         if !matches!(event.f, "read" | "write" | "cas") {
             return Err(event.unknown_function(":read, :write and :cas"));
         }
-        let (key, value) = self.split_value(event)?;
+        let key = event.key.map_or(SINGLE_KEY, key);
+        let value = self.argument(event.f, event.value);
         let op = match event.f {
             "read" => RegisterOp::Read { key },
             "write" => RegisterOp::Write { key, value: self.values.of(value) },
             _ => {
-                let (old, new) = value.pair().ok_or_else(|| self.misfit(event))?;
+                let [old, new] = self.old_and_new(event).ok_or_else(|| {
+                    let text = event.value.text;
+                    event
+                        .value
+                        .error(format!("{text} is not a register's value, of the form [old new]"))
+                })?;
                 RegisterOp::Cas { key, old: self.values.of(old), new: self.values.of(new) }
             }
         };
@@ -123,19 +105,18 @@ impl Workload for Register {
 
     fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
         let answer = match invoked {
-            Op::Register(RegisterOp::Read { key: invoked }) => {
-                let (key, read) = self.split_value(event)?;
-                if key != *invoked {
-                    let message =
-                        format!("this answers for {key}, but its invocation reads {invoked}");
-                    return Err(event.value.error(message));
-                }
+            Op::Register(RegisterOp::Read { .. }) => {
+                let read = self.argument(event.f, event.value);
                 RegisterResult::Read { value: Some(self.values.of(read)) }
             }
             Op::Register(RegisterOp::Cas { .. }) => RegisterResult::Cas { succeeded: Some(true) },
             _ => RegisterResult::Write {},
         };
         Ok(answer.into())
+    }
+
+    fn argument<'a>(&self, f: &str, value: Form<'a>) -> Form<'a> {
+        versioned(f, value).filter(|_| self.has_versions).map_or(value, |(_, argument)| argument)
     }
 
     fn fail_to_result(&self, invoked: &Op, event: &Event<'_>) -> Option<OpResult> {

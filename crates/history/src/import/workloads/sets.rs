@@ -1,5 +1,5 @@
-//! Jepsen's tests that add elements to a set (`:add`) and read it (`:read`), as appends to one text
-//! of the model `kv`.
+//! Jepsen's tests that add elements to a set (`:add`, or Maelstrom's `:broadcast`) and read it
+//! (`:read`), as appends to one text of the model `kv`.
 //!
 //! A text needs an order, and a grow-only set implies one: the elements of a smaller read precede
 //! those that only a larger read has. Elements between two reads may have any order that real time
@@ -11,18 +11,18 @@ use std::collections::BTreeMap;
 
 use crate::import::ImportError;
 use crate::import::canonical_values::{ListWriter, element, key};
-use crate::import::edn::{Form, Kind};
+use crate::import::edn::Form;
 use crate::import::event_pairing::{Event, Type, Workload};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult};
 
 const SET: Data = Data::short(b"set");
 
+/// By default, the reads keep the order of the file.
+#[derive(Default)]
 pub(super) struct Sets<'a> {
     /// The rank of each element of each set. Empty unless the sets are judged as linearizable.
     ranks: BTreeMap<Data, BTreeMap<Cow<'a, str>, Rank>>,
     lists: ListWriter,
-    /// Values are `[key element]` and `[key #{…}]`, as Jepsen's independent keys are written.
-    is_keyed: bool,
 }
 
 /// Orders elements by the size of the smallest read that has them, then by their invocation.
@@ -32,33 +32,24 @@ struct Rank {
     added: usize,
 }
 
+fn set_of(event: &Event<'_>) -> Data {
+    event.key.map_or(SET, key)
+}
+
 fn is_read(event: &&Event<'_>) -> bool {
-    event.f == "read" && event.kind == Type::Ok
+    event.process.is_some() && event.f == "read" && event.kind == Type::Ok
 }
 
 fn is_add(event: &&Event<'_>) -> bool {
-    event.f == "add" && event.kind == Type::Invoke
+    event.process.is_some() && matches!(event.f, "add" | "broadcast") && event.kind == Type::Invoke
 }
 
 impl<'a> Sets<'a> {
-    /// Sets whose reads keep the order of the file.
-    pub(super) fn of(events: &[Event<'a>]) -> Self {
-        let mut reads = events.iter().filter(is_read).filter(|event| !event.value.is_nil());
-        let mut adds = events.iter().filter(is_add);
-        // An element may itself be a pair, and a set of two elements looks like one.
-        let names = |key: Form<'_>| !matches!(key.kind, Kind::Set | Kind::Sequence);
-        let is_keyed = adds.all(|event| event.value.pair().is_some_and(|(key, _)| names(key)))
-            && reads.all(|event| {
-                event.value.pair().is_some_and(|(key, set)| names(key) && set.is_collection())
-            });
-        Self { ranks: BTreeMap::new(), lists: ListWriter::default(), is_keyed }
-    }
-
     /// Sets whose reads are put in the order that a linearizable set would have had.
     pub(super) fn ordered(mut self, events: &[Event<'a>]) -> Result<Self, ImportError> {
         for (added, event) in events.iter().filter(is_add).enumerate() {
             let rank = Rank { read: usize::MAX, added };
-            let (set, form) = self.split_value(event.value);
+            let (set, form) = (set_of(event), event.value);
             if self.ranks.entry(set).or_default().insert(element(form), rank).is_some() {
                 return Err(event.value.error(format!(
                     "{} is added twice: elements have to be unique",
@@ -67,7 +58,7 @@ impl<'a> Sets<'a> {
             }
         }
         for event in events.iter().filter(is_read) {
-            let (set, read) = self.split_value(event.value);
+            let (set, read) = (set_of(event), event.value);
             let (ranks, size) = (self.ranks.entry(set).or_default(), read.items().count());
             for form in read.items() {
                 let unknown = Rank { read: usize::MAX, added: usize::MAX };
@@ -77,24 +68,18 @@ impl<'a> Sets<'a> {
         }
         Ok(self)
     }
-
-    /// Splits an event's value into the set's key and the argument.
-    fn split_value<'f>(&self, value: Form<'f>) -> (Data, Form<'f>) {
-        match value.pair().filter(|_| self.is_keyed) {
-            Some((name, value)) => (key(name), value),
-            None => (SET, value),
-        }
-    }
 }
 
 impl Workload for Sets<'_> {
     const MODEL: Model = Model::Kv;
 
     fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
-        let (key, value) = self.split_value(event.value);
+        let (key, value) = (set_of(event), event.value);
         Ok(match event.f {
-            "add" if value.is_nil() => return Err(value.error("this :add has no element")),
-            "add" => KvOp::Append { key, value: self.lists.of([value]) },
+            "add" | "broadcast" if value.is_nil() => {
+                return Err(value.error("this :add has no element"));
+            }
+            "add" | "broadcast" => KvOp::Append { key, value: self.lists.of([value]) },
             "read" => KvOp::Get { key },
             _ => return Err(event.unknown_function(":add and :read")),
         }
@@ -105,7 +90,7 @@ impl Workload for Sets<'_> {
         if let Op::Kv(KvOp::Append { .. }) = invoked {
             return Ok(KvResult::Append {}.into());
         }
-        let (key, read) = self.split_value(event.value);
+        let (key, read) = (set_of(event), event.value);
         if !read.is_collection() {
             return Err(read.error(format!("{} is not a set", read.text)));
         }

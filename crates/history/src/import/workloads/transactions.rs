@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 
 use super::register::Values;
 use crate::import::ImportError;
-use crate::import::canonical_values::{ListWriter, canonical, key};
+use crate::import::canonical_values::{ListWriter, canonical};
 use crate::import::edn::{Form, Kind};
-use crate::import::event_pairing::{Event, Type, Workload, of_clients};
+use crate::import::event_pairing::{Event, Workload, invocations, of_clients};
+use crate::import::independent_keys::{is_keyed_transaction, qualified};
 use crate::import::micro_ops::{Function, MicroOp, is_transaction};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult, RegisterOp, RegisterResult, WorkloadKind};
 
@@ -32,8 +33,14 @@ fn micro_ops<'a>(
     }))
 }
 
+/// An event's transaction, also while it is still paired with an independent key.
+pub(super) fn transaction<'a>(event: &Event<'a>) -> Form<'a> {
+    let keyed = event.value.pair().filter(|_| is_keyed_transaction(event.value));
+    keyed.map_or(event.value, |(_, inner)| inner)
+}
+
 fn all_micro_ops<'a>(events: &[Event<'a>]) -> impl Iterator<Item = MicroOp<'a>> {
-    of_clients(events).flat_map(|event| event.value.items()).filter_map(MicroOp::of)
+    of_clients(events).flat_map(|event| transaction(event).items()).filter_map(MicroOp::of)
 }
 
 /// Detects the workload from the transactions' writes, if there are any.
@@ -61,13 +68,15 @@ pub(super) fn are_long_fork(events: &[Event<'_>]) -> bool {
     let mut written = BTreeSet::new();
     workload(events) == WorkloadKind::RwRegister
         && are_multi_op(events)
-        && of_clients(events).filter(|event| event.kind == Type::Invoke).all(|event| {
+        && invocations(events).all(|event| {
+            let value = transaction(event);
+            let keyed = event.value.pair().filter(|_| is_keyed_transaction(event.value));
+            let event = Event { key: keyed.map(|(name, _)| name).or(event.key), value, ..*event };
             match event.f {
-                "read" => {
-                    event.value.items().filter_map(MicroOp::of).all(|op| op.f == Function::Read)
-                }
-                "write" => only_micro_op(event)
-                    .is_ok_and(|op| op.f == Function::Write && written.insert(key(op.key))),
+                "read" => value.items().filter_map(MicroOp::of).all(|op| op.f == Function::Read),
+                "write" => only_micro_op(&event).is_ok_and(|op| {
+                    op.f == Function::Write && written.insert(qualified(&event, op.key))
+                }),
                 _ => false,
             }
         })
@@ -75,15 +84,15 @@ pub(super) fn are_long_fork(events: &[Event<'_>]) -> bool {
 
 /// Whether some transaction has several operations, or none.
 pub(in crate::import) fn are_multi_op(events: &[Event<'_>]) -> bool {
-    let mut invocations = of_clients(events).filter(|event| event.kind == Type::Invoke);
-    invocations.any(|event| event.value.tuple::<1>().is_none())
+    invocations(events).any(|event| transaction(event).tuple::<1>().is_none())
 }
 
 /// Whether these are transactions of Elle, which writes `:r` and `:w` where Knossos writes `:read`
 /// and `:write`.
 pub(in crate::import) fn are_of_elle(events: &[Event<'_>]) -> bool {
     let first = of_clients(events).find_map(|event| event.value.items().next());
-    first.and_then(Form::tuple).is_some_and(|[f, _, _]| matches!(f.word(), Some("r" | "w")))
+    let f = first.filter(|op| MicroOp::of(*op).is_some()).and_then(|op| op.items().next());
+    matches!(f.and_then(Form::word), Some("r" | "w"))
 }
 
 /// Transactions in the model `kv`.
@@ -117,7 +126,7 @@ impl Workload for Transactions {
     fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
         for op in micro_ops(event)? {
             let op = op?;
-            let key = key(op.key);
+            let key = qualified(event, op.key);
             let op = match op.f {
                 Function::Read => KvOp::Get { key },
                 Function::Write => KvOp::Put { key, value: self.text_of(op.value) },
@@ -146,9 +155,11 @@ impl Workload for Transactions {
         let mut responses = Vec::with_capacity(ops.len());
         for (op, answer) in ops.iter().zip(&mut answers) {
             let answer = answer?;
-            answer.expect(matches!(op, KvOp::Get { .. }), op.key())?;
+            answer.expect(event, matches!(op, KvOp::Get { .. }), op.key())?;
             responses.push(match op {
-                KvOp::Get { .. } => KvResult::Get { value: Some(self.text_of(answer.value)) },
+                KvOp::Get { .. } => {
+                    KvResult::Get { value: answer.has_value.then(|| self.text_of(answer.value)) }
+                }
                 KvOp::Put { value, .. } if *value == self.text_of(answer.value) => KvResult::Put {},
                 KvOp::Append { value, .. } if *value == self.lists.of([answer.value]) => {
                     KvResult::Append {}
@@ -198,7 +209,7 @@ impl Workload for SingleRegisters {
 
     fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
         let op = only_micro_op(event)?;
-        let key = key(op.key);
+        let key = qualified(event, op.key);
         match op.f {
             Function::Read => Ok(RegisterOp::Read { key }.into()),
             Function::Write => Ok(RegisterOp::Write { key, value: self.0.of(op.value) }.into()),
@@ -209,12 +220,12 @@ impl Workload for SingleRegisters {
     fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
         let answer = only_micro_op(event)?;
         let Op::Register(invoked) = invoked else { unreachable!("the invocation has this model") };
-        answer.expect(matches!(invoked, RegisterOp::Read { .. }), invoked.key())?;
+        answer.expect(event, matches!(invoked, RegisterOp::Read { .. }), invoked.key())?;
         let answered = self.0.of(answer.value);
         match invoked {
             RegisterOp::Write { value, .. } if *value != answered => Err(other_value(&answer)),
             RegisterOp::Write { .. } => Ok(RegisterResult::Write {}.into()),
-            _ => Ok(RegisterResult::Read { value: Some(answered) }.into()),
+            _ => Ok(RegisterResult::Read { value: answer.has_value.then_some(answered) }.into()),
         }
     }
 }

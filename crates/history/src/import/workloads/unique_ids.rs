@@ -4,6 +4,7 @@
 use crate::import::ImportError;
 use crate::import::canonical_values::ListWriter;
 use crate::import::event_pairing::{Event, Workload};
+use crate::import::independent_keys::function_and_key;
 use crate::{KvOp, KvResult, Model, Op, OpResult};
 
 #[derive(Default)]
@@ -14,7 +15,7 @@ impl Workload for UniqueIds {
 
     fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
         match event.f {
-            "generate" => Ok(KvOp::Get { key: event.f.into() }.into()),
+            "generate" => Ok(KvOp::Get { key: function_and_key(event) }.into()),
             _ => Err(event.unknown_function(":generate")),
         }
     }

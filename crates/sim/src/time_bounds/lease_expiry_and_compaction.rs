@@ -67,7 +67,8 @@ impl Expiry {
         }
         for entry in (before.0..self.last_index.0).filter_map(|at| member.entry(LogIndex(at + 1))) {
             if let Some(Request::Lease(LeaseRequest::Revoke(revoke))) = entry.request()
-                && revoke.grant.is_some()
+                // Only an expiry names the lease's own grant.
+                && self.leases.get(&revoke.id).is_some_and(|(grant, ..)| revoke.grant == Some(*grant))
                 && self.alive.get(&revoke.id).is_some_and(|(.., commit)| *commit > member.applied())
             {
                 let id = LeaseId::to_wire(Some(revoke.id));
@@ -106,6 +107,7 @@ impl Expiry {
             let known = self.leases.entry(id).or_insert(new);
             if known.0 != lease.grant {
                 *known = new;
+                self.alive.remove(&id);
             }
             let (_, since, left) = *known;
             if let Some(left @ Ttl(1..)) = member.lease_time_left(id) {

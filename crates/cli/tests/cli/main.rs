@@ -22,6 +22,7 @@ mod prerequisites;
 mod record;
 mod restore_and_migrate;
 mod run_programs;
+mod run_user_files;
 mod serve;
 mod serve_deployments;
 mod sim_replay_and_shrink;

@@ -1,0 +1,126 @@
+//! Tests `quorate run` on files as people save them, and on projects that they copy and move.
+#![expect(clippy::disallowed_methods, reason = "the tests write and move projects")]
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+
+use crate::common::{Run, finish, quorate, write};
+use crate::run_programs::{folder_with, run_in};
+
+/// A cluster that passes if `verdict.sh` succeeds with the argument `last`.
+const CLUSTER: &str = r#"# Café
+length = "50ms"
+check = """
+sh verdict.sh last
+"""
+[faults]
+[nodes]
+command = "pwd; echo up; exec sleep 1000"
+ready = "up"
+[clients]
+count = 1
+model = "register"
+operations = ["read"]
+command = '''while read line; do echo '{"type":"ok","result":{"value":null}}'; done'''
+"#;
+const ONE_SEED: &str = "run cluster.toml --from 1 --seeds 1 --no-shrink";
+
+fn replay_in(folder: &Path, args: &[&str], code: i32) -> Value {
+    let mut command = quorate();
+    command.current_dir(folder).args(["replay", "--format", "json"]).args(args);
+    finish(&mut command, "").expect_code(code).json_lines().remove(0)
+}
+
+fn shell_in(folder: &Path, script: &str) -> Run {
+    let mut command = Command::new("sh");
+    command.args(["-c", &format!("quorate() {{ \"$0\" \"$@\"; }}; {script}")]);
+    finish(command.arg(quorate().get_program()).current_dir(folder), "")
+}
+
+#[test]
+fn each_form_of_a_cluster_file_gives_the_same_run() {
+    let Some(folder) = folder_with(CLUSTER) else { return };
+    write(folder.path(), "verdict.sh", "[ \"$1\" = last ]\n");
+    let hash =
+        || replay_in(folder.path(), &["cluster.toml", "--seed", "1"], 0)["trace_hash"].take();
+    let clean = hash();
+    let windows = CLUSTER.replace('\n', "\r\n");
+    let marked = format!("\u{feff}{windows}");
+    let forms: [Vec<u8>; 4] = [
+        windows.chars().map(|it| it as u8).collect(),
+        marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        marked.into(),
+        CLUSTER.replace('\n', "\r").into(),
+    ];
+    for form in forms {
+        fs::write(folder.path().join("cluster.toml"), &form).expect("it is written");
+        assert_eq!(hash(), clean, "{form:?}");
+    }
+}
+
+#[test]
+fn what_a_shell_would_misread_is_refused_with_its_cause() {
+    let Some(folder) = folder_with(CLUSTER) else { return };
+    write(folder.path(), "verdict.sh", "true\r\n");
+    let said = run_in(&folder, ONE_SEED).expect_code(2).stderr;
+    assert!(said.contains("verdict.sh") && said.contains("carriage return"), "{said}");
+
+    write(folder.path(), "cluster.toml", &CLUSTER.replace("sh last", "sh –last"));
+    let said = run_in(&folder, ONE_SEED).expect_code(2).stderr;
+    assert!(said.contains("cluster.toml:3") && said.contains("typographic dash"), "{said}");
+}
+
+#[test]
+fn an_answer_that_cannot_be_judged_is_refused() {
+    for result in ["{}", r#"{"succeeded":null}"#, r#"{"succeeded":"true"}"#] {
+        let cluster = CLUSTER.replace("\"read\"", "\"cas\"").replace(r#"{"value":null}"#, result);
+        let Some(folder) = folder_with(&cluster) else { return };
+        let said = run_in(&folder, ONE_SEED).expect_code(2).stderr;
+        assert!(said.contains("\"succeeded\""), "{result}: {said}");
+    }
+}
+
+#[test]
+fn a_repro_runs_the_programs_beside_it_whatever_its_folder_is_called() {
+    let Some(folder) = folder_with("") else { return };
+    let [first, copy, moved] = ["a", "a copy of it", "moved"].map(|it| folder.path().join(it));
+    fs::create_dir(&first).expect("it is made");
+    write(&first, "cluster.toml", CLUSTER);
+    write(&first, "verdict.sh", "false\n");
+    shell_in(&first, &format!("quorate {ONE_SEED}")).expect_code(1);
+    shell_in(folder.path(), "cp -r a 'a copy of it'").expect_code(0);
+    let repro = "out/cluster-1/repro.toml";
+    assert_eq!(replay_in(&copy, &[repro], 1)["same_trace"], true);
+
+    write(&copy, "verdict.sh", "true\n");
+    let mended = replay_in(folder.path(), &[&format!("a copy of it/{repro}")], 0);
+    assert!(mended["directory"].as_str().is_some_and(|it| it.ends_with("a copy of it")));
+    replay_in(&copy, &[repro, "--directory", "../a"], 1);
+
+    fs::rename(&first, &moved).expect("it is moved");
+    assert_eq!(replay_in(&moved, &[repro], 1)["same_trace"], true);
+}
+
+#[test]
+fn the_command_of_a_report_can_be_pasted_and_output_cannot_steer_the_terminal() {
+    let Some(folder) = folder_with("") else { return };
+    let name = "it's $(touch run) a store.toml";
+    write(folder.path(), name, CLUSTER);
+    write(folder.path(), "verdict.sh", "printf 'no\\033]0;title\\007\\302\\233J\\n'; false\n");
+    let mut command = quorate();
+    command
+        .current_dir(&folder)
+        .args(ONE_SEED.split(' ').map(|it| it.replace("cluster.toml", name)));
+    let failed = finish(&mut command, "").expect_code(1);
+    let said = failed.stdout + &failed.stderr;
+    assert!(said.contains("title"), "{said}");
+    assert!(!said.contains(|it: char| it.is_control() && it != '\n'), "{said:?}");
+
+    let line = said.lines().find_map(|line| line.strip_prefix("replay ")).expect(&said);
+    let again = shell_in(folder.path(), line).expect_code(1);
+    assert!(again.stdout.contains("CheckFailed"), "{}", again.stdout);
+    assert!(!folder.path().join("run").exists());
+}

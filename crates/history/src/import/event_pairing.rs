@@ -7,9 +7,7 @@ use std::collections::btree_map::Entry;
 
 use super::canonical_values::canonical;
 use super::edn::{Form, Forms, Kind};
-use super::independent_keys::is_keyed_transaction;
-use super::micro_ops::is_transaction;
-use super::named_processes::{ClientNumbers, NEMESIS};
+use super::micro_ops::{is_keyed_transaction, is_transaction};
 use super::{Import, ImportError};
 use crate::jepsen_workload_names::WORKLOAD;
 use crate::spelling_suggestions::closest;
@@ -17,6 +15,11 @@ use crate::{
     ClientId, EventLocation, History, Model, Op, OpResult, OperationId, Reason, Recorder, Time,
     WorkloadKind,
 };
+
+pub(super) const NEMESIS: &str = "nemesis";
+
+/// The number of each client that has a name.
+pub(super) type ClientNumbers<'a> = BTreeMap<&'a str, u64>;
 
 /// The `:type` of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::canonical_values::{canonical, key};
 use super::edn::{Form, Kind};
 use super::event_pairing::{Event, Type, invocations, of_clients};
-use super::micro_ops::is_transaction;
+use super::micro_ops::is_keyed_transaction;
 use super::{Import, ImportError};
 use crate::{Data, WorkloadKind};
 
@@ -98,12 +98,6 @@ pub(super) fn split_sessions(events: &mut [Event<'_>], import: &mut Import<'_>) 
             "each key has its own sessions: a client's number grows by {stride} with each new key"
         ));
     }
-}
-
-/// Whether a value is `[key transaction]`.
-pub(super) fn is_keyed_transaction(value: Form<'_>) -> bool {
-    let is_one = |(_, inner): (_, Form<'_>)| is_transaction(inner) || inner.tuple::<0>().is_some();
-    value.pair().is_some_and(is_one) && !is_transaction(value)
 }
 
 /// Whether the values are written as `[key value]`.

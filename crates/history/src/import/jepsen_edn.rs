@@ -5,8 +5,8 @@
 
 use super::edn::Forms;
 use super::event_order::{LateEvents, sort};
-use super::event_pairing::{Event, Type, events_of, of_clients};
-use super::named_processes::{ClientNumbers, NEMESIS, parse_with_clients};
+use super::event_pairing::{ClientNumbers, Event, NEMESIS, Type, events_of, of_clients};
+use super::named_processes::parse_with_clients;
 use super::workloads::transactions::{self, Transactions};
 use super::{Import, ImportError, porcupine, workloads};
 use crate::jepsen_workload_names::NO_REAL_TIME;
@@ -28,8 +28,13 @@ pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History,
     workloads::read(events, false, import)
 }
 
+/// Reads a file that is known to be one of Porcupine's.
+pub(super) fn read_porcupine(import: &mut Import<'_>) -> Result<History, ImportError> {
+    porcupine::record(ordered_events(Forms::of(import.text), import)?, import)
+}
+
 /// All events in real-time order, each completion after an invocation.
-pub(super) fn ordered_events<'a>(
+fn ordered_events<'a>(
     forms: Forms<'a>,
     import: &mut Import<'_>,
 ) -> Result<Vec<Event<'a>>, ImportError> {

@@ -5,8 +5,8 @@
 //! in the `history.txt` of a test.
 
 use super::edn::{Form, Forms, Kind};
-use super::event_pairing::{Event, Fields, Type};
-use super::named_processes::{ClientNumbers, parse_with_clients};
+use super::event_pairing::{ClientNumbers, Event, Fields, Type};
+use super::named_processes::parse_with_clients;
 use super::{Import, ImportError, workloads};
 use crate::{History, Reason};
 

@@ -1,10 +1,6 @@
 //! The parts of a transaction, as Elle and Knossos write them.
 
-use super::ImportError;
 use super::edn::{Form, Kind};
-use super::event_pairing::Event;
-use super::independent_keys::qualified;
-use crate::Data;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Function {
@@ -37,25 +33,15 @@ impl<'a> MicroOp<'a> {
         let value = value.unwrap_or(Form::nil(key.at));
         (fits && (has_value || f == Function::Read)).then_some(Self { f, key, value, has_value })
     }
-
-    /// Refuses a completion that is about another key or function than its invocation.
-    pub(super) fn expect(
-        &self,
-        event: &Event<'_>,
-        is_read: bool,
-        invoked: &Data,
-    ) -> Result<(), ImportError> {
-        if is_read == (self.f == Function::Read) && qualified(event, self.key) == *invoked {
-            return Ok(());
-        }
-        let verb = if is_read { "reads" } else { "writes" };
-        Err(self
-            .key
-            .error(format!("this does not match its invocation, which {verb} {invoked} here")))
-    }
 }
 
 /// Whether a value is a list of one or more micro-operations.
 pub(super) fn is_transaction(value: Form<'_>) -> bool {
     value.kind == Kind::Sequence && value.items().next().and_then(MicroOp::of).is_some()
+}
+
+/// Whether a value is `[key transaction]`.
+pub(super) fn is_keyed_transaction(value: Form<'_>) -> bool {
+    let is_one = |(_, inner): (_, Form<'_>)| is_transaction(inner) || inner.tuple::<0>().is_some();
+    value.pair().is_some_and(is_one) && !is_transaction(value)
 }

@@ -183,7 +183,7 @@ impl History {
             FileFormat::JepsenLog => jepsen_log::read(&mut import),
             FileFormat::JepsenEdn => jepsen_edn::read(Forms::of(text), &mut import),
             FileFormat::JepsenJson => jepsen_edn::read(Forms::of_json(text), &mut import),
-            FileFormat::PorcupineKv => porcupine::read(&mut import),
+            FileFormat::PorcupineKv => jepsen_edn::read_porcupine(&mut import),
             FileFormat::EtcdReport => Err(ImportError::new(
                 0,
                 "this is what one client of etcd's robustness tests saw: it takes the whole report, \

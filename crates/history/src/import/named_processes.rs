@@ -1,15 +1,8 @@
 //! Tells clients from other processes. Jepsen numbers its clients, and names only the nemesis, but
 //! other programs name their clients too.
 
-use std::collections::BTreeMap;
-
-use super::event_pairing::{Event, Type, of_clients};
+use super::event_pairing::{ClientNumbers, Event, NEMESIS, Type, of_clients};
 use super::{Import, ImportError, workloads};
-
-pub(super) const NEMESIS: &str = "nemesis";
-
-/// The number of each client that has a name.
-pub(super) type ClientNumbers<'a> = BTreeMap<&'a str, u64>;
 
 /// The events that `parse` returns once it knows which names are those of clients. These get the
 /// numbers after the highest one of the file.

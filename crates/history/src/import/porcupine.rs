@@ -2,14 +2,10 @@
 //! like Jepsen's, with the key beside the value.
 
 use super::canonical_values::key;
-use super::edn::{Form, Forms};
+use super::edn::Form;
 use super::event_pairing::{Event, Workload, of_clients};
-use super::{FileFormat, Import, ImportError, independent_keys, jepsen_edn};
+use super::{FileFormat, Import, ImportError, independent_keys};
 use crate::{Data, History, KvOp, KvResult, Model, Op, OpResult};
-
-pub(super) fn read(import: &mut Import<'_>) -> Result<History, ImportError> {
-    record(jepsen_edn::ordered_events(Forms::of(import.text), import)?, import)
-}
 
 pub(super) fn is_function(f: &str) -> bool {
     matches!(f, "get" | "put" | "append")

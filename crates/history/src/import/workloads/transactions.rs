@@ -9,8 +9,8 @@ use crate::import::ImportError;
 use crate::import::canonical_values::{ListWriter, canonical};
 use crate::import::edn::{Form, Kind};
 use crate::import::event_pairing::{Event, Workload, invocations, of_clients};
-use crate::import::independent_keys::{is_keyed_transaction, qualified};
-use crate::import::micro_ops::{Function, MicroOp, is_transaction};
+use crate::import::independent_keys::qualified;
+use crate::import::micro_ops::{Function, MicroOp, is_keyed_transaction, is_transaction};
 use crate::{Data, KvOp, KvResult, Model, Op, OpResult, RegisterOp, RegisterResult, WorkloadKind};
 
 fn micro_ops<'a>(
@@ -176,6 +176,19 @@ impl Workload for Transactions {
             true => KvResult::Txn { responses: Some(responses) }.into(),
             false => responses.remove(0).into(),
         })
+    }
+}
+
+impl MicroOp<'_> {
+    /// Refuses a completion that is about another key or function than its invocation.
+    fn expect(&self, event: &Event<'_>, is_read: bool, invoked: &Data) -> Result<(), ImportError> {
+        if is_read == (self.f == Function::Read) && qualified(event, self.key) == *invoked {
+            return Ok(());
+        }
+        let verb = if is_read { "reads" } else { "writes" };
+        Err(self
+            .key
+            .error(format!("this does not match its invocation, which {verb} {invoked} here")))
     }
 }
 

@@ -76,7 +76,11 @@ fn what_a_shell_would_misread_is_refused_with_its_cause() {
 #[test]
 fn an_answer_that_cannot_be_judged_is_refused() {
     for result in ["{}", r#"{"succeeded":null}"#, r#"{"succeeded":"true"}"#] {
-        let cluster = CLUSTER.replace("\"read\"", "\"cas\"").replace(r#"{"value":null}"#, result);
+        let cluster = CLUSTER.replace("\"read\"", "\"read\", \"cas\"");
+        let answer = format!(
+            r#"case $line in *cas*) echo '{{"type":"ok","result":{result}}}'; continue; esac; echo"#
+        );
+        let cluster = cluster.replace("do echo", &format!("do {answer}"));
         let Some(folder) = folder_with(&cluster) else { return };
         let said = run_in(&folder, ONE_SEED).expect_code(2).stderr;
         assert!(said.contains("\"succeeded\""), "{result}: {said}");

@@ -258,8 +258,15 @@ impl StoreMaintenance {
                 }
                 Err(_) => false,
             },
-            // A record that no read can reach needs no repair.
-            None => store.give_up(damage, disk),
+            None => {
+                // The peer may have compacted the record away. A read that pins it would then wait
+                // for a copy, while its pin keeps the compaction from dropping the record here.
+                if store.delayed_compaction().is_some_and(|delayed| change.revision <= delayed) {
+                    store.break_pins();
+                }
+                // A record that no read can reach needs no repair.
+                store.give_up(damage, disk)
+            }
         };
         if repaired {
             self.damaged.remove(position);

@@ -7,10 +7,9 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
+use crate::api::health::STATUS_TIMEOUT;
 use crate::member_channel::MemberHandle;
 
-/// A member that takes this long to tell its status counts as unresponsive.
-pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 const INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn watch(member: &MemberHandle) -> Infallible {

@@ -284,7 +284,9 @@ fn campaign_reports_and_files_have_the_fields_of_the_page() {
     shrunk["like"] = json!({ "scenario": "", "seed": "" });
     hold("quorate sim", 0, [&shrunk]);
 
-    let repro = workdir.run(&["replay", repro, "--format", "json"]).expect_code(1).json_lines();
+    let mut repro = workdir.run(&["replay", repro, "--format", "json"]).expect_code(1).json_lines();
+    // Only a run of programs has this field, and `run_user_files` tests it where ptrace is allowed.
+    repro[0]["directory"] = json!("");
     let passing = json_lines(&["replay", "smoke", "--seed", "1"], 0);
     hold("quorate replay", 0, repro.iter().chain(&passing));
 }

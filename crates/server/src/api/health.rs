@@ -9,15 +9,13 @@ use quorate_proto::health::{
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::Api;
+use super::{Api, STATUS_TIMEOUT};
 use crate::member_status::MemberStatus;
 use crate::net::stubs::health::health_server::Health;
 
 #[derive(Clone, Debug)]
 pub(crate) struct HealthService(pub(crate) Api);
 
-/// A member that takes this long to tell its status counts as unresponsive.
-pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often a stream looks for a change of the status.
 const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 

@@ -47,6 +47,9 @@ use crate::member_channel::{
 use crate::member_status::MemberStatus;
 use crate::metrics::Metrics;
 
+/// A member that takes this long to tell its status counts as unresponsive.
+pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// How many responses of a stream may be queued for its connection.
 pub(crate) const STREAM_QUEUE_CAPACITY: usize = 4;
 /// Replaces a signed token that has expired. No member knows it, so it is refused while

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-use crate::api::health::STATUS_TIMEOUT;
+use crate::api::STATUS_TIMEOUT;
 use crate::member_channel::MemberHandle;
 
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -254,6 +254,23 @@ fn each_answer_that_is_not_judged_is_counted() {
 }
 
 #[test]
+fn joined_logs_are_judged_by_the_dates_of_their_lines() {
+    let line = |(date, event)| format!("INFO [2031-{date}] worker - jepsen.util {event}\n");
+    let read = [("02-01 00:00:00,2", "4 :invoke :read nil"), ("02-01 00:00:01", "4 :ok :read nil")];
+    let write = [("01-31 23:59:59", "5 :invoke :write 7"), ("02-01 00:00:00,15", "5 :ok :write 7")];
+    let said = check(&[read, write].concat().into_iter().map(line).collect::<String>(), &[])
+        .expect_code(1);
+    assert!(said.stdout.contains("sorted by time"), "{said:?}");
+}
+
+#[test]
+fn a_second_header_is_named() {
+    let header = r#"{"format":"quorate-history","version":1,"model":"register"}"#;
+    let said = check(&format!("{header}\n{header}\n"), &[]).expect_code(2).stderr;
+    assert!(said.contains("second header"), "{said}");
+}
+
+#[test]
 fn verify_and_convert_read_a_history_as_check_does() {
     let folder = tempfile::tempdir().expect("there is room for a folder");
     let text = with_field(&edn("0 write 1; 0 write 2; :b read nil > 1"), "time", "1 2 7 8 4 5");

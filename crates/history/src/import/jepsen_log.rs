@@ -5,6 +5,7 @@
 //! in the `history.txt` of a test.
 
 use super::edn::{Form, Forms, Kind};
+use super::event_order::sort;
 use super::event_pairing::{ClientNumbers, Event, Fields, Type};
 use super::named_processes::parse_with_clients;
 use super::{Import, ImportError, workloads};
@@ -22,10 +23,11 @@ pub(super) fn read(import: &mut Import<'_>) -> Result<History, ImportError> {
         (end - line.len(), line)
     });
     let remarks = &mut *import.remarks;
-    let mut spans = Vec::new();
+    let (mut spans, mut times) = (Vec::new(), Vec::new());
     for (number, (start, line)) in (1..).zip(lines) {
         if let Some(at) = event_offset(line) {
             spans.push((start + at, start + line.trim_end().len()));
+            times.push(time_of(&line[..at]));
         } else if looks_like_event(line) {
             remarks.skip(Reason::UnreadLine, Some(number));
             remarks.unread_lines += 1;
@@ -40,11 +42,38 @@ pub(super) fn read(import: &mut Import<'_>) -> Result<History, ImportError> {
              process, a type, a function and a value, as in 'jepsen.util - 0 :invoke :read nil'",
         ));
     }
-    let events = parse_with_clients(import, |clients| {
+    let mut events = parse_with_clients(import, |clients| {
         spans.iter().map(|&(at, end)| event(&text[..end], at, clients)).collect()
     })?;
+    // A logger's clock is coarse, so it counts only where it contradicts the order of the lines.
+    if let Some(times) =
+        times.into_iter().collect::<Option<Vec<u64>>>().filter(|it| !it.is_sorted())
+    {
+        let first = times.iter().min().copied().unwrap_or_default();
+        events.iter_mut().zip(times).for_each(|(event, time)| event.time = Some((time - first, 0)));
+        sort(&mut events, import);
+    }
     // These tests log `:fail` for a failed compare, and `:info` for an unknown outcome.
     workloads::read(events, true, import)
+}
+
+/// The nanoseconds of a date such as `2024-01-31 10:00:30,125` among these words. Each month counts
+/// as 31 days, which keeps the order.
+fn time_of(words: &str) -> Option<u64> {
+    const FORM: &[u8] = b"0000-00-00 00:00:00";
+    let fits = |(byte, form): (&u8, &u8)| match form {
+        b'0' => byte.is_ascii_digit(),
+        b' ' => matches!(byte, b' ' | b'T'),
+        _ => byte == form,
+    };
+    let start =
+        words.as_bytes().windows(FORM.len()).position(|it| it.iter().zip(FORM).all(fits))?;
+    let (date, rest) = words[start..].split_at(FORM.len());
+    let numbers = date[2..].split(['-', ' ', 'T', ':']).filter_map(|it| it.parse::<u64>().ok());
+    let seconds = numbers.zip([0, 12, 31, 24, 60, 60]).fold(0, |sum, (it, base)| sum * base + it);
+    let fraction = rest.strip_prefix([',', '.']).unwrap_or_default();
+    let digits = fraction.bytes().take_while(u8::is_ascii_digit).chain([b'0'; 9]).take(9);
+    Some(digits.fold(seconds, |sum, digit| sum * 10 + u64::from(digit - b'0')))
 }
 
 /// Whether a line is an event and nothing else, as in `history.txt`.

@@ -78,8 +78,8 @@ impl Reason {
             Self::SortedByTime => "the times contradict the file's order; sorted by time",
             Self::SortedByIndex => "the indexes contradict the file's order; sorted by :index",
             Self::TimeIgnored => {
-                "the times contradict the order that was judged; they decide only without \
-                 :index, if every event has one and no client's go back"
+                "the times contradict the order that was judged; they would decide if no event \
+                 had an :index, each had a :time, and no client's times went back"
             }
             Self::IndexIgnored => "the indexes repeat or some are missing, so they were ignored",
         }

@@ -309,7 +309,13 @@ pub fn in_both_ways(lines: &str, model: Model) -> Vec<(Option<Event>, Option<Eve
 }
 
 fn parse_event(line: &str, model: Model, validator: &Validator) -> Result<Event, LineError> {
-    let fields: EventLine<'_> = parse(line, line)?;
+    let fields: EventLine<'_> = parse(line, line).map_err(|error| match parse_header(line) {
+        Ok(_) => {
+            let message = "this is a second header; to join two histories, remove it".to_owned();
+            Problem::Json { message }.into()
+        }
+        Err(_) => error,
+    })?;
     let kind = match fields.kind.as_ref() {
         "fault" => EventKind::Fault(need("fault", "fault", fields.fault)?),
         "note" => EventKind::Note(need("note", "note", fields.note)?),

@@ -75,7 +75,12 @@ fn what_a_shell_would_misread_is_refused_with_its_cause() {
 
 #[test]
 fn an_answer_that_cannot_be_judged_is_refused() {
-    for result in ["{}", r#"{"succeeded":null}"#, r#"{"succeeded":"true"}"#] {
+    for result in [
+        "{}",
+        r#"{"succeeded":null}"#,
+        r#"{"succeeded":"true"}"#,
+        r#"{"succeeded":true,"succeeded":false}"#,
+    ] {
         let cluster = CLUSTER.replace("\"read\"", "\"read\", \"cas\"");
         let answer = format!(
             r#"case $line in *cas*) echo '{{"type":"ok","result":{result}}}'; continue; esac; echo"#

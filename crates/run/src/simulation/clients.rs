@@ -170,13 +170,18 @@ impl Simulation<'_> {
         self.clients[index].has_printed = true;
         let handled = serde_json::from_str(line)
             .map_err(|_| "it is no JSON object".to_owned())
-            .and_then(|event| match self.plan.clients.protocol {
+            .and_then(|event: Event| match self.plan.clients.protocol {
+                _ if count_fields(line) != count_fields(&json!(event).to_string()) => {
+                    Err("it has a field twice".to_owned())
+                }
                 Protocol::Operations => self.handle_answer(index, event),
                 Protocol::Events => self.handle_event(index, event),
             });
         handled.map_err(|why| {
             let node = self.clients[index].node;
-            let (name, line) = (self.plan.machine(node).name(), excerpt(line, QUOTED_CHARACTERS));
+            // An excerpt leaves out the codes of colors, which may be the cause here.
+            let line = line.replace('\u{1b}', "\\u{1b}");
+            let (name, line) = (self.plan.machine(node).name(), excerpt(&line, QUOTED_CHARACTERS));
             let text = format!(
                 "the client {name} has printed `{line}`, but {why}; a client answers each line of its input with one line \
                  such as {{\"type\":\"ok\",\"result\":{{\"value\":1}}}} or {{\"type\":\"info\",\"error\":\"timeout\"}}, \
@@ -294,4 +299,10 @@ impl Simulation<'_> {
         );
         EarlyExit::NoRecovery(text)
     }
+}
+
+/// Counts the colons of valid JSON that stand outside of texts.
+fn count_fields(json: &str) -> usize {
+    let unescaped = json.replace("\\\\", "").replace("\\\"", "");
+    unescaped.split('"').step_by(2).map(|outside| outside.matches(':').count()).sum()
 }

@@ -31,6 +31,8 @@ const TIMEOUT: TimerId = TimerId(1);
 
 /// How long the operator waits before it retries.
 const BACKOFF: Nanos = Nanos::from_millis(25);
+/// The operator asks a member that is too busy at most this often in a row.
+const ATTEMPTS_AT_BUSY_MEMBER: u32 = 32;
 /// How long it takes to replace a member's machine.
 const REPLACEMENT_TIME: Nanos = Nanos::from_millis(20);
 /// The attempts at a leadership transfer before the operator skips it.
@@ -394,6 +396,10 @@ impl OperatorNode {
             return io.set_timer(NEXT, Nanos::ZERO);
         }
         match error {
+            // A follower whose disk hangs gives this answer too, and for ever.
+            Error::TooManyRequests if self.attempts.is_multiple_of(ATTEMPTS_AT_BUSY_MEMBER) => {
+                self.try_next_member(io);
+            }
             // The leader has answered, and may take the request later. Another member may be down,
             // and asking it would cost a timeout.
             Error::Change(

@@ -7,7 +7,8 @@
 //! | `cluster_file`, `plan` | the programs to run, and their faults and actions |
 //! | `project_folder` | finds a repro file's programs, and shows them at a fixed path |
 //! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
-//! | `kernel` | answers system calls from simulated clocks, disks and a network |
+//! | `supervisor` | runs one thread at a time, and answers its system calls from the kernel |
+//! | `kernel` | processes, clocks, disks and a network, as plain data |
 //! | `tracee` | holds the real threads, by ptrace and seccomp |
 #![allow(
     clippy::disallowed_methods,
@@ -31,6 +32,8 @@ mod project_folder;
 mod kernel;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
 mod simulation;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod supervisor;
 mod trace;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod tracee;

@@ -7,7 +7,7 @@ use quorate_engine::{NodeId, WorldTime};
 
 use crate::DATA_DIRECTORY;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Trace {
     events: Option<Vec<TraceEvent>>,
     steps: u64,

@@ -2,7 +2,6 @@
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NoiseSeed};
 
@@ -28,8 +27,6 @@ pub(crate) struct Config {
     pub(crate) mounts: Vec<Mount>,
     /// Folders that no listing shows, since they change between a run and its replay.
     pub(crate) unlisted: Vec<PathBuf>,
-    /// How much processor time a thread may use without a system call.
-    pub(crate) spin_limit: Duration,
     pub(crate) is_traced: bool,
 }
 
@@ -38,4 +35,38 @@ pub(crate) struct MachineConfig {
     pub(crate) name: String,
     pub(crate) address: Ipv4Addr,
     pub(crate) clock: NodeConfig,
+}
+
+#[cfg(test)]
+impl Config {
+    /// Two machines, `10.0.0.1` and `10.0.0.2`, with perfect clocks and a network that loses nothing.
+    pub(super) fn for_tests(seed: u64) -> Config {
+        let machine = |id: u8| MachineConfig {
+            name: format!("n{id}"),
+            address: Ipv4Addr::new(10, 0, 0, id + 1),
+            clock: NodeConfig::default(),
+        };
+        let zero = quorate_engine::Nanos::ZERO;
+        Config {
+            seed: NoiseSeed(seed),
+            machines: vec![machine(0), machine(1)],
+            network: NetworkConfig::default(),
+            disk: DiskConfig::default(),
+            file_system: FileSystem::Posix,
+            scheduling: Scheduling {
+                slice: 1,
+                stall_ppm: 0,
+                longest_stall: zero,
+                slack: zero,
+                preempt_ppm: 0,
+            },
+            processors: 2,
+            start_date: 1_700_000_000,
+            host_entries: Vec::new(),
+            project: Mount { shown: "/project".into(), real: "/project".into() },
+            mounts: Vec::new(),
+            unlisted: Vec::new(),
+            is_traced: false,
+        }
+    }
 }

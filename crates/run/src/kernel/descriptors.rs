@@ -1,46 +1,48 @@
-//! Open files and their descriptors.
+//! Open files, and each process's descriptors for them.
 //!
 //! Linux hands out all numbers. For a simulated file it holds a placeholder, so that it also takes
-//! care of close-on-exec and of the limit. A call on any other descriptor concerns a file of the
-//! host, which is open only for reading, and passes through to Linux.
+//! care of close-on-exec and of the limit. Any other descriptor is one of a file of the host, which
+//! is open only for reading.
 
-use nix::errno::Errno;
+use std::collections::BTreeMap;
+use std::ops::{Index, IndexMut};
+
+use nix::fcntl::OFlag;
 use nix::libc;
 use quorate_engine::NodeId;
-use syscalls::Sysno;
 
-use super::Kernel;
-use super::epoll::{Epoll, Watcher};
-use super::fs::{LockOwner, OpenInode};
-use super::net::Socket;
-use super::process::{ProcessId, ThreadId};
-use super::process_trees::Output;
-use super::syscall_result::{Answer, Call, NoResult, fail, has, require};
-use super::timers::TimerId;
+use super::epoll::{Epoll, Events, Interest, Key, with_synonyms};
+use super::ids::{FileId, IdMap, ProcessId, TimerId};
+use super::output::Output;
+use super::signals::SignalSet;
 
 /// The flags that stay with an open file.
-const STATUS_FLAGS: i32 = libc::O_ACCMODE | libc::O_SYNC | libc::O_PATH | CHANGEABLE_FLAGS;
-const CHANGEABLE_FLAGS: i32 = libc::O_APPEND | libc::O_NONBLOCK | libc::O_DIRECT;
+const STATUS_FLAGS: OFlag =
+    OFlag::O_ACCMODE.union(OFlag::O_SYNC).union(OFlag::O_PATH).union(CHANGEABLE_FLAGS);
+const CHANGEABLE_FLAGS: OFlag = OFlag::O_APPEND.union(OFlag::O_NONBLOCK).union(OFlag::O_DIRECT);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct FileId(pub(super) u32);
-
-/// What POSIX calls an open file description.
-#[derive(Debug)]
-pub(super) struct OpenFile {
-    pub(super) node: NodeId,
-    pub(super) kind: FileKind,
-    pub(super) flags: i32,
-    pub(super) references: u32,
-    pub(super) watchers: Vec<Watcher>,
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Descriptors {
+    files: IdMap<FileId, OpenFile>,
+    tables: BTreeMap<ProcessId, BTreeMap<u32, FileId>>,
 }
 
-#[derive(Debug)]
-pub(super) enum FileKind {
-    /// A file, a directory or a device.
-    Inode(OpenInode),
-    /// A socket or an end of a pipe.
-    Socket(Box<Socket>),
+#[derive(Clone, Debug)]
+pub(crate) struct OpenFile {
+    pub(super) node: NodeId,
+    pub(crate) kind: FileKind,
+    pub(crate) flags: OFlag,
+    references: u32,
+    /// Each epoll that has an interest in it, with the descriptor by which it was added.
+    watchers: Vec<(FileId, u32)>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum FileKind {
+    /// A file, a directory or a device. Its machine's storage has the rest.
+    Inode,
+    /// A socket or an end of a pipe. The network has the rest.
+    Socket,
     Output(Output),
     Event {
         count: u64,
@@ -49,211 +51,193 @@ pub(super) enum FileKind {
     Timer(TimerId),
     Signals {
         process: ProcessId,
-        set: u64,
+        set: SignalSet,
     },
     Epoll(Epoll),
 }
 
 impl OpenFile {
-    pub(super) fn is_nonblocking(&self) -> bool {
-        self.flags & libc::O_NONBLOCK != 0
+    pub(crate) fn is_nonblocking(&self) -> bool {
+        self.flags.contains(OFlag::O_NONBLOCK)
     }
 
-    pub(super) fn is_readable(&self) -> bool {
-        self.flags & libc::O_ACCMODE != libc::O_WRONLY
+    pub(crate) fn is_readable(&self) -> bool {
+        self.flags & OFlag::O_ACCMODE != OFlag::O_WRONLY
     }
 
-    pub(super) fn is_writable(&self) -> bool {
-        self.flags & libc::O_ACCMODE != libc::O_RDONLY
+    pub(crate) fn is_writable(&self) -> bool {
+        self.flags & OFlag::O_ACCMODE != OFlag::O_RDONLY
+    }
+
+    /// Takes over those of the flags that `F_SETFL` can change.
+    pub(crate) fn change_flags(&mut self, flags: OFlag) {
+        self.flags = self.flags.difference(CHANGEABLE_FLAGS) | flags & CHANGEABLE_FLAGS;
     }
 }
 
-impl Kernel {
-    /// Makes an open file with one reference.
-    pub(super) fn add_file(&mut self, node: NodeId, kind: FileKind, flags: i32) -> FileId {
-        let (id, flags) = (FileId(self.new_id()), flags & STATUS_FLAGS);
-        self.files.insert(id, OpenFile { node, kind, flags, references: 1, watchers: Vec::new() });
-        id
+impl Descriptors {
+    /// Adds an open file with one reference.
+    pub(crate) fn add_file(&mut self, id: FileId, node: NodeId, kind: FileKind, flags: OFlag) {
+        let (flags, watchers) = (flags & STATUS_FLAGS, Vec::new());
+        self.files.insert(id, OpenFile { node, kind, flags, references: 1, watchers });
     }
 
-    /// Hands a reference to a file over to a new descriptor. `flags` may ask for close-on-exec and
-    /// no blocking.
-    pub(super) fn add_descriptor(&mut self, call: Call, file: FileId, flags: u64) -> Answer {
-        self.files[file].flags |= flags as i32 & libc::O_NONBLOCK;
-        let descriptor = self.execute(call, Sysno::eventfd2, &[0, flags & libc::O_CLOEXEC as u64]);
-        match descriptor {
-            Ok(number) => _ = self.processes[call.process].descriptors.insert(number as u32, file),
-            Err(_) => self.release_file(file),
+    pub(crate) fn retain(&mut self, id: FileId) {
+        self.files[id].references += 1;
+    }
+
+    /// Drops a reference, and returns the file if it was the last.
+    pub(super) fn release(&mut self, id: FileId) -> Option<OpenFile> {
+        self.files[id].references -= 1;
+        if self.files[id].references > 0 {
+            return None;
         }
-        descriptor
+        let file = self.files.remove(&id)?;
+        for (epoll, descriptor) in &file.watchers {
+            self.epoll(*epoll).into_iter().for_each(|epoll| epoll.remove((id, *descriptor)));
+        }
+        Some(file)
     }
 
-    pub(super) fn open_file(
+    pub(crate) fn get(&self, process: ProcessId, descriptor: u32) -> Option<FileId> {
+        self.tables.get(&process)?.get(&descriptor).copied()
+    }
+
+    /// Hands a reference to a descriptor, or clears it. Returns the reference that it has held.
+    pub(super) fn set(
         &mut self,
-        call: Call,
-        kind: FileKind,
-        flags: u64,
-    ) -> Answer<(u64, FileId)> {
-        let file = self.add_file(call.node, kind, flags as i32);
-        Ok((self.add_descriptor(call, file, flags)?, file))
-    }
-
-    /// The simulated file behind a descriptor. If there is none, the call passes through to Linux.
-    pub(super) fn file(&self, call: Call, descriptor: u64) -> Answer<FileId> {
-        let file = self.processes[call.process].descriptors.get(&(descriptor as u32));
-        file.copied().ok_or(NoResult::Passed)
-    }
-
-    /// Whether Linux knows this descriptor of the thread's process.
-    pub(super) fn is_open(&self, thread: ThreadId, descriptor: u32) -> bool {
-        self.host_proc(thread).join(format!("fd/{descriptor}")).symlink_metadata().is_ok()
-    }
-
-    /// Answers a call on a file of the host that is not to reach Linux.
-    pub(super) fn answer_for_host(&self, call: Call, descriptor: u64, answer: Answer) -> Answer {
-        require(self.is_open(call.thread, descriptor as u32), Errno::EBADF).and(answer)
-    }
-
-    /// Drops the reference that one of a process's descriptors has held.
-    pub(super) fn close_file(&mut self, process: ProcessId, file: FileId) {
-        self.release_locks(file, LockOwner::Process(process));
-        self.release_file(file);
-    }
-
-    pub(super) fn release_file(&mut self, id: FileId) {
-        let file = &mut self.files[id];
-        file.references -= 1;
-        if file.references > 0 {
-            return;
-        }
-        self.unwatch(id);
-        self.release_locks(id, LockOwner::File(id));
-        match &mut self.files[id].kind {
-            // A socket may stay until it has sent all its data.
-            FileKind::Socket(_) => return self.close_socket(id),
-            FileKind::Output(output) => self.notices.extend(output.flush()),
-            FileKind::Timer(timer) => _ = self.timers.remove(timer),
-            _ => {}
-        }
-        self.files.remove(&id);
-    }
-
-    pub(super) fn close(&mut self, call: Call, descriptor: u64) -> Answer {
-        let file = self.file(call, descriptor)?;
-        self.processes[call.process].descriptors.remove(&(descriptor as u32));
-        self.close_file(call.process, file);
-        // If the call passed, the placeholder would stay while other threads run.
-        self.execute(call, Sysno::close, &[descriptor])
-    }
-
-    pub(super) fn close_range(&mut self, call: Call, arguments: [u64; 3]) -> Answer {
-        let [first, last, flags] = arguments;
-        let result = self.execute(
-            call,
-            Sysno::close_range,
-            &[first, last, flags & !u64::from(libc::CLOSE_RANGE_UNSHARE)],
-        );
-        self.forget_closed_descriptors(call.thread);
-        result
-    }
-
-    /// Closes the simulated files whose placeholders Linux has closed.
-    pub(super) fn forget_closed_descriptors(&mut self, thread: ThreadId) {
-        let process = self.threads[thread].process;
-        for (descriptor, file) in self.processes[process].descriptors.clone() {
-            if !self.is_open(thread, descriptor) {
-                self.processes[process].descriptors.remove(&descriptor);
-                self.close_file(process, file);
-            }
+        process: ProcessId,
+        descriptor: u32,
+        file: Option<FileId>,
+    ) -> Option<FileId> {
+        let table = self.tables.entry(process).or_default();
+        match file {
+            Some(file) => table.insert(descriptor, file),
+            None => table.remove(&descriptor),
         }
     }
 
-    /// Any call that copies the descriptor in its first argument, and returns the copy.
-    pub(super) fn duplicate(&mut self, call: Call, number: Sysno, arguments: [u64; 3]) -> Answer {
-        let copy = self.execute(call, number, &arguments)?;
-        let descriptors = &mut self.processes[call.process].descriptors;
-        let replaced = match descriptors.get(&(arguments[0] as u32)).copied() {
-            _ if copy as u32 == arguments[0] as u32 => None,
-            Some(file) => {
-                self.files[file].references += 1;
-                descriptors.insert(copy as u32, file)
-            }
-            None => descriptors.remove(&(copy as u32)),
-        };
-        replaced.into_iter().for_each(|file| self.close_file(call.process, file));
-        Ok(copy)
+    pub(crate) fn numbers(&self, process: ProcessId) -> Vec<u32> {
+        self.tables.get(&process).into_iter().flat_map(BTreeMap::keys).copied().collect()
     }
 
-    pub(super) fn fcntl(
+    pub(super) fn fork(&mut self, parent: ProcessId, child: ProcessId) {
+        let table = self.tables.get(&parent).cloned().unwrap_or_default();
+        table.values().for_each(|file| self.retain(*file));
+        self.tables.insert(child, table);
+    }
+
+    /// Clears all descriptors of a process, and returns their references.
+    pub(super) fn take_all(&mut self, process: ProcessId) -> Vec<FileId> {
+        self.tables.remove(&process).unwrap_or_default().into_values().collect()
+    }
+
+    /// The `signalfd`s of a process.
+    pub(super) fn signal_files(&self, of: ProcessId) -> Vec<FileId> {
+        self.files.ids(|it| matches!(it.kind, FileKind::Signals { process, .. } if process == of))
+    }
+
+    pub(crate) fn epoll(&mut self, id: FileId) -> Option<&mut Epoll> {
+        match &mut self.files.get_mut(&id)?.kind {
+            FileKind::Epoll(epoll) => Some(epoll),
+            _ => None,
+        }
+    }
+
+    pub(super) fn watch(&mut self, epoll: FileId, key: Key, interest: Interest) {
+        if self.epoll(epoll).is_some_and(|epoll| epoll.set(key, interest)) {
+            self.files[key.0].watchers.push((epoll, key.1));
+        }
+    }
+
+    pub(crate) fn unwatch(&mut self, epoll: FileId, key: Key) {
+        self.epoll(epoll).into_iter().for_each(|epoll| epoll.remove(key));
+        self.files[key.0].watchers.retain(|watcher| *watcher != (epoll, key.1));
+    }
+
+    /// Whether events of `file` reach `epoll`, or both are the same.
+    pub(crate) fn watches(&self, epoll: FileId, file: FileId) -> bool {
+        let watchers = self.files.get(&file).map_or(&[][..], |file| &file.watchers);
+        epoll == file || watchers.iter().any(|(watcher, _)| self.watches(epoll, *watcher))
+    }
+
+    /// Notes that these events of a file may be ready. Calls `wake` with it, and with each epoll
+    /// that they reach.
+    pub(super) fn notify(&mut self, file: FileId, events: Events, wake: &mut impl FnMut(FileId)) {
+        wake(file);
+        let watchers = self.files.get(&file).map(|file| file.watchers.clone()).unwrap_or_default();
+        for (epoll, descriptor) in watchers {
+            self.notify_epoll(epoll, (file, descriptor), with_synonyms(events), wake);
+        }
+    }
+
+    pub(super) fn notify_epoll(
         &mut self,
-        call: Call,
-        [descriptor, command, argument]: [u64; 3],
-    ) -> Answer {
-        let command = command as i32;
-        match command {
-            libc::F_GETFD | libc::F_SETFD => Err(NoResult::Passed),
-            libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => {
-                self.duplicate(call, Sysno::fcntl, [descriptor, command as u64, argument])
-            }
-            libc::F_GETLK
-            | libc::F_SETLK
-            | libc::F_SETLKW
-            | libc::F_OFD_GETLK..=libc::F_OFD_SETLKW => {
-                self.lock_range(call, descriptor, command, argument)
-            }
-            libc::F_GETFL => Ok(self.files[self.file(call, descriptor)?].flags as u64),
-            libc::F_SETFL => {
-                let file = self.file(call, descriptor)?;
-                let flags = &mut self.files[file].flags;
-                *flags = *flags & !CHANGEABLE_FLAGS | argument as i32 & CHANGEABLE_FLAGS;
-                Ok(0)
-            }
-            libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => Ok(super::net::PIPE_BYTES as u64),
-            libc::F_SETOWN | libc::F_GETOWN => Ok(0),
-            _ => fail(Errno::EINVAL),
+        epoll: FileId,
+        key: Key,
+        events: Events,
+        wake: &mut impl FnMut(FileId),
+    ) {
+        if self.epoll(epoll).is_some_and(|epoll| epoll.add_candidate(key, events)) {
+            self.notify(epoll, libc::EPOLLIN, wake);
         }
     }
+}
 
-    pub(super) fn ioctl(
-        &mut self,
-        call: Call,
-        [descriptor, request, argument]: [u64; 3],
-    ) -> Answer {
-        let request = u64::from(request as u32);
-        if matches!(request, libc::FIOCLEX | libc::FIONCLEX) {
-            return Err(NoResult::Passed);
-        }
-        let Ok(id) = self.file(call, descriptor) else {
-            let is_harmless = matches!(request, libc::FIONREAD | libc::FIONBIO);
-            return self.answer_for_host(
-                call,
-                descriptor,
-                if is_harmless { Err(NoResult::Passed) } else { fail(Errno::ENOTTY) },
+impl Index<FileId> for Descriptors {
+    type Output = OpenFile;
+
+    fn index(&self, id: FileId) -> &OpenFile {
+        &self.files[id]
+    }
+}
+
+impl IndexMut<FileId> for Descriptors {
+    fn index_mut(&mut self, id: FileId) -> &mut OpenFile {
+        &mut self.files[id]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILE: FileId = FileId(1);
+
+    fn with_socket() -> Descriptors {
+        let mut descriptors = Descriptors::default();
+        descriptors.add_file(FILE, NodeId(0), FileKind::Socket, OFlag::O_RDWR);
+        descriptors
+    }
+
+    #[test]
+    fn a_file_stays_open_while_a_child_has_it() {
+        let (mut descriptors, parent, child) = (with_socket(), ProcessId(1), ProcessId(2));
+        descriptors.set(parent, 3, Some(FILE));
+        descriptors.fork(parent, child);
+        assert_eq!(descriptors.set(parent, 3, None), Some(FILE));
+        assert!(descriptors.release(FILE).is_none());
+        assert_eq!(descriptors.take_all(child), [FILE]);
+        assert!(descriptors.release(FILE).is_some());
+    }
+
+    #[test]
+    fn an_event_reaches_the_epolls_that_want_it_also_through_others() {
+        let (mut descriptors, inner, outer) = (with_socket(), FileId(2), FileId(3));
+        for (epoll, watched) in [(inner, FILE), (outer, inner)] {
+            descriptors.add_file(
+                epoll,
+                NodeId(0),
+                FileKind::Epoll(Epoll::default()),
+                OFlag::O_RDWR,
             );
-        };
-        let file = &mut self.files[id];
-        match (request, &file.kind) {
-            (libc::FIONBIO, _) => {
-                let flag = if call.memory.read_u32(argument)? != 0 { libc::O_NONBLOCK } else { 0 };
-                file.flags = file.flags & !libc::O_NONBLOCK | flag;
-            }
-            (libc::FIONREAD, FileKind::Inode(open)) => {
-                call.memory.write_u32(argument, open.bytes_left() as u32)?
-            }
-            (_, FileKind::Socket(_)) => return self.socket_ioctl(call, id, request, argument),
-            _ => return fail(Errno::ENOTTY),
+            descriptors.watch(epoll, (watched, 0), Interest { events: libc::EPOLLIN, data: 0 });
         }
-        Ok(0)
-    }
-
-    pub(super) fn eventfd(&mut self, call: Call, count: u32, flags: u64) -> Answer {
-        require(
-            !has(flags, !(libc::EFD_CLOEXEC | libc::EFD_NONBLOCK | libc::EFD_SEMAPHORE)),
-            Errno::EINVAL,
-        )?;
-        let kind =
-            FileKind::Event { count: count.into(), is_semaphore: has(flags, libc::EFD_SEMAPHORE) };
-        let flags = flags & !(libc::EFD_SEMAPHORE as u64) | libc::O_RDWR as u64;
-        Ok(self.open_file(call, kind, flags)?.0)
+        let mut woken = Vec::new();
+        for events in [libc::EPOLLOUT, libc::EPOLLIN] {
+            descriptors.notify(FILE, events, &mut |file| woken.push(file));
+        }
+        assert_eq!(woken, [FILE, FILE, inner, outer]);
+        assert!(descriptors.watches(outer, FILE) && !descriptors.watches(FILE, outer));
     }
 }

@@ -2,168 +2,126 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{self, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT};
 
-use super::Kernel;
-use super::descriptors::{FileId, FileKind};
-use super::poll::{ALWAYS_REPORTED_EVENTS, with_synonyms};
-use super::scheduler::WaitKey;
-use super::syscall_result::{Answer, Call, fail, require};
+use super::ids::FileId;
 
-/// An `epoll_event` is packed.
-const EVENT_BYTES: usize = 12;
+/// A set of the events of `poll` and `epoll`.
+pub(crate) type Events = i32;
 
-#[derive(Debug, Default)]
-pub(super) struct Epoll {
+/// The events that are reported even if they were not requested.
+pub(crate) const ALWAYS_REPORTED_EVENTS: Events = EPOLLERR | EPOLLHUP;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Epoll {
     interests: BTreeMap<Key, Interest>,
     /// The interests that may be ready.
     candidates: VecDeque<Key>,
 }
 
 /// A file, and the descriptor by which it was added.
-type Key = (FileId, u32);
+pub(crate) type Key = (FileId, u32);
 
-#[derive(Clone, Copy, Debug)]
-struct Interest {
-    /// 0 after the event of a one-shot interest.
-    events: i32,
-    data: [u8; 8],
-}
-
-/// An epoll that has an interest in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Watcher {
-    epoll: FileId,
-    descriptor: u32,
+pub(crate) struct Interest {
+    /// 0 after the event of a one-shot interest.
+    pub(crate) events: Events,
+    pub(crate) data: u64,
 }
 
-impl Kernel {
-    fn epoll(&mut self, id: FileId) -> Option<&mut Epoll> {
-        match &mut self.files.get_mut(&id)?.kind {
-            FileKind::Epoll(epoll) => Some(epoll),
-            _ => None,
+impl Epoll {
+    pub(crate) fn contains(&self, key: Key) -> bool {
+        self.interests.contains_key(&key)
+    }
+
+    /// Returns whether the interest is new.
+    pub(super) fn set(&mut self, key: Key, mut interest: Interest) -> bool {
+        interest.events |= ALWAYS_REPORTED_EVENTS;
+        self.interests.insert(key, interest).is_none()
+    }
+
+    pub(super) fn remove(&mut self, key: Key) {
+        self.interests.remove(&key);
+    }
+
+    /// Notes that these events may be ready. Returns whether there is an interest in them.
+    pub(super) fn add_candidate(&mut self, key: Key, events: Events) -> bool {
+        let is_wanted = self.interests.get(&key).is_some_and(|it| it.events & events != 0);
+        if is_wanted && !self.candidates.contains(&key) {
+            self.candidates.push_back(key);
         }
+        is_wanted
     }
 
-    /// Notifies a file's waiters that these events may be ready.
-    pub(super) fn notify(&mut self, file: FileId, events: i32) {
-        self.wake_all(WaitKey::File(file));
-        for watcher in self.files[file].watchers.clone() {
-            self.add_candidate(watcher.epoll, (file, watcher.descriptor), with_synonyms(events));
-        }
+    pub(super) fn is_ready(&self, readiness: impl Fn(FileId) -> Events) -> bool {
+        let is_ready =
+            |key: &Key| self.interests.get(key).is_some_and(|it| readiness(key.0) & it.events != 0);
+        self.candidates.iter().any(is_ready)
     }
 
-    fn add_candidate(&mut self, id: FileId, key: Key, events: i32) {
-        let Some(epoll) = self.epoll(id) else { return };
-        if epoll.interests.get(&key).is_some_and(|interest| interest.events & events != 0) {
-            if !epoll.candidates.contains(&key) {
-                epoll.candidates.push_back(key);
-            }
-            self.notify(id, libc::EPOLLIN);
-        }
-    }
-
-    /// Removes all interests in a file.
-    pub(super) fn unwatch(&mut self, file: FileId) {
-        for watcher in std::mem::take(&mut self.files[file].watchers) {
-            self.epoll(watcher.epoll)
-                .map(|epoll| epoll.interests.remove(&(file, watcher.descriptor)));
-        }
-    }
-
-    pub(super) fn has_ready_interest(&self, epoll: &Epoll) -> bool {
-        let is_ready = |key: &Key| {
-            epoll.interests.get(key).is_some_and(|it| self.readiness(key.0) & it.events != 0)
-        };
-        epoll.candidates.iter().any(is_ready)
-    }
-
-    pub(super) fn epoll_create(&mut self, call: Call, flags: u64) -> Answer {
-        Ok(self.open_file(call, FileKind::Epoll(Epoll::default()), flags | libc::O_RDWR as u64)?.0)
-    }
-
-    pub(super) fn epoll_ctl(
+    /// Up to `limit` interests, each with its events that are ready.
+    pub(super) fn take_ready(
         &mut self,
-        call: Call,
-        [epoll, operation, descriptor, event]: [u64; 4],
-    ) -> Answer {
-        let (id, operation) = (self.file(call, epoll)?, operation as i32);
-        let Ok(file) = self.file(call, descriptor) else {
-            return fail(if self.is_open(call.thread, descriptor as u32) {
-                Errno::EPERM
-            } else {
-                Errno::EBADF
-            });
-        };
-        require(!matches!(self.files[file].kind, FileKind::Inode(_)), Errno::EPERM)?;
-        require(!self.watches(file, id), Errno::ELOOP)?;
-        let (key, watcher) =
-            ((file, descriptor as u32), Watcher { epoll: id, descriptor: descriptor as u32 });
-        let interests = &mut self.epoll(id).ok_or(Errno::EINVAL)?.interests;
-        match (operation, interests.contains_key(&key)) {
-            (libc::EPOLL_CTL_ADD, true) => return fail(Errno::EEXIST),
-            (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, false) => return fail(Errno::ENOENT),
-            (libc::EPOLL_CTL_DEL, true) => {
-                interests.remove(&key);
-                self.files[file].watchers.retain(|other| *other != watcher);
-                return Ok(0);
+        limit: usize,
+        readiness: impl Fn(FileId) -> Events,
+    ) -> Vec<Interest> {
+        let mut ready = Vec::new();
+        for _ in 0..self.candidates.len() {
+            if ready.len() == limit {
+                break;
             }
-            (libc::EPOLL_CTL_ADD | libc::EPOLL_CTL_MOD, _) => {}
-            _ => return fail(Errno::EINVAL),
-        }
-        let mut bytes = [0; EVENT_BYTES];
-        call.memory.read_into(event, &mut bytes)?;
-        let [a, b, c, d, data @ ..] = bytes;
-        let interest =
-            Interest { events: i32::from_le_bytes([a, b, c, d]) | ALWAYS_REPORTED_EVENTS, data };
-        if interests.insert(key, interest).is_none() {
-            self.files[file].watchers.push(watcher);
-        }
-        self.add_candidate(id, key, self.readiness(file));
-        Ok(0)
-    }
-
-    /// Whether events of `file` reach `epoll`, or both are the same.
-    fn watches(&self, epoll: FileId, file: FileId) -> bool {
-        let watchers = self.files.get(&file).map_or(&[][..], |file| &file.watchers);
-        epoll == file || watchers.iter().any(|watcher| self.watches(epoll, watcher.epoll))
-    }
-
-    pub(super) fn epoll_wait(
-        &mut self,
-        call: Call,
-        [epoll, address, limit]: [u64; 3],
-        timeout: Option<u64>,
-    ) -> Answer {
-        let (id, limit) = (self.file(call, epoll)?, limit as i32);
-        require(limit > 0, Errno::EINVAL)?;
-        self.set_timeout(call, timeout);
-        let mut epoll = std::mem::take(self.epoll(id).ok_or(Errno::EINVAL)?);
-        let (mut told, mut count) = (Vec::new(), 0);
-        for _ in 0..epoll.candidates.len() {
-            let Some(key) = epoll.candidates.pop_front() else { break };
-            let Some(interest) = epoll.interests.get_mut(&key) else { continue };
-            let events = self.readiness(key.0) & interest.events;
+            let Some(key) = self.candidates.pop_front() else { break };
+            let Some(interest) = self.interests.get_mut(&key) else { continue };
+            let events = readiness(key.0) & interest.events;
             if events == 0 {
                 continue;
             }
-            told.extend(events.to_le_bytes().into_iter().chain(interest.data));
+            ready.push(Interest { events, ..*interest });
             if interest.events & libc::EPOLLONESHOT != 0 {
                 interest.events = 0;
             } else if interest.events & libc::EPOLLET == 0 {
-                epoll.candidates.push_back(key);
-            }
-            count += 1;
-            if count == limit {
-                break;
+                self.candidates.push_back(key);
             }
         }
-        self.files[id].kind = FileKind::Epoll(epoll);
-        if count == 0 {
-            self.block_or_time_out(call, &[WaitKey::File(id)])?;
+        ready
+    }
+}
+
+/// Adds the events that mean the same as `EPOLLIN` and `EPOLLOUT`.
+pub(super) fn with_synonyms(events: Events) -> Events {
+    let synonym = |event, other| if events & event != 0 { other } else { 0 };
+    events | synonym(EPOLLIN, libc::EPOLLRDNORM) | synonym(EPOLLOUT, libc::EPOLLWRNORM)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_stays_ready_is_reported_as_its_mode_says() {
+        let reports = |mode| {
+            let (mut epoll, key) = (Epoll::default(), (FileId(1), 5));
+            epoll.set(key, Interest { events: EPOLLIN | mode, data: 9 });
+            [true, false, true].map(|has_event| {
+                if has_event {
+                    epoll.add_candidate(key, EPOLLIN);
+                }
+                epoll.take_ready(8, |_| EPOLLIN | EPOLLOUT).len()
+            })
+        };
+        assert_eq!(reports(0), [1, 1, 1]);
+        assert_eq!(reports(libc::EPOLLET), [1, 0, 1]);
+        assert_eq!(reports(libc::EPOLLONESHOT), [1, 0, 0]);
+    }
+
+    #[test]
+    fn ready_files_take_turns() {
+        let mut epoll = Epoll::default();
+        for file in 0..3 {
+            epoll.set((FileId(file), file), Interest { events: EPOLLIN, data: file.into() });
+            epoll.add_candidate((FileId(file), file), EPOLLIN);
         }
-        call.memory.write(address, &told)?;
-        Ok(count as u64)
+        let turns = [(); 4].map(|()| epoll.take_ready(1, |_| EPOLLIN)[0].data);
+        assert_eq!(turns, [0, 1, 2, 0]);
     }
 }

@@ -1,178 +1,157 @@
-//! The simulated Linux: machines with processes, clocks, disks and a network between them.
+//! The simulated Linux, as plain data: machines with processes, clocks, disks and a network.
 //!
-//! Real threads run one at a time, and every system call that could reveal the real world ends
-//! here. Linux itself keeps only memory, and the host's files, which are read-only. A run is a
-//! function of the [`Config`], the programs, and what the caller does between two calls of
-//! [`Kernel::run_until`].
+//! Each part owns its data, and imports only parts below it. None knows of ptrace or of a program's
+//! memory, so a [`Kernel`] can be cloned and tested without a process. The files `open_files`,
+//! `lifecycle` and `fault_effects` carry one part's effects to the others.
 
-mod caller_notifications;
+pub(crate) mod call_progress;
+pub(crate) mod clocks;
 mod config;
-mod descriptors;
-mod epoll;
+pub(crate) mod descriptors;
+pub(crate) mod epoll;
+mod fault_effects;
 mod faults;
-mod fs;
-mod futex;
-mod id_map;
-mod io;
-mod machine;
-mod net;
-mod poll;
-mod process;
-mod process_trees;
-mod scheduler;
-mod syscall_dispatch;
-mod syscall_result;
-mod system_info;
-mod time;
-mod timers;
+pub(crate) mod fs;
+pub(crate) mod futexes;
+pub(crate) mod ids;
+mod lifecycle;
+pub(crate) mod net;
+mod notices;
+mod open_files;
+mod output;
+pub(crate) mod processes;
+pub(crate) mod scheduler;
+pub(crate) mod signals;
+pub(crate) mod timers;
+pub(crate) mod world;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use quorate_engine::{NodeId, WorldTime};
 
-use quorate_engine::{EventQueue, NodeId, TraceHash, WorldTime};
-
-pub(crate) use self::caller_notifications::{Notice, OutputStream, Refusal};
 pub(crate) use self::config::{Config, MachineConfig};
-use self::descriptors::{FileId, OpenFile};
-use self::faults::ActiveFault;
-use self::id_map::IdMap;
-use self::machine::Machine;
-use self::process::{Process, ProcessId, Thread, ThreadId};
-use self::process_trees::Job;
-pub(crate) use self::process_trees::{ExitStatus, JobId};
-use self::scheduler::Scheduler;
-use self::timers::{Timer, TimerId};
-use crate::machine_settings::Moment;
-use crate::trace::Trace;
-use crate::tracee::{SharedPages, Tracer};
+use self::descriptors::Descriptors;
+use self::fs::{Mounts, Storage};
+use self::futexes::Futexes;
+pub(crate) use self::ids::JobId;
+use self::ids::{ProcessId, ThreadId};
+use self::net::Network;
+pub(crate) use self::notices::{ExitStatus, Notice, OutputStream};
+use self::processes::Processes;
+use self::scheduler::{Scheduler, WaitKey};
+use self::signals::Signals;
+use self::timers::{Effect, Timers};
+use self::world::{Event, World};
 
-/// All machines of a run. It must stay on the thread that made it, and that thread must have no
-/// other children.
-#[derive(Debug)]
+const PAGE_BYTES: u64 = 4096;
+
+/// All machines of a run.
+#[derive(Clone, Debug)]
 pub(crate) struct Kernel {
-    config: Config,
-    now: WorldTime,
-    events: EventQueue<Event>,
-    scheduler: Scheduler,
-    machines: Vec<Machine>,
-    jobs: IdMap<JobId, Job>,
-    processes: IdMap<ProcessId, Process>,
-    threads: IdMap<ThreadId, Thread>,
-    files: IdMap<FileId, OpenFile>,
-    timers: IdMap<TimerId, Timer>,
-    links: net::Links,
-    mounts: fs::Mounts,
-    faults: Vec<ActiveFault>,
-    /// The numbers of the faults that have changed anything.
-    effective_faults: BTreeSet<usize>,
-    /// The last number that a job, file, timer or address space has got.
-    last_id: u32,
-    /// The last id that a thread has got.
-    last_task: u32,
-    notices: VecDeque<Notice>,
-    pub(crate) trace: Trace,
-    /// How often each fault and effect has happened, by the names of the engine's counts.
-    counts: BTreeMap<&'static str, u64>,
-    hash: TraceHash,
-    stops: u64,
-    pages: SharedPages,
-    tracer: Tracer,
-}
-
-/// A scheduled event. The numbers distinguish a current event from a superseded one.
-#[derive(Debug)]
-enum Event {
-    Wake(ThreadId, u64),
-    Timer(TimerId, u64),
-    Network(net::Event),
+    pub(crate) world: World,
+    pub(crate) scheduler: Scheduler,
+    pub(crate) processes: Processes,
+    pub(crate) signals: Signals,
+    pub(crate) futexes: Futexes,
+    pub(crate) timers: Timers,
+    pub(crate) descriptors: Descriptors,
+    pub(crate) mounts: Mounts,
+    /// By machine.
+    pub(crate) storage: Vec<Storage>,
+    /// It is changed through [`Kernel::with_network`].
+    network: Network,
+    /// The threads of each process that has ended here, and still exists in Linux.
+    pub(crate) to_kill: Vec<Vec<ThreadId>>,
 }
 
 impl Kernel {
-    pub(crate) fn new(config: Config) -> std::io::Result<Kernel> {
+    pub(crate) fn new(config: Config) -> Kernel {
         let nodes = (0..config.machines.len() as u32).map(NodeId);
-        Ok(Kernel {
-            now: WorldTime::ZERO,
-            events: EventQueue::new(),
+        Kernel {
             scheduler: Scheduler::new(config.seed),
-            machines: nodes.map(|node| Machine::new(node, &config)).collect(),
-            jobs: IdMap::new(),
-            processes: IdMap::new(),
-            threads: IdMap::new(),
-            files: IdMap::new(),
-            timers: IdMap::new(),
-            links: net::Links::default(),
-            mounts: fs::Mounts::new(&config),
-            faults: Vec::new(),
-            effective_faults: BTreeSet::new(),
-            last_id: 0,
-            last_task: process::FIRST_ID,
-            notices: VecDeque::new(),
-            trace: Trace::new(config.is_traced),
-            counts: BTreeMap::new(),
-            hash: TraceHash::EMPTY,
-            stops: 0,
-            pages: SharedPages::new()?,
-            tracer: Tracer::new(config.spin_limit)?,
-            config,
-        })
-    }
-
-    pub(crate) fn now(&self) -> WorldTime {
-        self.now
-    }
-
-    /// The hash of all system calls so far, and of the bytes that they wrote.
-    pub(crate) fn hash(&self) -> TraceHash {
-        self.hash
-    }
-
-    /// How often a thread has stopped, mostly for a system call.
-    pub(crate) fn stops(&self) -> u64 {
-        self.stops
-    }
-
-    pub(crate) fn counts(&self) -> &BTreeMap<&'static str, u64> {
-        &self.counts
-    }
-
-    /// Runs until there is a notice, or else until `limit`. After a notice no thread has run yet.
-    pub(crate) fn run_until(&mut self, limit: WorldTime) -> Option<Notice> {
-        loop {
-            if let Some(notice) = self.notices.pop_front() {
-                return Some(notice);
-            }
-            if let Some((_, event)) = self.events.pop_until(self.now) {
-                match event {
-                    Event::Wake(thread, wait) => self.end_wait(thread, wait),
-                    Event::Timer(timer, setting) => self.fire_timer(timer, setting),
-                    Event::Network(event) => self.handle_network_event(event),
-                }
-            } else if self.now >= limit || self.is_cancelled() {
-                return None;
-            } else if let Some(thread) = self.choose_thread() {
-                self.step(thread);
-            } else {
-                self.now = self.events.next_time().map_or(limit, |next| next.min(limit));
-            }
+            processes: Processes::default(),
+            signals: Signals::default(),
+            futexes: Futexes::default(),
+            timers: Timers::default(),
+            descriptors: Descriptors::default(),
+            mounts: Mounts::new(&config),
+            storage: nodes.map(|node| Storage::new(node, &config)).collect(),
+            network: Network::new(config.machines.len()),
+            to_kill: Vec::new(),
+            world: World::new(config),
         }
     }
 
-    /// Whether the run's result is no longer wanted.
-    pub(crate) fn is_cancelled(&self) -> bool {
-        self.tracer.is_cancelled()
+    pub(crate) fn now(&self) -> WorldTime {
+        self.world.now
     }
 
-    fn new_id(&mut self) -> u32 {
-        self.last_id += 1;
-        self.last_id
+    /// Handles one event that is due. Returns false if there is none.
+    pub(crate) fn handle_due_event(&mut self) -> bool {
+        let Some((_, event)) = self.world.events.pop_until(self.world.now) else { return false };
+        match event {
+            Event::Wake(thread, wait) => self.scheduler.end_wait(thread, wait),
+            Event::Network(event) => self.with_network(|net, world| net.handle(world, event)),
+            Event::Timer(id, setting) => match self.timers.fire(&mut self.world, id, setting) {
+                Some(Effect::Readable(file)) => self.notify(file, nix::libc::EPOLLIN),
+                Some(Effect::Signal { recipient, info, .. }) => self.raise(recipient, info),
+                None => {}
+            },
+        }
+        true
     }
 
-    fn machine(&mut self, node: NodeId) -> &mut Machine {
-        &mut self.machines[node.index()]
+    /// Advances the time to the next event, or else to `limit`.
+    pub(crate) fn idle_until(&mut self, limit: WorldTime) {
+        self.world.now = self.world.events.next_time().map_or(limit, |next| next.min(limit));
     }
 
-    fn hash_bytes(&mut self, bytes: &[u8]) {
-        let (words, rest) = bytes.as_chunks();
-        words.iter().for_each(|word| self.hash.mix(u64::from_le_bytes(*word)));
-        self.hash.mix(rest.iter().fold(1, |word, byte| word << 8 | u64::from(*byte)));
+    pub(crate) fn choose_thread(&mut self) -> Option<ThreadId> {
+        let is_paused = |thread: ThreadId| {
+            let process = &self.processes[self.processes[thread].process];
+            process.is_stopped || self.world.machines[process.node.index()].is_paused
+        };
+        self.scheduler.choose(self.world.config.scheduling.slice, is_paused)
+    }
+
+    /// Sometimes lets the thread that has just taken a step stand still, as on a busy machine.
+    pub(crate) fn end_step(&mut self, thread: ThreadId) {
+        if self.scheduler.stalls(&mut self.world, thread) {
+            self.scheduler
+                .set_busy(thread, &self.processes[self.processes[thread].process].threads);
+        }
+    }
+
+    /// Lets a thread wait in its call. A busy one waits as for a disk.
+    pub(crate) fn block(&mut self, thread: ThreadId, keys: Vec<WaitKey>, is_busy: bool) {
+        let siblings = &self.processes[self.processes[thread].process].threads;
+        self.scheduler.block(&mut self.world, thread, keys, siblings);
+        if is_busy {
+            self.scheduler.set_busy(thread, siblings);
+        }
+    }
+
+    /// Wakes up to `limit` threads that wait with one of the bits, and returns their number.
+    pub(crate) fn wake_futex(
+        &mut self,
+        process: ProcessId,
+        address: u64,
+        (limit, bits): (u32, u32),
+        is_shared: bool,
+    ) -> u64 {
+        let (space, node) = (self.processes[process].address_space, self.processes[process].node);
+        let waiters = self.scheduler.waiters(WaitKey::Futex(space, address));
+        let woken = self.futexes.wake(waiters, limit, bits);
+        woken.iter().for_each(|thread| self.scheduler.wake(*thread));
+        if is_shared {
+            // Other processes may have the page at another address, so each waiter is woken that
+            // could mean this word.
+            self.scheduler.wake_by_key(node, |key| {
+                matches!(*key, WaitKey::Futex(other, at)
+                    if other != space && at % PAGE_BYTES == address % PAGE_BYTES)
+            });
+        }
+        woken.len() as u64
     }
 }
+
+#[cfg(test)]
+mod tests;

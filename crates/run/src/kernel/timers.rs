@@ -1,198 +1,159 @@
 //! Timers that send a signal or make a file readable.
 
-use nix::errno::Errno;
-use nix::libc;
 use quorate_engine::NodeId;
 
-use super::descriptors::{FileId, FileKind};
-use super::process::{ProcessId, Recipient, SignalInfo, ThreadId};
-use super::syscall_result::{Answer, Call, fail, has};
-use super::time::{ClockKind, Deadline, SECOND, nanoseconds, time_fields};
-use super::{Event, Kernel};
+use super::clocks::{ClockKind, Deadline};
+use super::ids::{FileId, IdMap, ProcessId, TimerId};
+use super::signals::{Recipient, SignalInfo};
+use super::world::{Event, World};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct TimerId(u32);
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Timers(IdMap<TimerId, Timer>);
 
-#[derive(Debug)]
-pub(super) struct Timer {
+#[derive(Clone, Debug)]
+struct Timer {
     node: NodeId,
     clock: ClockKind,
     due: Option<Deadline>,
     interval: u64,
     /// How often it has expired since it was set or read.
-    pub(super) expirations: u64,
+    expirations: u64,
     /// Counts the events queued for this timer. Only the last one is valid.
     setting: u64,
     effect: Effect,
 }
 
-#[derive(Clone, Copy, Debug)]
-enum Effect {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
     Readable(FileId),
-    Signal(ProcessId, Recipient, SignalInfo),
+    Signal { owner: ProcessId, recipient: Recipient, info: SignalInfo },
 }
 
-impl Kernel {
-    fn add_timer(&mut self, id: TimerId, node: NodeId, clock: ClockKind, effect: Effect) {
+/// In nanoseconds. A timer whose `time` is 0 is off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Setting {
+    pub(crate) time: u64,
+    pub(crate) interval: u64,
+}
+
+impl Timer {
+    fn owner(&self) -> Option<ProcessId> {
+        match self.effect {
+            Effect::Signal { owner, .. } => Some(owner),
+            Effect::Readable(_) => None,
+        }
+    }
+
+    fn queue(&mut self, world: &mut World, id: TimerId) {
+        self.setting += 1;
+        if let Some(due) = self.due {
+            let at = world.clocks(self.node).world_time(due);
+            world.events.push(at, Event::Timer(id, self.setting));
+        }
+    }
+}
+
+impl Timers {
+    pub(crate) fn add(&mut self, id: TimerId, node: NodeId, clock: ClockKind, effect: Effect) {
         let timer =
             Timer { node, clock, due: None, interval: 0, expirations: 0, setting: 0, effect };
-        self.timers.insert(id, timer);
+        self.0.insert(id, timer);
     }
 
-    fn queue_timer(&mut self, id: TimerId) {
-        let timer = &mut self.timers[id];
-        timer.setting += 1;
-        if let Some(due) = timer.due {
-            let machine = &self.machines[timer.node.index()];
-            self.events.push(due.world_time(machine), Event::Timer(id, timer.setting));
-        }
-    }
-
-    /// Works out again when a machine's timers and waits are due, after its clocks have changed.
-    pub(super) fn follow_clocks(&mut self, node: NodeId) {
-        self.timers.ids(|timer| timer.node == node).into_iter().for_each(|id| self.queue_timer(id));
-        let threads = self.threads.ids(|thread| {
-            thread.node == node && thread.call.as_ref().is_some_and(|call| call.deadline.is_some())
-        });
-        threads.into_iter().for_each(|thread| self.wake(thread));
-    }
-
-    pub(super) fn fire_timer(&mut self, id: TimerId, setting: u64) {
-        let Some(timer) = self.timers.get_mut(&id).filter(|timer| timer.setting == setting) else {
-            return;
-        };
-        let Some(Deadline::Local(clock, due)) = timer.due else { return };
-        let late = clock.read(&self.machines[timer.node.index()], self.now).saturating_sub(due);
-        let times = 1 + late.checked_div(timer.interval).unwrap_or(0);
-        timer.expirations += times;
-        timer.due =
-            (timer.interval > 0).then(|| clock.at(due.saturating_add(times * timer.interval)));
-        let effect = timer.effect;
-        self.queue_timer(id);
-        match effect {
-            Effect::Readable(file) => self.notify(file, libc::EPOLLIN),
-            Effect::Signal(_, recipient, info) => self.raise(recipient, info),
-        }
+    pub(crate) fn remove(&mut self, id: TimerId) {
+        self.0.remove(&id);
     }
 
     /// Removes the timers that send signals to a process, except `keep`.
-    pub(super) fn remove_timers(&mut self, process: ProcessId, keep: Option<TimerId>) {
-        let is_its =
-            |timer: &Timer| matches!(timer.effect, Effect::Signal(owner, ..) if owner == process);
-        self.timers.retain(|id, timer| !is_its(timer) || Some(*id) == keep);
+    pub(super) fn remove_those_of(&mut self, process: ProcessId, keep: Option<TimerId>) {
+        self.0.retain(|id, timer| timer.owner() != Some(process) || Some(*id) == keep);
     }
 
-    /// A timer's interval and the time that is left, as an `itimerspec` or, with a `unit` of 1000,
-    /// an `itimerval`.
-    fn timer_fields(&self, id: TimerId, unit: u64) -> [u64; 4] {
-        let timer = &self.timers[id];
-        let left =
-            timer.due.map_or(0, |due| due.left(&self.machines[timer.node.index()], self.now));
-        let ([a, b], [c, d]) = (time_fields(timer.interval, unit), time_fields(left, unit));
-        [a, b, c, d]
+    pub(crate) fn owner(&self, id: TimerId) -> Option<ProcessId> {
+        self.0.get(&id)?.owner()
     }
 
-    fn arm_timer(&mut self, id: TimerId, time: u64, interval: u64, is_absolute: bool) {
-        let timer = &mut self.timers[id];
-        let now = self.machines[timer.node.index()].monotonic(self.now);
-        timer.due = (time > 0).then(|| match is_absolute {
-            true => timer.clock.at(time),
-            false => ClockKind::Monotonic.at(now.saturating_add(time)),
+    /// The interval, and the time that is left.
+    pub(crate) fn get(&self, world: &World, id: TimerId) -> Setting {
+        let timer = &self.0[id];
+        let time = timer.due.map_or(0, |due| world.clocks(timer.node).left_until(due, world.now));
+        Setting { time, interval: timer.interval }
+    }
+
+    pub(crate) fn set(&mut self, world: &mut World, id: TimerId, to: Setting, is_absolute: bool) {
+        let timer = &mut self.0[id];
+        timer.due = (to.time > 0).then(|| match is_absolute {
+            true => Deadline::Local(timer.clock, to.time),
+            false => world.clocks(timer.node).after(world.now, to.time),
         });
-        (timer.interval, timer.expirations) = (interval, 0);
-        self.queue_timer(id);
+        (timer.interval, timer.expirations) = (to.interval, 0);
+        timer.queue(world, id);
     }
 
-    pub(super) fn get_timer(&mut self, call: Call, id: TimerId, address: u64, unit: u64) -> Answer {
-        call.memory.write_words(address, self.timer_fields(id, unit))?;
-        Ok(0)
+    pub(super) fn has_expired(&self, id: TimerId) -> bool {
+        self.0[id].expirations > 0
     }
 
-    pub(super) fn set_timer(
-        &mut self,
-        call: Call,
-        id: TimerId,
-        [flags, new, old]: [u64; 3],
-        unit: u64,
-    ) -> Answer {
-        let [a, b, c, d] = call.memory.read_words(new)?;
-        let (interval, time) = (nanoseconds([a, b], unit)?, nanoseconds([c, d], unit)?);
-        self.get_timer(call, id, old, unit)?;
-        self.arm_timer(id, time, interval, has(flags, libc::TIMER_ABSTIME));
-        Ok(0)
+    pub(crate) fn take_expirations(&mut self, id: TimerId) -> u64 {
+        std::mem::take(&mut self.0[id].expirations)
     }
 
-    pub(super) fn timerfd_create(&mut self, call: Call, clock: u64, flags: u64) -> Answer {
-        let (clock, id) = (ClockKind::of(clock).ok_or(Errno::EINVAL)?, TimerId(self.new_id()));
-        let (descriptor, file) =
-            self.open_file(call, FileKind::Timer(id), flags | libc::O_RDWR as u64)?;
-        self.add_timer(id, call.node, clock, Effect::Readable(file));
-        Ok(descriptor)
+    /// Works out again when a machine's timers are due, after its clocks have changed.
+    pub(super) fn follow_clocks(&mut self, world: &mut World, node: NodeId) {
+        let own = self.0.iter_mut().filter(|(_, timer)| timer.node == node);
+        own.for_each(|(id, timer)| timer.queue(world, *id));
     }
 
-    pub(super) fn timer_of_file(&self, call: Call, descriptor: u64) -> Answer<TimerId> {
-        match self.files[self.file(call, descriptor)?].kind {
-            FileKind::Timer(id) => Ok(id),
-            _ => fail(Errno::EINVAL),
-        }
+    /// Handles a timer's event. `None` if a later setting has superseded it.
+    pub(super) fn fire(&mut self, world: &mut World, id: TimerId, setting: u64) -> Option<Effect> {
+        let timer = self.0.get_mut(&id).filter(|timer| timer.setting == setting)?;
+        let Deadline::Local(clock, due) = timer.due? else { return None };
+        let late = world.read_clock(timer.node, clock).saturating_sub(due);
+        let times = 1 + late.checked_div(timer.interval).unwrap_or(0);
+        timer.expirations += times;
+        let next = Deadline::Local(clock, due.saturating_add(times * timer.interval));
+        timer.due = (timer.interval > 0).then_some(next);
+        timer.queue(world, id);
+        Some(timer.effect)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_engine::Nanos;
+
+    use super::*;
+
+    const ID: TimerId = TimerId(1);
+
+    fn started(setting: Setting) -> (Timers, World) {
+        let (mut timers, mut world) = (Timers::default(), World::for_tests());
+        timers.add(ID, NodeId(0), ClockKind::Monotonic, Effect::Readable(FileId(2)));
+        timers.set(&mut world, ID, setting, false);
+        (timers, world)
     }
 
-    /// The timer of `alarm` and `setitimer`. There are none of processor time.
-    pub(super) fn alarm_timer(&mut self, call: Call, which: u64) -> Answer<TimerId> {
-        if which != libc::ITIMER_REAL as u64 {
-            return fail(Errno::EINVAL);
-        }
-        if let Some(id) = self.processes[call.process].alarm {
-            return Ok(id);
-        }
-        let (id, info) = (TimerId(self.new_id()), SignalInfo::from_kernel(libc::SIGALRM));
-        let effect = Effect::Signal(call.process, Recipient::Process(call.process), info);
-        self.add_timer(id, call.node, ClockKind::Monotonic, effect);
-        self.processes[call.process].alarm = Some(id);
-        Ok(id)
+    fn fire_next(timers: &mut Timers, world: &mut World) -> Option<Effect> {
+        let Some(Event::Timer(id, setting)) = world.next_event() else { panic!("none is queued") };
+        timers.fire(world, id, setting)
     }
 
-    pub(super) fn alarm(&mut self, call: Call, seconds: u32) -> Answer {
-        let id = self.alarm_timer(call, libc::ITIMER_REAL as u64)?;
-        let [_, _, left, fraction] = self.timer_fields(id, 1);
-        self.arm_timer(id, u64::from(seconds) * SECOND, 0, false);
-        Ok(left + u64::from(fraction > 0))
+    #[test]
+    fn a_late_timer_counts_the_intervals_that_it_has_missed() {
+        let (mut timers, mut world) = started(Setting { time: 100, interval: 30 });
+        world.now = world.now + Nanos::from_nanos(170);
+        assert_eq!(fire_next(&mut timers, &mut world), Some(Effect::Readable(FileId(2))));
+        assert_eq!(timers.take_expirations(ID), 3);
+        assert_eq!(timers.get(&world, ID), Setting { time: 20, interval: 30 });
     }
 
-    pub(super) fn timer_create(
-        &mut self,
-        call: Call,
-        clock: u64,
-        event: u64,
-        result: u64,
-    ) -> Answer {
-        let (clock, id) = (ClockKind::of(clock).ok_or(Errno::EINVAL)?, TimerId(self.new_id()));
-        let [value, how, thread] = match event {
-            0 => [id.0.into(), libc::SIGALRM as u64, 0],
-            _ => call.memory.read_words(event)?,
-        };
-        let (signal, recipient) = match (how >> 32) as i32 {
-            libc::SIGEV_NONE => (0, Recipient::Process(call.process)),
-            libc::SIGEV_THREAD_ID => (how as i32, Recipient::Thread(ThreadId(thread as u32))),
-            _ => (how as i32, Recipient::Process(call.process)),
-        };
-        let info = SignalInfo { signal, code: libc::SI_TIMER, sender: id.0, value };
-        call.memory.write_u32(result, id.0)?;
-        self.add_timer(id, call.node, clock, Effect::Signal(call.process, recipient, info));
-        Ok(0)
-    }
-
-    pub(super) fn own_timer(&self, call: Call, id: u64) -> Answer<TimerId> {
-        let id = TimerId(id as u32);
-        match self.timers.get(&id).map(|timer| timer.effect) {
-            Some(Effect::Signal(owner, ..)) if owner == call.process => Ok(id),
-            _ => fail(Errno::EINVAL),
-        }
-    }
-
-    pub(super) fn timer_delete(&mut self, call: Call, id: u64) -> Answer {
-        let id = self.own_timer(call, id)?;
-        self.timers.remove(&id);
-        Ok(0)
+    #[test]
+    fn only_the_last_setting_counts() {
+        let (mut timers, mut world) = started(Setting { time: 100, interval: 0 });
+        timers.set(&mut world, ID, Setting { time: 500, interval: 0 }, false);
+        assert_eq!(fire_next(&mut timers, &mut world), None);
+        assert!(!timers.has_expired(ID));
+        assert!(fire_next(&mut timers, &mut world).is_some());
+        assert_eq!((world.now.as_nanos(), world.next_event()), (500, None));
     }
 }

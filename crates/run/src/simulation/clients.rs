@@ -148,7 +148,7 @@ impl Simulation<'_> {
 
     fn record(&mut self, node: NodeId, client: u64, id: u64, event: Event) {
         self.history.push(self.kernel.now(), client, id, event);
-        self.kernel.trace.step(self.kernel.now(), node, Kind::Operation { id }, |_| {});
+        self.kernel.world.trace.step(self.kernel.now(), node, Kind::Operation { id }, |_| {});
     }
 
     /// Leaves the outcomes of a client's open operations unknown.
@@ -260,7 +260,7 @@ impl Simulation<'_> {
         let (node, is_finished) =
             (client.node, client.final_round.is_some() && status.is_success());
         client.job = None;
-        self.kernel.trace.step(self.kernel.now(), node, Kind::Halt, |step| {
+        self.kernel.world.trace.step(self.kernel.now(), node, Kind::Halt, |step| {
             step.error = Some(status.to_string())
         });
         if !client.has_printed && client.starts >= MAX_SILENT_STARTS {

@@ -91,7 +91,7 @@ impl Simulation<'_> {
             shown_directory: plan.shown_directory(),
             environment,
         };
-        let job = self.kernel.spawn(node, &program, matches!(role, Role::Client(_))).map_err(
+        let job = self.supervisor.spawn(&mut self.kernel, node, &program, matches!(role, Role::Client(_))).map_err(
             |error| {
                 EarlyExit::CannotRun(format!(
                     "cannot start a command in {}: {error}; check the permissions of the folder, and the length of the command",
@@ -105,7 +105,7 @@ impl Simulation<'_> {
             }
             _ => Kind::Run,
         };
-        self.kernel.trace.step(self.kernel.now(), node, kind, |step| {
+        self.kernel.world.trace.step(self.kernel.now(), node, kind, |step| {
             step.notes.push(format!("runs {}", program.command).into())
         });
         self.jobs.insert(job, Job { node, role, last_lines: LastLines::default() });
@@ -125,7 +125,7 @@ impl Simulation<'_> {
         }
         job.last_lines.push(&line);
         let output = if stream == OutputStream::Output { Output::Stdout } else { Output::Stderr };
-        self.kernel.trace.step(self.kernel.now(), node, Kind::Run, |step| {
+        self.kernel.world.trace.step(self.kernel.now(), node, Kind::Run, |step| {
             step.output.push(output(line.clone()))
         });
         if role == Role::Node && self.nodes[node.index()].is_ready_by(&line) {

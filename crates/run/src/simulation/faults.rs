@@ -70,7 +70,7 @@ impl Simulation<'_> {
         {
             let mut planned = self.plan.world.faults[number].clone();
             planned.fault.nodes().first().inspect(|named| planned.fault.exchange(**named, node));
-            self.kernel.count_name(Count::FaultTriggered.name(), 1);
+            self.kernel.world.faults.count_name(Count::FaultTriggered.name(), 1);
             self.begin_fault(number, planned)?;
         }
         Ok(())
@@ -108,7 +108,7 @@ impl Simulation<'_> {
         }
         self.kernel.heal();
         let nodes = (0..self.plan.world.nodes.len() as u32).collect();
-        self.kernel.trace.event(self.kernel.now(), || Kind::Healed { nodes });
+        self.kernel.world.trace.event(self.kernel.now(), || Kind::Healed { nodes });
         Ok(())
     }
 
@@ -123,6 +123,6 @@ impl Simulation<'_> {
         }
         let kind =
             || if begins { Kind::Fault { fault, text } } else { Kind::FaultOver { fault, text } };
-        self.kernel.trace.event(self.kernel.now(), kind);
+        self.kernel.world.trace.event(self.kernel.now(), kind);
     }
 }

@@ -31,6 +31,7 @@ use crate::early_exit::EarlyExit;
 use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
 use crate::plan::Plan;
 use crate::project_folder::Mount;
+use crate::supervisor::Supervisor;
 
 /// A run may have this many steps, and as many more for each second in which faults strike.
 const STEP_BUDGET: u64 = 5_000_000;
@@ -80,6 +81,7 @@ struct Simulation<'a> {
     plan: &'a Plan,
     quorate: String,
     kernel: Kernel,
+    supervisor: Supervisor,
     agenda: EventQueue<ScheduledEvent>,
     phase: Phase,
     /// When the faults have ended.
@@ -170,13 +172,13 @@ impl<'a> Simulation<'a> {
             project: Mount { shown: plan.shown_directory(), real: plan.directory.clone() },
             mounts: plan.mounts(&quorate),
             unlisted: plan.unlisted.iter().map(|name| plan.directory.join(name)).collect(),
-            spin_limit: Duration::from_nanos(plan.machines.spin_limit.as_nanos()),
             is_traced: options.is_traced,
         };
         Ok(Simulation {
             plan,
             quorate: plan.shown_program(&quorate).display().to_string(),
-            kernel: Kernel::new(config)?,
+            kernel: Kernel::new(config),
+            supervisor: Supervisor::new(Duration::from_nanos(plan.machines.spin_limit.as_nanos()))?,
             agenda: EventQueue::new(),
             phase: Phase::Starting,
             healed: WorldTime::ZERO,
@@ -195,11 +197,11 @@ impl<'a> Simulation<'a> {
         let until = options.until.map_or(WorldTime::from_nanos(u64::MAX), |(time, _)| time);
         let ended = self.go_until(until);
         // Whatever the end of a cancelled run looks like, it says nothing about the programs.
-        if self.kernel.is_cancelled() {
+        if self.supervisor.is_cancelled() {
             return Err("the run was cancelled; run it again".to_owned());
         }
         let failure = ended.err().map(EarlyExit::into_failure).transpose()?;
-        let leave = |folder: &Path| {
+        let mut leave = |folder: &Path| {
             let cannot = |error| {
                 format!("cannot write below {}: {error}; name another folder", folder.display())
             };
@@ -211,15 +213,16 @@ impl<'a> Simulation<'a> {
             .read()
             .map_err(|error| format!("the clients' events are no history: {error}; let them print the events of docs/formats.md"))?;
         let (kernel, mut outcome) = (&mut self.kernel, Outcome::default());
-        outcome.failure = failure.map(|failure| failure.at(kernel.now(), kernel.stops()));
-        (outcome.trace_hash, outcome.events) = (kernel.hash(), kernel.stops());
+        outcome.failure = failure.map(|failure| failure.at(kernel.now(), self.supervisor.stops()));
+        (outcome.trace_hash, outcome.events) = (kernel.world.hash, self.supervisor.stops());
         outcome.lived = kernel.now().since(WorldTime::ZERO);
-        outcome.faults = owned_names(kernel.counts().clone());
-        outcome.took_effect =
-            (0..self.plan.world.faults.len()).map(|number| kernel.has_had_effect(number)).collect();
-        outcome.trace = kernel.trace.take();
+        outcome.faults = owned_names(kernel.world.faults.counts().clone());
+        outcome.took_effect = (0..self.plan.world.faults.len())
+            .map(|number| kernel.world.faults.has_had_effect(number))
+            .collect();
+        outcome.trace = kernel.world.trace.take();
         // The programs end before the checker takes its memory.
-        drop(self.kernel);
+        drop((self.supervisor, self.kernel));
         let has_lost_node = self.nodes.iter().any(|node| node.is_lost);
         outcome.judge(history, if has_lost_node { WorldTime::ZERO } else { self.healed });
         Ok(Run { outcome, core_files })
@@ -229,7 +232,9 @@ impl<'a> Simulation<'a> {
         let budget = STEP_BUDGET + STEPS_PER_SECOND * self.plan.world.fault_time.as_millis() / 1000;
         self.after(self.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
         self.node_ids().try_for_each(|node| self.start_node(node))?;
-        while self.phase != Phase::Over && self.kernel.now() < until && !self.kernel.is_cancelled()
+        while self.phase != Phase::Over
+            && self.kernel.now() < until
+            && !self.supervisor.is_cancelled()
         {
             let limit = self
                 .agenda
@@ -237,14 +242,14 @@ impl<'a> Simulation<'a> {
                 .unwrap_or(until)
                 .min(until)
                 .min(self.kernel.now() + BUDGET_INTERVAL);
-            match self.kernel.run_until(limit) {
+            match self.supervisor.run_until(&mut self.kernel, limit) {
                 Some(notice) => self.handle_notice(notice)?,
                 None => self
                     .agenda
                     .pop_until(self.kernel.now())
                     .map_or(Ok(()), |(_, due)| self.handle_due(due))?,
             }
-            if self.kernel.stops() > budget {
+            if self.supervisor.stops() > budget {
                 let text = format!(
                     "the programs have made more than {budget} system calls, and the run is not over"
                 );
@@ -263,7 +268,7 @@ impl<'a> Simulation<'a> {
     }
 
     fn note(&mut self, text: impl FnOnce() -> String) {
-        self.kernel.trace.event(self.kernel.now(), || Kind::Note { text: text() });
+        self.kernel.world.trace.event(self.kernel.now(), || Kind::Note { text: text() });
     }
 
     fn handle_notice(&mut self, notice: Notice) -> RunResult {
@@ -333,7 +338,7 @@ impl<'a> Simulation<'a> {
         });
         // A real cluster has usually run for a while before its first fault.
         if !self.plan.machines.strict_disks {
-            self.node_ids().for_each(|node| self.kernel.write_back(node));
+            self.node_ids().for_each(|node| self.kernel.storage[node.index()].write_back());
         }
         let plan = self.plan;
         for (number, fault) in plan.world.faults.iter().enumerate() {
@@ -389,12 +394,12 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    fn leave_nodes_in(&self, folder: &Path) -> io::Result<Vec<(PathBuf, PathBuf)>> {
+    fn leave_nodes_in(&mut self, folder: &Path) -> io::Result<Vec<(PathBuf, PathBuf)>> {
         let mut core_files = Vec::new();
         for node in self.node_ids() {
             let folder = folder.join(self.plan.machine(node).name());
-            self.kernel.export_data(node, &folder.join("data"))?;
-            core_files.extend(self.kernel.write_core_files(node, &folder)?);
+            self.kernel.storage[node.index()].export_data(&folder.join("data"))?;
+            core_files.extend(self.supervisor.write_core_files(&self.kernel, node, &folder)?);
         }
         Ok(core_files)
     }

@@ -65,8 +65,8 @@ impl Simulation<'_> {
         }
         let (command, start) = (node.command.clone(), node.starts);
         (node.starts, node.is_ready) = (start + 1, false);
-        self.kernel.take_disk_failure(id);
-        self.kernel.count_name(Count::Restart.name(), (start > 0).into());
+        self.kernel.storage[id.index()].disk.take_failure();
+        self.kernel.world.faults.count_name(Count::Restart.name(), (start > 0).into());
         self.nodes[id.index()].job = Some(self.start_job(id, Role::Node, &command, start)?);
         Ok(())
     }
@@ -91,20 +91,21 @@ impl Simulation<'_> {
         let (id, node) = (job.node, &mut self.nodes[job.node.index()]);
         node.job = None;
         self.kernel
+            .world
             .trace
             .step(self.kernel.now(), id, Kind::Halt, |step| step.error = Some(status.to_string()));
         if let Some(step) = node.step.filter(|step| self.step(*step).down.is_some()) {
             return self.run_step_command(step, id);
         }
         let node = &mut self.nodes[id.index()];
-        if self.kernel.take_disk_failure(id) {
-            self.kernel.count_name(Count::Halt.name(), 1);
+        if self.kernel.storage[id.index()].disk.take_failure() {
+            self.kernel.world.faults.count_name(Count::Halt.name(), 1);
             node.holds += 1;
             self.after(RESTART_DELAY, ScheduledEvent::Release(id));
             return Ok(());
         }
-        if self.kernel.has_lost_data(id) && !self.plan.machines.strict_disks {
-            self.kernel.count_name(Count::StartRefused.name(), 1);
+        if self.kernel.storage[id.index()].disk.has_lost_data && !self.plan.machines.strict_disks {
+            self.kernel.world.faults.count_name(Count::StartRefused.name(), 1);
             (node.holds, node.is_lost) = (node.holds + 1, true);
             self.note(|| {
                 format!("{id} stays down: it may refuse a disk on which a sync has failed")

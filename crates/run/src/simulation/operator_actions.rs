@@ -65,16 +65,16 @@ impl<'a> Simulation<'a> {
         }
         self.record_step(id, at, true);
         if step.resets {
-            let connections = self.kernel.reset_connections(at);
-            self.kernel.count_name("connection_reset", connections as u64);
+            let connections = self.kernel.with_network(|net, _| net.reset_connections(at));
+            self.kernel.world.faults.count_name("connection_reset", connections as u64);
         }
         if let Some(number) = step.fails_read.filter(|_| self.phase == Phase::Faults) {
-            self.kernel.fail_read(at, number);
+            self.kernel.storage[at.index()].disk.fail_read(number);
         }
         if step.down.is_none() {
             return self.run_step_command(id, at);
         }
-        self.kernel.count_name("stop", 1);
+        self.kernel.world.faults.count_name("stop", 1);
         self.kernel.signal_job(job, Signal::SIGTERM);
         self.after(STOP_TIMEOUT, ScheduledEvent::Kill(job));
         Ok(())
@@ -110,7 +110,7 @@ impl<'a> Simulation<'a> {
         let action = &self.plan.actions[id.action];
         if let Some(status) = status {
             let count = if status.is_success() { "command_done" } else { "command_failed" };
-            self.kernel.count_name(count, 1);
+            self.kernel.world.faults.count_name(count, 1);
             self.note(|| {
                 format!("the command of '{}' on {at} has ended with {status}", action.name)
             });
@@ -138,7 +138,7 @@ impl<'a> Simulation<'a> {
             return self.begin_step(StepId { step: id.step + 1, ..id });
         }
         self.unfinished_nodes.remove(&id.action);
-        self.kernel.count_name("procedure_done", action.is_procedure.into());
+        self.kernel.world.faults.count_name("procedure_done", action.is_procedure.into());
         self.recover_after_procedures();
         Ok(())
     }

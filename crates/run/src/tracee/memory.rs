@@ -67,32 +67,20 @@ impl Memory {
         }
     }
 
-    pub(crate) fn read_u32(self, address: u64) -> nix::Result<u32> {
-        let mut bytes = [0; 4];
-        self.read_into(address, &mut bytes).map(|()| u32::from_le_bytes(bytes))
-    }
-
-    pub(crate) fn write_u32(self, address: u64, value: u32) -> nix::Result<()> {
-        self.write(address, &value.to_le_bytes())
-    }
-
     /// Reads a structure of 64-bit fields.
-    pub(crate) fn read_words<const N: usize>(self, address: u64) -> nix::Result<[u64; N]> {
+    pub(super) fn read_words<const N: usize>(self, address: u64) -> nix::Result<[u64; N]> {
         let mut words = [[0; 8]; N];
         self.read_into(address, words.as_flattened_mut())?;
         Ok(words.map(u64::from_le_bytes))
     }
 
-    /// Writes a structure of 64-bit fields, unless the address is null.
-    pub(crate) fn write_words<const N: usize>(
+    /// Writes a structure of 64-bit fields.
+    pub(super) fn write_words<const N: usize>(
         self,
         address: u64,
         words: [u64; N],
     ) -> nix::Result<()> {
-        match address {
-            0 => Ok(()),
-            _ => self.write(address, words.map(u64::to_le_bytes).as_flattened()),
-        }
+        self.write(address, words.map(u64::to_le_bytes).as_flattened())
     }
 
     /// Reads up to the next zero byte.

@@ -13,15 +13,26 @@ const COMPARED_BYTES: u64 = 1 << 18;
 const IN_MEMORY: &str = "the copy of a mapped file is in memory";
 
 #[derive(Debug, Default)]
-pub(in crate::kernel) struct Contents {
+pub(crate) struct Contents {
     model: MemFile,
     copy: Option<File>,
     /// Whether programs may have changed the copy.
     is_mapped_for_writing: bool,
 }
 
+/// No program has mapped a clone, so that has no copy.
+impl Clone for Contents {
+    fn clone(&self) -> Contents {
+        let mut model = self.model.clone();
+        if let Some(copy) = self.copy.as_ref().filter(|_| self.is_mapped_for_writing) {
+            write_changes(copy, &mut model);
+        }
+        Contents { model, ..Contents::default() }
+    }
+}
+
 impl Contents {
-    pub(super) fn of(bytes: &[u8]) -> Contents {
+    pub(crate) fn of(bytes: &[u8]) -> Contents {
         let mut contents = Contents::default();
         contents.write(0, bytes);
         contents
@@ -50,7 +61,7 @@ impl Contents {
     }
 
     /// The file that programs map. `name` distinguishes it from others in their memory maps.
-    pub(super) fn copy_for_mapping(
+    pub(crate) fn copy_for_mapping(
         &mut self,
         name: &str,
         is_for_writing: bool,
@@ -101,22 +112,26 @@ impl Contents {
         update().expect(IN_MEMORY);
     }
 
-    /// Applies the changes that programs made through their mappings to the model, as writes.
     fn update_model(&mut self) {
-        let Some(copy) = self.copy.as_ref().filter(|_| self.is_mapped_for_writing) else { return };
-        let mut offset = 0;
-        while let Ok(start) = seek(copy, SeekFrom::Data(offset)) {
-            let known = self.model.read(start, COMPARED_BYTES as usize);
-            let mut stored = vec![0; known.len()];
-            copy.read_exact_at(&mut stored, start).expect(IN_MEMORY);
-            let sectors =
-                known.chunks(SECTOR_BYTES as usize).zip(stored.chunks(SECTOR_BYTES as usize));
-            for (at, (known, stored)) in (start..).step_by(SECTOR_BYTES as usize).zip(sectors) {
-                if known != stored {
-                    self.model.write(at, stored);
-                }
-            }
-            offset = start + COMPARED_BYTES;
+        if let Some(copy) = self.copy.as_ref().filter(|_| self.is_mapped_for_writing) {
+            write_changes(copy, &mut self.model);
         }
+    }
+}
+
+/// Applies the changes that programs made through their mappings to the model, as writes.
+fn write_changes(copy: &File, model: &mut MemFile) {
+    let mut offset = 0;
+    while let Ok(start) = seek(copy, SeekFrom::Data(offset)) {
+        let known = model.read(start, COMPARED_BYTES as usize);
+        let mut stored = vec![0; known.len()];
+        copy.read_exact_at(&mut stored, start).expect(IN_MEMORY);
+        let sectors = known.chunks(SECTOR_BYTES as usize).zip(stored.chunks(SECTOR_BYTES as usize));
+        for (at, (known, stored)) in (start..).step_by(SECTOR_BYTES as usize).zip(sectors) {
+            if known != stored {
+                model.write(at, stored);
+            }
+        }
+        offset = start + COMPARED_BYTES;
     }
 }

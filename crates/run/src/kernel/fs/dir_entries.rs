@@ -1,196 +1,158 @@
 //! Creating, renaming and removing directory entries.
 
-use std::ffi::OsString;
-use std::os::unix::ffi::OsStringExt as _;
-use std::path::{Path, PathBuf};
-use std::rc::Rc;
+use std::path::Path;
 
 use nix::errno::Errno;
-use nix::libc;
 use quorate_engine::trace::{DiskAction, DiskOperation};
 
-use super::durability::Space;
-use super::inode::{InodeKind, InodeRef};
-use super::paths::{Entry, Follow, Target, errno_of};
+use super::Storage;
+use super::disk::Space;
+use super::inode::{InodeId, InodeKind};
+use super::paths::Entry;
 use super::tree::Edit;
-use crate::kernel::syscall_result::{Answer, Call, fail, has, require};
-use crate::kernel::{Kernel, Moment};
+use crate::kernel::world::World;
+use crate::machine_settings::Moment;
 use crate::trace::shown_path;
 
 const MAX_NAME_BYTES: usize = 255;
 
-impl Entry {
-    fn edit(&self, after: Option<&InodeRef>) -> Answer<Edit> {
-        require(self.name().len() <= MAX_NAME_BYTES, Errno::ENAMETOOLONG)?;
-        Ok(Edit::new(self.directory.as_ref().ok_or(Errno::EACCES)?, self.name(), after.cloned()))
-    }
-
-    fn is_on_disk(&self) -> bool {
-        self.directory.as_ref().is_some_and(|directory| directory.borrow().is_on_disk)
-    }
+/// What a rename does to a file that has the new name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Replacement {
+    Replace,
+    Refuse,
+    Exchange,
 }
 
-impl Target {
-    /// The simulated entry, which must not exist yet.
-    fn into_new(self) -> Answer<Entry> {
-        match self {
-            Target::Entry(entry) if entry.node.is_none() => Ok(entry),
-            Target::Host(host) if host.path.symlink_metadata().is_err() => {
-                require(host.path.parent().is_some_and(Path::is_dir), Errno::ENOENT)?;
-                host.refuse("creates")
-            }
-            _ => fail(Errno::EEXIST),
+impl Storage {
+    fn edit(&self, entry: &Entry, after: Option<InodeId>) -> Result<Edit, Errno> {
+        if entry.name().len() > MAX_NAME_BYTES {
+            return Err(Errno::ENAMETOOLONG);
         }
+        Ok(self.tree.edit(entry.directory.ok_or(Errno::EACCES)?, entry.name(), after))
     }
 
-    /// The simulated entry, which must exist, and its inode.
-    fn into_existing(self, verb: &str) -> Answer<(Entry, InodeRef)> {
-        match self {
-            Target::Entry(entry) => Ok(entry.inode().cloned().map(|inode| (entry, inode))?),
-            Target::Host(host) => {
-                host.path.symlink_metadata().map_err(|error| errno_of(&error))?;
-                host.refuse(verb)
-            }
-            Target::Open(_) => fail(Errno::EPERM),
-        }
+    fn is_on_disk(&self, entry: &Entry) -> bool {
+        entry.directory.is_some_and(|directory| self.tree[directory].is_on_disk)
     }
-}
 
-impl Kernel {
+    /// Fails unless an entry and an inode belong to the same file system.
+    fn check_same_device(
+        &self,
+        entry: &Entry,
+        inode: InodeId,
+        otherwise: Errno,
+    ) -> Result<(), Errno> {
+        if self.is_on_disk(entry) == self.tree[inode].is_on_disk { Ok(()) } else { Err(otherwise) }
+    }
+
     /// Changes directory entries, unless a fault makes that fail. `from` is the old name in a
     /// rename.
     fn change_names(
         &mut self,
-        call: Call,
+        world: &mut World,
         moment: Moment,
         entry: &Entry,
         edits: Vec<Edit>,
         from: Option<&Path>,
-    ) -> Answer {
+    ) -> Result<(), Errno> {
         let space = if moment == Moment::Create { Space::Needed } else { Space::NotNeeded };
-        let failure = entry.is_on_disk().then(|| self.disk_failure(call.node, space)).flatten();
+        let is_on_disk = self.is_on_disk(entry);
+        let failure = is_on_disk.then(|| self.disk.next_failure(world, space)).flatten();
+        let path = shown_path(&entry.path);
         let operation = match from {
-            Some(from) => DiskOperation::rename(shown_path(from), shown_path(&entry.path)),
-            None if moment == Moment::Create => {
-                DiskOperation::new(DiskAction::Create, shown_path(&entry.path))
-            }
-            None => DiskOperation::new(DiskAction::Remove, shown_path(&entry.path)),
+            Some(from) => DiskOperation::rename(shown_path(from), path),
+            None if moment == Moment::Create => DiskOperation::new(DiskAction::Create, path),
+            None => DiskOperation::new(DiskAction::Remove, path),
         };
-        let machine = &mut self.machines[call.node.index()];
         if failure.is_none() {
-            machine.tree.change(edits, operation.clone(), machine.real_time(self.now));
+            self.tree.change(edits, operation.clone(), self.date(world));
         }
-        if entry.is_on_disk() {
-            self.reach(call.node, moment);
-            self.trace.disk(self.now, call.node, operation, failure.is_some());
+        if is_on_disk {
+            world.reach(self.node, moment);
+            world.trace.disk(world.now, self.node, operation, failure.is_some());
         }
-        failure.map_or(Ok(0), fail)
+        failure.map_or(Ok(()), Err)
     }
 
-    pub(super) fn create(
+    /// Gives an entry that does not exist a new inode.
+    pub(crate) fn create(
         &mut self,
-        call: Call,
+        world: &mut World,
         entry: &Entry,
         kind: InodeKind,
-        mode: u64,
-    ) -> Answer<InodeRef> {
-        let permissions = mode as u32 & 0o7777 & !self.processes[call.process].umask;
-        let machine = &mut self.machines[call.node.index()];
-        let inode = machine.tree.new_inode(kind, permissions, entry.is_on_disk());
-        inode.borrow_mut().modified = machine.real_time(self.now);
-        self.change_names(call, Moment::Create, entry, vec![entry.edit(Some(&inode))?], None)?;
+        permissions: u32,
+    ) -> Result<InodeId, Errno> {
+        let inode = self.tree.add(kind, permissions, self.is_on_disk(entry));
+        self.tree[inode].modified = self.date(world);
+        self.change_names(
+            world,
+            Moment::Create,
+            entry,
+            vec![self.edit(entry, Some(inode))?],
+            None,
+        )?;
         Ok(inode)
     }
 
-    pub(in crate::kernel) fn mkdir(
+    pub(crate) fn link(
         &mut self,
-        call: Call,
-        [directory, path, mode]: [u64; 3],
-    ) -> Answer {
-        let entry = self.resolve(call, directory, path, Follow::No)?.into_new()?;
-        self.create(call, &entry, InodeKind::Directory([].into()), mode).map(|_| 0)
+        world: &mut World,
+        inode: InodeId,
+        new: &Entry,
+    ) -> Result<(), Errno> {
+        if self.tree[inode].is_directory() {
+            return Err(Errno::EPERM);
+        }
+        self.check_same_device(new, inode, Errno::EXDEV)?;
+        self.change_names(world, Moment::Create, new, vec![self.edit(new, Some(inode))?], None)
     }
 
-    pub(in crate::kernel) fn symlink(
+    pub(crate) fn unlink(
         &mut self,
-        call: Call,
-        [target, directory, path]: [u64; 3],
-    ) -> Answer {
-        let target = OsString::from_vec(call.memory.read_c_string(target)?);
-        let entry = self.resolve(call, directory, path, Follow::No)?.into_new()?;
-        self.create(call, &entry, InodeKind::Link(target.into()), 0o777).map(|_| 0)
+        world: &mut World,
+        entry: &Entry,
+        is_for_directories: bool,
+    ) -> Result<(), Errno> {
+        self.check_removal(entry.inode()?, is_for_directories)?;
+        self.check_same_device(entry, entry.inode()?, Errno::EBUSY)?;
+        self.change_names(world, Moment::Remove, entry, vec![self.edit(entry, None)?], None)
     }
 
-    /// Makes the name of a Unix socket, and returns its absolute path.
-    pub(in crate::kernel) fn create_socket(&mut self, call: Call, path: &Path) -> Answer<PathBuf> {
-        let target = self.resolve_path(call, libc::AT_FDCWD as u64, path, Follow::No)?;
-        require(
-            !matches!(&target, Target::Entry(entry) if entry.node.is_some()),
-            Errno::EADDRINUSE,
-        )?;
-        let entry = target.into_new()?;
-        self.create(call, &entry, InodeKind::Socket, 0o777).map(|_| entry.path)
-    }
-
-    pub(in crate::kernel) fn link(&mut self, call: Call, arguments: [u64; 5]) -> Answer {
-        let [old_directory, old, new_directory, new, flags] = arguments;
-        let follow = if has(flags, libc::AT_SYMLINK_FOLLOW) { Follow::Yes } else { Follow::No };
-        let Target::Entry(old) = self.resolve(call, old_directory, old, follow)? else {
-            return fail(Errno::EXDEV);
-        };
-        let (inode, new) =
-            (old.inode()?, self.resolve(call, new_directory, new, Follow::No)?.into_new()?);
-        require(!inode.borrow().is_directory(), Errno::EPERM)?;
-        require(inode.borrow().is_on_disk == new.is_on_disk(), Errno::EXDEV)?;
-        self.change_names(call, Moment::Create, &new, vec![new.edit(Some(inode))?], None)
-    }
-
-    pub(in crate::kernel) fn unlink(
+    pub(crate) fn rename(
         &mut self,
-        call: Call,
-        [directory, path, flags]: [u64; 3],
-    ) -> Answer {
-        let (entry, inode) =
-            self.resolve(call, directory, path, Follow::No)?.into_existing("removes")?;
-        check_replacement(&inode, has(flags, libc::AT_REMOVEDIR))?;
-        require(entry.is_on_disk() == inode.borrow().is_on_disk, Errno::EBUSY)?;
-        self.change_names(call, Moment::Remove, &entry, vec![entry.edit(None)?], None)
-    }
-
-    pub(in crate::kernel) fn rename(&mut self, call: Call, arguments: [u64; 5]) -> Answer {
-        let [old_directory, old, new_directory, new, flags] = arguments;
-        let (old, inode) =
-            self.resolve(call, old_directory, old, Follow::No)?.into_existing("renames")?;
-        let Target::Entry(new) = self.resolve(call, new_directory, new, Follow::No)? else {
-            return fail(Errno::EXDEV);
-        };
-        let is_on_disk = inode.borrow().is_on_disk;
-        require(old.is_on_disk() == is_on_disk, Errno::EBUSY)?;
-        require(new.is_on_disk() == is_on_disk, Errno::EXDEV)?;
-        let left_behind = match (flags as u32, &new.node) {
-            (libc::RENAME_NOREPLACE, Some(_)) => return fail(Errno::EEXIST),
-            (_, Some(other)) if Rc::ptr_eq(other, &inode) => return Ok(0),
-            _ if new.path.starts_with(&old.path) => return fail(Errno::EINVAL),
-            (libc::RENAME_EXCHANGE, _) if old.path.starts_with(&new.path) => {
-                return fail(Errno::EINVAL);
+        world: &mut World,
+        old: &Entry,
+        new: &Entry,
+        replacement: Replacement,
+    ) -> Result<(), Errno> {
+        let inode = old.inode()?;
+        self.check_same_device(old, inode, Errno::EBUSY)?;
+        self.check_same_device(new, inode, Errno::EXDEV)?;
+        let left_behind = match (replacement, new.node) {
+            (Replacement::Refuse, Some(_)) => return Err(Errno::EEXIST),
+            (_, Some(other)) if other == inode => return Ok(()),
+            _ if new.path.starts_with(&old.path) => return Err(Errno::EINVAL),
+            (Replacement::Exchange, _) if old.path.starts_with(&new.path) => {
+                return Err(Errno::EINVAL);
             }
-            (libc::RENAME_EXCHANGE, _) => Some(new.inode()?),
-            (0, Some(other)) => {
-                check_replacement(other, inode.borrow().is_directory()).map(|()| None)?
+            (Replacement::Exchange, _) => Some(new.inode()?),
+            (_, Some(other)) => {
+                self.check_removal(other, self.tree[inode].is_directory()).map(|()| None)?
             }
-            (0 | libc::RENAME_NOREPLACE, None) => None,
-            _ => return fail(Errno::EINVAL),
+            (_, None) => None,
         };
-        let edits = vec![old.edit(left_behind)?, new.edit(Some(&inode))?];
-        self.change_names(call, Moment::Rename, &new, edits, Some(&old.path))
+        let edits = vec![self.edit(old, left_behind)?, self.edit(new, Some(inode))?];
+        self.change_names(world, Moment::Rename, new, edits, Some(&old.path))
     }
-}
 
-/// Checks that a call for directories, or for other files, may unlink this inode.
-fn check_replacement(inode: &InodeRef, is_for_directories: bool) -> Answer<()> {
-    match (inode.borrow().entries(), is_for_directories) {
-        (Some(_), false) => fail(Errno::EISDIR),
-        (Some(entries), true) => require(entries.is_empty(), Errno::ENOTEMPTY),
-        (None, _) => require(!is_for_directories, Errno::ENOTDIR),
+    /// Checks that a call for directories, or for other files, may unlink this inode.
+    fn check_removal(&self, inode: InodeId, is_for_directories: bool) -> Result<(), Errno> {
+        match (self.tree[inode].entries(), is_for_directories) {
+            (Some(_), false) => Err(Errno::EISDIR),
+            (Some(entries), true) if !entries.is_empty() => Err(Errno::ENOTEMPTY),
+            (None, true) => Err(Errno::ENOTDIR),
+            _ => Ok(()),
+        }
     }
 }

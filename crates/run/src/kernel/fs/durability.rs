@@ -1,4 +1,4 @@
-//! Syncs, the faults of a disk, and the effects of a power loss.
+//! The effects of syncs, and of a loss of power.
 
 use std::io;
 use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
@@ -6,119 +6,28 @@ use std::path::Path;
 
 use nix::errno::Errno;
 use quorate_engine::trace::{DiskAction, DiskOperation, DiskOutcome, Kind};
-use quorate_engine::{Count, Fault, Nanos, NodeId, Stream};
+use quorate_engine::{Count, Stream};
 use quorate_vfs::{MemFile, SECTOR_BYTES};
 
-use super::inode::{InodeKind, InodeRef};
+use super::Storage;
+use super::inode::{InodeId, InodeKind};
 use crate::DATA_DIRECTORY;
-use crate::kernel::scheduler::OnSignal;
-use crate::kernel::syscall_result::{Answer, Call, fail};
-use crate::kernel::time::Deadline;
-use crate::kernel::{Kernel, Moment};
-use crate::machine_settings::FileSystem;
+use crate::kernel::world::World;
+use crate::machine_settings::{FileSystem, Moment};
 use crate::trace::shown_path;
 
-/// A sync covers what was written before it began. Of later writes it mostly covers some too, but
-/// programs must not count on that: so this many of a million syncs take effect at their start.
-const EARLY_SYNC_PPM: u32 = 250_000;
-/// The stages of a sync while its caller waits.
-const SYNC_EARLY: u64 = 0;
-const SYNC_LATE: u64 = 1;
-const SYNC_DONE: u64 = 2;
-const SYNC_FAILED: u64 = 3;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Space {
-    Needed,
-    NotNeeded,
-}
-
-impl Kernel {
-    /// The error with which a fault ends the next change of a machine's disk.
-    pub(super) fn disk_failure(&mut self, node: NodeId, space: Space) -> Option<Errno> {
-        let is_full =
-            |fault: &Fault| matches!(fault, Fault::DiskFull { node: it, .. } if *it == node);
-        if space == Space::Needed && self.note_effect(is_full) {
-            self.machine(node).disk_has_failed = true;
-            return Some(Errno::ENOSPC);
-        }
-        self.strikes(&Fault::WriteError { node }).then_some(Errno::EIO)
-    }
-
-    fn sync_time(&mut self, node: NodeId) -> Nanos {
-        let factor_of = |fault: &Fault| match fault {
-            Fault::SlowDisk { node: it, factor, .. } if *it == node => Some(u64::from(*factor) - 1),
-            _ => None,
-        };
-        self.note_effect(|fault| factor_of(fault).is_some());
-        let factor = 1 + self.active_faults().filter_map(factor_of).sum::<u64>();
-        let (disk, chance) = (&self.config.disk, &mut self.machines[node.index()].disk_chance);
-        let tail = if chance.chance(disk.tail_ppm) { disk.tail } else { Nanos::ZERO };
-        chance.between(disk.sync, disk.sync + disk.jitter + tail) * factor
-    }
-
-    pub(in crate::kernel) fn fsync(&mut self, call: Call, descriptor: u64) -> Answer {
-        let Ok(file) = self.file(call, descriptor) else {
-            return self.answer_for_host(call, descriptor, Ok(0));
-        };
-        let inode = self.open_inode(file, Errno::EINVAL)?.inode.clone();
-        self.sync_inode(call, &inode)
-    }
-
-    pub(super) fn sync_inode(&mut self, call: Call, inode: &InodeRef) -> Answer {
-        if !inode.borrow().is_on_disk {
-            return Ok(0);
-        }
-        if !call.is_retry {
-            // The faults that wait for this moment come before any effect.
-            self.reach(call.node, Moment::Sync);
-            let is_early = self.machine(call.node).disk_chance.chance(EARLY_SYNC_PPM);
-            let takes = if is_early { Nanos::ZERO } else { self.sync_time(call.node) };
-            self.progress(call).done = if is_early { SYNC_EARLY } else { SYNC_LATE };
-            return self.wait_for_disk(call, takes);
-        }
-        if !self.is_timed_out(call) {
-            return self.block(call, &[], OnSignal::Ignore);
-        }
-        let stage = self.progress(call).done;
-        if matches!(stage, SYNC_EARLY | SYNC_LATE) {
-            self.progress(call).done =
-                if self.make_durable(call.node, inode) { SYNC_DONE } else { SYNC_FAILED };
-        }
-        if stage == SYNC_EARLY {
-            let takes = self.sync_time(call.node);
-            return self.wait_for_disk(call, takes);
-        }
-        let failure = (self.progress(call).done == SYNC_FAILED).then_some(Errno::EIO);
-        let action =
-            if inode.borrow().is_directory() { DiskAction::SyncDir } else { DiskAction::Sync };
-        self.note_operation(
-            call.node,
-            inode,
-            Moment::Synced,
-            |path| DiskOperation::new(action, path),
-            failure,
-        )?;
-        Ok(0)
-    }
-
-    fn wait_for_disk(&mut self, call: Call, takes: Nanos) -> Answer {
-        self.progress(call).deadline = Some(Deadline::World(self.now + takes));
-        self.block(call, &[], OnSignal::Ignore)
-    }
-
+impl Storage {
     /// Returns whether the sync succeeded. After a failure some of the data is not on the disk and
     /// never will be, though the cache may still show it.
-    fn make_durable(&mut self, node: NodeId, inode: &InodeRef) -> bool {
-        let fails = self.strikes(&Fault::SyncError { node });
-        let machine = &mut self.machines[node.index()];
+    pub(crate) fn make_durable(&mut self, world: &mut World, inode: InodeId) -> bool {
+        let fails = self.disk.next_sync_fails(world);
         if !fails {
-            machine.tree.sync_names(inode);
+            self.tree.sync_names(inode);
         }
-        let keeps_cache = fails && machine.disk_chance.chance(500_000);
-        let mut keep = |_| machine.disk_chance.chance(500_000);
-        machine.has_lost_data |= fails;
-        match inode.borrow_mut().contents() {
+        self.disk.has_lost_data |= fails;
+        let keeps_cache = fails && self.disk.chance.chance(500_000);
+        let mut keep = |_| self.disk.chance.chance(500_000);
+        match self.tree[inode].contents() {
             Some(contents) if keeps_cache => contents.undo(|file| file.fail_sync_cached(&mut keep)),
             Some(contents) if fails => contents.undo(|file| file.fail_sync(&mut keep)),
             Some(contents) => contents.sync(),
@@ -127,51 +36,57 @@ impl Kernel {
         !fails
     }
 
-    pub(in crate::kernel) fn sync_all(&mut self, call: Call) -> Answer {
-        if self.strikes(&Fault::SyncError { node: call.node }) {
-            return fail(Errno::EIO);
+    /// Records the end of a sync, and returns its result.
+    pub(crate) fn end_sync(
+        &self,
+        world: &mut World,
+        inode: InodeId,
+        has_failed: bool,
+    ) -> Result<(), Errno> {
+        let action =
+            if self.tree[inode].is_directory() { DiskAction::SyncDir } else { DiskAction::Sync };
+        let operation = |path| DiskOperation::new(action, path);
+        self.note_operation(
+            world,
+            inode,
+            Moment::Synced,
+            operation,
+            has_failed.then_some(Errno::EIO),
+        )
+    }
+
+    /// Makes all data on the disk durable, as Linux does by itself after a while.
+    pub(crate) fn write_back(&mut self) {
+        self.tree.sync_all_names();
+        for (_, inode) in self.tree.walk() {
+            self.tree[inode].contents().into_iter().for_each(|contents| contents.sync());
         }
-        self.write_back(call.node);
-        Ok(0)
     }
 
-    /// Makes all data on a machine's disk durable, as Linux does by itself after a while.
-    pub(crate) fn write_back(&mut self, node: NodeId) {
-        let tree = &mut self.machine(node).tree;
-        tree.sync_all_names();
-        tree.walk().iter().for_each(|(_, inode)| {
-            inode.borrow_mut().contents().into_iter().for_each(|it| it.sync())
-        });
-    }
-
-    pub(in crate::kernel) fn lose_unsynced(&mut self, node: NodeId) {
-        let machine = &mut self.machines[node.index()];
-        machine.tree.empty_temporary_folders();
-        let mut lost = machine.tree.lose_names(&mut machine.disk_chance);
+    pub(in crate::kernel) fn lose_power(&mut self, world: &mut World) {
+        self.tree.empty_temporary_folders();
+        let mut lost = self.tree.lose_names(&mut self.disk.chance);
         let (names, mut torn) = (lost.len() as u64, 0);
-        for (path, inode) in machine.tree.walk() {
+        for (path, inode) in self.tree.walk() {
             let (file_system, chance, path) =
-                (self.config.file_system, &mut machine.disk_chance, shown_path(&path));
-            if let Some(contents) = inode.borrow_mut().contents() {
+                (world.config.file_system, &mut self.disk.chance, shown_path(&path));
+            if let Some(contents) = self.tree[inode].contents() {
                 torn +=
                     contents.undo(|file| lose_data(file, file_system, chance, &path, &mut lost));
             }
         }
-        self.count(Count::DirectoryEntryLost, names);
-        self.count(Count::UnsyncedWriteLost, lost.len() as u64);
-        self.count(Count::TornWrite, torn);
+        world.faults.count(Count::DirectoryEntryLost, names);
+        world.faults.count(Count::UnsyncedWriteLost, lost.len() as u64);
+        world.faults.count(Count::TornWrite, torn);
         let lost = lost.into_iter().map(|operation| operation.with_outcome(DiskOutcome::Lost));
-        self.trace.step(self.now, node, Kind::PowerLoss, |step| step.disk.extend(lost));
+        world.trace.step(world.now, self.node, Kind::PowerLoss, |step| step.disk.extend(lost));
     }
 
-    /// Copies a machine's data directory into a new folder of the host.
-    pub(crate) fn export_data(&self, node: NodeId, folder: &Path) -> io::Result<()> {
-        for (path, inode) in self.machines[node.index()].tree.walk() {
-            let (Ok(relative), mut inode) = (path.strip_prefix(DATA_DIRECTORY), inode.borrow_mut())
-            else {
-                continue;
-            };
-            let copy = folder.join(relative);
+    /// Copies the data directory into a new folder of the host.
+    pub(crate) fn export_data(&mut self, folder: &Path) -> io::Result<()> {
+        for (path, inode) in self.tree.walk() {
+            let Ok(relative) = path.strip_prefix(DATA_DIRECTORY) else { continue };
+            let (copy, inode) = (folder.join(relative), &mut self.tree[inode]);
             match &mut inode.kind {
                 InodeKind::Directory(_) => std::fs::create_dir_all(&copy)?,
                 InodeKind::File(contents) => {
@@ -183,10 +98,8 @@ impl Kernel {
                 _ => continue,
             }
             if !copy.is_symlink() {
-                std::fs::set_permissions(
-                    &copy,
-                    std::fs::Permissions::from_mode(inode.permissions | 0o600),
-                )?;
+                let permissions = std::fs::Permissions::from_mode(inode.permissions | 0o600);
+                std::fs::set_permissions(&copy, permissions)?;
             }
         }
         Ok(())

@@ -2,28 +2,32 @@
 
 use std::ops::Range;
 
-use nix::errno::Errno;
-use nix::libc;
+use crate::kernel::ids::{FileId, ProcessId};
 
-use crate::kernel::Kernel;
-use crate::kernel::descriptors::{FileId, FileKind};
-use crate::kernel::process::ProcessId;
-use crate::kernel::scheduler::{OnSignal, WaitKey};
-use crate::kernel::syscall_result::{Answer, Call, fail};
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Locks(Vec<Lock>);
 
-#[derive(Clone, Debug)]
-pub(in crate::kernel) struct Lock {
-    inode: u64,
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Lock {
+    /// The number of the inode.
+    pub(crate) inode: u64,
     /// Locks of `flock` and of `fcntl` do not see each other.
-    is_flock: bool,
-    owner: LockOwner,
-    range: Range<u64>,
-    /// `F_RDLCK`, `F_WRLCK`, or in a request `F_UNLCK`.
-    kind: i32,
+    pub(crate) is_flock: bool,
+    pub(crate) owner: LockOwner,
+    pub(crate) range: Range<u64>,
+    pub(crate) kind: LockKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::kernel) enum LockOwner {
+pub(crate) enum LockKind {
+    Shared,
+    Exclusive,
+    /// Only a request has this kind.
+    Unlock,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LockOwner {
     Process(ProcessId),
     File(FileId),
 }
@@ -39,115 +43,64 @@ impl Lock {
         let kinds = [self.kind, other.kind];
         self.overlaps(other)
             && self.owner != other.owner
-            && kinds.contains(&libc::F_WRLCK)
-            && !kinds.contains(&libc::F_UNLCK)
+            && kinds.contains(&LockKind::Exclusive)
+            && !kinds.contains(&LockKind::Unlock)
     }
 }
 
-impl Kernel {
-    /// A file of the host is shared with other runs, so a lock on it is granted and means nothing.
-    pub(in crate::kernel) fn flock(
-        &mut self,
-        call: Call,
-        descriptor: u64,
-        operation: i32,
-    ) -> Answer {
-        let Ok(file) = self.file(call, descriptor) else {
-            return self.answer_for_host(call, descriptor, Ok(0));
-        };
-        let kind = match operation & !libc::LOCK_NB {
-            libc::LOCK_SH => libc::F_RDLCK,
-            libc::LOCK_EX => libc::F_WRLCK,
-            libc::LOCK_UN => libc::F_UNLCK,
-            _ => return fail(Errno::EINVAL),
-        };
-        let inode = self.open_inode(file, Errno::EINVAL)?.inode.borrow().number;
-        let lock =
-            Lock { inode, is_flock: true, owner: LockOwner::File(file), range: 0..u64::MAX, kind };
-        self.set_lock(call, lock, operation & libc::LOCK_NB == 0)
+impl Locks {
+    /// A lock that is in the way of a request.
+    pub(crate) fn conflict(&self, request: &Lock) -> Option<&Lock> {
+        self.0.iter().find(|held| held.conflicts_with(request))
     }
 
-    pub(in crate::kernel) fn lock_range(
-        &mut self,
-        call: Call,
-        descriptor: u64,
-        command: i32,
-        address: u64,
-    ) -> Answer {
-        let Ok(file) = self.file(call, descriptor) else {
-            return self.answer_for_host(call, descriptor, Ok(0));
-        };
-        let [kind_and_base, start, len] = call.memory.read_words(address)?;
-        let open = self.open_inode(file, Errno::EINVAL)?;
-        let start = start.wrapping_add(match i32::from((kind_and_base >> 16) as u16) {
-            libc::SEEK_CUR => open.offset,
-            libc::SEEK_END => open.inode.borrow().len(),
-            _ => 0,
-        });
-        let range = match len as i64 {
-            0 => start..u64::MAX,
-            ..0 => start.wrapping_add(len)..start,
-            _ => start..start.saturating_add(len),
-        };
-        let owner = if command >= libc::F_OFD_GETLK {
-            LockOwner::File(file)
-        } else {
-            LockOwner::Process(call.process)
-        };
-        let inode = open.inode.borrow().number;
-        let lock =
-            Lock { inode, is_flock: false, owner, range, kind: (kind_and_base as u16).into() };
-        if !matches!(command, libc::F_GETLK | libc::F_OFD_GETLK) {
-            return self.set_lock(
-                call,
-                lock,
-                matches!(command, libc::F_SETLKW | libc::F_OFD_SETLKW),
-            );
-        }
-        match self.machine(call.node).locks.iter().find(|held| held.conflicts_with(&lock)) {
-            None => call.memory.write(address, &(libc::F_UNLCK as u16).to_le_bytes())?,
-            Some(Lock { owner, range, kind, .. }) => {
-                let holder =
-                    if let LockOwner::Process(process) = owner { process.0 } else { u32::MAX };
-                let len = if range.end == u64::MAX { 0 } else { range.end - range.start };
-                call.memory
-                    .write_words(address, [*kind as u64, range.start, len, holder.into()])?;
-            }
-        }
-        Ok(0)
-    }
-
-    fn set_lock(&mut self, call: Call, lock: Lock, may_wait: bool) -> Answer {
-        let locks = &mut self.machine(call.node).locks;
-        if locks.iter().any(|held| held.conflicts_with(&lock)) {
-            return match may_wait {
-                true => self.block(call, &[WaitKey::Locks(call.node)], OnSignal::Restart),
-                false => fail(Errno::EAGAIN),
-            };
-        }
-        let replaced: Vec<Lock> =
-            locks.extract_if(.., |held| held.owner == lock.owner && held.overlaps(&lock)).collect();
-        for held in replaced {
+    /// Carries out a request that has no conflict.
+    pub(crate) fn set(&mut self, lock: Lock) {
+        let is_replaced = |held: &mut Lock| held.owner == lock.owner && held.overlaps(&lock);
+        for held in Vec::from_iter(self.0.extract_if(.., is_replaced)) {
             let rests = [held.range.start..lock.range.start, lock.range.end..held.range.end];
-            locks.extend(
-                rests
-                    .into_iter()
-                    .filter(|rest| !rest.is_empty())
-                    .map(|range| Lock { range, ..held.clone() }),
-            );
+            let rests = rests.into_iter().filter(|rest| !rest.is_empty());
+            self.0.extend(rests.map(|range| Lock { range, ..held.clone() }));
         }
-        locks.extend((lock.kind != libc::F_UNLCK).then_some(lock));
-        self.wake_all(WaitKey::Locks(call.node));
-        Ok(0)
+        self.0.extend((lock.kind != LockKind::Unlock).then_some(lock));
     }
 
-    /// Releases the locks that an owner holds on the inode of a file.
-    pub(in crate::kernel) fn release_locks(&mut self, file: FileId, owner: LockOwner) {
-        let (node, FileKind::Inode(open)) = (self.files[file].node, &self.files[file].kind) else {
-            return;
-        };
-        let inode = open.inode.borrow().number;
-        self.machine(node).locks.retain(|held| (held.inode, held.owner) != (inode, owner));
-        self.wake_all(WaitKey::Locks(node));
+    pub(in crate::kernel) fn release(&mut self, inode: u64, owner: LockOwner) {
+        self.0.retain(|held| (held.inode, held.owner) != (inode, owner));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn lock(process: u32, range: Range<u64>, kind: LockKind) -> Lock {
+        Lock {
+            inode: 2,
+            is_flock: false,
+            owner: LockOwner::Process(ProcessId(process)),
+            range,
+            kind,
+        }
+    }
+
+    #[test]
+    fn unlocking_the_middle_of_a_range_leaves_both_ends() {
+        let mut locks = Locks::default();
+        locks.set(lock(1, 0..30, LockKind::Exclusive));
+        locks.set(lock(1, 10..20, LockKind::Unlock));
+        let in_the_way =
+            |range| Some(locks.conflict(&lock(2, range, LockKind::Shared))?.range.clone());
+        assert_eq!([9..10, 10..20, 15..25].map(in_the_way), [Some(0..10), None, Some(20..30)]);
+    }
+
+    #[test]
+    fn shared_locks_exclude_only_exclusive_ones_of_their_own_family() {
+        let mut locks = Locks::default();
+        locks.set(lock(1, 0..10, LockKind::Shared));
+        let exclusive = lock(2, 0..10, LockKind::Exclusive);
+        assert!(locks.conflict(&lock(2, 0..10, LockKind::Shared)).is_none());
+        assert!(locks.conflict(&exclusive).is_some());
+        assert!(locks.conflict(&Lock { is_flock: true, ..exclusive }).is_none());
     }
 }

@@ -3,22 +3,76 @@
 
 mod contents;
 mod dir_entries;
+mod disk;
 mod durability;
 mod inode;
 mod locks;
-mod mmap;
 mod mounts;
-mod open;
 mod paths;
-mod pseudo_files;
 mod read_write;
-mod scripts;
-mod stat;
 mod tree;
 
-pub(super) use self::inode::{Device, OpenInode};
-pub(super) use self::locks::{Lock, LockOwner};
-pub(super) use self::mounts::Mounts;
-pub(super) use self::paths::{Follow, HostPath, Target};
-pub(super) use self::stat::Attribute;
-pub(super) use self::tree::Tree;
+use quorate_engine::NodeId;
+
+pub(crate) use self::contents::Contents;
+pub(crate) use self::dir_entries::Replacement;
+use self::disk::Disk;
+pub(crate) use self::inode::{Device, InodeId, InodeKind};
+use self::locks::Locks;
+pub(crate) use self::locks::{Lock, LockKind, LockOwner};
+pub(crate) use self::mounts::{HostPath, Mounts};
+pub(crate) use self::paths::{Entry, Follow, Walked};
+pub(crate) use self::tree::Tree;
+use super::config::Config;
+use super::ids::{FileId, IdMap};
+
+/// One machine's files.
+#[derive(Clone, Debug)]
+pub(crate) struct Storage {
+    node: NodeId,
+    pub(crate) tree: Tree,
+    pub(crate) locks: Locks,
+    pub(crate) disk: Disk,
+    open: IdMap<FileId, OpenInode>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct OpenInode {
+    pub(crate) inode: InodeId,
+    pub(crate) offset: u64,
+    /// A directory's entries that were not read yet, the last one first.
+    pub(crate) listing: Vec<Vec<u8>>,
+}
+
+impl Storage {
+    pub(super) fn new(node: NodeId, config: &Config) -> Storage {
+        Storage {
+            node,
+            tree: Tree::new(config.file_system),
+            locks: Locks::default(),
+            disk: Disk::new(node, config.seed),
+            open: IdMap::default(),
+        }
+    }
+
+    pub(super) fn open(&mut self, file: FileId, inode: InodeId) {
+        self.tree.hold(inode);
+        self.open.insert(file, OpenInode { inode, offset: 0, listing: Vec::new() });
+    }
+
+    pub(super) fn close(&mut self, file: FileId) {
+        self.open.remove(&file).into_iter().for_each(|open| self.tree.release(open.inode));
+    }
+
+    /// `None` for a file of another kind.
+    pub(crate) fn opened(&mut self, file: FileId) -> Option<&mut OpenInode> {
+        self.open.get_mut(&file)
+    }
+
+    pub(crate) fn inode_of(&self, file: FileId) -> Option<InodeId> {
+        self.open.get(&file).map(|open| open.inode)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -7,13 +7,26 @@ use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 
-use super::paths::{HostPath, MAX_LINKS};
-use crate::kernel::Config;
+use crate::kernel::config::Config;
 use crate::project_folder::{Mount, is_shared};
 
+pub(super) const MAX_LINKS: u32 = 40;
+
 #[derive(Debug)]
-pub(in crate::kernel) struct Mounts {
+pub(crate) struct HostPath {
+    /// An absolute path by which the supervisor finds the file.
+    pub(crate) path: PathBuf,
+    /// The absolute path at which the program sees it.
+    pub(crate) shown: PathBuf,
+    /// Whether Linux would find it by the program's own arguments.
+    pub(crate) is_as_given: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Mounts {
     all: Vec<Mount>,
+    /// Entries of the host's temporary folders that programs see beside their own.
+    host_entries: Vec<PathBuf>,
     /// The folder of the cluster file, unless files of others lie in it too.
     project: Option<Mount>,
     /// The path by which programs last opened each file of a mount, by its real path.
@@ -21,18 +34,30 @@ pub(in crate::kernel) struct Mounts {
 }
 
 impl Mounts {
-    pub(in crate::kernel) fn new(config: &Config) -> Mounts {
+    pub(crate) fn new(config: &Config) -> Mounts {
         let project = Some(config.project.clone()).filter(|project| !is_shared(&project.real));
-        Mounts { all: config.mounts.clone(), project, opened: BTreeMap::new() }
+        let host_entries = config.host_entries.clone();
+        Mounts { all: config.mounts.clone(), host_entries, project, opened: BTreeMap::new() }
     }
 
     /// Whether a path lies in a mount.
-    pub(super) fn covers(&self, shown: &Path) -> bool {
+    fn covers(&self, shown: &Path) -> bool {
         self.all.iter().any(|mount| shown.starts_with(&mount.shown))
     }
 
+    /// Whether programs see a file of the host at this path, although it lies in a simulated folder.
+    pub(super) fn shows_host_at(&self, path: &Path) -> bool {
+        self.covers(path) || self.host_entries.iter().any(|entry| path.starts_with(entry))
+    }
+
+    /// `in_linux` is the file that Linux would find by the program's own arguments.
+    pub(crate) fn host_path(&self, shown: PathBuf, in_linux: Option<&Path>) -> HostPath {
+        let path = self.real(&shown);
+        HostPath { is_as_given: in_linux == Some(&path), path, shown }
+    }
+
     /// The host's path for an absolute one of a program.
-    pub(in crate::kernel) fn real(&self, shown: &Path) -> PathBuf {
+    pub(crate) fn real(&self, shown: &Path) -> PathBuf {
         if !self.covers(shown) && !shown.components().any(|it| it == Component::ParentDir) {
             return shown.to_owned();
         }
@@ -57,7 +82,7 @@ impl Mounts {
     }
 
     /// What programs see in the place of a path that Linux reports.
-    pub(super) fn shown(&self, real: &Path) -> PathBuf {
+    pub(crate) fn shown(&self, real: &Path) -> PathBuf {
         let in_project = || {
             let project = self.project.as_ref()?;
             Some(project.shown.iter().chain(real.strip_prefix(&project.real).ok()?).collect())
@@ -66,7 +91,7 @@ impl Mounts {
     }
 
     /// The path without links and dots at which programs see a file.
-    pub(super) fn canonical(&self, host: &HostPath) -> io::Result<PathBuf> {
+    pub(crate) fn canonical(&self, host: &HostPath) -> io::Result<PathBuf> {
         let real = host.path.canonicalize()?;
         let shown = self.without_links(&host.shown, MAX_LINKS);
         Ok(if self.real(&shown) == real { shown } else { self.shown(&real) })
@@ -89,7 +114,7 @@ impl Mounts {
     }
 
     /// Records the path by which a file is opened or executed, which `/proc` has to show for it.
-    pub(in crate::kernel) fn note_opened(&mut self, host: &HostPath) {
+    pub(crate) fn note_opened(&mut self, host: &HostPath) {
         if self.covers(&host.shown)
             && let Ok(shown) = self.canonical(host)
         {

@@ -1,120 +1,150 @@
-//! A machine's simulated directories, and the changes of names that a loss of power could undo.
+//! A machine's inodes and directories, and the changes of names that a loss of power could undo.
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
+use std::ops::{Index, IndexMut};
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
 
 use quorate_engine::Stream;
 use quorate_engine::trace::DiskOperation;
 
-use super::inode::{Inode, InodeKind, InodeRef};
+use super::inode::{Inode, InodeId, InodeKind, UNNAMED};
+use crate::kernel::ids::IdMap;
 use crate::machine_settings::FileSystem;
 use crate::{DATA_DIRECTORY, TEMPORARY_FOLDERS};
 
-#[derive(Debug)]
-pub(in crate::kernel) struct Tree {
-    pub(super) root: InodeRef,
+const ROOT: InodeId = InodeId(1);
+
+#[derive(Clone, Debug)]
+pub(crate) struct Tree {
+    inodes: IdMap<InodeId, Inode>,
     file_system: FileSystem,
+    last_id: u64,
     last_number: u64,
     /// The changes on the disk that are not durable, the oldest first. Each is kept or lost as a
     /// whole.
     unsynced: Vec<(Vec<Edit>, DiskOperation)>,
+    /// The inodes to which perhaps nothing refers.
+    maybe_unused: Vec<InodeId>,
 }
 
 /// The effect of a change on one directory entry.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Edit {
-    directory: InodeRef,
+    directory: InodeId,
     name: OsString,
-    before: Option<InodeRef>,
-    after: Option<InodeRef>,
+    before: Option<InodeId>,
+    after: Option<InodeId>,
 }
 
 impl Edit {
-    pub(super) fn new(
-        directory: &InodeRef,
-        name: &std::ffi::OsStr,
-        after: Option<InodeRef>,
-    ) -> Edit {
-        let mut edit =
-            Edit { directory: Rc::clone(directory), name: name.to_owned(), before: None, after };
-        edit.before = edit.present();
-        edit
-    }
-
-    fn present(&self) -> Option<InodeRef> {
-        self.directory.borrow().entries()?.get(&self.name).cloned()
-    }
-
-    fn set(&self, inode: Option<&InodeRef>) {
-        let old = match (&mut self.directory.borrow_mut().kind, inode) {
-            (InodeKind::Directory(entries), Some(inode)) => {
-                entries.insert(self.name.clone(), Rc::clone(inode))
-            }
-            (InodeKind::Directory(entries), None) => entries.remove(&self.name),
-            _ => unreachable!("names lie in directories"),
-        };
-        inode.into_iter().for_each(|inode| inode.borrow_mut().links += 1);
-        old.into_iter().for_each(|old| old.borrow_mut().links -= 1);
-    }
-
-    /// Whether the name is as this edit has found it.
-    fn applies(&self) -> bool {
-        self.present().as_ref().map(Rc::as_ptr) == self.before.as_ref().map(Rc::as_ptr)
-    }
-
     fn has_same_name(&self, other: &Edit) -> bool {
-        Rc::ptr_eq(&self.directory, &other.directory) && self.name == other.name
+        self.directory == other.directory && self.name == other.name
+    }
+
+    fn inodes(&self) -> impl Iterator<Item = InodeId> + use<> {
+        [Some(self.directory), self.before, self.after].into_iter().flatten()
     }
 }
 
 impl Tree {
-    pub(in crate::kernel) fn new(file_system: FileSystem) -> Tree {
-        let root = Inode::detached(InodeKind::Directory(BTreeMap::new()));
-        let mut tree = Tree { root, file_system, last_number: 1, unsynced: Vec::new() };
+    pub(super) fn new(file_system: FileSystem) -> Tree {
+        let mut tree = Tree {
+            inodes: IdMap::default(),
+            file_system,
+            last_id: 0,
+            last_number: UNNAMED,
+            unsynced: Vec::new(),
+            maybe_unused: Vec::new(),
+        };
+        let root = tree.add_unnamed(InodeKind::Directory(BTreeMap::new()));
+        tree.hold(root);
         let data = tree.make_directories(Path::new(DATA_DIRECTORY));
-        (data.borrow_mut().is_on_disk, data.borrow_mut().permissions) = (true, 0o700);
+        (tree[data].is_on_disk, tree[data].permissions) = (true, 0o700);
         tree.empty_temporary_folders();
         tree
     }
 
-    fn make_directories(&mut self, path: &Path) -> InodeRef {
-        let mut directory = Rc::clone(&self.root);
-        for name in path.iter().skip(1) {
-            let edit = Edit::new(&directory, name, None);
-            directory = edit.before.clone().unwrap_or_else(|| {
-                let new = self.new_inode(InodeKind::Directory(BTreeMap::new()), 0o1777, false);
-                edit.set(Some(&new));
+    fn make_directories(&mut self, path: &Path) -> InodeId {
+        path.iter().skip(1).fold(ROOT, |directory, name| {
+            self.entry(directory, name).unwrap_or_else(|| {
+                let new = self.add(InodeKind::Directory(BTreeMap::new()), 0o1777, false);
+                self.set_entry(directory, name, Some(new));
                 new
-            });
-        }
-        directory
+            })
+        })
     }
 
     pub(super) fn empty_temporary_folders(&mut self) {
         for folder in TEMPORARY_FOLDERS {
-            self.make_directories(Path::new(folder)).borrow_mut().kind =
-                InodeKind::Directory(BTreeMap::new());
+            let folder = self.make_directories(Path::new(folder));
+            self.empty(folder);
         }
     }
 
-    pub(super) fn new_inode(
-        &mut self,
-        kind: InodeKind,
-        permissions: u32,
-        is_on_disk: bool,
-    ) -> InodeRef {
+    fn empty(&mut self, directory: InodeId) {
+        if let InodeKind::Directory(entries) = &mut self[directory].kind {
+            std::mem::take(entries).into_values().for_each(|entry| self.drop_link(entry));
+        }
+    }
+
+    /// Adds an inode, which lasts until the next [`Tree::free_unused`] unless it is used.
+    pub(crate) fn add(&mut self, kind: InodeKind, permissions: u32, is_on_disk: bool) -> InodeId {
+        let id = self.add_unnamed(kind);
         self.last_number += 1;
-        Rc::new(RefCell::new(Inode {
-            number: self.last_number,
-            permissions,
-            links: 0,
-            modified: 0,
-            is_on_disk,
-            kind,
-        }))
+        let inode = &mut self.inodes[id];
+        (inode.number, inode.permissions, inode.is_on_disk) =
+            (self.last_number, permissions, is_on_disk);
+        id
+    }
+
+    /// Like [`Tree::add`], for an inode that no directory is to hold.
+    pub(crate) fn add_unnamed(&mut self, kind: InodeKind) -> InodeId {
+        self.last_id += 1;
+        let (id, number, permissions) = (InodeId(self.last_id), UNNAMED, 0o666);
+        let inode =
+            Inode { number, permissions, links: 0, holds: 0, modified: 0, is_on_disk: false, kind };
+        self.inodes.insert(id, inode);
+        self.maybe_unused.push(id);
+        id
+    }
+
+    pub(super) fn hold(&mut self, id: InodeId) {
+        self[id].holds += 1;
+    }
+
+    pub(super) fn release(&mut self, id: InodeId) {
+        self[id].holds -= 1;
+        self.maybe_unused.push(id);
+    }
+
+    fn drop_link(&mut self, id: InodeId) {
+        self[id].links -= 1;
+        self.maybe_unused.push(id);
+    }
+
+    /// Frees the inodes to which nothing refers. Ids that the caller keeps may be invalid then.
+    pub(crate) fn free_unused(&mut self) {
+        while let Some(id) = self.maybe_unused.pop() {
+            if self.inodes.get(&id).is_some_and(|inode| inode.links == 0 && inode.holds == 0) {
+                self.empty(id);
+                self.inodes.remove(&id);
+            }
+        }
+    }
+
+    fn entry(&self, directory: InodeId, name: &OsStr) -> Option<InodeId> {
+        self[directory].entries()?.get(name).copied()
+    }
+
+    fn set_entry(&mut self, directory: InodeId, name: &OsStr, inode: Option<InodeId>) {
+        let old = match (&mut self[directory].kind, inode) {
+            (InodeKind::Directory(entries), Some(inode)) => entries.insert(name.to_owned(), inode),
+            (InodeKind::Directory(entries), None) => entries.remove(name),
+            _ => unreachable!("names lie in directories"),
+        };
+        inode.into_iter().for_each(|inode| self[inode].links += 1);
+        old.into_iter().for_each(|old| self.drop_link(old));
     }
 
     /// Whether a path without links and dots lies in a simulated folder.
@@ -124,42 +154,49 @@ impl Tree {
     }
 
     /// The inode at an absolute path without links and dots.
-    pub(super) fn get(&self, path: &Path) -> Option<InodeRef> {
-        let step = |directory: InodeRef, name| directory.borrow().entries()?.get(name).cloned();
-        path.iter().skip(1).try_fold(Rc::clone(&self.root), step)
+    pub(super) fn get(&self, path: &Path) -> Option<InodeId> {
+        path.iter().skip(1).try_fold(ROOT, |directory, name| self.entry(directory, name))
     }
 
     /// All inodes that have a name, each directory before its entries.
-    pub(super) fn walk(&self) -> Vec<(PathBuf, InodeRef)> {
-        let (mut all, mut next) = (vec![(PathBuf::from("/"), Rc::clone(&self.root))], 0);
+    pub(crate) fn walk(&self) -> Vec<(PathBuf, InodeId)> {
+        let (mut all, mut next) = (vec![(PathBuf::from("/"), ROOT)], 0);
         while let Some((path, inode)) = all.get(next).cloned() {
-            let inode = inode.borrow();
-            let entries = inode.entries().into_iter().flatten();
-            all.extend(entries.map(|(name, entry)| (path.join(name), Rc::clone(entry))));
+            let entries = self[inode].entries().into_iter().flatten();
+            all.extend(entries.map(|(name, entry)| (path.join(name), *entry)));
             next += 1;
         }
         all
     }
 
-    pub(super) fn path_of(&self, inode: &InodeRef) -> Option<PathBuf> {
-        if let InodeKind::HostDirectory(path) = &inode.borrow().kind {
+    pub(crate) fn path_of(&self, inode: InodeId) -> Option<PathBuf> {
+        if let InodeKind::HostDirectory(path) = &self[inode].kind {
             return Some(path.clone());
         }
-        self.walk().into_iter().find(|(_, other)| Rc::ptr_eq(other, inode)).map(|(path, _)| path)
+        self.walk().into_iter().find(|(_, other)| *other == inode).map(|(path, _)| path)
+    }
+
+    pub(super) fn edit(&self, directory: InodeId, name: &OsStr, after: Option<InodeId>) -> Edit {
+        Edit { directory, name: name.to_owned(), before: self.entry(directory, name), after }
     }
 
     pub(super) fn change(&mut self, edits: Vec<Edit>, operation: DiskOperation, time: u64) {
         for edit in &edits {
-            edit.set(edit.after.as_ref());
-            edit.directory.borrow_mut().modified = time;
+            self.set_entry(edit.directory, &edit.name, edit.after);
+            self[edit.directory].modified = time;
         }
-        if edits[0].directory.borrow().is_on_disk {
+        if self[edits[0].directory].is_on_disk {
+            edits.iter().flat_map(Edit::inodes).for_each(|inode| self.hold(inode));
             self.unsynced.push((edits, operation));
         }
     }
 
+    fn forget(&mut self, edits: &[Edit]) {
+        edits.iter().flat_map(Edit::inodes).for_each(|inode| self.release(inode));
+    }
+
     /// Makes the names durable that a sync of this inode covers.
-    pub(super) fn sync_names(&mut self, inode: &InodeRef) {
+    pub(super) fn sync_names(&mut self, inode: InodeId) {
         if self.file_system == FileSystem::Journaled {
             return self.sync_all_names();
         }
@@ -167,51 +204,71 @@ impl Tree {
         let mut durable: Vec<Edit> = Vec::new();
         for position in (0..self.unsynced.len()).rev() {
             let is_covered = |edit: &Edit| {
-                Rc::ptr_eq(&edit.directory, inode)
-                    || durable.iter().any(|it| it.has_same_name(edit))
+                edit.directory == inode || durable.iter().any(|it| it.has_same_name(edit))
             };
             if self.unsynced[position].0.iter().any(is_covered) {
                 durable.extend(self.unsynced.remove(position).0);
             }
         }
+        self.forget(&durable);
     }
 
     pub(super) fn sync_all_names(&mut self) {
-        self.unsynced.clear();
+        std::mem::take(&mut self.unsynced).iter().for_each(|(edits, _)| self.forget(edits));
     }
 
     /// Undoes some of the changes that are not durable, and returns them.
     pub(super) fn lose_names(&mut self, chance: &mut Stream) -> Vec<DiskOperation> {
         let (unsynced, mut lost) = (std::mem::take(&mut self.unsynced), Vec::new());
-        unsynced
-            .iter()
-            .flat_map(|(edits, _)| edits)
-            .rev()
-            .for_each(|edit| edit.set(edit.before.as_ref()));
+        for edit in unsynced.iter().flat_map(|(edits, _)| edits).rev() {
+            self.set_entry(edit.directory, &edit.name, edit.before);
+        }
         let in_journal = chance.below(unsynced.len() as u64 + 1) as usize;
         for (position, (change, operation)) in unsynced.into_iter().enumerate() {
             let is_kept = match self.file_system {
                 FileSystem::Journaled => position < in_journal,
                 FileSystem::Posix => chance.chance(500_000),
             };
-            if is_kept && change.iter().all(Edit::applies) && !change.iter().any(makes_a_cycle) {
-                change.iter().for_each(|edit| edit.set(edit.after.as_ref()));
+            if is_kept && change.iter().all(|edit| self.allows(edit)) {
+                change
+                    .iter()
+                    .for_each(|edit| self.set_entry(edit.directory, &edit.name, edit.after));
             } else {
                 lost.push(operation);
             }
+            self.forget(&change);
         }
         lost
     }
+
+    /// Whether an edit can be repeated although earlier ones were lost: the name is as it has found
+    /// it, and it moves no directory into itself.
+    fn allows(&self, edit: &Edit) -> bool {
+        self.entry(edit.directory, &edit.name) == edit.before
+            && !edit.after.is_some_and(|moved| self.contains(moved, edit.directory))
+    }
+
+    fn contains(&self, outer: InodeId, inner: InodeId) -> bool {
+        let mut entries = self[outer].entries().into_iter().flat_map(BTreeMap::values);
+        outer == inner || entries.any(|entry| self.contains(*entry, inner))
+    }
+
+    #[cfg(test)]
+    pub(super) fn inode_count(&self) -> usize {
+        self.inodes.len()
+    }
 }
 
-/// Whether an edit would move a directory into itself, since an earlier move was lost.
-fn makes_a_cycle(edit: &Edit) -> bool {
-    fn holds(inode: &InodeRef, directory: &InodeRef) -> bool {
-        Rc::ptr_eq(inode, directory)
-            || inode
-                .borrow()
-                .entries()
-                .is_some_and(|all| all.values().any(|entry| holds(entry, directory)))
+impl Index<InodeId> for Tree {
+    type Output = Inode;
+
+    fn index(&self, id: InodeId) -> &Inode {
+        &self.inodes[id]
     }
-    edit.after.as_ref().is_some_and(|moved| holds(moved, &edit.directory))
+}
+
+impl IndexMut<InodeId> for Tree {
+    fn index_mut(&mut self, id: InodeId) -> &mut Inode {
+        &mut self.inodes[id]
+    }
 }

@@ -1,4 +1,4 @@
-//! Addresses of sockets, and their form in a program's memory.
+//! Addresses of sockets, and their form as a `sockaddr`.
 
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -8,13 +8,8 @@ use std::path::PathBuf;
 use nix::errno::Errno;
 use nix::libc;
 
-use crate::kernel::syscall_result::{Answer, fail, require};
-use crate::tracee::Memory;
-
-const MAX_ADDRESS_BYTES: u32 = 128;
-
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::kernel) enum Address {
+pub(crate) enum Address {
     Internet(SocketAddrV4),
     Path(PathBuf),
     /// The name of a Unix socket that is no file, with its first zero. A socket without a name has
@@ -23,13 +18,12 @@ pub(in crate::kernel) enum Address {
 }
 
 impl Address {
-    pub(super) const ANY: Address = Address::Internet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0));
+    pub(crate) const ANY: Address = Address::Internet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0));
 
     /// `None` for `AF_UNSPEC`.
-    pub(super) fn read(memory: Memory, address: u64, len: u64) -> Answer<Option<Address>> {
-        require((2..=MAX_ADDRESS_BYTES).contains(&(len as u32)), Errno::EINVAL)?;
-        let bytes = memory.read(address, len as u32 as usize)?;
-        Ok(Some(match (i32::from(u16::from_le_bytes([bytes[0], bytes[1]])), &bytes[2..]) {
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Option<Address>, Errno> {
+        let (family, rest) = bytes.split_first_chunk().ok_or(Errno::EINVAL)?;
+        Ok(Some(match (i32::from(u16::from_le_bytes(*family)), rest) {
             (libc::AF_UNSPEC, _) => return Ok(None),
             (libc::AF_INET, &[high, low, a, b, c, d, ..]) => Address::Internet(SocketAddrV4::new(
                 [a, b, c, d].into(),
@@ -40,11 +34,11 @@ impl Address {
                 OsString::from_vec(path.iter().copied().take_while(|byte| *byte != 0).collect())
                     .into(),
             ),
-            _ => return fail(Errno::EAFNOSUPPORT),
+            _ => return Err(Errno::EAFNOSUPPORT),
         }))
     }
 
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let family = |family: i32| (family as u16).to_le_bytes();
         match self {
             Address::Internet(it) => {
@@ -58,7 +52,7 @@ impl Address {
         }
     }
 
-    pub(super) fn internet(&self) -> Option<SocketAddrV4> {
+    pub(crate) fn internet(&self) -> Option<SocketAddrV4> {
         match self {
             Address::Internet(address) => Some(*address),
             _ => None,
@@ -66,7 +60,7 @@ impl Address {
     }
 
     /// Whether a socket that is bound to this address receives packets for `other`.
-    pub(super) fn covers(&self, other: &Address) -> bool {
+    pub(crate) fn covers(&self, other: &Address) -> bool {
         match (self.internet(), other.internet()) {
             (Some(own), Some(other)) => {
                 own.port() == other.port() && (own.ip().is_unspecified() || own == other)
@@ -74,15 +68,4 @@ impl Address {
             _ => self == other,
         }
     }
-}
-
-/// Writes a value as far as the length at `len_at` allows, and its whole length there. A null
-/// address is skipped.
-pub(super) fn write_sized(memory: Memory, address: u64, len_at: u64, bytes: &[u8]) -> Answer {
-    if address != 0 {
-        let room = memory.read_u32(len_at)? as usize;
-        memory.write(address, &bytes[..bytes.len().min(room)])?;
-        memory.write_u32(len_at, bytes.len() as u32)?;
-    }
-    Ok(0)
 }

@@ -1,33 +1,20 @@
-//! Sending and receiving on pipes and connections.
+//! Pipes and connections, from their first byte to their end.
 
 use nix::errno::Errno;
-use nix::libc;
+use nix::libc::{self, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP};
 
-use super::address::Address;
-use super::socket::{Protocol, Socket, State};
-use super::tcp::BUFFER_BYTES;
-use crate::kernel::descriptors::FileId;
-use crate::kernel::io::Buffers;
-use crate::kernel::process::{Recipient, SignalInfo};
-use crate::kernel::syscall_result::{Answer, Call, NoResult, fail, has, require, unsupported};
-use crate::kernel::{Kernel, Moment};
+use super::Network;
+use super::socket::{ALL_EVENTS, BUFFER_BYTES, PIPE_BYTES, Protocol, State};
+use crate::kernel::epoll::Events;
+use crate::kernel::ids::FileId;
+use crate::kernel::world::World;
+use crate::machine_settings::Moment;
 
-pub(in crate::kernel) const PIPE_BYTES: usize = 64 << 10;
-
-/// The result of a receive call.
-#[derive(Debug, Default)]
-pub(in crate::kernel) struct Received {
-    pub(in crate::kernel) len: u64,
-    pub(super) from: Option<Address>,
-    pub(super) is_truncated: bool,
-}
-
-impl Kernel {
+impl Network {
     /// How many bytes a connection takes without a wait.
-    pub(super) fn space_to_send(&self, socket: &Socket) -> usize {
-        let unread = || {
-            socket.peer.and_then(|peer| self.find_socket(peer)).map_or(0, |peer| peer.bytes.len())
-        };
+    pub(crate) fn space_to_send(&self, id: FileId) -> usize {
+        let socket = &self[id];
+        let unread = || self.peer(id).map_or(0, |peer| self[peer].bytes.len());
         match socket.protocol {
             Protocol::Tcp if socket.state == State::Connecting => 0,
             Protocol::Tcp => BUFFER_BYTES.saturating_sub(socket.flow.bytes),
@@ -36,120 +23,113 @@ impl Kernel {
         }
     }
 
-    /// Hands bytes to the other end of a pipe or a Unix socket, whatever space it has.
-    pub(in crate::kernel) fn write_to_pipe(&mut self, id: FileId, bytes: &[u8]) {
-        if let Some(peer) = self.socket(id).peer.filter(|peer| self.files.contains_key(peer)) {
-            self.socket(peer).bytes.extend(bytes);
-            self.notify(peer, libc::EPOLLIN);
+    /// Sends bytes, whatever space there is for them.
+    pub(crate) fn send(&mut self, world: &mut World, id: FileId, bytes: &[u8]) {
+        if self[id].protocol == Protocol::Tcp {
+            self.send_data(world, id, bytes);
+        } else if let Some(peer) = self.peer(id) {
+            self[peer].bytes.extend(bytes);
+            self.notify(peer, EPOLLIN);
         }
     }
 
-    pub(in crate::kernel) fn send(
-        &mut self,
-        call: Call,
-        id: FileId,
-        from: &Buffers,
-        flags: u64,
-        to: Option<Address>,
-    ) -> Answer {
-        if has(flags, libc::MSG_OOB) {
-            return unsupported("urgent data of TCP");
-        }
-        require(!has(flags, libc::MSG_FASTOPEN), Errno::EOPNOTSUPP)?;
-        let done = self.progress(call).done;
-        let socket = self.socket(id);
-        if let Some(errno) =
-            socket.error.take_if(|_| done == 0).filter(|errno| *errno != Errno::EPIPE)
-        {
-            return fail(errno);
-        } else if socket.protocol.has_datagrams() {
-            return self.send_datagram(call, id, from, to);
-        } else if socket.is_write_shut && done > 0 {
-            return Ok(done);
-        } else if socket.is_write_shut
-            || matches!(socket.state, State::Unconnected | State::Listening)
-        {
-            if !has(flags, libc::MSG_NOSIGNAL) {
-                self.raise(Recipient::Thread(call.thread), SignalInfo::from_kernel(libc::SIGPIPE));
-            }
-            return fail(Errno::EPIPE);
-        }
-        let (protocol, timeout) = (socket.protocol, socket.timeout(libc::SO_SNDTIMEO));
-        let space = self.space_to_send(self.find_socket(id).expect("it is a socket"));
-        // A short write to a pipe is not mixed with others, so it may exceed the space.
-        let bytes =
-            from.read(done as usize, if space == 0 { 0 } else { space.max(libc::PIPE_BUF) })?;
-        self.hash_bytes(&bytes);
-        match protocol {
-            _ if bytes.is_empty() => {}
-            Protocol::Tcp => self.send_data(id, &bytes),
-            _ => self.write_to_pipe(id, &bytes),
-        }
-        self.finish_or_block(call, id, bytes.len() as u64, from.len() as u64, timeout, flags)
-    }
-
-    /// Ends a call that has moved `more` bytes, or lets it wait until it has moved `wanted` in all.
-    fn finish_or_block(
-        &mut self,
-        call: Call,
-        id: FileId,
-        more: u64,
-        wanted: u64,
-        timeout: Option<u64>,
-        flags: u64,
-    ) -> Answer {
-        self.progress(call).done += more;
-        let done = self.progress(call).done;
-        if done >= wanted || (done > 0 && self.has_pending_signals(call.thread)) {
-            return Ok(done);
-        }
-        self.set_timeout(call, timeout);
-        match self.block_on_file(call, id, !has(flags, libc::MSG_DONTWAIT)) {
-            Err(NoResult::Failed(_)) if done > 0 => Ok(done),
-            answer => answer,
+    /// Drops bytes that a program has read.
+    pub(crate) fn consume(&mut self, world: &mut World, id: FileId, len: usize) {
+        let socket = &mut self[id];
+        let was_full = socket.bytes.len() >= PIPE_BYTES;
+        socket.bytes.drain(..len);
+        if socket.protocol == Protocol::Tcp {
+            world.reach(socket.node, Moment::Receive);
+            self.offer_space(world, id);
+        } else if let Some(peer) = self.peer(id).filter(|_| was_full) {
+            self.notify(peer, EPOLLOUT);
         }
     }
 
-    pub(in crate::kernel) fn receive(
-        &mut self,
-        call: Call,
-        id: FileId,
-        into: &Buffers,
-        flags: u64,
-    ) -> Answer<Received> {
-        require(!has(flags, libc::MSG_OOB | libc::MSG_ERRQUEUE), Errno::EAGAIN)?;
-        let (done, socket) = (self.progress(call).done, self.socket(id));
-        if socket.protocol.has_datagrams() {
-            return self.receive_datagram(call, id, into, flags);
-        }
-        require(!matches!(socket.state, State::Unconnected | State::Listening), Errno::ENOTCONN)?;
-        if socket.bytes.is_empty() && socket.is_read_shut {
-            return match socket.error.take_if(|errno| done == 0 && *errno != Errno::EPIPE) {
-                Some(errno) => fail(errno),
-                None => Ok(Received { len: done, ..Received::default() }),
-            };
-        }
-        let (was_full, timeout) =
-            (socket.bytes.len() >= PIPE_BYTES, socket.timeout(libc::SO_RCVTIMEO));
-        let len = into.write(done as usize, socket.bytes.make_contiguous())?;
-        if len > 0 && !has(flags, libc::MSG_PEEK) {
-            socket.bytes.drain(..len as usize);
-            match (socket.protocol, socket.peer) {
-                (Protocol::Tcp, _) => {
-                    self.offer_space(id);
-                    self.reach(call.node, Moment::Receive);
-                }
-                (_, Some(peer)) if was_full && self.files.contains_key(&peer) => {
-                    self.notify(peer, libc::EPOLLOUT)
-                }
-                _ => {}
+    pub(crate) fn readiness(&self, id: FileId) -> Events {
+        let socket = &self[id];
+        let event = |holds: bool, event: Events| if holds { event } else { 0 };
+        let error = event(socket.error.is_some(), EPOLLERR);
+        let has_data = event(!socket.bytes.is_empty() || !socket.datagrams.is_empty(), EPOLLIN);
+        let has_space = event(socket.is_write_shut || self.space_to_send(id) > 0, EPOLLOUT);
+        match (socket.protocol, socket.state) {
+            (Protocol::PipeReader, _) => has_data | event(socket.is_read_shut, EPOLLHUP),
+            (Protocol::PipeWriter, _) => has_space | event(socket.is_write_shut, EPOLLERR),
+            (Protocol::Udp | Protocol::UnixDatagram, _) => has_data | EPOLLOUT | error,
+            (_, State::Unconnected) => EPOLLOUT | EPOLLHUP,
+            (_, State::Listening) => event(!socket.backlog.is_empty(), EPOLLIN),
+            (_, State::Connecting) => 0,
+            (_, State::Connected | State::Broken) => {
+                let has_ended = event(socket.is_read_shut, EPOLLIN | EPOLLRDHUP);
+                let is_over = event(socket.is_read_shut && socket.is_write_shut, EPOLLHUP);
+                has_data | has_space | has_ended | is_over | error
             }
         }
-        let wants_all = has(flags, libc::MSG_WAITALL)
-            && !has(flags, libc::MSG_PEEK)
-            && !self.socket(id).is_read_shut;
-        let wanted = into.len().min(if wants_all { usize::MAX } else { 1 }) as u64;
-        self.finish_or_block(call, id, len, wanted, timeout, flags)
-            .map(|len| Received { len, ..Received::default() })
+    }
+
+    pub(crate) fn shutdown(
+        &mut self,
+        world: &mut World,
+        id: FileId,
+        how: i32,
+    ) -> Result<(), Errno> {
+        let socket = &mut self[id];
+        if !matches!(socket.state, State::Connected | State::Listening) {
+            return Err(Errno::ENOTCONN);
+        }
+        socket.is_read_shut |= how != libc::SHUT_WR;
+        if socket.state == State::Listening {
+            socket.state = State::Unconnected;
+            self.drop_backlog(world, id);
+        } else if how != libc::SHUT_RD {
+            self.finish_writing(world, id);
+        }
+        self.notify(id, ALL_EVENTS);
+        Ok(())
+    }
+
+    /// Tells the other end that no more bytes will come.
+    fn finish_writing(&mut self, world: &mut World, id: FileId) {
+        let socket = &mut self[id];
+        if std::mem::replace(&mut socket.is_write_shut, true) || socket.protocol.has_datagrams() {
+            return;
+        }
+        if socket.protocol == Protocol::Tcp {
+            self.send_close(world, id);
+        } else if let Some(peer) = self.peer(id) {
+            self[peer].is_read_shut = true;
+            self.notify(peer, ALL_EVENTS);
+        }
+    }
+
+    fn drop_backlog(&mut self, world: &mut World, id: FileId) {
+        for connection in std::mem::take(&mut self[id].backlog) {
+            self[connection].set_aborting();
+            self.close(world, connection);
+        }
+    }
+
+    /// Ends a socket that nobody has open any more.
+    pub(in crate::kernel) fn close(&mut self, world: &mut World, id: FileId) {
+        let node = self[id].node;
+        self[id].is_open = false;
+        self.ports[node.index()].bound.retain(|bound| *bound != id);
+        self.drop_backlog(world, id);
+        let socket = &self[id];
+        match (socket.protocol, socket.state, self.peer(id)) {
+            (Protocol::Tcp, State::Connected, _)
+                if socket.bytes.is_empty() && !socket.is_aborting() =>
+            {
+                self.finish_writing(world, id);
+                return self.remove_if_drained(id);
+            }
+            (Protocol::Tcp, State::Connected, Some(peer)) => self.send_reset(world, node, peer),
+            (protocol, State::Connected, Some(peer)) if !protocol.has_datagrams() => {
+                (self[peer].is_read_shut, self[peer].is_write_shut) = (true, true);
+                self.notify(peer, ALL_EVENTS);
+            }
+            _ => {}
+        }
+        self.sockets.remove(&id);
     }
 }

@@ -5,21 +5,17 @@
 //! not know the connection answers with a reset. One without power does not answer, so the other
 //! end notices only when it sends.
 
-use std::collections::VecDeque;
-
 use nix::errno::Errno;
 use nix::libc;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 
-use super::Event;
+use super::Network;
 use super::address::Address;
-use super::links::describe;
-use super::socket::{ALL_EVENTS, Protocol, Socket, State};
-use crate::kernel::Kernel;
-use crate::kernel::descriptors::{FileId, FileKind, OpenFile};
+use super::links::{describe, gets_through, note_arrival};
+use super::socket::{ALL_EVENTS, BUFFER_BYTES, Flow, Payload, Protocol, Segment, Socket, State};
+use crate::kernel::ids::FileId;
+use crate::kernel::world::{Event, NetworkEvent, World};
 
-/// The sizes of a connection's buffers for sending and for receiving.
-pub(super) const BUFFER_BYTES: usize = 256 << 10;
 const MAX_SEGMENT_BYTES: usize = 64 << 10;
 /// How many of a million writes arrive in two parts, as a program must expect.
 const SPLIT_PPM: u32 = 20_000;
@@ -31,42 +27,6 @@ const OPEN_TIMEOUT: Nanos = Nanos::from_secs(127);
 const DATA_TIMEOUT: Nanos = Nanos::from_secs(925);
 /// How many segments arrive while no acknowledgement gets back.
 const MAX_UNACKNOWLEDGED: u32 = 10;
-
-/// The segments that one end of a connection has sent and the other has not received.
-#[derive(Debug, Default)]
-pub(super) struct Flow {
-    to: NodeId,
-    segments: VecDeque<Segment>,
-    pub(super) bytes: usize,
-    /// Counts the events queued for this flow. Only the last one is valid.
-    attempt: u64,
-    /// Since when the oldest segment fails to arrive, and how long the last wait was.
-    stuck: Option<(WorldTime, Nanos)>,
-    unacknowledged: u32,
-    /// Whether the sender waits for the receiver's window to open.
-    waits_for_space: bool,
-    keeps_alive: bool,
-    /// Whether it has been idle for its first interval, after which the probes begin.
-    has_waited: bool,
-    /// Whether `connect` has yet to report that the connection is established.
-    pub(super) connect_unreported: bool,
-}
-
-#[derive(Debug)]
-struct Segment {
-    payload: Payload,
-    arrives: WorldTime,
-    number: u64,
-}
-
-#[derive(Debug, PartialEq, Eq)]
-enum Payload {
-    Open,
-    Accept,
-    Data(Vec<u8>),
-    Close,
-    Probe,
-}
 
 impl Socket {
     fn describe(&self, payload: &Payload) -> String {
@@ -98,120 +58,103 @@ impl Socket {
     }
 }
 
-impl Kernel {
-    pub(super) fn send_open(&mut self, id: FileId, to: NodeId) {
-        let socket = self.socket(id);
-        (socket.state, socket.flow.to) = (State::Connecting, to);
-        self.send_segment(id, Payload::Open);
+impl Network {
+    pub(super) fn send_open(&mut self, world: &mut World, id: FileId, to: NodeId) {
+        (self[id].state, self[id].flow.to) = (State::Connecting, to);
+        self.send_segment(world, id, Payload::Open);
     }
 
-    pub(super) fn send_close(&mut self, id: FileId) {
-        self.send_segment(id, Payload::Close);
+    pub(super) fn send_close(&mut self, world: &mut World, id: FileId) {
+        self.send_segment(world, id, Payload::Close);
     }
 
-    pub(super) fn send_data(&mut self, id: FileId, bytes: &[u8]) {
-        let (from, to) = (self.files[id].node, self.socket(id).flow.to);
-        let chance = self.link_chance(from, to);
-        let cut = if chance.chance(SPLIT_PPM) {
-            chance.below(bytes.len() as u64 + 1) as usize
-        } else {
-            0
-        };
-        for part in
-            bytes[..cut].chunks(MAX_SEGMENT_BYTES).chain(bytes[cut..].chunks(MAX_SEGMENT_BYTES))
-        {
-            self.socket(id).flow.bytes += part.len();
-            self.send_segment(id, Payload::Data(part.to_vec()));
+    pub(super) fn send_data(&mut self, world: &mut World, id: FileId, bytes: &[u8]) {
+        let (from, to) = (self[id].node, self[id].flow.to);
+        let chance = self.links.chance(world, from, to);
+        let cut = if chance.chance(SPLIT_PPM) { chance.below(bytes.len() as u64 + 1) } else { 0 };
+        let (first, second) = bytes.split_at(cut as usize);
+        for part in first.chunks(MAX_SEGMENT_BYTES).chain(second.chunks(MAX_SEGMENT_BYTES)) {
+            self[id].flow.bytes += part.len();
+            self.send_segment(world, id, Payload::Data(part.to_vec()));
         }
     }
 
-    fn send_segment(&mut self, id: FileId, payload: Payload) {
-        let (from, to) = (self.files[id].node, self.socket(id).flow.to);
-        if !self.machine(from).has_power {
+    fn send_segment(&mut self, world: &mut World, id: FileId, payload: Payload) {
+        let socket = &mut self.sockets[id];
+        let (from, to) = (socket.node, socket.flow.to);
+        if !world.has_power(from) {
             return;
         }
         let retry = if payload == Payload::Open { FIRST_RETRY_OF_OPEN } else { FIRST_RETRY };
-        let arrives = self.now + self.packet_outcome(from, to).arrives.unwrap_or(retry);
-        let describe = |kernel: &Kernel| {
-            kernel.find_socket(id).map(|it| it.describe(&payload)).unwrap_or_default()
-        };
-        let number = self.note_sent(from, to, describe);
-        let segments = &mut self.socket(id).flow.segments;
-        segments.push_back(Segment { payload, arrives, number });
-        if segments.len() == 1 {
-            self.transmit_at(id, arrives);
+        let arrives = world.now + self.links.outcome(world, from, to).arrives.unwrap_or(retry);
+        let number = self.links.note_sent(world, (from, to), || socket.describe(&payload));
+        socket.flow.segments.push_back(Segment { payload, arrives, number });
+        if socket.flow.segments.len() == 1 {
+            self.transmit_at(world, id, arrives);
         }
     }
 
-    fn transmit_at(&mut self, id: FileId, at: WorldTime) {
-        let flow = &mut self.socket(id).flow;
+    fn transmit_at(&mut self, world: &mut World, id: FileId, at: WorldTime) {
+        let flow = &mut self[id].flow;
         flow.attempt += 1;
-        let event = Event::Segment(id, flow.attempt);
-        self.queue_network_event(at, event);
+        world.events.push(at, Event::Network(NetworkEvent::Segment(id, flow.attempt)));
     }
 
     /// Delivers a connection's segments that are due.
-    pub(super) fn transmit(&mut self, id: FileId, attempt: u64) {
-        if self.find_socket(id).is_none_or(|socket| socket.flow.attempt != attempt) {
+    pub(super) fn transmit(&mut self, world: &mut World, id: FileId, attempt: u64) {
+        if self.sockets.get(&id).is_none_or(|socket| socket.flow.attempt != attempt) {
             return;
         }
-        let (from, to, now) = (self.files[id].node, self.socket(id).flow.to, self.now);
-        while let Some(&Segment { arrives, number, .. }) = self.socket(id).flow.segments.front() {
+        let (from, to, now) = (self[id].node, self[id].flow.to, world.now);
+        while let Some(&Segment { arrives, number, .. }) = self[id].flow.segments.front() {
             if arrives > now {
-                return self.transmit_at(id, arrives);
+                return self.transmit_at(world, id, arrives);
             }
-            let (is_open, is_answered) =
-                (self.gets_through(from, to), !self.active_faults().any(|it| it.blocks(to, from)));
-            let socket = self.find_socket(id).expect("it was found");
-            let peer = socket.peer.and_then(|peer| self.find_socket(peer));
-            let is_data = matches!(socket.flow.segments[0].payload, Payload::Data(_));
+            let is_open = gets_through(world, from, to);
+            let is_answered = !world.faults.active().any(|it| it.blocks(to, from));
+            let (flow, peer) = (&self[id].flow, self.peer(id));
+            let is_data = matches!(flow.segments[0].payload, Payload::Data(_));
             let needs_no_answer =
-                is_data && peer.is_some() && socket.flow.unacknowledged < MAX_UNACKNOWLEDGED;
+                is_data && peer.is_some() && flow.unacknowledged < MAX_UNACKNOWLEDGED;
             if !is_open || !(is_answered || needs_no_answer) {
-                self.note_arrival(from, to, number, false);
-                return self.retry_later(id);
+                note_arrival(world, (from, to), number, false);
+                return self.retry_later(world, id);
             }
-            if is_data && peer.is_some_and(|peer| peer.bytes.len() >= BUFFER_BYTES) {
-                self.socket(id).flow.waits_for_space = true;
+            if is_data && peer.is_some_and(|peer| self[peer].bytes.len() >= BUFFER_BYTES) {
+                self[id].flow.waits_for_space = true;
                 // The other end may vanish meanwhile.
-                return self.transmit_at(id, now + FIRST_RETRY);
+                return self.transmit_at(world, id, now + FIRST_RETRY);
             }
-            let flow = &mut self.socket(id).flow;
+            let flow = &mut self[id].flow;
             (flow.stuck, flow.unacknowledged) =
                 (None, if is_answered { 0 } else { flow.unacknowledged + 1 });
             let segment = flow.segments.pop_front().expect("it has one");
-            self.note_arrival(from, to, number, true);
-            self.receive_segment(id, segment.payload);
+            note_arrival(world, (from, to), number, true);
+            self.receive_segment(world, id, segment.payload);
         }
         self.remove_if_drained(id);
     }
 
-    fn retry_later(&mut self, id: FileId) {
-        let (now, socket) = (self.now, self.socket(id));
+    fn retry_later(&mut self, world: &mut World, id: FileId) {
+        let (now, socket) = (world.now, &mut self[id]);
         let payload = &socket.flow.segments[0].payload;
         let first = if *payload == Payload::Open { FIRST_RETRY_OF_OPEN } else { FIRST_RETRY };
-        let (since, wait) = socket
-            .flow
-            .stuck
-            .map_or((now, first), |(since, last)| (since, (last * 2).min(MAX_RETRY)));
+        let doubled = |(since, last): (WorldTime, Nanos)| (since, (last * 2).min(MAX_RETRY));
+        let (since, wait) = socket.flow.stuck.map_or((now, first), doubled);
         let gives_up = since + socket.retransmit_timeout(payload);
         if now >= gives_up {
             return self.break_connection(id, Errno::ETIMEDOUT);
         }
         socket.flow.stuck = Some((since, wait));
-        self.transmit_at(id, gives_up.min(now + wait));
+        self.transmit_at(world, id, gives_up.min(now + wait));
     }
 
     /// Handles a segment of the socket `id` at the other machine.
-    fn receive_segment(&mut self, id: FileId, payload: Payload) {
-        let (from, to) = (self.files[id].node, self.socket(id).flow.to);
-        let socket = self.find_socket(id).expect("it has sent");
-        let peer = self
-            .open_peer(socket)
-            .filter(|peer| self.find_socket(*peer).is_some_and(|it| it.state != State::Broken));
-        let (local, remote) = (socket.local.clone(), socket.remote.clone().unwrap_or(Address::ANY));
+    fn receive_segment(&mut self, world: &mut World, id: FileId, payload: Payload) {
+        let (from, to) = (self[id].node, self[id].flow.to);
+        let peer = self.peer(id).filter(|it| self[*it].is_open && self[*it].state != State::Broken);
         if let Payload::Data(bytes) = &payload {
-            let flow = &mut self.socket(id).flow;
+            let flow = &mut self[id].flow;
             let was_full = flow.bytes >= BUFFER_BYTES;
             flow.bytes -= bytes.len();
             if was_full {
@@ -220,63 +163,55 @@ impl Kernel {
         }
         match (payload, peer) {
             (Payload::Open, _) => {
+                let (local, remote) = (self[id].local.clone(), self[id].remote.clone());
+                let remote = remote.unwrap_or(Address::ANY);
                 let Some(listener) = self.bound_to(to, Protocol::Tcp, &remote) else {
-                    return self.send_reset(to, id);
+                    return self.send_reset(world, to, id);
                 };
-                let accepted = self.add_to_backlog(listener, remote);
-                let socket = self.socket(accepted);
+                let accepted = self.add_to_backlog(world, listener, remote);
+                let socket = &mut self[accepted];
                 (socket.state, socket.remote, socket.peer, socket.flow.to) =
                     (State::Connected, local, Some(id), from);
-                self.socket(id).peer = Some(accepted);
-                self.send_segment(accepted, Payload::Accept);
-                self.start_keep_alive(accepted);
+                self[id].peer = Some(accepted);
+                self.send_segment(world, accepted, Payload::Accept);
+                self.start_keep_alive(world, accepted);
             }
             (Payload::Accept, Some(peer)) => {
-                (self.socket(peer).state, self.socket(peer).flow.connect_unreported) =
-                    (State::Connected, true);
+                (self[peer].state, self[peer].flow.connect_unreported) = (State::Connected, true);
                 self.notify(peer, libc::EPOLLOUT);
-                self.start_keep_alive(peer);
+                self.start_keep_alive(world, peer);
             }
             (Payload::Data(bytes), Some(peer)) => {
-                self.socket(peer).bytes.extend(bytes);
+                self[peer].bytes.extend(bytes);
                 self.notify(peer, libc::EPOLLIN);
             }
             (Payload::Close, Some(peer)) => {
-                self.socket(peer).is_read_shut = true;
+                self[peer].is_read_shut = true;
                 self.notify(peer, ALL_EVENTS);
             }
             (Payload::Probe, Some(_)) | (Payload::Close, None) => {}
-            (_, None) => self.send_reset(to, id),
+            (_, None) => self.send_reset(world, to, id),
         }
     }
 
     /// Lets the other end go on, if it waits for space in this socket.
-    pub(super) fn offer_space(&mut self, id: FileId) {
-        let peer = self.socket(id).peer.filter(|peer| self.files.contains_key(peer));
-        if let Some(peer) =
-            peer.filter(|peer| std::mem::take(&mut self.socket(*peer).flow.waits_for_space))
+    pub(super) fn offer_space(&mut self, world: &mut World, id: FileId) {
+        if let Some(peer) = self.peer(id)
+            && std::mem::take(&mut self[peer].flow.waits_for_space)
         {
-            self.transmit_at(peer, self.now);
+            self.transmit_at(world, peer, world.now);
         }
     }
 
-    pub(super) fn send_reset(&mut self, from: NodeId, to: FileId) {
-        let Some(node) = self
-            .files
-            .get(&to)
-            .map(|file| file.node)
-            .filter(|_| self.machines[from.index()].has_power)
-        else {
-            return;
-        };
-        let delay = self.packet_outcome(from, node).arrives.unwrap_or(FIRST_RETRY);
-        self.queue_network_event(self.now + delay, Event::Reset { from, to });
+    pub(super) fn send_reset(&mut self, world: &mut World, from: NodeId, to: FileId) {
+        let Some(socket) = self.sockets.get(&to).filter(|_| world.has_power(from)) else { return };
+        let delay = self.links.outcome(world, from, socket.node).arrives.unwrap_or(FIRST_RETRY);
+        world.events.push(world.now + delay, Event::Network(NetworkEvent::Reset { from, to }));
     }
 
-    pub(super) fn receive_reset(&mut self, from: NodeId, id: FileId) {
-        let Some(node) = self.files.get(&id).map(|file| file.node) else { return };
-        let is_through = self.gets_through(from, node);
-        let socket = self.socket(id);
+    pub(super) fn receive_reset(&mut self, world: &mut World, from: NodeId, id: FileId) {
+        let Some(socket) = self.sockets.get(&id) else { return };
+        let is_through = gets_through(world, from, socket.node);
         match socket.state {
             State::Connecting if is_through => self.break_connection(id, Errno::ECONNREFUSED),
             State::Connected if is_through => {
@@ -284,18 +219,20 @@ impl Kernel {
                 self.break_connection(id, errno);
             }
             // Linux would send again what was not acknowledged, and get the same answer.
-            State::Connecting if socket.peer.is_none() => self.send_segment(id, Payload::Open),
+            State::Connecting if socket.peer.is_none() => {
+                self.send_segment(world, id, Payload::Open)
+            }
             State::Connecting | State::Connected if socket.flow.segments.is_empty() => {
-                self.send_segment(id, Payload::Probe);
+                self.send_segment(world, id, Payload::Probe);
             }
             _ => {}
         }
     }
 
     fn break_connection(&mut self, id: FileId, errno: Errno) {
-        let socket = self.socket(id);
-        (socket.state, socket.error, socket.is_read_shut, socket.is_write_shut) =
-            (State::Broken, Some(errno), true, true);
+        let socket = &mut self[id];
+        (socket.state, socket.error) = (State::Broken, Some(errno));
+        (socket.is_read_shut, socket.is_write_shut) = (true, true);
         socket.flow = Flow { attempt: socket.flow.attempt + 1, ..Flow::default() };
         self.notify(id, ALL_EVENTS);
         self.remove_if_drained(id);
@@ -303,66 +240,53 @@ impl Kernel {
 
     /// Removes a socket that nobody has open, once it has nothing more to send.
     pub(super) fn remove_if_drained(&mut self, id: FileId) {
-        if self.files[id].references == 0 && self.socket(id).flow.segments.is_empty() {
-            self.files.remove(&id);
+        if !self[id].is_open && self[id].flow.segments.is_empty() {
+            self.sockets.remove(&id);
         }
-    }
-
-    fn connections(&self, condition: impl Fn(NodeId, &Socket) -> bool) -> Vec<FileId> {
-        self.files.ids(|file: &OpenFile| match &file.kind {
-            FileKind::Socket(socket) => {
-                socket.protocol == Protocol::Tcp && condition(file.node, socket)
-            }
-            _ => false,
-        })
     }
 
     /// Resets the connections between a machine and others at both ends, as a middlebox does.
     /// Returns their number.
     pub(crate) fn reset_connections(&mut self, node: NodeId) -> usize {
-        let ends = self.connections(|own, socket| {
-            socket.state == State::Connected
-                && own != socket.flow.to
-                && [own, socket.flow.to].contains(&node)
+        let ends = self.sockets.ids(|socket| {
+            (socket.protocol, socket.state) == (Protocol::Tcp, State::Connected)
+                && socket.node != socket.flow.to
+                && [socket.node, socket.flow.to].contains(&node)
         });
         ends.iter().for_each(|id| self.break_connection(*id, Errno::ECONNRESET));
         ends.len().div_ceil(2)
     }
 
-    pub(in crate::kernel) fn retransmit_now(&mut self) {
-        for id in self.connections(|_, socket| socket.flow.stuck.is_some()) {
-            self.socket(id).flow.stuck = None;
-            self.transmit_at(id, self.now);
+    pub(in crate::kernel) fn retransmit_now(&mut self, world: &mut World) {
+        for id in self.sockets.ids(|socket| socket.flow.stuck.is_some()) {
+            self[id].flow.stuck = None;
+            self.transmit_at(world, id, world.now);
         }
     }
 
     /// Begins to send probes, if the socket is connected and asks for them.
-    pub(super) fn start_keep_alive(&mut self, id: FileId) {
-        let socket = self.socket(id);
-        let is_wanted = socket
-            .number_option(libc::SOL_SOCKET, libc::SO_KEEPALIVE)
-            .is_some_and(|value| value != 0);
-        if (socket.protocol, socket.state) == (Protocol::Tcp, State::Connected)
-            && is_wanted
-            && !socket.flow.keeps_alive
-        {
-            socket.flow.keeps_alive = true;
+    pub(crate) fn start_keep_alive(&mut self, world: &mut World, id: FileId) {
+        let socket = &mut self[id];
+        let is_wanted =
+            socket.number_option(libc::SOL_SOCKET, libc::SO_KEEPALIVE).unwrap_or(0) != 0;
+        let is_connected = (socket.protocol, socket.state) == (Protocol::Tcp, State::Connected);
+        if is_connected && is_wanted && !std::mem::replace(&mut socket.flow.keeps_alive, true) {
             // The program may be about to set the interval.
-            self.queue_network_event(self.now + Nanos::from_secs(1), Event::KeepAlive(id));
+            let at = world.now + Nanos::from_secs(1);
+            world.events.push(at, Event::Network(NetworkEvent::KeepAlive(id)));
         }
     }
 
-    pub(super) fn keep_alive(&mut self, id: FileId) {
-        let Some(socket) = self.find_socket(id).filter(|socket| socket.flow.keeps_alive) else {
+    pub(super) fn keep_alive(&mut self, world: &mut World, id: FileId) {
+        let Some(socket) = self.sockets.get_mut(&id).filter(|it| it.flow.keeps_alive) else {
             return;
         };
         let idle =
             socket.number_option(libc::IPPROTO_TCP, libc::TCP_KEEPIDLE).unwrap_or(7200).max(1);
-        let next = self.now + Nanos::from_secs(idle.into());
-        let flow = &mut self.socket(id).flow;
-        if std::mem::replace(&mut flow.has_waited, true) && flow.segments.is_empty() {
-            self.send_segment(id, Payload::Probe);
+        if std::mem::replace(&mut socket.flow.has_waited, true) && socket.flow.segments.is_empty() {
+            self.send_segment(world, id, Payload::Probe);
         }
-        self.queue_network_event(next, Event::KeepAlive(id));
+        let next = world.now + Nanos::from_secs(idle.into());
+        world.events.push(next, Event::Network(NetworkEvent::KeepAlive(id)));
     }
 }

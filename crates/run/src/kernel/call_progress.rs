@@ -1,0 +1,33 @@
+//! What a system call remembers while it waits.
+
+use super::clocks::Deadline;
+use super::ids::ThreadId;
+use super::signals::SignalSet;
+
+/// The state of a system call that is not answered yet.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Progress {
+    /// Whether the call has blocked before.
+    pub(crate) is_retry: bool,
+    pub(crate) deadline: Option<Deadline>,
+    /// Whether the call may end late.
+    pub(crate) has_slack: bool,
+    /// The signals that are blocked during the call, if they differ from the thread's.
+    pub(crate) mask: Option<SignalSet>,
+    /// How many bytes the call has sent or received.
+    pub(crate) moved: u64,
+    /// The thread that the call has created.
+    pub(crate) child: Option<ThreadId>,
+    pub(crate) sync: Option<SyncStage>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum SyncStage {
+    /// The sync takes effect at its start, and takes its time afterwards.
+    Early,
+    /// The sync takes effect when its time is over.
+    Late,
+    Over {
+        has_failed: bool,
+    },
+}

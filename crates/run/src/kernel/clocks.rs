@@ -1,0 +1,99 @@
+//! A machine's clocks, and deadlines by them.
+
+use quorate_engine::{Clock, DriftPpm, LocalTime, NodeConfig, SignedNanos, WorldTime};
+
+pub(crate) const SECOND: u64 = 1_000_000_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClockKind {
+    Monotonic,
+    RealTime,
+}
+
+/// When something is due.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Deadline {
+    /// When one of the machine's clocks shows this reading.
+    Local(ClockKind, u64),
+    World(WorldTime),
+}
+
+/// Readings are nanoseconds.
+#[derive(Clone, Debug)]
+pub(crate) struct Clocks {
+    /// It drifts, and never jumps.
+    monotonic: Clock,
+    /// The offset of the real-time clock from the monotonic one.
+    real_time_ahead: u64,
+}
+
+impl Clocks {
+    /// `start_date` is what a perfect clock shows at the start, in seconds since 1970.
+    pub(super) fn new(config: &NodeConfig, start_date: u64) -> Clocks {
+        Clocks {
+            monotonic: Clock::new(config.clock_offset, config.clock_drift),
+            real_time_ahead: start_date * SECOND - LocalTime::EPOCH.as_nanos(),
+        }
+    }
+
+    pub(crate) fn read(&self, kind: ClockKind, now: WorldTime) -> u64 {
+        let monotonic = self.monotonic.local(now).as_nanos();
+        match kind {
+            ClockKind::Monotonic => monotonic,
+            ClockKind::RealTime => monotonic + self.real_time_ahead,
+        }
+    }
+
+    /// The real time at which the monotonic clock showed zero.
+    pub(crate) fn boot_time(&self) -> u64 {
+        self.real_time_ahead
+    }
+
+    pub(super) fn jump(&mut self, by: SignedNanos) {
+        self.real_time_ahead = self.real_time_ahead.saturating_add_signed(by.as_nanos());
+    }
+
+    pub(super) fn set_drift(&mut self, now: WorldTime, drift: DriftPpm) {
+        self.monotonic.set_drift(now, drift);
+    }
+
+    /// The end of a timeout that begins now.
+    pub(crate) fn after(&self, now: WorldTime, timeout: u64) -> Deadline {
+        let kind = ClockKind::Monotonic;
+        Deadline::Local(kind, self.read(kind, now).saturating_add(timeout))
+    }
+
+    /// When a deadline is due, unless the clocks change before.
+    pub(super) fn world_time(&self, deadline: Deadline) -> WorldTime {
+        let monotonic = match deadline {
+            Deadline::World(time) => return time,
+            Deadline::Local(ClockKind::Monotonic, reading) => reading,
+            Deadline::Local(ClockKind::RealTime, reading) => {
+                reading.saturating_sub(self.real_time_ahead)
+            }
+        };
+        self.monotonic.world_at(LocalTime::from_nanos(monotonic))
+    }
+
+    pub(crate) fn left_until(&self, deadline: Deadline, now: WorldTime) -> u64 {
+        match deadline {
+            Deadline::World(time) => time.since(now).as_nanos(),
+            Deadline::Local(kind, reading) => reading.saturating_sub(self.read(kind, now)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_jump_moves_only_the_deadlines_of_real_time() {
+        let (mut clocks, now) = (Clocks::new(&NodeConfig::default(), 1 << 31), WorldTime::ZERO);
+        let date = clocks.read(ClockKind::RealTime, now) + 5 * SECOND;
+        let deadlines = [clocks.after(now, 5 * SECOND), Deadline::Local(ClockKind::RealTime, date)];
+        clocks.jump(SignedNanos::from_nanos(2 * SECOND as i64));
+        assert_eq!(deadlines.map(|it| clocks.left_until(it, now) / SECOND), [5, 3]);
+        assert_eq!(deadlines.map(|it| clocks.world_time(it).as_nanos() / SECOND), [5, 3]);
+    }
+}

@@ -1,0 +1,113 @@
+//! The device below a machine's data directory: how long it takes, and when it fails.
+
+use nix::errno::Errno;
+use quorate_engine::{Fault, Nanos, NodeId, NoiseSeed, Stream};
+
+use crate::kernel::world::World;
+
+/// A sync covers what was written before it began. Of later writes it mostly covers some too, but
+/// programs must not count on that: so this many of a million syncs take effect at their start.
+const EARLY_SYNC_PPM: u32 = 250_000;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Disk {
+    node: NodeId,
+    pub(super) chance: Stream,
+    /// Whether a fault has made an operation fail since the simulation last asked.
+    pub(super) has_failed: bool,
+    /// Whether a sync has ever failed, which may have left holes in files.
+    pub(crate) has_lost_data: bool,
+    /// The error of the next write, after one that was cut short by it.
+    pub(super) write_error: Option<Errno>,
+    /// The number of the read that fails, counted from 1; or 0.
+    reads_until_error: u32,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Space {
+    Needed,
+    NotNeeded,
+}
+
+impl Disk {
+    pub(super) fn new(node: NodeId, seed: NoiseSeed) -> Disk {
+        Disk {
+            node,
+            chance: Stream::new(seed, "disk", node.0.into(), 0),
+            has_failed: false,
+            has_lost_data: false,
+            write_error: None,
+            reads_until_error: 0,
+        }
+    }
+
+    /// Whether a fault has made an operation fail since the last call.
+    pub(crate) fn take_failure(&mut self) -> bool {
+        std::mem::take(&mut self.has_failed)
+    }
+
+    /// Makes the `number`-th next read fail, counted from 1.
+    pub(crate) fn fail_read(&mut self, number: u32) {
+        self.reads_until_error = number;
+    }
+
+    pub(in crate::kernel) fn forget_write_error(&mut self) {
+        self.write_error = None;
+    }
+
+    pub(in crate::kernel) fn heal(&mut self) {
+        (self.write_error, self.reads_until_error) = (None, 0);
+    }
+
+    /// Counts a read.
+    pub(super) fn next_read_fails(&mut self) -> bool {
+        let fails = self.reads_until_error == 1;
+        self.reads_until_error = self.reads_until_error.saturating_sub(1);
+        self.has_failed |= fails;
+        fails
+    }
+
+    fn fills_it(&self, fault: &Fault) -> bool {
+        matches!(fault, Fault::DiskFull { node, .. } if *node == self.node)
+    }
+
+    pub(crate) fn is_full(&self, world: &World) -> bool {
+        world.faults.active().any(|fault| self.fills_it(fault))
+    }
+
+    /// The error with which a fault ends the next change.
+    pub(super) fn next_failure(&mut self, world: &mut World, space: Space) -> Option<Errno> {
+        let failure = if space == Space::Needed && world.faults.note_effect(|it| self.fills_it(it))
+        {
+            Some(Errno::ENOSPC)
+        } else {
+            world.faults.strikes(&Fault::WriteError { node: self.node }).then_some(Errno::EIO)
+        };
+        self.has_failed |= failure.is_some();
+        failure
+    }
+
+    pub(crate) fn next_sync_fails(&mut self, world: &mut World) -> bool {
+        let fails = world.faults.strikes(&Fault::SyncError { node: self.node });
+        self.has_failed |= fails;
+        fails
+    }
+
+    pub(crate) fn next_sync_is_early(&mut self) -> bool {
+        self.chance.chance(EARLY_SYNC_PPM)
+    }
+
+    pub(crate) fn sync_time(&mut self, world: &mut World) -> Nanos {
+        let factor_of = |fault: &Fault| match fault {
+            Fault::SlowDisk { node, factor, .. } if *node == self.node => {
+                Some(u64::from(*factor) - 1)
+            }
+            _ => None,
+        };
+        world.faults.note_effect(|fault| factor_of(fault).is_some());
+        let factor = 1 + world.faults.active().filter_map(factor_of).sum::<u64>();
+        let disk = &world.config.disk;
+        let tail = if self.chance.chance(disk.tail_ppm) { disk.tail } else { Nanos::ZERO };
+        self.chance.between(disk.sync, disk.sync + disk.jitter + tail) * factor
+    }
+}

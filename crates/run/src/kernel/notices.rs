@@ -1,0 +1,88 @@
+//! What the kernel tells the simulation.
+
+use std::fmt;
+
+use nix::libc;
+use nix::sys::signal::Signal;
+use quorate_engine::NodeId;
+
+use super::ids::JobId;
+use crate::machine_settings::Moment;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Notice {
+    /// A job has printed a line.
+    Output {
+        job: JobId,
+        stream: OutputStream,
+        line: String,
+    },
+    /// A job's last process has ended, and not by a fault.
+    Ended {
+        job: JobId,
+        status: ExitStatus,
+    },
+    /// A job takes connections or datagrams from other machines.
+    Listening {
+        job: JobId,
+    },
+    Moment {
+        node: NodeId,
+        moment: Moment,
+    },
+    /// The run cannot go on.
+    Refused(Refusal),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OutputStream {
+    Output,
+    Error,
+}
+
+/// A program did something that is not simulated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Refusal {
+    pub(crate) node: NodeId,
+    pub(crate) program: String,
+    /// The program's action, as the rest of a sentence that begins with its name.
+    pub(crate) action: String,
+    pub(crate) remedy: &'static str,
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}` {}; {}", self.program, self.action, self.remedy)
+    }
+}
+
+/// How a process has ended, as `wait` reports it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ExitStatus(pub(crate) i32);
+
+impl ExitStatus {
+    pub(crate) const KILLED: ExitStatus = ExitStatus(libc::SIGKILL);
+
+    pub(crate) fn of_code(code: u8) -> ExitStatus {
+        ExitStatus(i32::from(code) << 8)
+    }
+
+    pub(crate) fn is_success(self) -> bool {
+        self.0 == 0
+    }
+
+    /// `None` if a signal has ended the process.
+    pub(crate) fn code(self) -> Option<i32> {
+        libc::WIFEXITED(self.0).then(|| libc::WEXITSTATUS(self.0))
+    }
+}
+
+impl fmt::Display for ExitStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.code(), Signal::try_from(self.0)) {
+            (Some(code), _) => write!(f, "exit code {code}"),
+            (None, Ok(signal)) => write!(f, "signal {signal}"),
+            (None, Err(_)) => write!(f, "signal {}", self.0),
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Cuts what a job prints into lines.
+
+use super::ids::JobId;
+use super::notices::{Notice, OutputStream};
+
+/// A longer line is reported in parts.
+const MAX_LINE_BYTES: usize = 64 << 20;
+
+/// A job's standard output or error.
+#[derive(Clone, Debug)]
+pub(crate) struct Output {
+    job: JobId,
+    stream: OutputStream,
+    /// The line that is not complete yet.
+    line: Vec<u8>,
+}
+
+impl Output {
+    pub(crate) fn new(job: JobId, stream: OutputStream) -> Output {
+        Output { job, stream, line: Vec::new() }
+    }
+
+    pub(crate) fn write(&mut self, bytes: &[u8], notices: &mut impl Extend<Notice>) {
+        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            self.line.extend_from_slice(part);
+            if part.ends_with(b"\n") || self.line.len() > MAX_LINE_BYTES {
+                notices.extend(self.flush());
+            }
+        }
+    }
+
+    pub(crate) fn flush(&mut self) -> Option<Notice> {
+        let line = Some(std::mem::take(&mut self.line)).filter(|line| !line.is_empty())?;
+        let line = String::from_utf8_lossy(&line).trim_end_matches(['\n', '\r']).to_owned();
+        Some(Notice::Output { job: self.job, stream: self.stream, line })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_are_reported_whole_however_they_are_written() {
+        let (job, stream) = (JobId(1), OutputStream::Error);
+        let (mut output, mut notices) = (Output::new(job, stream), Vec::new());
+        for part in ["on", "e\r\ntwo\nth", "ree"] {
+            output.write(part.as_bytes(), &mut notices);
+        }
+        notices.extend(output.flush());
+        let line = |line: &str| Notice::Output { job, stream, line: line.to_owned() };
+        assert_eq!(notices, ["one", "two", "three"].map(line));
+    }
+}

@@ -1,0 +1,185 @@
+//! Pending signals, and what each process does about them.
+//!
+//! A signal is pending here, never in Linux. Linux keeps each thread's mask, since the return from
+//! a handler changes it without a stop.
+
+use std::collections::BTreeMap;
+
+use bytemuck::{Pod, Zeroable};
+use nix::libc;
+
+use super::ids::{ProcessId, ThreadId};
+
+pub(crate) const MAX_SIGNAL: i32 = 64;
+/// From this one on, signals queue up. The others are pending at most once.
+const FIRST_REAL_TIME_SIGNAL: i32 = 32;
+/// Without a handler these signals do nothing. A process has no terminal here, so none of them
+/// stops it.
+const HARMLESS: SignalSet = bit(libc::SIGCHLD)
+    | bit(libc::SIGCONT)
+    | bit(libc::SIGSTOP)
+    | bit(libc::SIGURG)
+    | bit(libc::SIGWINCH)
+    | bit(libc::SIGTSTP)
+    | bit(libc::SIGTTIN)
+    | bit(libc::SIGTTOU);
+
+pub(crate) type SignalSet = u64;
+
+/// The set that holds only this signal.
+pub(crate) const fn bit(signal: i32) -> SignalSet {
+    1 << (signal - 1)
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Recipient {
+    Process(ProcessId),
+    Thread(ThreadId),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SignalInfo {
+    pub(crate) signal: i32,
+    pub(crate) code: i32,
+    pub(crate) sender: u32,
+    pub(crate) value: u64,
+}
+
+impl SignalInfo {
+    pub(crate) fn from_kernel(signal: i32) -> SignalInfo {
+        SignalInfo { signal, code: libc::SI_KERNEL, sender: 0, value: 0 }
+    }
+}
+
+/// Linux's `sigaction`.
+#[derive(Clone, Copy, Debug, Default, Pod, Zeroable)]
+#[repr(C)]
+pub(crate) struct SignalAction {
+    pub(crate) handler: usize,
+    pub(crate) flags: u64,
+    pub(crate) restorer: u64,
+    pub(crate) mask: SignalSet,
+}
+
+impl SignalAction {
+    pub(crate) fn has(self, flag: i32) -> bool {
+        self.flags as i32 & flag != 0
+    }
+}
+
+/// What the delivery of a signal does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Disposition {
+    Ignore,
+    Terminate,
+    Handle,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Signals {
+    actions: BTreeMap<ProcessId, BTreeMap<i32, SignalAction>>,
+    pending: BTreeMap<Recipient, Vec<SignalInfo>>,
+}
+
+impl Signals {
+    pub(crate) fn action(&self, process: ProcessId, signal: i32) -> SignalAction {
+        self.actions.get(&process).and_then(|all| all.get(&signal)).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn set_action(&mut self, process: ProcessId, signal: i32, action: SignalAction) {
+        if (1..=MAX_SIGNAL).contains(&signal) && ![libc::SIGKILL, libc::SIGSTOP].contains(&signal) {
+            self.actions.entry(process).or_default().insert(signal, action);
+        }
+    }
+
+    pub(crate) fn disposition(&self, process: ProcessId, signal: i32) -> Disposition {
+        match self.action(process, signal).handler {
+            libc::SIG_IGN => Disposition::Ignore,
+            libc::SIG_DFL if HARMLESS & bit(signal) != 0 => Disposition::Ignore,
+            libc::SIG_DFL => Disposition::Terminate,
+            _ => Disposition::Handle,
+        }
+    }
+
+    /// Whether a process has declared that it will not wait for its children.
+    pub(super) fn reaps_by_itself(&self, process: ProcessId) -> bool {
+        let action = self.action(process, libc::SIGCHLD);
+        action.handler == libc::SIG_IGN || action.has(libc::SA_NOCLDWAIT)
+    }
+
+    pub(super) fn fork(&mut self, parent: ProcessId, child: ProcessId) {
+        self.actions.insert(child, self.actions.get(&parent).cloned().unwrap_or_default());
+    }
+
+    /// A new program has no handlers. Its only thread keeps the signals of the one that has asked
+    /// for it.
+    pub(super) fn exec(&mut self, process: ProcessId, caller: ThreadId) {
+        let actions = self.actions.entry(process).or_default();
+        actions.retain(|_, action| action.handler == libc::SIG_IGN);
+        if let Some(pending) = self.pending.remove(&Recipient::Thread(caller)) {
+            self.pending.insert(Recipient::Thread(process.first_thread()), pending);
+        }
+    }
+
+    /// Forgets a thread or a process that has ended.
+    pub(super) fn forget(&mut self, recipient: Recipient) {
+        self.pending.remove(&recipient);
+        if let Recipient::Process(process) = recipient {
+            self.actions.remove(&process);
+        }
+    }
+
+    pub(super) fn add(&mut self, recipient: Recipient, info: SignalInfo) {
+        let pending = self.pending.entry(recipient).or_default();
+        if info.signal >= FIRST_REAL_TIME_SIGNAL
+            || pending.iter().all(|other| other.signal != info.signal)
+        {
+            pending.push(info);
+        }
+    }
+
+    /// The signals that are pending for a thread or for its process.
+    pub(crate) fn pending(&self, thread: ThreadId, process: ProcessId) -> SignalSet {
+        let queues = [Recipient::Thread(thread), Recipient::Process(process)];
+        let pending = queues.iter().filter_map(|queue| self.pending.get(queue)).flatten();
+        pending.fold(0, |set, info| set | bit(info.signal))
+    }
+
+    /// Takes the first pending signal that is in `set`.
+    pub(crate) fn take(&mut self, recipient: Recipient, set: SignalSet) -> Option<SignalInfo> {
+        let pending = self.pending.get_mut(&recipient)?;
+        Some(pending.remove(pending.iter().position(|info| set & bit(info.signal) != 0)?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PROCESS: ProcessId = ProcessId(101);
+
+    #[test]
+    fn only_real_time_signals_queue_up() {
+        let (mut signals, to) = (Signals::default(), Recipient::Process(PROCESS));
+        for signal in [libc::SIGUSR1, 40, libc::SIGUSR1, 40] {
+            signals.add(to, SignalInfo::from_kernel(signal));
+        }
+        assert_eq!(signals.pending(ThreadId(102), PROCESS), bit(libc::SIGUSR1) | bit(40));
+        assert_eq!(signals.take(to, bit(libc::SIGTERM)), None);
+        let taken = std::iter::from_fn(|| signals.take(to, SignalSet::MAX)).map(|it| it.signal);
+        assert_eq!(Vec::from_iter(taken), [libc::SIGUSR1, 40, 40]);
+    }
+
+    #[test]
+    fn a_new_program_has_no_handlers_and_ignores_what_the_old_one_did() {
+        let (mut signals, child) = (Signals::default(), ProcessId(102));
+        let action = |handler| SignalAction { handler, ..SignalAction::default() };
+        signals.set_action(PROCESS, libc::SIGTERM, action(0x4000));
+        signals.set_action(PROCESS, libc::SIGPIPE, action(libc::SIG_IGN));
+        signals.fork(PROCESS, child);
+        signals.exec(child, child.first_thread());
+        let of = |it| [libc::SIGTERM, libc::SIGPIPE].map(|signal| signals.disposition(it, signal));
+        assert_eq!(of(PROCESS), [Disposition::Handle, Disposition::Ignore]);
+        assert_eq!(of(child), [Disposition::Terminate, Disposition::Ignore]);
+    }
+}

@@ -1,0 +1,41 @@
+//! Tests of the parts together.
+
+use nix::libc;
+use quorate_engine::NodeId;
+
+use super::ids::ProcessId;
+use super::signals::bit;
+use super::{Config, ExitStatus, Kernel, Notice};
+
+fn with_job() -> (Kernel, ProcessId) {
+    let mut kernel = Kernel::new(Config::for_tests(1));
+    let process = kernel.start_job(NodeId(0), "/".into(), true);
+    (kernel, process)
+}
+
+#[test]
+fn a_parent_learns_of_its_childs_end_and_the_simulation_of_the_jobs() {
+    let (mut kernel, parent) = with_job();
+    let (job, child) = (kernel.processes[parent].job, kernel.fork(parent, false));
+    kernel.end_process(child, ExitStatus::of_code(1));
+    assert_eq!(kernel.signals.pending(parent.first_thread(), parent), bit(libc::SIGCHLD));
+    assert!(kernel.world.notices.is_empty());
+
+    let status = ExitStatus::of_code(0);
+    kernel.end_process(parent, status);
+    assert_eq!(kernel.world.notices, [Notice::Ended { job, status }]);
+    assert_eq!(kernel.to_kill, [[child.first_thread()], [parent.first_thread()]]);
+    assert_eq!((kernel.processes.all().count(), kernel.choose_thread()), (0, None));
+}
+
+#[test]
+fn a_clone_goes_on_by_itself() {
+    let (mut kernel, process) = with_job();
+    let (job, stdin) = (kernel.processes[process].job, kernel.descriptors.get(process, 0).unwrap());
+    let clone = kernel.clone();
+    kernel.write_input(job, b"only here");
+    assert_ne!(kernel.readiness(stdin), 0);
+    kernel.kill_job(job);
+    assert_eq!(clone.readiness(stdin), 0);
+    assert!(clone.processes[process].is_alive());
+}

@@ -1,0 +1,68 @@
+//! The structures that programs and Linux exchange on x86-64.
+
+use bytemuck::{Pod, Zeroable};
+use nix::errno::Errno;
+use nix::libc;
+
+use crate::kernel::clocks::SECOND;
+use crate::kernel::signals::SignalInfo;
+
+/// A `timespec` or a `timeval`: seconds, and a fraction in units of this many nanoseconds.
+#[derive(Clone, Copy, Debug, Default, Pod, Zeroable)]
+#[repr(transparent)]
+pub(super) struct Time<const UNIT: u64>(pub(super) [u64; 2]);
+
+pub(super) type Timespec = Time<1>;
+pub(super) type Timeval = Time<1000>;
+
+impl<const UNIT: u64> Time<UNIT> {
+    pub(super) fn of(nanoseconds: u64) -> Self {
+        Time([nanoseconds / SECOND, nanoseconds % SECOND / UNIT])
+    }
+
+    pub(super) fn nanoseconds(self) -> Result<u64, Errno> {
+        let [seconds, fraction] = self.0;
+        match (seconds as i64) >= 0 && fraction < SECOND / UNIT {
+            true => Ok(seconds.saturating_mul(SECOND).saturating_add(fraction * UNIT)),
+            false => Err(Errno::EINVAL),
+        }
+    }
+}
+
+/// `siginfo_t`.
+#[derive(Clone, Copy, Debug, Default, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct Siginfo {
+    signal: i32,
+    errno: i32,
+    pub(super) code: i32,
+    padding: u32,
+    sender: u32,
+    user: u32,
+    pub(super) value: u64,
+    rest: [u64; 12],
+}
+
+impl From<SignalInfo> for Siginfo {
+    fn from(SignalInfo { signal, code, sender, value }: SignalInfo) -> Siginfo {
+        let user = if code == libc::SI_TIMER { 0 } else { user() };
+        Siginfo { signal, code, sender, user, value, ..Siginfo::default() }
+    }
+}
+
+/// `rusage`.
+#[derive(Clone, Copy, Debug, Default, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct Usage {
+    pub(super) user_time: Timeval,
+    pub(super) rest: [u64; 16],
+}
+
+/// The id of the user that programs run as.
+pub(super) fn user() -> u32 {
+    rustix::process::getuid().as_raw()
+}
+
+pub(super) fn group() -> u32 {
+    rustix::process::getgid().as_raw()
+}

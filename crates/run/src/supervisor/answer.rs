@@ -1,0 +1,83 @@
+//! The ways in which the handler of a system call can end.
+
+use nix::errno::Errno;
+
+use crate::kernel::scheduler::WaitKey;
+
+pub(super) type Answer<T = u64> = Result<T, NoResult>;
+
+/// Why a handler has no result.
+#[derive(Debug)]
+pub(super) enum NoResult {
+    Failed(Errno),
+    /// The thread has to wait for one of the keys, or for the call's deadline.
+    Blocked {
+        keys: Vec<WaitKey>,
+        on_signal: OnSignal,
+    },
+    /// Linux may carry the call out.
+    Passed,
+    /// The handler has ended the thread, or has set its registers itself.
+    Handled,
+    /// The call is not simulated, and the run ends.
+    Refused {
+        action: String,
+        remedy: &'static str,
+    },
+}
+
+/// The effect of a signal handler on a blocked call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OnSignal {
+    /// The call begins again if the handler asks for that, and else fails.
+    Restart,
+    Fail,
+    /// The signal has to wait.
+    Ignore,
+}
+
+impl From<Errno> for NoResult {
+    fn from(errno: Errno) -> NoResult {
+        NoResult::Failed(errno)
+    }
+}
+
+/// The error of a file of the host.
+impl From<std::io::Error> for NoResult {
+    fn from(error: std::io::Error) -> NoResult {
+        NoResult::Failed(error.raw_os_error().map_or(Errno::EINVAL, Errno::from_raw))
+    }
+}
+
+pub(super) fn fail<T>(errno: Errno) -> Answer<T> {
+    Err(errno.into())
+}
+
+pub(super) fn require(condition: bool, otherwise: Errno) -> Answer<()> {
+    if condition { Ok(()) } else { fail(otherwise) }
+}
+
+/// The answer of a call that returns 0 if it succeeds.
+pub(super) fn done<T>(result: Result<T, Errno>) -> Answer {
+    Ok(result.map(|_| 0)?)
+}
+
+pub(super) fn block<T>(keys: impl Into<Vec<WaitKey>>, on_signal: OnSignal) -> Answer<T> {
+    Err(NoResult::Blocked { keys: keys.into(), on_signal })
+}
+
+/// Ends the run, since the program uses something for which there is no simulation.
+pub(super) fn unsupported<T>(what: impl std::fmt::Display) -> Answer<T> {
+    Err(NoResult::Refused {
+        action: format!("uses {what}, which is not simulated"),
+        remedy: "switch off the feature of the program that needs it",
+    })
+}
+
+/// Converts Linux's result of a call that a thread was made to carry out.
+pub(super) fn linux_answer(result: i64) -> Answer {
+    match result {
+        -4095..0 => fail(Errno::from_raw(-result as i32)),
+        _ => Ok(result as u64),
+    }
+}

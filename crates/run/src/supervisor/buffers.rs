@@ -1,0 +1,69 @@
+//! The parts of a program's memory that one call reads or fills.
+
+use bytemuck::{Pod, Zeroable};
+use nix::errno::Errno;
+
+use super::answer::{Answer, require};
+use super::arguments::Ptr;
+use super::call::Call;
+use crate::tracee::Memory;
+
+const MAX_PARTS: usize = 1024;
+/// The maximum that one call moves. Callers expect short counts.
+const MAX_TRANSFER_BYTES: usize = 0x7fff_f000;
+
+#[derive(Clone, Copy, Debug, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct Iovec {
+    address: u64,
+    len: usize,
+}
+
+#[derive(Debug)]
+pub(super) struct Buffers {
+    memory: Memory,
+    parts: Vec<Iovec>,
+}
+
+impl Buffers {
+    pub(super) fn one(call: &Call<'_>, bytes: Ptr<u8>, len: usize) -> Buffers {
+        Buffers { memory: call.memory, parts: vec![Iovec { address: bytes.address, len }] }
+    }
+
+    pub(super) fn many(call: &Call<'_>, parts: Ptr<Iovec>, count: usize) -> Answer<Buffers> {
+        require(count <= MAX_PARTS, Errno::EINVAL)?;
+        Ok(Buffers { memory: call.memory, parts: call.load_all(parts, count)? })
+    }
+
+    pub(super) fn len(&self) -> usize {
+        let lens = self.parts.iter().map(|part| part.len);
+        lens.fold(0, usize::saturating_add).min(MAX_TRANSFER_BYTES)
+    }
+
+    /// The addresses and lengths of up to `limit` bytes after the first `skip`.
+    fn range(&self, mut skip: usize, mut limit: usize) -> Vec<(u64, usize)> {
+        let cut = |&Iovec { address, len }: &Iovec| {
+            let skipped = skip.min(len);
+            let taken = limit.min(len - skipped);
+            (skip, limit) = (skip - skipped, limit - taken);
+            (taken > 0).then_some((address.wrapping_add(skipped as u64), taken))
+        };
+        self.parts.iter().filter_map(cut).collect()
+    }
+
+    pub(super) fn read(&self, skip: usize, limit: usize) -> Answer<Vec<u8>> {
+        Ok(self.memory.read_parts(&self.range(skip, limit.min(MAX_TRANSFER_BYTES)))?)
+    }
+
+    pub(super) fn read_all(&self) -> Answer<Vec<u8>> {
+        self.read(0, usize::MAX)
+    }
+
+    /// Fills the buffers from `skip` on, and returns the number of bytes that fit.
+    pub(super) fn write(&self, skip: usize, bytes: &[u8]) -> Answer {
+        let parts = self.range(skip, bytes.len());
+        let len = parts.iter().map(|(_, len)| len).sum();
+        self.memory.write_parts(&parts, &bytes[..len])?;
+        Ok(len as u64)
+    }
+}

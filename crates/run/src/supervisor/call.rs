@@ -1,0 +1,212 @@
+//! A system call under way: its caller, and what every handler needs of it.
+
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+
+use bytemuck::Pod;
+use nix::errno::Errno;
+use nix::fcntl::OFlag;
+use quorate_engine::NodeId;
+use syscalls::Sysno;
+
+use super::abi::Time;
+use super::answer::{Answer, NoResult, OnSignal, block, fail, linux_answer, require};
+use super::arguments::{Fd, Ptr, Text};
+use super::tracees::Tracees;
+use crate::kernel::Kernel;
+use crate::kernel::call_progress::Progress;
+use crate::kernel::clocks::ClockKind;
+use crate::kernel::descriptors::FileKind;
+use crate::kernel::fs::{Storage, Tree};
+use crate::kernel::ids::{FileId, ProcessId, ThreadId};
+use crate::kernel::processes::Process;
+use crate::kernel::scheduler::WaitKey;
+use crate::kernel::world::World;
+use crate::tracee::Memory;
+
+#[derive(Debug)]
+pub(super) struct Call<'a> {
+    pub(super) kernel: &'a mut Kernel,
+    pub(super) tracees: &'a mut Tracees,
+    pub(super) thread: ThreadId,
+    pub(super) process: ProcessId,
+    pub(super) node: NodeId,
+    pub(super) memory: Memory,
+    /// Whether the call has blocked before. A handler runs again whenever its thread is woken.
+    pub(super) is_retry: bool,
+}
+
+/// The caller, and its machine.
+impl<'a> Call<'a> {
+    pub(super) fn new(kernel: &'a mut Kernel, tracees: &'a mut Tracees, thread: ThreadId) -> Self {
+        let is_retry = kernel.scheduler.call(thread).is_some_and(|call| call.is_retry);
+        let (process, node) = (kernel.processes[thread].process, kernel.processes[thread].node);
+        let memory = tracees[thread].tracee.memory();
+        Call { kernel, tracees, thread, process, node, memory, is_retry }
+    }
+
+    pub(super) fn caller(&mut self) -> &mut Process {
+        &mut self.kernel.processes[self.process]
+    }
+
+    /// The process on the caller's machine that an argument names. 0 names the caller's own.
+    pub(super) fn named_process(&self, id: u32) -> Result<ProcessId, Errno> {
+        if id == 0 { Ok(self.process) } else { self.kernel.processes.find(self.node, id) }
+    }
+
+    pub(super) fn has_pending_signals(&self) -> bool {
+        self.kernel.signals.pending(self.thread, self.process) != 0
+    }
+
+    pub(super) fn read_clock(&self, kind: ClockKind) -> u64 {
+        self.kernel.world.read_clock(self.node, kind)
+    }
+
+    pub(super) fn storage(&mut self) -> (&mut Storage, &mut World) {
+        (&mut self.kernel.storage[self.node.index()], &mut self.kernel.world)
+    }
+
+    pub(super) fn tree(&mut self) -> &mut Tree {
+        &mut self.storage().0.tree
+    }
+}
+
+/// The caller's memory.
+impl Call<'_> {
+    pub(super) fn load<T: Pod>(&self, from: Ptr<T>) -> Result<T, Errno> {
+        let mut value = T::zeroed();
+        self.memory.read_into(from.address, bytemuck::bytes_of_mut(&mut value)).map(|()| value)
+    }
+
+    pub(super) fn load_all<T: Pod>(&self, from: Ptr<T>, count: usize) -> Result<Vec<T>, Errno> {
+        let mut values = vec![T::zeroed(); count];
+        self.memory.read_into(from.address, bytemuck::cast_slice_mut(&mut values)).map(|()| values)
+    }
+
+    pub(super) fn load_text(&self, from: Ptr<Text>) -> Result<Vec<u8>, Errno> {
+        self.memory.read_c_string(from.address)
+    }
+
+    /// In nanoseconds.
+    pub(super) fn load_time<const UNIT: u64>(
+        &self,
+        from: Option<Ptr<Time<UNIT>>>,
+    ) -> Result<Option<u64>, Errno> {
+        from.map(|from| self.load(from)?.nanoseconds()).transpose()
+    }
+
+    /// Returns 0, as the calls do that end with this. An optional pointer may be null.
+    pub(super) fn store<T: Pod>(&self, to: impl Into<Option<Ptr<T>>>, value: T) -> Answer {
+        to.into().map_or(Ok(0), |to| self.store_all(to, &[value]).map(|_| 0))
+    }
+
+    /// Returns the number of values.
+    pub(super) fn store_all<T: Pod>(&self, to: Ptr<T>, values: &[T]) -> Answer {
+        self.memory.write(to.address, bytemuck::cast_slice(values))?;
+        Ok(values.len() as u64)
+    }
+}
+
+/// Calls that Linux carries out.
+impl Call<'_> {
+    pub(super) fn execute(&mut self, call: Sysno, arguments: &[u64]) -> Answer {
+        let (tracee, tracer) = self.tracees.get(self.thread);
+        linux_answer(tracee.execute(tracer, call, arguments))
+    }
+
+    /// Puts an argument for [`Call::execute`] into the caller's memory, and returns its address.
+    pub(super) fn write_scratch(&self, bytes: &[u8]) -> Answer {
+        let scratch = self.tracees[self.thread].scratch;
+        self.memory.write(scratch, bytes)?;
+        Ok(scratch)
+    }
+
+    pub(super) fn write_scratch_path(&self, path: &Path) -> Answer {
+        self.write_scratch(&[path.as_os_str().as_bytes(), &[0]].concat())
+    }
+
+    /// The caller's folder in the host's `/proc`.
+    pub(super) fn host_proc(&self) -> PathBuf {
+        self.tracees[self.thread].host_proc()
+    }
+}
+
+/// Waiting.
+impl Call<'_> {
+    pub(super) fn progress(&mut self) -> &mut Progress {
+        self.kernel.scheduler.call(self.thread).expect("the thread is in a call")
+    }
+
+    /// Sets the call's deadline, at its first attempt.
+    pub(super) fn set_timeout(&mut self, timeout: Option<u64>) {
+        if !self.is_retry {
+            let world = &self.kernel.world;
+            let deadline = timeout.map(|timeout| world.clocks(self.node).after(world.now, timeout));
+            self.progress().deadline = deadline;
+        }
+    }
+
+    /// The nanoseconds until the call's deadline.
+    pub(super) fn time_left(&mut self) -> Option<u64> {
+        let deadline = self.progress().deadline?;
+        Some(self.kernel.world.clocks(self.node).left_until(deadline, self.kernel.now()))
+    }
+
+    pub(super) fn is_timed_out(&mut self) -> bool {
+        self.time_left() == Some(0)
+    }
+
+    /// Records that the call changes nothing.
+    pub(super) fn note_idle(&mut self) {
+        self.kernel.scheduler.note_idle_call(self.thread);
+    }
+
+    /// Waits for a file, unless that is non-blocking or the call's time is over.
+    pub(super) fn block_on_file<T>(&mut self, file: FileId, may_wait: bool) -> Answer<T> {
+        if may_wait && !self.kernel.descriptors[file].is_nonblocking() && !self.is_timed_out() {
+            return block([WaitKey::File(file)], OnSignal::Restart);
+        }
+        self.note_idle();
+        fail(Errno::EAGAIN)
+    }
+}
+
+/// Descriptors.
+impl Call<'_> {
+    /// The simulated file behind a descriptor. If there is none, the call passes through to Linux.
+    pub(super) fn file(&self, fd: Fd) -> Answer<FileId> {
+        self.kernel.descriptors.get(self.process, fd.0).ok_or(NoResult::Passed)
+    }
+
+    /// Where Linux shows one of the caller's descriptors.
+    pub(super) fn host_link(&self, fd: Fd) -> PathBuf {
+        self.host_proc().join(format!("fd/{}", fd.0))
+    }
+
+    /// Whether Linux knows this descriptor.
+    pub(super) fn is_open(&self, fd: Fd) -> bool {
+        self.host_link(fd).symlink_metadata().is_ok()
+    }
+
+    /// Answers a call on a file of the host that is not to reach Linux.
+    pub(super) fn answer_for_host(&self, fd: Fd, answer: Answer) -> Answer {
+        require(self.is_open(fd), Errno::EBADF).and(answer)
+    }
+
+    /// Hands a reference to a file over to a new descriptor. `flags` may ask for close-on-exec and
+    /// no blocking.
+    pub(super) fn add_descriptor(&mut self, file: FileId, flags: OFlag) -> Answer {
+        self.kernel.descriptors[file].flags |= flags & OFlag::O_NONBLOCK;
+        let fd = self.execute(Sysno::eventfd2, &[0, (flags & OFlag::O_CLOEXEC).bits() as u64]);
+        match fd {
+            Ok(fd) => self.kernel.set_descriptor(self.process, fd as u32, Some(file)),
+            Err(_) => self.kernel.release_file(file),
+        }
+        fd
+    }
+
+    pub(super) fn open(&mut self, kind: FileKind, flags: OFlag) -> Answer {
+        let file = self.kernel.open(self.node, kind, flags);
+        self.add_descriptor(file, flags)
+    }
+}

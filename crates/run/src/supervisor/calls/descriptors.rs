@@ -1,0 +1,103 @@
+//! The calls that close, copy and control descriptors.
+
+use nix::errno::Errno;
+use nix::fcntl::OFlag;
+use nix::libc;
+use syscalls::Sysno;
+
+use super::{files, locks, socket_options};
+use crate::kernel::descriptors::FileKind;
+use crate::kernel::net::PIPE_BYTES;
+use crate::supervisor::answer::{Answer, NoResult, fail, require};
+use crate::supervisor::arguments::{Fd, Ptr, Variant};
+use crate::supervisor::call::Call;
+
+pub(super) fn close(call: &mut Call<'_>, fd: Fd) -> Answer {
+    call.file(fd)?;
+    call.kernel.set_descriptor(call.process, fd.0, None);
+    // If the call passed, the placeholder would stay while other threads run.
+    call.execute(Sysno::close, &[fd.into()])
+}
+
+pub(super) fn close_range(call: &mut Call<'_>, first: Fd, last: Fd, flags: u32) -> Answer {
+    let flags = flags & !libc::CLOSE_RANGE_UNSHARE;
+    let result = call.execute(Sysno::close_range, &[first.into(), last.into(), flags.into()]);
+    forget_closed(call);
+    result
+}
+
+/// Closes the simulated files whose placeholders Linux has closed.
+pub(super) fn forget_closed(call: &mut Call<'_>) {
+    for number in call.kernel.descriptors.numbers(call.process) {
+        if !call.is_open(Fd(number)) {
+            call.kernel.set_descriptor(call.process, number, None);
+        }
+    }
+}
+
+/// Any call that copies a descriptor and returns the copy. Linux alone reads its other arguments.
+pub(super) fn duplicate(call: &mut Call<'_>, name: Sysno, fd: Fd, others: &[u64]) -> Answer {
+    let copy = call.execute(name, &[&[fd.into()], others].concat())?;
+    if Fd(copy as u32) != fd {
+        let file = call.file(fd).ok();
+        file.into_iter().for_each(|file| call.kernel.descriptors.retain(file));
+        call.kernel.set_descriptor(call.process, copy as u32, file);
+    }
+    Ok(copy)
+}
+
+pub(super) fn fcntl(call: &mut Call<'_>, fd: Fd, command: i32, argument: Variant) -> Answer {
+    match command {
+        libc::F_GETFD | libc::F_SETFD => Err(NoResult::Passed),
+        libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => {
+            duplicate(call, Sysno::fcntl, fd, &[command as u64, argument.get()])
+        }
+        libc::F_GETLK | libc::F_SETLK | libc::F_SETLKW | libc::F_OFD_GETLK..=libc::F_OFD_SETLKW => {
+            locks::lock_range(call, fd, command, argument.get())
+        }
+        libc::F_GETFL => Ok(call.kernel.descriptors[call.file(fd)?].flags.bits() as u64),
+        libc::F_SETFL => {
+            let file = call.file(fd)?;
+            call.kernel.descriptors[file].change_flags(argument.get());
+            Ok(0)
+        }
+        libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => Ok(PIPE_BYTES as u64),
+        libc::F_SETOWN | libc::F_GETOWN => Ok(0),
+        _ => fail(Errno::EINVAL),
+    }
+}
+
+pub(super) fn ioctl(call: &mut Call<'_>, fd: Fd, request: u32, argument: Variant) -> Answer {
+    let (request, number) = (u64::from(request), argument.get::<Ptr<u32>>());
+    if matches!(request, libc::FIOCLEX | libc::FIONCLEX) {
+        return Err(NoResult::Passed);
+    }
+    let Ok(id) = call.file(fd) else {
+        let is_harmless = matches!(request, libc::FIONREAD | libc::FIONBIO);
+        let answer = if is_harmless { Err(NoResult::Passed) } else { fail(Errno::ENOTTY) };
+        return call.answer_for_host(fd, answer);
+    };
+    match (request, &call.kernel.descriptors[id].kind) {
+        (libc::FIONBIO, _) => {
+            let is_on = call.load(number)? != 0;
+            call.kernel.descriptors[id].flags.set(OFlag::O_NONBLOCK, is_on);
+            Ok(0)
+        }
+        (libc::FIONREAD, FileKind::Inode) => {
+            let open = files::opened(call, id, Errno::ENOTTY)?;
+            let (inode, offset) = (open.inode, open.offset);
+            let left = call.tree()[inode].len().saturating_sub(offset);
+            call.store(number, left as u32)
+        }
+        (_, FileKind::Socket) => socket_options::ioctl(call, id, request, argument),
+        _ => fail(Errno::ENOTTY),
+    }
+}
+
+pub(super) fn eventfd(call: &mut Call<'_>, count: u32, flags: i32) -> Answer {
+    let known = libc::EFD_CLOEXEC | libc::EFD_NONBLOCK | libc::EFD_SEMAPHORE;
+    require(flags & !known == 0, Errno::EINVAL)?;
+    let kind =
+        FileKind::Event { count: count.into(), is_semaphore: flags & libc::EFD_SEMAPHORE != 0 };
+    call.open(kind, OFlag::from_bits_retain(flags & !libc::EFD_SEMAPHORE) | OFlag::O_RDWR)
+}

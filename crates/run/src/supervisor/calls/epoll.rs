@@ -1,0 +1,69 @@
+//! The calls of `epoll`.
+
+use bytemuck::{Pod, Zeroable};
+use nix::errno::Errno;
+use nix::fcntl::OFlag;
+use nix::libc;
+
+use super::poll::block_or_time_out;
+use crate::kernel::descriptors::FileKind;
+use crate::kernel::epoll::{Epoll, Events, Interest};
+use crate::kernel::scheduler::WaitKey;
+use crate::supervisor::answer::{Answer, fail, require};
+use crate::supervisor::arguments::{Fd, Ptr};
+use crate::supervisor::call::Call;
+
+/// `epoll_event`.
+#[derive(Clone, Copy, Debug, Pod, Zeroable)]
+#[repr(C, packed)]
+pub(super) struct EpollEvent {
+    events: Events,
+    data: u64,
+}
+
+pub(super) fn create(call: &mut Call<'_>, flags: OFlag) -> Answer {
+    call.open(FileKind::Epoll(Epoll::default()), flags | OFlag::O_RDWR)
+}
+
+pub(super) fn control(
+    call: &mut Call<'_>,
+    epoll: Fd,
+    operation: i32,
+    fd: Fd,
+    event: Ptr<EpollEvent>,
+) -> Answer {
+    let epoll = call.file(epoll)?;
+    let Ok(file) = call.file(fd) else { return call.answer_for_host(fd, fail(Errno::EPERM)) };
+    let (descriptors, key) = (&mut call.kernel.descriptors, (file, fd.0));
+    require(!matches!(descriptors[file].kind, FileKind::Inode), Errno::EPERM)?;
+    require(!descriptors.watches(file, epoll), Errno::ELOOP)?;
+    match (operation, descriptors.epoll(epoll).ok_or(Errno::EINVAL)?.contains(key)) {
+        (libc::EPOLL_CTL_ADD, true) => return fail(Errno::EEXIST),
+        (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, false) => return fail(Errno::ENOENT),
+        (libc::EPOLL_CTL_DEL, true) => descriptors.unwatch(epoll, key),
+        (libc::EPOLL_CTL_ADD | libc::EPOLL_CTL_MOD, _) => {
+            let EpollEvent { events, data } = call.load(event)?;
+            call.kernel.watch(epoll, key, Interest { events, data });
+        }
+        _ => return fail(Errno::EINVAL),
+    }
+    Ok(0)
+}
+
+pub(super) fn wait(
+    call: &mut Call<'_>,
+    fd: Fd,
+    to: Ptr<EpollEvent>,
+    limit: i32,
+    timeout: Option<u64>,
+) -> Answer {
+    let epoll = call.file(fd)?;
+    require(limit > 0, Errno::EINVAL)?;
+    call.set_timeout(timeout);
+    let ready = call.kernel.take_events(epoll, limit as usize).ok_or(Errno::EINVAL)?;
+    if ready.is_empty() {
+        block_or_time_out(call, vec![WaitKey::File(epoll)])?;
+    }
+    let events = ready.into_iter().map(|Interest { events, data }| EpollEvent { events, data });
+    call.store_all(to, &Vec::from_iter(events))
+}

@@ -1,0 +1,90 @@
+//! The ends of threads and processes, and waiting for them.
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::wait::WaitPidFlag;
+use syscalls::Sysno;
+
+use super::signals::selection;
+use crate::kernel::ExitStatus;
+use crate::kernel::futexes::ANY_BITS;
+use crate::kernel::ids::ProcessId;
+use crate::kernel::scheduler::WaitKey;
+use crate::supervisor::abi::{Siginfo, Usage};
+use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, fail};
+use crate::supervisor::arguments::Ptr;
+use crate::supervisor::call::Call;
+
+pub(super) fn thread(call: &mut Call<'_>, code: u8) -> Answer {
+    let processes = &call.kernel.processes;
+    let threads = &processes[call.process].threads;
+    if threads.iter().all(|id| *id == call.thread || processes[*id].has_exited) {
+        return process(call, code);
+    }
+    let word = processes[call.thread].clear_at_exit;
+    if word != 0 && call.store(Ptr::at(word), 0_u32).is_ok() {
+        call.kernel.wake_futex(call.process, word, (1, ANY_BITS), false);
+    }
+    if call.thread == call.process.first_thread() {
+        call.kernel.processes[call.thread].has_exited = true;
+        call.kernel.scheduler.deschedule(call.thread);
+    } else {
+        call.kernel.remove_thread(call.thread);
+        call.tracees.remove(call.thread).execute(&mut call.tracees.tracer, Sysno::exit, &[0]);
+    }
+    Err(NoResult::Handled)
+}
+
+pub(super) fn process(call: &mut Call<'_>, code: u8) -> Answer {
+    call.kernel.end_process(call.process, ExitStatus::of_code(code));
+    Err(NoResult::Handled)
+}
+
+pub(super) fn wait4(
+    call: &mut Call<'_>,
+    which: i32,
+    result: Option<Ptr<i32>>,
+    options: WaitPidFlag,
+    usage: Option<Ptr<Usage>>,
+) -> Answer {
+    let Some((child, status)) = ended_child(call, which, options)? else { return Ok(0) };
+    call.store(result, status.0)?;
+    call.store(usage, Usage::default())?;
+    Ok(child.0.into())
+}
+
+pub(super) fn waitid(
+    call: &mut Call<'_>,
+    kind: u32,
+    id: i32,
+    result: Option<Ptr<Siginfo>>,
+    options: WaitPidFlag,
+) -> Answer {
+    let which = match kind {
+        libc::P_ALL => -1,
+        libc::P_PID => id,
+        libc::P_PGID => id.wrapping_neg(),
+        _ => return fail(Errno::EINVAL),
+    };
+    let ended = ended_child(call, which, options)?;
+    call.store(
+        result,
+        ended.map(|(child, status)| status.as_signal(child).into()).unwrap_or_default(),
+    )
+}
+
+fn ended_child(
+    call: &mut Call<'_>,
+    which: i32,
+    options: WaitPidFlag,
+) -> Answer<Option<(ProcessId, ExitStatus)>> {
+    let selection = selection(call, which);
+    let ended = call.kernel.processes.ended_child(call.process, selection)?;
+    match ended {
+        Some(_) if options.contains(WaitPidFlag::WNOWAIT) => {}
+        Some((child, _)) => call.kernel.processes.reap(child),
+        None if options.contains(WaitPidFlag::WNOHANG) => call.note_idle(),
+        None => return block([WaitKey::Child(call.process)], OnSignal::Restart),
+    }
+    Ok(ended)
+}

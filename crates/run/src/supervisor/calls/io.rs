@@ -1,0 +1,110 @@
+//! Reading and writing, for every kind of file.
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::socket::MsgFlags;
+
+use super::{files, signals, transfer};
+use crate::kernel::descriptors::FileKind;
+use crate::kernel::ids::FileId;
+use crate::supervisor::answer::{Answer, fail, require};
+use crate::supervisor::arguments::{Fd, Ptr};
+use crate::supervisor::buffers::{Buffers, Iovec};
+use crate::supervisor::call::Call;
+use crate::tracee::SCRATCH_BYTES;
+
+/// An offset of -1 stands for the file's own position.
+pub(super) fn explicit(offset: u64) -> Option<u64> {
+    (offset != u64::MAX).then_some(offset)
+}
+
+pub(super) fn read(call: &mut Call<'_>, id: FileId, into: &Buffers, offset: Option<u64>) -> Answer {
+    let counter = |count: u64| (count > 0).then(|| count.to_le_bytes().to_vec());
+    let file = &mut call.kernel.descriptors[id];
+    require(file.is_readable(), Errno::EBADF)?;
+    let bytes = match &mut file.kind {
+        FileKind::Inode => {
+            let (storage, world) = call.storage();
+            Some(storage.read(world, id, offset, into.len())?)
+        }
+        _ if offset.is_some() => return fail(Errno::ESPIPE),
+        FileKind::Socket => return Ok(transfer::receive(call, id, into, MsgFlags::empty())?.len),
+        FileKind::Output(_) | FileKind::Epoll(_) => return fail(Errno::EINVAL),
+        _ if into.len() < 8 => return fail(Errno::EINVAL),
+        FileKind::Event { count, is_semaphore } => {
+            let taken = if *is_semaphore { (*count).min(1) } else { *count };
+            *count -= taken;
+            counter(taken)
+        }
+        FileKind::Timer(timer) => counter(call.kernel.timers.take_expirations(*timer)),
+        &mut FileKind::Signals { set, .. } => signals::next_record(call, set),
+    };
+    match bytes {
+        Some(bytes) => into.write(0, &bytes),
+        None => call.block_on_file(id, true),
+    }
+}
+
+pub(super) fn write(
+    call: &mut Call<'_>,
+    id: FileId,
+    from: &Buffers,
+    offset: Option<u64>,
+) -> Answer {
+    let file = &mut call.kernel.descriptors[id];
+    require(file.is_writable(), Errno::EBADF)?;
+    match &mut file.kind {
+        FileKind::Inode => files::write(call, id, offset, from),
+        _ if offset.is_some() => fail(Errno::ESPIPE),
+        FileKind::Socket => transfer::send(call, id, from, MsgFlags::empty(), None),
+        FileKind::Output(output) => {
+            let bytes = from.read_all()?;
+            output.write(&bytes, &mut call.kernel.world.notices);
+            call.kernel.world.hash_bytes(&bytes);
+            Ok(bytes.len() as u64)
+        }
+        FileKind::Event { count, .. } => {
+            let added = from.read(0, 8)?.try_into().map_err(|_| Errno::EINVAL)?;
+            *count = count.saturating_add(u64::from_le_bytes(added));
+            call.kernel.notify(id, libc::EPOLLIN);
+            Ok(8)
+        }
+        _ => fail(Errno::EINVAL),
+    }
+}
+
+pub(super) fn pwritev(
+    call: &mut Call<'_>,
+    fd: Fd,
+    parts: Ptr<Iovec>,
+    count: usize,
+    offset: u64,
+    flags: i32,
+) -> Answer {
+    require(flags == 0, Errno::EOPNOTSUPP)?;
+    write(call, call.file(fd)?, &Buffers::many(call, parts, count)?, explicit(offset))
+}
+
+/// Copies through the caller's scratch memory, so each call moves only a little.
+pub(super) fn sendfile(
+    call: &mut Call<'_>,
+    to: Fd,
+    from: Fd,
+    offset_at: Option<Ptr<u64>>,
+    len: usize,
+) -> Answer {
+    let to = call.file(to).map_err(|_| Errno::EBADF)?;
+    // Callers fall back to reading and writing.
+    let from = call.file(from).map_err(|_| Errno::EINVAL)?;
+    let own = files::opened(call, from, Errno::EINVAL)?.offset;
+    let offset = offset_at.map_or(Ok(own), |at| call.load(at))?;
+    let (storage, world) = call.storage();
+    let bytes = storage.read(world, from, Some(offset), len.min(SCRATCH_BYTES))?;
+    let scratch = Ptr::at(call.write_scratch(&bytes)?);
+    let sent = write(call, to, &Buffers::one(call, scratch, bytes.len()), None)?;
+    match offset_at {
+        Some(at) => _ = call.store(at, offset + sent)?,
+        None => files::opened(call, from, Errno::EINVAL)?.offset = offset + sent,
+    }
+    Ok(sent)
+}

@@ -1,0 +1,31 @@
+//! The handlers of system calls. Each takes typed arguments, and `table` says which answers which
+//! call.
+
+mod descriptors;
+mod epoll;
+mod exit;
+mod files;
+mod futex;
+mod io;
+mod locks;
+mod messages;
+mod mmap;
+mod names;
+mod open;
+mod paths;
+mod poll;
+mod pseudo_files;
+mod scripts;
+mod signals;
+mod socket_options;
+mod sockets;
+mod spawn;
+mod stat;
+mod system;
+mod table;
+mod target;
+mod time;
+mod timers;
+mod transfer;
+
+pub(super) use self::table::dispatch;

@@ -1,0 +1,101 @@
+//! `poll` and `select`.
+
+use bytemuck::{Pod, Zeroable};
+use nix::errno::Errno;
+use nix::libc::{self, EPOLLERR, EPOLLIN, EPOLLOUT, EPOLLPRI};
+
+use crate::kernel::epoll::{ALWAYS_REPORTED_EVENTS, Events};
+use crate::kernel::scheduler::WaitKey;
+use crate::supervisor::abi::Time;
+use crate::supervisor::answer::{Answer, OnSignal, block, require};
+use crate::supervisor::arguments::{Fd, Ptr};
+use crate::supervisor::call::Call;
+
+const MAX_DESCRIPTORS: u32 = 1 << 20;
+
+/// `pollfd`.
+#[derive(Clone, Copy, Debug, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct PollEntry {
+    fd: u32,
+    wanted: u16,
+    ready: u16,
+}
+
+/// Converts a timeout in milliseconds; a negative one means no timeout.
+pub(super) fn milliseconds(timeout: i32) -> Option<u64> {
+    u64::try_from(timeout).ok().map(|timeout| timeout * 1_000_000)
+}
+
+/// The events of a descriptor. A simulated file is added to the `keys`.
+fn events_of(call: &Call<'_>, fd: Fd, keys: &mut Vec<WaitKey>) -> Option<Events> {
+    let Ok(file) = call.file(fd) else { return call.is_open(fd).then_some(EPOLLIN | EPOLLOUT) };
+    keys.push(WaitKey::File(file));
+    Some(call.kernel.readiness(file))
+}
+
+/// Ends a call that has found nothing ready.
+pub(super) fn block_or_time_out(call: &mut Call<'_>, keys: Vec<WaitKey>) -> Answer<()> {
+    if !call.is_timed_out() {
+        return block(keys, OnSignal::Fail);
+    }
+    if !call.is_retry {
+        call.note_idle();
+    }
+    Ok(())
+}
+
+pub(super) fn poll(
+    call: &mut Call<'_>,
+    at: Ptr<PollEntry>,
+    count: u32,
+    timeout: Option<u64>,
+) -> Answer {
+    require(count <= MAX_DESCRIPTORS, Errno::EINVAL)?;
+    call.set_timeout(timeout);
+    let (mut entries, mut keys) = (call.load_all(at, count as usize)?, Vec::new());
+    for entry in &mut entries {
+        let (fd, wanted) = (Fd(entry.fd), i32::from(entry.wanted) | ALWAYS_REPORTED_EVENTS);
+        let events = if fd.is_negative() { Some(0) } else { events_of(call, fd, &mut keys) };
+        entry.ready = events.map_or(libc::POLLNVAL as u16, |events| (events & wanted) as u16);
+    }
+    let ready = entries.iter().filter(|entry| entry.ready != 0).count();
+    if ready == 0 {
+        block_or_time_out(call, keys)?;
+    }
+    call.store_all(at, &entries).map(|_| ready as u64)
+}
+
+/// The sets are those for reading, for writing and for urgent data.
+pub(super) fn select<const UNIT: u64>(
+    call: &mut Call<'_>,
+    count: u32,
+    sets: [Option<Ptr<u64>>; 3],
+    timeout: Option<Ptr<Time<UNIT>>>,
+) -> Answer {
+    const EVENTS: [Events; 3] = [EPOLLIN | ALWAYS_REPORTED_EVENTS, EPOLLOUT | EPOLLERR, EPOLLPRI];
+    require(count <= MAX_DESCRIPTORS, Errno::EINVAL)?;
+    call.set_timeout(call.load_time(timeout)?);
+    let left = call.time_left().unwrap_or(0);
+    let _ = call.store(timeout, Time::of(left));
+    let (mut keys, mut ready, mut results) = (Vec::new(), 0, Vec::new());
+    for (set, wanted) in sets.into_iter().zip(EVENTS) {
+        let Some(set) = set else { continue };
+        let asked = call.load_all(set, count.div_ceil(64) as usize)?;
+        let mut result = vec![0; asked.len()];
+        for fd in (0..count).filter(|fd| asked[*fd as usize / 64] >> (fd % 64) & 1 == 1) {
+            if events_of(call, Fd(fd), &mut keys).ok_or(Errno::EBADF)? & wanted != 0 {
+                result[fd as usize / 64] |= 1 << (fd % 64);
+                ready += 1;
+            }
+        }
+        results.push((set, result));
+    }
+    if ready == 0 {
+        block_or_time_out(call, keys)?;
+    }
+    for (set, result) in results {
+        call.store_all(set, &result)?;
+    }
+    Ok(ready)
+}

@@ -1,0 +1,181 @@
+//! New threads, new processes and new programs.
+
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sched::CloneFlags;
+use syscalls::Sysno;
+
+use super::paths::{At, host_argument, resolve};
+use super::target::Target;
+use super::{descriptors, scripts};
+use crate::kernel::fs::HostPath;
+use crate::kernel::ids::ProcessId;
+use crate::kernel::scheduler::WaitKey;
+use crate::supervisor::answer::{
+    Answer, NoResult, OnSignal, block, fail, linux_answer, unsupported,
+};
+use crate::supervisor::arguments::Ptr;
+use crate::supervisor::call::Call;
+use crate::tracee::Stop;
+
+/// The flags that the kernel carries out itself, since they concern ids and waiting.
+const SIMULATED_FLAGS: i32 = libc::CLONE_PARENT_SETTID
+    | libc::CLONE_CHILD_SETTID
+    | libc::CLONE_CHILD_CLEARTID
+    | libc::CLONE_VFORK
+    | libc::CLONE_UNTRACED;
+const NAMESPACE_FLAGS: i32 = libc::CLONE_NEWNS
+    | libc::CLONE_NEWCGROUP
+    | libc::CLONE_NEWUTS
+    | libc::CLONE_NEWIPC
+    | libc::CLONE_NEWUSER
+    | libc::CLONE_NEWPID
+    | libc::CLONE_NEWNET;
+
+pub(super) fn fork(call: &mut Call<'_>, flags: CloneFlags) -> Answer {
+    clone(call, flags | CloneFlags::from_bits_retain(libc::SIGCHLD), 0, Ptr::at(0), Ptr::at(0), 0)
+}
+
+pub(super) fn clone(
+    call: &mut Call<'_>,
+    flags: CloneFlags,
+    stack: u64,
+    parent_word: Ptr<u32>,
+    child_word: Ptr<u32>,
+    tls: u64,
+) -> Answer {
+    if call.is_retry {
+        return wait_in_vfork(call);
+    }
+    let has = |flag: i32| flags.bits() & flag != 0;
+    let is_thread = has(libc::CLONE_THREAD);
+    if has(NAMESPACE_FLAGS) {
+        return fail(Errno::EPERM);
+    } else if has(libc::CLONE_PIDFD) {
+        return fail(Errno::EINVAL);
+    } else if is_thread != has(libc::CLONE_FILES) {
+        return unsupported("clone with descriptors that are shared otherwise than among threads");
+    }
+    // Each process becomes a child of the tracer, so that Linux sends no program a signal.
+    let real_flags = (flags.bits() & !SIMULATED_FLAGS | libc::CLONE_PARENT) as u32;
+    let (parent, tracer) = call.tracees.get(call.thread);
+    let tid = match parent.begin(tracer, Sysno::clone, &[real_flags.into(), stack, 0, 0, tls]) {
+        Stop::Spawned(tid) => tid,
+        stop => return linux_answer(parent.result(stop)),
+    };
+    parent.finish(tracer);
+    let tracee = parent.child(tracer, tid, !is_thread)?;
+    let child = if is_thread {
+        call.kernel.add_thread(call.process)
+    } else {
+        let process = call.kernel.fork(call.process, has(libc::CLONE_VM));
+        call.kernel.processes[process].suspends_parent = has(libc::CLONE_VFORK);
+        process.first_thread()
+    };
+    let (child_memory, scratch) = (tracee.memory(), call.tracees[call.thread].scratch);
+    call.tracees.add(child, tracee, scratch);
+    if has(libc::CLONE_PARENT_SETTID) {
+        call.store(parent_word, child.0)?;
+    }
+    if has(libc::CLONE_CHILD_SETTID) {
+        child_memory.write(child_word.address, &child.0.to_le_bytes())?;
+    }
+    if has(libc::CLONE_CHILD_CLEARTID) {
+        call.kernel.processes[child].clear_at_exit = child_word.address;
+    }
+    call.progress().child = Some(child);
+    wait_in_vfork(call)
+}
+
+/// Returns the child's id once its parent may go on.
+fn wait_in_vfork(call: &mut Call<'_>) -> Answer {
+    let child = call.progress().child.expect("the call has made one").0;
+    match call.kernel.processes.get(ProcessId(child)).is_some_and(|child| child.suspends_parent) {
+        true => block([WaitKey::Child(call.process)], OnSignal::Ignore),
+        false => Ok(child.into()),
+    }
+}
+
+/// Linux alone reads the lists at the two addresses.
+pub(super) fn execve(call: &mut Call<'_>, at: At, arguments: u64, environment: u64) -> Answer {
+    let host = match resolve(call, at)? {
+        Target::Host(host) => host,
+        Target::Entry(entry) if entry.node.is_none() => return fail(Errno::ENOENT),
+        _ => {
+            return Err(NoResult::Refused {
+                action:
+                    "executes a file in {data} or in a temporary folder, which is not simulated"
+                        .to_owned(),
+                remedy: "put the file beside the cluster file, or hand a script to its interpreter",
+            });
+        }
+    };
+    scripts::check_interpreter_line(&host.path)?;
+    call.kernel.mounts.note_opened(&host);
+    let stand_in = enter_folder_of(call, &host)?;
+    let path = match &stand_in {
+        Some(stand_in) => call.write_scratch(&[stand_in, &[0][..]].concat())?,
+        None => host_argument(call, &host, at)?,
+    };
+    let (tracee, tracer) = call.tracees.get(call.thread);
+    let stop = tracee.begin(tracer, Sysno::execve, &[path, arguments, environment]);
+    if !matches!(stop, Stop::Exec(_)) {
+        let result = tracee.result(stop);
+        if stand_in.is_some() {
+            restore_directory(call)?;
+        }
+        return linux_answer(result);
+    }
+    go_on_as_first_thread(call, &host.path);
+    if call.tracees.prepare_program(call.kernel, call.process).is_err() {
+        return unsupported("a program that is not made for 64-bit x86");
+    }
+    descriptors::forget_closed(call);
+    if let Some(stand_in) = stand_in {
+        let shown = host.shown.as_os_str().as_bytes();
+        call.tracees[call.thread].tracee.replace_program_path(&stand_in, shown)?;
+        restore_directory(call)?;
+    }
+    Err(NoResult::Handled)
+}
+
+/// Linux has ended the other threads, and the caller goes on with the id of the process.
+fn go_on_as_first_thread(call: &mut Call<'_>, program: &Path) {
+    let (caller, tracee) = (call.thread, call.tracees.remove(call.thread));
+    for other in call.kernel.processes[call.process].threads.iter().filter(|it| **it != caller) {
+        call.tracees.remove(*other);
+    }
+    call.kernel
+        .exec(caller, program.file_name().unwrap_or_default().to_string_lossy().into_owned());
+    (call.thread, call.memory) = (call.process.first_thread(), tracee.memory());
+    call.tracees.add(call.thread, tracee, 0);
+}
+
+/// Linux copies a program's path onto its stack, where a real path would move every address. So
+/// the caller enters the folder of a program in a mount, and executes a stand-in such as
+/// `.////name`, which is as long as the shown path and is overwritten by it.
+fn enter_folder_of(call: &mut Call<'_>, host: &HostPath) -> Answer<Option<Vec<u8>>> {
+    let is_needed = !host.is_as_given && host.path != host.shown && host.path.is_file();
+    let (true, Some(folder), Some(name)) = (is_needed, host.path.parent(), host.path.file_name())
+    else {
+        return Ok(None);
+    };
+    chdir_in_linux(call, folder)?;
+    let slashes = vec![b'/'; host.shown.as_os_str().len() - name.len() - 1];
+    Ok(Some([b".", &slashes[..], name.as_bytes()].concat()))
+}
+
+fn restore_directory(call: &mut Call<'_>) -> Answer {
+    let process = &call.kernel.processes[call.process];
+    match process.is_in_host_directory {
+        true => chdir_in_linux(call, &call.kernel.mounts.real(&process.directory)),
+        false => Ok(0),
+    }
+}
+
+fn chdir_in_linux(call: &mut Call<'_>, real: &Path) -> Answer {
+    call.execute(Sysno::chdir, &[call.write_scratch_path(real)?])
+}

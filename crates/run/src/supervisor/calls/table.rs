@@ -1,0 +1,306 @@
+//! Which handler answers which system call. A call that is not listed here ends the run.
+
+use nix::errno::Errno;
+use nix::fcntl::{AtFlags, OFlag};
+use nix::libc;
+use nix::sched::CloneFlags;
+use syscalls::Sysno;
+
+use super::paths::At;
+use super::stat::Attribute;
+use super::{
+    descriptors, epoll, exit, files, futex, io, locks, messages, mmap, names, open, paths, poll,
+    signals, socket_options, sockets, spawn, stat, system, time, timers,
+};
+use crate::supervisor::abi::{self, Timespec, Timeval};
+use crate::supervisor::answer::{Answer, NoResult, fail, unsupported};
+use crate::supervisor::arguments::{Argument, Fd, Ptr};
+use crate::supervisor::buffers::Buffers;
+use crate::supervisor::call::Call;
+
+const NO_FLAGS: OFlag = OFlag::empty();
+const FOLLOW: AtFlags = AtFlags::empty();
+const NO_FOLLOW: AtFlags = AtFlags::AT_SYMLINK_NOFOLLOW;
+
+/// Each line names a call's arguments in Linux's order. They are decoded into the types that its
+/// handler takes.
+macro_rules! table {
+    ($c:ident: $($($name:ident)|+ ($($argument:ident $(: $kind:ty)?),*) => $handler:expr,)*) => {
+        pub(in crate::supervisor) fn dispatch(
+            $c: &mut Call<'_>,
+            number: u64,
+            registers: [u64; 6],
+        ) -> Answer {
+            let mut registers = registers.into_iter();
+            let mut next = || registers.next().expect("no call has more than six arguments");
+            match Sysno::new(number as usize) {
+                $($(Some(Sysno::$name))|+ => {
+                    $(let $argument $(: $kind)? = Argument::decode(next());)*
+                    $handler
+                })*
+                Some(name) => unsupported(format!("the system call {name}")),
+                None => unsupported(format!("system call number {number}")),
+            }
+        }
+    };
+}
+
+table! { c:
+    // Reading and writing
+    read(fd, bytes, len) => io::read(c, c.file(fd)?, &Buffers::one(c, bytes, len), None),
+    pread64(fd, bytes, len, offset) =>
+        io::read(c, c.file(fd)?, &Buffers::one(c, bytes, len), Some(offset)),
+    readv(fd, parts, count) => io::read(c, c.file(fd)?, &Buffers::many(c, parts, count)?, None),
+    preadv | preadv2(fd, parts, count, offset) =>
+        io::read(c, c.file(fd)?, &Buffers::many(c, parts, count)?, io::explicit(offset)),
+    write(fd, bytes, len) => io::write(c, c.file(fd)?, &Buffers::one(c, bytes, len), None),
+    pwrite64(fd, bytes, len, offset) =>
+        io::write(c, c.file(fd)?, &Buffers::one(c, bytes, len), Some(offset)),
+    writev(fd, parts, count) => io::write(c, c.file(fd)?, &Buffers::many(c, parts, count)?, None),
+    pwritev(fd, parts, count, offset) => io::pwritev(c, fd, parts, count, offset, 0),
+    pwritev2(fd, parts, count, offset, _high: u64, flags) =>
+        io::pwritev(c, fd, parts, count, offset, flags),
+    sendfile(to, from, offset, len) => io::sendfile(c, to, from, offset, len),
+
+    // Descriptors
+    close(fd) => descriptors::close(c, fd),
+    close_range(first, last, flags) => descriptors::close_range(c, first, last, flags),
+    dup(fd) => descriptors::duplicate(c, Sysno::dup, fd, &[]),
+    dup2(fd, new) => descriptors::duplicate(c, Sysno::dup2, fd, &[new]),
+    dup3(fd, new, flags) => descriptors::duplicate(c, Sysno::dup3, fd, &[new, flags]),
+    fcntl(fd, command, argument) => descriptors::fcntl(c, fd, command, argument),
+    ioctl(fd, request, argument) => descriptors::ioctl(c, fd, request, argument),
+    eventfd(count) => descriptors::eventfd(c, count, 0),
+    eventfd2(count, flags) => descriptors::eventfd(c, count, flags),
+
+    // Waiting for files and memory
+    poll(entries, count, timeout) => poll::poll(c, entries, count, poll::milliseconds(timeout)),
+    ppoll(entries, count, timeout: Option<Ptr<Timespec>>, mask) => {
+        signals::block_in_call(c, mask)?;
+        poll::poll(c, entries, count, c.load_time(timeout)?)
+    },
+    select(count, read, write, urgent, timeout: Option<Ptr<Timeval>>) =>
+        poll::select(c, count, [read, write, urgent], timeout),
+    pselect6(count, read, write, urgent, timeout: Option<Ptr<Timespec>>, mask) => {
+        signals::block_in_select(c, mask)?;
+        poll::select(c, count, [read, write, urgent], timeout)
+    },
+    epoll_create() => epoll::create(c, NO_FLAGS),
+    epoll_create1(flags) => epoll::create(c, flags),
+    epoll_ctl(set, operation, fd, event) => epoll::control(c, set, operation, fd, event),
+    epoll_wait(fd, events, limit, timeout) =>
+        epoll::wait(c, fd, events, limit, poll::milliseconds(timeout)),
+    epoll_pwait(fd, events, limit, timeout, mask) => {
+        signals::block_in_call(c, mask)?;
+        epoll::wait(c, fd, events, limit, poll::milliseconds(timeout))
+    },
+    epoll_pwait2(fd, events, limit, timeout: Option<Ptr<Timespec>>, mask) => {
+        signals::block_in_call(c, mask)?;
+        epoll::wait(c, fd, events, limit, c.load_time(timeout)?)
+    },
+    futex(word, operation, value, timeout, other, last) =>
+        futex::futex(c, word, operation, value, timeout, other, last),
+
+    // Clocks and timers
+    clock_gettime(clock, to: Ptr<Timespec>) => time::get(c, clock, Some(to)),
+    gettimeofday(to: Option<Ptr<Timeval>>) => time::get(c, libc::CLOCK_REALTIME, to),
+    time(to) => time::seconds(c, to),
+    clock_getres(_clock: i32, to: Option<Ptr<Timespec>>) => c.store(to, Timespec::of(1)),
+    nanosleep(time, left) => time::sleep(c, libc::CLOCK_MONOTONIC, 0, time, left),
+    clock_nanosleep(clock, flags, time, left) => time::sleep(c, clock, flags, time, left),
+    sched_yield() => time::end_turn(c),
+    alarm(seconds) => timers::alarm(c, seconds),
+    getitimer(which, to: Ptr<[Timeval; 2]>) =>
+        timers::of_alarm(c, which).and_then(|timer| timers::get(c, timer, Some(to))),
+    setitimer(which, new: Ptr<[Timeval; 2]>, old) =>
+        timers::of_alarm(c, which).and_then(|timer| timers::set(c, timer, 0, new, old)),
+    timer_create(clock, event, id) => timers::create(c, clock, event, id),
+    timer_gettime(id, to: Ptr<[Timespec; 2]>) => timers::get(c, timers::own(c, id)?, Some(to)),
+    timer_settime(id, flags, new: Ptr<[Timespec; 2]>, old) =>
+        timers::set(c, timers::own(c, id)?, flags, new, old),
+    timer_getoverrun() => Ok(0),
+    timer_delete(id) => timers::delete(c, id),
+    timerfd_create(clock, flags) => timers::create_file(c, clock, flags),
+    timerfd_gettime(fd, to: Ptr<[Timespec; 2]>) => timers::get(c, timers::of_file(c, fd)?, Some(to)),
+    timerfd_settime(fd, flags, new: Ptr<[Timespec; 2]>, old) =>
+        timers::set(c, timers::of_file(c, fd)?, flags, new, old),
+
+    // Pipes and sockets
+    pipe(fds) => sockets::pipe(c, fds, NO_FLAGS),
+    pipe2(fds, flags) => sockets::pipe(c, fds, flags),
+    socket(family, kind, protocol) => sockets::socket(c, family, kind, protocol),
+    socketpair(family, kind, _protocol: i32, fds) => sockets::pair(c, family, kind, fds),
+    bind(fd, address, len) => sockets::bind(c, sockets::of(c, fd)?, address, len),
+    listen(fd) => sockets::listen(c, sockets::of(c, fd)?),
+    accept(fd, address, len) => sockets::accept(c, sockets::of(c, fd)?, address, len, NO_FLAGS),
+    accept4(fd, address, len, flags) => sockets::accept(c, sockets::of(c, fd)?, address, len, flags),
+    connect(fd, address, len) => sockets::connect(c, sockets::of(c, fd)?, address, len),
+    shutdown(fd, how) => sockets::shutdown(c, sockets::of(c, fd)?, how),
+    getsockname(fd, address, len) => sockets::name(c, sockets::of(c, fd)?, address, len),
+    getpeername(fd, address, len) => sockets::peer_name(c, sockets::of(c, fd)?, address, len),
+    getsockopt(fd, level, name, value, len) =>
+        socket_options::get(c, sockets::of(c, fd)?, level, name, value, len),
+    setsockopt(fd, level, name, value, len) =>
+        socket_options::set(c, sockets::of(c, fd)?, level, name, value, len),
+    sendto(fd, bytes, len, flags, to, to_len) =>
+        messages::sendto(c, sockets::of(c, fd)?, &Buffers::one(c, bytes, len), flags, to, to_len),
+    recvfrom(fd, bytes, len, flags, from, from_len) => {
+        let into = Buffers::one(c, bytes, len);
+        messages::recvfrom(c, sockets::of(c, fd)?, &into, flags, from, from_len)
+    },
+    sendmsg(fd, header, flags) => messages::sendmsg(c, sockets::of(c, fd)?, header, flags),
+    recvmsg(fd, header, flags) => messages::recvmsg(c, sockets::of(c, fd)?, header, flags),
+    sendmmsg(fd, headers, count, flags) =>
+        messages::first_of_many(c, sockets::of(c, fd)?, headers, count, flags, messages::sendmsg),
+    recvmmsg(fd, headers, count, flags) =>
+        messages::first_of_many(c, sockets::of(c, fd)?, headers, count, flags, messages::recvmsg),
+
+    // The contents of files
+    open(path, flags, mode) => open::open(c, Fd::CWD, path, flags, mode),
+    creat(path, mode) =>
+        open::open(c, Fd::CWD, path, OFlag::O_CREAT | OFlag::O_WRONLY | OFlag::O_TRUNC, mode),
+    openat(directory, path, flags, mode) => open::open(c, directory, path, flags, mode),
+    memfd_create(_name: u64, flags) => open::memfd_create(c, flags),
+    getdents64(fd, entries, len) => open::list(c, fd, entries, len),
+    lseek(fd, offset, from) => files::seek(c, fd, offset, from),
+    fsync | fdatasync(fd) => files::fsync(c, fd),
+    sync | syncfs() => files::sync_all(c),
+    truncate(path, len) => files::truncate(c, At::cwd(path), len),
+    ftruncate(fd, len) => files::ftruncate(c, fd, len),
+    fallocate(fd, mode, offset, len) => files::fallocate(c, fd, mode, offset, len),
+    flock(fd, operation) => locks::flock(c, fd, operation),
+    mmap(address, len, protection, flags, fd, offset) =>
+        mmap::map(c, address, len, protection, flags, fd, offset),
+    msync(address, _len: u64, flags) => mmap::sync(c, address, flags),
+    // These are advice, and make nothing durable.
+    fadvise64 | readahead | sync_file_range() => Ok(0),
+
+    // The attributes of files
+    stat(path, to) => stat::stat(c, At::cwd(path), to),
+    lstat(path, to) => stat::stat(c, At::cwd(path).with(NO_FOLLOW), to),
+    fstat(fd, to) => c.file(fd).and_then(|_| stat::stat(c, At::file(fd), to)),
+    newfstatat(directory, path, to, flags) => stat::stat(c, At::new(directory, path, flags), to),
+    statx(directory, path, flags, _mask: u32, to) =>
+        stat::statx(c, At::new(directory, path, flags), to),
+    statfs(path, to) => stat::statfs(c, At::cwd(path), to),
+    fstatfs(fd, to) => stat::statfs(c, At::file(fd), to),
+    access(path, mode) => stat::access(c, At::cwd(path), mode),
+    faccessat(directory, path, mode) => stat::access(c, At::new(directory, path, FOLLOW), mode),
+    faccessat2(directory, path, mode, flags) =>
+        stat::access(c, At::new(directory, path, flags), mode),
+    chmod(path, mode) => stat::set(c, At::cwd(path), Attribute::Mode(mode)),
+    fchmod(fd, mode) => stat::set(c, At::file(fd), Attribute::Mode(mode)),
+    fchmodat(directory, path, mode) =>
+        stat::set(c, At::new(directory, path, FOLLOW), Attribute::Mode(mode)),
+    fchmodat2(directory, path, mode, flags) =>
+        stat::set(c, At::new(directory, path, flags), Attribute::Mode(mode)),
+    chown | utime | utimes(path) => stat::set(c, At::cwd(path), Attribute::Other),
+    lchown(path) => stat::set(c, At::cwd(path).with(NO_FOLLOW), Attribute::Other),
+    fchown(fd) => stat::set(c, At::file(fd), Attribute::Other),
+    fchownat(directory, path, _user: u32, _group: u32, flags) =>
+        stat::set(c, At::new(directory, path, flags), Attribute::Other),
+    futimesat(directory, path) => stat::set(c, At::new(directory, path, FOLLOW), Attribute::Other),
+    utimensat(directory, path, times, flags) =>
+        stat::set(c, At::new(directory, path, flags), Attribute::Times(times)),
+    getxattr | lgetxattr | fgetxattr | setxattr | lsetxattr | fsetxattr | listxattr | llistxattr
+        | flistxattr | removexattr | lremovexattr | fremovexattr() => fail(Errno::EOPNOTSUPP),
+
+    // The names of files
+    getcwd(to, len) => paths::getcwd(c, to, len),
+    chdir(path) => paths::chdir(c, At::cwd(path)),
+    fchdir(fd) => paths::chdir(c, At::file(fd)),
+    umask(mask: u32) => Ok(std::mem::replace(&mut c.caller().umask, mask & 0o777).into()),
+    readlink(path, to, len) => names::readlink(c, At::cwd(path).with(NO_FOLLOW), to, len),
+    readlinkat(directory, path, to, len) =>
+        names::readlink(c, At::new(directory, path, NO_FOLLOW), to, len),
+    mkdir(path, mode) => names::mkdir(c, At::cwd(path), mode),
+    mkdirat(directory, path, mode) => names::mkdir(c, At::new(directory, path, FOLLOW), mode),
+    unlink(path) => names::unlink(c, At::cwd(path), 0),
+    rmdir(path) => names::unlink(c, At::cwd(path), libc::AT_REMOVEDIR),
+    unlinkat(directory, path, flags) => names::unlink(c, At::new(directory, path, FOLLOW), flags),
+    rename(old, new) => names::rename(c, At::cwd(old), At::cwd(new), 0),
+    renameat(from, old, to, new) =>
+        names::rename(c, At::new(from, old, FOLLOW), At::new(to, new, FOLLOW), 0),
+    renameat2(from, old, to, new, flags) =>
+        names::rename(c, At::new(from, old, FOLLOW), At::new(to, new, FOLLOW), flags),
+    link(old, new) => names::link(c, At::cwd(old), At::cwd(new), FOLLOW),
+    linkat(from, old, to, new, flags) =>
+        names::link(c, At::new(from, old, FOLLOW), At::new(to, new, FOLLOW), flags),
+    symlink(target, path) => names::symlink(c, target, At::cwd(path)),
+    symlinkat(target, directory, path) => names::symlink(c, target, At::new(directory, path, FOLLOW)),
+
+    // Processes
+    clone(flags, stack, parent_word, child_word, tls) =>
+        spawn::clone(c, flags, stack, parent_word, child_word, tls),
+    fork() => spawn::fork(c, CloneFlags::empty()),
+    vfork() => spawn::fork(c, CloneFlags::CLONE_VM | CloneFlags::CLONE_VFORK),
+    execve(path, arguments, environment) => spawn::execve(c, At::cwd(path), arguments, environment),
+    exit(code) => exit::thread(c, code),
+    exit_group(code) => exit::process(c, code),
+    wait4(which, status, options, usage) => exit::wait4(c, which, status, options, usage),
+    waitid(kind, id, info, options) => exit::waitid(c, kind, id, info, options),
+    set_tid_address(word) => {
+        c.kernel.processes[c.thread].clear_at_exit = word;
+        Ok(c.thread.0.into())
+    },
+    getpid() => Ok(c.process.0.into()),
+    gettid() => Ok(c.thread.0.into()),
+    getppid() => Ok(c.caller().parent.map_or(1, |parent| parent.0.into())),
+    getpgrp() => Ok(c.caller().group.into()),
+    getpgid(id) => Ok(c.kernel.processes[c.named_process(id)?].group.into()),
+    getsid(id) => Ok(c.kernel.processes[c.named_process(id)?].session.into()),
+    setpgid(id, group) => system::setpgid(c, id, group),
+    setsid() => system::setsid(c),
+
+    // Signals
+    rt_sigaction(signal, new) => signals::set_action(c, signal, new),
+    rt_sigprocmask() => Err(NoResult::Passed),
+    rt_sigpending(to: Ptr<u64>) => c.store(to, c.kernel.signals.pending(c.thread, c.process)),
+    rt_sigsuspend(mask) => signals::suspend(c, mask),
+    pause() => signals::suspend(c, None),
+    rt_sigtimedwait(set, info, timeout) => signals::wait(c, set, info, timeout),
+    signalfd(fd, set) => signals::signalfd(c, fd, set, NO_FLAGS),
+    signalfd4(fd, set, _len: usize, flags) => signals::signalfd(c, fd, set, flags),
+    kill(which, signal) => signals::kill(c, which, signal),
+    tkill(thread, signal) => signals::to_thread(c, thread, signal, None),
+    tgkill(_process: u32, thread, signal) => signals::to_thread(c, thread, signal, None),
+    rt_sigqueueinfo(process, signal, info) => signals::to_process(c, process, signal, info),
+    rt_tgsigqueueinfo(_process: u32, thread, signal, info) =>
+        signals::to_thread(c, thread, signal, info),
+
+    // The machine and the user
+    getrandom(to, len) => system::getrandom(c, to, len),
+    uname(to) => system::uname(c, to),
+    sysinfo(to) => system::sysinfo(c, to),
+    getrusage(_who: i32, to) => system::getrusage(c, to),
+    times(to) => system::times(c, to),
+    prctl(option) => system::prctl(option),
+    prlimit64(id, resource, new, old) => system::prlimit(c, id, resource, new, old),
+    sched_getaffinity(_id: u32, len, to) => system::affinity(c, len, to),
+    sched_getparam(_id: u32, priority: Ptr<u32>) => c.store(priority, 0),
+    getcpu(processor: Option<Ptr<u32>>, node: Option<Ptr<u32>>) =>
+        c.store(processor, 0).and(c.store(node, 0)),
+    // The call returns 20 minus the nice value.
+    getpriority() => Ok(20),
+    setuid(id) => system::set_ids(&[id], abi::user()),
+    setreuid(real, effective) => system::set_ids(&[real, effective], abi::user()),
+    setresuid(real, effective, saved) => system::set_ids(&[real, effective, saved], abi::user()),
+    setgid(id) => system::set_ids(&[id], abi::group()),
+    setregid(real, effective) => system::set_ids(&[real, effective], abi::group()),
+    setresgid(real, effective, saved) => system::set_ids(&[real, effective, saved], abi::group()),
+    getrlimit | setrlimit | getresuid | getresgid | getgroups | mincore | pkey_mprotect
+        | sched_get_priority_min | sched_get_priority_max() => Err(NoResult::Passed),
+    // These concern only how fast the real machine is.
+    sched_setaffinity | sched_setscheduler | sched_getscheduler | sched_setparam | setpriority
+        | ioprio_set | ioprio_get | mlock | mlock2 | munlock | mlockall | munlockall
+        | set_robust_list() => Ok(0),
+    // Programs expect kernels without these, and use older calls then.
+    clone3 | rseq | pidfd_open | pidfd_send_signal | openat2 | copy_file_range | splice
+        | futex_waitv | io_uring_setup | io_setup | inotify_init | inotify_init1 | get_mempolicy
+        | set_mempolicy | mbind | pkey_alloc | sched_getattr | sched_setattr | capget
+        | landlock_create_ruleset | mseal | map_shadow_stack | cachestat() => fail(Errno::ENOSYS),
+    // A process without privileges gets this answer.
+    clock_settime | settimeofday | adjtimex | clock_adjtime | setgroups | capset | unshare | setns
+        | chroot | mount | sethostname | perf_event_open | bpf | userfaultfd
+        | syslog() => fail(Errno::EPERM),
+}

@@ -1,0 +1,125 @@
+//! The calls that create, set and read timers. A setting is an interval and a time.
+
+use bytemuck::{Pod, Zeroable};
+use nix::errno::Errno;
+use nix::fcntl::OFlag;
+use nix::libc;
+
+use super::time::kind_of;
+use crate::kernel::clocks::{ClockKind, SECOND};
+use crate::kernel::descriptors::FileKind;
+use crate::kernel::ids::{ThreadId, TimerId};
+use crate::kernel::signals::{Recipient, SignalInfo};
+use crate::kernel::timers::{Effect, Setting};
+use crate::supervisor::abi::Time;
+use crate::supervisor::answer::{Answer, fail, require};
+use crate::supervisor::arguments::{Fd, Ptr};
+use crate::supervisor::call::Call;
+
+/// The beginning of a `sigevent`.
+#[derive(Clone, Copy, Debug, Pod, Zeroable)]
+#[repr(C, packed)]
+pub(super) struct SignalEvent {
+    value: u64,
+    signal: i32,
+    how: i32,
+    thread: u32,
+}
+
+pub(super) fn get<const UNIT: u64>(
+    call: &mut Call<'_>,
+    id: TimerId,
+    to: Option<Ptr<[Time<UNIT>; 2]>>,
+) -> Answer {
+    let Setting { time, interval } = call.kernel.timers.get(&call.kernel.world, id);
+    call.store(to, [interval, time].map(Time::of))
+}
+
+pub(super) fn set<const UNIT: u64>(
+    call: &mut Call<'_>,
+    id: TimerId,
+    flags: i32,
+    new: Ptr<[Time<UNIT>; 2]>,
+    old: Option<Ptr<[Time<UNIT>; 2]>>,
+) -> Answer {
+    let [interval, time] = call.load(new)?.map(Time::nanoseconds);
+    let setting = Setting { interval: interval?, time: time? };
+    get(call, id, old)?;
+    call.kernel.timers.set(&mut call.kernel.world, id, setting, flags & libc::TIMER_ABSTIME != 0);
+    Ok(0)
+}
+
+pub(super) fn create_file(call: &mut Call<'_>, clock: i32, flags: OFlag) -> Answer {
+    let (clock, id) = (kind_of(clock)?, TimerId(call.kernel.world.new_id()));
+    let file = call.kernel.open(call.node, FileKind::Timer(id), flags | OFlag::O_RDWR);
+    call.kernel.timers.add(id, call.node, clock, Effect::Readable(file));
+    call.add_descriptor(file, flags)
+}
+
+pub(super) fn of_file(call: &Call<'_>, fd: Fd) -> Answer<TimerId> {
+    match call.kernel.descriptors[call.file(fd)?].kind {
+        FileKind::Timer(id) => Ok(id),
+        _ => fail(Errno::EINVAL),
+    }
+}
+
+/// The timer of `alarm` and `setitimer`. There are none of processor time.
+pub(super) fn of_alarm(call: &mut Call<'_>, which: i32) -> Answer<TimerId> {
+    require(which == libc::ITIMER_REAL, Errno::EINVAL)?;
+    if let Some(id) = call.caller().alarm {
+        return Ok(id);
+    }
+    let (id, owner) = (TimerId(call.kernel.world.new_id()), call.process);
+    let (recipient, info) = (Recipient::Process(owner), SignalInfo::from_kernel(libc::SIGALRM));
+    call.kernel.timers.add(
+        id,
+        call.node,
+        ClockKind::Monotonic,
+        Effect::Signal { owner, recipient, info },
+    );
+    Ok(*call.caller().alarm.insert(id))
+}
+
+pub(super) fn alarm(call: &mut Call<'_>, seconds: u32) -> Answer {
+    let id = of_alarm(call, libc::ITIMER_REAL)?;
+    let (timers, world) = (&mut call.kernel.timers, &mut call.kernel.world);
+    let left = timers.get(world, id).time;
+    timers.set(world, id, Setting { time: u64::from(seconds) * SECOND, interval: 0 }, false);
+    Ok(left.div_ceil(SECOND))
+}
+
+pub(super) fn create(
+    call: &mut Call<'_>,
+    clock: i32,
+    event: Option<Ptr<SignalEvent>>,
+    result: Ptr<u32>,
+) -> Answer {
+    let (clock, id, owner) = (kind_of(clock)?, TimerId(call.kernel.world.new_id()), call.process);
+    let alarm = SignalEvent {
+        value: id.0.into(),
+        signal: libc::SIGALRM,
+        how: libc::SIGEV_SIGNAL,
+        thread: 0,
+    };
+    let SignalEvent { value, signal, how, thread } = event.map_or(Ok(alarm), |it| call.load(it))?;
+    let (signal, recipient) = match how {
+        libc::SIGEV_NONE => (0, Recipient::Process(owner)),
+        libc::SIGEV_THREAD_ID => (signal, Recipient::Thread(ThreadId(thread))),
+        _ => (signal, Recipient::Process(owner)),
+    };
+    let info = SignalInfo { signal, code: libc::SI_TIMER, sender: id.0, value };
+    call.store(result, id.0)?;
+    call.kernel.timers.add(id, call.node, clock, Effect::Signal { owner, recipient, info });
+    Ok(0)
+}
+
+pub(super) fn own(call: &Call<'_>, id: u32) -> Answer<TimerId> {
+    let id = TimerId(id);
+    require(call.kernel.timers.owner(id) == Some(call.process), Errno::EINVAL).map(|()| id)
+}
+
+pub(super) fn delete(call: &mut Call<'_>, id: u32) -> Answer {
+    let id = own(call, id)?;
+    call.kernel.timers.remove(id);
+    Ok(0)
+}

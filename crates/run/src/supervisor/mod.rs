@@ -1,0 +1,189 @@
+//! Runs real threads, one at a time, and answers their system calls from a [`Kernel`].
+//!
+//! Every call that could reveal the real world ends here. Linux itself keeps only memory, and the
+//! host's files, which are read-only. A run is a function of the kernel's configuration, the
+//! programs, and what the simulation does between two calls of [`Supervisor::run_until`].
+
+mod abi;
+mod answer;
+mod arguments;
+mod buffers;
+mod call;
+mod calls;
+mod signal_delivery;
+mod tracees;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use quorate_engine::{NodeId, WorldTime};
+
+use self::answer::{NoResult, OnSignal};
+use self::call::Call;
+use self::tracees::Tracees;
+use crate::kernel::clocks::ClockKind;
+use crate::kernel::ids::{ProcessId, ThreadId};
+use crate::kernel::processes::Process;
+use crate::kernel::scheduler::STEP_TIME;
+use crate::kernel::{ExitStatus, JobId, Kernel, Notice};
+use crate::tracee::{MAX_CLOCK_READS, Program, Stop, Stuck, core_dump, launch};
+
+/// It must stay on the thread that made it, and that thread must have no other children.
+#[derive(Debug)]
+pub(crate) struct Supervisor {
+    tracees: Tracees,
+    spin_limit: Duration,
+    stops: u64,
+}
+
+impl Supervisor {
+    /// A thread that computes for `spin_limit` without a system call ends the run.
+    pub(crate) fn new(spin_limit: Duration) -> io::Result<Supervisor> {
+        Ok(Supervisor { tracees: Tracees::new(spin_limit)?, spin_limit, stops: 0 })
+    }
+
+    /// How often a thread has stopped, mostly for a system call.
+    pub(crate) fn stops(&self) -> u64 {
+        self.stops
+    }
+
+    /// Whether the run's result is no longer wanted.
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.tracees.tracer.is_cancelled()
+    }
+
+    /// Starts a command on a machine. Without `has_input` it reads `/dev/null`.
+    pub(crate) fn spawn(
+        &mut self,
+        kernel: &mut Kernel,
+        node: NodeId,
+        program: &Program,
+        has_input: bool,
+    ) -> io::Result<JobId> {
+        self.tracees.kill_ended(kernel);
+        let tracee = launch(&mut self.tracees.tracer, program)?;
+        let process = kernel.start_job(node, program.shown_directory.clone(), has_input);
+        self.tracees.add(process.first_thread(), tracee, 0);
+        self.tracees.prepare_program(kernel, process)?;
+        Ok(kernel.processes[process].job)
+    }
+
+    /// Runs until there is a notice, or else until `limit`. After a notice no thread has run yet.
+    pub(crate) fn run_until(&mut self, kernel: &mut Kernel, limit: WorldTime) -> Option<Notice> {
+        loop {
+            self.tracees.kill_ended(kernel);
+            if let Some(notice) = kernel.world.notices.pop_front() {
+                return Some(notice);
+            } else if kernel.handle_due_event() {
+                continue;
+            } else if kernel.now() >= limit || self.is_cancelled() {
+                return None;
+            }
+            let Some(thread) = kernel.choose_thread() else {
+                kernel.idle_until(limit);
+                continue;
+            };
+            match kernel.scheduler.call(thread) {
+                Some(_) => self.handle_call(kernel, thread),
+                None => self.resume(kernel, thread),
+            }
+            kernel.end_step(thread);
+        }
+    }
+
+    /// Lets a thread run until it stops again.
+    fn resume(&mut self, kernel: &mut Kernel, id: ThreadId) {
+        signal_delivery::deliver(kernel, &mut self.tracees, id);
+        let Some(thread) = kernel.processes.thread(id) else { return };
+        let (process, node) = (thread.process, thread.node);
+        let (world, chance) = (&mut kernel.world, &mut kernel.scheduler.chance);
+        let is_preempted = chance.chance(world.config.scheduling.preempt_ppm);
+        let readings = if is_preempted { chance.below(4) } else { MAX_CLOCK_READS };
+        let [monotonic, real_time] =
+            [ClockKind::Monotonic, ClockKind::RealTime].map(|kind| world.read_clock(node, kind));
+        self.tracees.pages.set_clocks(monotonic, real_time, readings);
+        let signal = self.tracees[id].fault_signal.take();
+        let (tracee, tracer) = self.tracees.get(id);
+        let stop = tracee.resume(tracer, signal, &mut |count| chance.below(count));
+        (world.now, self.stops) = (world.now + STEP_TIME, self.stops + 1);
+        kernel.processes[id].used += STEP_TIME;
+        let registers = &tracee.registers;
+        for word in [id.0.into(), registers.orig_rax, registers.rip, registers.rsp] {
+            world.hash.mix(word);
+        }
+        if stop != Stop::Spinning {
+            kernel.scheduler.note_stop(id, stop == Stop::Call);
+        } else if !kernel.scheduler.pause_spinning(world, id) {
+            let action = "spins on memory that no other thread changes".to_owned();
+            kernel.refuse(process, action, "look for a deadlock or an endless loop");
+        }
+        match stop {
+            Stop::Signal(signal) => {
+                let ticks = kernel.world.read_clock(node, ClockKind::Monotonic);
+                signal_delivery::handle_trap(&mut self.tracees[id], signal, ticks);
+            }
+            Stop::Gone(status) => self.handle_death(kernel, process, status),
+            _ => {}
+        }
+    }
+
+    /// Linux has ended a process.
+    fn handle_death(&self, kernel: &mut Kernel, process: ProcessId, status: i32) {
+        let (action, remedy) = match self.tracees.tracer.stuck() {
+            None => return kernel.end_process(process, ExitStatus(status & !0x80)),
+            Some(Stuck::Spinning) => (
+                format!("computes for more than {:?} without a system call", self.spin_limit),
+                "if it waits for another thread, make it yield or sleep, \
+                 and if it has that much to do, raise `spin_limit`",
+            ),
+            Some(Stuck::Asleep) => (
+                "waits for something outside of the simulation".to_owned(),
+                "let it use no pipe, terminal or network drive of the host",
+            ),
+        };
+        kernel.refuse(process, action, remedy);
+    }
+
+    fn handle_call(&mut self, kernel: &mut Kernel, id: ThreadId) {
+        let (number, registers) = self.tracees[id].tracee.call();
+        let mut call = Call::new(kernel, &mut self.tracees, id);
+        let (answer, process) = (calls::dispatch(&mut call, number, registers), call.process);
+        call.tree().free_unused();
+        if kernel.processes.thread(id).is_none() {
+            return;
+        }
+        match answer {
+            Ok(result) => self.tracees[id].tracee.answer(result as i64),
+            Err(NoResult::Failed(errno)) => self.tracees[id].tracee.answer(-(errno as i64)),
+            Err(NoResult::Passed | NoResult::Handled) => {}
+            Err(NoResult::Blocked { keys, on_signal }) => {
+                if !signal_delivery::interrupt_call(kernel, &mut self.tracees, id, on_signal) {
+                    kernel.block(id, keys, on_signal == OnSignal::Ignore);
+                }
+                return;
+            }
+            Err(NoResult::Refused { action, remedy }) => {
+                return kernel.refuse(process, action, remedy);
+            }
+        }
+        kernel.scheduler.end_call(&mut kernel.world, id);
+    }
+
+    /// Writes a core file of each process on a machine into a folder. Returns the programs and
+    /// their files.
+    pub(crate) fn write_core_files(
+        &self,
+        kernel: &Kernel,
+        node: NodeId,
+        folder: &Path,
+    ) -> io::Result<Vec<(PathBuf, PathBuf)>> {
+        let processes = kernel.processes.all().filter(|(_, it)| it.node == node && it.is_alive());
+        let write = |(id, process): (ProcessId, &Process)| {
+            let threads = process.threads.iter().map(|id| (id.0, &self.tracees[*id].tracee));
+            let file = folder.join(format!("core.{}.{}", process.name, id.0));
+            Ok((core_dump::write(&Vec::from_iter(threads), &file)?, file))
+        };
+        processes.map(write).collect()
+    }
+}

@@ -1,0 +1,158 @@
+//! Makes a thread run the handler of a signal.
+//!
+//! Linux builds the handler's frame. ptrace can pass on only some signals without unsafe code, so
+//! one signal that no program uses stands in for all: it gets the action of the signal that is
+//! meant, and before the handler's first instruction its arguments are corrected.
+
+use nix::libc;
+use nix::sys::signal::Signal;
+use syscalls::Sysno;
+
+use super::abi::Siginfo;
+use super::answer::OnSignal;
+use super::tracees::{RealThread, Tracees};
+use crate::kernel::ids::ThreadId;
+use crate::kernel::signals::{Disposition, Recipient, SignalAction, SignalInfo, SignalSet, bit};
+use crate::kernel::{ExitStatus, Kernel};
+use crate::tracee::Stop;
+
+const CARRIER_SIGNAL: Signal = Signal::SIGSTKFLT;
+/// The signals that an instruction causes.
+const TRAPS: [Signal; 5] =
+    [Signal::SIGSEGV, Signal::SIGBUS, Signal::SIGFPE, Signal::SIGILL, Signal::SIGTRAP];
+const SET_BYTES: u64 = 8;
+const RDTSC: &[u8] = &[0x0f, 0x31];
+const RDTSCP: &[u8] = &[0x0f, 0x01, 0xf9];
+
+fn has_pending_signals(kernel: &Kernel, id: ThreadId) -> bool {
+    kernel.signals.pending(id, kernel.processes[id].process) != 0
+}
+
+/// Delivers a pending signal to a thread that is about to run. It may end the thread's process.
+pub(super) fn deliver(kernel: &mut Kernel, tracees: &mut Tracees, id: ThreadId) {
+    if !has_pending_signals(kernel, id) || tracees[id].fault_signal.is_some() {
+        return;
+    }
+    // The call may change the mask.
+    let (tracee, tracer) = tracees.get(id);
+    tracee.complete_call(tracer);
+    let mask = mask_of(&tracees[id]);
+    if let Some(info) = next_handled_signal(kernel, tracees, id, mask) {
+        enter_handler(kernel, tracees, id, info, mask);
+    }
+}
+
+/// Ends a call that would wait, if there is a signal for its thread. Returns whether the thread is
+/// out of it.
+pub(super) fn interrupt_call(
+    kernel: &mut Kernel,
+    tracees: &mut Tracees,
+    id: ThreadId,
+    on_signal: OnSignal,
+) -> bool {
+    if on_signal == OnSignal::Ignore || !has_pending_signals(kernel, id) {
+        return false;
+    }
+    let in_call = kernel.scheduler.call(id).and_then(|call| call.mask);
+    let mask = in_call.unwrap_or_else(|| mask_of(&tracees[id]));
+    let Some(info) = next_handled_signal(kernel, tracees, id, mask) else {
+        return kernel.processes.thread(id).is_none();
+    };
+    let action = kernel.signals.action(kernel.processes[id].process, info.signal);
+    match on_signal == OnSignal::Restart && action.has(libc::SA_RESTART) {
+        true => tracees[id].tracee.repeat_call(),
+        false => tracees[id].tracee.answer(-i64::from(libc::EINTR)),
+    }
+    kernel.scheduler.interrupt_call(id);
+    enter_handler(kernel, tracees, id, info, mask);
+    true
+}
+
+/// The signals that a thread blocks.
+fn mask_of(thread: &RealThread) -> SignalSet {
+    let status = std::fs::read(thread.host_proc().join("status")).unwrap_or_default();
+    let status = String::from_utf8_lossy(&status);
+    let digits = status.lines().find_map(|line| line.strip_prefix("SigBlk:"));
+    digits.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok()).unwrap_or(0)
+}
+
+/// Takes signals until one has a handler. One of the others may end the process.
+fn next_handled_signal(
+    kernel: &mut Kernel,
+    tracees: &Tracees,
+    id: ThreadId,
+    mask: SignalSet,
+) -> Option<SignalInfo> {
+    let process = kernel.processes[id].process;
+    // Linux prefers a process's first thread, and some programs count on that.
+    let first = process.first_thread();
+    let is_left_to_it = first == id || kernel.processes[first].has_exited;
+    let shared = if is_left_to_it { !mask } else { !mask & mask_of(&tracees[first]) };
+    loop {
+        let own = kernel.signals.take(Recipient::Thread(id), !mask);
+        let info = own.or_else(|| kernel.signals.take(Recipient::Process(process), shared))?;
+        match kernel.signals.disposition(process, info.signal) {
+            Disposition::Ignore => {}
+            Disposition::Handle => return Some(info),
+            Disposition::Terminate => {
+                kernel.end_process(process, ExitStatus(info.signal));
+                return None;
+            }
+        }
+    }
+}
+
+/// Leaves the thread before the first instruction of the handler. `mask` is what the thread blocks
+/// meanwhile.
+fn enter_handler(
+    kernel: &mut Kernel,
+    tracees: &mut Tracees,
+    id: ThreadId,
+    info: SignalInfo,
+    mask: SignalSet,
+) {
+    let (carrier, process) = (CARRIER_SIGNAL as i32, kernel.processes[id].process);
+    let (is_blocked, scratch) = (mask_of(&tracees[id]) & bit(carrier) != 0, tracees[id].scratch);
+    let mut action = kernel.signals.action(process, info.signal);
+    if action.has(libc::SA_RESETHAND) {
+        kernel.signals.set_action(process, info.signal, SignalAction::default());
+    }
+    action.mask |= if action.has(libc::SA_NODEFER) { 0 } else { bit(info.signal) };
+    action.flags |= libc::SA_NODEFER as u64;
+    let (tracee, tracer) = tracees.get(id);
+    let arguments = [bytemuck::bytes_of(&action), &(mask & !bit(carrier)).to_le_bytes()].concat();
+    let _ = tracee.memory().write(scratch, &arguments);
+    tracee.execute(tracer, Sysno::rt_sigaction, &[carrier as u64, scratch, 0, SET_BYTES]);
+    tracee.execute(tracer, Sysno::tkill, &[tracee.tid.as_raw() as u64, carrier as u64]);
+    if is_blocked {
+        // This call ends at once, and the handler's return restores the thread's own mask.
+        let mask = scratch + size_of::<SignalAction>() as u64;
+        tracee.execute(tracer, Sysno::rt_sigsuspend, &[mask, SET_BYTES]);
+    }
+    if tracee.resume(tracer, None, &mut |_| 0) == Stop::Signal(carrier) {
+        tracee.enter_handler(tracer, CARRIER_SIGNAL);
+        tracee.registers_mut().rdi = info.signal as u64;
+        let _ =
+            tracee.memory().write(tracee.registers.rsi, bytemuck::bytes_of(&Siginfo::from(info)));
+    }
+}
+
+/// Linux is about to give a thread a signal. Those from outside of the simulation are dropped. The
+/// time stamp counter shows `ticks`.
+pub(super) fn handle_trap(thread: &mut RealThread, signal: i32, ticks: u64) {
+    let (memory, at) = (thread.tracee.memory(), thread.tracee.registers.rip);
+    let is_next =
+        |instruction: &&[u8]| memory.read(at, instruction.len()).is_ok_and(|it| it == *instruction);
+    let Some(instruction) =
+        [RDTSC, RDTSCP].into_iter().find(is_next).filter(|_| signal == libc::SIGSEGV)
+    else {
+        thread.fault_signal = TRAPS.into_iter().find(|trap| *trap as i32 == signal);
+        return;
+    };
+    let registers = thread.tracee.registers_mut();
+    (registers.rax, registers.rdx) = (ticks & 0xffff_ffff, ticks >> 32);
+    registers.rip += instruction.len() as u64;
+    if instruction == RDTSCP {
+        registers.rcx = 0;
+    }
+}

@@ -1,0 +1,89 @@
+//! The real thread behind each of the kernel's.
+
+use std::io;
+use std::ops::{Index, IndexMut};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+
+use crate::kernel::Kernel;
+use crate::kernel::ids::{AddressSpace, IdMap, ProcessId, ThreadId};
+use crate::tracee::{SharedPages, Tracee, Tracer};
+
+#[derive(Debug)]
+pub(super) struct Tracees {
+    threads: IdMap<ThreadId, RealThread>,
+    pub(super) pages: SharedPages,
+    pub(super) tracer: Tracer,
+}
+
+#[derive(Debug)]
+pub(super) struct RealThread {
+    pub(super) tracee: Tracee,
+    /// The signal that its last instruction has caused.
+    pub(super) fault_signal: Option<Signal>,
+    /// The address of memory for the arguments of calls that it is made to carry out.
+    pub(super) scratch: u64,
+}
+
+impl RealThread {
+    /// Its folder in the host's `/proc`.
+    pub(super) fn host_proc(&self) -> PathBuf {
+        format!("/proc/{}", self.tracee.tid).into()
+    }
+}
+
+impl Tracees {
+    pub(super) fn new(spin_limit: Duration) -> io::Result<Tracees> {
+        let (pages, tracer) = (SharedPages::new()?, Tracer::new(spin_limit)?);
+        Ok(Tracees { threads: IdMap::default(), pages, tracer })
+    }
+
+    pub(super) fn add(&mut self, id: ThreadId, tracee: Tracee, scratch: u64) {
+        self.threads.insert(id, RealThread { tracee, fault_signal: None, scratch });
+    }
+
+    pub(super) fn remove(&mut self, id: ThreadId) -> Tracee {
+        self.threads.remove(&id).expect("each thread has a real one").tracee
+    }
+
+    pub(super) fn get(&mut self, id: ThreadId) -> (&mut Tracee, &mut Tracer) {
+        (&mut self.threads[id].tracee, &mut self.tracer)
+    }
+
+    /// Kills the processes that have ended in the kernel.
+    pub(super) fn kill_ended(&mut self, kernel: &mut Kernel) {
+        for threads in kernel.to_kill.drain(..) {
+            let tids = Vec::from_iter(threads.into_iter().map(|id| self.remove(id).tid));
+            self.tracer.kill(&tids);
+        }
+    }
+
+    /// Prepares a process whose `execve` has just loaded a program.
+    pub(super) fn prepare_program(
+        &mut self,
+        kernel: &mut Kernel,
+        id: ProcessId,
+    ) -> nix::Result<()> {
+        let (process, thread) = (&mut kernel.processes[id], &mut self.threads[id.first_thread()]);
+        process.address_space = AddressSpace(kernel.world.new_id());
+        let random = kernel.world.random(process.node).next_u128().to_le_bytes();
+        thread.scratch = self.pages.install(&mut thread.tracee, &mut self.tracer, random)?;
+        Ok(())
+    }
+}
+
+impl Index<ThreadId> for Tracees {
+    type Output = RealThread;
+
+    fn index(&self, id: ThreadId) -> &RealThread {
+        &self.threads[id]
+    }
+}
+
+impl IndexMut<ThreadId> for Tracees {
+    fn index_mut(&mut self, id: ThreadId) -> &mut RealThread {
+        &mut self.threads[id]
+    }
+}

@@ -10,6 +10,8 @@
 )]
 
 mod bad_input;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod differential;
 mod isolation_levels;
 mod operator_procedures;
 mod planted_mistakes;
@@ -46,6 +48,8 @@ fn main() {
                 operator_procedures::tests(),
                 isolation_levels::tests(),
                 bad_input::tests(),
+                #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+                differential::tests(),
             ]
             .into_iter()
             .flatten();

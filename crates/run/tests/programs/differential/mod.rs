@@ -1,0 +1,111 @@
+//! Random sequences of system calls, valid and not, have the same results in the simulator as on
+//! the Linux that runs the tests. `PROPTEST_CASES` says how many each area gets.
+
+mod description;
+mod program;
+mod signals;
+
+use std::os::unix::fs::{PermissionsExt as _, chown};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::mpsc;
+use std::time::Duration;
+use std::{fs, thread};
+
+use libtest_mimic::Trial;
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use proptest::test_runner::{Config, TestCaseError, TestError, TestRunner};
+
+use self::description::Area;
+use self::program::{Program, Step};
+use crate::simulated_linux::script;
+use crate::{output, run, test};
+
+type Describe = fn() -> Area;
+
+const AREAS: &[(&str, Describe)] = &[("signals", signals::area)];
+const CASES: u32 = 20;
+/// Tests that root starts make their calls as `nobody`.
+const ORDINARY_USER: u32 = 65_534;
+const TIME_LIMIT: Duration = Duration::from_secs(60);
+
+pub(crate) fn tests() -> Vec<Trial> {
+    let compare = |(name, area): &(&str, Describe)| {
+        let area = *area;
+        test(&format!("differential {name}"), move || compare_sequences(&area()))
+    };
+    AREAS.iter().map(compare).collect()
+}
+
+fn compare_sequences(area: &Area) {
+    let mut config =
+        Config { failure_persistence: None, max_shrink_iters: 400, ..Config::default() };
+    if std::env::var_os("PROPTEST_CASES").is_none() {
+        config.cases = CASES;
+    }
+    match TestRunner::new(config).run(&area.sequences(), |steps| compare(&steps)) {
+        Err(TestError::Fail(difference, _)) => panic!("{difference}"),
+        result => result.unwrap(),
+    }
+}
+
+fn compare(steps: &[Step]) -> Result<(), TestCaseError> {
+    let (program, folder) = (Program::new(steps), tempfile::tempdir().unwrap());
+    let command = install(&program, folder.path());
+    let [real, simulated] = [on_linux(&command, folder.path()), simulated(&command)]
+        .map(|lines| Vec::from_iter(lines.iter().map(|line| program.describe(line))));
+    let same =
+        real.iter().zip(&simulated).take_while(|(real, simulated)| real == simulated).count();
+    if real == simulated {
+        return Ok(());
+    }
+    let [real_next, simulated_next] =
+        [&real, &simulated].map(|lines| lines.get(same).map_or("nothing", |it| it));
+    let before = real[..same].join("\n");
+    Err(TestCaseError::fail(format!(
+        "\n{before}\n    Linux: {real_next}\nsimulator: {simulated_next}\n"
+    )))
+}
+
+/// Returns the command that runs the program and prints its exit status.
+fn install(program: &Program, folder: &Path) -> String {
+    // A file that this process writes may be open in a child of another test, and Linux would not
+    // execute it then.
+    fs::write(folder.join("written"), program.executable()).unwrap();
+    let status = Command::new("cp").args(["written", "calls"]).current_dir(folder).status();
+    assert!(status.unwrap().success());
+    for path in [folder, &folder.join("calls")] {
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    format!("exec 2>/dev/null; umask 22; {}/calls; echo STATUS $?", folder.display())
+}
+
+fn on_linux(command: &str, folder: &Path) -> Vec<String> {
+    let (data, mut shell) = (folder.join("data"), Command::new("/bin/sh"));
+    fs::create_dir(&data).unwrap();
+    fs::set_permissions(&data, fs::Permissions::from_mode(0o700)).unwrap();
+    if rustix::process::getuid().is_root() {
+        chown(&data, Some(ORDINARY_USER), Some(ORDINARY_USER)).unwrap();
+        shell.uid(ORDINARY_USER).gid(ORDINARY_USER);
+    }
+    shell.args(["-c", command]).current_dir(data).process_group(0);
+    let shell = shell.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
+    let (group, (ended, end)) = (Pid::from_raw(shell.id() as i32), mpsc::channel::<()>());
+    thread::spawn(move || {
+        if end.recv_timeout(TIME_LIMIT) == Err(mpsc::RecvTimeoutError::Timeout) {
+            killpg(group, Signal::SIGKILL).unwrap();
+        }
+    });
+    let printed = shell.wait_with_output().unwrap().stdout;
+    drop(ended);
+    String::from_utf8(printed).unwrap().lines().map(str::to_owned).collect()
+}
+
+fn simulated(command: &str) -> Vec<String> {
+    match run(&script(command), 1) {
+        Ok(outcome) => output(&outcome).into_iter().skip(1).map(str::to_owned).collect(),
+        Err(refusal) => vec![refusal.to_uppercase()],
+    }
+}

@@ -1,0 +1,62 @@
+//! Signals that a process sends to itself and to its parent.
+
+use nix::libc::*;
+
+use super::description::{Area, Choice, call, choices, fd, fields, flags, one_of, output, words};
+use super::program::{Argument, LAST_CHILD, OWN_ID};
+
+const SA_RESTORER: i32 = 0x400_0000;
+/// Linux delivers the lowest first, and queues only the last two.
+const SIGNALS: [i32; 6] = [SIGUSR1, SIGUSR2, SIGCHLD, SIGWINCH, 34, 35];
+
+fn signal() -> Choice {
+    one_of(choices![SIGNALS, SIGNALS, SIGNALS, [0, 65, -1]])
+}
+
+pub(super) fn set() -> Choice {
+    let bit = |signal: i32| 1_i64 << (signal - 1);
+    let [a, b, c, d, e, f] = SIGNALS.map(bit);
+    words(choices![[0, a, a | b, c | d, e | f, a | c | f, a | b | c | d | e | f]], &[])
+}
+
+fn action(handler: impl Into<Choice>, options: &[i32]) -> Choice {
+    words(
+        choices![
+            handler.into(),
+            flags(SA_RESTORER, options),
+            Argument::Restorer,
+            [0, 1 << (SIGUSR2 - 1)]
+        ],
+        &[],
+    )
+}
+
+pub(super) fn area() -> Area {
+    let handled = |signal: i32| call!(rt_sigaction: signal, action(Argument::Handler, &[0]), 0, 8);
+    let handler = one_of(choices![Argument::Handler, Argument::Handler, [0, 1]]);
+    let options = [SA_NODEFER, SA_RESETHAND, SA_RESTART, SA_SIGINFO, SA_NOCLDWAIT];
+    let target = || one_of(choices![OWN_ID, OWN_ID, OWN_ID, LAST_CHILD]);
+    let info = || words(choices![0, SI_QUEUE, 0, 0..9, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0], &[]);
+    let no_time = || words(choices![0, [0, 1000, -1]], &[]);
+    Area {
+        first: [SIGUSR1, SIGUSR2, 34, 35].map(handled).into(),
+        then: vec![
+            call!(rt_sigaction: signal(), action(handler, &options), fields(32, &[0..12, 24..32]), [8, 8, 8, 4]),
+            call!(rt_sigprocmask: [SIG_BLOCK, SIG_UNBLOCK, SIG_SETMASK, 7], set(), output(8), 8)
+                .times(3),
+            call!(rt_sigpending: output(8), 8).times(2),
+            call!(rt_sigtimedwait: set(), fields(128, &[0..12, 24..28]), no_time(), [8, 8, 8, 4]),
+            call!(kill: target(), signal()).times(3),
+            call!(tkill: OWN_ID, signal()),
+            call!(tgkill: target(), OWN_ID, signal()),
+            call!(rt_sigqueueinfo: target(), signal(), info()),
+            call!(rt_tgsigqueueinfo: target(), OWN_ID, signal(), info()),
+            call!(signalfd4: [-1, 3, 4], set(), 8, flags(SFD_NONBLOCK, &[SFD_CLOEXEC, 1])),
+            call!(signalfd: 3, set(), [8, 4]),
+            call!(read: 3..5, fields(256, &[0..12, 40..48, 128..140]), [8, 128, 256]),
+            call!(ppoll: words(choices![3_i64 | 1 << 32], &[4..8]), 1, no_time(), set(), 8),
+            call!(wait4: -1, output(4), WNOHANG).varies(),
+            call!(close: fd()),
+        ],
+    }
+}

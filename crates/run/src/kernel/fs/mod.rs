@@ -6,11 +6,13 @@ mod dir_entries;
 mod disk;
 mod durability;
 mod inode;
+mod journal;
 mod locks;
 mod mounts;
 mod paths;
 mod read_write;
 mod tree;
+mod unsynced_names;
 
 use quorate_engine::NodeId;
 

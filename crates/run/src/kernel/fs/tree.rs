@@ -1,14 +1,12 @@
-//! A machine's inodes and directories, and the changes of names that a loss of power could undo.
+//! A machine's inodes and directories.
 
 use std::collections::BTreeMap;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::ops::{Index, IndexMut};
 use std::path::{Path, PathBuf};
 
-use quorate_engine::Stream;
-use quorate_engine::trace::DiskOperation;
-
 use super::inode::{Inode, InodeId, InodeKind, UNNAMED};
+use super::journal::Journal;
 use crate::kernel::ids::IdMap;
 use crate::machine_settings::FileSystem;
 use crate::{DATA_DIRECTORY, TEMPORARY_FOLDERS};
@@ -18,43 +16,20 @@ const ROOT: InodeId = InodeId(1);
 #[derive(Clone, Debug)]
 pub(crate) struct Tree {
     inodes: IdMap<InodeId, Inode>,
-    file_system: FileSystem,
+    pub(super) journal: Journal,
     last_id: u64,
     last_number: u64,
-    /// The changes on the disk that are not durable, the oldest first. Each is kept or lost as a
-    /// whole.
-    unsynced: Vec<(Vec<Edit>, DiskOperation)>,
     /// The inodes to which perhaps nothing refers.
     maybe_unused: Vec<InodeId>,
-}
-
-/// The effect of a change on one directory entry.
-#[derive(Clone, Debug)]
-pub(super) struct Edit {
-    directory: InodeId,
-    name: OsString,
-    before: Option<InodeId>,
-    after: Option<InodeId>,
-}
-
-impl Edit {
-    fn has_same_name(&self, other: &Edit) -> bool {
-        self.directory == other.directory && self.name == other.name
-    }
-
-    fn inodes(&self) -> impl Iterator<Item = InodeId> + use<> {
-        [Some(self.directory), self.before, self.after].into_iter().flatten()
-    }
 }
 
 impl Tree {
     pub(super) fn new(file_system: FileSystem) -> Tree {
         let mut tree = Tree {
             inodes: IdMap::default(),
-            file_system,
+            journal: Journal::new(file_system),
             last_id: 0,
             last_number: UNNAMED,
-            unsynced: Vec::new(),
             maybe_unused: Vec::new(),
         };
         let root = tree.add_unnamed(InodeKind::Directory(BTreeMap::new()));
@@ -133,11 +108,11 @@ impl Tree {
         }
     }
 
-    fn entry(&self, directory: InodeId, name: &OsStr) -> Option<InodeId> {
+    pub(super) fn entry(&self, directory: InodeId, name: &OsStr) -> Option<InodeId> {
         self[directory].entries()?.get(name).copied()
     }
 
-    fn set_entry(&mut self, directory: InodeId, name: &OsStr, inode: Option<InodeId>) {
+    pub(super) fn set_entry(&mut self, directory: InodeId, name: &OsStr, inode: Option<InodeId>) {
         let old = match (&mut self[directory].kind, inode) {
             (InodeKind::Directory(entries), Some(inode)) => entries.insert(name.to_owned(), inode),
             (InodeKind::Directory(entries), None) => entries.remove(name),
@@ -174,83 +149,6 @@ impl Tree {
             return Some(path.clone());
         }
         self.walk().into_iter().find(|(_, other)| *other == inode).map(|(path, _)| path)
-    }
-
-    pub(super) fn edit(&self, directory: InodeId, name: &OsStr, after: Option<InodeId>) -> Edit {
-        Edit { directory, name: name.to_owned(), before: self.entry(directory, name), after }
-    }
-
-    pub(super) fn change(&mut self, edits: Vec<Edit>, operation: DiskOperation, time: u64) {
-        for edit in &edits {
-            self.set_entry(edit.directory, &edit.name, edit.after);
-            self[edit.directory].modified = time;
-        }
-        if self[edits[0].directory].is_on_disk {
-            edits.iter().flat_map(Edit::inodes).for_each(|inode| self.hold(inode));
-            self.unsynced.push((edits, operation));
-        }
-    }
-
-    fn forget(&mut self, edits: &[Edit]) {
-        edits.iter().flat_map(Edit::inodes).for_each(|inode| self.release(inode));
-    }
-
-    /// Makes the names durable that a sync of this inode covers.
-    pub(super) fn sync_names(&mut self, inode: InodeId) {
-        if self.file_system == FileSystem::Journaled {
-            return self.sync_all_names();
-        }
-        // A change cannot be durable without the earlier ones of the same names.
-        let mut durable: Vec<Edit> = Vec::new();
-        for position in (0..self.unsynced.len()).rev() {
-            let is_covered = |edit: &Edit| {
-                edit.directory == inode || durable.iter().any(|it| it.has_same_name(edit))
-            };
-            if self.unsynced[position].0.iter().any(is_covered) {
-                durable.extend(self.unsynced.remove(position).0);
-            }
-        }
-        self.forget(&durable);
-    }
-
-    pub(super) fn sync_all_names(&mut self) {
-        std::mem::take(&mut self.unsynced).iter().for_each(|(edits, _)| self.forget(edits));
-    }
-
-    /// Undoes some of the changes that are not durable, and returns them.
-    pub(super) fn lose_names(&mut self, chance: &mut Stream) -> Vec<DiskOperation> {
-        let (unsynced, mut lost) = (std::mem::take(&mut self.unsynced), Vec::new());
-        for edit in unsynced.iter().flat_map(|(edits, _)| edits).rev() {
-            self.set_entry(edit.directory, &edit.name, edit.before);
-        }
-        let in_journal = chance.below(unsynced.len() as u64 + 1) as usize;
-        for (position, (change, operation)) in unsynced.into_iter().enumerate() {
-            let is_kept = match self.file_system {
-                FileSystem::Journaled => position < in_journal,
-                FileSystem::Posix => chance.chance(500_000),
-            };
-            if is_kept && change.iter().all(|edit| self.allows(edit)) {
-                change
-                    .iter()
-                    .for_each(|edit| self.set_entry(edit.directory, &edit.name, edit.after));
-            } else {
-                lost.push(operation);
-            }
-            self.forget(&change);
-        }
-        lost
-    }
-
-    /// Whether an edit can be repeated although earlier ones were lost: the name is as it has found
-    /// it, and it moves no directory into itself.
-    fn allows(&self, edit: &Edit) -> bool {
-        self.entry(edit.directory, &edit.name) == edit.before
-            && !edit.after.is_some_and(|moved| self.contains(moved, edit.directory))
-    }
-
-    fn contains(&self, outer: InodeId, inner: InodeId) -> bool {
-        let mut entries = self[outer].entries().into_iter().flat_map(BTreeMap::values);
-        outer == inner || entries.any(|entry| self.contains(*entry, inner))
     }
 
     #[cfg(test)]

@@ -76,9 +76,9 @@ impl Network {
         }
     }
 
-    /// Forgets a machine's sockets, all of which are closed.
+    /// Forgets a machine's sockets, all of which are closed. The packets that have left it go on.
     pub(super) fn lose_power(&mut self, node: NodeId) {
-        self.sockets.retain(|_, socket| socket.node != node);
+        self.sockets.retain(|_, socket| socket.node != node || socket.stop_retransmission());
     }
 
     pub(super) fn next_notification(&mut self) -> Option<(FileId, Events)> {

@@ -79,6 +79,8 @@ pub(super) struct Flow {
     pub(super) has_waited: bool,
     /// Whether `connect` has yet to report that the connection is established.
     pub(super) connect_unreported: bool,
+    /// Whether the sender has lost its power, so that no segment is sent again.
+    pub(super) is_abandoned: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -86,6 +88,8 @@ pub(super) struct Segment {
     pub(super) payload: Payload,
     pub(super) arrives: WorldTime,
     pub(super) number: u64,
+    /// Whether the network has lost it, so that only its retransmission arrives.
+    pub(super) is_lost: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -118,7 +118,7 @@ impl Network {
         let socket = &self[id];
         match (socket.protocol, socket.state, self.peer(id)) {
             (Protocol::Tcp, State::Connected, _)
-                if socket.bytes.is_empty() && !socket.is_aborting() =>
+                if !world.has_power(node) || socket.bytes.is_empty() && !socket.is_aborting() =>
             {
                 self.finish_writing(world, id);
                 return self.remove_if_drained(id);

@@ -43,6 +43,17 @@ impl Socket {
         format!("port {} to {}, {what}", port(&self.local), port(&self.remote))
     }
 
+    /// Keeps only the segments that arrive without being sent again. Returns whether there are any.
+    pub(super) fn stop_retransmission(&mut self) -> bool {
+        let flow = &mut self.flow;
+        let is_held_up = flow.stuck.is_some() || flow.waits_for_space || flow.to == self.node;
+        let arrives = |it: &&Segment| !is_held_up && !it.is_lost && it.payload != Payload::Open;
+        flow.segments.truncate(flow.segments.iter().take_while(arrives).count());
+        (flow.is_abandoned, flow.keeps_alive) = (true, false);
+        (self.state, self.is_open) = (State::Broken, false);
+        !flow.segments.is_empty()
+    }
+
     /// How long the socket retransmits a segment before it gives up.
     fn retransmit_timeout(&self, payload: &Payload) -> Nanos {
         let option = |name| {
@@ -86,9 +97,10 @@ impl Network {
             return;
         }
         let retry = if payload == Payload::Open { FIRST_RETRY_OF_OPEN } else { FIRST_RETRY };
-        let arrives = world.now + self.links.outcome(world, from, to).arrives.unwrap_or(retry);
+        let delay = self.links.outcome(world, from, to).arrives;
+        let (arrives, is_lost) = (world.now + delay.unwrap_or(retry), delay.is_none());
         let number = self.links.note_sent(world, (from, to), || socket.describe(&payload));
-        socket.flow.segments.push_back(Segment { payload, arrives, number });
+        socket.flow.segments.push_back(Segment { payload, arrives, number, is_lost });
         if socket.flow.segments.len() == 1 {
             self.transmit_at(world, id, arrives);
         }
@@ -121,6 +133,9 @@ impl Network {
                 return self.retry_later(world, id);
             }
             if is_data && peer.is_some_and(|peer| self[peer].bytes.len() >= BUFFER_BYTES) {
+                if self[id].flow.is_abandoned {
+                    return self.retry_later(world, id);
+                }
                 self[id].flow.waits_for_space = true;
                 // The other end may vanish meanwhile.
                 return self.transmit_at(world, id, now + FIRST_RETRY);
@@ -142,7 +157,7 @@ impl Network {
         let doubled = |(since, last): (WorldTime, Nanos)| (since, (last * 2).min(MAX_RETRY));
         let (since, wait) = socket.flow.stuck.map_or((now, first), doubled);
         let gives_up = since + socket.retransmit_timeout(payload);
-        if now >= gives_up {
+        if now >= gives_up || socket.flow.is_abandoned {
             return self.break_connection(id, Errno::ETIMEDOUT);
         }
         socket.flow.stuck = Some((since, wait));

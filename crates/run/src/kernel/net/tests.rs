@@ -92,6 +92,19 @@ fn a_machine_without_power_is_noticed_only_by_sending() {
 }
 
 #[test]
+fn a_loss_of_power_keeps_the_packets_that_have_left() {
+    let (net, world) = &mut started();
+    let (client, server) = connection(net, world);
+    net.send(world, server, b"answer");
+    world.machines[SERVER.index()].has_power = false;
+    net.close(world, server);
+    net.lose_power(SERVER);
+    settle(net, world);
+    assert_eq!(net[client].received(), b"answer");
+    assert!(!net[client].is_read_shut && !net.sockets.contains_key(&server));
+}
+
+#[test]
 fn a_full_pipe_tells_its_writer_of_new_space() {
     let (net, world) = &mut started();
     let [reader, writer] = net.pair(world, CLIENT, Protocol::PIPE);

@@ -17,6 +17,22 @@ pub(crate) enum FileSystem {
     Journaled,
 }
 
+/// The user as whom all commands start, whoever runs quorate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum User {
+    /// An ordinary user.
+    #[default]
+    Quorate,
+    Root,
+}
+
+impl User {
+    pub(crate) fn is_default(&self) -> bool {
+        *self == User::default()
+    }
+}
+
 /// An event that can trigger a fault, besides a line of output. Disk events count only in the data
 /// directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

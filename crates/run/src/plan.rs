@@ -12,7 +12,7 @@ use quorate_history::{Consistency, Model};
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::command_placeholders::Machine;
-use crate::machine_settings::{FileSystem, Scheduling};
+use crate::machine_settings::{FileSystem, Scheduling, User};
 
 /// The programs of a run, and what happens to them. Its times count from the moment when all nodes
 /// are ready.
@@ -75,6 +75,8 @@ pub(crate) struct Machines {
     /// sync.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) strict_disks: bool,
+    #[serde(default, skip_serializing_if = "User::is_default")]
+    pub(crate) user: User,
     /// In seconds since 1970.
     pub(crate) start_date: u64,
     #[serde(rename = "spin_limit_ns")]

@@ -55,6 +55,7 @@ impl Cluster {
                 processors: *file.nodes.processors.draw(&mut draw.stream("processors", 0)),
                 file_system: file.nodes.file_system,
                 strict_disks: file.nodes.strict_disks,
+                user: file.user,
                 start_date: start_of_year(file.year),
                 spin_limit: file.spin_limit,
                 start_timeout: file.start_timeout,

@@ -12,7 +12,7 @@ use quorate_engine::workload::TransactionKind;
 use quorate_history::{Consistency, Model};
 use serde::Deserialize;
 
-use crate::machine_settings::{FileSystem, Moment};
+use crate::machine_settings::{FileSystem, Moment, User};
 use crate::plan::{Protocol, StepNodes};
 
 /// A moment with this prefix is a line of output. A regular expression may follow after a colon.
@@ -41,6 +41,8 @@ pub(super) struct ClusterFile {
     pub(super) spin_limit: Nanos,
     #[serde(default = "year::<2030>")]
     pub(super) year: u32,
+    #[serde(default)]
+    pub(super) user: User,
     pub(super) setup: Option<String>,
     pub(super) check: Option<String>,
     /// Kinds of faults to leave out of the default mixture.

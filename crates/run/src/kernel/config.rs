@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NoiseSeed};
 
-use crate::machine_settings::{FileSystem, Scheduling};
+use crate::machine_settings::{FileSystem, Scheduling, User};
 use crate::project_folder::Mount;
 
 #[derive(Clone, Debug)]
@@ -16,6 +16,7 @@ pub(crate) struct Config {
     pub(crate) disk: DiskConfig,
     pub(crate) file_system: FileSystem,
     pub(crate) scheduling: Scheduling,
+    pub(crate) user: User,
     /// How many processors each machine says that it has.
     pub(crate) processors: u32,
     /// What a perfect clock shows at the start, in seconds since 1970.
@@ -60,6 +61,7 @@ impl Config {
                 slack: zero,
                 preempt_ppm: 0,
             },
+            user: User::default(),
             processors: 2,
             start_date: 1_700_000_000,
             host_entries: Vec::new(),

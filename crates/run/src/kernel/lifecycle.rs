@@ -8,6 +8,7 @@ use nix::sys::signal::Signal;
 use quorate_engine::NodeId;
 
 use super::Kernel;
+use super::credentials::Credentials;
 use super::descriptors::FileKind;
 use super::fs::{Device, InodeKind};
 use super::ids::{AddressSpace, JobId, ProcessId, ThreadId};
@@ -39,6 +40,7 @@ impl Kernel {
             self.open(node, FileKind::Output(Output::new(job, stream)), OFlag::O_WRONLY)
         });
         let process = self.processes.start_job(job, node, directory, input);
+        self.processes[process].credentials = Credentials::of(self.world.config.user);
         for (descriptor, file) in (0..).zip([stdin, stdout, stderr]) {
             self.set_descriptor(process, descriptor, Some(file));
         }

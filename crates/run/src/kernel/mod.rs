@@ -7,6 +7,7 @@
 pub(crate) mod call_progress;
 pub(crate) mod clocks;
 mod config;
+pub(crate) mod credentials;
 pub(crate) mod descriptors;
 pub(crate) mod epoll;
 mod fault_effects;

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use nix::errno::Errno;
 use quorate_engine::{Nanos, NodeId};
 
+use super::credentials::Credentials;
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
 use super::notices::ExitStatus;
 
@@ -44,6 +45,7 @@ pub(crate) struct Process {
     /// Whether Linux has the same working directory for it.
     pub(crate) is_in_host_directory: bool,
     pub(crate) umask: u32,
+    pub(crate) credentials: Credentials,
     pub(crate) address_space: AddressSpace,
     /// Whether its parent waits in `vfork` for it.
     pub(crate) suspends_parent: bool,
@@ -108,6 +110,7 @@ impl Processes {
             directory,
             is_in_host_directory: true,
             umask: 0o022,
+            credentials: Credentials::default(),
             address_space: AddressSpace::default(),
             suspends_parent: false,
             alarm: None,
@@ -166,6 +169,7 @@ impl Processes {
     pub(super) fn exec(&mut self, caller: ThreadId, name: String) {
         let thread = self.remove_thread(caller);
         self[thread.process].name = name;
+        self[thread.process].credentials.exec();
         self.insert_thread(thread.process.first_thread(), Thread { clear_at_exit: 0, ..thread });
     }
 

@@ -43,9 +43,13 @@ pub(super) struct Siginfo {
     rest: [u64; 12],
 }
 
-impl From<SignalInfo> for Siginfo {
-    fn from(SignalInfo { signal, code, sender, value }: SignalInfo) -> Siginfo {
-        let user = if code == libc::SI_TIMER { 0 } else { user() };
+impl Siginfo {
+    /// `user` is the real one of the sender.
+    pub(super) fn new(
+        SignalInfo { signal, code, sender, value }: SignalInfo,
+        user: u32,
+    ) -> Siginfo {
+        let user = if code == libc::SI_TIMER { 0 } else { user };
         Siginfo { signal, code, sender, user, value, ..Siginfo::default() }
     }
 }
@@ -56,13 +60,4 @@ impl From<SignalInfo> for Siginfo {
 pub(super) struct Usage {
     pub(super) user_time: Timeval,
     pub(super) rest: [u64; 16],
-}
-
-/// The id of the user that programs run as.
-pub(super) fn user() -> u32 {
-    rustix::process::getuid().as_raw()
-}
-
-pub(super) fn group() -> u32 {
-    rustix::process::getgid().as_raw()
 }

@@ -17,6 +17,10 @@ pub(super) trait Argument: Copy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Fd(pub(super) u32);
 
+/// A user or a group, or else -1.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Id(u32);
+
 /// The address of a `T` in the caller's memory. As an `Option` it may be null.
 #[derive(Debug)]
 pub(super) struct Ptr<T> {
@@ -38,6 +42,12 @@ impl Fd {
 
     pub(super) fn is_negative(self) -> bool {
         (self.0 as i32) < 0
+    }
+}
+
+impl Id {
+    pub(super) fn get(self) -> Option<u32> {
+        (self.0 != u32::MAX).then_some(self.0)
     }
 }
 
@@ -98,7 +108,7 @@ macro_rules! arguments {
 arguments! {
     u64 => |register| register;
     u8, u32, i32, i64, usize => |register| register as Self;
-    Fd, Variant => |register| Self(register as _);
+    Fd, Id, Variant => |register| Self(register as _);
     AtFlags, CloneFlags, MapFlags, MsFlags, MsgFlags, OFlag, ProtFlags, WaitPidFlag
         => |register| Self::from_bits_retain(register as i32);
 }

@@ -16,6 +16,7 @@ use super::tracees::Tracees;
 use crate::kernel::Kernel;
 use crate::kernel::call_progress::Progress;
 use crate::kernel::clocks::ClockKind;
+use crate::kernel::credentials::Credentials;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Storage, Tree};
 use crate::kernel::ids::{FileId, ProcessId, ThreadId};
@@ -47,6 +48,10 @@ impl<'a> Call<'a> {
 
     pub(super) fn caller(&mut self) -> &mut Process {
         &mut self.kernel.processes[self.process]
+    }
+
+    pub(super) fn credentials(&self) -> &Credentials {
+        &self.kernel.processes[self.process].credentials
     }
 
     /// The process on the caller's machine that an argument names. 0 names the caller's own.

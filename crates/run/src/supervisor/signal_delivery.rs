@@ -132,8 +132,13 @@ fn enter_handler(
     if tracee.resume(tracer, None, &mut |_| 0) == Stop::Signal(carrier) {
         tracee.enter_handler(tracer, CARRIER_SIGNAL);
         tracee.registers_mut().rdi = info.signal as u64;
-        let _ =
-            tracee.memory().write(tracee.registers.rsi, bytemuck::bytes_of(&Siginfo::from(info)));
+        let _ = tracee.memory().write(
+            tracee.registers.rsi,
+            bytemuck::bytes_of(&Siginfo::new(
+                info,
+                kernel.processes[process].credentials.user.real,
+            )),
+        );
     }
 }
 

@@ -70,7 +70,8 @@ impl Tracees {
         process.address_space = AddressSpace(kernel.world.new_id());
         let random = kernel.world.random(process.node).next_u128().to_le_bytes();
         thread.scratch = self.pages.install(&mut thread.tracee, &mut self.tracer, random)?;
-        Ok(())
+        let (user, group) = (process.credentials.user, process.credentials.group);
+        thread.tracee.replace_ids([user.real, user.effective, group.real, group.effective])
     }
 }
 

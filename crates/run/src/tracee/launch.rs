@@ -20,11 +20,11 @@ use seccompiler::{
 };
 use syscalls::Sysno;
 
-use super::vdso::auxiliary_value;
+use super::vdso::{auxiliary_entry, auxiliary_value};
 use super::{Stop, Tracee, Tracer};
 
 /// Calls that concern only the caller's own memory, never wait, and have the same result each time.
-const UNTRACED_CALLS: [Sysno; 13] = [
+const UNTRACED_CALLS: [Sysno; 9] = [
     Sysno::brk,
     Sysno::munmap,
     Sysno::mprotect,
@@ -34,10 +34,6 @@ const UNTRACED_CALLS: [Sysno; 13] = [
     Sysno::rt_sigreturn,
     Sysno::arch_prctl,
     Sysno::membarrier,
-    Sysno::getuid,
-    Sysno::geteuid,
-    Sysno::getgid,
-    Sysno::getegid,
 ];
 /// The size of the stack decides where Linux maps everything else.
 const STACK_BYTES: u64 = 8 << 20;
@@ -88,6 +84,15 @@ pub(crate) fn launch(tracer: &mut Tracer, program: &Program) -> io::Result<Trace
 }
 
 impl Tracee {
+    /// Tells a program that was just loaded its real and effective user, and then its groups.
+    pub(crate) fn replace_ids(&self, ids: [u32; 4]) -> nix::Result<()> {
+        // Linux puts the four entries in a row.
+        let first = auxiliary_entry(self.memory(), self.registers.rsp, libc::AT_UID)?;
+        let kinds = [libc::AT_UID, libc::AT_EUID, libc::AT_GID, libc::AT_EGID];
+        let entries = [0, 1, 2, 3].map(|at| [kinds[at], ids[at].into()]);
+        self.memory().write(first, bytemuck::bytes_of(&entries))
+    }
+
     /// Overwrites the path by which a program was just executed with another of the same length.
     /// A script's interpreter has it among its arguments too.
     pub(crate) fn replace_program_path(&self, old: &[u8], new: &[u8]) -> nix::Result<()> {

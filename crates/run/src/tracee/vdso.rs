@@ -174,9 +174,13 @@ impl SharedPages {
     }
 }
 
-/// A value of the auxiliary vector, which lies on a new stack after the arguments and the
-/// environment.
 pub(super) fn auxiliary_value(memory: Memory, stack: u64, kind: u64) -> nix::Result<u64> {
+    memory.read_words(auxiliary_entry(memory, stack, kind)?).map(|[_, value]| value)
+}
+
+/// The address of an entry of the auxiliary vector, which lies on a new stack after the arguments
+/// and the environment.
+pub(super) fn auxiliary_entry(memory: Memory, stack: u64, kind: u64) -> nix::Result<u64> {
     let [arguments] = memory.read_words(stack)?;
     let mut at = stack + 8 * (arguments + 2);
     while memory.read_words(at)? != [0] {
@@ -185,7 +189,7 @@ pub(super) fn auxiliary_value(memory: Memory, stack: u64, kind: u64) -> nix::Res
     for pair in (at + 8..).step_by(16) {
         match memory.read_words(pair)? {
             [libc::AT_NULL, _] => break,
-            [found, value] if found == kind => return Ok(value),
+            [found, _] if found == kind => return Ok(pair),
             _ => {}
         }
     }

@@ -21,6 +21,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         the_seed_chooses_among_threads,
         all_chance_follows_the_seed,
         idle_time_passes_at_once,
+        commands_run_as_an_ordinary_user_unless_the_file_names_root,
         a_thread_that_spins_lets_others_run_and_repeats,
         nothing_outside_can_be_reached,
         datagrams_are_lost_repeated_and_reordered,
@@ -80,6 +81,16 @@ fn all_chance_follows_the_seed() {
 
 fn idle_time_passes_at_once() {
     assert_eq!(probe("sleeps", 1), ["31 s"]);
+}
+
+fn commands_run_as_an_ordinary_user_unless_the_file_names_root() {
+    let command = "echo $(id -un) $(id -g) $(stat -c %U {data} /bin/sh)";
+    assert_eq!(printed(command, 1), ["quorate 1000 quorate root"]);
+    let as_root = cluster(&format!(
+        "user = 'root'\nlength = '1ms'\n[nodes]\ncommand = '{command}; exec sleep 1000'\n\
+         ready = 'root'\n{NO_CLIENT}[faults]"
+    ));
+    assert_eq!(output(&run(&as_root, 1).unwrap()), ["root 0 root root"]);
 }
 
 fn a_thread_that_spins_lets_others_run_and_repeats() {

@@ -50,6 +50,12 @@ impl Mounts {
         self.covers(path) || self.host_entries.iter().any(|entry| path.starts_with(entry))
     }
 
+    /// Whether a file of the host lies in the project, or in a temporary folder that is shown.
+    pub(crate) fn is_of_project(&self, real: &Path) -> bool {
+        let project = self.project.iter().map(|project| &project.real);
+        project.chain(&self.host_entries).any(|folder| real.starts_with(folder))
+    }
+
     /// `in_linux` is the file that Linux would find by the program's own arguments.
     pub(crate) fn host_path(&self, shown: PathBuf, in_linux: Option<&Path>) -> HostPath {
         let path = self.real(&shown);

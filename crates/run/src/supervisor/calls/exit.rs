@@ -69,7 +69,11 @@ pub(super) fn waitid(
     let ended = ended_child(call, which, options)?;
     call.store(
         result,
-        ended.map(|(child, status)| status.as_signal(child).into()).unwrap_or_default(),
+        ended
+            .map(|(child, status)| {
+                Siginfo::new(status.as_signal(child), call.credentials().user.real)
+            })
+            .unwrap_or_default(),
     )
 }
 

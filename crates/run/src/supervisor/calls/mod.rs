@@ -27,5 +27,6 @@ mod target;
 mod time;
 mod timers;
 mod transfer;
+mod users;
 
 pub(super) use self::table::dispatch;

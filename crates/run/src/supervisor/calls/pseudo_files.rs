@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use super::system::{KERNEL_RELEASE, MEMORY_BYTES, TICK};
 use super::target::Target;
 use crate::kernel::clocks::{ClockKind, SECOND};
+use crate::kernel::credentials::{NOBODY, ORDINARY, ROOT};
 use crate::kernel::fs::{Contents, Device, Entry, Follow, InodeKind};
 use crate::supervisor::answer::Answer;
 use crate::supervisor::arguments::Fd;
@@ -18,6 +19,9 @@ use crate::supervisor::call::Call;
 
 /// The memory use that `/proc` reports for every process.
 const USED_PAGES: u64 = 8192;
+/// The name, id and home of each user. Each has a group of the same name and id.
+const USERS: [(&str, u32, &str); 3] =
+    [("root", ROOT, "/tmp"), ("quorate", ORDINARY, "/tmp"), ("nobody", NOBODY, "/nonexistent")];
 
 /// `None` if the host's file may be used. The path has no dots.
 pub(super) fn find(call: &mut Call<'_>, path: &Path, follow: Follow) -> Answer<Option<Target>> {
@@ -40,7 +44,7 @@ pub(super) fn find(call: &mut Call<'_>, path: &Path, follow: Follow) -> Answer<O
         | [
             "etc",
             "hosts" | "hostname" | "resolv.conf" | "nsswitch.conf" | "localtime" | "timezone"
-            | "mtab",
+            | "mtab" | "passwd" | "group",
         ] => text_of(call, &names).map(|text| InodeKind::File(Contents::of(text.as_bytes()))),
         _ => return Ok(None),
     };
@@ -63,6 +67,11 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
             })
         }
         ["etc", "hostname"] | ["proc", "sys", "kernel", "hostname"] => machine.name.clone(),
+        ["etc", "passwd"] => {
+            let line = |(name, id, home)| format!("{name}:x:{id}:{id}:{name}:{home}:/bin/sh");
+            USERS.map(line).join("\n")
+        }
+        ["etc", "group"] => USERS.map(|(name, id, _)| format!("{name}:x:{id}:")).join("\n"),
         ["etc", "resolv.conf"] => "nameserver 127.0.0.1".to_owned(),
         ["etc", "nsswitch.conf"] => "passwd: files\ngroup: files\nhosts: files".to_owned(),
         ["etc", "timezone"] => "Etc/UTC".to_owned(),

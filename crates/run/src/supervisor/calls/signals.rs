@@ -132,7 +132,9 @@ pub(super) fn wait(
 ) -> Answer {
     call.set_timeout(call.load_time(timeout)?);
     match take(call, call.load(set)?) {
-        Some(info) => call.store(result, info.into()).map(|_| info.signal as u64),
+        Some(info) => call
+            .store(result, Siginfo::new(info, call.credentials().user.real))
+            .map(|_| info.signal as u64),
         None if call.is_timed_out() => fail(Errno::EAGAIN),
         None => block([], OnSignal::Fail),
     }

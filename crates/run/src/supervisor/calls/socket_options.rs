@@ -8,7 +8,6 @@ use nix::libc;
 use super::sockets;
 use crate::kernel::ids::FileId;
 use crate::kernel::net::Address;
-use crate::supervisor::abi;
 use crate::supervisor::answer::{Answer, fail, require};
 use crate::supervisor::arguments::{Ptr, Variant};
 use crate::supervisor::call::Call;
@@ -44,7 +43,9 @@ pub(super) fn get(
     let limit = call.load(len)?.min(MAX_OPTION_BYTES) as usize;
     let mut value = match (level, name) {
         (libc::SOL_SOCKET, libc::SO_PEERCRED) => {
-            [1, abi::user(), abi::group()].map(u32::to_le_bytes).concat()
+            [1, call.credentials().user.effective, call.credentials().group.effective]
+                .map(u32::to_le_bytes)
+                .concat()
         }
         _ => call.kernel.socket(id).option(level, name, limit),
     };

@@ -1,18 +1,19 @@
 //! The attributes of files: `stat` and its relatives.
 
 use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 
 use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
-use nix::fcntl::AtFlags;
 use nix::libc;
 
 use super::paths::{At, resolve};
 use super::target::{Target, refuse_change};
 use crate::kernel::clocks::ClockKind;
+use crate::kernel::credentials::{Credentials, NOBODY, ROOT};
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::Follow;
-use crate::supervisor::abi::{self, Time, Timespec};
+use crate::supervisor::abi::{Time, Timespec};
 use crate::supervisor::answer::{Answer, require};
 use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
@@ -91,7 +92,7 @@ pub(super) struct Statfs {
 }
 
 fn status(call: &mut Call<'_>, at: At) -> Answer<Stat> {
-    let (user, group) = (abi::user(), abi::group());
+    let (user, group) = (call.credentials().user.effective, call.credentials().group.effective);
     let own = Stat { links: 1, user, group, block_bytes: BLOCK_BYTES, ..Stat::default() };
     let stat = match resolve(call, at)? {
         Target::Open(file) => {
@@ -118,11 +119,19 @@ fn status(call: &mut Call<'_>, at: At) -> Answer<Stat> {
         }
         Target::Host(host) => {
             let real = match at.follow() {
+                // The file may have no name any more.
+                _ if at.text(call)?.is_empty()
+                    && call.is_open(at.directory)
+                    && call.file(at.directory).is_err() =>
+                {
+                    call.host_link(at.directory).metadata()?
+                }
                 Follow::Yes => host.path.metadata()?,
                 Follow::No => host.path.symlink_metadata()?,
             };
             let (device, number, mode) = (real.dev(), real.ino(), real.mode());
-            let stat = Stat { device, number, mode, user: real.uid(), group: real.gid(), ..own };
+            let user = shown_owner(call, &host.path, real.uid());
+            let stat = Stat { device, number, mode, user, group: user, ..own };
             let times = [Time([real.mtime() as u64, real.mtime_nsec() as u64]); 3];
             match () {
                 () if host.path.starts_with("/proc") => Stat { number: 1, ..stat },
@@ -135,12 +144,18 @@ fn status(call: &mut Call<'_>, at: At) -> Answer<Stat> {
     Ok(Stat { sectors: stat.len.div_ceil(512), ..stat })
 }
 
-pub(super) fn stat(call: &mut Call<'_>, at: At, to: Ptr<Stat>) -> Answer {
-    let may_be_open = at.flags.contains(AtFlags::AT_EMPTY_PATH) && !at.directory.is_negative();
-    if may_be_open && at.text(call)?.is_empty() {
-        // Linux describes a file of the host that is open, so that this agrees with `fstat`.
-        call.file(at.directory)?;
+/// The files of the user who runs quorate belong to the simulated one. If that is root, those of
+/// the system do not.
+fn shown_owner(call: &Call<'_>, real: &Path, owner: u32) -> u32 {
+    let is_own = owner == rustix::process::getuid().as_raw();
+    match owner {
+        ROOT if !(is_own && call.kernel.mounts.is_of_project(real)) => ROOT,
+        _ if is_own => Credentials::of(call.kernel.world.config.user).user.real,
+        _ => NOBODY,
     }
+}
+
+pub(super) fn stat(call: &mut Call<'_>, at: At, to: Ptr<Stat>) -> Answer {
     let stat = status(call, at)?;
     call.store(to, stat)
 }

@@ -117,8 +117,3 @@ pub(super) fn setsid(call: &mut Call<'_>) -> Answer {
     (process.group, process.session) = (id, id);
     Ok(id.into())
 }
-
-/// Any call that changes users or groups. A process that changed them could hide from the tracer.
-pub(super) fn set_ids(ids: &[u32], own: u32) -> Answer {
-    require(ids.iter().all(|id| [own, u32::MAX].contains(id)), Errno::EPERM).map(|()| 0)
-}

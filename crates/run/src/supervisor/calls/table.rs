@@ -8,11 +8,12 @@ use syscalls::Sysno;
 
 use super::paths::At;
 use super::stat::Attribute;
+use super::users::{self, Kind::Group, Kind::User};
 use super::{
     descriptors, epoll, exit, files, futex, io, locks, messages, mmap, names, open, paths, poll,
     signals, socket_options, sockets, spawn, stat, system, time, timers,
 };
-use crate::supervisor::abi::{self, Timespec, Timeval};
+use crate::supervisor::abi::{Timespec, Timeval};
 use crate::supervisor::answer::{Answer, NoResult, fail, unsupported};
 use crate::supervisor::arguments::{Argument, Fd, Ptr};
 use crate::supervisor::buffers::Buffers;
@@ -178,7 +179,7 @@ table! { c:
     // The attributes of files
     stat(path, to) => stat::stat(c, At::cwd(path), to),
     lstat(path, to) => stat::stat(c, At::cwd(path).with(NO_FOLLOW), to),
-    fstat(fd, to) => c.file(fd).and_then(|_| stat::stat(c, At::file(fd), to)),
+    fstat(fd, to) => stat::stat(c, At::file(fd), to),
     newfstatat(directory, path, to, flags) => stat::stat(c, At::new(directory, path, flags), to),
     statx(directory, path, flags, _mask: u32, to) =>
         stat::statx(c, At::new(directory, path, flags), to),
@@ -282,13 +283,23 @@ table! { c:
         c.store(processor, 0).and(c.store(node, 0)),
     // The call returns 20 minus the nice value.
     getpriority() => Ok(20),
-    setuid(id) => system::set_ids(&[id], abi::user()),
-    setreuid(real, effective) => system::set_ids(&[real, effective], abi::user()),
-    setresuid(real, effective, saved) => system::set_ids(&[real, effective, saved], abi::user()),
-    setgid(id) => system::set_ids(&[id], abi::group()),
-    setregid(real, effective) => system::set_ids(&[real, effective], abi::group()),
-    setresgid(real, effective, saved) => system::set_ids(&[real, effective, saved], abi::group()),
-    getrlimit | setrlimit | getresuid | getresgid | getgroups | mincore | pkey_mprotect
+    getuid() => Ok(c.credentials().user.real.into()),
+    geteuid() => Ok(c.credentials().user.effective.into()),
+    getgid() => Ok(c.credentials().group.real.into()),
+    getegid() => Ok(c.credentials().group.effective.into()),
+    getresuid(real, effective, saved) => users::get_three(c, User, [real, effective, saved]),
+    getresgid(real, effective, saved) => users::get_three(c, Group, [real, effective, saved]),
+    getgroups(count, to) => users::getgroups(c, count, to),
+    setuid(id) => users::set(c, User, id),
+    setgid(id) => users::set(c, Group, id),
+    setreuid(real, effective) => users::set_two(c, User, [real, effective]),
+    setregid(real, effective) => users::set_two(c, Group, [real, effective]),
+    setresuid(real, effective, saved) => users::set_three(c, User, [real, effective, saved]),
+    setresgid(real, effective, saved) => users::set_three(c, Group, [real, effective, saved]),
+    setfsuid(id) => users::set_for_files(c, User, id),
+    setfsgid(id) => users::set_for_files(c, Group, id),
+    setgroups(count, from) => users::setgroups(c, count, from),
+    getrlimit | setrlimit | mincore | pkey_mprotect
         | sched_get_priority_min | sched_get_priority_max() => Err(NoResult::Passed),
     // These concern only how fast the real machine is.
     sched_setaffinity | sched_setscheduler | sched_getscheduler | sched_setparam | setpriority
@@ -300,7 +311,7 @@ table! { c:
         | set_mempolicy | mbind | pkey_alloc | sched_getattr | sched_setattr | capget
         | landlock_create_ruleset | mseal | map_shadow_stack | cachestat() => fail(Errno::ENOSYS),
     // A process without privileges gets this answer.
-    clock_settime | settimeofday | adjtimex | clock_adjtime | setgroups | capset | unshare | setns
+    clock_settime | settimeofday | adjtimex | clock_adjtime | capset | unshare | setns
         | chroot | mount | sethostname | perf_event_open | bpf | userfaultfd
         | syslog() => fail(Errno::EPERM),
 }

@@ -42,6 +42,14 @@ pub use cluster_file::Cluster;
 pub use plan::Plan;
 pub use simulation::check_machine;
 
+/// The names of the system calls that the supervisor answers, for the tests that compare them with
+/// Linux.
+#[doc(hidden)]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+pub fn simulated_calls() -> impl Iterator<Item = &'static str> {
+    supervisor::SIMULATED_CALLS.iter().map(syscalls::Sysno::name)
+}
+
 /// The value of `{data}`. Each machine has its own.
 const DATA_DIRECTORY: &str = "/quorate/data";
 /// Each machine has these to itself, and they are empty after a loss of power.

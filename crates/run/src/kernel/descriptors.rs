@@ -16,6 +16,8 @@ use super::ids::{FileId, IdMap, ProcessId, TimerId};
 use super::output::Output;
 use super::signals::SignalSet;
 
+/// What an `eventfd` holds at most.
+pub(crate) const MAX_EVENT_COUNT: u64 = u64::MAX - 1;
 /// The flags that stay with an open file.
 const STATUS_FLAGS: OFlag =
     OFlag::O_ACCMODE.union(OFlag::O_SYNC).union(OFlag::O_PATH).union(CHANGEABLE_FLAGS);
@@ -49,10 +51,8 @@ pub(crate) enum FileKind {
         is_semaphore: bool,
     },
     Timer(TimerId),
-    Signals {
-        process: ProcessId,
-        set: SignalSet,
-    },
+    /// A `signalfd`. It shows the signals of whoever asks.
+    Signals(SignalSet),
     Epoll(Epoll),
 }
 
@@ -134,7 +134,8 @@ impl Descriptors {
 
     /// The `signalfd`s of a process.
     pub(super) fn signal_files(&self, of: ProcessId) -> Vec<FileId> {
-        self.files.ids(|it| matches!(it.kind, FileKind::Signals { process, .. } if process == of))
+        let files = self.tables.get(&of).into_iter().flat_map(BTreeMap::values).copied();
+        files.filter(|id| matches!(self[*id].kind, FileKind::Signals(_))).collect()
     }
 
     pub(crate) fn epoll(&mut self, id: FileId) -> Option<&mut Epoll> {

@@ -4,6 +4,7 @@ use quorate_engine::trace::Kind;
 use quorate_engine::{DriftPpm, Fault, NodeId, Stream};
 
 use super::Kernel;
+use super::ipc::Ipc;
 
 /// A write error strikes one of this many operations.
 const NEXT_OPERATIONS: u64 = 6;
@@ -97,6 +98,7 @@ impl Kernel {
         self.world.machines[node.index()].has_power = false;
         self.kill_jobs_on(node);
         self.with_network(|net, _| net.lose_power(node));
+        self.ipc[node.index()] = Ipc::default();
         self.storage[node.index()].lose_power(&mut self.world);
     }
 }

@@ -27,7 +27,10 @@ impl Kernel {
         directory: PathBuf,
         has_input: bool,
     ) -> ProcessId {
-        self.world.machines[node.index()].has_power = true;
+        let machine = &mut self.world.machines[node.index()];
+        if !std::mem::replace(&mut machine.has_power, true) {
+            machine.clocks.boot(self.world.now);
+        }
         let job = JobId(self.world.new_id());
         let (stdin, input) = if has_input {
             let ends = self.with_network(|net, world| net.pair(world, node, Protocol::PIPE));
@@ -113,19 +116,33 @@ impl Kernel {
     pub(crate) fn end_process(&mut self, id: ProcessId, status: ExitStatus) {
         let Some(process) = self.processes.get(id).filter(|it| it.is_alive()) else { return };
         let (job, parent, threads) = (process.job, process.parent, process.threads.clone());
+        let node = process.node;
         self.processes[id].status = Some(status);
         threads.iter().for_each(|thread| self.remove_thread(*thread));
         self.to_kill.push(threads);
         self.signals.forget(Recipient::Process(id));
         self.timers.remove_those_of(id, None);
         self.descriptors.take_all(id).into_iter().for_each(|file| self.close_file(id, file));
-        self.processes.abandon_children(id);
+        if self.ipc[node.index()].semaphores.undo(id) {
+            self.scheduler.wake_all(WaitKey::Semaphores(node));
+        }
+        let orphans = self.processes.abandon_children(id);
         self.release_parent(id);
         if parent.is_none_or(|parent| self.signals.reaps_by_itself(parent)) {
             self.processes.reap(id);
         }
-        if let Some(parent) = parent {
+        // Linux sends nothing to a parent that ignores the signal, even while that blocks it.
+        let is_told =
+            |it: &ProcessId| self.signals.action(*it, libc::SIGCHLD).handler != libc::SIG_IGN;
+        if let Some(parent) = parent.filter(is_told) {
             self.raise(Recipient::Process(parent), status.as_signal(id));
+        }
+        for orphan in orphans {
+            let signal = self.processes.get(orphan).map_or(0, |it| it.parent_death_signal);
+            self.raise(
+                Recipient::Process(orphan),
+                SignalInfo { signal, code: libc::SI_USER, sender: id.0, value: 0 },
+            );
         }
         if let Some(status) = self.processes.note_end(job, id, status) {
             self.world.notices.push_back(Notice::Ended { job, status });
@@ -147,6 +164,21 @@ impl Kernel {
         }
     }
 
+    fn set_stopped(&mut self, id: ProcessId, is_stopped: bool) {
+        let process = &mut self.processes[id];
+        if std::mem::replace(&mut process.is_stopped, is_stopped) == is_stopped {
+            return;
+        }
+        let change = if is_stopped { ExitStatus::STOPPED } else { ExitStatus::CONTINUED };
+        process.change = Some(change);
+        self.scheduler.reconsider_paused(process.node);
+        let Some(parent) = process.parent else { return };
+        self.scheduler.wake_all(WaitKey::Child(parent));
+        if !self.signals.action(parent, libc::SIGCHLD).has(libc::SA_NOCLDSTOP) {
+            self.raise(Recipient::Process(parent), change.as_signal(id));
+        }
+    }
+
     /// Sends a signal, if its recipient still exists.
     pub(crate) fn raise(&mut self, recipient: Recipient, info: SignalInfo) {
         let id = match recipient {
@@ -157,10 +189,8 @@ impl Kernel {
         let Some(id) = id.filter(is_alive) else { return };
         match info.signal {
             libc::SIGKILL => return self.end_process(id, ExitStatus::KILLED),
-            libc::SIGSTOP | libc::SIGCONT => {
-                self.processes[id].is_stopped = info.signal == libc::SIGSTOP;
-                self.scheduler.reconsider_paused(self.processes[id].node);
-            }
+            libc::SIGSTOP => return self.set_stopped(id, true),
+            libc::SIGCONT => self.set_stopped(id, false),
             1..=MAX_SIGNAL => {}
             _ => return,
         }
@@ -178,10 +208,14 @@ impl Kernel {
 }
 
 impl ExitStatus {
-    /// The signal by which a parent learns of a child's end.
+    /// The signal by which a parent learns of this status.
     pub(crate) fn as_signal(self, child: ProcessId) -> SignalInfo {
-        let (code, value) =
-            self.code().map_or((libc::CLD_KILLED, self.0), |it| (libc::CLD_EXITED, it));
+        let (code, value) = match (self, self.code()) {
+            (ExitStatus::STOPPED, _) => (libc::CLD_STOPPED, libc::SIGSTOP),
+            (ExitStatus::CONTINUED, _) => (libc::CLD_CONTINUED, libc::SIGCONT),
+            (_, Some(code)) => (libc::CLD_EXITED, code),
+            (_, None) => (libc::CLD_KILLED, self.0),
+        };
         SignalInfo { signal: libc::SIGCHLD, code, sender: child.0, value: value as u64 }
     }
 }

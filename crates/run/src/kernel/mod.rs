@@ -15,6 +15,7 @@ mod faults;
 pub(crate) mod fs;
 pub(crate) mod futexes;
 pub(crate) mod ids;
+pub(crate) mod ipc;
 mod lifecycle;
 pub(crate) mod net;
 mod notices;
@@ -33,7 +34,8 @@ use self::descriptors::Descriptors;
 use self::fs::{Mounts, Storage};
 use self::futexes::Futexes;
 pub(crate) use self::ids::JobId;
-use self::ids::{ProcessId, ThreadId};
+use self::ids::ThreadId;
+use self::ipc::Ipc;
 use self::net::Network;
 pub(crate) use self::notices::{ExitStatus, Notice, OutputStream};
 use self::processes::Processes;
@@ -41,8 +43,6 @@ use self::scheduler::{Scheduler, WaitKey};
 use self::signals::Signals;
 use self::timers::{Effect, Timers};
 use self::world::{Event, World};
-
-const PAGE_BYTES: u64 = 4096;
 
 /// All machines of a run.
 #[derive(Clone, Debug)]
@@ -57,8 +57,12 @@ pub(crate) struct Kernel {
     pub(crate) mounts: Mounts,
     /// By machine.
     pub(crate) storage: Vec<Storage>,
+    /// By machine.
+    pub(crate) ipc: Vec<Ipc>,
     /// It is changed through [`Kernel::with_network`].
     network: Network,
+    /// The thread that takes its step, or has taken the last one.
+    running: Option<ThreadId>,
     /// The threads of each process that has ended here, and still exists in Linux.
     pub(crate) to_kill: Vec<Vec<ThreadId>>,
 }
@@ -76,6 +80,8 @@ impl Kernel {
             mounts: Mounts::new(&config),
             storage: nodes.map(|node| Storage::new(node, &config)).collect(),
             network: Network::new(config.machines.len()),
+            running: None,
+            ipc: vec![Ipc::default(); config.machines.len()],
             to_kill: Vec::new(),
             world: World::new(config),
         }
@@ -110,7 +116,8 @@ impl Kernel {
             let process = &self.processes[self.processes[thread].process];
             process.is_stopped || self.world.machines[process.node.index()].is_paused
         };
-        self.scheduler.choose(self.world.config.scheduling.slice, is_paused)
+        self.running = self.scheduler.choose(self.world.config.scheduling.slice, is_paused);
+        self.running
     }
 
     /// Sometimes lets the thread that has just taken a step stand still, as on a busy machine.
@@ -131,25 +138,9 @@ impl Kernel {
     }
 
     /// Wakes up to `limit` threads that wait with one of the bits, and returns their number.
-    pub(crate) fn wake_futex(
-        &mut self,
-        process: ProcessId,
-        address: u64,
-        (limit, bits): (u32, u32),
-        is_shared: bool,
-    ) -> u64 {
-        let (space, node) = (self.processes[process].address_space, self.processes[process].node);
-        let waiters = self.scheduler.waiters(WaitKey::Futex(space, address));
-        let woken = self.futexes.wake(waiters, limit, bits);
+    pub(crate) fn wake_futex(&mut self, futex: WaitKey, limit: u32, bits: u32) -> u64 {
+        let woken = self.futexes.wake(self.scheduler.waiters(futex), limit, bits);
         woken.iter().for_each(|thread| self.scheduler.wake(*thread));
-        if is_shared {
-            // Other processes may have the page at another address, so each waiter is woken that
-            // could mean this word.
-            self.scheduler.wake_by_key(node, |key| {
-                matches!(*key, WaitKey::Futex(other, at)
-                    if other != space && at % PAGE_BYTES == address % PAGE_BYTES)
-            });
-        }
         woken.len() as u64
     }
 }

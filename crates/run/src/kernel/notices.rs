@@ -62,6 +62,9 @@ pub(crate) struct ExitStatus(pub(crate) i32);
 
 impl ExitStatus {
     pub(crate) const KILLED: ExitStatus = ExitStatus(libc::SIGKILL);
+    /// These two are no ends.
+    pub(crate) const STOPPED: ExitStatus = ExitStatus(libc::SIGSTOP << 8 | 0x7f);
+    pub(crate) const CONTINUED: ExitStatus = ExitStatus(0xffff);
 
     pub(crate) fn of_code(code: u8) -> ExitStatus {
         ExitStatus(i32::from(code) << 8)

@@ -5,7 +5,7 @@ use nix::libc::{EPOLLIN, EPOLLOUT};
 use quorate_engine::NodeId;
 
 use super::Kernel;
-use super::descriptors::FileKind;
+use super::descriptors::{FileKind, MAX_EVENT_COUNT};
 use super::epoll::{Events, Interest, Key, with_synonyms};
 use super::fs::{InodeId, LockOwner};
 use super::ids::{FileId, ProcessId};
@@ -105,17 +105,19 @@ impl Kernel {
             FileKind::Inode => EPOLLIN | EPOLLOUT,
             FileKind::Socket => self.network.readiness(id),
             FileKind::Output(_) => EPOLLOUT,
-            FileKind::Event { count, .. } => readable(*count > 0) | EPOLLOUT,
+            FileKind::Event { count, .. } => {
+                readable(*count > 0) | if *count < MAX_EVENT_COUNT { EPOLLOUT } else { 0 }
+            }
             FileKind::Timer(timer) => readable(self.timers.has_expired(*timer)),
-            FileKind::Signals { process, set } => readable(self.has_signal_of(*process, *set)),
+            FileKind::Signals(set) => readable(self.has_signal_of(*set)),
             FileKind::Epoll(epoll) => readable(epoll.is_ready(|file| self.readiness(file))),
         })
     }
 
-    /// Whether one of these signals is pending for a process or one of its threads.
-    fn has_signal_of(&self, process: ProcessId, set: SignalSet) -> bool {
-        let threads = self.processes.get(process).map_or(&[][..], |process| &process.threads);
-        threads.iter().any(|thread| self.signals.pending(*thread, process) & set != 0)
+    /// Whether one of these signals is pending for the thread that takes its step.
+    fn has_signal_of(&self, set: SignalSet) -> bool {
+        let thread = self.running.and_then(|id| Some((id, self.processes.thread(id)?.process)));
+        thread.is_some_and(|(id, process)| self.signals.pending(id, process) & set != 0)
     }
 
     /// Adds an interest to an epoll, or changes it.

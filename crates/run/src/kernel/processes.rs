@@ -4,6 +4,7 @@ use std::ops::{Index, IndexMut};
 use std::path::PathBuf;
 
 use nix::errno::Errno;
+use nix::libc;
 use quorate_engine::{Nanos, NodeId};
 
 use super::credentials::Credentials;
@@ -51,7 +52,14 @@ pub(crate) struct Process {
     pub(crate) suspends_parent: bool,
     /// The timer of `alarm` and `setitimer`.
     pub(crate) alarm: Option<TimerId>,
+    /// The signal that it gets when its parent ends, or 0.
+    pub(crate) parent_death_signal: i32,
+    pub(crate) nice: i32,
+    /// Whether it has a program of its own, and not that of its parent.
+    pub(crate) has_executed: bool,
     pub(super) is_stopped: bool,
+    /// A stop or its end, until the parent has learnt of it.
+    pub(crate) change: Option<ExitStatus>,
     /// The processor time of the threads that have ended.
     used: Nanos,
     /// The exit status, until the parent reaps the process.
@@ -114,7 +122,11 @@ impl Processes {
             address_space: AddressSpace::default(),
             suspends_parent: false,
             alarm: None,
+            parent_death_signal: 0,
+            nice: 0,
+            has_executed: true,
             is_stopped: false,
+            change: None,
             used: Nanos::ZERO,
             status: None,
         })
@@ -128,6 +140,9 @@ impl Processes {
             address_space,
             suspends_parent: false,
             alarm: None,
+            parent_death_signal: 0,
+            has_executed: false,
+            change: None,
             used: Nanos::ZERO,
             ..self[parent].clone()
         })
@@ -168,33 +183,43 @@ impl Processes {
     /// Gives the only thread of a process the id of the first.
     pub(super) fn exec(&mut self, caller: ThreadId, name: String) {
         let thread = self.remove_thread(caller);
-        self[thread.process].name = name;
+        (self[thread.process].name, self[thread.process].has_executed) = (name, true);
         self[thread.process].credentials.exec();
         self.insert_thread(thread.process.first_thread(), Thread { clear_at_exit: 0, ..thread });
     }
 
-    /// Removes the children of a process that have ended, and makes orphans of the others.
-    pub(super) fn abandon_children(&mut self, id: ProcessId) {
+    /// Removes the children of a process that have ended. The others are orphans now, and returned.
+    pub(super) fn abandon_children(&mut self, id: ProcessId) -> Vec<ProcessId> {
         self.processes.retain(|_, child| child.parent != Some(id) || child.status.is_none());
-        self.processes.values_mut().for_each(|child| _ = child.parent.take_if(|it| *it == id));
+        let orphans = self.processes.ids(|child| child.parent == Some(id));
+        orphans.iter().for_each(|orphan| self[*orphan].parent = None);
+        orphans
     }
 
     pub(crate) fn reap(&mut self, id: ProcessId) {
         self.processes.remove(&id);
     }
 
-    /// The first selected child that has ended, if any has.
-    pub(crate) fn ended_child(
+    /// The first selected child that has an end or a change for which the options of `waitid` ask.
+    pub(crate) fn changed_child(
         &self,
         parent: ProcessId,
         selection: Selection,
+        options: i32,
     ) -> Result<Option<(ProcessId, ExitStatus)>, Errno> {
         let is_meant = |(id, child): &(ProcessId, &Process)| {
-            child.parent == Some(parent) && selection.includes(*id, child)
+            let may_change = child.is_alive() || options & libc::WEXITED != 0;
+            child.parent == Some(parent) && selection.includes(*id, child) && may_change
+        };
+        let is_wanted = |status: &ExitStatus| match *status {
+            ExitStatus::STOPPED => options & libc::WSTOPPED != 0,
+            ExitStatus::CONTINUED => options & libc::WCONTINUED != 0,
+            _ => true,
         };
         let mut children = self.all().filter(is_meant).peekable();
         children.peek().ok_or(Errno::ECHILD)?;
-        Ok(children.find_map(|(id, child)| Some((id, child.status?))))
+        Ok(children
+            .find_map(|(id, child)| Some((id, child.status.or(child.change).filter(is_wanted)?))))
     }
 
     /// Records the end of a process in its job. Returns the job's status if it was the last one.
@@ -227,6 +252,11 @@ impl Processes {
 
     pub(crate) fn all(&self) -> impl Iterator<Item = (ProcessId, &Process)> {
         self.processes.iter().map(|(id, process)| (*id, process))
+    }
+
+    /// The number of threads, or that of processes if many have ended and are not reaped.
+    pub(crate) fn count(&self) -> usize {
+        self.threads.len().max(self.processes.len())
     }
 
     pub(crate) fn get(&self, id: ProcessId) -> Option<&Process> {
@@ -303,10 +333,16 @@ mod tests {
         let (mut processes, parent, [running, ended]) = family();
         (processes[ended].status, processes[ended].group) = (Some(ExitStatus::KILLED), 7);
         let found = Ok(Some((ended, ExitStatus::KILLED)));
-        assert_eq!(processes.ended_child(parent, Selection::All), found);
-        assert_eq!(processes.ended_child(parent, Selection::Group(7)), found);
-        assert_eq!(processes.ended_child(parent, Selection::One(running)), Ok(None));
-        assert_eq!(processes.ended_child(running, Selection::All), Err(Errno::ECHILD));
+        assert_eq!(processes.changed_child(parent, Selection::All, libc::WEXITED), found);
+        assert_eq!(processes.changed_child(parent, Selection::Group(7), libc::WEXITED), found);
+        assert_eq!(
+            processes.changed_child(parent, Selection::One(running), libc::WEXITED),
+            Ok(None)
+        );
+        assert_eq!(
+            processes.changed_child(running, Selection::All, libc::WEXITED),
+            Err(Errno::ECHILD)
+        );
     }
 
     #[test]

@@ -41,8 +41,13 @@ pub(crate) struct Scheduler {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum WaitKey {
     File(FileId),
+    /// A word that only this address space has, and its address.
     Futex(AddressSpace, u64),
-    /// A child of this process has ended or replaced its program.
+    /// A word of shared memory: Linux's number of the inode behind it, and the offset in that.
+    SharedFutex(u64, u64),
+    /// One of a machine's System V semaphores has changed.
+    Semaphores(NodeId),
+    /// A child of this process has ended, stopped, gone on or replaced its program.
     Child(ProcessId),
     Locks(NodeId),
 }
@@ -242,12 +247,6 @@ impl Scheduler {
 
     pub(crate) fn wake_all(&mut self, key: WaitKey) {
         self.waiters.remove(&key).into_iter().flatten().for_each(|thread| self.wake(thread));
-    }
-
-    /// Wakes a machine's threads that wait for a key which meets the condition.
-    pub(super) fn wake_by_key(&mut self, node: NodeId, is_meant: impl Fn(&WaitKey) -> bool) {
-        let threads = self.tasks.ids(|task| task.node == node && task.keys.iter().any(&is_meant));
-        threads.into_iter().for_each(|thread| self.wake(thread));
     }
 
     /// Lets a machine's calls work out again when they are due, after its clocks have changed.

@@ -86,10 +86,26 @@ impl Signals {
         self.actions.get(&process).and_then(|all| all.get(&signal)).copied().unwrap_or_default()
     }
 
-    pub(crate) fn set_action(&mut self, process: ProcessId, signal: i32, action: SignalAction) {
-        if (1..=MAX_SIGNAL).contains(&signal) && ![libc::SIGKILL, libc::SIGSTOP].contains(&signal) {
-            self.actions.entry(process).or_default().insert(signal, action);
+    /// A signal that is ignored from now on is no longer pending for the process or its `threads`.
+    pub(crate) fn set_action(
+        &mut self,
+        process: ProcessId,
+        threads: &[ThreadId],
+        signal: i32,
+        action: SignalAction,
+    ) {
+        self.actions.entry(process).or_default().insert(signal, action);
+        if self.disposition(process, signal) == Disposition::Ignore {
+            let threads = threads.iter().map(|thread| Recipient::Thread(*thread));
+            for recipient in threads.chain([Recipient::Process(process)]) {
+                while self.take(recipient, bit(signal)).is_some() {}
+            }
         }
+    }
+
+    /// What `SA_RESETHAND` does.
+    pub(crate) fn reset_handler(&mut self, process: ProcessId, signal: i32) {
+        self.actions.entry(process).or_default().entry(signal).or_default().handler = libc::SIG_DFL;
     }
 
     pub(crate) fn disposition(&self, process: ProcessId, signal: i32) -> Disposition {
@@ -145,10 +161,21 @@ impl Signals {
         pending.fold(0, |set, info| set | bit(info.signal))
     }
 
-    /// Takes the first pending signal that is in `set`.
+    /// Those of the pending signals whose delivery would do anything.
+    pub(crate) fn pending_with_effect(&self, thread: ThreadId, process: ProcessId) -> SignalSet {
+        let pending = self.pending(thread, process);
+        let has_effect = |signal: &i32| {
+            pending & bit(*signal) != 0 && self.disposition(process, *signal) != Disposition::Ignore
+        };
+        (1..=MAX_SIGNAL).filter(has_effect).fold(0, |set, signal| set | bit(signal))
+    }
+
+    /// Takes the lowest pending signal that is in `set`.
     pub(crate) fn take(&mut self, recipient: Recipient, set: SignalSet) -> Option<SignalInfo> {
         let pending = self.pending.get_mut(&recipient)?;
-        Some(pending.remove(pending.iter().position(|info| set & bit(info.signal) != 0)?))
+        let wanted = pending.iter().enumerate().filter(|(_, info)| set & bit(info.signal) != 0);
+        let (position, _) = wanted.min_by_key(|(_, info)| info.signal)?;
+        Some(pending.remove(position))
     }
 }
 
@@ -161,7 +188,7 @@ mod tests {
     #[test]
     fn only_real_time_signals_queue_up() {
         let (mut signals, to) = (Signals::default(), Recipient::Process(PROCESS));
-        for signal in [libc::SIGUSR1, 40, libc::SIGUSR1, 40] {
+        for signal in [40, libc::SIGUSR1, libc::SIGUSR1, 40] {
             signals.add(to, SignalInfo::from_kernel(signal));
         }
         assert_eq!(signals.pending(ThreadId(102), PROCESS), bit(libc::SIGUSR1) | bit(40));
@@ -174,8 +201,8 @@ mod tests {
     fn a_new_program_has_no_handlers_and_ignores_what_the_old_one_did() {
         let (mut signals, child) = (Signals::default(), ProcessId(102));
         let action = |handler| SignalAction { handler, ..SignalAction::default() };
-        signals.set_action(PROCESS, libc::SIGTERM, action(0x4000));
-        signals.set_action(PROCESS, libc::SIGPIPE, action(libc::SIG_IGN));
+        signals.set_action(PROCESS, &[], libc::SIGTERM, action(0x4000));
+        signals.set_action(PROCESS, &[], libc::SIGPIPE, action(libc::SIG_IGN));
         signals.fork(PROCESS, child);
         signals.exec(child, child.first_thread());
         let of = |it| [libc::SIGTERM, libc::SIGPIPE].map(|signal| signals.disposition(it, signal));

@@ -59,8 +59,10 @@ impl<'a> Call<'a> {
         if id == 0 { Ok(self.process) } else { self.kernel.processes.find(self.node, id) }
     }
 
+    /// Whether a signal would interrupt the call if that waited.
     pub(super) fn has_pending_signals(&self) -> bool {
-        self.kernel.signals.pending(self.thread, self.process) != 0
+        let pending = self.kernel.signals.pending_with_effect(self.thread, self.process);
+        pending != 0 && pending & !self.tracees[self.thread].mask() != 0
     }
 
     pub(super) fn read_clock(&self, kind: ClockKind) -> u64 {

@@ -10,6 +10,7 @@ mod arguments;
 mod buffers;
 mod call;
 mod calls;
+mod futex_words;
 mod signal_delivery;
 mod tracees;
 
@@ -21,6 +22,7 @@ use quorate_engine::{NodeId, WorldTime};
 
 use self::answer::{NoResult, OnSignal};
 use self::call::Call;
+pub(crate) use self::calls::SIMULATED_CALLS;
 use self::tracees::Tracees;
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::ids::{ProcessId, ThreadId};

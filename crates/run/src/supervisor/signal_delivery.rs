@@ -28,7 +28,7 @@ fn has_pending_signals(kernel: &Kernel, id: ThreadId) -> bool {
     kernel.signals.pending(id, kernel.processes[id].process) != 0
 }
 
-/// Delivers a pending signal to a thread that is about to run. It may end the thread's process.
+/// Delivers the pending signals to a thread that is about to run. One may end the thread's process.
 pub(super) fn deliver(kernel: &mut Kernel, tracees: &mut Tracees, id: ThreadId) {
     if !has_pending_signals(kernel, id) || tracees[id].fault_signal.is_some() {
         return;
@@ -36,8 +36,10 @@ pub(super) fn deliver(kernel: &mut Kernel, tracees: &mut Tracees, id: ThreadId) 
     // The call may change the mask.
     let (tracee, tracer) = tracees.get(id);
     tracee.complete_call(tracer);
-    let mask = mask_of(&tracees[id]);
-    if let Some(info) = next_handled_signal(kernel, tracees, id, mask) {
+    // Each handler's frame lies on that of the one before, so the last one runs first.
+    while has_pending_signals(kernel, id) {
+        let mask = tracees[id].mask();
+        let Some(info) = next_handled_signal(kernel, tracees, id, mask) else { return };
         enter_handler(kernel, tracees, id, info, mask);
     }
 }
@@ -54,7 +56,7 @@ pub(super) fn interrupt_call(
         return false;
     }
     let in_call = kernel.scheduler.call(id).and_then(|call| call.mask);
-    let mask = in_call.unwrap_or_else(|| mask_of(&tracees[id]));
+    let mask = in_call.unwrap_or_else(|| tracees[id].mask());
     let Some(info) = next_handled_signal(kernel, tracees, id, mask) else {
         return kernel.processes.thread(id).is_none();
     };
@@ -68,14 +70,6 @@ pub(super) fn interrupt_call(
     true
 }
 
-/// The signals that a thread blocks.
-fn mask_of(thread: &RealThread) -> SignalSet {
-    let status = std::fs::read(thread.host_proc().join("status")).unwrap_or_default();
-    let status = String::from_utf8_lossy(&status);
-    let digits = status.lines().find_map(|line| line.strip_prefix("SigBlk:"));
-    digits.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok()).unwrap_or(0)
-}
-
 /// Takes signals until one has a handler. One of the others may end the process.
 fn next_handled_signal(
     kernel: &mut Kernel,
@@ -87,7 +81,7 @@ fn next_handled_signal(
     // Linux prefers a process's first thread, and some programs count on that.
     let first = process.first_thread();
     let is_left_to_it = first == id || kernel.processes[first].has_exited;
-    let shared = if is_left_to_it { !mask } else { !mask & mask_of(&tracees[first]) };
+    let shared = if is_left_to_it { !mask } else { !mask & tracees[first].mask() };
     loop {
         let own = kernel.signals.take(Recipient::Thread(id), !mask);
         let info = own.or_else(|| kernel.signals.take(Recipient::Process(process), shared))?;
@@ -112,10 +106,10 @@ fn enter_handler(
     mask: SignalSet,
 ) {
     let (carrier, process) = (CARRIER_SIGNAL as i32, kernel.processes[id].process);
-    let (is_blocked, scratch) = (mask_of(&tracees[id]) & bit(carrier) != 0, tracees[id].scratch);
+    let (is_blocked, scratch) = (tracees[id].mask() & bit(carrier) != 0, tracees[id].scratch);
     let mut action = kernel.signals.action(process, info.signal);
     if action.has(libc::SA_RESETHAND) {
-        kernel.signals.set_action(process, info.signal, SignalAction::default());
+        kernel.signals.reset_handler(process, info.signal);
     }
     action.mask |= if action.has(libc::SA_NODEFER) { 0 } else { bit(info.signal) };
     action.flags |= libc::SA_NODEFER as u64;

@@ -1,19 +1,26 @@
 //! The real thread behind each of the kernel's.
 
+use std::collections::BTreeMap;
+use std::fs::File;
 use std::io;
 use std::ops::{Index, IndexMut};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use quorate_engine::NodeId;
 
+use super::futex_words::release_robust_futexes;
 use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, IdMap, ProcessId, ThreadId};
+use crate::kernel::signals::SignalSet;
 use crate::tracee::{SharedPages, Tracee, Tracer};
 
 #[derive(Debug)]
 pub(super) struct Tracees {
     threads: IdMap<ThreadId, RealThread>,
+    /// The memory of System V's segments, by machine and id.
+    pub(super) segments: BTreeMap<(NodeId, i32), File>,
     pub(super) pages: SharedPages,
     pub(super) tracer: Tracer,
 }
@@ -25,6 +32,8 @@ pub(super) struct RealThread {
     pub(super) fault_signal: Option<Signal>,
     /// The address of memory for the arguments of calls that it is made to carry out.
     pub(super) scratch: u64,
+    /// The address of the list of the robust futexes that it holds, or 0.
+    pub(super) robust_list: u64,
 }
 
 impl RealThread {
@@ -32,16 +41,24 @@ impl RealThread {
     pub(super) fn host_proc(&self) -> PathBuf {
         format!("/proc/{}", self.tracee.tid).into()
     }
+
+    /// The signals that it blocks.
+    pub(super) fn mask(&self) -> SignalSet {
+        let status = std::fs::read(self.host_proc().join("status")).unwrap_or_default();
+        let status = String::from_utf8_lossy(&status);
+        let digits = status.lines().find_map(|line| line.strip_prefix("SigBlk:"));
+        digits.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok()).unwrap_or(0)
+    }
 }
 
 impl Tracees {
     pub(super) fn new(spin_limit: Duration) -> io::Result<Tracees> {
         let (pages, tracer) = (SharedPages::new()?, Tracer::new(spin_limit)?);
-        Ok(Tracees { threads: IdMap::default(), pages, tracer })
+        Ok(Tracees { threads: IdMap::default(), segments: BTreeMap::new(), pages, tracer })
     }
 
     pub(super) fn add(&mut self, id: ThreadId, tracee: Tracee, scratch: u64) {
-        self.threads.insert(id, RealThread { tracee, fault_signal: None, scratch });
+        self.threads.insert(id, RealThread { tracee, fault_signal: None, scratch, robust_list: 0 });
     }
 
     pub(super) fn remove(&mut self, id: ThreadId) -> Tracee {
@@ -54,7 +71,10 @@ impl Tracees {
 
     /// Kills the processes that have ended in the kernel.
     pub(super) fn kill_ended(&mut self, kernel: &mut Kernel) {
-        for threads in kernel.to_kill.drain(..) {
+        for threads in std::mem::take(&mut kernel.to_kill) {
+            for id in &threads {
+                release_robust_futexes(kernel, *id, &self[*id].tracee, self[*id].robust_list, None);
+            }
             let tids = Vec::from_iter(threads.into_iter().map(|id| self.remove(id).tid));
             self.tracer.kill(&tids);
         }

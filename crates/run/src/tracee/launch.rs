@@ -24,14 +24,13 @@ use super::vdso::{auxiliary_entry, auxiliary_value};
 use super::{Stop, Tracee, Tracer};
 
 /// Calls that concern only the caller's own memory, never wait, and have the same result each time.
-const UNTRACED_CALLS: [Sysno; 9] = [
+const UNTRACED_CALLS: [Sysno; 8] = [
     Sysno::brk,
     Sysno::munmap,
     Sysno::mprotect,
     Sysno::mremap,
     Sysno::madvise,
     Sysno::sigaltstack,
-    Sysno::rt_sigreturn,
     Sysno::arch_prctl,
     Sysno::membarrier,
 ];

@@ -68,7 +68,7 @@ impl Memory {
     }
 
     /// Reads a structure of 64-bit fields.
-    pub(super) fn read_words<const N: usize>(self, address: u64) -> nix::Result<[u64; N]> {
+    pub(crate) fn read_words<const N: usize>(self, address: u64) -> nix::Result<[u64; N]> {
         let mut words = [[0; 8]; N];
         self.read_into(address, words.as_flattened_mut())?;
         Ok(words.map(u64::from_le_bytes))

@@ -7,6 +7,7 @@
 pub(crate) mod core_dump;
 mod launch;
 mod memory;
+mod memory_map;
 mod spin_loops;
 mod tracer;
 mod vdso;
@@ -20,6 +21,7 @@ use syscalls::Sysno;
 
 pub(crate) use self::launch::{Program, launch, try_tracing};
 pub(crate) use self::memory::Memory;
+pub(crate) use self::memory_map::Mapping;
 pub(crate) use self::tracer::{Stop, Tracer, adopt_orphans};
 pub(crate) use self::vdso::{MAX_CLOCK_READS, SCRATCH_BYTES, SharedPages};
 pub(crate) use self::watchdog::Stuck;
@@ -81,7 +83,10 @@ impl Tracee {
         let is_unanswered = self.is_before_call && self.registers.orig_rax != NO_CALL;
         if let Some(call) = Sysno::new(number as usize).filter(|_| is_unanswered) {
             let result = self.execute(tracer, call, &arguments);
-            self.answer(result);
+            match (call, ptrace::getregs(self.tid)) {
+                (Sysno::rt_sigreturn, Ok(restored)) => self.registers = restored,
+                _ => self.answer(result),
+            }
         }
     }
 
@@ -201,7 +206,7 @@ impl Tracee {
                 // No signal of the simulation is under way now.
                 Stop::Call | Stop::Signal(_) | Stop::Interrupted => {}
                 Stop::Exec(leader) => {
-                    self.tid = leader;
+                    (self.tid, self.is_leader) = (leader, true);
                     return Stop::Exec(leader);
                 }
                 stop => return stop,

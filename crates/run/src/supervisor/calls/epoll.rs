@@ -21,7 +21,8 @@ pub(super) struct EpollEvent {
     data: u64,
 }
 
-pub(super) fn create(call: &mut Call<'_>, flags: OFlag) -> Answer {
+pub(super) fn create(call: &mut Call<'_>, size: i32, flags: OFlag) -> Answer {
+    require(size > 0 && OFlag::O_CLOEXEC.contains(flags), Errno::EINVAL)?;
     call.open(FileKind::Epoll(Epoll::default()), flags | OFlag::O_RDWR)
 }
 
@@ -32,17 +33,19 @@ pub(super) fn control(
     fd: Fd,
     event: Ptr<EpollEvent>,
 ) -> Answer {
+    let event = (operation != libc::EPOLL_CTL_DEL).then(|| call.load(event)).transpose()?;
     let epoll = call.file(epoll)?;
     let Ok(file) = call.file(fd) else { return call.answer_for_host(fd, fail(Errno::EPERM)) };
     let (descriptors, key) = (&mut call.kernel.descriptors, (file, fd.0));
     require(!matches!(descriptors[file].kind, FileKind::Inode), Errno::EPERM)?;
-    require(!descriptors.watches(file, epoll), Errno::ELOOP)?;
-    match (operation, descriptors.epoll(epoll).ok_or(Errno::EINVAL)?.contains(key)) {
-        (libc::EPOLL_CTL_ADD, true) => return fail(Errno::EEXIST),
-        (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, false) => return fail(Errno::ENOENT),
-        (libc::EPOLL_CTL_DEL, true) => descriptors.unwatch(epoll, key),
-        (libc::EPOLL_CTL_ADD | libc::EPOLL_CTL_MOD, _) => {
-            let EpollEvent { events, data } = call.load(event)?;
+    let is_known =
+        descriptors.epoll(epoll).filter(|_| file != epoll).ok_or(Errno::EINVAL)?.contains(key);
+    match (operation, is_known, event) {
+        (libc::EPOLL_CTL_ADD, ..) if descriptors.watches(file, epoll) => return fail(Errno::ELOOP),
+        (libc::EPOLL_CTL_ADD, true, _) => return fail(Errno::EEXIST),
+        (libc::EPOLL_CTL_MOD | libc::EPOLL_CTL_DEL, false, _) => return fail(Errno::ENOENT),
+        (libc::EPOLL_CTL_DEL, ..) => descriptors.unwatch(epoll, key),
+        (libc::EPOLL_CTL_ADD | libc::EPOLL_CTL_MOD, _, Some(EpollEvent { events, data })) => {
             call.kernel.watch(epoll, key, Interest { events, data });
         }
         _ => return fail(Errno::EINVAL),

@@ -11,9 +11,10 @@ use crate::kernel::futexes::ANY_BITS;
 use crate::kernel::ids::ProcessId;
 use crate::kernel::scheduler::WaitKey;
 use crate::supervisor::abi::{Siginfo, Usage};
-use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, fail};
+use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, fail, require};
 use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
+use crate::supervisor::futex_words::release_robust_futexes;
 
 pub(super) fn thread(call: &mut Call<'_>, code: u8) -> Answer {
     let processes = &call.kernel.processes;
@@ -21,9 +22,12 @@ pub(super) fn thread(call: &mut Call<'_>, code: u8) -> Answer {
     if threads.iter().all(|id| *id == call.thread || processes[*id].has_exited) {
         return process(call, code);
     }
-    let word = processes[call.thread].clear_at_exit;
+    let (word, space) =
+        (processes[call.thread].clear_at_exit, processes[call.process].address_space);
+    let real = &call.tracees[call.thread];
+    release_robust_futexes(call.kernel, call.thread, &real.tracee, real.robust_list, Some(space));
     if word != 0 && call.store(Ptr::at(word), 0_u32).is_ok() {
-        call.kernel.wake_futex(call.process, word, (1, ANY_BITS), false);
+        call.kernel.wake_futex(WaitKey::Futex(space, word), 1, ANY_BITS);
     }
     if call.thread == call.process.first_thread() {
         call.kernel.processes[call.thread].has_exited = true;
@@ -47,7 +51,9 @@ pub(super) fn wait4(
     options: WaitPidFlag,
     usage: Option<Ptr<Usage>>,
 ) -> Answer {
-    let Some((child, status)) = ended_child(call, which, options)? else { return Ok(0) };
+    require(!options.intersects(WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT), Errno::EINVAL)?;
+    let options = options | WaitPidFlag::WEXITED;
+    let Some((child, status)) = changed_child(call, which, options)? else { return Ok(0) };
     call.store(result, status.0)?;
     call.store(usage, Usage::default())?;
     Ok(child.0.into())
@@ -60,13 +66,19 @@ pub(super) fn waitid(
     result: Option<Ptr<Siginfo>>,
     options: WaitPidFlag,
 ) -> Answer {
+    // Linux clears it even if the call fails.
+    call.store(result, Siginfo::default())?;
     let which = match kind {
         libc::P_ALL => -1,
-        libc::P_PID => id,
-        libc::P_PGID => id.wrapping_neg(),
+        libc::P_PID if id > 0 => id,
+        libc::P_PGID if id >= 0 => -id,
         _ => return fail(Errno::EINVAL),
     };
-    let ended = ended_child(call, which, options)?;
+    require(
+        options.bits() & (libc::WEXITED | libc::WSTOPPED | libc::WCONTINUED) != 0,
+        Errno::EINVAL,
+    )?;
+    let ended = changed_child(call, which, options)?;
     call.store(
         result,
         ended
@@ -77,18 +89,21 @@ pub(super) fn waitid(
     )
 }
 
-fn ended_child(
+fn changed_child(
     call: &mut Call<'_>,
     which: i32,
     options: WaitPidFlag,
 ) -> Answer<Option<(ProcessId, ExitStatus)>> {
+    require(WaitPidFlag::all().contains(options), Errno::EINVAL)?;
     let selection = selection(call, which);
-    let ended = call.kernel.processes.ended_child(call.process, selection)?;
-    match ended {
+    let processes = &mut call.kernel.processes;
+    let changed = processes.changed_child(call.process, selection, options.bits())?;
+    match changed {
         Some(_) if options.contains(WaitPidFlag::WNOWAIT) => {}
-        Some((child, _)) => call.kernel.processes.reap(child),
+        Some((child, _)) if processes[child].is_alive() => processes[child].change = None,
+        Some((child, _)) => processes.reap(child),
         None if options.contains(WaitPidFlag::WNOHANG) => call.note_idle(),
         None => return block([WaitKey::Child(call.process)], OnSignal::Restart),
     }
-    Ok(ended)
+    Ok(changed)
 }

@@ -5,7 +5,7 @@ use nix::libc;
 use nix::sys::socket::MsgFlags;
 
 use super::{files, signals, transfer};
-use crate::kernel::descriptors::FileKind;
+use crate::kernel::descriptors::{FileKind, MAX_EVENT_COUNT};
 use crate::kernel::ids::FileId;
 use crate::supervisor::answer::{Answer, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
@@ -34,10 +34,13 @@ pub(super) fn read(call: &mut Call<'_>, id: FileId, into: &Buffers, offset: Opti
         FileKind::Event { count, is_semaphore } => {
             let taken = if *is_semaphore { (*count).min(1) } else { *count };
             *count -= taken;
+            if taken > 0 {
+                call.kernel.notify(id, libc::EPOLLOUT);
+            }
             counter(taken)
         }
         FileKind::Timer(timer) => counter(call.kernel.timers.take_expirations(*timer)),
-        &mut FileKind::Signals { set, .. } => signals::next_record(call, set),
+        &mut FileKind::Signals(set) => signals::next_records(call, set, into.len())?,
     };
     match bytes {
         Some(bytes) => into.write(0, &bytes),
@@ -65,7 +68,12 @@ pub(super) fn write(
         }
         FileKind::Event { count, .. } => {
             let added = from.read(0, 8)?.try_into().map_err(|_| Errno::EINVAL)?;
-            *count = count.saturating_add(u64::from_le_bytes(added));
+            let added = u64::from_le_bytes(added);
+            require(added <= MAX_EVENT_COUNT, Errno::EINVAL)?;
+            if added > MAX_EVENT_COUNT - *count {
+                return call.block_on_file(id, true);
+            }
+            *count += added;
             call.kernel.notify(id, libc::EPOLLIN);
             Ok(8)
         }

@@ -45,6 +45,15 @@ pub(super) fn block_or_time_out(call: &mut Call<'_>, keys: Vec<WaitKey>) -> Answ
     Ok(())
 }
 
+/// Unlike `epoll_wait`, these calls report a signal that their mask lets in even if they do not wait.
+fn interruptible(call: &mut Call<'_>, keys: Vec<WaitKey>) -> Answer<Vec<WaitKey>> {
+    let Some(mask) = call.progress().mask else { return Ok(keys) };
+    match call.kernel.signals.pending_with_effect(call.thread, call.process) & !mask {
+        0 => Ok(keys),
+        _ => block(keys, OnSignal::Fail),
+    }
+}
+
 pub(super) fn poll(
     call: &mut Call<'_>,
     at: Ptr<PollEntry>,
@@ -60,10 +69,12 @@ pub(super) fn poll(
         entry.ready = events.map_or(libc::POLLNVAL as u16, |events| (events & wanted) as u16);
     }
     let ready = entries.iter().filter(|entry| entry.ready != 0).count();
+    call.store_all(at, &entries)?;
     if ready == 0 {
+        let keys = interruptible(call, keys)?;
         block_or_time_out(call, keys)?;
     }
-    call.store_all(at, &entries).map(|_| ready as u64)
+    Ok(ready as u64)
 }
 
 /// The sets are those for reading, for writing and for urgent data.
@@ -92,6 +103,7 @@ pub(super) fn select<const UNIT: u64>(
         results.push((set, result));
     }
     if ready == 0 {
+        let keys = interruptible(call, keys)?;
         block_or_time_out(call, keys)?;
     }
     for (set, result) in results {

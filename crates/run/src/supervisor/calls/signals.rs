@@ -4,6 +4,7 @@ use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
+use syscalls::Sysno;
 
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::ids::{ProcessId, ThreadId};
@@ -22,23 +23,51 @@ struct SignalRecord {
     errno: i32,
     code: i32,
     sender: u32,
-    unused: [u32; 6],
+    user: u32,
+    unused: [u32; 5],
     status: u32,
     number: u32,
     pointer: u64,
     rest: [u64; 9],
 }
 
+fn check_set_len(len: usize) -> Answer<()> {
+    require(len == size_of::<SignalSet>(), Errno::EINVAL)
+}
+
+/// Linux gets the action too, for the signals that instructions cause.
 pub(super) fn set_action(
     call: &mut Call<'_>,
     signal: i32,
     new: Option<Ptr<SignalAction>>,
+    old: Option<Ptr<SignalAction>>,
+    len: usize,
 ) -> Answer {
-    if let Some(new) = new {
-        let action = call.load(new)?;
-        call.kernel.signals.set_action(call.process, signal, action);
+    check_set_len(len)?;
+    let action = new.map(|new| call.load(new)).transpose()?;
+    let is_fixed = [libc::SIGKILL, libc::SIGSTOP].contains(&signal);
+    require((1..=MAX_SIGNAL).contains(&signal) && !(is_fixed && new.is_some()), Errno::EINVAL)?;
+    let before = call.kernel.signals.action(call.process, signal);
+    if let Some(action) = action {
+        let threads = &call.kernel.processes[call.process].threads;
+        call.kernel.signals.set_action(call.process, threads, signal, action);
+    }
+    // Linux does not know that the handler has run, and was reset.
+    if before.has(libc::SA_RESETHAND) && before.handler == libc::SIG_DFL {
+        call.execute(
+            Sysno::rt_sigaction,
+            &[signal as u64, new.map_or(0, |it| it.address), 0, len as u64],
+        )?;
+        return call.store(old, before);
     }
     Err(NoResult::Passed)
+}
+
+pub(super) fn pending(call: &mut Call<'_>, to: Ptr<u8>, len: usize) -> Answer {
+    require(len <= size_of::<SignalSet>(), Errno::EINVAL)?;
+    let set =
+        call.kernel.signals.pending(call.thread, call.process) & call.tracees[call.thread].mask();
+    call.store_all(to, &set.to_le_bytes()[..len]).map(|_| 0)
 }
 
 /// The processes that `kill` and `wait4` mean by a number.
@@ -74,18 +103,21 @@ pub(super) fn to_process(
     signal: i32,
     info: Option<Ptr<Siginfo>>,
 ) -> Answer {
-    send(call, Recipient::Process(call.named_process(id)?), signal, info)
+    send(call, Recipient::Process(call.kernel.processes.find(call.node, id)?), signal, info)
 }
 
+/// If a `process` is named, the thread has to be one of its own.
 pub(super) fn to_thread(
     call: &mut Call<'_>,
-    id: u32,
+    process: Option<i32>,
+    id: i32,
     signal: i32,
     info: Option<Ptr<Siginfo>>,
 ) -> Answer {
-    let thread = call.kernel.processes.thread(ThreadId(id));
-    require(thread.is_some_and(|thread| thread.node == call.node), Errno::ESRCH)?;
-    send(call, Recipient::Thread(ThreadId(id)), signal, info)
+    require(id > 0 && process.is_none_or(|process| process > 0), Errno::EINVAL)?;
+    let own = call.kernel.processes.find(call.node, id as u32)?;
+    require(process.is_none_or(|process| process as u32 == own.0), Errno::ESRCH)?;
+    send(call, Recipient::Thread(ThreadId(id as u32)), signal, info)
 }
 
 fn send(call: &mut Call<'_>, to: Recipient, signal: i32, info: Option<Ptr<Siginfo>>) -> Answer {
@@ -100,21 +132,26 @@ fn send(call: &mut Call<'_>, to: Recipient, signal: i32, info: Option<Ptr<Siginf
 }
 
 /// Sets the signals that are blocked during a call.
-pub(super) fn block_in_call(call: &mut Call<'_>, mask: Option<Ptr<SignalSet>>) -> Answer<()> {
+pub(super) fn block_in_call(
+    call: &mut Call<'_>,
+    mask: Option<Ptr<SignalSet>>,
+    len: usize,
+) -> Answer<()> {
     if let Some(mask) = mask.filter(|_| !call.is_retry) {
+        check_set_len(len)?;
         call.progress().mask = Some(call.load(mask)?);
     }
     Ok(())
 }
 
-/// `pselect6` has no register left for its mask, and takes the address of a pointer to it.
-pub(super) fn block_in_select(call: &mut Call<'_>, pointer: Option<Ptr<u64>>) -> Answer<()> {
-    let mask = pointer.map_or(Ok(0), |pointer| call.load(pointer))?;
-    block_in_call(call, Option::decode(mask))
+/// `pselect6` has no registers left for its mask, and takes a pointer to its address and length.
+pub(super) fn block_in_select(call: &mut Call<'_>, pointer: Option<Ptr<[u64; 2]>>) -> Answer<()> {
+    let [mask, len] = pointer.map_or(Ok([0; 2]), |pointer| call.load(pointer))?;
+    block_in_call(call, Option::decode(mask), len as usize)
 }
 
-pub(super) fn suspend(call: &mut Call<'_>, mask: Option<Ptr<SignalSet>>) -> Answer {
-    block_in_call(call, mask)?;
+pub(super) fn suspend(call: &mut Call<'_>, mask: Ptr<SignalSet>, len: usize) -> Answer {
+    block_in_call(call, Some(mask), len)?;
     block([], OnSignal::Fail)
 }
 
@@ -129,7 +166,9 @@ pub(super) fn wait(
     set: Ptr<SignalSet>,
     result: Option<Ptr<Siginfo>>,
     timeout: Option<Ptr<Timespec>>,
+    len: usize,
 ) -> Answer {
+    check_set_len(len)?;
     call.set_timeout(call.load_time(timeout)?);
     match take(call, call.load(set)?) {
         Some(info) => call
@@ -140,23 +179,45 @@ pub(super) fn wait(
     }
 }
 
-pub(super) fn signalfd(call: &mut Call<'_>, fd: Fd, set: Ptr<SignalSet>, flags: OFlag) -> Answer {
-    let kind = FileKind::Signals { process: call.process, set: call.load(set)? };
+pub(super) fn signalfd(
+    call: &mut Call<'_>,
+    fd: Fd,
+    set: Ptr<SignalSet>,
+    len: usize,
+    flags: OFlag,
+) -> Answer {
+    check_set_len(len)?;
+    let kind = FileKind::Signals(call.load(set)?);
+    require((OFlag::O_CLOEXEC | OFlag::O_NONBLOCK).contains(flags), Errno::EINVAL)?;
     if fd == Fd(u32::MAX) {
-        return call.open(kind, flags);
+        return call.open(kind, flags | OFlag::O_RDWR);
     }
     let file = call.file(fd)?;
     let old = &mut call.kernel.descriptors[file].kind;
-    require(matches!(old, FileKind::Signals { .. }), Errno::EINVAL)?;
+    require(matches!(old, FileKind::Signals(_)), Errno::EINVAL)?;
     *old = kind;
+    call.kernel.notify(file, libc::EPOLLIN);
     Ok(fd.into())
 }
 
-/// The next record of a `signalfd`.
-pub(super) fn next_record(call: &mut Call<'_>, set: SignalSet) -> Option<Vec<u8>> {
-    let SignalInfo { signal, code, sender, value } = take(call, set)?;
-    let (status, number, pointer) = (value as u32, value as u32, value);
-    let record =
-        SignalRecord { signal, code, sender, status, number, pointer, ..SignalRecord::default() };
-    Some(bytemuck::bytes_of(&record).to_vec())
+/// The next records of a `signalfd` that fit into `len` bytes, if there are any.
+pub(super) fn next_records(
+    call: &mut Call<'_>,
+    set: SignalSet,
+    len: usize,
+) -> Answer<Option<Vec<u8>>> {
+    require(len >= size_of::<SignalRecord>(), Errno::EINVAL)?;
+    let user = call.credentials().user.real;
+    let encode = |SignalInfo { signal, code, sender, value }| {
+        let record = SignalRecord { signal, code, sender, user, ..SignalRecord::default() };
+        match code {
+            1.. => SignalRecord { status: value as u32, ..record },
+            _ => SignalRecord { number: value as u32, pointer: value, ..record },
+        }
+    };
+    let signals = Vec::from_iter(
+        std::iter::from_fn(|| take(call, set)).take(len / size_of::<SignalRecord>()),
+    );
+    let records = Vec::from_iter(signals.into_iter().map(encode));
+    Ok((!records.is_empty()).then(|| bytemuck::cast_slice(&records).to_vec()))
 }

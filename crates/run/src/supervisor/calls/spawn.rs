@@ -21,6 +21,8 @@ use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
 use crate::tracee::Stop;
 
+/// For all machines together. Each is a real thread of the host.
+const MAX_THREADS: usize = 2048;
 /// The flags that the kernel carries out itself, since they concern ids and waiting.
 const SIMULATED_FLAGS: i32 = libc::CLONE_PARENT_SETTID
     | libc::CLONE_CHILD_SETTID
@@ -52,7 +54,14 @@ pub(super) fn clone(
     }
     let has = |flag: i32| flags.bits() & flag != 0;
     let is_thread = has(libc::CLONE_THREAD);
-    if has(NAMESPACE_FLAGS) {
+    if call.kernel.processes.count() >= MAX_THREADS {
+        return Err(NoResult::Refused {
+            action: format!(
+                "starts another thread or process, and the run has {MAX_THREADS} already"
+            ),
+            remedy: "tell it to use fewer, or look for a loop that starts them and never waits for them",
+        });
+    } else if has(NAMESPACE_FLAGS) {
         return fail(Errno::EPERM);
     } else if has(libc::CLONE_PIDFD) {
         return fail(Errno::EINVAL);

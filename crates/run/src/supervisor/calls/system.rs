@@ -7,9 +7,10 @@ use syscalls::Sysno;
 
 use super::time;
 use crate::kernel::clocks::{ClockKind, SECOND};
+use crate::kernel::signals::MAX_SIGNAL;
 use crate::supervisor::abi::{Time, Usage};
 use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
-use crate::supervisor::arguments::Ptr;
+use crate::supervisor::arguments::{Ptr, Variant};
 use crate::supervisor::call::Call;
 
 /// The memory that each machine reports.
@@ -50,17 +51,14 @@ pub(super) fn sysinfo(call: &mut Call<'_>, to: Ptr<SystemInfo>) -> Answer {
     )
 }
 
-pub(super) fn getrandom(call: &mut Call<'_>, to: Ptr<u8>, len: usize) -> Answer {
+pub(super) fn getrandom(call: &mut Call<'_>, to: Ptr<u8>, len: usize, flags: u32) -> Answer {
+    require(flags < libc::GRND_INSECURE | libc::GRND_RANDOM, Errno::EINVAL)?;
     let bytes = call.kernel.world.random_bytes(call.node, len.min(MAX_RANDOM_BYTES));
     call.store_all(to, &bytes)
 }
 
-pub(super) fn affinity(call: &mut Call<'_>, len: u32, to: Ptr<u64>) -> Answer {
-    require(len >= 8, Errno::EINVAL)?;
-    call.store(to, u64::MAX >> (64 - call.kernel.world.config.processors)).map(|_| 8)
-}
-
-pub(super) fn getrusage(call: &mut Call<'_>, to: Ptr<Usage>) -> Answer {
+pub(super) fn getrusage(call: &mut Call<'_>, who: i32, to: Ptr<Usage>) -> Answer {
+    require((libc::RUSAGE_CHILDREN..=libc::RUSAGE_THREAD).contains(&who), Errno::EINVAL)?;
     let user_time = Time::of(call.kernel.processes.processor_time(call.process));
     call.store(to, Usage { user_time, ..Usage::default() })
 }
@@ -82,8 +80,17 @@ pub(super) fn prlimit(
     call.execute(Sysno::prlimit64, &[0, resource.into(), new.address, old.address])
 }
 
-pub(super) fn prctl(option: i32) -> Answer {
+pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: Variant) -> Answer {
     match option {
+        libc::PR_SET_PDEATHSIG => {
+            require(argument.get::<u64>() <= MAX_SIGNAL as u64, Errno::EINVAL)?;
+            call.caller().parent_death_signal = argument.get();
+            Ok(0)
+        }
+        libc::PR_GET_PDEATHSIG => call.store(
+            argument.get::<Ptr<i32>>(),
+            call.kernel.processes[call.process].parent_death_signal,
+        ),
         libc::PR_SET_NAME
         | libc::PR_GET_NAME
         | libc::PR_GET_DUMPABLE
@@ -94,7 +101,6 @@ pub(super) fn prctl(option: i32) -> Answer {
         // accounts.
         libc::PR_SET_DUMPABLE
         | libc::PR_SET_PTRACER
-        | libc::PR_SET_PDEATHSIG
         | libc::PR_SET_TIMERSLACK
         | libc::PR_SET_NO_NEW_PRIVS
         | libc::PR_SET_THP_DISABLE
@@ -105,15 +111,26 @@ pub(super) fn prctl(option: i32) -> Answer {
     }
 }
 
-pub(super) fn setpgid(call: &mut Call<'_>, id: u32, group: u32) -> Answer {
-    let process = call.named_process(id)?;
-    call.kernel.processes[process].group = if group == 0 { process.0 } else { group };
+pub(super) fn setpgid(call: &mut Call<'_>, id: u32, group: i32) -> Answer {
+    require(group >= 0 && id as i32 >= 0, Errno::EINVAL)?;
+    let (id, processes) = (call.named_process(id)?, &call.kernel.processes);
+    let (process, session) = (&processes[id], processes[call.process].session);
+    if id != call.process {
+        require(process.parent == Some(call.process), Errno::ESRCH)?;
+        require(process.session == session, Errno::EPERM)?;
+        require(!process.has_executed, Errno::EACCES)?;
+    }
+    let group = if group == 0 { id.0 } else { group as u32 };
+    let exists = processes.all().any(|(_, it)| (it.group, it.session) == (group, session));
+    require(process.session != id.0 && (group == id.0 || exists), Errno::EPERM)?;
+    call.kernel.processes[id].group = group;
     Ok(0)
 }
 
 pub(super) fn setsid(call: &mut Call<'_>) -> Answer {
-    let (id, process) = (call.process.0, call.caller());
-    require(process.group != id, Errno::EPERM)?;
+    let id = call.process.0;
+    require(call.kernel.processes.all().all(|(_, process)| process.group != id), Errno::EPERM)?;
+    let process = call.caller();
     (process.group, process.session) = (id, id);
     Ok(id.into())
 }

@@ -13,8 +13,9 @@ use super::{
     descriptors, epoll, exit, files, futex, io, locks, messages, mmap, names, open, paths, poll,
     signals, socket_options, sockets, spawn, stat, system, time, timers,
 };
+use super::{ipc, scheduling};
 use crate::supervisor::abi::{Timespec, Timeval};
-use crate::supervisor::answer::{Answer, NoResult, fail, unsupported};
+use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, fail, unsupported};
 use crate::supervisor::arguments::{Argument, Fd, Ptr};
 use crate::supervisor::buffers::Buffers;
 use crate::supervisor::call::Call;
@@ -27,6 +28,8 @@ const NO_FOLLOW: AtFlags = AtFlags::AT_SYMLINK_NOFOLLOW;
 /// handler takes.
 macro_rules! table {
     ($c:ident: $($($name:ident)|+ ($($argument:ident $(: $kind:ty)?),*) => $handler:expr,)*) => {
+        pub(crate) const SIMULATED_CALLS: &[Sysno] = &[$($(Sysno::$name,)+)*];
+
         pub(in crate::supervisor) fn dispatch(
             $c: &mut Call<'_>,
             number: u64,
@@ -76,8 +79,8 @@ table! { c:
 
     // Waiting for files and memory
     poll(entries, count, timeout) => poll::poll(c, entries, count, poll::milliseconds(timeout)),
-    ppoll(entries, count, timeout: Option<Ptr<Timespec>>, mask) => {
-        signals::block_in_call(c, mask)?;
+    ppoll(entries, count, timeout: Option<Ptr<Timespec>>, mask, len) => {
+        signals::block_in_call(c, mask, len)?;
         poll::poll(c, entries, count, c.load_time(timeout)?)
     },
     select(count, read, write, urgent, timeout: Option<Ptr<Timeval>>) =>
@@ -86,27 +89,28 @@ table! { c:
         signals::block_in_select(c, mask)?;
         poll::select(c, count, [read, write, urgent], timeout)
     },
-    epoll_create() => epoll::create(c, NO_FLAGS),
-    epoll_create1(flags) => epoll::create(c, flags),
+    epoll_create(size) => epoll::create(c, size, NO_FLAGS),
+    epoll_create1(flags) => epoll::create(c, 1, flags),
     epoll_ctl(set, operation, fd, event) => epoll::control(c, set, operation, fd, event),
     epoll_wait(fd, events, limit, timeout) =>
         epoll::wait(c, fd, events, limit, poll::milliseconds(timeout)),
-    epoll_pwait(fd, events, limit, timeout, mask) => {
-        signals::block_in_call(c, mask)?;
+    epoll_pwait(fd, events, limit, timeout, mask, len) => {
+        signals::block_in_call(c, mask, len)?;
         epoll::wait(c, fd, events, limit, poll::milliseconds(timeout))
     },
-    epoll_pwait2(fd, events, limit, timeout: Option<Ptr<Timespec>>, mask) => {
-        signals::block_in_call(c, mask)?;
+    epoll_pwait2(fd, events, limit, timeout: Option<Ptr<Timespec>>, mask, len) => {
+        signals::block_in_call(c, mask, len)?;
         epoll::wait(c, fd, events, limit, c.load_time(timeout)?)
     },
     futex(word, operation, value, timeout, other, last) =>
         futex::futex(c, word, operation, value, timeout, other, last),
+    set_robust_list(head, len) => futex::set_robust_list(c, head, len),
 
     // Clocks and timers
     clock_gettime(clock, to: Ptr<Timespec>) => time::get(c, clock, Some(to)),
     gettimeofday(to: Option<Ptr<Timeval>>) => time::get(c, libc::CLOCK_REALTIME, to),
     time(to) => time::seconds(c, to),
-    clock_getres(_clock: i32, to: Option<Ptr<Timespec>>) => c.store(to, Timespec::of(1)),
+    clock_getres(clock, to) => time::resolution(c, clock, to),
     nanosleep(time, left) => time::sleep(c, libc::CLOCK_MONOTONIC, 0, time, left),
     clock_nanosleep(clock, flags, time, left) => time::sleep(c, clock, flags, time, left),
     sched_yield() => time::end_turn(c),
@@ -119,12 +123,11 @@ table! { c:
     timer_gettime(id, to: Ptr<[Timespec; 2]>) => timers::get(c, timers::own(c, id)?, Some(to)),
     timer_settime(id, flags, new: Ptr<[Timespec; 2]>, old) =>
         timers::set(c, timers::own(c, id)?, flags, new, old),
-    timer_getoverrun() => Ok(0),
+    timer_getoverrun(id) => timers::own(c, id).map(|_| 0),
     timer_delete(id) => timers::delete(c, id),
     timerfd_create(clock, flags) => timers::create_file(c, clock, flags),
     timerfd_gettime(fd, to: Ptr<[Timespec; 2]>) => timers::get(c, timers::of_file(c, fd)?, Some(to)),
-    timerfd_settime(fd, flags, new: Ptr<[Timespec; 2]>, old) =>
-        timers::set(c, timers::of_file(c, fd)?, flags, new, old),
+    timerfd_settime(fd, flags, new, old) => timers::set_file(c, fd, flags, new, old),
 
     // Pipes and sockets
     pipe(fds) => sockets::pipe(c, fds, NO_FLAGS),
@@ -254,35 +257,52 @@ table! { c:
     setsid() => system::setsid(c),
 
     // Signals
-    rt_sigaction(signal, new) => signals::set_action(c, signal, new),
-    rt_sigprocmask() => Err(NoResult::Passed),
-    rt_sigpending(to: Ptr<u64>) => c.store(to, c.kernel.signals.pending(c.thread, c.process)),
-    rt_sigsuspend(mask) => signals::suspend(c, mask),
-    pause() => signals::suspend(c, None),
-    rt_sigtimedwait(set, info, timeout) => signals::wait(c, set, info, timeout),
-    signalfd(fd, set) => signals::signalfd(c, fd, set, NO_FLAGS),
-    signalfd4(fd, set, _len: usize, flags) => signals::signalfd(c, fd, set, flags),
+    rt_sigaction(signal, new, old, len) => signals::set_action(c, signal, new, old, len),
+    // Either may unblock a pending signal.
+    rt_sigprocmask | rt_sigreturn() => Err(NoResult::Passed),
+    rt_sigpending(to, len) => signals::pending(c, to, len),
+    rt_sigsuspend(mask, len) => signals::suspend(c, mask, len),
+    pause() => block([], OnSignal::Fail),
+    rt_sigtimedwait(set, info, timeout, len) => signals::wait(c, set, info, timeout, len),
+    signalfd(fd, set, len) => signals::signalfd(c, fd, set, len, NO_FLAGS),
+    signalfd4(fd, set, len, flags) => signals::signalfd(c, fd, set, len, flags),
     kill(which, signal) => signals::kill(c, which, signal),
-    tkill(thread, signal) => signals::to_thread(c, thread, signal, None),
-    tgkill(_process: u32, thread, signal) => signals::to_thread(c, thread, signal, None),
-    rt_sigqueueinfo(process, signal, info) => signals::to_process(c, process, signal, info),
-    rt_tgsigqueueinfo(_process: u32, thread, signal, info) =>
-        signals::to_thread(c, thread, signal, info),
+    tkill(thread, signal) => signals::to_thread(c, None, thread, signal, None),
+    tgkill(process, thread, signal) => signals::to_thread(c, Some(process), thread, signal, None),
+    rt_sigqueueinfo(process, signal, info) => signals::to_process(c, process, signal, Some(info)),
+    rt_tgsigqueueinfo(process, thread, signal, info) =>
+        signals::to_thread(c, Some(process), thread, signal, Some(info)),
+
+    // System V
+    shmget(key, len, flags) => ipc::shmget(c, key, len, flags),
+    shmat(id, address, flags) => ipc::shmat(c, id, address, flags),
+    shmdt(address) => ipc::shmdt(c, address),
+    shmctl(id, command, status) => ipc::shmctl(c, id, command, status),
+    semget(key, count, flags) => ipc::semget(c, key, count, flags),
+    semop(id, operations, count) => ipc::semop(c, id, operations, count, None),
+    semtimedop(id, operations, count, timeout) => ipc::semop(c, id, operations, count, timeout),
+    semctl(id, number, command, argument) => ipc::semctl(c, id, number, command, argument),
 
     // The machine and the user
-    getrandom(to, len) => system::getrandom(c, to, len),
+    getrandom(to, len, flags) => system::getrandom(c, to, len, flags),
     uname(to) => system::uname(c, to),
     sysinfo(to) => system::sysinfo(c, to),
-    getrusage(_who: i32, to) => system::getrusage(c, to),
+    getrusage(who, to) => system::getrusage(c, who, to),
     times(to) => system::times(c, to),
-    prctl(option) => system::prctl(option),
+    prctl(option, argument) => system::prctl(c, option, argument),
     prlimit64(id, resource, new, old) => system::prlimit(c, id, resource, new, old),
-    sched_getaffinity(_id: u32, len, to) => system::affinity(c, len, to),
-    sched_getparam(_id: u32, priority: Ptr<u32>) => c.store(priority, 0),
+    sched_getaffinity(id, len, to) => scheduling::affinity(c, id, len, to),
+    sched_setaffinity(id, len, mask) => scheduling::set_affinity(c, id, len, mask),
+    sched_getscheduler(id) => scheduling::process(c, id).map(|_| libc::SCHED_OTHER as u64),
+    sched_setscheduler(id, policy, priority) => scheduling::set_policy(c, id, policy, priority),
+    sched_getparam(id, priority: Ptr<u32>) => scheduling::process(c, id).and(c.store(priority, 0)),
+    sched_setparam(id, priority) => scheduling::set_policy(c, id, libc::SCHED_OTHER, priority),
+    sched_rr_get_interval(id, to: Ptr<Timespec>) =>
+        scheduling::process(c, id).and(c.store(to, Timespec::of(scheduling::TIME_SLICE))),
     getcpu(processor: Option<Ptr<u32>>, node: Option<Ptr<u32>>) =>
         c.store(processor, 0).and(c.store(node, 0)),
-    // The call returns 20 minus the nice value.
-    getpriority() => Ok(20),
+    getpriority(kind, id) => scheduling::priority(c, kind, id),
+    setpriority(kind, id, nice) => scheduling::set_priority(c, kind, id, nice),
     getuid() => Ok(c.credentials().user.real.into()),
     geteuid() => Ok(c.credentials().user.effective.into()),
     getgid() => Ok(c.credentials().group.real.into()),
@@ -302,9 +322,7 @@ table! { c:
     getrlimit | setrlimit | mincore | pkey_mprotect
         | sched_get_priority_min | sched_get_priority_max() => Err(NoResult::Passed),
     // These concern only how fast the real machine is.
-    sched_setaffinity | sched_setscheduler | sched_getscheduler | sched_setparam | setpriority
-        | ioprio_set | ioprio_get | mlock | mlock2 | munlock | mlockall | munlockall
-        | set_robust_list() => Ok(0),
+    ioprio_set | ioprio_get | mlock | mlock2 | munlock | mlockall | munlockall() => Ok(0),
     // Programs expect kernels without these, and use older calls then.
     clone3 | rseq | pidfd_open | pidfd_send_signal | openat2 | copy_file_range | splice
         | futex_waitv | io_uring_setup | io_setup | inotify_init | inotify_init1 | get_mempolicy

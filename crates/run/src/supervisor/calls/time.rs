@@ -5,7 +5,7 @@ use nix::libc;
 
 use crate::kernel::clocks::{ClockKind, Deadline, SECOND};
 use crate::supervisor::abi::{Time, Timespec};
-use crate::supervisor::answer::{Answer, OnSignal, block, fail};
+use crate::supervisor::answer::{Answer, OnSignal, block, fail, require};
 use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
 
@@ -51,6 +51,11 @@ pub(super) fn get<const UNIT: u64>(
     call.store(to, Time::of(reading))
 }
 
+pub(super) fn resolution(call: &mut Call<'_>, clock: i32, to: Option<Ptr<Timespec>>) -> Answer {
+    read(call, clock)?;
+    call.store(to, Time::of(1))
+}
+
 pub(super) fn seconds(call: &mut Call<'_>, to: Option<Ptr<u64>>) -> Answer {
     let seconds = read(call, libc::CLOCK_REALTIME)? / SECOND;
     call.store(to, seconds).map(|_| seconds)
@@ -65,6 +70,9 @@ pub(super) fn sleep(
 ) -> Answer {
     let is_absolute = flags & libc::TIMER_ABSTIME != 0;
     if !call.is_retry {
+        let is_only_read =
+            [libc::CLOCK_MONOTONIC_RAW, libc::CLOCK_MONOTONIC_COARSE, libc::CLOCK_REALTIME_COARSE];
+        require(!is_only_read.contains(&clock), Errno::EOPNOTSUPP)?;
         let (clock, time) = (kind_of(clock)?, call.load(time)?.nanoseconds()?);
         match is_absolute {
             true => call.progress().deadline = Some(Deadline::Local(clock, time)),

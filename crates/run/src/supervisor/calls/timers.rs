@@ -9,9 +9,9 @@ use super::time::kind_of;
 use crate::kernel::clocks::{ClockKind, SECOND};
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::ids::{ThreadId, TimerId};
-use crate::kernel::signals::{Recipient, SignalInfo};
+use crate::kernel::signals::{MAX_SIGNAL, Recipient, SignalInfo};
 use crate::kernel::timers::{Effect, Setting};
-use crate::supervisor::abi::Time;
+use crate::supervisor::abi::{Time, Timespec};
 use crate::supervisor::answer::{Answer, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
@@ -50,10 +50,30 @@ pub(super) fn set<const UNIT: u64>(
 }
 
 pub(super) fn create_file(call: &mut Call<'_>, clock: i32, flags: OFlag) -> Answer {
+    require((OFlag::O_CLOEXEC | OFlag::O_NONBLOCK).contains(flags), Errno::EINVAL)?;
+    require(
+        [libc::CLOCK_REALTIME, libc::CLOCK_MONOTONIC, libc::CLOCK_BOOTTIME].contains(&clock),
+        Errno::EINVAL,
+    )?;
     let (clock, id) = (kind_of(clock)?, TimerId(call.kernel.world.new_id()));
     let file = call.kernel.open(call.node, FileKind::Timer(id), flags | OFlag::O_RDWR);
     call.kernel.timers.add(id, call.node, clock, Effect::Readable(file));
     call.add_descriptor(file, flags)
+}
+
+pub(super) fn set_file(
+    call: &mut Call<'_>,
+    fd: Fd,
+    flags: i32,
+    new: Ptr<[Timespec; 2]>,
+    old: Option<Ptr<[Timespec; 2]>>,
+) -> Answer {
+    require(
+        flags & !(libc::TFD_TIMER_ABSTIME | libc::TFD_TIMER_CANCEL_ON_SET) == 0,
+        Errno::EINVAL,
+    )?;
+    call.load(new)?.into_iter().try_for_each(|time| time.nanoseconds().map(drop))?;
+    set(call, of_file(call, fd)?, flags, new, old)
 }
 
 pub(super) fn of_file(call: &Call<'_>, fd: Fd) -> Answer<TimerId> {
@@ -85,7 +105,8 @@ pub(super) fn alarm(call: &mut Call<'_>, seconds: u32) -> Answer {
     let (timers, world) = (&mut call.kernel.timers, &mut call.kernel.world);
     let left = timers.get(world, id).time;
     timers.set(world, id, Setting { time: u64::from(seconds) * SECOND, interval: 0 }, false);
-    Ok(left.div_ceil(SECOND))
+    // Linux rounds to the nearest second, but never down to none.
+    Ok(((left + SECOND / 2) / SECOND).max((left > 0).into()))
 }
 
 pub(super) fn create(
@@ -104,8 +125,12 @@ pub(super) fn create(
     let SignalEvent { value, signal, how, thread } = event.map_or(Ok(alarm), |it| call.load(it))?;
     let (signal, recipient) = match how {
         libc::SIGEV_NONE => (0, Recipient::Process(owner)),
-        libc::SIGEV_THREAD_ID => (signal, Recipient::Thread(ThreadId(thread))),
-        _ => (signal, Recipient::Process(owner)),
+        _ if !(1..=MAX_SIGNAL).contains(&signal) => return fail(Errno::EINVAL),
+        libc::SIGEV_THREAD_ID if call.caller().threads.contains(&ThreadId(thread)) => {
+            (signal, Recipient::Thread(ThreadId(thread)))
+        }
+        libc::SIGEV_SIGNAL | libc::SIGEV_THREAD => (signal, Recipient::Process(owner)),
+        _ => return fail(Errno::EINVAL),
     };
     let info = SignalInfo { signal, code: libc::SI_TIMER, sender: id.0, value };
     call.store(result, id.0)?;

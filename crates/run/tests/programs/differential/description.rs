@@ -148,6 +148,20 @@ pub(super) fn halves(low: impl Into<Choice>, high: impl Into<Choice>) -> Choice 
     Choice((low.into().0, high.into().0).prop_map(join).boxed())
 }
 
+/// A few of these, in any order.
+pub(super) fn some(descriptions: Vec<Description>) -> Description {
+    let calls = vec(any_of(&descriptions), 0..8).prop_map(|calls| calls.concat()).boxed();
+    Description {
+        names: descriptions.into_iter().flat_map(|it| it.names).collect(),
+        calls,
+        weight: 1,
+    }
+}
+
+fn any_of(descriptions: &[Description]) -> Union<BoxedStrategy<Vec<Call>>> {
+    Union::new_weighted(descriptions.iter().map(|it| (it.weight, it.calls.clone())).collect())
+}
+
 impl Description {
     pub(super) fn new(name: Sysno, arguments: Vec<Choice>) -> Description {
         let arguments = Vec::from_iter(arguments.into_iter().map(|choice| choice.0));
@@ -187,8 +201,7 @@ impl Description {
 impl Area {
     pub(super) fn sequences(&self) -> impl Strategy<Value = Vec<Step>> + use<> {
         let first = Vec::from_iter(self.first.iter().map(|it| it.calls.clone()));
-        let any =
-            Union::new_weighted(self.then.iter().map(|it| (it.weight, it.calls.clone())).collect());
+        let any = any_of(&self.then);
         let child =
             vec(any.clone(), 0..MAX_CALLS_OF_CHILD).prop_map(|calls| Step::Child(calls.concat()));
         let step = prop_oneof![19 => any.prop_map(Step::Calls), 1 => child];

@@ -2,9 +2,15 @@
 //! the Linux that runs the tests. `PROPTEST_CASES` says how many each area gets.
 
 mod description;
+mod events;
+mod processes;
 mod program;
+mod shared_memory;
 mod signals;
+mod timers;
+mod unlike_linux;
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -19,13 +25,20 @@ use nix::unistd::Pid;
 use proptest::test_runner::{Config, TestCaseError, TestError, TestRunner};
 
 use self::description::Area;
-use self::program::{Program, Step};
+use self::program::{Call, OWN_CALLS, Program, Step};
 use crate::simulated_linux::script;
-use crate::{output, run, test};
+use crate::{output, run, test, tests};
 
 type Describe = fn() -> Area;
 
-const AREAS: &[(&str, Describe)] = &[("signals", signals::area)];
+const AREAS: &[(&str, Describe)] = &[
+    ("signals", signals::area),
+    ("events", events::area),
+    ("timers", timers::area),
+    ("processes", processes::area),
+    ("futexes", shared_memory::futexes),
+    ("system v", shared_memory::system_v),
+];
 const CASES: u32 = 20;
 /// Tests that root starts make their calls as `nobody`.
 const ORDINARY_USER: u32 = 65_534;
@@ -36,7 +49,36 @@ pub(crate) fn tests() -> Vec<Trial> {
         let area = *area;
         test(&format!("differential {name}"), move || compare_sequences(&area()))
     };
-    AREAS.iter().map(compare).collect()
+    let others = tests![each_simulated_call_is_tested, the_other_calls_have_fixed_answers];
+    AREAS.iter().map(compare).chain(others).collect()
+}
+
+fn each_simulated_call_is_tested() {
+    let areas = AREAS.iter().map(|(_, area)| area());
+    let described = areas.flat_map(|area| [area.first, area.then].concat()).flat_map(|it| it.names);
+    let fixed = unlike_linux::CALLS.iter().flat_map(|(_, names)| *names).copied();
+    let tested =
+        BTreeSet::from_iter(described.chain(fixed).chain(OWN_CALLS).map(|call| call.name()));
+    let untested =
+        Vec::from_iter(quorate_run::simulated_calls().filter(|name| !tested.contains(name)));
+    assert!(untested.is_empty(), "no area describes {untested:?}");
+}
+
+fn the_other_calls_have_fixed_answers() {
+    let (mut calls, mut expected) = (Vec::new(), Vec::new());
+    for (answer, names) in unlike_linux::CALLS {
+        for name in *names {
+            calls.push(Call { name: *name, arguments: Vec::new(), varies: false, saves: None });
+            expected.push(answer.map_or_else(
+                |errno| format!("{name}() = {errno:?}"),
+                |()| format!("{name}() = 0"),
+            ));
+        }
+    }
+    let (program, folder) = (Program::new(&[Step::Calls(calls)]), tempfile::tempdir().unwrap());
+    let lines = simulated(&install(&program, folder.path()));
+    expected.push("STATUS 0".to_owned());
+    assert_eq!(Vec::from_iter(lines.iter().map(|line| program.describe(line))), expected);
 }
 
 fn compare_sequences(area: &Area) {

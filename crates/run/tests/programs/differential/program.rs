@@ -13,7 +13,7 @@ use syscalls::Sysno;
 
 const CODE: u32 = 0x40_0000;
 /// The data follow the code in one segment.
-const DATA: u32 = CODE + 0x1_0000;
+const DATA: u32 = CODE + 0x4_0000;
 const HEADER_BYTES: usize = 120;
 /// A word into which the handler of signals mixes each signal that it gets.
 const SIGNALS: u32 = DATA;
@@ -28,6 +28,17 @@ const LINE: u32 = CODE + 0x80_0000;
 const REGISTERS: [u8; 6] = [7, 6, 2, 10, 8, 9];
 const RAX: u8 = 0;
 const RCX: u8 = 1;
+
+/// The calls that executables make by themselves.
+pub(super) const OWN_CALLS: [Sysno; 7] = [
+    Sysno::getpid,
+    Sysno::fork,
+    Sysno::vfork,
+    Sysno::clone,
+    Sysno::exit,
+    Sysno::exit_group,
+    Sysno::rt_sigreturn,
+];
 
 /// Memory that all calls of a process share. The first two are set without a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +59,8 @@ pub(super) enum Argument {
     Words(Vec<Argument>, Vec<Range<usize>>),
     /// The address of a handler of signals.
     Handler,
+    /// The address of a handler that leaves no record.
+    EmptyHandler,
     /// The address to which a handler returns.
     Restorer,
 }
@@ -80,6 +93,7 @@ impl fmt::Debug for Argument {
             Argument::Bytes(bytes, _) => write!(f, "\"{}\"", bytes.escape_ascii()),
             Argument::Words(words, _) => f.write_str(&format!("{words:?}")),
             Argument::Handler => f.write_str("handler"),
+            Argument::EmptyHandler => f.write_str("empty handler"),
             Argument::Restorer => f.write_str("restorer"),
         }
     }
@@ -120,6 +134,7 @@ impl Program {
         let start = program.jump(&[0xe9]);
         program.add_handler();
         program.land(start);
+        program.syscall(Sysno::close_range, &[3, u32::MAX.into()].map(Argument::Number));
         program.syscall(Sysno::getpid, &[]);
         program.store(RAX, OWN_ID.address());
         for step in steps {
@@ -211,10 +226,12 @@ impl Program {
     }
 
     fn add_child(&mut self, calls: &[Call]) {
-        self.syscall(Sysno::fork, &[]);
+        let how = [Sysno::fork, Sysno::vfork, Sysno::clone][calls.len() % 3];
+        self.syscall(how, &[Argument::Number(libc::SIGCHLD.into())]);
         let (failed, in_parent) = (self.jump_on_result(0x88), self.jump_on_result(0x85));
         calls.iter().for_each(|call| self.add_call(call));
-        self.syscall(Sysno::exit_group, &[Argument::Number(calls.len() as i64)]);
+        let how = [Sysno::exit, Sysno::exit_group][calls.len() % 2];
+        self.syscall(how, &[Argument::Number(calls.len() as i64)]);
         self.land(in_parent);
         self.store(RAX, LAST_CHILD.address());
         let (again, number) = (self.here(), |number: i32| Argument::Number(number.into()));
@@ -267,6 +284,8 @@ impl Program {
             Argument::Value(variable) => return self.load(register, variable.address()),
             Argument::Address(variable) => (variable.address(), &[][..]),
             Argument::Handler => (self.handler, &[][..]),
+            // The other handler ends with its only instruction.
+            Argument::EmptyHandler => (self.restorer - 1, &[][..]),
             Argument::Restorer => (self.restorer, &[][..]),
             Argument::Bytes(bytes, ranges) => (self.add_data(bytes), &ranges[..]),
             Argument::Words(words, ranges) => {

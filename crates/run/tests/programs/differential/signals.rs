@@ -55,6 +55,15 @@ pub(super) fn area() -> Area {
             call!(signalfd: 3, set(), [8, 4]),
             call!(read: 3..5, fields(256, &[0..12, 40..48, 128..140]), [8, 128, 256]),
             call!(ppoll: words(choices![3_i64 | 1 << 32], &[4..8]), 1, no_time(), set(), 8),
+            handled(SIGALRM)
+                .and(call!(rt_sigprocmask: SIG_BLOCK, words(choices![1 << (SIGALRM - 1)], &[]), 0, 8))
+                .and(call!(setitimer: ITIMER_REAL, words(choices![0, 0, 0, 100], &[]), 0))
+                .and(call!(rt_sigsuspend: words(choices![!(1 << (SIGALRM - 1))], &[]), 8)),
+            call!(rt_sigaction: SIGALRM, action(Argument::EmptyHandler, &[0]), 0, 8)
+                .and(call!(rt_sigprocmask: SIG_UNBLOCK, words(choices![1 << (SIGALRM - 1)], &[]), 0, 8))
+                .and(call!(setitimer: ITIMER_REAL, words(choices![0, 1000, 0, 1000], &[]), 0))
+                .and(call!(pause))
+                .and(call!(setitimer: ITIMER_REAL, words(choices![0, 0, 0, 0], &[]), 0)),
             call!(wait4: -1, output(4), WNOHANG).varies(),
             call!(close: fd()),
         ],

@@ -1,0 +1,56 @@
+//! The calls that are not compared with Linux, and what the simulator answers.
+
+use nix::errno::Errno;
+use syscalls::Sysno::{self, *};
+
+pub(super) const CALLS: &[(Result<(), Errno>, &[Sysno])] = &[
+    // They concern only how fast the real machine is.
+    (Ok(()), &[ioprio_set, ioprio_get, mlock, mlock2, munlock, mlockall, munlockall]),
+    // Linux carries them out.
+    (Ok(()), &[mincore, pkey_mprotect]),
+    // Older kernels lack them.
+    (
+        Err(Errno::ENOSYS),
+        &[
+            clone3,
+            rseq,
+            pidfd_open,
+            pidfd_send_signal,
+            openat2,
+            futex_waitv,
+            io_uring_setup,
+            io_setup,
+            get_mempolicy,
+            set_mempolicy,
+            mbind,
+            pkey_alloc,
+            sched_getattr,
+            sched_setattr,
+            capget,
+            landlock_create_ruleset,
+            mseal,
+            map_shadow_stack,
+            cachestat,
+        ],
+    ),
+    // They would change the machine that runs the tests.
+    (
+        Err(Errno::EPERM),
+        &[
+            clock_settime,
+            settimeofday,
+            adjtimex,
+            clock_adjtime,
+            capset,
+            unshare,
+            setns,
+            chroot,
+            mount,
+            sethostname,
+            perf_event_open,
+            bpf,
+            userfaultfd,
+            syslog,
+        ],
+    ),
+];

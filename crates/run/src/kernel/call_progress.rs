@@ -1,6 +1,7 @@
 //! What a system call remembers while it waits.
 
 use super::clocks::Deadline;
+use super::fs::Lock;
 use super::ids::ThreadId;
 use super::signals::SignalSet;
 
@@ -16,6 +17,8 @@ pub(crate) struct Progress {
     pub(crate) mask: Option<SignalSet>,
     /// How many bytes the call has sent or received.
     pub(crate) moved: u64,
+    /// The lock for which the call waits.
+    pub(crate) lock: Option<Lock>,
     /// The thread that the call has created.
     pub(crate) child: Option<ThreadId>,
     pub(crate) sync: Option<SyncStage>,

@@ -62,11 +62,11 @@ impl OpenFile {
     }
 
     pub(crate) fn is_readable(&self) -> bool {
-        self.flags & OFlag::O_ACCMODE != OFlag::O_WRONLY
+        [OFlag::O_RDONLY, OFlag::O_RDWR].contains(&(self.flags & OFlag::O_ACCMODE))
     }
 
     pub(crate) fn is_writable(&self) -> bool {
-        self.flags & OFlag::O_ACCMODE != OFlag::O_RDONLY
+        [OFlag::O_WRONLY, OFlag::O_RDWR].contains(&(self.flags & OFlag::O_ACCMODE))
     }
 
     /// Takes over those of the flags that `F_SETFL` can change.

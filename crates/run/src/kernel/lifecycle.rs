@@ -10,7 +10,7 @@ use quorate_engine::NodeId;
 use super::Kernel;
 use super::credentials::Credentials;
 use super::descriptors::FileKind;
-use super::fs::{Device, InodeKind};
+use super::fs::Directory;
 use super::ids::{AddressSpace, JobId, ProcessId, ThreadId};
 use super::net::Protocol;
 use super::notices::{ExitStatus, Notice, OutputStream, Refusal};
@@ -36,7 +36,7 @@ impl Kernel {
             let ends = self.with_network(|net, world| net.pair(world, node, Protocol::PIPE));
             (self.open_socket(ends[0]), Some(self.open_socket(ends[1])))
         } else {
-            let null = self.storage[node.index()].tree.add_unnamed(InodeKind::Device(Device::Null));
+            let null = self.storage[node.index()].tree.add_null_device();
             (self.open_inode(node, null, OFlag::O_RDONLY), None)
         };
         let [stdout, stderr] = [OutputStream::Output, OutputStream::Error].map(|stream| {
@@ -85,6 +85,7 @@ impl Kernel {
         let space = if shares_memory { self.processes[parent].address_space } else { new };
         let child = self.processes.fork(parent, space);
         self.descriptors.fork(parent, child);
+        self.hold_directory(child);
         self.signals.fork(parent, child);
         self.scheduler.add(child.first_thread(), self.processes[child].node);
         child
@@ -123,6 +124,7 @@ impl Kernel {
         self.signals.forget(Recipient::Process(id));
         self.timers.remove_those_of(id, None);
         self.descriptors.take_all(id).into_iter().for_each(|file| self.close_file(id, file));
+        self.set_directory(id, Directory::Host(PathBuf::new()));
         if self.ipc[node.index()].semaphores.undo(id) {
             self.scheduler.wake_all(WaitKey::Semaphores(node));
         }

@@ -7,7 +7,7 @@ use quorate_engine::NodeId;
 use super::Kernel;
 use super::descriptors::{FileKind, MAX_EVENT_COUNT};
 use super::epoll::{Events, Interest, Key, with_synonyms};
-use super::fs::{InodeId, LockOwner};
+use super::fs::{Directory, InodeId, LockOwner};
 use super::ids::{FileId, ProcessId};
 use super::net::{Network, Socket};
 use super::scheduler::WaitKey;
@@ -28,6 +28,20 @@ impl Kernel {
         id
     }
 
+    /// Changes the working directory of a process.
+    pub(crate) fn set_directory(&mut self, id: ProcessId, directory: Directory) {
+        let old = std::mem::replace(&mut self.processes[id].directory, directory);
+        self.hold_directory(id);
+        let tree = &mut self.storage[self.processes[id].node.index()].tree;
+        old.inode().into_iter().for_each(|old| tree.release(old));
+    }
+
+    pub(super) fn hold_directory(&mut self, id: ProcessId) {
+        let process = &self.processes[id];
+        let tree = &mut self.storage[process.node.index()].tree;
+        process.directory.inode().into_iter().for_each(|inode| tree.hold(inode));
+    }
+
     /// Makes the open file of a socket of the network.
     pub(crate) fn open_socket(&mut self, id: FileId) -> FileId {
         let socket = &self.network[id];
@@ -44,7 +58,9 @@ impl Kernel {
 
     /// Drops the reference that one of a process's descriptors has held.
     pub(super) fn close_file(&mut self, process: ProcessId, id: FileId) {
-        self.release_locks(self.descriptors[id].node, id, LockOwner::Process(process));
+        if !self.descriptors[id].flags.contains(OFlag::O_PATH) {
+            self.release_locks(self.descriptors[id].node, id, LockOwner::Process(process));
+        }
         self.release_file(id);
     }
 
@@ -65,8 +81,9 @@ impl Kernel {
     /// Releases the locks that an owner holds on the inode of a file.
     fn release_locks(&mut self, node: NodeId, file: FileId, owner: LockOwner) {
         let storage = &mut self.storage[node.index()];
-        if let Some(inode) = storage.inode_of(file) {
-            storage.locks.release(storage.tree[inode].number, owner);
+        if let Some(inode) = storage.inode_of(file)
+            && storage.locks.release(storage.tree[inode].number, owner)
+        {
             self.scheduler.wake_all(WaitKey::Locks(node));
         }
     }

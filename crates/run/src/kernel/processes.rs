@@ -8,6 +8,7 @@ use nix::libc;
 use quorate_engine::{Nanos, NodeId};
 
 use super::credentials::Credentials;
+use super::fs::Directory;
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
 use super::notices::ExitStatus;
 
@@ -42,9 +43,7 @@ pub(crate) struct Process {
     pub(crate) group: u32,
     pub(crate) session: u32,
     pub(crate) threads: Vec<ThreadId>,
-    pub(crate) directory: PathBuf,
-    /// Whether Linux has the same working directory for it.
-    pub(crate) is_in_host_directory: bool,
+    pub(crate) directory: Directory,
     pub(crate) umask: u32,
     pub(crate) credentials: Credentials,
     pub(crate) address_space: AddressSpace,
@@ -115,8 +114,7 @@ impl Processes {
             group: id.0,
             session: id.0,
             threads: Vec::new(),
-            directory,
-            is_in_host_directory: true,
+            directory: Directory::Host(directory),
             umask: 0o022,
             credentials: Credentials::default(),
             address_space: AddressSpace::default(),

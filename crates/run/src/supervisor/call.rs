@@ -18,7 +18,7 @@ use crate::kernel::call_progress::Progress;
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::credentials::Credentials;
 use crate::kernel::descriptors::FileKind;
-use crate::kernel::fs::{Storage, Tree};
+use crate::kernel::fs::{Actor, Storage, Tree};
 use crate::kernel::ids::{FileId, ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::WaitKey;
@@ -52,6 +52,10 @@ impl<'a> Call<'a> {
 
     pub(super) fn credentials(&self) -> &Credentials {
         &self.kernel.processes[self.process].credentials
+    }
+
+    pub(super) fn actor(&self) -> Actor {
+        Actor::of(self.credentials())
     }
 
     /// The process on the caller's machine that an argument names. 0 names the caller's own.
@@ -136,6 +140,13 @@ impl Call<'_> {
     pub(super) fn host_proc(&self) -> PathBuf {
         self.tracees[self.thread].host_proc()
     }
+
+    /// The same for any process that is alive.
+    pub(super) fn host_proc_of(&self, process: ProcessId) -> PathBuf {
+        let mut threads = self.kernel.processes[process].threads.iter().copied();
+        let running = threads.find(|thread| !self.kernel.processes[*thread].has_exited);
+        self.tracees[running.unwrap_or(process.first_thread())].host_proc()
+    }
 }
 
 /// Waiting.
@@ -182,6 +193,13 @@ impl Call<'_> {
 impl Call<'_> {
     /// The simulated file behind a descriptor. If there is none, the call passes through to Linux.
     pub(super) fn file(&self, fd: Fd) -> Answer<FileId> {
+        let file = self.file_or_place(fd)?;
+        require(!self.kernel.descriptors[file].flags.contains(OFlag::O_PATH), Errno::EBADF)?;
+        Ok(file)
+    }
+
+    /// Like [`Call::file`], for the few calls that take a descriptor of `O_PATH` too.
+    pub(super) fn file_or_place(&self, fd: Fd) -> Answer<FileId> {
         self.kernel.descriptors.get(self.process, fd.0).ok_or(NoResult::Passed)
     }
 
@@ -197,7 +215,7 @@ impl Call<'_> {
 
     /// Answers a call on a file of the host that is not to reach Linux.
     pub(super) fn answer_for_host(&self, fd: Fd, answer: Answer) -> Answer {
-        require(self.is_open(fd), Errno::EBADF).and(answer)
+        require(self.is_open(fd) && self.file_or_place(fd).is_err(), Errno::EBADF).and(answer)
     }
 
     /// Hands a reference to a file over to a new descriptor. `flags` may ask for close-on-exec and

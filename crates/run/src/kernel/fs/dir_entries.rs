@@ -1,20 +1,20 @@
-//! Creating, renaming and removing directory entries.
+//! Creating, renaming and removing directory entries. The checks come in Linux's order.
 
 use std::path::Path;
 
 use nix::errno::Errno;
+use nix::libc::{S_ISGID, S_IXGRP};
 use quorate_engine::trace::{DiskAction, DiskOperation};
 
 use super::Storage;
 use super::disk::Space;
-use super::inode::{InodeId, InodeKind};
+use super::inode::{InodeId, InodeKind, Times};
 use super::journal::Edit;
-use super::paths::Entry;
+use super::paths::{Ending, Entry};
+use super::permissions::{EXECUTE, WRITE};
 use crate::kernel::world::World;
 use crate::machine_settings::Moment;
 use crate::trace::shown_path;
-
-const MAX_NAME_BYTES: usize = 255;
 
 /// What a rename does to a file that has the new name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,11 +24,12 @@ pub(crate) enum Replacement {
     Exchange,
 }
 
+fn check(condition: bool, otherwise: Errno) -> Result<(), Errno> {
+    condition.then_some(()).ok_or(otherwise)
+}
+
 impl Storage {
     fn edit(&self, entry: &Entry, after: Option<InodeId>) -> Result<Edit, Errno> {
-        if entry.name().len() > MAX_NAME_BYTES {
-            return Err(Errno::ENAMETOOLONG);
-        }
         Ok(self.tree.edit(entry.directory.ok_or(Errno::EACCES)?, entry.name(), after))
     }
 
@@ -43,7 +44,8 @@ impl Storage {
         inode: InodeId,
         otherwise: Errno,
     ) -> Result<(), Errno> {
-        if self.is_on_disk(entry) == self.tree[inode].is_on_disk { Ok(()) } else { Err(otherwise) }
+        let inode = &self.tree[inode];
+        check(self.is_on_disk(entry) == inode.is_on_disk && !inode.is_pseudo, otherwise)
     }
 
     /// Changes directory entries, unless a fault makes that fail. `from` is the old name in a
@@ -66,7 +68,12 @@ impl Storage {
             None => DiskOperation::new(DiskAction::Remove, path),
         };
         if failure.is_none() {
-            self.tree.change(edits, operation.clone(), self.date(world));
+            let now = self.date(world);
+            for inode in edits.iter().flat_map(|edit| [edit.before, edit.after]).flatten() {
+                self.tree[inode].times.changed = now.into();
+            }
+            entry.node.into_iter().for_each(|old| self.tree[old].last_path = entry.path.clone());
+            self.tree.change(edits, operation.clone(), now);
         }
         if is_on_disk {
             world.reach(self.node, moment);
@@ -83,16 +90,54 @@ impl Storage {
         kind: InodeKind,
         permissions: u32,
     ) -> Result<InodeId, Errno> {
-        let inode = self.tree.add(kind, permissions, self.is_on_disk(entry));
-        self.tree[inode].modified = self.date(world);
-        self.change_names(
-            world,
-            Moment::Create,
-            entry,
-            vec![self.edit(entry, Some(inode))?],
-            None,
-        )?;
-        Ok(inode)
+        check_free(entry, matches!(kind, InodeKind::Directory(_)))?;
+        let directory = self.check_creation(entry)?;
+        let inode = self.add_inode(world, entry, directory, kind, permissions);
+        let edits = vec![self.edit(entry, Some(inode))?];
+        self.change_names(world, Moment::Create, entry, edits, None).map(|()| inode)
+    }
+
+    /// Makes a file of `O_TMPFILE` in a directory. If it is linkable, it can get a name later.
+    pub(crate) fn create_unnamed(
+        &mut self,
+        world: &World,
+        entry: &Entry,
+        kind: InodeKind,
+        permissions: u32,
+        is_linkable: bool,
+    ) -> Result<InodeId, Errno> {
+        let directory = entry.inode()?;
+        check(self.tree[directory].is_directory(), Errno::ENOTDIR)?;
+        entry.actor.check(&self.tree[directory], WRITE | EXECUTE)?;
+        check(!self.tree[directory].is_pseudo, Errno::EOPNOTSUPP)?;
+        let id = self.add_inode(world, entry, directory, kind, permissions);
+        let inode = &mut self.tree[id];
+        inode.last_path = entry.path.join(format!("#{}", inode.number));
+        inode.is_linkable = is_linkable;
+        Ok(id)
+    }
+
+    /// A directory with the set-group-ID bit passes its group on, and to directories the bit too.
+    fn add_inode(
+        &mut self,
+        world: &World,
+        Entry { actor, .. }: &Entry,
+        directory: InodeId,
+        kind: InodeKind,
+        permissions: u32,
+    ) -> InodeId {
+        let (parent, now) = (&self.tree[directory], self.date(world));
+        let inherited = parent.permissions & S_ISGID;
+        let group = if inherited == 0 { actor.group } else { parent.group };
+        let id = self.tree.add(kind, permissions, parent.is_on_disk);
+        let inode = &mut self.tree[id];
+        (inode.user, inode.group, inode.times) = (actor.user, group, Times::all(now.into()));
+        if inode.is_directory() {
+            inode.permissions |= inherited;
+        } else if permissions & S_IXGRP != 0 && !actor.may_use_group(group) {
+            inode.permissions &= !S_ISGID;
+        }
+        id
     }
 
     pub(crate) fn link(
@@ -101,11 +146,15 @@ impl Storage {
         inode: InodeId,
         new: &Entry,
     ) -> Result<(), Errno> {
-        if self.tree[inode].is_directory() {
-            return Err(Errno::EPERM);
-        }
+        check_free(new, false)?;
         self.check_same_device(new, inode, Errno::EXDEV)?;
-        self.change_names(world, Moment::Create, new, vec![self.edit(new, Some(inode))?], None)
+        self.check_creation(new)?;
+        let old = &self.tree[inode];
+        check(!old.is_directory(), Errno::EPERM)?;
+        check(!old.is_removed() || old.is_linkable, Errno::ENOENT)?;
+        self.change_names(world, Moment::Create, new, vec![self.edit(new, Some(inode))?], None)?;
+        self.tree[inode].is_linkable = false;
+        Ok(())
     }
 
     pub(crate) fn unlink(
@@ -114,8 +163,15 @@ impl Storage {
         entry: &Entry,
         is_for_directories: bool,
     ) -> Result<(), Errno> {
-        self.check_removal(entry.inode()?, is_for_directories)?;
-        self.check_same_device(entry, entry.inode()?, Errno::EBUSY)?;
+        match (entry.ending, is_for_directories) {
+            (Ending::Dot, true) => return Err(Errno::EINVAL),
+            (Ending::TwoDots, true) => return Err(Errno::ENOTEMPTY),
+            (Ending::Name, _) | (Ending::NameAndSlash, true) => {}
+            _ if self.tree[entry.inode()?].is_directory() => return Err(Errno::EISDIR),
+            _ => return Err(Errno::ENOTDIR),
+        }
+        self.check_removal(entry, is_for_directories)?;
+        self.check_empty(entry.inode()?)?;
         self.change_names(world, Moment::Remove, entry, vec![self.edit(entry, None)?], None)
     }
 
@@ -126,33 +182,89 @@ impl Storage {
         new: &Entry,
         replacement: Replacement,
     ) -> Result<(), Errno> {
-        let inode = old.inode()?;
-        self.check_same_device(old, inode, Errno::EBUSY)?;
-        self.check_same_device(new, inode, Errno::EXDEV)?;
-        let left_behind = match (replacement, new.node) {
-            (Replacement::Refuse, Some(_)) => return Err(Errno::EEXIST),
-            (_, Some(other)) if other == inode => return Ok(()),
-            _ if new.path.starts_with(&old.path) => return Err(Errno::EINVAL),
-            (Replacement::Exchange, _) if old.path.starts_with(&new.path) => {
-                return Err(Errno::EINVAL);
+        let is_exchange = replacement == Replacement::Exchange;
+        let inode = self.check_names_of_rename(old, new, replacement)?;
+        if new.node == Some(inode) {
+            return Ok(());
+        }
+        let is_directory = |inode: InodeId| self.tree[inode].is_directory();
+        self.check_removal(old, is_directory(inode))?;
+        match new.node {
+            Some(other) => {
+                self.check_removal(new, is_directory(if is_exchange { other } else { inode }))?
             }
-            (Replacement::Exchange, _) => Some(new.inode()?),
-            (_, Some(other)) => {
-                self.check_removal(other, self.tree[inode].is_directory()).map(|()| None)?
+            None => _ = self.check_creation(new)?,
+        }
+        let left_behind = new.node.filter(|_| is_exchange);
+        // A directory that moves gets another `..`.
+        for moved in [inode].into_iter().chain(left_behind).filter(|it| is_directory(*it)) {
+            if old.directory != new.directory {
+                old.actor.check(&self.tree[moved], WRITE)?;
             }
-            (_, None) => None,
-        };
+        }
+        new.node.filter(|_| !is_exchange).map_or(Ok(()), |other| self.check_empty(other))?;
         let edits = vec![self.edit(old, left_behind)?, self.edit(new, Some(inode))?];
         self.change_names(world, Moment::Rename, new, edits, Some(&old.path))
     }
 
-    /// Checks that a call for directories, or for other files, may unlink this inode.
-    fn check_removal(&self, inode: InodeId, is_for_directories: bool) -> Result<(), Errno> {
-        match (self.tree[inode].entries(), is_for_directories) {
-            (Some(_), false) => Err(Errno::EISDIR),
-            (Some(entries), true) if !entries.is_empty() => Err(Errno::ENOTEMPTY),
-            (None, true) => Err(Errno::ENOTDIR),
-            _ => Ok(()),
+    /// The checks that need no permission. Returns the inode that moves.
+    fn check_names_of_rename(
+        &self,
+        old: &Entry,
+        new: &Entry,
+        replacement: Replacement,
+    ) -> Result<InodeId, Errno> {
+        let is_exchange = replacement == Replacement::Exchange;
+        let is_name = |entry: &Entry| matches!(entry.ending, Ending::Name | Ending::NameAndSlash);
+        let may_replace = replacement != Replacement::Refuse;
+        check(is_name(old), Errno::EBUSY)?;
+        check(is_name(new), if may_replace { Errno::EBUSY } else { Errno::EEXIST })?;
+        check(self.is_on_disk(old) == self.is_on_disk(new), Errno::EXDEV)?;
+        let inode = old.inode()?;
+        new.check_name()?;
+        check(new.directory.is_none_or(|it| !self.tree[it].is_removed()), Errno::ENOENT)?;
+        check(may_replace || new.node.is_none(), Errno::EEXIST)?;
+        let at_new = if is_exchange { new.inode()? } else { inode };
+        for (entry, inode) in [(old, inode), (new, at_new)] {
+            check(entry.ending == Ending::Name || self.tree[inode].is_directory(), Errno::ENOTDIR)?;
+        }
+        let holds = |outer: &Entry, inner: &Entry| {
+            inner
+                .directory
+                .zip(outer.node)
+                .is_some_and(|(at, outer)| self.tree.is_within(at, outer))
+        };
+        check(!holds(old, new), Errno::EINVAL)?;
+        check(!holds(new, old), if is_exchange { Errno::EINVAL } else { Errno::ENOTEMPTY })?;
+        Ok(inode)
+    }
+
+    /// Returns the directory that is to get the name.
+    fn check_creation(&self, entry: &Entry) -> Result<InodeId, Errno> {
+        let directory = entry.directory.ok_or(Errno::EACCES)?;
+        check(!self.tree[directory].is_removed(), Errno::ENOENT)?;
+        entry.actor.check(&self.tree[directory], WRITE | EXECUTE).map(|()| directory)
+    }
+
+    /// Checks that a call for directories, or for other files, may remove this name.
+    fn check_removal(&self, entry: &Entry, is_for_directories: bool) -> Result<(), Errno> {
+        let (inode, directory) = (entry.inode()?, entry.directory.ok_or(Errno::EACCES)?);
+        entry.actor.check_removal(&self.tree[directory], &self.tree[inode])?;
+        match (self.tree[inode].is_directory(), is_for_directories) {
+            (true, false) => Err(Errno::EISDIR),
+            (false, true) => Err(Errno::ENOTDIR),
+            _ => self.check_same_device(entry, inode, Errno::EBUSY),
         }
     }
+
+    fn check_empty(&self, inode: InodeId) -> Result<(), Errno> {
+        check(self.tree[inode].entries().is_none_or(|it| it.is_empty()), Errno::ENOTEMPTY)
+    }
+}
+
+/// Checks that a new directory, or another file, can have this name.
+fn check_free(entry: &Entry, is_directory: bool) -> Result<(), Errno> {
+    entry.check_name()?;
+    check(entry.node.is_none(), Errno::EEXIST)?;
+    check(is_directory || entry.ending == Ending::Name, Errno::ENOENT)
 }

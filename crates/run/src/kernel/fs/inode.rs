@@ -1,15 +1,16 @@
 //! Files, directories and devices, whatever their names are.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::PathBuf;
 
 use nix::libc;
 
 use super::contents::Contents;
+use crate::kernel::credentials::ROOT;
 
-/// The number that `stat` shows for devices and for the files that describe a machine.
-pub(super) const UNNAMED: u64 = 1;
+/// In nanoseconds of the machine's real-time clock. A program may set one before 1970.
+pub(crate) type Timestamp = i128;
 
 /// An inode lives as long as a name, an open file or a change that could be undone refers to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,15 +20,36 @@ pub(crate) struct InodeId(pub(super) u64);
 pub(crate) struct Inode {
     pub(crate) number: u64,
     pub(crate) permissions: u32,
-    pub(super) links: u32,
+    pub(crate) user: u32,
+    pub(crate) group: u32,
+    /// The entries that refer to it, each with its directory.
+    pub(super) names: BTreeSet<(InodeId, OsString)>,
+    /// Where it was before its last name was removed, or where a pseudo file is shown.
+    pub(super) last_path: PathBuf,
+    /// The directory that has got it last. That may be gone.
+    pub(super) last_directory: Option<InodeId>,
+    pub(super) subdirectories: u32,
+    /// Whether it is a file of `O_TMPFILE` that may still get its first name.
+    pub(super) is_linkable: bool,
+    /// Whether it was made for one lookup, as devices and the files of `/proc` are.
+    pub(crate) is_pseudo: bool,
     /// How many open files and changes that could be undone refer to it.
     pub(super) holds: u32,
-    /// In nanoseconds of the machine's real-time clock.
-    pub(crate) modified: u64,
+    pub(crate) times: Times,
     /// Whether the inode is in the data directory. Other inodes are never slow, never fail, and
     /// vanish at a power loss.
     pub(crate) is_on_disk: bool,
     pub(crate) kind: InodeKind,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Times {
+    pub(crate) accessed: Timestamp,
+    /// The last change of the contents.
+    pub(crate) modified: Timestamp,
+    /// The last change of anything.
+    pub(crate) changed: Timestamp,
+    pub(crate) born: Timestamp,
 }
 
 #[derive(Clone, Debug)]
@@ -38,6 +60,8 @@ pub(crate) enum InodeKind {
     HostDirectory(PathBuf),
     Link(PathBuf),
     Socket,
+    /// A named pipe.
+    Pipe,
     Device(Device),
 }
 
@@ -48,9 +72,47 @@ pub(crate) enum Device {
     Random,
 }
 
+impl Times {
+    pub(crate) fn all(time: Timestamp) -> Times {
+        Times { accessed: time, modified: time, changed: time, born: time }
+    }
+}
+
 impl Inode {
+    /// It belongs to root, and has no name yet.
+    pub(super) fn new(number: u64, kind: InodeKind, permissions: u32, is_on_disk: bool) -> Inode {
+        Inode {
+            number,
+            permissions,
+            user: ROOT,
+            group: ROOT,
+            names: BTreeSet::new(),
+            last_path: PathBuf::new(),
+            last_directory: None,
+            subdirectories: 0,
+            is_linkable: false,
+            is_pseudo: false,
+            holds: 0,
+            times: Times::default(),
+            is_on_disk,
+            kind,
+        }
+    }
+
+    /// The dots in a directory and in its subdirectories count too.
     pub(crate) fn links(&self) -> u32 {
-        if self.number == UNNAMED { 1 } else { self.links }
+        match self.is_directory() && !self.is_removed() {
+            true => 2 + self.subdirectories,
+            false => self.names.len() as u32 + u32::from(self.is_pseudo),
+        }
+    }
+
+    pub(crate) fn is_removed(&self) -> bool {
+        self.names.is_empty() && !self.is_pseudo
+    }
+
+    pub(crate) fn mode(&self) -> u32 {
+        self.format() | self.permissions
     }
 
     pub(crate) fn entries(&self) -> Option<&BTreeMap<OsString, InodeId>> {
@@ -74,6 +136,7 @@ impl Inode {
             InodeKind::Directory(_) | InodeKind::HostDirectory(_) => libc::S_IFDIR,
             InodeKind::Link(_) => libc::S_IFLNK,
             InodeKind::Socket => libc::S_IFSOCK,
+            InodeKind::Pipe => libc::S_IFIFO,
             InodeKind::Device(_) => libc::S_IFCHR,
         }
     }
@@ -87,7 +150,7 @@ impl Inode {
             InodeKind::File(contents) => contents.len(),
             InodeKind::Link(target) => target.as_os_str().len() as u64,
             InodeKind::Directory(_) | InodeKind::HostDirectory(_) => 4096,
-            InodeKind::Socket | InodeKind::Device(_) => 0,
+            InodeKind::Socket | InodeKind::Pipe | InodeKind::Device(_) => 0,
         }
     }
 }

@@ -1,11 +1,21 @@
 //! Advisory locks on files and on ranges of them.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::kernel::ids::{FileId, ProcessId};
 
+/// By the number of the inode and [`Lock::is_flock`]. The holders are in the order of their coming,
+/// in which Linux reports them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Locks(Vec<Lock>);
+pub(crate) struct Locks(BTreeMap<(u64, bool), Vec<Holder>>);
+
+#[derive(Clone, Debug)]
+struct Holder {
+    owner: LockOwner,
+    /// The start and the kind of each range, by its end. Ranges of one kind never touch.
+    ranges: BTreeMap<u64, (u64, LockKind)>,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Lock {
@@ -32,41 +42,76 @@ pub(crate) enum LockOwner {
     File(FileId),
 }
 
-impl Lock {
-    fn overlaps(&self, other: &Lock) -> bool {
-        (self.inode, self.is_flock) == (other.inode, other.is_flock)
-            && self.range.start < other.range.end
-            && other.range.start < self.range.end
+impl Holder {
+    /// The ranges that overlap this one, or touch it.
+    fn near(&self, range: &Range<u64>) -> impl Iterator<Item = (Range<u64>, LockKind)> {
+        let later =
+            self.ranges.range(range.start..).map(|(end, (start, kind))| (*start..*end, *kind));
+        later.take_while(|(held, _)| held.start <= range.end)
     }
 
-    fn conflicts_with(&self, other: &Lock) -> bool {
-        let kinds = [self.kind, other.kind];
-        self.overlaps(other)
-            && self.owner != other.owner
-            && kinds.contains(&LockKind::Exclusive)
-            && !kinds.contains(&LockKind::Unlock)
+    fn set(&mut self, range: Range<u64>, kind: LockKind) {
+        let mut merged = range.clone();
+        for (held, held_kind) in Vec::from_iter(self.near(&range)) {
+            self.ranges.remove(&held.end);
+            if held_kind == kind {
+                merged = merged.start.min(held.start)..merged.end.max(held.end);
+                continue;
+            }
+            let rests = [held.start..range.start, range.end..held.end];
+            let rests = rests.into_iter().filter(|rest| !rest.is_empty());
+            self.ranges.extend(rests.map(|rest| (rest.end, (rest.start, held_kind))));
+        }
+        if kind != LockKind::Unlock {
+            self.ranges.insert(merged.end, (merged.start, kind));
+        }
     }
 }
 
 impl Locks {
     /// A lock that is in the way of a request.
-    pub(crate) fn conflict(&self, request: &Lock) -> Option<&Lock> {
-        self.0.iter().find(|held| held.conflicts_with(request))
+    pub(crate) fn conflict(&self, request: &Lock) -> Option<Lock> {
+        let is_in_the_way = |(held, kind): &(Range<u64>, LockKind)| {
+            held.start < request.range.end
+                && request.range.start < held.end
+                && request.kind != LockKind::Unlock
+                && [*kind, request.kind].contains(&LockKind::Exclusive)
+        };
+        let holders = self.0.get(&(request.inode, request.is_flock))?;
+        holders.iter().filter(|holder| holder.owner != request.owner).find_map(|holder| {
+            let (range, kind) = holder.near(&request.range).find(is_in_the_way)?;
+            Some(Lock { owner: holder.owner, range, kind, ..*request })
+        })
     }
 
     /// Carries out a request that has no conflict.
-    pub(crate) fn set(&mut self, lock: Lock) {
-        let is_replaced = |held: &mut Lock| held.owner == lock.owner && held.overlaps(&lock);
-        for held in Vec::from_iter(self.0.extract_if(.., is_replaced)) {
-            let rests = [held.range.start..lock.range.start, lock.range.end..held.range.end];
-            let rests = rests.into_iter().filter(|rest| !rest.is_empty());
-            self.0.extend(rests.map(|range| Lock { range, ..held.clone() }));
+    pub(crate) fn set(&mut self, Lock { inode, is_flock, owner, range, kind }: Lock) {
+        let holders = self.0.entry((inode, is_flock)).or_default();
+        let position =
+            holders.iter().position(|holder| holder.owner == owner).unwrap_or_else(|| {
+                holders.push(Holder { owner, ranges: BTreeMap::new() });
+                holders.len() - 1
+            });
+        holders[position].set(range, kind);
+        holders.retain(|holder| !holder.ranges.is_empty());
+        if holders.is_empty() {
+            self.0.remove(&(inode, is_flock));
         }
-        self.0.extend((lock.kind != LockKind::Unlock).then_some(lock));
     }
 
-    pub(in crate::kernel) fn release(&mut self, inode: u64, owner: LockOwner) {
-        self.0.retain(|held| (held.inode, held.owner) != (inode, owner));
+    /// Returns whether the owner has had a lock of this family.
+    pub(crate) fn release_family(&mut self, inode: u64, is_flock: bool, owner: LockOwner) -> bool {
+        let mut holders = self.0.get(&(inode, is_flock)).into_iter().flatten();
+        let has_lock = holders.any(|holder| holder.owner == owner);
+        if has_lock {
+            self.set(Lock { inode, is_flock, owner, range: 0..u64::MAX, kind: LockKind::Unlock });
+        }
+        has_lock
+    }
+
+    /// Returns whether the owner has had a lock.
+    pub(in crate::kernel) fn release(&mut self, inode: u64, owner: LockOwner) -> bool {
+        self.release_family(inode, false, owner) | self.release_family(inode, true, owner)
     }
 }
 
@@ -89,8 +134,7 @@ mod tests {
         let mut locks = Locks::default();
         locks.set(lock(1, 0..30, LockKind::Exclusive));
         locks.set(lock(1, 10..20, LockKind::Unlock));
-        let in_the_way =
-            |range| Some(locks.conflict(&lock(2, range, LockKind::Shared))?.range.clone());
+        let in_the_way = |range| Some(locks.conflict(&lock(2, range, LockKind::Shared))?.range);
         assert_eq!([9..10, 10..20, 15..25].map(in_the_way), [Some(0..10), None, Some(20..30)]);
     }
 

@@ -1,6 +1,7 @@
 //! Files. Each machine has its data directory and its temporary folders in the supervisor's memory,
 //! and sees the rest of the host's files without being able to change them.
 
+mod attributes;
 mod contents;
 mod dir_entries;
 mod disk;
@@ -10,22 +11,26 @@ mod journal;
 mod locks;
 mod mounts;
 mod paths;
+mod permissions;
 mod read_write;
 mod tree;
 mod unsynced_names;
 
 use quorate_engine::NodeId;
 
+pub(crate) use self::attributes::{Attribute, NewTime};
 pub(crate) use self::contents::Contents;
 pub(crate) use self::dir_entries::Replacement;
 use self::disk::Disk;
-pub(crate) use self::inode::{Device, InodeId, InodeKind};
+pub(crate) use self::inode::{Device, InodeId, InodeKind, Times, Timestamp};
 use self::locks::Locks;
 pub(crate) use self::locks::{Lock, LockKind, LockOwner};
 pub(crate) use self::mounts::{HostPath, Mounts};
-pub(crate) use self::paths::{Entry, Follow, Walked};
+pub(crate) use self::paths::{Directory, Ending, Entry, Follow, Lookup, Walked};
+pub(crate) use self::permissions::{Actor, EXECUTE, READ, WRITE};
 pub(crate) use self::tree::Tree;
 use super::config::Config;
+use super::credentials::Credentials;
 use super::ids::{FileId, IdMap};
 
 /// One machine's files.
@@ -42,15 +47,17 @@ pub(crate) struct Storage {
 pub(crate) struct OpenInode {
     pub(crate) inode: InodeId,
     pub(crate) offset: u64,
-    /// A directory's entries that were not read yet, the last one first.
+    /// A directory's entries, as they were when its listing began. The offset counts them.
     pub(crate) listing: Vec<Vec<u8>>,
 }
 
 impl Storage {
     pub(super) fn new(node: NodeId, config: &Config) -> Storage {
+        let mut tree = Tree::new(config.file_system);
+        tree.give_data_directory_to(&Credentials::of(config.user));
         Storage {
             node,
-            tree: Tree::new(config.file_system),
+            tree,
             locks: Locks::default(),
             disk: Disk::new(node, config.seed),
             open: IdMap::default(),

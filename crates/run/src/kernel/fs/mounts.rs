@@ -12,7 +12,7 @@ use crate::project_folder::{Mount, is_shared};
 
 pub(super) const MAX_LINKS: u32 = 40;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct HostPath {
     /// An absolute path by which the supervisor finds the file.
     pub(crate) path: PathBuf,

@@ -72,7 +72,7 @@ impl Storage {
             }
         }
         if failure.is_none() {
-            self.tree[id].modified = self.date(world);
+            self.tree.note_write(id, self.date(world));
             let contents = self.tree[id].contents().ok_or(Errno::EINVAL)?;
             contents.write(offset, bytes);
             if !is_on_disk {
@@ -96,7 +96,7 @@ impl Storage {
         let space = if len > self.tree[id].len() { Space::Needed } else { Space::NotNeeded };
         let failure = self.failure_of(world, id, space);
         if failure.is_none() {
-            self.tree[id].modified = self.date(world);
+            self.tree.note_write(id, self.date(world));
             self.tree[id].contents().ok_or(Errno::EINVAL)?.set_len(len);
         }
         self.note_operation(

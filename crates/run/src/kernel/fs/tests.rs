@@ -4,7 +4,10 @@ use std::path::Path;
 use nix::errno::Errno;
 use quorate_engine::NodeId;
 
-use super::{Contents, Entry, Follow, InodeId, InodeKind, Mounts, Replacement, Storage, Walked};
+use super::{
+    Actor, Contents, Entry, Follow, InodeId, InodeKind, Lookup, Mounts, Replacement, Storage,
+    Walked,
+};
 use crate::DATA_DIRECTORY;
 use crate::kernel::config::Config;
 use crate::kernel::ids::FileId;
@@ -25,7 +28,12 @@ impl Machine {
     fn entry(&self, path: &str) -> Result<Entry, Errno> {
         let (mounts, path) =
             (Mounts::new(&self.world.config), Path::new(DATA_DIRECTORY).join(path));
-        match self.storage.tree.follow(&mounts, &path, Follow::Yes)? {
+        match self.storage.tree.follow(
+            &mounts,
+            None,
+            &path,
+            &mut Lookup::new(Actor::default(), Follow::Yes),
+        )? {
             Walked::Entry(entry) => Ok(entry),
             outside => panic!("{outside:?}"),
         }

@@ -3,15 +3,21 @@
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::ops::{Index, IndexMut};
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-use super::inode::{Inode, InodeId, InodeKind, UNNAMED};
+use super::contents::Contents;
+use super::inode::{Device, Inode, InodeId, InodeKind, Times};
 use super::journal::Journal;
+use super::permissions::Actor;
+use crate::kernel::credentials::Credentials;
 use crate::kernel::ids::IdMap;
 use crate::machine_settings::FileSystem;
 use crate::{DATA_DIRECTORY, TEMPORARY_FOLDERS};
 
 const ROOT: InodeId = InodeId(1);
+/// Every distribution has these links into a temporary folder.
+const LINKS: [(&str, &str); 2] = [("/var/run", "/run"), ("/var/lock", "/run/lock")];
 
 #[derive(Clone, Debug)]
 pub(crate) struct Tree {
@@ -29,15 +35,25 @@ impl Tree {
             inodes: IdMap::default(),
             journal: Journal::new(file_system),
             last_id: 0,
-            last_number: UNNAMED,
+            last_number: 0,
             maybe_unused: Vec::new(),
         };
-        let root = tree.add_unnamed(InodeKind::Directory(BTreeMap::new()));
+        let root = tree.add(InodeKind::Directory(BTreeMap::new()), 0o755, false);
         tree.hold(root);
         let data = tree.make_directories(Path::new(DATA_DIRECTORY));
         (tree[data].is_on_disk, tree[data].permissions) = (true, 0o700);
         tree.empty_temporary_folders();
+        for (path, target) in LINKS.map(|(path, target)| (Path::new(path), target)) {
+            let directory = tree.make_directories(path.parent().expect("it is not the root"));
+            let link = tree.add(InodeKind::Link(target.into()), 0o777, false);
+            tree.set_entry(directory, path.file_name().unwrap_or_default(), Some(link));
+        }
         tree
+    }
+
+    pub(super) fn give_data_directory_to(&mut self, owner: &Credentials) {
+        let data = self.make_directories(Path::new(DATA_DIRECTORY));
+        (self[data].user, self[data].group) = (owner.user.real, owner.group.real);
     }
 
     fn make_directories(&mut self, path: &Path) -> InodeId {
@@ -55,53 +71,89 @@ impl Tree {
             let folder = self.make_directories(Path::new(folder));
             self.empty(folder);
         }
+        LINKS.iter().for_each(|(_, target)| _ = self.make_directories(Path::new(target)));
     }
 
     fn empty(&mut self, directory: InodeId) {
         if let InodeKind::Directory(entries) = &mut self[directory].kind {
-            std::mem::take(entries).into_values().for_each(|entry| self.drop_link(entry));
+            for (name, entry) in std::mem::take(entries) {
+                self.drop_link(directory, &name, entry);
+            }
         }
     }
 
     /// Adds an inode, which lasts until the next [`Tree::free_unused`] unless it is used.
     pub(crate) fn add(&mut self, kind: InodeKind, permissions: u32, is_on_disk: bool) -> InodeId {
-        let id = self.add_unnamed(kind);
         self.last_number += 1;
-        let inode = &mut self.inodes[id];
-        (inode.number, inode.permissions, inode.is_on_disk) =
-            (self.last_number, permissions, is_on_disk);
+        self.insert(Inode::new(self.last_number, kind, permissions, is_on_disk))
+    }
+
+    /// Like [`Tree::add`], for an inode that is shown at a path although no directory holds it.
+    pub(crate) fn add_pseudo(&mut self, kind: InodeKind, path: PathBuf) -> InodeId {
+        let permissions = match kind {
+            InodeKind::Device(_) => 0o666,
+            InodeKind::Link(_) => 0o777,
+            InodeKind::Directory(_) | InodeKind::HostDirectory(_) => 0o555,
+            _ => 0o444,
+        };
+        let inode = Inode::new(Tree::pseudo_number(&path), kind, permissions, false);
+        self.insert(Inode { is_pseudo: true, last_path: path, ..inode })
+    }
+
+    /// Like [`Tree::add`], for the file of `memfd_create`.
+    pub(crate) fn add_in_memory(&mut self, owner: &Actor, now: u64) -> InodeId {
+        let id = self.add(InodeKind::File(Contents::default()), 0o777, false);
+        let inode = &mut self[id];
+        (inode.user, inode.group, inode.times) = (owner.user, owner.group, Times::all(now.into()));
+        inode.last_path = "/memfd:".into();
         id
     }
 
-    /// Like [`Tree::add`], for an inode that no directory is to hold.
-    pub(crate) fn add_unnamed(&mut self, kind: InodeKind) -> InodeId {
+    pub(in crate::kernel) fn add_null_device(&mut self) -> InodeId {
+        self.add_pseudo(InodeKind::Device(Device::Null), "/dev/null".into())
+    }
+
+    /// A pseudo file has the same number at each lookup: the FNV hash of its path, above those of
+    /// all other inodes.
+    pub(crate) fn pseudo_number(path: &Path) -> u64 {
+        let mix = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+        (path.as_os_str().as_bytes().iter().fold(0x811c_9dc5, mix) | 1 << 31).into()
+    }
+
+    fn insert(&mut self, inode: Inode) -> InodeId {
         self.last_id += 1;
-        let (id, number, permissions) = (InodeId(self.last_id), UNNAMED, 0o666);
-        let inode =
-            Inode { number, permissions, links: 0, holds: 0, modified: 0, is_on_disk: false, kind };
+        let id = InodeId(self.last_id);
         self.inodes.insert(id, inode);
         self.maybe_unused.push(id);
         id
     }
 
-    pub(super) fn hold(&mut self, id: InodeId) {
+    pub(crate) fn hold(&mut self, id: InodeId) {
         self[id].holds += 1;
     }
 
-    pub(super) fn release(&mut self, id: InodeId) {
+    pub(crate) fn release(&mut self, id: InodeId) {
         self[id].holds -= 1;
         self.maybe_unused.push(id);
     }
 
-    fn drop_link(&mut self, id: InodeId) {
-        self[id].links -= 1;
+    fn add_link(&mut self, directory: InodeId, name: &OsStr, id: InodeId) {
+        self[id].names.insert((directory, name.to_owned()));
+        self[id].last_directory = Some(directory);
+        self[directory].subdirectories += u32::from(self[id].is_directory());
+    }
+
+    fn drop_link(&mut self, directory: InodeId, name: &OsStr, id: InodeId) {
+        self[id].names.remove(&(directory, name.to_owned()));
+        self[directory].subdirectories -= u32::from(self[id].is_directory());
         self.maybe_unused.push(id);
     }
 
     /// Frees the inodes to which nothing refers. Ids that the caller keeps may be invalid then.
     pub(crate) fn free_unused(&mut self) {
         while let Some(id) = self.maybe_unused.pop() {
-            if self.inodes.get(&id).is_some_and(|inode| inode.links == 0 && inode.holds == 0) {
+            if self.inodes.get(&id).is_some_and(|inode| inode.names.is_empty() && inode.holds == 0)
+            {
                 self.empty(id);
                 self.inodes.remove(&id);
             }
@@ -118,14 +170,15 @@ impl Tree {
             (InodeKind::Directory(entries), None) => entries.remove(name),
             _ => unreachable!("names lie in directories"),
         };
-        inode.into_iter().for_each(|inode| self[inode].links += 1);
-        old.into_iter().for_each(|old| self.drop_link(old));
+        old.into_iter().for_each(|old| self.drop_link(directory, name, old));
+        inode.into_iter().for_each(|inode| self.add_link(directory, name, inode));
     }
 
     /// Whether a path without links and dots lies in a simulated folder.
     pub(super) fn covers(path: &Path) -> bool {
         let disk = Path::new(DATA_DIRECTORY).parent().expect("it is not the root");
-        path.starts_with(disk) || TEMPORARY_FOLDERS.iter().any(|folder| path.starts_with(folder))
+        let mut others = TEMPORARY_FOLDERS.into_iter().chain(LINKS.map(|(link, _)| link));
+        path.starts_with(disk) || others.any(|folder| path.starts_with(folder))
     }
 
     /// The inode at an absolute path without links and dots.
@@ -144,11 +197,35 @@ impl Tree {
         all
     }
 
+    /// `None` if the inode, or a directory above it, was removed.
     pub(crate) fn path_of(&self, inode: InodeId) -> Option<PathBuf> {
-        if let InodeKind::HostDirectory(path) = &self[inode].kind {
-            return Some(path.clone());
+        if self[inode].is_pseudo {
+            return Some(self[inode].last_path.clone());
         }
-        self.walk().into_iter().find(|(_, other)| *other == inode).map(|(path, _)| path)
+        let (mut names, mut at) = (Vec::new(), inode);
+        while at != ROOT {
+            let (directory, name) = self[at].names.first()?;
+            names.push(name.as_os_str());
+            at = *directory;
+        }
+        Some([OsStr::new("/")].into_iter().chain(names.into_iter().rev()).collect())
+    }
+
+    /// The path that an inode has, or has had last.
+    pub(crate) fn last_path_of(&self, inode: InodeId) -> PathBuf {
+        self.path_of(inode).unwrap_or_else(|| self[inode].last_path.clone())
+    }
+
+    /// What `..` means in a directory, also in a removed one.
+    pub(crate) fn parent(&self, directory: InodeId) -> Option<InodeId> {
+        let named = self[directory].names.first().map(|(parent, _)| *parent);
+        named.or(self[directory].last_directory.filter(|last| self.inodes.contains_key(last)))
+    }
+
+    /// Whether a directory is `outer`, or lies below it.
+    pub(super) fn is_within(&self, directory: InodeId, outer: InodeId) -> bool {
+        let up = |at: &InodeId| self[*at].names.first().map(|(parent, _)| *parent);
+        std::iter::successors(Some(directory), up).any(|at| at == outer)
     }
 
     #[cfg(test)]

@@ -19,7 +19,7 @@ impl Tree {
     pub(super) fn change(&mut self, edits: Vec<Edit>, operation: DiskOperation, time: u64) {
         for edit in &edits {
             self.set_entry(edit.directory, &edit.name, edit.after);
-            self[edit.directory].modified = time;
+            self.note_write(edit.directory, time);
         }
         if self[edits[0].directory].is_on_disk {
             edits.iter().flat_map(Edit::inodes).for_each(|inode| self.hold(inode));

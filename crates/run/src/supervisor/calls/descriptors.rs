@@ -13,7 +13,7 @@ use crate::supervisor::arguments::{Fd, Ptr, Variant};
 use crate::supervisor::call::Call;
 
 pub(super) fn close(call: &mut Call<'_>, fd: Fd) -> Answer {
-    call.file(fd)?;
+    call.file_or_place(fd)?;
     call.kernel.set_descriptor(call.process, fd.0, None);
     // If the call passed, the placeholder would stay while other threads run.
     call.execute(Sysno::close, &[fd.into()])
@@ -39,7 +39,7 @@ pub(super) fn forget_closed(call: &mut Call<'_>) {
 pub(super) fn duplicate(call: &mut Call<'_>, name: Sysno, fd: Fd, others: &[u64]) -> Answer {
     let copy = call.execute(name, &[&[fd.into()], others].concat())?;
     if Fd(copy as u32) != fd {
-        let file = call.file(fd).ok();
+        let file = call.file_or_place(fd).ok();
         file.into_iter().for_each(|file| call.kernel.descriptors.retain(file));
         call.kernel.set_descriptor(call.process, copy as u32, file);
     }
@@ -55,7 +55,7 @@ pub(super) fn fcntl(call: &mut Call<'_>, fd: Fd, command: i32, argument: Variant
         libc::F_GETLK | libc::F_SETLK | libc::F_SETLKW | libc::F_OFD_GETLK..=libc::F_OFD_SETLKW => {
             locks::lock_range(call, fd, command, argument.get())
         }
-        libc::F_GETFL => Ok(call.kernel.descriptors[call.file(fd)?].flags.bits() as u64),
+        libc::F_GETFL => Ok(call.kernel.descriptors[call.file_or_place(fd)?].flags.bits() as u64),
         libc::F_SETFL => {
             let file = call.file(fd)?;
             call.kernel.descriptors[file].change_flags(argument.get());

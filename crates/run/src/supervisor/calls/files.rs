@@ -9,7 +9,7 @@ use super::paths::{At, resolve};
 use super::target::{Target, refuse_change};
 use crate::kernel::call_progress::SyncStage;
 use crate::kernel::clocks::Deadline;
-use crate::kernel::fs::{InodeId, OpenInode};
+use crate::kernel::fs::{InodeId, OpenInode, WRITE};
 use crate::kernel::ids::FileId;
 use crate::machine_settings::Moment;
 use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, done, fail, require};
@@ -79,7 +79,13 @@ pub(super) fn set_len(call: &mut Call<'_>, inode: InodeId, len: u64) -> Answer {
 pub(super) fn truncate(call: &mut Call<'_>, at: At, len: u64) -> Answer {
     match resolve(call, at)? {
         Target::Host(host) => refuse_change(&host, "truncates"),
-        Target::Entry(entry) => set_len(call, entry.inode()?, len),
+        Target::Entry(entry) => {
+            let inode = &call.tree()[entry.inode()?];
+            require(!inode.is_directory(), Errno::EISDIR)?;
+            require(inode.format() == libc::S_IFREG, Errno::EINVAL)?;
+            entry.actor.check(inode, WRITE)?;
+            set_len(call, entry.inode()?, len)
+        }
         Target::Open(_) => fail(Errno::EINVAL),
     }
 }

@@ -1,6 +1,7 @@
 //! The handlers of system calls. Each takes typed arguments, and `table` says which answers which
 //! call.
 
+mod attributes;
 mod descriptors;
 mod epoll;
 mod exit;
@@ -8,13 +9,16 @@ mod files;
 mod futex;
 mod io;
 mod ipc;
+mod listing;
 mod locks;
 mod messages;
 mod mmap;
+mod mount_table;
 mod names;
 mod open;
 mod paths;
 mod poll;
+mod process_files;
 mod pseudo_files;
 mod scheduling;
 mod scripts;

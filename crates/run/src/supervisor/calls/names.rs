@@ -8,10 +8,10 @@ use nix::errno::Errno;
 use nix::fcntl::AtFlags;
 use nix::libc;
 
-use super::paths::{At, resolve, resolve_path};
+use super::paths::{At, resolve, resolve_name, resolve_path};
 use super::target::{Target, refuse_change};
-use crate::kernel::fs::{Entry, Follow, InodeId, InodeKind, Replacement};
-use crate::supervisor::answer::{Answer, done, fail, require};
+use crate::kernel::fs::{Contents, Entry, Follow, InodeId, InodeKind, Replacement};
+use crate::supervisor::answer::{Answer, done, fail, require, unsupported};
 use crate::supervisor::arguments::{Fd, Ptr, Text};
 use crate::supervisor::buffers::Buffers;
 use crate::supervisor::call::Call;
@@ -28,10 +28,10 @@ fn new_entry(target: Target) -> Answer<Entry> {
     }
 }
 
-/// The simulated entry, which must exist.
-fn existing_entry(call: &mut Call<'_>, at: At, verb: &str) -> Answer<Entry> {
-    match resolve(call, at.unfollowed())? {
-        Target::Entry(entry) => Ok(entry.inode().map(|_| entry)?),
+/// The simulated entry whose name is to go.
+fn old_entry(target: Target, verb: &str) -> Answer<Entry> {
+    match target {
+        Target::Entry(entry) => Ok(entry),
         Target::Host(host) => {
             host.path.symlink_metadata()?;
             refuse_change(&host, verb)
@@ -46,25 +46,44 @@ pub(super) fn create(
     kind: InodeKind,
     mode: u32,
 ) -> Result<InodeId, Errno> {
-    let permissions = mode & 0o7777 & !call.caller().umask;
+    let is_link = matches!(kind, InodeKind::Link(_));
+    let permissions = mode & 0o7777 & !if is_link { 0 } else { call.caller().umask };
     let (storage, world) = call.storage();
     storage.create(world, entry, kind, permissions)
 }
 
 pub(super) fn mkdir(call: &mut Call<'_>, at: At, mode: u32) -> Answer {
-    let entry = new_entry(resolve(call, at.unfollowed())?)?;
-    done(create(call, &entry, InodeKind::Directory([].into()), mode))
+    let entry = new_entry(resolve_name(call, at)?)?;
+    done(create(call, &entry, InodeKind::Directory([].into()), mode & 0o1777))
+}
+
+pub(super) fn mknod(call: &mut Call<'_>, at: At, mode: u32) -> Answer {
+    let kind = match mode & libc::S_IFMT {
+        0 | libc::S_IFREG => Some(InodeKind::File(Contents::default())),
+        libc::S_IFIFO => Some(InodeKind::Pipe),
+        libc::S_IFSOCK => Some(InodeKind::Socket),
+        libc::S_IFCHR | libc::S_IFBLK => None,
+        libc::S_IFDIR => return fail(Errno::EPERM),
+        _ => return fail(Errno::EINVAL),
+    };
+    let entry = new_entry(resolve_name(call, at)?)?;
+    match kind {
+        Some(kind) => done(create(call, &entry, kind, mode)),
+        None if entry.actor.is_root() => unsupported("a device file of its own"),
+        None => fail(Errno::EPERM),
+    }
 }
 
 pub(super) fn symlink(call: &mut Call<'_>, target: Ptr<Text>, at: At) -> Answer {
     let target = OsString::from_vec(call.load_text(target)?);
-    let entry = new_entry(resolve(call, at.unfollowed())?)?;
+    require(!target.is_empty(), Errno::ENOENT)?;
+    let entry = new_entry(resolve_name(call, at)?)?;
     done(create(call, &entry, InodeKind::Link(target.into()), 0o777))
 }
 
 /// Makes the name of a Unix socket, and returns its absolute path.
 pub(super) fn create_socket(call: &mut Call<'_>, path: &Path) -> Answer<PathBuf> {
-    let target = resolve_path(call, Fd::CWD, path, Follow::No)?;
+    let target = resolve_path(call, Fd::CWD, path, Follow::Never)?;
     require(!matches!(&target, Target::Entry(entry) if entry.node.is_some()), Errno::EADDRINUSE)?;
     let entry = new_entry(target)?;
     create(call, &entry, InodeKind::Socket, 0o777)?;
@@ -72,17 +91,25 @@ pub(super) fn create_socket(call: &mut Call<'_>, path: &Path) -> Answer<PathBuf>
 }
 
 pub(super) fn link(call: &mut Call<'_>, old: At, new: At, flags: AtFlags) -> Answer {
-    let old = if flags.contains(AtFlags::AT_SYMLINK_FOLLOW) { old } else { old.unfollowed() };
-    let Target::Entry(old) = resolve(call, old)? else { return fail(Errno::EXDEV) };
-    let (inode, new) = (old.inode()?, new_entry(resolve(call, new.unfollowed())?)?);
+    let known = AtFlags::AT_SYMLINK_FOLLOW | AtFlags::AT_EMPTY_PATH;
+    require(known.contains(flags), Errno::EINVAL)?;
+    let follows = flags.contains(AtFlags::AT_SYMLINK_FOLLOW);
+    let old = old.with(if follows { flags } else { flags | AtFlags::AT_SYMLINK_NOFOLLOW });
+    let inode = match resolve(call, old)? {
+        Target::Entry(old) => Some(old.inode()?),
+        Target::Host(host) => host.path.symlink_metadata().map(|_| None)?,
+        Target::Open(_) => None,
+    };
+    let new = new_entry(resolve_name(call, new)?)?;
     let (storage, world) = call.storage();
-    done(storage.link(world, inode, &new))
+    done(storage.link(world, inode.ok_or(Errno::EXDEV)?, &new))
 }
 
 pub(super) fn unlink(call: &mut Call<'_>, at: At, flags: i32) -> Answer {
-    let entry = existing_entry(call, at, "removes")?;
+    require(flags & !libc::AT_REMOVEDIR == 0, Errno::EINVAL)?;
+    let entry = old_entry(resolve_name(call, at)?, "removes")?;
     let (storage, world) = call.storage();
-    done(storage.unlink(world, &entry, flags & libc::AT_REMOVEDIR != 0))
+    done(storage.unlink(world, &entry, flags != 0))
 }
 
 pub(super) fn rename(call: &mut Call<'_>, old: At, new: At, flags: u32) -> Answer {
@@ -92,20 +119,25 @@ pub(super) fn rename(call: &mut Call<'_>, old: At, new: At, flags: u32) -> Answe
         libc::RENAME_EXCHANGE => Replacement::Exchange,
         _ => return fail(Errno::EINVAL),
     };
-    let old = existing_entry(call, old, "renames")?;
-    let Target::Entry(new) = resolve(call, new.unfollowed())? else { return fail(Errno::EXDEV) };
+    let old = old_entry(resolve_name(call, old)?, "renames")?;
+    let Target::Entry(new) = resolve_name(call, new)? else { return fail(Errno::EXDEV) };
     let (storage, world) = call.storage();
     done(storage.rename(world, &old, &new, replacement))
 }
 
-pub(super) fn readlink(call: &mut Call<'_>, at: At, to: Ptr<u8>, len: usize) -> Answer {
-    let target = match resolve(call, at)? {
-        Target::Host(host) => call.kernel.mounts.shown(&host.path.read_link()?),
-        Target::Entry(entry) => match &call.tree()[entry.inode()?].kind {
-            InodeKind::Link(target) => target.clone(),
-            _ => return fail(Errno::EINVAL),
-        },
-        Target::Open(_) => return fail(Errno::EINVAL),
-    };
-    Buffers::one(call, to, len).write(0, target.as_os_str().as_bytes())
+pub(super) fn readlink(call: &mut Call<'_>, at: At, to: Ptr<u8>, len: i32) -> Answer {
+    require(len > 0, Errno::EINVAL)?;
+    // An empty path means a descriptor of the link itself.
+    let not_a_link = if at.text(call)?.is_empty() { Errno::ENOENT } else { Errno::EINVAL };
+    let target =
+        match resolve(call, at.with(AtFlags::AT_EMPTY_PATH | AtFlags::AT_SYMLINK_NOFOLLOW))? {
+            Target::Host(_) if not_a_link == Errno::ENOENT => return fail(not_a_link),
+            Target::Host(host) => call.kernel.mounts.shown(&host.path.read_link()?),
+            Target::Entry(entry) => match &call.tree()[entry.inode()?].kind {
+                InodeKind::Link(target) => target.clone(),
+                _ => return fail(not_a_link),
+            },
+            Target::Open(_) => return fail(not_a_link),
+        };
+    Buffers::one(call, to, len as usize).write(0, target.as_os_str().as_bytes())
 }

@@ -1,9 +1,7 @@
-//! Opening files, and listing directories.
+//! Opening files.
 
-use std::ffi::OsString;
-use std::fs::{DirEntry, FileType};
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::fs::FileType;
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
 
 use nix::errno::Errno;
@@ -11,10 +9,13 @@ use nix::fcntl::{AtFlags, OFlag};
 use nix::libc;
 use syscalls::Sysno;
 
-use super::paths::{At, host_argument, resolve};
+use super::paths::{At, host_argument, resolve_with};
 use super::target::{Target, refuse_change};
 use super::{files, names, scripts};
-use crate::kernel::fs::{Contents, HostPath, InodeId, InodeKind, OpenInode};
+use crate::kernel::clocks::ClockKind;
+use crate::kernel::fs::{
+    Contents, Ending, Entry, Follow, HostPath, InodeId, InodeKind, Lookup, READ, WRITE,
+};
 use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
 use crate::supervisor::arguments::{Fd, Ptr, Text};
 use crate::supervisor::call::Call;
@@ -22,6 +23,9 @@ use crate::supervisor::call::Call;
 /// The bit that `O_TMPFILE` has beside `O_DIRECTORY`.
 const TMPFILE_BIT: OFlag = OFlag::O_TMPFILE.difference(OFlag::O_DIRECTORY);
 const WRITES: OFlag = OFlag::O_ACCMODE.union(OFlag::O_TRUNC);
+/// With `O_PATH` all other flags are ignored.
+const FLAGS_OF_PLACE: OFlag =
+    OFlag::O_PATH.union(OFlag::O_DIRECTORY).union(OFlag::O_NOFOLLOW).union(OFlag::O_CLOEXEC);
 
 pub(super) fn open(
     call: &mut Call<'_>,
@@ -30,38 +34,74 @@ pub(super) fn open(
     flags: OFlag,
     mode: u32,
 ) -> Answer {
-    require(!flags.contains(TMPFILE_BIT), Errno::EOPNOTSUPP)?;
-    let is_exclusive = flags.contains(OFlag::O_CREAT | OFlag::O_EXCL);
-    let at = At::new(directory, Some(path), AtFlags::empty());
-    let at = if is_exclusive || flags.contains(OFlag::O_NOFOLLOW) { at.unfollowed() } else { at };
-    let entry = match resolve(call, at)? {
+    let flags = if flags.contains(OFlag::O_PATH) { flags & FLAGS_OF_PLACE } else { flags };
+    let (creates, is_unnamed) = (flags.contains(OFlag::O_CREAT), flags.contains(TMPFILE_BIT));
+    require(!(creates && flags.contains(OFlag::O_DIRECTORY)), Errno::EINVAL)?;
+    let is_whole = flags.contains(OFlag::O_TMPFILE) && flags.intersects(OFlag::O_ACCMODE);
+    require(!is_unnamed || is_whole, Errno::EINVAL)?;
+    let follow = match creates {
+        true if flags.intersects(OFlag::O_EXCL | OFlag::O_NOFOLLOW) => Follow::Never,
+        true => Follow::ToCreate,
+        false if flags.contains(OFlag::O_NOFOLLOW) => Follow::No,
+        false => Follow::Yes,
+    };
+    let at = At::new(directory, path, AtFlags::empty());
+    let entry = match resolve_with(call, at, Lookup::new(call.actor(), follow))? {
+        // Callers go on with a file that has a name.
+        Target::Host(_) if is_unnamed => return fail(Errno::EOPNOTSUPP),
         Target::Host(host) => return open_on_host(call, &host, at, flags),
         Target::Open(file) => {
+            require(!flags.contains(OFlag::O_DIRECTORY), Errno::ENOTDIR)?;
             call.kernel.descriptors.retain(file);
             return call.add_descriptor(file, flags & OFlag::O_CLOEXEC);
         }
         Target::Entry(entry) => entry,
     };
+    require(!(creates && entry.ending == Ending::NameAndSlash), Errno::EISDIR)?;
+    let empty = || InodeKind::File(Contents::default());
     let inode = match entry.node {
-        Some(_) if is_exclusive => return fail(Errno::EEXIST),
-        Some(inode) => inode,
-        None if flags.contains(OFlag::O_CREAT) => {
-            names::create(call, &entry, InodeKind::File(Contents::default()), mode)?
+        Some(_) if is_unnamed => {
+            let permissions = mode & 0o7777 & !call.caller().umask;
+            let ((storage, world), is_linkable) = (call.storage(), !flags.contains(OFlag::O_EXCL));
+            storage.create_unnamed(world, &entry, empty(), permissions, is_linkable)?
         }
-        None => return fail(Errno::ENOENT),
+        None if creates => names::create(call, &entry, empty(), mode)?,
+        _ => return open_existing(call, &entry, flags),
     };
-    match call.tree()[inode].format() {
+    open_inode(call, inode, flags)
+}
+
+fn open_existing(call: &mut Call<'_>, entry: &Entry, flags: OFlag) -> Answer {
+    let id = entry.inode()?;
+    let inode = &call.tree()[id];
+    require(!flags.contains(OFlag::O_CREAT | OFlag::O_EXCL), Errno::EEXIST)?;
+    match inode.format() {
         libc::S_IFDIR => require(!flags.intersects(WRITES | OFlag::O_CREAT), Errno::EISDIR)?,
         _ if flags.contains(OFlag::O_DIRECTORY) => return fail(Errno::ENOTDIR),
-        _ if flags.contains(OFlag::O_PATH) => {}
-        libc::S_IFLNK => return fail(Errno::ELOOP),
+        _ => {}
+    }
+    if flags.contains(OFlag::O_PATH) {
+        return open_inode(call, id, flags);
+    }
+    require(inode.format() != libc::S_IFLNK, Errno::ELOOP)?;
+    let reads = if flags & OFlag::O_ACCMODE == OFlag::O_WRONLY { 0 } else { READ };
+    entry.actor.check(inode, reads | if flags.intersects(WRITES) { WRITE } else { 0 })?;
+    if flags.contains(OFlag::O_NOATIME) {
+        entry.actor.check_owner(inode)?;
+    }
+    match inode.format() {
         libc::S_IFSOCK => return fail(Errno::ENXIO),
-        libc::S_IFREG if flags.contains(OFlag::O_TRUNC) && call.tree()[inode].len() > 0 => {
-            files::set_len(call, inode, 0)?;
+        libc::S_IFIFO => return unsupported("a named pipe"),
+        libc::S_IFREG if flags.contains(OFlag::O_TRUNC) && inode.len() > 0 => {
+            files::set_len(call, id, 0)?;
+        }
+        libc::S_IFREG if flags.contains(OFlag::O_TRUNC) => {
+            let now = call.read_clock(ClockKind::RealTime);
+            call.tree().note_write(id, now);
         }
         _ => {}
     }
-    open_inode(call, inode, flags)
+    open_inode(call, id, flags)
 }
 
 fn open_inode(call: &mut Call<'_>, inode: InodeId, flags: OFlag) -> Answer {
@@ -78,10 +118,12 @@ fn open_on_host(call: &mut Call<'_>, host: &HostPath, given: At, flags: OFlag) -
         call.kernel.mounts.note_opened(host);
     }
     match kind {
+        Ok(_) if flags.contains(OFlag::O_CREAT | OFlag::O_EXCL) => fail(Errno::EEXIST),
         Ok(kind) if kind.is_dir() => {
-            require(!flags.intersects(OFlag::O_ACCMODE) && !creates, Errno::EISDIR)?;
+            require(!flags.intersects(WRITES) && !creates, Errno::EISDIR)?;
             require(!(flags.contains(OFlag::O_NOFOLLOW) && host.path.is_symlink()), Errno::ELOOP)?;
-            let inode = call.tree().add_unnamed(InodeKind::HostDirectory(host.shown.clone()));
+            let kind = InodeKind::HostDirectory(host.shown.clone());
+            let inode = call.tree().add_pseudo(kind, host.shown.components().collect());
             open_inode(call, inode, flags)
         }
         Ok(kind) if kind.is_fifo() || kind.is_char_device() || kind.is_block_device() => {
@@ -99,65 +141,8 @@ fn open_on_host(call: &mut Call<'_>, host: &HostPath, given: At, flags: OFlag) -
 }
 
 pub(super) fn memfd_create(call: &mut Call<'_>, flags: u32) -> Answer {
-    let inode = call.tree().add(InodeKind::File(Contents::default()), 0o777, false);
+    let (actor, now) = (call.actor(), call.read_clock(ClockKind::RealTime));
+    let inode = call.tree().add_in_memory(&actor, now);
     let on_exec = if flags & libc::MFD_CLOEXEC != 0 { OFlag::O_CLOEXEC } else { OFlag::empty() };
     open_inode(call, inode, OFlag::O_RDWR | on_exec)
-}
-
-pub(super) fn list(call: &mut Call<'_>, fd: Fd, to: Ptr<u8>, len: u32) -> Answer {
-    let file = call.file(fd)?;
-    if let &mut OpenInode { inode, offset: 0, .. } = files::opened(call, file, Errno::ENOTDIR)? {
-        let entries = entries_of(call, inode)?.into_iter().enumerate();
-        files::opened(call, file, Errno::ENOTDIR)?.listing =
-            entries.map(encode_entry).rev().collect();
-    }
-    let (open, mut bytes) = (files::opened(call, file, Errno::ENOTDIR)?, Vec::new());
-    while let Some(entry) = open.listing.pop_if(|entry| bytes.len() + entry.len() <= len as usize) {
-        bytes.extend(entry);
-        open.offset += 1;
-    }
-    require(!bytes.is_empty() || open.listing.is_empty(), Errno::EINVAL)?;
-    call.store_all(to, &bytes)
-}
-
-/// A name, the number of its inode, and its mode.
-type DirectoryEntry = (OsString, u64, u32);
-
-fn entries_of(call: &Call<'_>, directory: InodeId) -> Answer<Vec<DirectoryEntry>> {
-    let tree = &call.kernel.storage[call.node.index()].tree;
-    let mut entries: Vec<DirectoryEntry> = match &tree[directory].kind {
-        InodeKind::Directory(entries) => entries
-            .iter()
-            .map(|(name, inode)| (name.clone(), tree[*inode].number, tree[*inode].format()))
-            .collect(),
-        InodeKind::HostDirectory(path) => {
-            let path = call.kernel.mounts.real(path).canonicalize()?;
-            let describe = |entry: DirEntry| {
-                let metadata = entry.metadata().ok()?;
-                let number = if path.starts_with("/proc") { 1 } else { metadata.ino() };
-                Some((entry.file_name(), number, metadata.mode()))
-            };
-            // A repro file has the names as text.
-            let is_listed = |entry: &DirEntry| {
-                let mut unlisted = call.kernel.world.config.unlisted.iter();
-                unlisted.all(|it| it.to_string_lossy() != entry.path().to_string_lossy())
-            };
-            path.read_dir()?.flatten().filter(is_listed).filter_map(describe).collect()
-        }
-        _ => return fail(Errno::ENOTDIR),
-    };
-    entries.extend([".", ".."].map(|name| (name.into(), tree[directory].number, libc::S_IFDIR)));
-    entries.sort();
-    Ok(entries)
-}
-
-/// As a `linux_dirent64`.
-fn encode_entry((position, (name, number, mode)): (usize, DirectoryEntry)) -> Vec<u8> {
-    let len = (20 + name.len()).next_multiple_of(8);
-    let (next, kind) = (position as u64 + 1, (mode >> 12) as u8);
-    let head =
-        [&number.to_le_bytes()[..], &next.to_le_bytes(), &(len as u16).to_le_bytes(), &[kind]];
-    let mut bytes = [&head.concat(), name.as_bytes()].concat();
-    bytes.resize(len, 0);
-    bytes
 }

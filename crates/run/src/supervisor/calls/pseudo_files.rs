@@ -3,56 +3,99 @@
 //! The host's own would differ from run to run. Most are simply not there, as programs expect of
 //! containers.
 
-use std::ffi::OsStr;
-use std::fmt::Write as _;
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-use super::system::{KERNEL_RELEASE, MEMORY_BYTES, TICK};
-use super::target::Target;
+use nix::libc::{S_IFCHR, S_IFDIR, S_IFLNK, S_IFREG};
+
+use super::process_files::{self, process_named};
+use super::system::{KERNEL_RELEASE, MEMORY_BYTES};
+use super::target::{Found, Target};
 use crate::kernel::clocks::{ClockKind, SECOND};
 use crate::kernel::credentials::{NOBODY, ORDINARY, ROOT};
-use crate::kernel::fs::{Contents, Device, Entry, Follow, InodeKind};
+use crate::kernel::fs::{Contents, Device, Directory, InodeKind};
 use crate::supervisor::answer::Answer;
-use crate::supervisor::arguments::Fd;
 use crate::supervisor::call::Call;
 
-/// The memory use that `/proc` reports for every process.
-const USED_PAGES: u64 = 8192;
 /// The name, id and home of each user. Each has a group of the same name and id.
 const USERS: [(&str, u32, &str); 3] =
     [("root", ROOT, "/tmp"), ("quorate", ORDINARY, "/tmp"), ("nobody", NOBODY, "/nonexistent")];
 
-/// `None` if the host's file may be used. The path has no dots.
-pub(super) fn find(call: &mut Call<'_>, path: &Path, follow: Follow) -> Answer<Option<Target>> {
-    let names: Vec<&str> = path.iter().skip(1).map(|name| name.to_str().unwrap_or("?")).collect();
-    let is_own =
-        |name: &str| matches!(name, "self" | "thread-self") || name.parse() == Ok(call.process.0);
-    let kind = match names[..] {
-        ["dev", "null"] => Some(InodeKind::Device(Device::Null)),
-        ["dev", "zero"] => Some(InodeKind::Device(Device::Zero)),
-        ["dev", "random" | "urandom"] => Some(InodeKind::Device(Device::Random)),
-        ["dev", "stdin"] => return of_process(call, &["fd", "0"], follow).map(Some),
-        ["dev", "stdout"] => return of_process(call, &["fd", "1"], follow).map(Some),
-        ["dev", "stderr"] => return of_process(call, &["fd", "2"], follow).map(Some),
-        ["dev", "fd", ..] => return of_process(call, &names[1..], follow).map(Some),
-        ["proc", process, ..] if is_own(process) => {
-            return of_process(call, &names[2..], follow).map(Some);
-        }
-        ["proc"] | ["sys"] | ["dev"] => Some(InodeKind::Directory([].into())),
-        ["proc" | "sys" | "dev", ..]
-        | [
-            "etc",
-            "hosts" | "hostname" | "resolv.conf" | "nsswitch.conf" | "localtime" | "timezone"
-            | "mtab" | "passwd" | "group",
-        ] => text_of(call, &names).map(|text| InodeKind::File(Contents::of(text.as_bytes()))),
-        _ => return Ok(None),
-    };
-    Ok(Some(unnamed(call, path.to_owned(), kind)))
+fn names_of(path: &Path) -> Vec<&str> {
+    path.iter().skip(1).map(|name| name.to_str().unwrap_or("?")).collect()
 }
 
-fn unnamed(call: &mut Call<'_>, path: PathBuf, kind: Option<InodeKind>) -> Target {
-    Target::Entry(Entry::fixed(path, kind.map(|kind| call.tree().add_unnamed(kind))))
+/// `None` if the host's file may be used. The path has no dots. `follows` is for a link at its end.
+pub(super) fn find(call: &mut Call<'_>, path: &Path, follows: bool) -> Answer<Option<Found>> {
+    let names = names_of(path);
+    let link = names.get(..2).and_then(|start| link_at(call, start));
+    let kind = match (link, &names[..]) {
+        (Some(target), [_, _]) if !follows => Some(InodeKind::Link(target)),
+        (Some(target), [folder, ..]) => {
+            let path: PathBuf = target.iter().chain(path.iter().skip(3)).collect();
+            return Ok(Some(Found::Below(Directory::Host(Path::new("/").join(folder)), path)));
+        }
+        (_, ["dev", "null"]) => Some(InodeKind::Device(Device::Null)),
+        (_, ["dev", "zero"]) => Some(InodeKind::Device(Device::Zero)),
+        (_, ["dev", "random" | "urandom"]) => Some(InodeKind::Device(Device::Random)),
+        (_, ["proc" | "sys" | "dev"]) => Some(InodeKind::Directory([].into())),
+        (
+            _,
+            ["proc" | "sys" | "dev", ..]
+            | [
+                "etc",
+                "hosts" | "hostname" | "resolv.conf" | "nsswitch.conf" | "localtime" | "timezone"
+                | "passwd" | "group",
+            ],
+        ) => match process_named(call, names[1]).filter(|_| names[0] == "proc") {
+            Some(id) => return process_files::find(call, id, path, &names[2..], follows).map(Some),
+            None => {
+                text_of(call, &names).map(|text| InodeKind::File(Contents::of(text.as_bytes())))
+            }
+        },
+        _ => return Ok(None),
+    };
+    Ok(Some(Found::Target(Target::pseudo(call, path.to_owned(), kind))))
+}
+
+fn link_at(call: &Call<'_>, names: &[&str]) -> Option<PathBuf> {
+    Some(match names {
+        ["proc", "self"] => call.process.0.to_string().into(),
+        ["proc", "thread-self"] => format!("{}/task/{}", call.process.0, call.thread.0).into(),
+        ["proc", "mounts"] => "self/mounts".into(),
+        ["etc", "mtab"] => "/proc/self/mounts".into(),
+        ["dev", "fd"] => "/proc/self/fd".into(),
+        ["dev", "stdin"] => "/proc/self/fd/0".into(),
+        ["dev", "stdout"] => "/proc/self/fd/1".into(),
+        ["dev", "stderr"] => "/proc/self/fd/2".into(),
+        _ => return None,
+    })
+}
+
+/// The names and file types in a directory that [`find`] has made.
+pub(super) fn list(call: &Call<'_>, path: &Path) -> Vec<(String, u32)> {
+    let of = |format: u32, names: &[&str]| {
+        Vec::from_iter(names.iter().map(|it| ((*it).to_owned(), format)))
+    };
+    match names_of(path)[..] {
+        ["dev"] => [
+            of(S_IFCHR, &["null", "random", "urandom", "zero"]),
+            of(S_IFLNK, &["fd", "stderr", "stdin", "stdout"]),
+            of(S_IFDIR, &["shm"]),
+        ]
+        .concat(),
+        ["proc"] => {
+            let processes = call.kernel.processes.all().filter(|(_, it)| it.node == call.node);
+            [
+                processes.map(|(id, _)| (id.0.to_string(), S_IFDIR)).collect(),
+                of(S_IFLNK, &["mounts", "self", "thread-self"]),
+                of(S_IFREG, &["cpuinfo", "loadavg", "meminfo", "stat", "uptime"]),
+            ]
+            .concat()
+        }
+        ["proc", process, ref rest @ ..] => process_named(call, process)
+            .map_or(Vec::new(), |id| process_files::list(call, id, rest)),
+        _ => Vec::new(),
+    }
 }
 
 fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
@@ -107,73 +150,4 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
         _ => return None,
     };
     Some(text + "\n")
-}
-
-/// Resolves these path components below `/proc/self`.
-fn of_process(call: &mut Call<'_>, names: &[&str], follow: Follow) -> Answer<Target> {
-    let (id, process) = (call.process.0, &call.kernel.processes[call.process]);
-    let on_host = call.host_proc().join(names.join("/"));
-    let text = |text: String| Some(InodeKind::File(Contents::of(text.as_bytes())));
-    let kind = match *names {
-        ["exe" | "auxv" | "cmdline" | "environ" | "comm" | "limits"] | ["fd"] => {
-            return Ok(Target::on_host(call, on_host));
-        }
-        ["fd", number] => match (number.parse().map(Fd), follow) {
-            (Ok(descriptor), Follow::Yes) => return Target::of_descriptor(call, descriptor),
-            (Ok(descriptor), Follow::No) => {
-                link_of_descriptor(call, descriptor).map(InodeKind::Link)
-            }
-            (Err(_), _) => None,
-        },
-        [] => Some(InodeKind::Directory([].into())),
-        ["cwd"] => Some(InodeKind::Link(process.directory.clone())),
-        ["maps"] => text(memory_map(call, &on_host)),
-        ["statm"] => text(format!("{USED_PAGES} {USED_PAGES} 0 0 0 0 0\n")),
-        ["status"] => {
-            let (name, threads, used) = (&process.name, process.threads.len(), USED_PAGES * 4);
-            text(format!(
-                "Name:\t{name}\nPid:\t{id}\nVmSize:\t{used} kB\nVmRSS:\t{used} kB\nThreads:\t{threads}\n"
-            ))
-        }
-        ["stat"] => {
-            let real = std::fs::read_to_string(&on_host).unwrap_or_default();
-            // Of the real fields only the start of the stack is needed, and it is the same each
-            // time.
-            let stack = real.rsplit(' ').nth(24).unwrap_or("0");
-            let (ticks, threads) =
-                (call.kernel.processes.processor_time(call.process) / TICK, process.threads.len());
-            let (name, bytes, rest) = (&process.name, USED_PAGES * 4096, " 0".repeat(24));
-            text(format!(
-                "{id} ({name}) R 1 {id} {id} 0 -1 0 0 0 0 0 {ticks} 0 0 0 20 0 {threads} 0 0 \
-                 {bytes} {USED_PAGES} 0 0 0 {stack}{rest}\n"
-            ))
-        }
-        _ => None,
-    };
-    Ok(unnamed(call, Path::new("/proc/self").join(names.join("/")), kind))
-}
-
-fn link_of_descriptor(call: &Call<'_>, fd: Fd) -> Option<PathBuf> {
-    let Ok(file) = call.file(fd) else {
-        return Some(call.kernel.mounts.shown(&call.host_link(fd).read_link().ok()?));
-    };
-    let storage = &call.kernel.storage[call.node.index()];
-    let path = storage.inode_of(file).and_then(|inode| storage.tree.path_of(inode));
-    Some(path.unwrap_or_else(|| format!("anon_inode:[{}]", file.0).into()))
-}
-
-/// A process's memory map, without the devices, inodes and paths of the host.
-fn memory_map(call: &Call<'_>, on_host: &Path) -> String {
-    let real = std::fs::read(on_host).unwrap_or_default();
-    let mut text = String::new();
-    for line in real.split(|byte| *byte == b'\n') {
-        let fields = Vec::from_iter(line.splitn(6, |byte| *byte == b' '));
-        let [range, modes, offset, _, inode, ref path @ ..] = fields[..] else { continue };
-        let start = [range, modes, offset].join(&b' ');
-        let start = String::from_utf8_lossy(&start);
-        let path =
-            call.kernel.mounts.shown(OsStr::from_bytes(path.concat().trim_ascii_start()).as_ref());
-        let _ = writeln!(text, "{start} 00:00 {} {}", u8::from(inode != b"0"), path.display());
-    }
-    text
 }

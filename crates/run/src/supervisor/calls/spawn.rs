@@ -11,7 +11,7 @@ use syscalls::Sysno;
 use super::paths::{At, host_argument, resolve};
 use super::target::Target;
 use super::{descriptors, scripts};
-use crate::kernel::fs::HostPath;
+use crate::kernel::fs::{Directory, HostPath};
 use crate::kernel::ids::ProcessId;
 use crate::kernel::scheduler::WaitKey;
 use crate::supervisor::answer::{
@@ -178,10 +178,9 @@ fn enter_folder_of(call: &mut Call<'_>, host: &HostPath) -> Answer<Option<Vec<u8
 }
 
 fn restore_directory(call: &mut Call<'_>) -> Answer {
-    let process = &call.kernel.processes[call.process];
-    match process.is_in_host_directory {
-        true => chdir_in_linux(call, &call.kernel.mounts.real(&process.directory)),
-        false => Ok(0),
+    match &call.kernel.processes[call.process].directory {
+        Directory::Host(path) => chdir_in_linux(call, &call.kernel.mounts.real(path)),
+        Directory::Inode(_) => Ok(0),
     }
 }
 

@@ -5,35 +5,24 @@ use std::path::Path;
 
 use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
+use nix::fcntl::AtFlags;
 use nix::libc;
 
+use super::mount_table::{DISK, MEMORY, PSEUDO};
 use super::paths::{At, resolve};
-use super::target::{Target, refuse_change};
-use crate::kernel::clocks::ClockKind;
+use super::target::Target;
+use crate::kernel::clocks::SECOND;
 use crate::kernel::credentials::{Credentials, NOBODY, ROOT};
 use crate::kernel::descriptors::FileKind;
-use crate::kernel::fs::Follow;
+use crate::kernel::fs::{Device, Follow, InodeKind, Times, Timestamp};
 use crate::supervisor::abi::{Time, Timespec};
 use crate::supervisor::answer::{Answer, require};
-use crate::supervisor::arguments::Ptr;
+use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
 
-/// The devices that `stat` names for simulated files.
-const DISK: u64 = 0xf001;
-const MEMORY: u64 = 0xf002;
 const BLOCK_BYTES: u64 = 4096;
 /// The size that every file system reports: 64 GiB.
 const BLOCKS: u64 = 1 << 24;
-
-/// The attribute of an inode that a call changes.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Attribute {
-    Mode(u32),
-    /// The times of the last access and change, or else the present.
-    Times(Option<Ptr<[Timespec; 2]>>),
-    /// An attribute that is not simulated.
-    Other,
-}
 
 #[derive(Clone, Copy, Debug, Default, Pod, Zeroable)]
 #[repr(C)]
@@ -91,7 +80,15 @@ pub(super) struct Statfs {
     rest: [u64; 5],
 }
 
-fn status(call: &mut Call<'_>, at: At) -> Answer<Stat> {
+fn timespec(time: Timestamp) -> Timespec {
+    let second = Timestamp::from(SECOND);
+    Time([time.div_euclid(second) as u64, time.rem_euclid(second) as u64])
+}
+
+/// The attributes of a file, and the time of its birth.
+fn status(call: &mut Call<'_>, at: At) -> Answer<(Stat, Timespec)> {
+    let at = at.allowing(libc::AT_NO_AUTOMOUNT | libc::AT_STATX_SYNC_TYPE)?;
+    let mut birth = None;
     let (user, group) = (call.credentials().user.effective, call.credentials().group.effective);
     let own = Stat { links: 1, user, group, block_bytes: BLOCK_BYTES, ..Stat::default() };
     let stat = match resolve(call, at)? {
@@ -107,27 +104,41 @@ fn status(call: &mut Call<'_>, at: At) -> Answer<Stat> {
         }
         Target::Entry(entry) => {
             let inode = &call.tree()[entry.inode()?];
+            let Times { accessed, modified, changed, born } = inode.times;
+            birth = Some(timespec(born));
             Stat {
-                device: if inode.is_on_disk { DISK } else { MEMORY },
+                device: if inode.is_on_disk {
+                    DISK
+                } else if inode.is_pseudo {
+                    PSEUDO
+                } else {
+                    MEMORY
+                },
+                represented_device: match inode.kind {
+                    InodeKind::Device(Device::Null) => libc::makedev(1, 3),
+                    InodeKind::Device(Device::Zero) => libc::makedev(1, 5),
+                    InodeKind::Device(Device::Random) if entry.path.ends_with("random") => {
+                        libc::makedev(1, 8)
+                    }
+                    InodeKind::Device(Device::Random) => libc::makedev(1, 9),
+                    _ => 0,
+                },
+                user: inode.user,
+                group: inode.group,
                 number: inode.number,
                 links: inode.links().into(),
-                mode: inode.format() | inode.permissions,
+                mode: inode.mode(),
                 len: inode.len(),
-                times: [Time::of(inode.modified); 3],
+                times: [accessed, modified, changed].map(timespec),
                 ..own
             }
         }
         Target::Host(host) => {
             let real = match at.follow() {
                 // The file may have no name any more.
-                _ if at.text(call)?.is_empty()
-                    && call.is_open(at.directory)
-                    && call.file(at.directory).is_err() =>
-                {
-                    call.host_link(at.directory).metadata()?
-                }
+                _ if is_descriptor_of_host(call, at)? => call.host_link(at.directory).metadata()?,
                 Follow::Yes => host.path.metadata()?,
-                Follow::No => host.path.symlink_metadata()?,
+                _ => host.path.symlink_metadata()?,
             };
             let (device, number, mode) = (real.dev(), real.ino(), real.mode());
             let user = shown_owner(call, &host.path, real.uid());
@@ -141,12 +152,17 @@ fn status(call: &mut Call<'_>, at: At) -> Answer<Stat> {
             }
         }
     };
-    Ok(Stat { sectors: stat.len.div_ceil(512), ..stat })
+    Ok((Stat { sectors: stat.len.div_ceil(512), ..stat }, birth.unwrap_or(stat.times[1])))
+}
+
+fn is_descriptor_of_host(call: &Call<'_>, at: At) -> Answer<bool> {
+    let may_be = at.flags.contains(AtFlags::AT_EMPTY_PATH) && at.directory != Fd::CWD;
+    Ok(may_be && call.file_or_place(at.directory).is_err() && at.text(call)?.is_empty())
 }
 
 /// The files of the user who runs quorate belong to the simulated one. If that is root, those of
 /// the system do not.
-fn shown_owner(call: &Call<'_>, real: &Path, owner: u32) -> u32 {
+pub(super) fn shown_owner(call: &Call<'_>, real: &Path, owner: u32) -> u32 {
     let is_own = owner == rustix::process::getuid().as_raw();
     match owner {
         ROOT if !(is_own && call.kernel.mounts.is_of_project(real)) => ROOT,
@@ -156,16 +172,19 @@ fn shown_owner(call: &Call<'_>, real: &Path, owner: u32) -> u32 {
 }
 
 pub(super) fn stat(call: &mut Call<'_>, at: At, to: Ptr<Stat>) -> Answer {
-    let stat = status(call, at)?;
+    let (stat, _) = status(call, at)?;
     call.store(to, stat)
 }
 
-pub(super) fn statx(call: &mut Call<'_>, at: At, to: Ptr<Statx>) -> Answer {
-    let Stat { device, number, links, mode, user, group, len, sectors, times, .. } =
-        status(call, at)?;
+pub(super) fn statx(call: &mut Call<'_>, at: At, mask: i32, to: Ptr<Statx>) -> Answer {
+    let has_both_syncs = at.flags.bits() & libc::AT_STATX_SYNC_TYPE == libc::AT_STATX_SYNC_TYPE;
+    require(mask >= 0 && !has_both_syncs, Errno::EINVAL)?;
+    let (stat, born) = status(call, at)?;
+    let Stat { device, number, links, mode, user, group, len, sectors, times, .. } = stat;
+    let split = |device| [libc::major(device), libc::minor(device)];
     let [accessed, modified, changed] = times;
     let statx = Statx {
-        mask: libc::STATX_BASIC_STATS,
+        mask: libc::STATX_BASIC_STATS | libc::STATX_BTIME,
         block_bytes: BLOCK_BYTES as u32,
         links: links as u32,
         user,
@@ -174,19 +193,28 @@ pub(super) fn statx(call: &mut Call<'_>, at: At, to: Ptr<Statx>) -> Answer {
         number,
         len,
         sectors,
-        times: [accessed, modified, changed, modified],
-        device: [libc::major(device), libc::minor(device)],
+        times: [accessed, born, changed, modified],
+        represented_device: split(stat.represented_device),
+        device: split(device),
         ..Statx::default()
     };
     call.store(to, statx)
 }
 
 pub(super) fn statfs(call: &mut Call<'_>, at: At, to: Ptr<Statfs>) -> Answer {
-    let is_on_disk = status(call, at)?.device == DISK;
+    let device = status(call, at)?.0.device;
+    let (is_on_disk, kind) = (
+        device == DISK,
+        match device {
+            MEMORY => libc::TMPFS_MAGIC,
+            PSEUDO => libc::PROC_SUPER_MAGIC,
+            _ => libc::EXT4_SUPER_MAGIC,
+        },
+    );
     let (storage, world) = call.storage();
     let free = if is_on_disk && storage.disk.is_full(world) { 0 } else { BLOCKS / 2 };
     let statfs = Statfs {
-        kind: libc::EXT4_SUPER_MAGIC as u64,
+        kind: kind as u64,
         block_bytes: BLOCK_BYTES,
         blocks: BLOCKS,
         free_blocks: free,
@@ -198,44 +226,4 @@ pub(super) fn statfs(call: &mut Call<'_>, at: At, to: Ptr<Statfs>) -> Answer {
         ..Statfs::default()
     };
     call.store(to, statfs)
-}
-
-pub(super) fn access(call: &mut Call<'_>, at: At, mode: i32) -> Answer {
-    match resolve(call, at)? {
-        Target::Host(host) => {
-            let access = rustix::fs::Access::from_bits_truncate(mode as u32);
-            rustix::fs::access(&host.path, access).map_err(std::io::Error::from)?;
-        }
-        Target::Entry(entry) => {
-            let permissions = call.tree()[entry.inode()?].permissions;
-            require(mode & libc::X_OK == 0 || permissions & 0o111 != 0, Errno::EACCES)?;
-        }
-        Target::Open(_) => {}
-    }
-    Ok(0)
-}
-
-pub(super) fn set(call: &mut Call<'_>, at: At, attribute: Attribute) -> Answer {
-    let inode = match resolve(call, at)? {
-        Target::Host(host) => {
-            host.path.symlink_metadata()?;
-            return refuse_change(&host, "changes the attributes of");
-        }
-        Target::Entry(entry) => entry.inode()?,
-        Target::Open(_) => return Ok(0),
-    };
-    let now = call.read_clock(ClockKind::RealTime);
-    match attribute {
-        Attribute::Mode(mode) => call.tree()[inode].permissions = mode & 0o7777,
-        Attribute::Times(None) => call.tree()[inode].modified = now,
-        Attribute::Times(Some(times)) => match call.load(times)? {
-            [_, Time([_, fraction])] if fraction == libc::UTIME_OMIT as u64 => {}
-            [_, Time([_, fraction])] if fraction == libc::UTIME_NOW as u64 => {
-                call.tree()[inode].modified = now
-            }
-            [_, time] => call.tree()[inode].modified = time.nanoseconds()?,
-        },
-        Attribute::Other => {}
-    }
-    Ok(0)
 }

@@ -7,11 +7,10 @@ use nix::sched::CloneFlags;
 use syscalls::Sysno;
 
 use super::paths::At;
-use super::stat::Attribute;
 use super::users::{self, Kind::Group, Kind::User};
 use super::{
-    descriptors, epoll, exit, files, futex, io, locks, messages, mmap, names, open, paths, poll,
-    signals, socket_options, sockets, spawn, stat, system, time, timers,
+    attributes, descriptors, epoll, exit, files, futex, io, listing, locks, messages, mmap, names,
+    open, paths, poll, signals, socket_options, sockets, spawn, stat, system, time, timers,
 };
 use super::{ipc, scheduling};
 use crate::supervisor::abi::{Timespec, Timeval};
@@ -165,7 +164,7 @@ table! { c:
         open::open(c, Fd::CWD, path, OFlag::O_CREAT | OFlag::O_WRONLY | OFlag::O_TRUNC, mode),
     openat(directory, path, flags, mode) => open::open(c, directory, path, flags, mode),
     memfd_create(_name: u64, flags) => open::memfd_create(c, flags),
-    getdents64(fd, entries, len) => open::list(c, fd, entries, len),
+    getdents64(fd, entries, len) => listing::getdents(c, fd, entries, len),
     lseek(fd, offset, from) => files::seek(c, fd, offset, from),
     fsync | fdatasync(fd) => files::fsync(c, fd),
     sync | syncfs() => files::sync_all(c),
@@ -184,41 +183,50 @@ table! { c:
     lstat(path, to) => stat::stat(c, At::cwd(path).with(NO_FOLLOW), to),
     fstat(fd, to) => stat::stat(c, At::file(fd), to),
     newfstatat(directory, path, to, flags) => stat::stat(c, At::new(directory, path, flags), to),
-    statx(directory, path, flags, _mask: u32, to) =>
-        stat::statx(c, At::new(directory, path, flags), to),
+    statx(directory, path, flags, mask, to) =>
+        stat::statx(c, At::new(directory, path, flags), mask, to),
     statfs(path, to) => stat::statfs(c, At::cwd(path), to),
     fstatfs(fd, to) => stat::statfs(c, At::file(fd), to),
-    access(path, mode) => stat::access(c, At::cwd(path), mode),
-    faccessat(directory, path, mode) => stat::access(c, At::new(directory, path, FOLLOW), mode),
+    access(path, mode) => attributes::access(c, At::cwd(path), mode),
+    faccessat(directory, path, mode) =>
+        attributes::access(c, At::new(directory, path, FOLLOW), mode),
     faccessat2(directory, path, mode, flags) =>
-        stat::access(c, At::new(directory, path, flags), mode),
-    chmod(path, mode) => stat::set(c, At::cwd(path), Attribute::Mode(mode)),
-    fchmod(fd, mode) => stat::set(c, At::file(fd), Attribute::Mode(mode)),
-    fchmodat(directory, path, mode) =>
-        stat::set(c, At::new(directory, path, FOLLOW), Attribute::Mode(mode)),
+        attributes::access(c, At::new(directory, path, flags), mode),
+    chmod(path, mode) => attributes::chmod(c, At::cwd(path), mode),
+    fchmod(fd, mode) => attributes::chmod(c, At::file(fd), mode),
+    fchmodat(directory, path, mode) => attributes::chmod(c, At::new(directory, path, FOLLOW), mode),
     fchmodat2(directory, path, mode, flags) =>
-        stat::set(c, At::new(directory, path, flags), Attribute::Mode(mode)),
-    chown | utime | utimes(path) => stat::set(c, At::cwd(path), Attribute::Other),
-    lchown(path) => stat::set(c, At::cwd(path).with(NO_FOLLOW), Attribute::Other),
-    fchown(fd) => stat::set(c, At::file(fd), Attribute::Other),
-    fchownat(directory, path, _user: u32, _group: u32, flags) =>
-        stat::set(c, At::new(directory, path, flags), Attribute::Other),
-    futimesat(directory, path) => stat::set(c, At::new(directory, path, FOLLOW), Attribute::Other),
+        attributes::chmod(c, At::new(directory, path, flags), mode),
+    chown(path, user, group) => attributes::chown(c, At::cwd(path), user, group),
+    lchown(path, user, group) => attributes::chown(c, At::cwd(path).with(NO_FOLLOW), user, group),
+    fchown(fd, user, group) => attributes::chown(c, At::file(fd), user, group),
+    fchownat(directory, path, user, group, flags) =>
+        attributes::chown(c, At::new(directory, path, flags), user, group),
+    utime(path, times) => attributes::utime(c, At::cwd(path), times),
+    utimes(path, times) => attributes::futimesat(c, Fd::CWD, path, times),
+    futimesat(directory, path, times) => attributes::futimesat(c, directory, path, times),
     utimensat(directory, path, times, flags) =>
-        stat::set(c, At::new(directory, path, flags), Attribute::Times(times)),
-    getxattr | lgetxattr | fgetxattr | setxattr | lsetxattr | fsetxattr | listxattr | llistxattr
-        | flistxattr | removexattr | lremovexattr | fremovexattr() => fail(Errno::EOPNOTSUPP),
+        attributes::utimensat(c, directory, path, times, flags),
+    listxattr(path) => attributes::list_extended(c, At::cwd(path)),
+    llistxattr(path) => attributes::list_extended(c, At::cwd(path).with(NO_FOLLOW)),
+    flistxattr(fd) => attributes::list_extended(c, At::file(fd)),
+    getxattr | setxattr | removexattr(path) => attributes::use_extended(c, At::cwd(path)),
+    lgetxattr | lsetxattr | lremovexattr(path) =>
+        attributes::use_extended(c, At::cwd(path).with(NO_FOLLOW)),
+    fgetxattr | fsetxattr | fremovexattr(fd) => attributes::use_extended(c, At::file(fd)),
 
     // The names of files
     getcwd(to, len) => paths::getcwd(c, to, len),
     chdir(path) => paths::chdir(c, At::cwd(path)),
     fchdir(fd) => paths::chdir(c, At::file(fd)),
     umask(mask: u32) => Ok(std::mem::replace(&mut c.caller().umask, mask & 0o777).into()),
-    readlink(path, to, len) => names::readlink(c, At::cwd(path).with(NO_FOLLOW), to, len),
+    readlink(path, to, len) => names::readlink(c, At::cwd(path), to, len),
     readlinkat(directory, path, to, len) =>
-        names::readlink(c, At::new(directory, path, NO_FOLLOW), to, len),
+        names::readlink(c, At::new(directory, path, FOLLOW), to, len),
     mkdir(path, mode) => names::mkdir(c, At::cwd(path), mode),
     mkdirat(directory, path, mode) => names::mkdir(c, At::new(directory, path, FOLLOW), mode),
+    mknod(path, mode) => names::mknod(c, At::cwd(path), mode),
+    mknodat(directory, path, mode) => names::mknod(c, At::new(directory, path, FOLLOW), mode),
     unlink(path) => names::unlink(c, At::cwd(path), 0),
     rmdir(path) => names::unlink(c, At::cwd(path), libc::AT_REMOVEDIR),
     unlinkat(directory, path, flags) => names::unlink(c, At::new(directory, path, FOLLOW), flags),

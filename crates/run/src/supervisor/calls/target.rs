@@ -4,18 +4,26 @@ use std::path::PathBuf;
 
 use nix::errno::Errno;
 
-use crate::kernel::fs::{Entry, HostPath, InodeKind};
-use crate::kernel::ids::FileId;
-use crate::supervisor::answer::{Answer, NoResult, require};
+use crate::kernel::fs::{Directory, Entry, HostPath, InodeId, InodeKind};
+use crate::kernel::ids::{FileId, ProcessId};
+use crate::supervisor::answer::{Answer, NoResult, fail};
 use crate::supervisor::arguments::Fd;
 use crate::supervisor::call::Call;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Target {
     Host(HostPath),
     Entry(Entry),
     /// An open file that has no inode, such as a socket.
     Open(FileId),
+}
+
+/// Where a path among the pseudo files leads.
+#[derive(Debug)]
+pub(super) enum Found {
+    Target(Target),
+    /// Through a link to a directory, where the rest of the path goes on.
+    Below(Directory, PathBuf),
 }
 
 impl Target {
@@ -24,22 +32,48 @@ impl Target {
         Target::Host(call.kernel.mounts.host_path(shown, None))
     }
 
-    pub(super) fn of_descriptor(call: &mut Call<'_>, fd: Fd) -> Answer<Target> {
-        let Ok(file) = call.file(fd) else {
-            require(call.is_open(fd), Errno::EBADF)?;
-            let link = call.host_link(fd);
-            let path = link.read_link().unwrap_or(link);
+    /// A file that describes the machine or a process, or else the lack of one.
+    pub(super) fn pseudo(call: &mut Call<'_>, path: PathBuf, kind: Option<InodeKind>) -> Target {
+        let inode = kind.map(|kind| call.tree().add_pseudo(kind, path.clone()));
+        Target::Entry(Entry::fixed(path, inode, call.actor()))
+    }
+
+    pub(super) fn of_inode(call: &Call<'_>, inode: InodeId) -> Target {
+        let tree = &call.kernel.storage[call.node.index()].tree;
+        match &tree[inode].kind {
+            InodeKind::HostDirectory(path) => Target::on_host(call, path.clone()),
+            _ => Target::Entry(Entry::fixed(tree.last_path_of(inode), Some(inode), call.actor())),
+        }
+    }
+
+    pub(super) fn of_working_directory(call: &Call<'_>, process: ProcessId) -> Target {
+        match &call.kernel.processes[process].directory {
+            Directory::Host(path) => Target::on_host(call, path.clone()),
+            Directory::Inode(inode) => Target::of_inode(call, *inode),
+        }
+    }
+
+    /// The process has to be alive.
+    pub(super) fn of_descriptor(call: &Call<'_>, process: ProcessId, fd: Fd) -> Answer<Target> {
+        let Some(file) = call.kernel.descriptors.get(process, fd.0) else {
+            let link = call.host_proc_of(process).join(format!("fd/{}", fd.0));
+            let path = link.read_link().map_err(|_| Errno::EBADF)?;
             let shown = call.kernel.mounts.shown(&path);
             return Ok(Target::Host(HostPath { path, shown, is_as_given: false }));
         };
-        let storage = &call.kernel.storage[call.node.index()];
-        let Some(inode) = storage.inode_of(file) else { return Ok(Target::Open(file)) };
-        let path = match &storage.tree[inode].kind {
-            InodeKind::HostDirectory(path) => return Ok(Target::on_host(call, path.clone())),
-            InodeKind::Directory(_) => storage.tree.path_of(inode),
-            _ => None,
-        };
-        Ok(Target::Entry(Entry::fixed(path.unwrap_or_default(), Some(inode))))
+        let inode = call.kernel.storage[call.node.index()].inode_of(file);
+        Ok(inode.map_or(Target::Open(file), |inode| Target::of_inode(call, inode)))
+    }
+
+    /// Linux finds out itself whether a file of the host is a directory.
+    pub(super) fn into_directory(self, call: &mut Call<'_>) -> Answer<Directory> {
+        match self {
+            Target::Host(host) => Ok(Directory::Host(host.shown)),
+            Target::Entry(entry) if call.tree()[entry.inode()?].is_directory() => {
+                Ok(Directory::Inode(entry.inode()?))
+            }
+            _ => fail(Errno::ENOTDIR),
+        }
     }
 }
 

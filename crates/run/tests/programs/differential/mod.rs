@@ -3,6 +3,8 @@
 
 mod description;
 mod events;
+mod locks;
+mod paths;
 mod processes;
 mod program;
 mod shared_memory;
@@ -33,6 +35,8 @@ type Describe = fn() -> Area;
 
 const AREAS: &[(&str, Describe)] = &[
     ("signals", signals::area),
+    ("paths", paths::area),
+    ("locks", locks::area),
     ("events", events::area),
     ("timers", timers::area),
     ("processes", processes::area),
@@ -142,6 +146,8 @@ fn on_linux(command: &str, folder: &Path) -> Vec<String> {
     });
     let printed = shell.wait_with_output().unwrap().stdout;
     drop(ended);
+    // The sequence may have left directories that their owner could not empty.
+    assert!(Command::new("chmod").args(["-R", "u+rwx"]).arg(folder).status().unwrap().success());
     String::from_utf8(printed).unwrap().lines().map(str::to_owned).collect()
 }
 

@@ -8,6 +8,8 @@ pub(super) const CALLS: &[(Result<(), Errno>, &[Sysno])] = &[
     (Ok(()), &[ioprio_set, ioprio_get, mlock, mlock2, munlock, mlockall, munlockall]),
     // Linux carries them out.
     (Ok(()), &[mincore, pkey_mprotect]),
+    // Linux has it only since 6.6. It is `fchmodat` with flags, and gets no path here.
+    (Err(Errno::EFAULT), &[fchmodat2]),
     // Older kernels lack them.
     (
         Err(Errno::ENOSYS),

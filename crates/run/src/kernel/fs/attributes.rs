@@ -1,0 +1,119 @@
+//! Changes of an inode's mode, owner and times. They are durable at once.
+
+use nix::errno::Errno;
+use nix::libc::{S_ISGID, S_ISUID, S_IXGRP};
+
+use super::inode::{Inode, InodeId, Timestamp};
+use super::permissions::{Actor, WRITE};
+use super::tree::Tree;
+use crate::kernel::clocks::SECOND;
+use crate::kernel::credentials::ROOT;
+
+/// As with the mount option `relatime`, a read renews a time of access that is this old.
+const MAX_ACCESS_AGE: Timestamp = 24 * 3600 * SECOND as Timestamp;
+
+/// What a call changes. `None` stays as it is.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Attribute {
+    Mode(u32),
+    Owner {
+        user: Option<u32>,
+        group: Option<u32>,
+    },
+    /// Of the last access, and of the last change of the contents.
+    Times([Option<NewTime>; 2]),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NewTime {
+    Now,
+    At(Timestamp),
+}
+
+impl Tree {
+    pub(crate) fn set_attribute(
+        &mut self,
+        id: InodeId,
+        actor: &Actor,
+        attribute: Attribute,
+        now: u64,
+    ) -> Result<(), Errno> {
+        let inode = &mut self[id];
+        match attribute {
+            Attribute::Mode(mode) => {
+                actor.check_owner(inode)?;
+                let denied = if actor.may_use_group(inode.group) { 0 } else { S_ISGID };
+                inode.permissions = mode & 0o7777 & !denied;
+            }
+            Attribute::Owner { user, group } => inode.set_owner(actor, user, group)?,
+            Attribute::Times(times) => inode.set_times(actor, times, now.into())?,
+        }
+        inode.times.changed = now.into();
+        Ok(())
+    }
+
+    /// A program has changed the contents of a file, or the entries of a directory.
+    pub(crate) fn note_write(&mut self, id: InodeId, now: u64) {
+        let inode = &mut self[id];
+        (inode.times.modified, inode.times.changed) = (now.into(), now.into());
+        // Linux spares the bits if root writes, who mostly is the owner then.
+        if inode.user != ROOT {
+            inode.permissions &= !inode.privilege_bits();
+        }
+    }
+
+    /// A program has read a file, or listed a directory.
+    pub(crate) fn note_read(&mut self, id: InodeId, now: u64) {
+        let (times, now) = (&mut self[id].times, Timestamp::from(now));
+        if times.accessed <= times.modified.max(times.changed).max(now - MAX_ACCESS_AGE) {
+            times.accessed = now;
+        }
+    }
+}
+
+impl Inode {
+    /// The bits that would let a program run as its owner or its group.
+    fn privilege_bits(&self) -> u32 {
+        let of_group = if self.permissions & S_IXGRP == 0 { 0 } else { S_ISGID };
+        if self.is_directory() { 0 } else { self.permissions & (S_ISUID | of_group) }
+    }
+
+    fn set_owner(
+        &mut self,
+        actor: &Actor,
+        user: Option<u32>,
+        group: Option<u32>,
+    ) -> Result<(), Errno> {
+        if user.is_some() || group.is_some() || self.privilege_bits() != 0 {
+            actor.check_owner(self)?;
+        }
+        let (user, group) = (user.unwrap_or(self.user), group.unwrap_or(self.group));
+        if user != self.user && !actor.is_root()
+            || group != self.group && !actor.may_use_group(group)
+        {
+            return Err(Errno::EPERM);
+        }
+        (self.user, self.group) = (user, group);
+        self.permissions &= !self.privilege_bits();
+        Ok(())
+    }
+
+    fn set_times(
+        &mut self,
+        actor: &Actor,
+        new: [Option<NewTime>; 2],
+        now: Timestamp,
+    ) -> Result<(), Errno> {
+        match new {
+            [Some(NewTime::Now), Some(NewTime::Now)] => {
+                actor.check_owner(self).or(actor.check(self, WRITE))?;
+            }
+            _ => actor.check_owner(self)?,
+        }
+        for (time, new) in [&mut self.times.accessed, &mut self.times.modified].into_iter().zip(new)
+        {
+            *time = new.map_or(*time, |new| if let NewTime::At(time) = new { time } else { now });
+        }
+        Ok(())
+    }
+}

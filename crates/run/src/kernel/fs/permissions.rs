@@ -1,0 +1,73 @@
+//! Who may read, write and search which inodes.
+
+use nix::errno::Errno;
+use nix::libc;
+
+use super::inode::Inode;
+use crate::kernel::credentials::{Credentials, ROOT};
+
+pub(crate) const READ: u32 = 4;
+pub(crate) const WRITE: u32 = 2;
+/// For a directory this is the right to look names up.
+pub(crate) const EXECUTE: u32 = 1;
+
+/// The ids by which a call uses files. The default is root.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Actor {
+    pub(crate) user: u32,
+    pub(crate) group: u32,
+    groups: Vec<u32>,
+}
+
+impl Actor {
+    pub(crate) fn of(Credentials { user, group, groups }: &Credentials) -> Actor {
+        Actor { user: user.file_system, group: group.file_system, groups: groups.clone() }
+    }
+
+    /// `access` asks about the real ids.
+    pub(crate) fn real(Credentials { user, group, groups }: &Credentials) -> Actor {
+        Actor { user: user.real, group: group.real, groups: groups.clone() }
+    }
+
+    pub(crate) fn is_root(&self) -> bool {
+        self.user == ROOT
+    }
+
+    fn is_in(&self, group: u32) -> bool {
+        self.group == group || self.groups.contains(&group)
+    }
+
+    /// Whether it may give a file this group, or the bit that passes the group on.
+    pub(super) fn may_use_group(&self, group: u32) -> bool {
+        self.is_root() || self.is_in(group)
+    }
+
+    /// The rights that a mode gives it.
+    pub(crate) fn rights(&self, mode: u32, (user, group): (u32, u32)) -> u32 {
+        let is_executable = mode & libc::S_IFMT == libc::S_IFDIR || mode & 0o111 != 0;
+        0o7 & match () {
+            () if self.is_root() => READ | WRITE | u32::from(is_executable),
+            () if self.user == user => mode >> 6,
+            () if self.is_in(group) => mode >> 3,
+            () => mode,
+        }
+    }
+
+    pub(crate) fn check(&self, inode: &Inode, wanted: u32) -> Result<(), Errno> {
+        let rights = self.rights(inode.mode(), (inode.user, inode.group));
+        (wanted & !rights == 0).then_some(()).ok_or(Errno::EACCES)
+    }
+
+    pub(crate) fn check_owner(&self, inode: &Inode) -> Result<(), Errno> {
+        (self.is_root() || self.user == inode.user).then_some(()).ok_or(Errno::EPERM)
+    }
+
+    /// In a sticky directory, only its owner and that of a file may remove the file's name.
+    pub(super) fn check_removal(&self, directory: &Inode, inode: &Inode) -> Result<(), Errno> {
+        self.check(directory, WRITE | EXECUTE)?;
+        match directory.permissions & libc::S_ISVTX {
+            0 => Ok(()),
+            _ => self.check_owner(directory).or(self.check_owner(inode)),
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! The calls that ask for permissions, and change modes, owners and times.
+
+use std::os::unix::fs::MetadataExt as _;
+
+use nix::errno::Errno;
+use nix::fcntl::AtFlags;
+use nix::libc;
+
+use super::paths::{At, resolve_usable, resolve_with};
+use super::stat::shown_owner;
+use super::target::{Target, refuse_change};
+use crate::kernel::clocks::{ClockKind, SECOND};
+use crate::kernel::fs::{Actor, Attribute, Follow, Lookup, NewTime, Timestamp, WRITE};
+use crate::supervisor::abi::{Time, Timespec, Timeval};
+use crate::supervisor::answer::{Answer, done, fail, require};
+use crate::supervisor::arguments::{Fd, Id, Ptr, Text};
+use crate::supervisor::call::Call;
+
+const BOTH_NOW: Attribute = Attribute::Times([Some(NewTime::Now); 2]);
+
+pub(super) fn access(call: &mut Call<'_>, at: At, wanted: u32) -> Answer {
+    require(wanted <= 0o7, Errno::EINVAL)?;
+    let is_effective = at.allowing(libc::AT_EACCESS)?.flags.bits() & libc::AT_EACCESS != 0;
+    let actor = if is_effective { call.actor() } else { Actor::real(call.credentials()) };
+    match resolve_with(call, at, Lookup::new(actor.clone(), at.follow()))? {
+        Target::Host(host) if at.follow() == Follow::No && host.path.is_symlink() => {}
+        Target::Host(host) => {
+            let access = rustix::fs::Access::from_bits_truncate(wanted);
+            rustix::fs::access(&host.path, access).map_err(std::io::Error::from)?;
+            if wanted & WRITE != 0 {
+                // The answer is the same if root has started quorate.
+                let real = host.path.metadata()?;
+                let owner = shown_owner(call, &host.path, real.uid());
+                require(actor.rights(real.mode(), (owner, owner)) & WRITE != 0, Errno::EACCES)?;
+            }
+        }
+        Target::Entry(entry) => actor.check(&call.tree()[entry.inode()?], wanted)?,
+        Target::Open(_) => require(wanted & libc::X_OK as u32 == 0, Errno::EACCES)?,
+    }
+    Ok(0)
+}
+
+pub(super) fn chmod(call: &mut Call<'_>, at: At, mode: u32) -> Answer {
+    set(call, at, Ok(Attribute::Mode(mode)))
+}
+
+pub(super) fn chown(call: &mut Call<'_>, at: At, user: Id, group: Id) -> Answer {
+    set(call, at, Ok(Attribute::Owner { user: user.get(), group: group.get() }))
+}
+
+pub(super) fn utime(call: &mut Call<'_>, at: At, seconds: Option<Ptr<[u64; 2]>>) -> Answer {
+    let seconds = seconds.map(|from| call.load(from)).transpose()?;
+    let times = seconds.map(|both| both.map(|seconds| given(Time::<1>([seconds, 0]))));
+    set(call, at, times.map_or(Ok(BOTH_NOW), both))
+}
+
+pub(super) fn futimesat(
+    call: &mut Call<'_>,
+    directory: Fd,
+    path: Ptr<Text>,
+    times: Option<Ptr<[Timeval; 2]>>,
+) -> Answer {
+    let times = times.map(|from| call.load(from)).transpose()?;
+    let attribute = times.map_or(Ok(BOTH_NOW), |times| both(times.map(given)))?;
+    set(call, file_of_times(directory, path, AtFlags::empty())?, Ok(attribute))
+}
+
+pub(super) fn utimensat(
+    call: &mut Call<'_>,
+    directory: Fd,
+    path: Ptr<Text>,
+    times: Option<Ptr<[Timespec; 2]>>,
+    flags: AtFlags,
+) -> Answer {
+    let decode = |time: Timespec| match time.0[1] as i64 {
+        libc::UTIME_OMIT => Ok(None),
+        libc::UTIME_NOW => Ok(Some(NewTime::Now)),
+        _ => given(time),
+    };
+    let times = times.map(|from| call.load(from)).transpose()?;
+    match times.map_or(Ok(BOTH_NOW), |times| both(times.map(decode))) {
+        Ok(Attribute::Times([None, None])) => Ok(0),
+        attribute => set(call, file_of_times(directory, path, flags)?, attribute),
+    }
+}
+
+/// These calls mean the descriptor's own file if the path is null.
+fn file_of_times(directory: Fd, path: Ptr<Text>, flags: AtFlags) -> Answer<At> {
+    if path.address != 0 || directory == Fd::CWD {
+        return Ok(At::new(directory, path, flags));
+    }
+    require(flags.is_empty(), Errno::EINVAL).map(|()| At::file(directory))
+}
+
+fn given<const UNIT: u64>(Time([seconds, fraction]): Time<UNIT>) -> Result<Option<NewTime>, Errno> {
+    let fraction = Time::<UNIT>([0, fraction]).nanoseconds()?;
+    let whole = Timestamp::from(seconds as i64) * Timestamp::from(SECOND);
+    Ok(Some(NewTime::At(whole + Timestamp::from(fraction))))
+}
+
+fn both([accessed, modified]: [Result<Option<NewTime>, Errno>; 2]) -> Result<Attribute, Errno> {
+    Ok(Attribute::Times([accessed?, modified?]))
+}
+
+/// An error of the path comes before one of the attribute.
+fn set(call: &mut Call<'_>, at: At, attribute: Result<Attribute, Errno>) -> Answer {
+    let entry = match resolve_usable(call, at.allowing(0)?)? {
+        Target::Host(host) => {
+            host.path.symlink_metadata()?;
+            return refuse_change(&host, "changes the attributes of");
+        }
+        Target::Entry(entry) => entry,
+        Target::Open(_) => return done(attribute),
+    };
+    let (inode, attribute, now) =
+        (entry.inode()?, attribute?, call.read_clock(ClockKind::RealTime));
+    let is_link = call.tree()[inode].format() == libc::S_IFLNK;
+    require(!(is_link && matches!(attribute, Attribute::Mode(_))), Errno::EOPNOTSUPP)?;
+    done(call.tree().set_attribute(inode, &entry.actor, attribute, now))
+}
+
+/// No file has extended attributes, as on a file system without them.
+pub(super) fn list_extended(call: &mut Call<'_>, at: At) -> Answer {
+    match resolve_usable(call, at)? {
+        Target::Host(host) if at.follow() == Follow::No => _ = host.path.symlink_metadata()?,
+        Target::Host(host) => _ = host.path.metadata()?,
+        Target::Entry(entry) => _ = entry.inode()?,
+        Target::Open(_) => {}
+    }
+    Ok(0)
+}
+
+/// Any call that gets, sets or removes an extended attribute.
+pub(super) fn use_extended(call: &mut Call<'_>, at: At) -> Answer {
+    list_extended(call, at).and(fail(Errno::EOPNOTSUPP))
+}

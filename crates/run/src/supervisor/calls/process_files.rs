@@ -1,0 +1,180 @@
+//! The folders of processes and threads in `/proc`.
+
+use std::ffi::OsStr;
+use std::fmt::Write as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+
+use nix::errno::Errno;
+use nix::libc::{S_IFDIR, S_IFLNK, S_IFREG};
+
+use super::mount_table;
+use super::system::TICK;
+use super::target::{Found, Target};
+use crate::kernel::credentials::Ids;
+use crate::kernel::descriptors::FileKind;
+use crate::kernel::fs::{Contents, InodeKind};
+use crate::kernel::ids::ProcessId;
+use crate::supervisor::answer::Answer;
+use crate::supervisor::arguments::Fd;
+use crate::supervisor::call::Call;
+
+/// The memory use that `/proc` reports for every process.
+const USED_PAGES: u64 = 8192;
+/// Linux's own files, which show nothing of the host.
+const REAL_FILES: [&str; 5] = ["auxv", "cmdline", "comm", "environ", "limits"];
+const OWN_FILES: [&str; 6] = ["maps", "mountinfo", "mounts", "stat", "statm", "status"];
+
+/// The process on the caller's machine that has this id, or a thread with it.
+pub(super) fn process_named(call: &Call<'_>, name: &str) -> Option<ProcessId> {
+    let id = name.parse::<u32>().ok().filter(|id| id.to_string() == name)?;
+    call.kernel.processes.find(call.node, id).ok()
+}
+
+/// Resolves `names` below the folder of a process. `path` is the whole of it, without dots.
+pub(super) fn find(
+    call: &mut Call<'_>,
+    id: ProcessId,
+    path: &Path,
+    names: &[&str],
+    follows: bool,
+) -> Answer<Found> {
+    let is_alive = call.kernel.processes[id].is_alive();
+    let text = |text: String| Some(InodeKind::File(Contents::of(text.as_bytes())));
+    let link = match *names {
+        ["task", thread, ref rest @ ..] if process_named(call, thread) == Some(id) => {
+            let is_nested = rest.first() == Some(&"task");
+            return find(call, id, path, if is_nested { &["?"] } else { rest }, follows);
+        }
+        ["cwd", ref rest @ ..] if is_alive => Some((Target::of_working_directory(call, id), rest)),
+        ["root", ref rest @ ..] if is_alive => Some((Target::on_host(call, "/".into()), rest)),
+        ["fd", number, ref rest @ ..] if is_alive => {
+            let fd = Fd(number.parse().map_err(|_| Errno::ENOENT)?);
+            Some((Target::of_descriptor(call, id, fd).map_err(|_| Errno::ENOENT)?, rest))
+        }
+        _ => None,
+    };
+    let kind = match (link, names) {
+        (Some((target, [])), _) if follows => return Ok(Found::Target(target)),
+        (Some((target, [])), _) => Some(InodeKind::Link(text_of_link(call, target))),
+        (Some((target, rest)), _) => {
+            let rest = path.iter().skip(path.iter().count() - rest.len()).collect();
+            return Ok(Found::Below(target.into_directory(call)?, rest));
+        }
+        (_, [] | ["fd" | "task"]) => Some(InodeKind::Directory([].into())),
+        (_, ["stat"]) => text(stat(call, id)),
+        (_, ["status"]) => text(status(call, id)),
+        (_, ["statm"]) => text(format!("{USED_PAGES} {USED_PAGES} 0 0 0 0 0\n")),
+        (_, ["comm"]) if !is_alive => text(format!("{}\n", call.kernel.processes[id].name)),
+        (_, ["cmdline" | "maps"]) if !is_alive => text(String::new()),
+        _ if !is_alive => None,
+        (_, [name]) if REAL_FILES.contains(name) || *name == "exe" => {
+            return Ok(Found::Target(Target::on_host(call, call.host_proc_of(id).join(name))));
+        }
+        (_, ["maps"]) => text(memory_map(call, id)),
+        (_, ["mounts"]) => text(mount_table::mounts()),
+        (_, ["mountinfo"]) => text(mount_table::mountinfo()),
+        _ => None,
+    };
+    let (target, owner) = (Target::pseudo(call, path.to_owned(), kind), &call.kernel.processes[id]);
+    let owner = (owner.credentials.user.effective, owner.credentials.group.effective);
+    if let Target::Entry(entry) = &target
+        && let Some(inode) = entry.node
+    {
+        (call.tree()[inode].user, call.tree()[inode].group) = owner;
+    }
+    Ok(Found::Target(target))
+}
+
+/// The names and file types in a folder below that of a process.
+pub(super) fn list(call: &Call<'_>, id: ProcessId, names: &[&str]) -> Vec<(String, u32)> {
+    let process = &call.kernel.processes[id];
+    match names {
+        ["task"] => process.threads.iter().map(|thread| (thread.0.to_string(), S_IFDIR)).collect(),
+        [.., "fd"] if process.is_alive() => {
+            let open = call.host_proc_of(id).join("fd").read_dir().into_iter().flatten().flatten();
+            open.map(|entry| (entry.file_name().display().to_string(), S_IFLNK)).collect()
+        }
+        [.., "fd"] => Vec::new(),
+        _ => {
+            let files = REAL_FILES.into_iter().chain(OWN_FILES).map(|name| (name, S_IFREG));
+            let links = ["cwd", "exe", "root"].map(|name| (name, S_IFLNK));
+            let folders = ["fd"].into_iter().chain(names.is_empty().then_some("task"));
+            let all = files.chain(links).chain(folders.map(|name| (name, S_IFDIR)));
+            all.map(|(name, format)| (name.to_owned(), format)).collect()
+        }
+    }
+}
+
+fn text_of_link(call: &mut Call<'_>, target: Target) -> PathBuf {
+    match target {
+        Target::Host(host) => call.kernel.mounts.canonical(&host).unwrap_or(host.shown),
+        Target::Entry(entry) if entry.node.is_some_and(|it| call.tree()[it].is_removed()) => {
+            [entry.path.as_os_str(), " (deleted)".as_ref()].join(OsStr::new("")).into()
+        }
+        Target::Entry(entry) => entry.path,
+        Target::Open(file) => {
+            let kind = match &call.kernel.descriptors[file].kind {
+                FileKind::Socket if !call.kernel.network()[file].protocol.is_pipe() => "socket",
+                FileKind::Socket | FileKind::Output(_) => "pipe",
+                _ => "anon_inode",
+            };
+            format!("{kind}:[{}]", file.0).into()
+        }
+    }
+}
+
+/// The letter and the word for the state of a process.
+fn state(call: &Call<'_>, id: ProcessId) -> (char, &'static str) {
+    match call.kernel.processes[id].is_alive() {
+        true if id == call.process => ('R', "running"),
+        true => ('S', "sleeping"),
+        false => ('Z', "zombie"),
+    }
+}
+
+fn status(call: &Call<'_>, id: ProcessId) -> String {
+    let (process, (letter, word)) = (&call.kernel.processes[id], state(call, id));
+    let (name, threads, used) = (&process.name, process.threads.len(), USED_PAGES * 4);
+    let (id, parent) = (id.0, process.parent.map_or(1, |parent| parent.0));
+    let line = |Ids { real, effective, saved, file_system }| {
+        format!("{real}\t{effective}\t{saved}\t{file_system}")
+    };
+    let [user, group] = [process.credentials.user, process.credentials.group].map(line);
+    format!(
+        "Name:\t{name}\nState:\t{letter} ({word})\nTgid:\t{id}\nPid:\t{id}\nPPid:\t{parent}\n\
+         Uid:\t{user}\nGid:\t{group}\nVmSize:\t{used} kB\nVmRSS:\t{used} kB\nThreads:\t{threads}\n"
+    )
+}
+
+fn stat(call: &Call<'_>, id: ProcessId) -> String {
+    let (process, (state, _)) = (&call.kernel.processes[id], state(call, id));
+    let real = process.is_alive().then(|| call.host_proc_of(id).join("stat"));
+    let real = real.and_then(|path| std::fs::read_to_string(path).ok()).unwrap_or_default();
+    // Of the real fields only the start of the stack is needed, and it is the same each time.
+    let stack = real.rsplit(' ').nth(24).unwrap_or("0");
+    let (ticks, threads) = (call.kernel.processes.processor_time(id) / TICK, process.threads.len());
+    let (name, bytes, rest) = (&process.name, USED_PAGES * 4096, " 0".repeat(24));
+    let (id, parent) = (id.0, process.parent.map_or(1, |parent| parent.0));
+    let (group, session) = (process.group, process.session);
+    format!(
+        "{id} ({name}) {state} {parent} {group} {session} 0 -1 0 0 0 0 0 {ticks} 0 0 0 20 0 \
+         {threads} 0 0 {bytes} {USED_PAGES} 0 0 0 {stack}{rest}\n"
+    )
+}
+
+/// A process's memory map, without the devices, inodes and paths of the host.
+fn memory_map(call: &Call<'_>, id: ProcessId) -> String {
+    let real = std::fs::read(call.host_proc_of(id).join("maps")).unwrap_or_default();
+    let mut text = String::new();
+    for line in real.split(|byte| *byte == b'\n') {
+        let fields = Vec::from_iter(line.splitn(6, |byte| *byte == b' '));
+        let [range, modes, offset, _, inode, ref path @ ..] = fields[..] else { continue };
+        let start = [range, modes, offset].join(&b' ');
+        let start = String::from_utf8_lossy(&start);
+        let path =
+            call.kernel.mounts.shown(OsStr::from_bytes(path.concat().trim_ascii_start()).as_ref());
+        let _ = writeln!(text, "{start} 00:00 {} {}", u8::from(inode != b"0"), path.display());
+    }
+    text
+}

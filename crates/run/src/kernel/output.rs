@@ -6,6 +6,30 @@ use super::notices::{Notice, OutputStream};
 /// A longer line is reported in parts.
 const MAX_LINE_BYTES: usize = 64 << 20;
 
+/// What all programs of a run may print together. A failing run keeps all of it.
+const MAX_BYTES: usize = 512 << 20;
+const MAX_LINES: usize = 2_000_000;
+
+/// How much the programs of a run have printed.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Printed {
+    bytes: usize,
+    lines: usize,
+}
+
+impl Printed {
+    /// The error names the limit that these bytes exceed.
+    pub(crate) fn add(&mut self, bytes: &[u8]) -> Result<(), String> {
+        self.bytes += bytes.len();
+        self.lines += memchr::memchr_iter(b'\n', bytes).count();
+        match (self.bytes > MAX_BYTES, self.lines > MAX_LINES) {
+            (true, _) => Err(format!("{} MiB", MAX_BYTES >> 20)),
+            (_, true) => Err(format!("{} million lines", MAX_LINES / 1_000_000)),
+            _ => Ok(()),
+        }
+    }
+}
+
 /// A job's standard output or error.
 #[derive(Clone, Debug)]
 pub(crate) struct Output {
@@ -50,5 +74,12 @@ mod tests {
         notices.extend(output.flush());
         let line = |line: &str| Notice::Output { job, stream, line: line.to_owned() };
         assert_eq!(notices, ["one", "two", "three"].map(line));
+    }
+
+    #[test]
+    fn many_short_lines_reach_a_limit() {
+        let (mut printed, lines) = (Printed::default(), "y\n".repeat(MAX_LINES));
+        assert_eq!(printed.add(lines.as_bytes()), Ok(()));
+        assert_eq!(printed.add(b"y\n"), Err("2 million lines".to_owned()));
     }
 }

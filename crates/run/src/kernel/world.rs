@@ -11,6 +11,7 @@ use super::config::Config;
 use super::faults::Faults;
 use super::ids::{FileId, ThreadId, TimerId};
 use super::notices::Notice;
+use super::output::Printed;
 use crate::machine_settings::Moment;
 use crate::trace::Trace;
 
@@ -22,6 +23,7 @@ pub(crate) struct World {
     pub(super) machines: Vec<Machine>,
     pub(crate) faults: Faults,
     pub(crate) notices: VecDeque<Notice>,
+    pub(crate) printed: Printed,
     pub(crate) trace: Trace,
     /// The hash of all system calls so far, and of the bytes that they wrote.
     pub(crate) hash: TraceHash,
@@ -74,6 +76,7 @@ impl World {
             machines: (0..config.machines.len()).map(machine).collect(),
             faults: Faults::default(),
             notices: VecDeque::new(),
+            printed: Printed::default(),
             trace: Trace::new(config.is_traced),
             hash: TraceHash::EMPTY,
             last_id: 0,

@@ -25,8 +25,8 @@ const ENVIRONMENT: [(&str, &str); 6] = [
     // Python would write beside its sources, and keep its output until a buffer is full.
     ("PYTHONDONTWRITEBYTECODE", "1"),
     ("PYTHONUNBUFFERED", "1"),
-    // The processor's own random numbers do not follow the seed. OpenSSL and its forks do without
-    // them.
+    // OpenSSL and its forks do without the processor's random numbers, even if their code was
+    // built without the tables by which those instructions are found.
     ("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000"),
 ];
 

@@ -11,6 +11,7 @@ mod buffers;
 mod call;
 mod calls;
 mod futex_words;
+mod processor;
 mod signal_delivery;
 mod tracees;
 
@@ -29,7 +30,7 @@ use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice};
-use crate::tracee::{MAX_CLOCK_READS, Program, Stop, Stuck, core_dump, launch};
+use crate::tracee::{MAX_CLOCK_READS, MAX_RESIDENT_BYTES, Program, Stop, Stuck, core_dump, launch};
 
 /// It must stay on the thread that made it, and that thread must have no other children.
 #[derive(Debug)]
@@ -114,7 +115,9 @@ impl Supervisor {
         for word in [id.0.into(), registers.orig_rax, registers.rip, registers.rsp] {
             world.hash.mix(word);
         }
-        if stop != Stop::Spinning {
+        if tracer.takes_too_much_memory(tracee.tid) {
+            return refuse_stuck(kernel, process, Stuck::Growing, self.spin_limit);
+        } else if stop != Stop::Spinning {
             kernel.scheduler.note_stop(id, stop == Stop::Call);
         } else if !kernel.scheduler.pause_spinning(world, id) {
             let action = "spins on memory that no other thread changes".to_owned();
@@ -122,29 +125,18 @@ impl Supervisor {
         }
         match stop {
             Stop::Signal(signal) => {
-                let ticks = kernel.world.read_clock(node, ClockKind::Monotonic);
-                signal_delivery::handle_trap(&mut self.tracees[id], signal, ticks);
+                let thread = &mut self.tracees[id];
+                if processor::emulate(&mut thread.tracee, signal, &mut kernel.world, node).is_none()
+                {
+                    thread.fault_signal = signal_delivery::as_trap(signal);
+                }
             }
-            Stop::Gone(status) => self.handle_death(kernel, process, status),
+            Stop::Gone(status) => match self.tracees.tracer.stuck() {
+                None => kernel.end_process(process, ExitStatus(status & !0x80)),
+                Some(stuck) => refuse_stuck(kernel, process, stuck, self.spin_limit),
+            },
             _ => {}
         }
-    }
-
-    /// Linux has ended a process.
-    fn handle_death(&self, kernel: &mut Kernel, process: ProcessId, status: i32) {
-        let (action, remedy) = match self.tracees.tracer.stuck() {
-            None => return kernel.end_process(process, ExitStatus(status & !0x80)),
-            Some(Stuck::Spinning) => (
-                format!("computes for more than {:?} without a system call", self.spin_limit),
-                "if it waits for another thread, make it yield or sleep, \
-                 and if it has that much to do, raise `spin_limit`",
-            ),
-            Some(Stuck::Asleep) => (
-                "waits for something outside of the simulation".to_owned(),
-                "let it use no pipe, terminal or network drive of the host",
-            ),
-        };
-        kernel.refuse(process, action, remedy);
     }
 
     fn handle_call(&mut self, kernel: &mut Kernel, id: ThreadId) {
@@ -188,4 +180,26 @@ impl Supervisor {
         };
         processes.map(write).collect()
     }
+}
+
+fn refuse_stuck(kernel: &mut Kernel, process: ProcessId, stuck: Stuck, spin_limit: Duration) {
+    let (action, remedy) = match stuck {
+        Stuck::Spinning => (
+            format!("computes for more than {spin_limit:?} without a system call"),
+            "if it waits for another thread, make it yield or sleep, \
+             and if it has that much to do, raise `spin_limit`",
+        ),
+        Stuck::Asleep => (
+            "waits for something outside of the simulation".to_owned(),
+            "let it use no pipe, terminal or network drive of the host",
+        ),
+        Stuck::Growing => (
+            format!(
+                "uses more than the {} GiB of memory that a machine has",
+                MAX_RESIDENT_BYTES >> 30
+            ),
+            "give it smaller caches or a smaller heap, or look for a leak",
+        ),
+    };
+    kernel.refuse(process, action, remedy);
 }

@@ -10,7 +10,7 @@ use syscalls::Sysno;
 
 use super::abi::Siginfo;
 use super::answer::OnSignal;
-use super::tracees::{RealThread, Tracees};
+use super::tracees::Tracees;
 use crate::kernel::ids::ThreadId;
 use crate::kernel::signals::{Disposition, Recipient, SignalAction, SignalInfo, SignalSet, bit};
 use crate::kernel::{ExitStatus, Kernel};
@@ -21,8 +21,6 @@ const CARRIER_SIGNAL: Signal = Signal::SIGSTKFLT;
 const TRAPS: [Signal; 5] =
     [Signal::SIGSEGV, Signal::SIGBUS, Signal::SIGFPE, Signal::SIGILL, Signal::SIGTRAP];
 const SET_BYTES: u64 = 8;
-const RDTSC: &[u8] = &[0x0f, 0x31];
-const RDTSCP: &[u8] = &[0x0f, 0x01, 0xf9];
 
 fn has_pending_signals(kernel: &Kernel, id: ThreadId) -> bool {
     kernel.signals.pending(id, kernel.processes[id].process) != 0
@@ -136,22 +134,7 @@ fn enter_handler(
     }
 }
 
-/// Linux is about to give a thread a signal. Those from outside of the simulation are dropped. The
-/// time stamp counter shows `ticks`.
-pub(super) fn handle_trap(thread: &mut RealThread, signal: i32, ticks: u64) {
-    let (memory, at) = (thread.tracee.memory(), thread.tracee.registers.rip);
-    let is_next =
-        |instruction: &&[u8]| memory.read(at, instruction.len()).is_ok_and(|it| it == *instruction);
-    let Some(instruction) =
-        [RDTSC, RDTSCP].into_iter().find(is_next).filter(|_| signal == libc::SIGSEGV)
-    else {
-        thread.fault_signal = TRAPS.into_iter().find(|trap| *trap as i32 == signal);
-        return;
-    };
-    let registers = thread.tracee.registers_mut();
-    (registers.rax, registers.rdx) = (ticks & 0xffff_ffff, ticks >> 32);
-    registers.rip += instruction.len() as u64;
-    if instruction == RDTSCP {
-        registers.rcx = 0;
-    }
+/// The signal that Linux is about to give a thread, unless it comes from outside of the simulation.
+pub(super) fn as_trap(signal: i32) -> Option<Signal> {
+    TRAPS.into_iter().find(|trap| *trap as i32 == signal)
 }

@@ -90,6 +90,7 @@ impl Tracees {
         process.address_space = AddressSpace(kernel.world.new_id());
         let random = kernel.world.random(process.node).next_u128().to_le_bytes();
         thread.scratch = self.pages.install(&mut thread.tracee, &mut self.tracer, random)?;
+        thread.tracee.replace_loaded_instructions();
         let (user, group) = (process.credentials.user, process.credentials.group);
         thread.tracee.replace_ids([user.real, user.effective, group.real, group.effective])
     }

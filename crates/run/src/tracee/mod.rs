@@ -5,6 +5,7 @@
 //! [`Tracee::execute`], so at most one runs at a time.
 
 pub(crate) mod core_dump;
+mod instructions;
 mod launch;
 mod memory;
 mod memory_map;
@@ -19,12 +20,13 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use syscalls::Sysno;
 
+pub(crate) use self::instructions::{Destination, Replaced};
 pub(crate) use self::launch::{Program, launch, try_tracing};
 pub(crate) use self::memory::Memory;
 pub(crate) use self::memory_map::Mapping;
 pub(crate) use self::tracer::{Stop, Tracer, adopt_orphans};
 pub(crate) use self::vdso::{MAX_CLOCK_READS, SCRATCH_BYTES, SharedPages};
-pub(crate) use self::watchdog::Stuck;
+pub(crate) use self::watchdog::{MAX_RESIDENT_BYTES, Stuck};
 
 /// The length of the instruction `syscall`.
 const SYSCALL_BYTES: u64 = 2;

@@ -64,6 +64,10 @@ impl Tracer {
         self.watchdog.stuck()
     }
 
+    pub(crate) fn takes_too_much_memory(&self, thread: Pid) -> bool {
+        self.watchdog.is_too_large(thread)
+    }
+
     /// Whether the run's [`Cancellation`](quorate_engine::Cancellation) was found to be due.
     pub(crate) fn is_cancelled(&self) -> bool {
         self.watchdog.is_cancelled()
@@ -179,7 +183,7 @@ pub(crate) fn adopt_orphans() {
 
 /// Campaigns report the processor time of the programs as well.
 fn charge_process_of(thread: Pid) {
-    state_of(thread).into_iter().for_each(|(_, time)| quorate_engine::stopwatch::charge(time));
+    state_of(thread).into_iter().for_each(|state| quorate_engine::stopwatch::charge(state.used));
 }
 
 /// A process has the id of its first thread.

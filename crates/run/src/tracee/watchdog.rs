@@ -2,7 +2,7 @@
 //! part of a run that reads real time, so it also looks out for the run's [`Cancellation`].
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -17,6 +17,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const FIRST_INTERRUPTION: Duration = Duration::from_millis(30);
 /// How many checks in a row may find a thread asleep in Linux: half a minute.
 const MAX_CHECKS_ASLEEP: u32 = 300;
+/// How much memory one process may use.
+pub(crate) const MAX_RESIDENT_BYTES: u64 = 4 << 30;
+const PAGE_BYTES: u64 = 4096;
 /// The unit of times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -27,6 +30,8 @@ pub(crate) enum Stuck {
     Spinning,
     /// It waited for something outside of the simulation.
     Asleep,
+    /// Its process took too much memory.
+    Growing,
 }
 
 #[derive(Debug)]
@@ -44,6 +49,8 @@ struct Shared {
     wait: AtomicU64,
     may_interrupt: AtomicBool,
     is_cancelled: AtomicBool,
+    /// The last thread whose process was seen to take too much memory.
+    too_large: AtomicI32,
     stuck: OnceLock<Stuck>,
 }
 
@@ -59,7 +66,12 @@ impl Watchdog {
                 let was_cancelled = watched.is_cancelled.swap(cancellation.is_due(), Relaxed);
                 let wait = watched.wait.load(Relaxed);
                 let thread = Pid::from_raw(wait as u32 as i32);
-                let Some((is_asleep, used)) = state_of(thread) else { continue };
+                let Some(State { is_asleep, used, resident_bytes }) = state_of(thread) else {
+                    continue;
+                };
+                if resident_bytes > MAX_RESIDENT_BYTES {
+                    watched.too_large.store(thread.as_raw(), Relaxed);
+                }
                 if std::mem::replace(&mut last, wait) != wait {
                     (used_at_first, looks_asleep, interruption) = (used, 0, FIRST_INTERRUPTION);
                 }
@@ -71,6 +83,7 @@ impl Watchdog {
                 }
                 looks_asleep = if is_asleep { looks_asleep + 1 } else { 0 };
                 let stuck = match used > spin_limit {
+                    _ if resident_bytes > MAX_RESIDENT_BYTES => Stuck::Growing,
                     true => Stuck::Spinning,
                     false if looks_asleep > MAX_CHECKS_ASLEEP => Stuck::Asleep,
                     // A cancelled run would have ended at the thread's next stop.
@@ -106,16 +119,31 @@ impl Watchdog {
         self.shared.is_cancelled.load(Relaxed)
     }
 
+    pub(super) fn is_too_large(&self, thread: Pid) -> bool {
+        self.shared.too_large.load(Relaxed) == thread.as_raw()
+    }
+
     pub(super) fn stuck(&self) -> Option<Stuck> {
         self.shared.stuck.get().copied()
     }
 }
 
-/// Whether a thread sleeps, and the processor time of its process.
-pub(super) fn state_of(thread: Pid) -> Option<(bool, Duration)> {
+/// Of a thread, and of its process.
+pub(super) struct State {
+    is_asleep: bool,
+    /// Processor time.
+    pub(super) used: Duration,
+    resident_bytes: u64,
+}
+
+pub(super) fn state_of(thread: Pid) -> Option<State> {
     let stat = std::fs::read(format!("/proc/{thread}/stat")).ok()?;
     let stat = String::from_utf8_lossy(&stat);
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-    let ticks = |field: usize| fields.get(field)?.parse::<u32>().ok();
-    Some((fields.first() == Some(&"S"), TICK * (ticks(11)? + ticks(12)?)))
+    let number = |field: usize| fields.get(field)?.parse::<u32>().ok();
+    Some(State {
+        is_asleep: fields.first() == Some(&"S"),
+        used: TICK * (number(11)? + number(12)?),
+        resident_bytes: u64::from(number(21)?) * PAGE_BYTES,
+    })
 }

@@ -15,6 +15,7 @@ mod differential;
 mod isolation_levels;
 mod operator_procedures;
 mod planted_mistakes;
+mod processes_and_processor;
 mod sample_store;
 mod simulated_linux;
 mod syscall_probes;
@@ -48,6 +49,7 @@ fn main() {
                 operator_procedures::tests(),
                 isolation_levels::tests(),
                 bad_input::tests(),
+                processes_and_processor::tests(),
                 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
                 differential::tests(),
             ]

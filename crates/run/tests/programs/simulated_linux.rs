@@ -42,7 +42,7 @@ pub(crate) fn script(script: &str) -> Cluster {
     ))
 }
 
-fn printed(text: &str, seed: u64) -> Vec<String> {
+pub(crate) fn printed(text: &str, seed: u64) -> Vec<String> {
     let outcome = run(&script(text), seed).unwrap();
     assert_eq!(outcome.failure, None);
     output(&outcome).into_iter().skip(1).map(str::to_owned).collect()

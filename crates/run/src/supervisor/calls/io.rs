@@ -7,7 +7,7 @@ use nix::sys::socket::MsgFlags;
 use super::{files, signals, transfer};
 use crate::kernel::descriptors::{FileKind, MAX_EVENT_COUNT};
 use crate::kernel::ids::FileId;
-use crate::supervisor::answer::{Answer, fail, require};
+use crate::supervisor::answer::{Answer, NoResult, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::buffers::{Buffers, Iovec};
 use crate::supervisor::call::Call;
@@ -62,6 +62,10 @@ pub(super) fn write(
         FileKind::Socket => transfer::send(call, id, from, MsgFlags::empty(), None),
         FileKind::Output(output) => {
             let bytes = from.read_all()?;
+            call.kernel.world.printed.add(&bytes).map_err(|limit| NoResult::Refused {
+                action: format!("goes on printing, and the run's programs have printed {limit}"),
+                remedy: "lower its level of logging, or send its output to /dev/null",
+            })?;
             output.write(&bytes, &mut call.kernel.world.notices);
             call.kernel.world.hash_bytes(&bytes);
             Ok(bytes.len() as u64)

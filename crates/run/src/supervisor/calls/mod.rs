@@ -2,6 +2,7 @@
 //! call.
 
 mod attributes;
+mod code;
 mod descriptors;
 mod epoll;
 mod exit;

@@ -14,7 +14,7 @@ use crate::supervisor::arguments::{Ptr, Variant};
 use crate::supervisor::call::Call;
 
 /// The memory that each machine reports.
-pub(super) const MEMORY_BYTES: u64 = 4 << 30;
+pub(super) const MEMORY_BYTES: u64 = crate::tracee::MAX_RESIDENT_BYTES;
 pub(super) const KERNEL_RELEASE: &str = "6.1.0";
 /// The unit of `times`.
 pub(super) const TICK: u64 = SECOND / 100;

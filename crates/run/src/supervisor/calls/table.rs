@@ -9,10 +9,10 @@ use syscalls::Sysno;
 use super::paths::At;
 use super::users::{self, Kind::Group, Kind::User};
 use super::{
-    attributes, descriptors, epoll, exit, files, futex, io, listing, locks, messages, mmap, names,
-    open, paths, poll, signals, socket_options, sockets, spawn, stat, system, time, timers,
+    attributes, code, descriptors, epoll, exit, files, futex, io, ipc, listing, locks, messages,
+    mmap, names, open, paths, poll, scheduling, signals, socket_options, sockets, spawn, stat,
+    system, time, timers,
 };
-use super::{ipc, scheduling};
 use crate::supervisor::abi::{Timespec, Timeval};
 use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, fail, unsupported};
 use crate::supervisor::arguments::{Argument, Fd, Ptr};
@@ -173,7 +173,7 @@ table! { c:
     fallocate(fd, mode, offset, len) => files::fallocate(c, fd, mode, offset, len),
     flock(fd, operation) => locks::flock(c, fd, operation),
     mmap(address, len, protection, flags, fd, offset) =>
-        mmap::map(c, address, len, protection, flags, fd, offset),
+        code::map(c, address, len, protection, flags, fd, offset),
     msync(address, _len: u64, flags) => mmap::sync(c, address, flags),
     // These are advice, and make nothing durable.
     fadvise64 | readahead | sync_file_range() => Ok(0),

@@ -1,0 +1,128 @@
+//! Carries out the instructions that would tell of the real processor. Programs see an AMD one of
+//! the level x86-64-v3 with AES, less what the host lacks.
+
+use nix::libc::{self, user_regs_struct};
+use quorate_engine::NodeId;
+use raw_cpuid::native_cpuid::cpuid_count;
+
+use crate::kernel::clocks::ClockKind;
+use crate::kernel::world::World;
+use crate::tracee::{Destination, Replaced, Tracee};
+
+const RDTSC: &[u8] = &[0x0f, 0x31];
+const RDTSCP: &[u8] = &[0x0f, 0x01, 0xf9];
+const CARRY_FLAG: u64 = 1;
+/// Carry, parity, adjust, zero, sign and overflow.
+const STATUS_FLAGS: u64 = 0x8d5;
+const VENDOR: [u32; 3] =
+    [u32::from_le_bytes(*b"Auth"), u32::from_le_bytes(*b"cAMD"), u32::from_le_bytes(*b"enti")];
+const NAME: &[u8; 16] = b"Simulated CPU\0\0\0";
+/// Family 23, model 49.
+const SIGNATURE: u32 = 0x0083_0f10;
+/// The sizes of the areas into which `xsave` writes have to be the real ones.
+const XSAVE_LEAF: u32 = 0xd;
+const LAST_EXTENDED_LEAF: u32 = 0x8000_0008;
+
+/// If the signal at which a thread has stopped comes from such an instruction, carries that out.
+pub(super) fn emulate(
+    tracee: &mut Tracee,
+    signal: i32,
+    world: &mut World,
+    node: NodeId,
+) -> Option<()> {
+    if signal == libc::SIGSEGV {
+        return read_counter(tracee, world.read_clock(node, ClockKind::Monotonic));
+    }
+    let replaced = (signal == libc::SIGTRAP).then(|| tracee.skip_replaced())??;
+    let registers = tracee.registers_mut();
+    match replaced {
+        Replaced::Cpuid => {
+            let answer = cpuid(registers.rax as u32, registers.rcx as u32, world.config.processors);
+            [registers.rax, registers.rbx, registers.rcx, registers.rdx] = answer.map(u64::from);
+        }
+        Replaced::Random(to) => {
+            assign(registers, to, world.random(node).next_u64());
+            registers.eflags = registers.eflags & !STATUS_FLAGS | CARRY_FLAG;
+        }
+        Replaced::ProcessorId(to) => assign(registers, to, 0),
+    }
+    Some(())
+}
+
+fn read_counter(tracee: &mut Tracee, ticks: u64) -> Option<()> {
+    let (memory, at) = (tracee.memory(), tracee.registers.rip);
+    let is_next = |bytes: &&[u8]| memory.read(at, bytes.len()).is_ok_and(|it| it == *bytes);
+    let (instruction, registers) =
+        ([RDTSC, RDTSCP].into_iter().find(is_next)?, tracee.registers_mut());
+    (registers.rax, registers.rdx) = (ticks & 0xffff_ffff, ticks >> 32);
+    registers.rip += instruction.len() as u64;
+    if instruction == RDTSCP {
+        registers.rcx = 0;
+    }
+    Some(())
+}
+
+fn assign(registers: &mut user_regs_struct, to: Destination, value: u64) {
+    let user_regs_struct {
+        rax,
+        rcx,
+        rdx,
+        rbx,
+        rsp,
+        rbp,
+        rsi,
+        rdi,
+        r8,
+        r9,
+        r10,
+        r11,
+        r12,
+        r13,
+        r14,
+        r15,
+        ..
+    } = registers;
+    let all = [rax, rcx, rdx, rbx, rsp, rbp, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15];
+    let register = &mut *all[usize::from(to.register)];
+    *register = match to.bytes {
+        2 => *register & !0xffff | value & 0xffff,
+        4 => value & 0xffff_ffff,
+        _ => value,
+    };
+}
+
+/// `eax`, `ebx`, `ecx` and `edx`.
+fn cpuid(leaf: u32, subleaf: u32, processors: u32) -> [u32; 4] {
+    let real = || {
+        let answer = cpuid_count(leaf, subleaf);
+        [answer.eax, answer.ebx, answer.ecx, answer.edx]
+    };
+    let features = |wanted: [u32; 4]| {
+        let real = real();
+        std::array::from_fn(|register| real[register] & wanted[register])
+    };
+    let [b, c, d] = VENDOR;
+    match (leaf, subleaf) {
+        (0, _) => [XSAVE_LEAF, b, c, d],
+        (1, _) => {
+            // SSE to SSE 4.2, PCLMUL, FMA, CMPXCHG16B, MOVBE, POPCNT, AES, XSAVE, AVX and F16C.
+            let [_, _, ecx, edx] = features([0, 0, 0x3ed8_3203, 0x178b_fbff]);
+            [SIGNATURE, processors << 16 | 8 << 8, ecx, edx]
+        }
+        // BMI1, AVX2 and BMI2.
+        (7, 0) => features([0, 0x128, 0, 0]),
+        (XSAVE_LEAF, _) => real(),
+        (0x8000_0000, _) => [LAST_EXTENDED_LEAF, b, c, d],
+        // LAHF, LZCNT, SYSCALL, NX, RDTSCP and long mode.
+        (0x8000_0001, _) => features([0, 0, 0x21, 0x2810_0800]),
+        (0x8000_0002, _) => bytemuck::pod_read_unaligned(NAME),
+        // Caches of 32 KiB, 512 KiB and 16 MiB, with lines of 64 bytes.
+        (0x8000_0005, _) => [0, 0, 0x2008_0140, 0x2008_0140],
+        (0x8000_0006, _) => [0, 0, 0x0200_6140, 0x0080_8140],
+        // The time stamp counter has a constant rate.
+        (0x8000_0007, _) => [0, 0, 0, 1 << 8],
+        // Addresses have 48 bits.
+        (LAST_EXTENDED_LEAF, _) => [0x3030, 0, processors - 1, 0],
+        _ => [0; 4],
+    }
+}

@@ -1,0 +1,105 @@
+// Small programs for what safe Rust cannot do. Each prints what it sees.
+#include <cpuid.h>
+#include <errno.h>
+#include <linux/futex.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/sem.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+// A child is killed while it holds a mutex and a semaphore for which its parent waits.
+static void dying_owner(void) {
+    pthread_mutex_t *mutex =
+        mmap(NULL, sizeof *mutex, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    pthread_mutexattr_t attributes;
+    pthread_mutexattr_init(&attributes);
+    pthread_mutexattr_setpshared(&attributes, PTHREAD_PROCESS_SHARED);
+    pthread_mutexattr_setrobust(&attributes, PTHREAD_MUTEX_ROBUST);
+    pthread_mutex_init(mutex, &attributes);
+    int set = semget(IPC_PRIVATE, 2, 0600);
+    if (fork() == 0) {
+        pthread_mutex_lock(mutex);
+        semop(set, (struct sembuf[]){{0, 1, 0}, {1, 1, SEM_UNDO}}, 2);
+        usleep(20000);
+        raise(SIGKILL);
+    }
+    printf("has locked: %d\n", semop(set, &(struct sembuf){0, -1, 0}, 1));
+    printf("has died: %d\n", pthread_mutex_lock(mutex) == EOWNERDEAD);
+    printf("is undone: %d\n", semop(set, &(struct sembuf){1, 0, 0}, 1));
+    semctl(set, 0, IPC_RMID);
+}
+
+// Two processes have one word at different addresses.
+static void shared_futex(void) {
+    int file = (int)syscall(SYS_memfd_create, "word", 0), status = -1;
+    printf("sized: %d\n", ftruncate(file, 4096));
+    fflush(stdout);
+    int *first = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    int *second = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+    if (fork() == 0) _exit((int)syscall(SYS_futex, first + 3, FUTEX_WAIT, 0, NULL));
+    while (syscall(SYS_futex, second + 3, FUTEX_WAKE, 9) != 1) usleep(1000);
+    wait(&status);
+    printf("the waiter's status: %d\n", status);
+}
+
+// A child stops and goes on. Its own child ends with it.
+static void changes_of_children(void) {
+    int ends[2], status = 0;
+    if (pipe(ends) != 0) return;
+    int child = fork();
+    if (child == 0) {
+        if (fork() == 0) prctl(PR_SET_PDEATHSIG, SIGTERM), kill(getppid(), SIGSTOP);
+        pause();
+    }
+    close(ends[1]);
+    const int signals[] = {SIGCONT, SIGKILL, 0};
+    for (int step = 0; step < 3; step++) {
+        waitpid(child, &status, WUNTRACED | WCONTINUED);
+        printf("%#x\n", status);
+        if (signals[step] != 0) kill(child, signals[step]);
+    }
+    printf("both have ended: %d\n", poll(&(struct pollfd){ends[0], POLLIN, 0}, 1, 30000));
+}
+
+static void processor(void) {
+    unsigned name[4], leaves, ignored;
+    unsigned long long wide;
+    unsigned short narrow;
+    unsigned char has_succeeded;
+    __cpuid(0, leaves, ignored, ignored, ignored);
+    __cpuid(0x80000002, name[0], name[1], name[2], name[3]);
+    printf("%.16s, %u\n", (char *)name, leaves);
+    __asm__ volatile("rdrand %%r10; setc %1; mov %%r10, %0" : "=r"(wide), "=r"(has_succeeded) : : "r10");
+    __asm__ volatile("rdseed %0" : "=r"(narrow));
+    printf("%llx %x\n", wide, narrow);
+    // These are the bytes of `cpuid` and `rdrand`, within another instruction.
+    __asm__ volatile("movabs $0xf0c70fa20f, %0" : "=r"(wide));
+    printf("%d %llx\n", has_succeeded, wide);
+}
+
+static void *waits(void *nothing) {
+    pause();
+    return nothing;
+}
+
+static void endless_threads(void) {
+    pthread_t thread;
+    while (pthread_create(&thread, NULL, waits, NULL) == 0) {}
+}
+
+int main(int count, char **arguments) {
+    const char *name = count == 2 ? arguments[1] : "";
+    if (strcmp(name, "dying-owner") == 0) dying_owner();
+    if (strcmp(name, "shared-futex") == 0) shared_futex();
+    if (strcmp(name, "changes-of-children") == 0) changes_of_children();
+    if (strcmp(name, "processor") == 0) processor();
+    if (strcmp(name, "endless-threads") == 0) endless_threads();
+    return 0;
+}

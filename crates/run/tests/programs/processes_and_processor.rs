@@ -1,0 +1,62 @@
+//! What processes see of each other and of the processor, and the limits of a run. The probes are
+//! built by the C compiler that Rust links with.
+
+use std::process::Command;
+
+use libtest_mimic::Trial;
+use tempfile::TempDir;
+
+use crate::simulated_linux::{printed, script};
+use crate::{run, tests};
+
+pub(crate) fn tests() -> Vec<Trial> {
+    tests![
+        processes_wait_for_each_other_as_in_linux,
+        the_processor_follows_the_seed,
+        endless_threads_are_refused
+    ]
+}
+
+/// The folder, and the path of the program in it.
+fn build_probes() -> (TempDir, String) {
+    let folder = tempfile::tempdir().unwrap();
+    let program = folder.path().join("probes").display().to_string();
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs/probes.c");
+    let lints =
+        std::env::var_os("CI").map(|_| ["-Wall", "-Wextra", "-Werror"]).into_iter().flatten();
+    let built =
+        Command::new("cc").args(["-O1", "-pthread", "-o", &program, source]).args(lints).status();
+    assert!(built.unwrap().success());
+    (folder, program)
+}
+
+fn processes_wait_for_each_other_as_in_linux() {
+    let (_folder, program) = build_probes();
+    for name in ["dying-owner", "shared-futex", "changes-of-children"] {
+        let real =
+            String::from_utf8(Command::new(&program).arg(name).output().unwrap().stdout).unwrap();
+        assert!(real.lines().count() > 1, "{name}: {real}");
+        for seed in 0..3 {
+            assert_eq!(
+                printed(&format!("{program} {name}"), seed),
+                Vec::from_iter(real.lines()),
+                "{name}"
+            );
+        }
+    }
+}
+
+fn the_processor_follows_the_seed() {
+    let (_folder, program) = build_probes();
+    let [first, again, other] =
+        [1, 1, 2].map(|seed| printed(&format!("{program} processor"), seed));
+    assert_eq!([&first[0], &first[2]], ["Simulated CPU, 13", "1 f0c70fa20f"]);
+    assert_eq!(first, again);
+    assert_ne!(first[1], other[1]);
+}
+
+fn endless_threads_are_refused() {
+    let (_folder, program) = build_probes();
+    let refusal = run(&script(&format!("{program} endless-threads")), 1).unwrap_err();
+    assert!(refusal.contains("`probes` starts another thread"), "{refusal}");
+}

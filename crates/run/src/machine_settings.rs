@@ -11,10 +11,9 @@ pub(crate) enum FileSystem {
     /// its new length without the new data.
     #[default]
     Posix,
-    /// Any sync makes all earlier names durable, and the others are lost from the end. A file grows
-    /// only as far as its data has reached the disk. ext4 can lose more: a rename, although other
-    /// files were synced after it.
-    Journaled,
+    /// What ext4 with its default options can lose. `journaled` is a deprecated name.
+    #[serde(alias = "journaled")]
+    Ext4,
 }
 
 /// The user as whom all commands start, whoever runs quorate.
@@ -31,6 +30,11 @@ impl User {
     pub(crate) fn is_default(&self) -> bool {
         *self == User::default()
     }
+}
+
+/// Files are kept in memory, so this is far less than a real disk has.
+pub(crate) fn default_disk_bytes() -> u64 {
+    2 << 30
 }
 
 /// An event that can trigger a fault, besides a line of output. Disk events count only in the data

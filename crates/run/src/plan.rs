@@ -12,7 +12,7 @@ use quorate_history::{Consistency, Model};
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::command_placeholders::Machine;
-use crate::machine_settings::{FileSystem, Scheduling, User};
+use crate::machine_settings::{FileSystem, Scheduling, User, default_disk_bytes};
 
 /// The programs of a run, and what happens to them. Its times count from the moment when all nodes
 /// are ready.
@@ -71,6 +71,8 @@ fn as_text<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error>
 pub(crate) struct Machines {
     pub(crate) processors: u32,
     pub(crate) file_system: FileSystem,
+    #[serde(default = "default_disk_bytes")]
+    pub(crate) disk_bytes: u64,
     /// Whether only syncs make a node's first files durable, and a node has to start after a failed
     /// sync.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

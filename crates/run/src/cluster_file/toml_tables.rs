@@ -7,12 +7,12 @@ use quorate_engine::nemesis::{
     ClocksSpec, DiskSpec, FaultKind, FaultsSpec, Nemesis, NetworkSpec, SwarmSpec, TriggersSpec,
     WorldsSpec,
 };
-use quorate_engine::quantity::{Choices, Within, single};
+use quorate_engine::quantity::{Bytes, Choices, Within, single};
 use quorate_engine::workload::TransactionKind;
 use quorate_history::{Consistency, Model};
 use serde::Deserialize;
 
-use crate::machine_settings::{FileSystem, Moment, User};
+use crate::machine_settings::{FileSystem, Moment, User, default_disk_bytes};
 use crate::plan::{Protocol, StepNodes};
 
 /// A moment with this prefix is a line of output. A regular expression may follow after a colon.
@@ -84,6 +84,8 @@ pub(super) struct NodesSpec {
     pub(super) processors: Choices<u32>,
     #[serde(default)]
     pub(super) file_system: FileSystem,
+    #[serde(default = "default_disk_size", deserialize_with = "single")]
+    pub(super) disk_size: Bytes,
     #[serde(default)]
     pub(super) strict_disks: bool,
 }
@@ -229,6 +231,10 @@ fn milliseconds<const N: u64>() -> Nanos {
 
 fn year<const N: u32>() -> u32 {
     N
+}
+
+fn default_disk_size() -> Bytes {
+    Bytes(default_disk_bytes())
 }
 
 fn one() -> u32 {

@@ -105,6 +105,12 @@ impl ClusterFile {
             "the number is out of range",
             format!("give 1 to {MAX_PROCESSORS}"),
         )?;
+        require(
+            (1 << 16..=1 << 44).contains(&self.nodes.disk_size.0),
+            "nodes.disk_size",
+            "the size is out of range",
+            "give 64KiB to 16384GiB",
+        )?;
         for (NodeNumber(id), node) in &self.node {
             require(
                 *id < count,

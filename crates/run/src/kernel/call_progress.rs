@@ -1,7 +1,7 @@
 //! What a system call remembers while it waits.
 
 use super::clocks::Deadline;
-use super::fs::Lock;
+use super::fs::{Lock, SyncScope};
 use super::ids::ThreadId;
 use super::signals::SignalSet;
 
@@ -21,7 +21,7 @@ pub(crate) struct Progress {
     pub(crate) lock: Option<Lock>,
     /// The thread that the call has created.
     pub(crate) child: Option<ThreadId>,
-    pub(crate) sync: Option<SyncStage>,
+    pub(crate) sync: Option<(SyncStage, SyncScope)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -15,6 +15,7 @@ pub(crate) struct Config {
     pub(crate) network: NetworkConfig,
     pub(crate) disk: DiskConfig,
     pub(crate) file_system: FileSystem,
+    pub(crate) disk_bytes: u64,
     pub(crate) scheduling: Scheduling,
     pub(crate) user: User,
     /// How many processors each machine says that it has.
@@ -54,6 +55,7 @@ impl Config {
             network: NetworkConfig::default(),
             disk: DiskConfig::default(),
             file_system: FileSystem::Posix,
+            disk_bytes: 1 << 20,
             scheduling: Scheduling {
                 slice: 1,
                 stall_ppm: 0,

@@ -66,6 +66,7 @@ impl Kernel {
             Fault::Pause { node, .. } => {
                 let is_pause =
                     |fault: &Fault| matches!(fault, Fault::Pause { node: it, .. } if *it == node);
+                self.storage[node.index()].disk.note_pause(world.now);
                 world.machines[node.index()].is_paused = world.faults.active().any(is_pause);
                 self.scheduler.reconsider_paused(node);
             }

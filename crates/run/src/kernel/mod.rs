@@ -27,7 +27,7 @@ pub(crate) mod signals;
 pub(crate) mod timers;
 pub(crate) mod world;
 
-use quorate_engine::{NodeId, WorldTime};
+use quorate_engine::{Nanos, NodeId, WorldTime};
 
 pub(crate) use self::config::{Config, MachineConfig};
 use self::descriptors::Descriptors;
@@ -43,6 +43,7 @@ use self::scheduler::{Scheduler, WaitKey};
 use self::signals::Signals;
 use self::timers::{Effect, Timers};
 use self::world::{Event, World};
+use crate::machine_settings::FileSystem;
 
 /// All machines of a run.
 #[derive(Clone, Debug)]
@@ -70,7 +71,7 @@ pub(crate) struct Kernel {
 impl Kernel {
     pub(crate) fn new(config: Config) -> Kernel {
         let nodes = (0..config.machines.len() as u32).map(NodeId);
-        Kernel {
+        let mut kernel = Kernel {
             scheduler: Scheduler::new(config.seed),
             processes: Processes::default(),
             signals: Signals::default(),
@@ -84,6 +85,15 @@ impl Kernel {
             ipc: vec![Ipc::default(); config.machines.len()],
             to_kill: Vec::new(),
             world: World::new(config),
+        };
+        kernel.schedule_write_back();
+        kernel
+    }
+
+    /// POSIX promises nothing without a sync, so only ext4 writes back by itself.
+    fn schedule_write_back(&mut self) {
+        if self.world.config.file_system == FileSystem::Ext4 {
+            self.world.events.push(self.world.now + Nanos::from_millis(1000), Event::WriteBack);
         }
     }
 
@@ -96,6 +106,10 @@ impl Kernel {
         let Some((_, event)) = self.world.events.pop_until(self.world.now) else { return false };
         match event {
             Event::Wake(thread, wait) => self.scheduler.end_wait(thread, wait),
+            Event::WriteBack => {
+                self.storage.iter_mut().for_each(Storage::pass_second);
+                self.schedule_write_back();
+            }
             Event::Network(event) => self.with_network(|net, world| net.handle(world, event)),
             Event::Timer(id, setting) => match self.timers.fire(&mut self.world, id, setting) {
                 Some(Effect::Readable(file)) => self.notify(file, nix::libc::EPOLLIN),

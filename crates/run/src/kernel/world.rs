@@ -46,6 +46,8 @@ pub(super) enum Event {
     Wake(ThreadId, u64),
     Timer(TimerId, u64),
     Network(NetworkEvent),
+    /// A second has passed for the disks.
+    WriteBack,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

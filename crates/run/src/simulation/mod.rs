@@ -165,6 +165,7 @@ impl<'a> Simulation<'a> {
             network: plan.world.network.clone(),
             disk: plan.world.disk.clone(),
             file_system: plan.machines.file_system,
+            disk_bytes: plan.machines.disk_bytes,
             user: plan.machines.user,
             scheduling: plan.scheduling,
             processors: plan.machines.processors,

@@ -65,7 +65,9 @@ impl Simulation<'_> {
         }
         let (command, start) = (node.command.clone(), node.starts);
         (node.starts, node.is_ready) = (start + 1, false);
-        self.kernel.storage[id.index()].disk.take_failure();
+        let storage = &mut self.kernel.storage[id.index()];
+        storage.disk.take_failure(self.kernel.world.now);
+        storage.usage.was_full = false;
         self.kernel.world.faults.count_name(Count::Restart.name(), (start > 0).into());
         self.nodes[id.index()].job = Some(self.start_job(id, Role::Node, &command, start)?);
         Ok(())
@@ -98,7 +100,7 @@ impl Simulation<'_> {
             return self.run_step_command(step, id);
         }
         let node = &mut self.nodes[id.index()];
-        if self.kernel.storage[id.index()].disk.take_failure() {
+        if self.kernel.storage[id.index()].disk.take_failure(self.kernel.world.now) {
             self.kernel.world.faults.count_name(Count::Halt.name(), 1);
             node.holds += 1;
             self.after(RESTART_DELAY, ScheduledEvent::Release(id));
@@ -117,8 +119,12 @@ impl Simulation<'_> {
         let mut text = format!("{id} has ended with {status}{reason}{}", job.last_lines.quoted());
         if node.has_lost_power && self.plan.machines.file_system == FileSystem::Posix {
             text += "\n  Its disk has lost power before, and may lose all that POSIX allows. \
-                     `file_system = \"journaled\"` in [nodes] loses less, even less than ext4 can: \
-                     a failure that it hides may still be real.";
+                     To see whether ext4 can cause this too, run a campaign with \
+                     `file_system = \"ext4\"` in [nodes].";
+        }
+        if self.kernel.storage[id.index()].usage.was_full {
+            text += "\n  Its files have filled its disk or its temporary folders. If it needs more \
+                     space, raise `disk_size` in [nodes].";
         }
         if self.phase == Phase::Starting {
             text += "\n  No fault has struck yet. If all seeds fail like this, correct the node's command.";

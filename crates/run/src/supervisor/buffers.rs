@@ -40,6 +40,13 @@ impl Buffers {
         lens.fold(0, usize::saturating_add).min(MAX_TRANSFER_BYTES)
     }
 
+    /// Whether each part begins and ends at a multiple of this many bytes.
+    pub(super) fn is_aligned(&self, bytes: u64) -> bool {
+        self.parts
+            .iter()
+            .all(|part| part.len == 0 || (part.address | part.len as u64).is_multiple_of(bytes))
+    }
+
     /// The addresses and lengths of up to `limit` bytes after the first `skip`.
     fn range(&self, mut skip: usize, mut limit: usize) -> Vec<(u64, usize)> {
         let cut = |&Iovec { address, len }: &Iovec| {

@@ -24,10 +24,9 @@ use super::vdso::{auxiliary_entry, auxiliary_value};
 use super::{Stop, Tracee, Tracer};
 
 /// Calls that concern only the caller's own memory, never wait, and have the same result each time.
-const UNTRACED_CALLS: [Sysno; 8] = [
+const UNTRACED_CALLS: [Sysno; 7] = [
     Sysno::brk,
     Sysno::munmap,
-    Sysno::mprotect,
     Sysno::mremap,
     Sysno::madvise,
     Sysno::sigaltstack,
@@ -181,17 +180,20 @@ fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
     execute(Sysno::prctl, &[libc::PR_SET_SECCOMP as u64, libc::SECCOMP_MODE_FILTER.into(), scratch])
 }
 
-/// The filter's instructions. They stop a thread at every call but the untraced ones and anonymous
-/// mappings.
+/// The filter's instructions. They stop a thread at every call but the untraced ones, anonymous
+/// mappings, and changes of protection that allow no writes.
 fn filter() -> Vec<u8> {
     let anonymous = libc::MAP_ANONYMOUS as u64;
     let compiled = || {
         let (len, flag_is_set) = (SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(anonymous));
         let rule = SeccompRule::new(vec![SeccompCondition::new(3, len, flag_is_set, anonymous)?])?;
+        let (len, writes) =
+            (SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(libc::PROT_WRITE as u64));
+        let read_only = SeccompRule::new(vec![SeccompCondition::new(2, len, writes, 0)?])?;
         let rules = UNTRACED_CALLS
             .map(|call| (call, vec![]))
             .into_iter()
-            .chain([(Sysno::mmap, vec![rule])]);
+            .chain([(Sysno::mmap, vec![rule]), (Sysno::mprotect, vec![read_only])]);
         let rules = rules.map(|(call, rules)| (call.id().into(), rules)).collect();
         let (stop, pass) = (SeccompAction::Trace(0), SeccompAction::Allow);
         BpfProgram::try_from(SeccompFilter::new(rules, stop, pass, TargetArch::x86_64)?)

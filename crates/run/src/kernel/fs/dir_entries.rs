@@ -203,6 +203,9 @@ impl Storage {
             }
         }
         new.node.filter(|_| !is_exchange).map_or(Ok(()), |other| self.check_empty(other))?;
+        if new.node.is_some() && left_behind.is_none() {
+            self.prepare_replacement(inode);
+        }
         let edits = vec![self.edit(old, left_behind)?, self.edit(new, Some(inode))?];
         self.change_names(world, Moment::Rename, new, edits, Some(&old.path))
     }

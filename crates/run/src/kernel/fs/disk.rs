@@ -1,20 +1,34 @@
 //! The device below a machine's data directory: how long it takes, and when it fails.
 
-use nix::errno::Errno;
-use quorate_engine::{Fault, Nanos, NodeId, NoiseSeed, Stream};
+use std::collections::BTreeSet;
 
+use nix::errno::Errno;
+use quorate_engine::{Fault, Nanos, NodeId, NoiseSeed, Stream, WorldTime};
+
+use super::inode::InodeId;
+use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
 
 /// A sync covers what was written before it began. Of later writes it mostly covers some too, but
 /// programs must not count on that: so this many of a million syncs take effect at their start.
 const EARLY_SYNC_PPM: u32 = 250_000;
+/// A program that ends because of an error may tidy up for this long.
+const SHUTDOWN_TIME: Nanos = Nanos::from_millis(2000);
+/// If it changes its disk this often after that time, it has survived the error.
+const CHANGES_OF_SURVIVOR: u32 = 5;
+/// So it has after this time, whatever it does.
+const MAX_SHUTDOWN_TIME: Nanos = Nanos::from_millis(30_000);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Disk {
     node: NodeId,
     pub(super) chance: Stream,
-    /// Whether a fault has made an operation fail since the simulation last asked.
-    pub(super) has_failed: bool,
+    /// When a fault last made an operation fail, and the changes since [`SHUTDOWN_TIME`] after it.
+    failure: Option<(WorldTime, u32)>,
+    /// The open files whose next sync reports that an earlier one has failed.
+    pub(super) unreported_files: BTreeSet<FileId>,
+    /// The files whose data has failed to be written, which no program has learned yet.
+    pub(super) unreported_inodes: BTreeSet<InodeId>,
     /// Whether a sync has ever failed, which may have left holes in files.
     pub(crate) has_lost_data: bool,
     /// The error of the next write, after one that was cut short by it.
@@ -34,16 +48,33 @@ impl Disk {
         Disk {
             node,
             chance: Stream::new(seed, "disk", node.0.into(), 0),
-            has_failed: false,
+            failure: None,
+            unreported_files: BTreeSet::new(),
+            unreported_inodes: BTreeSet::new(),
             has_lost_data: false,
             write_error: None,
             reads_until_error: 0,
         }
     }
 
-    /// Whether a fault has made an operation fail since the last call.
-    pub(crate) fn take_failure(&mut self) -> bool {
-        std::mem::take(&mut self.has_failed)
+    /// Whether an end of the node at this time may follow from an error since the last call.
+    pub(crate) fn take_failure(&mut self, now: WorldTime) -> bool {
+        self.failure.take().is_some_and(|(time, _)| now.since(time) <= MAX_SHUTDOWN_TIME)
+    }
+
+    /// A paused node cannot react to an error, so its time for that begins anew.
+    pub(in crate::kernel) fn note_pause(&mut self, now: WorldTime) {
+        self.failure = self.take_failure(now).then_some((now, 0));
+    }
+
+    /// Notes how a change of the disk has ended.
+    pub(super) fn note_result(&mut self, now: WorldTime, has_failed: bool) {
+        match &mut self.failure {
+            _ if has_failed => self.failure = Some((now, 0)),
+            Some((time, changes)) if now.since(*time) > SHUTDOWN_TIME => *changes += 1,
+            _ => {}
+        }
+        self.failure.take_if(|(_, changes)| *changes >= CHANGES_OF_SURVIVOR);
     }
 
     /// Makes the `number`-th next read fail, counted from 1.
@@ -60,10 +91,12 @@ impl Disk {
     }
 
     /// Counts a read.
-    pub(super) fn next_read_fails(&mut self) -> bool {
+    pub(super) fn next_read_fails(&mut self, now: WorldTime) -> bool {
         let fails = self.reads_until_error == 1;
         self.reads_until_error = self.reads_until_error.saturating_sub(1);
-        self.has_failed |= fails;
+        if fails {
+            self.note_result(now, true);
+        }
         fails
     }
 
@@ -83,14 +116,12 @@ impl Disk {
         } else {
             world.faults.strikes(&Fault::WriteError { node: self.node }).then_some(Errno::EIO)
         };
-        self.has_failed |= failure.is_some();
+        self.note_result(world.now, failure.is_some());
         failure
     }
 
-    pub(crate) fn next_sync_fails(&mut self, world: &mut World) -> bool {
-        let fails = world.faults.strikes(&Fault::SyncError { node: self.node });
-        self.has_failed |= fails;
-        fails
+    pub(super) fn next_sync_fails(&self, world: &mut World) -> bool {
+        world.faults.strikes(&Fault::SyncError { node: self.node })
     }
 
     pub(crate) fn next_sync_is_early(&mut self) -> bool {

@@ -1,17 +1,43 @@
-//! The changes on a disk that are not durable yet.
+//! The changes of names and of other metadata on a disk that are not durable yet.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 
 use quorate_engine::trace::DiskOperation;
 
 use super::inode::InodeId;
+use super::stored::FileChange;
 use crate::machine_settings::FileSystem;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Journal {
     pub(super) file_system: FileSystem,
-    /// The oldest first. Each is kept or lost as a whole.
-    pub(super) changes: Vec<(Vec<Edit>, DiskOperation)>,
+    /// By their numbers. Each is kept or lost as a whole.
+    changes: BTreeMap<u64, Change>,
+    /// The numbers of the changes of each name in a directory. A file's own have no name.
+    index: BTreeSet<(InodeId, OsString, u64)>,
+    last_number: u64,
+    /// The inodes that ext4's running transaction has changed, and the syncs that commit it.
+    pub(super) touched: BTreeMap<InodeId, SyncKind>,
+    /// For how many seconds that transaction has been running.
+    pub(super) age: u32,
+    /// How many pages it holds.
+    pub(super) page_count: u64,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Change {
+    Names(Vec<Edit>, DiskOperation),
+    File(InodeId, FileChange),
+}
+
+/// Each covers the one before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SyncKind {
+    /// As `fdatasync`: the data, and the metadata that is needed to read it.
+    Data,
+    /// As `fsync`: times and the number of links too.
+    Full,
 }
 
 /// The effect of a change on one directory entry.
@@ -24,17 +50,77 @@ pub(super) struct Edit {
 }
 
 impl Edit {
-    pub(super) fn has_same_name(&self, other: &Edit) -> bool {
-        self.directory == other.directory && self.name == other.name
-    }
-
     pub(super) fn inodes(&self) -> impl Iterator<Item = InodeId> + use<> {
         [Some(self.directory), self.before, self.after].into_iter().flatten()
     }
 }
 
+impl Change {
+    fn keys(&self, number: u64) -> Vec<(InodeId, OsString, u64)> {
+        match self {
+            Change::Names(edits, _) => {
+                edits.iter().map(|edit| (edit.directory, edit.name.clone(), number)).collect()
+            }
+            Change::File(inode, _) => vec![(*inode, OsString::new(), number)],
+        }
+    }
+}
+
 impl Journal {
     pub(super) fn new(file_system: FileSystem) -> Journal {
-        Journal { file_system, changes: Vec::new() }
+        Journal { file_system, ..Journal::default() }
+    }
+
+    pub(super) fn is_ext4(&self) -> bool {
+        self.file_system == FileSystem::Ext4
+    }
+
+    /// Writes of data are numbered too, so that all changes of a disk have one order.
+    pub(super) fn next_number(&mut self) -> u64 {
+        self.last_number += 1;
+        self.last_number
+    }
+
+    pub(super) fn numbers(&self) -> impl Iterator<Item = u64> {
+        self.changes.keys().copied()
+    }
+
+    pub(super) fn add(&mut self, change: Change) {
+        let number = self.next_number();
+        if let Change::File(_, FileChange::Place(pages, _)) = &change {
+            self.page_count += pages.len() as u64;
+        }
+        self.index.extend(change.keys(number));
+        self.changes.insert(number, change);
+    }
+
+    /// Notes that a sync of this kind of an inode has to commit ext4's running transaction.
+    pub(super) fn touch(&mut self, inode: InodeId, kind: SyncKind) {
+        if self.is_ext4() {
+            self.touched.entry(inode).and_modify(|old| *old = kind.min(*old)).or_insert(kind);
+        }
+    }
+
+    pub(super) fn take_all(&mut self) -> BTreeMap<u64, Change> {
+        (self.index, self.touched, self.age, self.page_count) = Default::default();
+        std::mem::take(&mut self.changes)
+    }
+
+    /// Takes the changes of a file, or of the names in a directory. A change of a name cannot be
+    /// durable without the earlier ones of that name, so those come with it.
+    pub(super) fn take_changes_of(&mut self, inode: InodeId) -> BTreeMap<u64, Change> {
+        let own = self.index.range((inode, OsString::new(), 0)..).take_while(|key| key.0 == inode);
+        let (mut due, mut taken) = (BTreeSet::from_iter(own.map(|key| key.2)), BTreeMap::new());
+        while let Some((number, change)) =
+            due.pop_last().and_then(|it| self.changes.remove_entry(&it))
+        {
+            for key in change.keys(number) {
+                self.index.remove(&key);
+                let earlier = self.index.range((key.0, key.1.clone(), 0)..key).next_back();
+                due.extend(earlier.map(|key| key.2));
+            }
+            taken.insert(number, change);
+        }
+        taken
     }
 }

@@ -9,12 +9,21 @@ mod durability;
 mod inode;
 mod journal;
 mod locks;
+mod manner;
 mod mounts;
+mod pages;
 mod paths;
 mod permissions;
+mod power_loss;
+mod ranges;
 mod read_write;
+mod space;
+mod stored;
 mod tree;
 mod unsynced_names;
+mod write_back;
+
+use std::collections::BTreeSet;
 
 use quorate_engine::NodeId;
 
@@ -22,12 +31,18 @@ pub(crate) use self::attributes::{Attribute, NewTime};
 pub(crate) use self::contents::Contents;
 pub(crate) use self::dir_entries::Replacement;
 use self::disk::Disk;
+pub(crate) use self::durability::{FileSync, SyncScope};
 pub(crate) use self::inode::{Device, InodeId, InodeKind, Times, Timestamp};
+pub(crate) use self::journal::SyncKind;
 use self::locks::Locks;
 pub(crate) use self::locks::{Lock, LockKind, LockOwner};
 pub(crate) use self::mounts::{HostPath, Mounts};
+pub(crate) use self::pages::{PAGE_BYTES, WHOLE_FILE};
 pub(crate) use self::paths::{Directory, Ending, Entry, Follow, Lookup, Walked};
 pub(crate) use self::permissions::{Actor, EXECUTE, READ, WRITE};
+pub(crate) use self::read_write::Allocation;
+pub(crate) use self::space::Shortage;
+use self::space::Usage;
 pub(crate) use self::tree::Tree;
 use super::config::Config;
 use super::credentials::Credentials;
@@ -40,6 +55,13 @@ pub(crate) struct Storage {
     pub(crate) tree: Tree,
     pub(crate) locks: Locks,
     pub(crate) disk: Disk,
+    pub(crate) usage: Usage,
+    /// The files that may have dirty pages, and for how many seconds they have had them.
+    dirty: IdMap<InodeId, u32>,
+    /// The files that programs have mapped, each with the open file of its last mapping.
+    mapped: IdMap<InodeId, FileId>,
+    /// The files with a shared mapping that `mprotect` can make writable.
+    pub(crate) write_protected: BTreeSet<InodeId>,
     open: IdMap<FileId, OpenInode>,
 }
 
@@ -60,6 +82,10 @@ impl Storage {
             tree,
             locks: Locks::default(),
             disk: Disk::new(node, config.seed),
+            usage: Usage::new(config.disk_bytes),
+            dirty: IdMap::default(),
+            mapped: IdMap::default(),
+            write_protected: BTreeSet::new(),
             open: IdMap::default(),
         }
     }
@@ -70,7 +96,10 @@ impl Storage {
     }
 
     pub(super) fn close(&mut self, file: FileId) {
-        self.open.remove(&file).into_iter().for_each(|open| self.tree.release(open.inode));
+        if let Some(open) = self.open.remove(&file) {
+            self.note_close(open.inode);
+            self.tree.release(open.inode);
+        }
     }
 
     /// `None` for a file of another kind.
@@ -83,5 +112,7 @@ impl Storage {
     }
 }
 
+#[cfg(test)]
+mod disk_tests;
 #[cfg(test)]
 mod tests;

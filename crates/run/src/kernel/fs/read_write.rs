@@ -1,5 +1,7 @@
 //! Reading, writing and resizing files.
 
+use std::ops::Range;
+
 use nix::errno::Errno;
 use nix::libc;
 use quorate_engine::trace::DiskOperation;
@@ -8,6 +10,8 @@ use quorate_vfs::SECTOR_BYTES;
 use super::Storage;
 use super::disk::Space;
 use super::inode::{Device, InodeId, InodeKind};
+use super::pages::{PAGE_BYTES, touched_pages};
+use super::stored::FileChange;
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
@@ -15,6 +19,17 @@ use crate::machine_settings::Moment;
 use crate::trace::shown_path;
 
 const MAX_DEVICE_READ_BYTES: usize = 1 << 20;
+/// ext4's limit.
+const MAX_FILE_BYTES: u64 = (1 << 44) - PAGE_BYTES;
+
+/// What `fallocate` does to a range of bytes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Allocation {
+    pub(crate) reserves: bool,
+    pub(crate) zeroes: bool,
+    /// Whether the file grows to the end of the range.
+    pub(crate) extends: bool,
+}
 
 impl Storage {
     /// Reads at an offset, or else at the file's own position.
@@ -27,7 +42,7 @@ impl Storage {
     ) -> Result<Vec<u8>, Errno> {
         let open = &mut self.open[file];
         let inode = &self.tree[open.inode];
-        if inode.is_on_disk && self.disk.next_read_fails() {
+        if inode.is_on_disk && self.disk.next_read_fails(world.now) {
             world.faults.count_name("read_error", 1);
             return Err(Errno::EIO);
         }
@@ -52,36 +67,57 @@ impl Storage {
         world: &mut World,
         id: InodeId,
         offset: u64,
-        mut bytes: &[u8],
+        bytes: &[u8],
     ) -> Result<u64, Errno> {
         world.hash_bytes(bytes);
-        let is_on_disk = self.tree[id].is_on_disk;
-        let mut failure = self.disk.write_error.take_if(|_| is_on_disk);
-        self.disk.has_failed |= failure.is_some();
-        if failure.is_none()
-            && let Some(errno) = self.failure_of(world, id, Space::Needed)
-        {
+        if offset >= MAX_FILE_BYTES {
+            return Err(Errno::EFBIG);
+        }
+        let wanted = offset..MAX_FILE_BYTES.min(offset + bytes.len() as u64);
+        self.find_stores(id, &wanted);
+        let end = self.end_of_write(world, id, &wanted);
+        let range = offset..end.unwrap_or(wanted.end);
+        let len = range.end - offset;
+        if end.is_ok() {
+            self.tree.note_write(id, self.date(world));
+            let (blocks, pages) = (self.missing_blocks(id, &range), touched_pages(&range));
+            let appended = offset.max(self.tree[id].len())..range.end;
+            self.tree.file(id).ok_or(Errno::EINVAL)?.write(offset, &bytes[..len as usize]);
+            self.mark_dirty(id, pages.clone());
+            self.journal_write(id, world.now, appended);
+            self.charge(id, blocks, pages.end - pages.start);
+        }
+        let operation = |path| DiskOperation::write(path, offset, len);
+        self.note_operation(world, id, Moment::Write, operation, end.err()).map(|()| len)
+    }
+
+    /// How far a write gets before a fault or the disk's size stops it.
+    fn end_of_write(
+        &mut self,
+        world: &mut World,
+        id: InodeId,
+        bytes: &Range<u64>,
+    ) -> Result<u64, Errno> {
+        if let Some(errno) = self.disk.write_error.take_if(|_| self.tree[id].is_on_disk) {
+            self.disk.note_result(world.now, true);
+            return Err(errno);
+        }
+        let mut end = self.end_of_space(id, bytes);
+        if end == bytes.start && !bytes.is_empty() {
+            return Err(Errno::ENOSPC);
+        }
+        if let Some(errno) = self.failure_of(world, id, bytes) {
             // Linux reports a write that fails half way by a short count, and by an error at the
             // next one. It gets its pages and blocks one by one, so it never gives up within a
             // sector.
-            let end = offset + self.disk.chance.below(2 * bytes.len() as u64);
-            let done = (end - end % SECTOR_BYTES).saturating_sub(offset) as usize;
-            match (1..bytes.len()).contains(&done) {
-                true => (bytes, self.disk.write_error) = (&bytes[..done], Some(errno)),
-                false => failure = Some(errno),
-            }
+            let cut = bytes.start + self.disk.chance.below(2 * (end - bytes.start).max(1));
+            end = Some(cut - cut % SECTOR_BYTES)
+                .filter(|cut| (bytes.start + 1..end).contains(cut))
+                .ok_or(errno)?;
+            // A full disk refuses the next write by itself, if that needs space.
+            self.disk.write_error = Some(errno).filter(|errno| *errno != Errno::ENOSPC);
         }
-        if failure.is_none() {
-            self.tree.note_write(id, self.date(world));
-            let contents = self.tree[id].contents().ok_or(Errno::EINVAL)?;
-            contents.write(offset, bytes);
-            if !is_on_disk {
-                contents.forget_history();
-            }
-        }
-        let len = bytes.len() as u64;
-        let operation = |path| DiskOperation::write(path, offset, len);
-        self.note_operation(world, id, Moment::Write, operation, failure).map(|()| len)
+        Ok(end)
     }
 
     pub(crate) fn set_len(
@@ -92,35 +128,90 @@ impl Storage {
     ) -> Result<(), Errno> {
         if self.tree[id].format() != libc::S_IFREG || (len as i64) < 0 {
             return Err(Errno::EINVAL);
+        } else if len > MAX_FILE_BYTES {
+            return Err(Errno::EFBIG);
         }
-        let space = if len > self.tree[id].len() { Space::Needed } else { Space::NotNeeded };
-        let failure = self.failure_of(world, id, space);
+        let failure = self.failure_of(world, id, &(0..0));
         if failure.is_none() {
             self.tree.note_write(id, self.date(world));
-            self.tree[id].contents().ok_or(Errno::EINVAL)?.set_len(len);
+            self.tree.file(id).ok_or(Errno::EINVAL)?.set_len(len);
+            self.tree.change_file(id, FileChange::SetLen(len));
         }
-        self.note_operation(
-            world,
-            id,
-            Moment::Write,
-            |path| DiskOperation::set_len(path, len),
-            failure,
-        )
+        let operation = |path| DiskOperation::set_len(path, len);
+        self.note_operation(world, id, Moment::Write, operation, failure)
+    }
+
+    /// Carries out `fallocate` on a regular file.
+    pub(crate) fn allocate(
+        &mut self,
+        world: &mut World,
+        id: InodeId,
+        bytes: Range<u64>,
+        how: Allocation,
+    ) -> Result<(), Errno> {
+        if bytes.end > MAX_FILE_BYTES {
+            return Err(Errno::EFBIG);
+        }
+        let reserved = if how.reserves { bytes.clone() } else { 0..0 };
+        let failure = match self.end_of_space(id, &reserved) == reserved.end {
+            true => self.failure_of(world, id, &reserved),
+            false => Some(Errno::ENOSPC),
+        };
+        let old_len = self.tree[id].len();
+        let len = if how.extends { old_len.max(bytes.end) } else { old_len };
+        if failure.is_none() {
+            let blocks = self.missing_blocks(id, &reserved);
+            self.tree.note_write(id, self.date(world));
+            let file = self.tree.file(id).ok_or(Errno::EINVAL)?;
+            if how.zeroes {
+                file.punch_hole(&bytes);
+            }
+            if len > old_len {
+                file.set_len(len);
+            }
+            file.blocks.insert(touched_pages(&reserved));
+            // ext4's length on the disk may lag behind, and catches up as far as the call reaches.
+            let reaches = how.extends || (how.zeroes && bytes.start <= len);
+            self.tree
+                .change_file(id, FileChange::Grow(if reaches { len.min(bytes.end) } else { 0 }));
+            if how.zeroes {
+                self.tree.change_file(id, FileChange::Zero(bytes.clone()));
+            }
+            self.charge(id, blocks, 0);
+        }
+        let operation = |path| match how.zeroes {
+            true => DiskOperation::write(path, bytes.start, bytes.end - bytes.start),
+            false => DiskOperation::set_len(path, len),
+        };
+        self.note_operation(world, id, Moment::Write, operation, failure)
     }
 
     pub(crate) fn seek(&mut self, file: FileId, offset: i64, from: i32) -> Result<u64, Errno> {
-        let open = self.open.get_mut(&file).ok_or(Errno::ESPIPE)?;
-        let len = self.tree[open.inode].len();
+        if !(libc::SEEK_SET..=libc::SEEK_HOLE).contains(&from) {
+            return Err(Errno::EINVAL);
+        }
+        let open = self.open.get(&file).ok_or(Errno::ESPIPE)?;
+        let (id, own, len) = (open.inode, open.offset, self.tree[open.inode].len());
         let position = match from {
-            libc::SEEK_DATA | libc::SEEK_HOLE if offset as u64 >= len => return Err(Errno::ENXIO),
-            libc::SEEK_SET | libc::SEEK_DATA => Some(offset as u64),
-            libc::SEEK_CUR => open.offset.checked_add_signed(offset),
+            _ if matches!(self.tree[id].kind, InodeKind::Device(_)) => Some(0),
+            libc::SEEK_SET => Some(offset as u64),
+            libc::SEEK_CUR => own.checked_add_signed(offset),
             libc::SEEK_END => len.checked_add_signed(offset),
-            libc::SEEK_HOLE => Some(len),
-            _ => None,
+            _ if offset as u64 >= len => return Err(Errno::ENXIO),
+            _ => {
+                self.find_stores(id, &(offset as u64..len));
+                match (self.tree.file(id), from) {
+                    (Some(it), libc::SEEK_DATA) => {
+                        Some(it.next_data(offset as u64).ok_or(Errno::ENXIO)?)
+                    }
+                    (Some(it), _) => Some(it.next_hole(offset as u64)),
+                    (None, _) => Some(if from == libc::SEEK_DATA { offset as u64 } else { len }),
+                }
+            }
         };
-        open.offset = position.filter(|position| *position as i64 >= 0).ok_or(Errno::EINVAL)?;
-        Ok(open.offset)
+        let position = position.filter(|position| *position as i64 >= 0).ok_or(Errno::EINVAL)?;
+        self.open[file].offset = position;
+        Ok(position)
     }
 
     pub(super) fn date(&self, world: &World) -> u64 {
@@ -151,7 +242,10 @@ impl Storage {
         failure.map_or(Ok(()), Err)
     }
 
-    fn failure_of(&mut self, world: &mut World, id: InodeId, space: Space) -> Option<Errno> {
+    /// The error with which a fault ends a change that needs blocks for these bytes.
+    fn failure_of(&mut self, world: &mut World, id: InodeId, bytes: &Range<u64>) -> Option<Errno> {
+        let space =
+            if self.missing_blocks(id, bytes) > 0 { Space::Needed } else { Space::NotNeeded };
         self.tree[id].is_on_disk.then(|| self.disk.next_failure(world, space)).flatten()
     }
 }

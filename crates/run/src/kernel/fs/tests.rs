@@ -8,6 +8,7 @@ use super::{
     Actor, Contents, Entry, Follow, InodeId, InodeKind, Lookup, Mounts, Replacement, Storage,
     Walked,
 };
+use super::{FileSync, SyncKind, SyncScope, WHOLE_FILE};
 use crate::DATA_DIRECTORY;
 use crate::kernel::config::Config;
 use crate::kernel::ids::FileId;
@@ -53,7 +54,8 @@ impl Machine {
 
     fn sync(&mut self, path: &str) {
         let inode = self.entry(path).unwrap().inode().unwrap();
-        assert!(self.storage.make_durable(&mut self.world, inode));
+        let sync = FileSync { inode, file: FileId(0), bytes: WHOLE_FILE, kind: SyncKind::Full };
+        assert!(self.storage.make_durable(&mut self.world, &SyncScope::Files(vec![sync])));
     }
 
     fn rename(&mut self, old: &str, new: &str) -> Result<(), Errno> {

@@ -128,6 +128,10 @@ impl Tree {
         id
     }
 
+    pub(super) fn inodes(&self) -> &BTreeMap<InodeId, Inode> {
+        &self.inodes
+    }
+
     pub(crate) fn hold(&mut self, id: InodeId) {
         self[id].holds += 1;
     }

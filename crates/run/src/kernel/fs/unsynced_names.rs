@@ -1,15 +1,23 @@
-//! Changes of names: how they become durable, and how a loss of power undoes the others.
+//! Changes of names and of other metadata: how they become durable, and how a loss of power undoes
+//! the others.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 
-use quorate_engine::Stream;
 use quorate_engine::trace::DiskOperation;
 
+use super::contents::Contents;
 use super::inode::InodeId;
-use super::journal::Edit;
+use super::journal::{Change, Edit, SyncKind};
+use super::stored::FileChange;
 use super::tree::Tree;
-use crate::machine_settings::FileSystem;
+
+/// What a loss of power has taken from the journal.
+#[derive(Debug, Default)]
+pub(super) struct LostChanges {
+    pub(super) names: Vec<DiskOperation>,
+    pub(super) of_files: BTreeMap<InodeId, Vec<(u64, FileChange)>>,
+}
 
 impl Tree {
     pub(super) fn edit(&self, directory: InodeId, name: &OsStr, after: Option<InodeId>) -> Edit {
@@ -17,13 +25,59 @@ impl Tree {
     }
 
     pub(super) fn change(&mut self, edits: Vec<Edit>, operation: DiskOperation, time: u64) {
+        let is_on_disk = self[edits[0].directory].is_on_disk;
+        for inode in edits.iter().flat_map(Edit::inodes).filter(|_| is_on_disk) {
+            let is_new = self[inode].names.is_empty();
+            self.journal.touch(inode, if is_new { SyncKind::Data } else { SyncKind::Full });
+            self.hold(inode);
+        }
         for edit in &edits {
             self.set_entry(edit.directory, &edit.name, edit.after);
             self.note_write(edit.directory, time);
         }
-        if self[edits[0].directory].is_on_disk {
-            edits.iter().flat_map(Edit::inodes).for_each(|inode| self.hold(inode));
-            self.journal.changes.push((edits, operation));
+        if is_on_disk {
+            self.journal.add(Change::Names(edits, operation));
+        }
+    }
+
+    /// `None` if the inode is freed, or is no regular file.
+    pub(super) fn file(&mut self, id: InodeId) -> Option<&mut Contents> {
+        self.inodes().contains_key(&id).then(|| self[id].contents())?
+    }
+
+    /// Notes a change of a file's metadata.
+    pub(super) fn change_file(&mut self, id: InodeId, change: FileChange) {
+        if self[id].is_on_disk {
+            self.file(id).into_iter().for_each(|file| file.stored.begin(&change));
+            self.journal.touch(id, SyncKind::Data);
+            self.journal.add(Change::File(id, change));
+        }
+    }
+
+    pub(super) fn commit_all(&mut self) {
+        self.journal.take_all().into_iter().for_each(|(number, it)| self.commit(number, it));
+    }
+
+    /// Makes the metadata durable that a sync of this inode covers.
+    pub(super) fn commit_for(&mut self, id: InodeId, kind: SyncKind) {
+        if !self.journal.is_ext4() {
+            let changes = self.journal.take_changes_of(id);
+            changes.into_iter().for_each(|(number, change)| self.commit(number, change));
+        } else if self[id].is_directory()
+            || self.journal.touched.get(&id).is_some_and(|needed| kind >= *needed)
+        {
+            self.commit_all();
+        }
+    }
+
+    fn commit(&mut self, number: u64, change: Change) {
+        match change {
+            Change::Names(edits, _) => self.forget(&edits),
+            Change::File(id, change) => {
+                if let Some(file) = self.file(id) {
+                    file.stored.commit(number, change);
+                }
+            }
         }
     }
 
@@ -31,48 +85,31 @@ impl Tree {
         edits.iter().flat_map(Edit::inodes).for_each(|inode| self.release(inode));
     }
 
-    /// Makes the names durable that a sync of this inode covers.
-    pub(super) fn sync_names(&mut self, inode: InodeId) {
-        if self.journal.file_system == FileSystem::Journaled {
-            return self.sync_all_names();
+    /// Commits the changes whose numbers `keeps` chooses, and undoes the others.
+    pub(super) fn lose_changes(&mut self, mut keeps: impl FnMut(u64) -> bool) -> LostChanges {
+        let (changes, mut lost) = (self.journal.take_all(), LostChanges::default());
+        for change in changes.values().rev() {
+            let Change::Names(edits, _) = change else { continue };
+            edits.iter().rev().for_each(|it| self.set_entry(it.directory, &it.name, it.before));
         }
-        // A change cannot be durable without the earlier ones of the same names.
-        let mut durable: Vec<Edit> = Vec::new();
-        for position in (0..self.journal.changes.len()).rev() {
-            let is_covered = |edit: &Edit| {
-                edit.directory == inode || durable.iter().any(|it| it.has_same_name(edit))
-            };
-            if self.journal.changes[position].0.iter().any(is_covered) {
-                durable.extend(self.journal.changes.remove(position).0);
+        for (number, change) in changes {
+            match (keeps(number), change) {
+                (true, Change::Names(edits, _)) if edits.iter().all(|edit| self.allows(edit)) => {
+                    edits.iter().for_each(|it| self.set_entry(it.directory, &it.name, it.after));
+                    self.forget(&edits);
+                }
+                (_, Change::Names(edits, operation)) => {
+                    lost.names.push(operation);
+                    self.forget(&edits);
+                }
+                // Only a sync or the timer puts a length ahead of its data. A commit that a program's
+                // own sync has begun comes after the data, and no other program uses the disk.
+                (true, Change::File(_, FileChange::Append(_))) => {}
+                (true, change) => self.commit(number, change),
+                (false, Change::File(id, change)) => {
+                    lost.of_files.entry(id).or_default().push((number, change));
+                }
             }
-        }
-        self.forget(&durable);
-    }
-
-    pub(super) fn sync_all_names(&mut self) {
-        std::mem::take(&mut self.journal.changes).iter().for_each(|(edits, _)| self.forget(edits));
-    }
-
-    /// Undoes some of the changes that are not durable, and returns them.
-    pub(super) fn lose_names(&mut self, chance: &mut Stream) -> Vec<DiskOperation> {
-        let (unsynced, mut lost) = (std::mem::take(&mut self.journal.changes), Vec::new());
-        for edit in unsynced.iter().flat_map(|(edits, _)| edits).rev() {
-            self.set_entry(edit.directory, &edit.name, edit.before);
-        }
-        let in_journal = chance.below(unsynced.len() as u64 + 1) as usize;
-        for (position, (change, operation)) in unsynced.into_iter().enumerate() {
-            let is_kept = match self.journal.file_system {
-                FileSystem::Journaled => position < in_journal,
-                FileSystem::Posix => chance.chance(500_000),
-            };
-            if is_kept && change.iter().all(|edit| self.allows(edit)) {
-                change
-                    .iter()
-                    .for_each(|edit| self.set_entry(edit.directory, &edit.name, edit.after));
-            } else {
-                lost.push(operation);
-            }
-            self.forget(&change);
         }
         lost
     }

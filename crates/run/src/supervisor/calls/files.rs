@@ -1,24 +1,22 @@
-//! The calls that write, resize and sync files.
+//! The calls that read, write and resize files.
 
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
-use quorate_engine::Nanos;
+use quorate_vfs::SECTOR_BYTES;
 
 use super::paths::{At, resolve};
+use super::syncs::{self, usable};
 use super::target::{Target, refuse_change};
-use crate::kernel::call_progress::SyncStage;
-use crate::kernel::clocks::Deadline;
-use crate::kernel::fs::{InodeId, OpenInode, WRITE};
+use crate::kernel::fs::{Allocation, FileSync, InodeId, OpenInode, SyncKind, WRITE};
 use crate::kernel::ids::FileId;
-use crate::machine_settings::Moment;
-use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, done, fail, require};
+use crate::supervisor::answer::{Answer, NoResult, done, fail, require};
 use crate::supervisor::arguments::Fd;
 use crate::supervisor::buffers::Buffers;
 use crate::supervisor::call::Call;
 
-/// A file takes memory up to the last byte that was written.
-const MAX_WRITTEN_BYTES: u64 = 2 << 30;
+/// A large transfer passes through the supervisor's memory in parts of this size.
+const PART_BYTES: usize = 4 << 20;
 
 /// `otherwise` is the error for a file of another kind.
 pub(super) fn opened<'a>(
@@ -29,45 +27,105 @@ pub(super) fn opened<'a>(
     call.storage().0.opened(id).ok_or(otherwise)
 }
 
+/// Checks that a transfer ends at a valid offset, and that one with `O_DIRECT` has whole sectors.
+fn check_transfer(
+    call: &mut Call<'_>,
+    inode: InodeId,
+    flags: OFlag,
+    at: u64,
+    buffers: &Buffers,
+) -> Answer<()> {
+    let is_direct = flags.contains(OFlag::O_DIRECT) && call.tree()[inode].is_on_disk;
+    let is_aligned = at.is_multiple_of(SECTOR_BYTES) && buffers.is_aligned(SECTOR_BYTES);
+    let fits = at.saturating_add(buffers.len() as u64) <= i64::MAX as u64;
+    require(fits && (!is_direct || is_aligned || buffers.len() == 0), Errno::EINVAL)
+}
+
+/// Repeats `part`, which gets the count so far, until it moves less than it could. An error after
+/// the first part only ends the transfer.
+fn in_parts(len: usize, mut part: impl FnMut(usize) -> Answer) -> Answer {
+    let mut moved = 0;
+    loop {
+        let count = match part(moved) {
+            Err(NoResult::Failed(_)) if moved > 0 => 0,
+            count => count? as usize,
+        };
+        moved += count;
+        if count < PART_BYTES || moved == len {
+            return Ok(moved as u64);
+        }
+    }
+}
+
+pub(super) fn read(call: &mut Call<'_>, id: FileId, offset: Option<u64>, into: &Buffers) -> Answer {
+    let &mut OpenInode { inode, offset: position, .. } = opened(call, id, Errno::EINVAL)?;
+    let (at, mut flags) = (offset.unwrap_or(position), call.kernel.descriptors[id].flags);
+    let is_regular = call.tree()[inode].format() == libc::S_IFREG;
+    if !is_regular || at >= call.tree()[inode].len() {
+        flags.remove(OFlag::O_DIRECT);
+    }
+    check_transfer(call, inode, flags, at, into)?;
+    let (storage, world) = call.storage();
+    let count = in_parts(into.len(), |moved| {
+        let len = PART_BYTES.min(into.len() - moved);
+        into.write(moved, &storage.read(world, id, Some(at + moved as u64), len)?)
+    })?;
+    if offset.is_none() && is_regular {
+        opened(call, id, Errno::EINVAL)?.offset = at + count;
+    }
+    Ok(count)
+}
+
 pub(super) fn write(
     call: &mut Call<'_>,
     id: FileId,
     offset: Option<u64>,
     from: &Buffers,
 ) -> Answer {
-    let (flags, len) = (call.kernel.descriptors[id].flags, from.len() as u64);
-    let &mut OpenInode { inode, offset: position, .. } = opened(call, id, Errno::EINVAL)?;
-    if call.tree()[inode].format() != libc::S_IFREG || len == 0 {
-        return Ok(len);
+    write_as(call, id, call.kernel.descriptors[id].flags, offset, from)
+}
+
+/// Writes as if the file were open with these flags.
+pub(super) fn write_as(
+    call: &mut Call<'_>,
+    id: FileId,
+    flags: OFlag,
+    offset: Option<u64>,
+    from: &Buffers,
+) -> Answer {
+    if syncs::is_under_way(call) {
+        return syncs::resume(call).map(|_| call.progress().moved);
     }
-    if !call.is_retry {
-        let is_appending = flags.contains(OFlag::O_APPEND);
-        let at = if is_appending { call.tree()[inode].len() } else { offset.unwrap_or(position) };
-        if at.saturating_add(len) > MAX_WRITTEN_BYTES {
-            return Err(NoResult::Refused {
-                action:
-                    "writes more than 2 GiB into a file, and simulated files are kept in memory"
-                        .to_owned(),
-                remedy: "tell it to use smaller files",
-            });
-        }
+    let &mut OpenInode { inode, offset: position, .. } = opened(call, id, Errno::EINVAL)?;
+    if call.tree()[inode].format() != libc::S_IFREG || from.len() == 0 {
+        return Ok(from.len() as u64);
+    }
+    let is_appending = flags.contains(OFlag::O_APPEND);
+    let at = if is_appending { call.tree()[inode].len() } else { offset.unwrap_or(position) };
+    check_transfer(call, inode, flags, at, from)?;
+    let written = in_parts(from.len(), |moved| {
         let (storage, world) = call.storage();
-        let written = storage.write(world, inode, at, &from.read_all()?)?;
-        if offset.is_none() {
-            opened(call, id, Errno::EINVAL)?.offset = at + written;
-        }
-        if written < len {
-            return Ok(written);
-        }
+        let count =
+            storage.write(world, inode, at + moved as u64, &from.read(moved, PART_BYTES)?)?;
+        syncs::check_shortage(call).map(|()| count)
+    })?;
+    let bytes = at..at + written;
+    if offset.is_none() {
+        opened(call, id, Errno::EINVAL)?.offset = bytes.end;
+    }
+    if flags.contains(OFlag::O_DIRECT) {
+        call.storage().0.start_write_back(inode, &bytes);
     }
     if flags.contains(OFlag::O_DSYNC) {
-        sync(call, inode)?;
+        let kind = if flags.contains(OFlag::O_SYNC) { SyncKind::Full } else { SyncKind::Data };
+        call.progress().moved = written;
+        syncs::begin(call, vec![FileSync { inode, file: id, bytes, kind }])?;
     }
-    Ok(len)
+    Ok(written)
 }
 
 pub(super) fn seek(call: &mut Call<'_>, fd: Fd, offset: i64, from: i32) -> Answer {
-    let file = call.file(fd)?;
+    let (file, _) = usable(call, fd)?;
     Ok(call.storage().0.seek(file, offset, from)?)
 }
 
@@ -77,6 +135,7 @@ pub(super) fn set_len(call: &mut Call<'_>, inode: InodeId, len: u64) -> Answer {
 }
 
 pub(super) fn truncate(call: &mut Call<'_>, at: At, len: u64) -> Answer {
+    require(len as i64 >= 0, Errno::EINVAL)?;
     match resolve(call, at)? {
         Target::Host(host) => refuse_change(&host, "truncates"),
         Target::Entry(entry) => {
@@ -90,72 +149,28 @@ pub(super) fn truncate(call: &mut Call<'_>, at: At, len: u64) -> Answer {
     }
 }
 
-fn writable_inode(call: &mut Call<'_>, fd: Fd) -> Answer<InodeId> {
-    let file = call.file(fd)?;
-    require(call.kernel.descriptors[file].is_writable(), Errno::EINVAL)?;
-    Ok(opened(call, file, Errno::EINVAL)?.inode)
-}
-
 pub(super) fn ftruncate(call: &mut Call<'_>, fd: Fd, len: u64) -> Answer {
-    let inode = writable_inode(call, fd)?;
-    set_len(call, inode, len)
+    require(len as i64 >= 0, Errno::EINVAL)?;
+    let (file, inode) = usable(call, fd)?;
+    require(call.kernel.descriptors[file].is_writable(), Errno::EINVAL)?;
+    set_len(call, inode.ok_or(Errno::EINVAL)?, len)
 }
 
-pub(super) fn fallocate(call: &mut Call<'_>, fd: Fd, mode: i32, offset: u64, len: u64) -> Answer {
-    let (inode, end) = (writable_inode(call, fd)?, offset.saturating_add(len));
-    require(len > 0 && end as i64 > 0, Errno::EINVAL)?;
-    match mode {
-        0 if end > call.tree()[inode].len() => set_len(call, inode, end),
-        0 | libc::FALLOC_FL_KEEP_SIZE => Ok(0),
-        _ => fail(Errno::EOPNOTSUPP),
-    }
-}
-
-pub(super) fn fsync(call: &mut Call<'_>, fd: Fd) -> Answer {
-    let Ok(file) = call.file(fd) else { return call.answer_for_host(fd, Ok(0)) };
-    let inode = opened(call, file, Errno::EINVAL)?.inode;
-    sync(call, inode)
-}
-
-/// Takes a sync to its next stage.
-pub(super) fn sync(call: &mut Call<'_>, inode: InodeId) -> Answer {
-    if !call.tree()[inode].is_on_disk {
-        return Ok(0);
-    }
-    let (node, stage) = (call.node, call.progress().sync);
-    if stage.is_some() && !call.is_timed_out() {
-        return block([], OnSignal::Ignore);
-    }
-    let (storage, world) = call.storage();
-    let (next, takes) = match stage {
-        None => {
-            // The faults that wait for this moment come before any effect.
-            world.reach(node, Moment::Sync);
-            match storage.disk.next_sync_is_early() {
-                true => (SyncStage::Early, Nanos::ZERO),
-                false => (SyncStage::Late, storage.disk.sync_time(world)),
-            }
-        }
-        Some(SyncStage::Early) => {
-            let has_failed = !storage.make_durable(world, inode);
-            (SyncStage::Over { has_failed }, storage.disk.sync_time(world))
-        }
-        Some(SyncStage::Late) => {
-            let has_failed = !storage.make_durable(world, inode);
-            return done(storage.end_sync(world, inode, has_failed));
-        }
-        Some(SyncStage::Over { has_failed }) => {
-            return done(storage.end_sync(world, inode, has_failed));
-        }
+pub(super) fn fallocate(call: &mut Call<'_>, fd: Fd, mode: i32, offset: i64, len: i64) -> Answer {
+    let (file, inode) = usable(call, fd)?;
+    require(offset >= 0 && len > 0, Errno::EINVAL)?;
+    let extends = mode & libc::FALLOC_FL_KEEP_SIZE == 0;
+    let (reserves, zeroes) = match mode & !libc::FALLOC_FL_KEEP_SIZE {
+        0 => (true, false),
+        libc::FALLOC_FL_ZERO_RANGE => (true, true),
+        libc::FALLOC_FL_PUNCH_HOLE if !extends => (false, true),
+        _ => return fail(Errno::EOPNOTSUPP),
     };
-    let (deadline, progress) = (Deadline::World(world.now + takes), call.progress());
-    (progress.sync, progress.deadline) = (Some(next), Some(deadline));
-    block([], OnSignal::Ignore)
-}
-
-pub(super) fn sync_all(call: &mut Call<'_>) -> Answer {
+    require(call.kernel.descriptors[file].is_writable(), Errno::EBADF)?;
+    require(!syncs::is_pipe(call, file), Errno::ESPIPE)?;
+    let inode =
+        inode.filter(|it| call.tree()[*it].format() == libc::S_IFREG).ok_or(Errno::ENODEV)?;
+    let bytes = offset as u64..offset as u64 + len as u64;
     let (storage, world) = call.storage();
-    require(!storage.disk.next_sync_fails(world), Errno::EIO)?;
-    storage.write_back();
-    Ok(0)
+    done(storage.allocate(world, inode, bytes, Allocation { reserves, zeroes, extends }))
 }

@@ -9,24 +9,16 @@ use crate::kernel::descriptors::{FileKind, MAX_EVENT_COUNT};
 use crate::kernel::ids::FileId;
 use crate::supervisor::answer::{Answer, NoResult, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
-use crate::supervisor::buffers::{Buffers, Iovec};
+use crate::supervisor::buffers::Buffers;
 use crate::supervisor::call::Call;
 use crate::tracee::SCRATCH_BYTES;
-
-/// An offset of -1 stands for the file's own position.
-pub(super) fn explicit(offset: u64) -> Option<u64> {
-    (offset != u64::MAX).then_some(offset)
-}
 
 pub(super) fn read(call: &mut Call<'_>, id: FileId, into: &Buffers, offset: Option<u64>) -> Answer {
     let counter = |count: u64| (count > 0).then(|| count.to_le_bytes().to_vec());
     let file = &mut call.kernel.descriptors[id];
     require(file.is_readable(), Errno::EBADF)?;
     let bytes = match &mut file.kind {
-        FileKind::Inode => {
-            let (storage, world) = call.storage();
-            Some(storage.read(world, id, offset, into.len())?)
-        }
+        FileKind::Inode => return files::read(call, id, offset, into),
         _ if offset.is_some() => return fail(Errno::ESPIPE),
         FileKind::Socket => return Ok(transfer::receive(call, id, into, MsgFlags::empty())?.len),
         FileKind::Output(_) | FileKind::Epoll(_) => return fail(Errno::EINVAL),
@@ -83,18 +75,6 @@ pub(super) fn write(
         }
         _ => fail(Errno::EINVAL),
     }
-}
-
-pub(super) fn pwritev(
-    call: &mut Call<'_>,
-    fd: Fd,
-    parts: Ptr<Iovec>,
-    count: usize,
-    offset: u64,
-    flags: i32,
-) -> Answer {
-    require(flags == 0, Errno::EOPNOTSUPP)?;
-    write(call, call.file(fd)?, &Buffers::many(call, parts, count)?, explicit(offset))
 }
 
 /// Copies through the caller's scratch memory, so each call moves only a little.

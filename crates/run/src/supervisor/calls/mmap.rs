@@ -1,19 +1,27 @@
 //! Mapped files. A program maps a copy of the file that Linux keeps in memory.
 
+use std::ops::Range;
+
 use nix::errno::Errno;
-use nix::libc;
+use nix::fcntl::OFlag;
 use nix::sys::mman::{MapFlags, MsFlags, ProtFlags};
 use syscalls::Sysno;
 
-use super::files;
-use crate::kernel::fs::{Device, InodeKind};
-use crate::supervisor::answer::{Answer, fail, require};
+use super::syncs;
+use crate::kernel::fs::{Device, FileSync, InodeId, InodeKind, PAGE_BYTES, SyncKind};
+use crate::kernel::ids::FileId;
+use crate::supervisor::answer::{Answer, NoResult, fail, require};
 use crate::supervisor::arguments::Fd;
 use crate::supervisor::call::Call;
-use crate::tracee::SharedPages;
+use crate::tracee::{Mapping, SharedPages};
 
-/// In a memory map, the number of a simulated file's inode follows this.
-const NAME_PREFIX: &str = "quorate-inode-";
+/// A part of one of the caller's mappings.
+struct Part {
+    /// Where it lies in its file.
+    bytes: Range<u64>,
+    /// The simulated file that it shares.
+    file: Option<(InodeId, FileId)>,
+}
 
 pub(super) fn map(
     call: &mut Call<'_>,
@@ -28,44 +36,79 @@ pub(super) fn map(
         let (protection, flags) = (protection.bits() as u64, flags.bits() as u32);
         call.execute(Sysno::mmap, &[address, len, protection, flags.into(), fd, offset])
     };
-    let id = call.file(fd)?;
-    let stores = flags.contains(MapFlags::MAP_SHARED) && protection.contains(ProtFlags::PROT_WRITE);
-    let file = &call.kernel.descriptors[id];
-    require(file.is_readable() && (file.is_writable() || !stores), Errno::EACCES)?;
-    let inode = files::opened(call, id, Errno::ENODEV)?.inode;
-    let inode = &mut call.tree()[inode];
-    let path = match &mut inode.kind {
-        InodeKind::File(contents) => SharedPages::path_of(
-            contents.copy_for_mapping(&format!("{NAME_PREFIX}{}", inode.number), stores)?,
-        ),
-        InodeKind::Device(Device::Zero) => {
-            return map(call, flags | MapFlags::MAP_ANONYMOUS, u64::MAX, 0);
-        }
-        _ => return fail(Errno::ENODEV),
-    };
-    // A read-only mapping must never become writable, since its writes would go unnoticed.
-    let access = if stores { libc::O_RDWR } else { libc::O_RDONLY };
-    let copy = call.execute(Sysno::open, &[call.write_scratch(&path)?, access as u64])?;
+    require(offset.is_multiple_of(PAGE_BYTES), Errno::EINVAL)?;
+    let (id, inode) = syncs::usable(call, fd)?;
+    let (file, is_shared) = (&call.kernel.descriptors[id], flags.contains(MapFlags::MAP_SHARED));
+    let (access, may_store) = (file.flags & OFlag::O_ACCMODE, is_shared && file.is_writable());
+    let stores = is_shared && protection.contains(ProtFlags::PROT_WRITE);
+    require(len > 0, Errno::EINVAL)?;
+    require(file.is_readable() && (may_store || !stores), Errno::EACCES)?;
+    let inode = inode.ok_or(Errno::ENODEV)?;
+    if matches!(call.tree()[inode].kind, InodeKind::Device(Device::Zero)) {
+        return map(call, flags | MapFlags::MAP_ANONYMOUS, u64::MAX, 0);
+    }
+    let Some(copy) = call.storage().0.copy_for_mapping(id) else { return fail(Errno::ENODEV) };
+    let path = SharedPages::path_of(copy?);
+    let copy = call.execute(Sysno::open, &[call.write_scratch(&path)?, access.bits() as u64])?;
     let mapped = map(call, flags, copy, offset);
     call.execute(Sysno::close, &[copy])?;
+    if mapped.is_ok() && stores {
+        call.storage().0.expect_stores(inode);
+    } else if mapped.is_ok() && may_store {
+        call.storage().0.write_protected.insert(inode);
+    }
     mapped
 }
 
-/// Syncs the whole file that is mapped at an address.
-pub(super) fn sync(call: &mut Call<'_>, address: u64, flags: MsFlags) -> Answer {
-    let maps = std::fs::read(call.host_proc().join("maps")).unwrap_or_default();
-    let maps = String::from_utf8_lossy(&maps);
-    let holds_it = |line: &&str| {
-        let mut bounds =
-            line.split(['-', ' ']).map(|digits| u64::from_str_radix(digits, 16).unwrap_or(0));
-        bounds.next() <= Some(address) && Some(address) < bounds.next()
-    };
-    let line = maps.lines().find(holds_it).ok_or(Errno::ENOMEM)?;
-    let number =
-        line.split_once(NAME_PREFIX).and_then(|(_, rest)| rest.split(' ').next()?.parse().ok());
-    let tree = call.tree();
-    match tree.walk().into_iter().find(|(_, inode)| Some(tree[*inode].number) == number) {
-        Some((_, inode)) if flags.contains(MsFlags::MS_SYNC) => files::sync(call, inode),
-        _ => Ok(0),
+/// A sync has to compare a file with its copy, but only after a mapping has become writable.
+pub(super) fn protect(
+    call: &mut Call<'_>,
+    address: u64,
+    len: u64,
+    protection: ProtFlags,
+) -> Answer {
+    if protection.contains(ProtFlags::PROT_WRITE) && !call.storage().0.write_protected.is_empty() {
+        let mappings = mappings(call, address..address.saturating_add(len));
+        for (inode, _) in mappings.into_iter().filter_map(|mapping| mapping.file) {
+            call.storage().0.expect_stores(inode);
+        }
     }
+    Err(NoResult::Passed)
+}
+
+pub(super) fn sync(call: &mut Call<'_>, address: u64, len: u64, flags: MsFlags) -> Answer {
+    if syncs::is_under_way(call) {
+        return syncs::resume(call);
+    } else if flags - MsFlags::MS_INVALIDATE != MsFlags::MS_SYNC
+        || !address.is_multiple_of(PAGE_BYTES)
+    {
+        return Err(NoResult::Passed);
+    }
+    let len = len.checked_next_multiple_of(PAGE_BYTES).unwrap_or(0);
+    let mappings = mappings(call, address..address.checked_add(len).ok_or(Errno::ENOMEM)?);
+    require(
+        mappings.iter().map(|part| part.bytes.end - part.bytes.start).sum::<u64>() == len,
+        Errno::ENOMEM,
+    )?;
+    let files = mappings.into_iter().filter_map(|Part { bytes, file }| {
+        file.map(|(inode, file)| FileSync { inode, file, bytes, kind: SyncKind::Data })
+    });
+    syncs::begin(call, files.collect())
+}
+
+/// The parts of the caller's mappings that lie at these addresses.
+fn mappings(call: &mut Call<'_>, wanted: Range<u64>) -> Vec<Part> {
+    let clip = |mapping: Mapping| {
+        let Range { start, end } = mapping.addresses;
+        let addresses =
+            Some(start.max(wanted.start)..end.min(wanted.end)).filter(|it| !it.is_empty())?;
+        let offset = mapping.offset + (addresses.start - start);
+        let file =
+            call.kernel.storage[call.node.index()].mapped_file(&mapping.path.to_string_lossy());
+        Some(Part {
+            bytes: offset..offset + (addresses.end - addresses.start),
+            file: file.filter(|_| mapping.is_shared),
+        })
+    };
+    call.tracees[call.thread].tracee.mappings().into_iter().filter_map(clip).collect()
 }

@@ -21,8 +21,8 @@ use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
 
 const BLOCK_BYTES: u64 = 4096;
-/// The size that every file system reports: 64 GiB.
-const BLOCKS: u64 = 1 << 24;
+/// How many files every file system says that it can hold.
+const INODES: u64 = 1 << 24;
 
 #[derive(Clone, Copy, Debug, Default, Pod, Zeroable)]
 #[repr(C)]
@@ -91,6 +91,7 @@ fn status(call: &mut Call<'_>, at: At) -> Answer<(Stat, Timespec)> {
     let mut birth = None;
     let (user, group) = (call.credentials().user.effective, call.credentials().group.effective);
     let own = Stat { links: 1, user, group, block_bytes: BLOCK_BYTES, ..Stat::default() };
+    let mut allocated = None;
     let stat = match resolve(call, at)? {
         Target::Open(file) => {
             let format = match &call.kernel.descriptors[file].kind {
@@ -103,7 +104,8 @@ fn status(call: &mut Call<'_>, at: At) -> Answer<(Stat, Timespec)> {
             Stat { number: file.0.into(), mode: format | 0o600, ..own }
         }
         Target::Entry(entry) => {
-            let inode = &call.tree()[entry.inode()?];
+            let inode = &mut call.tree()[entry.inode()?];
+            allocated = inode.contents().map(|contents| contents.allocated_bytes());
             let Times { accessed, modified, changed, born } = inode.times;
             birth = Some(timespec(born));
             Stat {
@@ -152,7 +154,10 @@ fn status(call: &mut Call<'_>, at: At) -> Answer<(Stat, Timespec)> {
             }
         }
     };
-    Ok((Stat { sectors: stat.len.div_ceil(512), ..stat }, birth.unwrap_or(stat.times[1])))
+    Ok((
+        Stat { sectors: allocated.unwrap_or(stat.len).div_ceil(512), ..stat },
+        birth.unwrap_or(stat.times[1]),
+    ))
 }
 
 fn is_descriptor_of_host(call: &Call<'_>, at: At) -> Answer<bool> {
@@ -212,15 +217,16 @@ pub(super) fn statfs(call: &mut Call<'_>, at: At, to: Ptr<Statfs>) -> Answer {
         },
     );
     let (storage, world) = call.storage();
-    let free = if is_on_disk && storage.disk.is_full(world) { 0 } else { BLOCKS / 2 };
+    let is_full = is_on_disk && storage.disk.is_full(world);
+    let free = if is_full { 0 } else { storage.free_blocks(is_on_disk) };
     let statfs = Statfs {
         kind: kind as u64,
         block_bytes: BLOCK_BYTES,
-        blocks: BLOCKS,
+        blocks: storage.usage.total_blocks,
         free_blocks: free,
         available_blocks: free,
-        inodes: BLOCKS,
-        free_inodes: BLOCKS / 2,
+        inodes: INODES,
+        free_inodes: INODES / 2,
         longest_name: 255,
         fragment_bytes: BLOCK_BYTES,
         ..Statfs::default()

@@ -10,9 +10,10 @@ use super::paths::At;
 use super::users::{self, Kind::Group, Kind::User};
 use super::{
     attributes, code, descriptors, epoll, exit, files, futex, io, ipc, listing, locks, messages,
-    mmap, names, open, paths, poll, scheduling, signals, socket_options, sockets, spawn, stat,
-    system, time, timers,
+    mmap, names, offsets, open, paths, poll, scheduling, signals, socket_options, sockets, spawn,
+    stat, syncs, system, time, timers,
 };
+use crate::kernel::fs::SyncKind;
 use crate::supervisor::abi::{Timespec, Timeval};
 use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, fail, unsupported};
 use crate::supervisor::arguments::{Argument, Fd, Ptr};
@@ -52,17 +53,20 @@ table! { c:
     // Reading and writing
     read(fd, bytes, len) => io::read(c, c.file(fd)?, &Buffers::one(c, bytes, len), None),
     pread64(fd, bytes, len, offset) =>
-        io::read(c, c.file(fd)?, &Buffers::one(c, bytes, len), Some(offset)),
+        offsets::read(c, fd, &Buffers::one(c, bytes, len), Some(offset), 0),
     readv(fd, parts, count) => io::read(c, c.file(fd)?, &Buffers::many(c, parts, count)?, None),
-    preadv | preadv2(fd, parts, count, offset) =>
-        io::read(c, c.file(fd)?, &Buffers::many(c, parts, count)?, io::explicit(offset)),
+    preadv(fd, parts, count, offset) =>
+        offsets::read(c, fd, &Buffers::many(c, parts, count)?, Some(offset), 0),
+    preadv2(fd, parts, count, offset, _high: u64, flags) =>
+        offsets::read(c, fd, &Buffers::many(c, parts, count)?, offsets::explicit(offset), flags),
     write(fd, bytes, len) => io::write(c, c.file(fd)?, &Buffers::one(c, bytes, len), None),
     pwrite64(fd, bytes, len, offset) =>
-        io::write(c, c.file(fd)?, &Buffers::one(c, bytes, len), Some(offset)),
+        offsets::write(c, fd, &Buffers::one(c, bytes, len), Some(offset), 0),
     writev(fd, parts, count) => io::write(c, c.file(fd)?, &Buffers::many(c, parts, count)?, None),
-    pwritev(fd, parts, count, offset) => io::pwritev(c, fd, parts, count, offset, 0),
+    pwritev(fd, parts, count, offset) =>
+        offsets::write(c, fd, &Buffers::many(c, parts, count)?, Some(offset), 0),
     pwritev2(fd, parts, count, offset, _high: u64, flags) =>
-        io::pwritev(c, fd, parts, count, offset, flags),
+        offsets::write(c, fd, &Buffers::many(c, parts, count)?, offsets::explicit(offset), flags),
     sendfile(to, from, offset, len) => io::sendfile(c, to, from, offset, len),
 
     // Descriptors
@@ -166,17 +170,21 @@ table! { c:
     memfd_create(_name: u64, flags) => open::memfd_create(c, flags),
     getdents64(fd, entries, len) => listing::getdents(c, fd, entries, len),
     lseek(fd, offset, from) => files::seek(c, fd, offset, from),
-    fsync | fdatasync(fd) => files::fsync(c, fd),
-    sync | syncfs() => files::sync_all(c),
+    fsync(fd) => syncs::fsync(c, fd, SyncKind::Full),
+    fdatasync(fd) => syncs::fsync(c, fd, SyncKind::Data),
+    sync() => syncs::sync(c),
+    syncfs(fd) => syncs::syncfs(c, fd),
     truncate(path, len) => files::truncate(c, At::cwd(path), len),
     ftruncate(fd, len) => files::ftruncate(c, fd, len),
     fallocate(fd, mode, offset, len) => files::fallocate(c, fd, mode, offset, len),
     flock(fd, operation) => locks::flock(c, fd, operation),
     mmap(address, len, protection, flags, fd, offset) =>
         code::map(c, address, len, protection, flags, fd, offset),
-    msync(address, _len: u64, flags) => mmap::sync(c, address, flags),
-    // These are advice, and make nothing durable.
-    fadvise64 | readahead | sync_file_range() => Ok(0),
+    mprotect | pkey_mprotect(address, len, protection) => mmap::protect(c, address, len, protection),
+    msync(address, len, flags) => mmap::sync(c, address, len, flags),
+    sync_file_range(fd, offset, len, flags) => syncs::sync_file_range(c, fd, offset, len, flags),
+    fadvise64(fd, _offset: i64, len, advice) => syncs::fadvise(c, fd, len, advice),
+    readahead(fd) => syncs::readahead(c, fd),
 
     // The attributes of files
     stat(path, to) => stat::stat(c, At::cwd(path), to),
@@ -327,7 +335,7 @@ table! { c:
     setfsuid(id) => users::set_for_files(c, User, id),
     setfsgid(id) => users::set_for_files(c, Group, id),
     setgroups(count, from) => users::setgroups(c, count, from),
-    getrlimit | setrlimit | mincore | pkey_mprotect
+    getrlimit | setrlimit | mincore
         | sched_get_priority_min | sched_get_priority_max() => Err(NoResult::Passed),
     // These concern only how fast the real machine is.
     ioprio_set | ioprio_get | mlock | mlock2 | munlock | mlockall | munlockall() => Ok(0),

@@ -1,6 +1,7 @@
 //! Random sequences of system calls, valid and not, have the same results in the simulator as on
 //! the Linux that runs the tests. `PROPTEST_CASES` says how many each area gets.
 
+mod contents;
 mod description;
 mod events;
 mod locks;
@@ -38,6 +39,7 @@ const AREAS: &[(&str, Describe)] = &[
     ("paths", paths::area),
     ("locks", locks::area),
     ("events", events::area),
+    ("contents", contents::area),
     ("timers", timers::area),
     ("processes", processes::area),
     ("futexes", shared_memory::futexes),

@@ -7,7 +7,9 @@ pub(super) const CALLS: &[(Result<(), Errno>, &[Sysno])] = &[
     // They concern only how fast the real machine is.
     (Ok(()), &[ioprio_set, ioprio_get, mlock, mlock2, munlock, mlockall, munlockall]),
     // Linux carries them out.
-    (Ok(()), &[mincore, pkey_mprotect]),
+    (Ok(()), &[mincore]),
+    // It would wait for all disks of the machine that runs the tests.
+    (Ok(()), &[sync]),
     // Linux has it only since 6.6. It is `fchmodat` with flags, and gets no path here.
     (Err(Errno::EFAULT), &[fchmodat2]),
     // Older kernels lack them.

@@ -1,0 +1,162 @@
+//! A machine with a few files in its data directory, and the states in which a loss of power can
+//! leave them.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::path::Path;
+
+use nix::errno::Errno;
+use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
+
+use crate::DATA_DIRECTORY;
+use crate::kernel::config::Config;
+use crate::kernel::fs::{
+    Actor, Allocation, Contents, Entry, FileSync, Follow, InodeId, InodeKind, Lookup, Mounts,
+    Replacement, Storage, SyncKind, SyncScope, WHOLE_FILE, Walked,
+};
+use crate::kernel::ids::FileId;
+use crate::kernel::world::World;
+use crate::machine_settings::FileSystem;
+
+/// More than a tick of Linux's coarse clock.
+pub(super) const STEP_MILLIS: u64 = 12;
+const FILE: FileId = FileId(1);
+
+/// The contents of the files, by their names.
+pub(super) type State = BTreeMap<String, Vec<u8>>;
+
+/// What happens to a file between its opening, which may create it, and its closing.
+#[derive(Clone, Debug)]
+pub(super) enum Step {
+    /// Fills these bytes with a letter.
+    Write(Range<u64>, u8),
+    Append(u64, u8),
+    /// With `O_DSYNC`.
+    WriteAndSync(Range<u64>, u8),
+    /// Truncates the file, and writes this many bytes.
+    Rewrite(u64, u8),
+    Truncate(u64),
+    Allocate(Range<u64>, Allocation),
+    Sync(SyncKind),
+    SyncDirectory,
+    StartWriteBack,
+    RenameTo(&'static str),
+    Remove,
+}
+
+#[derive(Clone)]
+pub(super) struct Machine {
+    pub(super) storage: Storage,
+    pub(super) world: World,
+}
+
+impl Machine {
+    pub(super) fn new(file_system: FileSystem) -> Machine {
+        let config = Config { file_system, ..Config::for_tests(1) };
+        Machine { storage: Storage::new(NodeId(0), &config), world: World::new(config) }
+    }
+
+    fn entry(&self, name: &str) -> Entry {
+        let (mounts, path) =
+            (Mounts::new(&self.world.config), Path::new(DATA_DIRECTORY).join(name));
+        match self.storage.tree.follow(
+            &mounts,
+            None,
+            &path,
+            &mut Lookup::new(Actor::default(), Follow::Yes),
+        ) {
+            Ok(Walked::Entry(entry)) => entry,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    pub(super) fn inode(&mut self, name: &str) -> InodeId {
+        let (entry, kind) = (self.entry(name), InodeKind::File(Contents::default()));
+        entry
+            .node
+            .unwrap_or_else(|| self.storage.create(&mut self.world, &entry, kind, 0o644).unwrap())
+    }
+
+    pub(super) fn sync(
+        &mut self,
+        inode: InodeId,
+        file: FileId,
+        bytes: Range<u64>,
+        kind: SyncKind,
+    ) -> bool {
+        let scope = SyncScope::Files(vec![FileSync { inode, file, bytes, kind }]);
+        self.storage.make_durable(&mut self.world, &scope)
+    }
+
+    fn write(&mut self, id: InodeId, bytes: &Range<u64>, letter: u8) -> Result<(), Errno> {
+        let letters = vec![letter; (bytes.end - bytes.start) as usize];
+        let written = self.storage.write(&mut self.world, id, bytes.start, &letters)?;
+        if written == letters.len() as u64 { Ok(()) } else { Err(Errno::EAGAIN) }
+    }
+
+    /// A short write gives `EAGAIN`.
+    pub(super) fn take(&mut self, name: &str, step: &Step) -> Result<(), Errno> {
+        self.world.now = self.world.now + Nanos::from_millis(STEP_MILLIS);
+        let (id, entry) = (self.inode(name), self.entry(name));
+        let (len, directory) = (self.storage.tree[id].len(), self.inode("."));
+        let synced = |has_succeeded| if has_succeeded { Ok(()) } else { Err(Errno::EIO) };
+        self.storage.open(FILE, id);
+        let result = match step.clone() {
+            Step::Write(bytes, letter) => self.write(id, &bytes, letter),
+            Step::Append(count, letter) => self.write(id, &(len..len + count), letter),
+            Step::WriteAndSync(bytes, letter) => self
+                .write(id, &bytes, letter)
+                .and_then(|()| synced(self.sync(id, FILE, bytes, SyncKind::Data))),
+            Step::Rewrite(count, letter) => self
+                .storage
+                .set_len(&mut self.world, id, 0)
+                .and_then(|()| self.write(id, &(0..count), letter)),
+            Step::Truncate(len) => self.storage.set_len(&mut self.world, id, len),
+            Step::Allocate(bytes, how) => self.storage.allocate(&mut self.world, id, bytes, how),
+            Step::Sync(kind) => synced(self.sync(id, FILE, WHOLE_FILE, kind)),
+            Step::SyncDirectory => synced(self.sync(directory, FILE, WHOLE_FILE, SyncKind::Full)),
+            Step::StartWriteBack => {
+                self.storage.start_write_back(id, &WHOLE_FILE);
+                Ok(())
+            }
+            Step::RenameTo(new) => {
+                let new = self.entry(new);
+                self.storage.rename(&mut self.world, &entry, &new, Replacement::Replace)
+            }
+            Step::Remove => self.storage.unlink(&mut self.world, &entry, false),
+        };
+        self.storage.close(FILE);
+        self.storage.tree.free_unused();
+        result
+    }
+
+    pub(super) fn take_all(&mut self, steps: &[(&str, Step)]) {
+        steps.iter().for_each(|(name, step)| self.take(name, step).unwrap());
+    }
+
+    pub(super) fn state(&mut self) -> State {
+        let mut state = State::new();
+        for (path, id) in self.storage.tree.walk() {
+            if let (Ok(name), Some(file)) =
+                (path.strip_prefix(DATA_DIRECTORY), self.storage.tree.file(id))
+            {
+                state.insert(name.display().to_string(), file.read(0, usize::MAX));
+            }
+        }
+        state
+    }
+
+    pub(super) fn after_loss_of_power(&self, seed: u64) -> State {
+        let mut clone = self.clone();
+        clone.storage.disk.chance = Stream::new(NoiseSeed(seed), "test", 0, 0);
+        clone.storage.lose_power(&mut clone.world);
+        clone.state()
+    }
+}
+
+/// Runs of equal bytes, as in `3a 4093_ 10b`. A zero is `_`.
+pub(super) fn describe(bytes: &[u8]) -> String {
+    let run =
+        |run: &[u8]| format!("{}{}", run.len(), if run[0] == 0 { '_' } else { run[0].into() });
+    Vec::from_iter(bytes.chunk_by(|one, next| one == next).map(run)).join(" ")
+}

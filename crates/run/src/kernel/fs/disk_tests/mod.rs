@@ -1,0 +1,193 @@
+//! What disks keep and lose.
+
+mod machine;
+mod real_ext4;
+
+use std::collections::BTreeSet;
+use std::os::unix::fs::FileExt as _;
+
+use nix::errno::Errno;
+use quorate_engine::{Fault, Nanos, NodeId, NoiseSeed, Stream, WorldTime};
+
+use self::machine::Step::*;
+use self::machine::{Machine, Step, describe};
+use super::SyncKind::{Data, Full};
+use super::{Allocation, Shortage, WHOLE_FILE};
+use crate::kernel::ids::FileId;
+use crate::machine_settings::FileSystem::{self, Ext4, Posix};
+
+const RESERVE: Allocation = Allocation { reserves: true, zeroes: false, extends: true };
+
+/// A machine whose file `a` durably holds two pages.
+fn machine(file_system: FileSystem, steps: &[(&str, Step)]) -> Machine {
+    let mut machine = Machine::new(file_system);
+    machine.take_all(&[("a", Append(8192, b'o'))]);
+    machine.storage.write_back();
+    machine.take_all(steps);
+    machine
+}
+
+/// What `a` may hold after a loss of power.
+fn outcomes(machine: &Machine) -> Vec<String> {
+    let outcome =
+        |seed| machine.after_loss_of_power(seed).get("a").map_or("gone".into(), |it| describe(it));
+    BTreeSet::from_iter((0..200).map(outcome)).into_iter().collect()
+}
+
+fn may_hold(machine: &Machine, contents: &str) -> bool {
+    outcomes(machine).contains(&contents.to_owned())
+}
+
+#[test]
+fn a_truncation_is_kept_or_lost_as_a_whole() {
+    for file_system in [Posix, Ext4] {
+        assert_eq!(outcomes(&machine(file_system, &[("a", Truncate(700))])), ["700o", "8192o"]);
+    }
+}
+
+#[test]
+fn ext4_keeps_whole_pages_from_the_start_of_an_append_and_posix_anything() {
+    let append = [("a", Append(3 * 4096, b'n'))];
+    assert_eq!(
+        outcomes(&machine(Ext4, &append)),
+        ["8192o", "8192o 12288n", "8192o 4096n", "8192o 8192n"]
+    );
+    for torn in ["8192o 12288_", "8192o 4096n 4096_ 4096n", "8192o 12288n"] {
+        assert!(may_hold(&machine(Posix, &append), torn), "{torn}");
+    }
+}
+
+#[test]
+fn an_append_within_a_block_leaves_zeros_on_ext4_only_after_a_commit() {
+    let mut machine =
+        machine(Ext4, &[("a", Append(9, b'n')), ("a", Sync(Data)), ("a", Append(5, b'm'))]);
+    assert_eq!(outcomes(&machine), ["8192o 9n", "8192o 9n 5m"]);
+    machine.take_all(&[("a", SyncDirectory)]);
+    assert_eq!(outcomes(&machine), ["8192o 9n 5_", "8192o 9n 5m"]);
+}
+
+#[test]
+fn a_page_may_come_back_in_a_version_between() {
+    let steps = [("a", Write(0..9, b'm')), ("a", Write(0..9, b'n'))];
+    assert_eq!(outcomes(&machine(Ext4, &steps)), ["8192o", "9m 8183o", "9n 8183o"]);
+}
+
+#[test]
+fn ext4_writes_a_file_before_it_replaces_another() {
+    let steps = [("b", Append(9, b'n')), ("b", RenameTo("a"))];
+    assert_eq!(outcomes(&machine(Ext4, &steps)), ["8192o", "9n"]);
+    assert!(may_hold(&machine(Posix, &steps), ""));
+    let steps = [("a", Rewrite(9, b'n')), ("a", SyncDirectory)];
+    assert_eq!(outcomes(&machine(Ext4, &steps)), ["9n"]);
+    assert_eq!(outcomes(&machine(Ext4, &steps[..1])), ["", "8192o", "9n"]);
+}
+
+#[test]
+fn a_sync_commits_ext4s_journal_only_if_it_needs_metadata() {
+    let removal_after = |write, kind| {
+        let steps = [
+            ("log", Append(9, b'l')),
+            ("log", Sync(Full)),
+            ("a", Remove),
+            ("log", write),
+            ("log", Sync(kind)),
+        ];
+        outcomes(&machine(Ext4, &steps))
+    };
+    assert_eq!(removal_after(Write(0..9, b'n'), Data), ["8192o", "gone"]);
+    assert_eq!(removal_after(Write(0..9, b'n'), Full), ["gone"]);
+    assert_eq!(removal_after(Append(9, b'n'), Data), ["gone"]);
+}
+
+#[test]
+fn ext4_commits_after_seconds_and_writes_back_after_half_a_minute() {
+    let mut machine = machine(Ext4, &[("a", Remove), ("a", Append(9, b'n'))]);
+    let mut after = |seconds| {
+        (0..seconds).for_each(|_| machine.storage.pass_second());
+        outcomes(&machine)
+    };
+    assert_eq!(after(5), ["", "8192o", "9n", "gone"]);
+    assert_eq!(after(30), ["", "9n"]);
+    assert_eq!(after(6), ["9n"]);
+}
+
+#[test]
+fn a_sync_of_a_range_covers_no_other_page() {
+    let steps = [("a", Write(0..9, b'm')), ("a", WriteAndSync(4096..8192, b'n'))];
+    assert_eq!(outcomes(&machine(Posix, &steps)), ["4096o 4096n", "9m 4087o 4096n"]);
+}
+
+#[test]
+fn after_any_steps_a_sync_of_each_file_and_the_directory_keeps_all() {
+    for (seed, file_system) in (0..200).zip([Posix, Ext4].into_iter().cycle()) {
+        let (mut machine, mut chance) =
+            (Machine::new(file_system), Stream::new(NoiseSeed(seed), "", 0, 0));
+        for letter in b'a'..=b'z' {
+            machine.take_all(&[real_ext4::draw_step(&mut chance, letter)]);
+            if chance.chance(100_000) {
+                machine.storage.lose_power(&mut machine.world);
+            }
+        }
+        machine.take_all(&["a", "b", "c"].map(|name| (name, Sync(Data))));
+        machine.take_all(&[("a", SyncDirectory)]);
+        assert!(machine.after_loss_of_power(seed) == machine.state(), "seed {seed}");
+    }
+}
+
+#[test]
+fn each_open_file_learns_of_a_failed_sync_once() {
+    let mut machine = machine(Posix, &[("a", Append(9, b'n'))]);
+    let id = machine.inode("a");
+    [7, 8].into_iter().for_each(|file| machine.storage.open(FileId(file), id));
+    machine.world.faults.begin(0, Fault::SyncError { node: NodeId(0) }, 0);
+    assert!(!machine.sync(id, FileId(7), WHOLE_FILE, Data));
+    machine.storage.open(FileId(9), id);
+    let results = [7, 9, 8, 8].map(|file| machine.sync(id, FileId(file), WHOLE_FILE, Data));
+    assert_eq!(results, [true, true, false, true]);
+}
+
+#[test]
+fn a_full_disk_takes_writes_only_into_reserved_space_until_a_file_is_removed() {
+    let mut machine = machine(Posix, &[("b", Allocate(0..1 << 19, RESERVE))]);
+    assert_eq!(machine.take("c", &Append(1 << 19, b'n')), Err(Errno::EAGAIN));
+    assert_eq!(machine.take("c", &Append(1, b'n')), Err(Errno::ENOSPC));
+    assert_eq!(machine.take("a", &Allocate(0..9000, RESERVE)), Err(Errno::ENOSPC));
+    machine.take_all(&[
+        ("b", Write(0..9, b'n')),
+        ("a", Truncate(1 << 40)),
+        ("/tmp/a", Append(9, b'n')),
+    ]);
+    machine.take_all(&[("b", Remove), ("a", Append(1 << 18, b'n'))]);
+    let fault = Fault::DiskFull { node: NodeId(0), lasts: Nanos::ZERO };
+    machine.world.faults.begin(0, fault, 0);
+    machine.take_all(&[("a", Write(0..9, b'n'))]);
+    assert_eq!(machine.take("c", &Append(1, b'n')), Err(Errno::ENOSPC));
+}
+
+#[test]
+fn stores_in_a_mapping_cannot_pass_the_size_of_the_disk() {
+    let mut machine = machine(Posix, &[("a", Truncate(1 << 36))]);
+    let id = machine.inode("a");
+    let mut store = |bytes: &[u8]| {
+        let copy = machine.storage.tree.file(id).unwrap().copy_for_mapping("a", true).unwrap();
+        copy.write_all_at(bytes, 1 << 35).unwrap();
+        machine.sync(id, FileId(1), WHOLE_FILE, Data);
+        machine.storage.take_shortage()
+    };
+    assert_eq!([store(b"n"), store(&vec![b'n'; 1 << 20])], [None, Some(Shortage::Disk)]);
+}
+
+#[test]
+fn an_error_excuses_an_end_until_the_node_has_gone_on() {
+    let is_excused = |changes, millis| {
+        let mut disk = Machine::new(Posix).storage.disk;
+        disk.note_result(WorldTime::ZERO, true);
+        (0..changes).for_each(|_| disk.note_result(WorldTime::from_millis(millis), false));
+        disk.take_failure(WorldTime::from_millis(millis))
+    };
+    let cases = [(99, 1000), (1, 9000), (9, 3000), (0, 31_000)];
+    assert_eq!(
+        cases.map(|(changes, millis)| is_excused(changes, millis)),
+        [true, true, false, false]
+    );
+}

@@ -1,0 +1,148 @@
+//! Each state that a real ext4 has on its device is one that the model can give.
+//!
+//! A copy of a loop device's image has all that the device has received, as after a loss of power
+//! that spares the device's cache. `xtask ext4` runs this as root, with mounts of its own.
+
+use std::fs::{self, File};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use nix::libc;
+use quorate_engine::{NoiseSeed, Stream};
+use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate};
+
+use super::machine::{Machine, STEP_MILLIS, State, Step, describe};
+use crate::kernel::fs::{Allocation, SyncKind};
+use crate::machine_settings::FileSystem;
+
+const SEQUENCES: u64 = 50;
+const STEPS: u8 = 14;
+/// How many losses of power the model gets to give a state.
+const MAX_LOSSES: u64 = 100_000;
+
+fn run(program: &str, options: &str, paths: &[&Path]) {
+    let output = Command::new(program).args(options.split_whitespace()).args(paths).output();
+    assert!(
+        output.as_ref().is_ok_and(|output| output.status.success()),
+        "NOT CHECKED: `{program}` has failed; this check needs root, loop devices and e2fsprogs: {output:?}"
+    );
+}
+
+/// An image, for as long as it is mounted.
+struct Mounted(PathBuf);
+
+impl Mounted {
+    fn copy_of(original: &Path, image: &Path) -> Mounted {
+        let folder = image.with_extension("mounted");
+        fs::create_dir_all(&folder).unwrap();
+        run("cp", "--sparse=always", &[original, image]);
+        run("mount", "-t ext4 -o loop", &[image, &folder]);
+        Mounted(folder)
+    }
+
+    fn state(&self) -> State {
+        let entries = fs::read_dir(&self.0).unwrap().flatten().filter(|it| it.path().is_file());
+        entries
+            .map(|it| (it.file_name().display().to_string(), fs::read(it.path()).unwrap()))
+            .collect()
+    }
+
+    fn take(&self, name: &str, step: &Step) -> std::io::Result<()> {
+        std::thread::sleep(Duration::from_millis(STEP_MILLIS));
+        let flags = if matches!(step, Step::WriteAndSync(..)) { libc::O_DSYNC } else { 0 };
+        let path = self.0.join(name);
+        let file = File::options().write(true).custom_flags(libc::O_CREAT | flags).open(&path)?;
+        let write = |at, count, letter| file.write_all_at(&vec![letter; count as usize], at);
+        match step.clone() {
+            Step::Write(bytes, letter) | Step::WriteAndSync(bytes, letter) => {
+                write(bytes.start, bytes.end - bytes.start, letter)
+            }
+            Step::Append(count, letter) => write(file.metadata()?.len(), count, letter),
+            Step::Rewrite(count, letter) => file.set_len(0).and_then(|()| write(0, count, letter)),
+            Step::Truncate(len) => file.set_len(len),
+            Step::Allocate(bytes, how) => {
+                let mut mode = FallocateFlags::empty();
+                mode.set(FallocateFlags::KEEP_SIZE, !how.extends);
+                mode.set(FallocateFlags::ZERO_RANGE, how.zeroes && how.reserves);
+                mode.set(FallocateFlags::PUNCH_HOLE, !how.reserves);
+                Ok(fallocate(&file, mode, bytes.start, bytes.end - bytes.start)?)
+            }
+            Step::Sync(SyncKind::Data) => file.sync_data(),
+            Step::Sync(SyncKind::Full) => file.sync_all(),
+            Step::SyncDirectory => File::open(&self.0)?.sync_all(),
+            Step::StartWriteBack => Ok(fadvise(&file, 0, None, Advice::DontNeed)?),
+            Step::RenameTo(new) => fs::rename(&path, self.0.join(new)),
+            Step::Remove => fs::remove_file(&path),
+        }
+    }
+}
+
+impl Drop for Mounted {
+    fn drop(&mut self) {
+        _ = Command::new("umount").arg(&self.0).status();
+    }
+}
+
+pub(super) fn draw_step(chance: &mut Stream, letter: u8) -> (&'static str, Step) {
+    let mut name = || *chance.pick(&["a", "a", "b", "c"]);
+    let (name, other) = (name(), name());
+    let (start, len) =
+        (*chance.pick(&[0, 0, 100, 4096, 5000, 8192]), *chance.pick(&[50, 50, 4096, 6000]));
+    let (bytes, extends) = (start..start + len, chance.chance(500_000));
+    let step = match chance.below(22) {
+        0..=2 => Step::Write(bytes, letter),
+        3..=6 => Step::Append(len, letter),
+        7 => Step::WriteAndSync(bytes, letter),
+        8 => Step::Rewrite(len, letter),
+        9..=10 => Step::Truncate(start),
+        11 => Step::Allocate(
+            bytes,
+            Allocation { reserves: true, zeroes: chance.chance(300_000), extends },
+        ),
+        12 => Step::Allocate(bytes, Allocation { reserves: false, zeroes: true, extends: false }),
+        13..=14 => Step::Sync(SyncKind::Data),
+        15..=16 => Step::Sync(SyncKind::Full),
+        17 => Step::SyncDirectory,
+        18 => Step::StartWriteBack,
+        19..=20 => Step::RenameTo(other),
+        _ => Step::Remove,
+    };
+    (name, step)
+}
+
+/// Returns the first state of a sequence that the model cannot give.
+fn check_sequence(folder: &Path, seed: u64) -> Result<(), String> {
+    let (image, mut steps) = (folder.join("used"), String::new());
+    let (real, mut model) =
+        (Mounted::copy_of(&folder.join("empty"), &image), Machine::new(FileSystem::Ext4));
+    let mut chance = Stream::new(NoiseSeed(seed), "steps", 0, 0);
+    for letter in b'a'..b'a' + STEPS {
+        let (name, step) = draw_step(&mut chance, letter);
+        steps += &format!("  {name}: {step:?}\n");
+        real.take(name, &step).unwrap();
+        model.take(name, &step).unwrap();
+        let state = Mounted::copy_of(&image, &folder.join("copy")).state();
+        if !(0..MAX_LOSSES).any(|loss| model.after_loss_of_power(loss) == state) {
+            let files = Vec::from_iter(state.iter().map(|(name, bytes)| (name, describe(bytes))));
+            return Err(format!("seed {seed}:\n{steps}leaves {files:?}"));
+        }
+    }
+    assert!(real.state() == model.state(), "seed {seed} reads otherwise without a loss of power");
+    Ok(())
+}
+
+#[test]
+#[ignore = "it mounts images; `xtask ext4` runs it"]
+fn the_model_can_give_each_state_of_a_real_ext4() {
+    let number = |name, default| std::env::var(name).map_or(default, |it| it.parse().unwrap());
+    let (first, count) = (number("EXT4_FROM", 1), number("EXT4_SEQUENCES", SEQUENCES));
+    let folder = tempfile::tempdir().unwrap();
+    let empty = folder.path().join("empty");
+    File::create_new(&empty).unwrap().set_len(16 << 20).unwrap();
+    run("mkfs.ext4", "-q -T default -b 4096 -E lazy_itable_init=0,lazy_journal_init=0", &[&empty]);
+    let check = |seed| check_sequence(folder.path(), seed).err();
+    let unknown = Vec::from_iter((first..first + count).filter_map(check));
+    assert!(unknown.is_empty(), "the model cannot give these states:\n{}", unknown.join("\n"));
+}

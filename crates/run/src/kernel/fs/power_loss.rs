@@ -1,0 +1,102 @@
+//! What a loss of power takes from a machine's files.
+
+use std::ops::Range;
+
+use quorate_engine::Count;
+use quorate_engine::trace::{DiskOperation, DiskOutcome, Kind};
+use quorate_vfs::SECTOR_BYTES;
+
+use super::Storage;
+use super::contents::Contents;
+use super::manner::Manner;
+use super::pages::{PAGE_BYTES, WHOLE_FILE, part_of_page};
+use super::stored::{FileChange, LostCommit};
+use crate::kernel::world::World;
+use crate::trace::shown_path;
+
+impl Storage {
+    pub(in crate::kernel) fn lose_power(&mut self, world: &mut World) {
+        self.tree.empty_temporary_folders();
+        let (manner, first_lost) = self.draw_loss();
+        let chance = &mut self.disk.chance;
+        let mut changes = self.tree.lose_changes(|number| match first_lost {
+            Some(first) => number < first,
+            None => manner.keeps(chance, number),
+        });
+        let (names, mut lost, mut torn) = (changes.names.len() as u64, changes.names, 0);
+        for (path, id) in self.tree.walk() {
+            let Some(file) = self.tree.file(id) else { continue };
+            let (path, changes) =
+                (shown_path(&path), changes.of_files.remove(&id).unwrap_or_default());
+            let journal = first_lost.map(|first| LostCommit { first, changes: &changes });
+            let (len, dirty) = (file.len(), file.stored.dirty_pages(&WHOLE_FILE));
+            let missing_before = missing_bytes(file, &dirty);
+            file.stored.lose_power((manner, chance), journal, len);
+            let mut missing = missing_bytes(file, &dirty);
+            torn += u64::from(!missing.is_empty() && missing != missing_before);
+            let holes = changes.iter().filter(|(_, change)| matches!(change, FileChange::Zero(_)));
+            missing.extend(holes.map(|(_, change)| change.zeroed_bytes()));
+            lost.extend(
+                missing.iter().map(|it| DiskOperation::write(&path, it.start, it.end - it.start)),
+            );
+            lost.extend((file.stored.len != len).then(|| DiskOperation::set_len(&path, len)));
+            file.drop_cache();
+        }
+        self.dirty.clear();
+        self.mapped.clear();
+        self.write_protected.clear();
+        self.disk.unreported_inodes.clear();
+        self.count_blocks();
+        world.faults.count(Count::DirectoryEntryLost, names);
+        world.faults.count(Count::UnsyncedWriteLost, lost.len() as u64);
+        world.faults.count(Count::TornWrite, torn);
+        let lost = lost.into_iter().map(|operation| operation.with_outcome(DiskOutcome::Lost));
+        world.trace.step(world.now, self.node, Kind::PowerLoss, |step| step.disk.extend(lost));
+    }
+
+    /// Returns the manner, and for ext4 the first change that its journal has not committed.
+    fn draw_loss(&mut self) -> (Manner, Option<u64>) {
+        let mut changes = Vec::new();
+        for id in self.dirty.ids(|_| true) {
+            self.find_stores(id, &WHOLE_FILE);
+            changes.extend(self.tree.file(id).iter().flat_map(|file| file.stored.changes()));
+        }
+        // Linux would have killed the program that has stored too much, and the loss of power has.
+        self.take_shortage();
+        let (journal, chance) = (&self.tree.journal, &mut self.disk.chance);
+        changes.extend(journal.numbers());
+        let manner = Manner::draw(chance, &changes);
+        // ext4 may commit at any time, such as when its transaction is full.
+        let first_lost = journal.is_ext4().then(|| match manner {
+            _ if manner.is_random() => {
+                *chance.pick(&Vec::from_iter(journal.numbers().chain([u64::MAX])))
+            }
+            _ => journal.numbers().find(|it| !manner.keeps(chance, *it)).unwrap_or(u64::MAX),
+        });
+        (manner, first_lost)
+    }
+}
+
+/// The bytes in these pages that programs see and the disk lacks, to the ends of their sectors.
+fn missing_bytes(file: &Contents, pages: &[u64]) -> Vec<Range<u64>> {
+    let mut missing: Vec<Range<u64>> = Vec::new();
+    for &number in pages {
+        let (cached, stored) = (file.cache.page(number), file.stored.pages.page(number));
+        let bytes = number * PAGE_BYTES..file.len().min((number + 1) * PAGE_BYTES);
+        for start in bytes.step_by(SECTOR_BYTES as usize) {
+            let end = file.len().min(start + SECTOR_BYTES);
+            let on_disk = start..file.stored.len.clamp(start, end);
+            let part = part_of_page(number, &on_disk);
+            let first = match cached[part.clone()] == stored[part.clone()] {
+                true => on_disk.end,
+                false => start + part.take_while(|at| cached[*at] == stored[*at]).count() as u64,
+            };
+            match missing.last_mut() {
+                _ if first == end => {}
+                Some(last) if last.end == start => last.end = end,
+                _ => missing.push(first..end),
+            }
+        }
+    }
+    missing
+}

@@ -1,0 +1,220 @@
+//! What a disk holds of a file, and the writes that may or may not have reached it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use quorate_engine::Stream;
+use quorate_vfs::SECTOR_BYTES;
+
+use super::manner::{Manner, Sectors};
+use super::pages::{PAGE_BYTES, Page, Pages, WHOLE_FILE, covered_pages, touched_pages, zero_part};
+use super::ranges::Ranges;
+
+/// A dirty page has its first version and its latest ones, up to this many in all.
+const MAX_VERSIONS: usize = 4;
+/// A file with more dirty pages keeps only their latest versions, which bounds the memory.
+const MAX_PAGES_WITH_VERSIONS: usize = 1024;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Stored {
+    pub(super) pages: Pages,
+    pub(super) len: u64,
+    /// The oldest version first.
+    dirty: BTreeMap<u64, Vec<Version>>,
+    /// The pages that have their place on the disk, once the journal is committed. ext4 delays the
+    /// allocation of the others until it writes them back.
+    placed: Ranges,
+    /// The pages of which a truncation or a hole has zeroed a part.
+    pub(super) partly_zeroed: BTreeSet<u64>,
+    /// Whether the file was truncated to nothing, and not closed since.
+    pub(super) was_emptied: bool,
+    /// The tick of Linux's coarse clock at the last write.
+    pub(super) last_tick: Option<u64>,
+}
+
+/// A page as a write has left it.
+#[derive(Clone, Debug)]
+pub(super) struct Version {
+    /// Its number among all changes of the disk.
+    pub(super) change: u64,
+    pub(super) page: Page,
+    pub(super) file_len: u64,
+}
+
+/// A change of a file's metadata, which is kept or lost as a whole.
+#[derive(Clone, Debug)]
+pub(super) enum FileChange {
+    SetLen(u64),
+    /// The file has at least this length.
+    Grow(u64),
+    /// The same, by an append whose data may not be written yet.
+    Append(u64),
+    Zero(Range<u64>),
+    /// Pages get their place, with these contents, and the file grows up to a length.
+    Place(Vec<(u64, Page)>, u64),
+}
+
+/// What ext4's journal has lost, which limits the writes that can be seen.
+#[derive(Debug)]
+pub(super) struct LostCommit<'a> {
+    /// The first change that is not committed.
+    pub(super) first: u64,
+    /// The file's own changes from there on.
+    pub(super) changes: &'a [(u64, FileChange)],
+}
+
+impl FileChange {
+    pub(super) fn zeroed_bytes(&self) -> Range<u64> {
+        match self {
+            FileChange::SetLen(len) => *len..WHOLE_FILE.end,
+            FileChange::Zero(bytes) => bytes.clone(),
+            FileChange::Grow(_) | FileChange::Append(_) | FileChange::Place(..) => 0..0,
+        }
+    }
+}
+
+impl Stored {
+    pub(super) fn add_version(&mut self, number: u64, version: Version) {
+        let has_many = self.dirty.len() > MAX_PAGES_WITH_VERSIONS;
+        let versions = self.dirty.entry(number).or_insert_with(|| Vec::with_capacity(1));
+        if has_many {
+            versions.clear();
+        } else if versions.len() == MAX_VERSIONS {
+            versions.remove(1);
+        }
+        versions.push(version);
+    }
+
+    pub(super) fn is_placed(&self, number: u64) -> bool {
+        self.placed.contains(number)
+    }
+
+    pub(super) fn dirty_pages(&self, bytes: &Range<u64>) -> Vec<u64> {
+        self.dirty.range(touched_pages(bytes)).map(|(number, _)| *number).collect()
+    }
+
+    /// The numbers of the writes that a loss of power can take.
+    pub(super) fn changes(&self) -> impl Iterator<Item = u64> {
+        self.dirty.values().flatten().map(|version| version.change)
+    }
+
+    /// About how many pages are in memory for the disk's sake.
+    pub(super) fn page_count(&self) -> u64 {
+        self.pages.len().max(self.dirty.len()) as u64
+    }
+
+    /// Notes a change that has entered the journal.
+    pub(super) fn begin(&mut self, change: &FileChange) {
+        let zeroed = change.zeroed_bytes();
+        self.placed.remove(covered_pages(&zeroed));
+        let edges = [zeroed.start, zeroed.end].into_iter().filter(|at| at % PAGE_BYTES != 0);
+        let edges = edges.map(|at| at / PAGE_BYTES).filter(|page| self.placed.contains(*page));
+        self.partly_zeroed.extend(edges);
+        match change {
+            FileChange::Place(pages, _) => {
+                pages.iter().for_each(|(number, _)| self.placed.insert(*number..number + 1));
+            }
+            FileChange::SetLen(0) => self.was_emptied = true,
+            _ => {}
+        }
+    }
+
+    /// Makes the change with this number durable. It supersedes the writes before it.
+    pub(super) fn commit(&mut self, own: u64, change: FileChange) {
+        let zeroed = change.zeroed_bytes();
+        self.pages.zero(&zeroed);
+        for number in self.dirty_pages(&zeroed) {
+            self.revise(number, own, |version| {
+                if let FileChange::SetLen(len) = change {
+                    version.file_len = version.file_len.min(len);
+                }
+                zero_part(number, &mut version.page, &zeroed)
+            });
+        }
+        match change {
+            FileChange::SetLen(len) => self.len = len,
+            FileChange::Grow(len) | FileChange::Append(len) => self.len = self.len.max(len),
+            FileChange::Zero(_) => {}
+            FileChange::Place(pages, len) => {
+                pages.iter().for_each(|(number, _)| self.revise(*number, own, |_| false));
+                self.pages.extend(pages);
+                self.len = self.len.max(len);
+            }
+        }
+    }
+
+    /// Changes or drops the versions of a page that are older than a change.
+    fn revise(&mut self, number: u64, change: u64, keeps: impl Fn(&mut Version) -> bool) {
+        let Some(versions) = self.dirty.get_mut(&number) else { return };
+        versions.retain_mut(|version| version.change > change || keeps(version));
+        if versions.is_empty() {
+            self.dirty.remove(&number);
+        }
+    }
+
+    /// Writes some sectors of a page, which is clean afterwards even if those were not all.
+    pub(super) fn clean(&mut self, number: u64, page: &Page, sectors: Sectors) {
+        self.write_sectors(number, page, sectors);
+        self.placed.insert(number..number + 1);
+        self.dirty.remove(&number);
+    }
+
+    fn write_sectors(&mut self, number: u64, page: &Page, sectors: Sectors) {
+        if sectors == Sectors::MAX {
+            self.pages.insert(number, page.clone());
+            return;
+        }
+        let size = SECTOR_BYTES as usize;
+        let pairs = self.pages.page_mut(number).chunks_mut(size).zip(page.chunks(size));
+        let kept = pairs.enumerate().filter(|(sector, _)| sectors >> sector & 1 == 1);
+        kept.for_each(|(_, (old, new))| old.copy_from_slice(new));
+    }
+
+    /// Decides which writes Linux had carried out by itself when the power failed. Without ext4's
+    /// journal that can be any, and the file may have the length `new_len` without its data.
+    pub(super) fn lose_power(
+        &mut self,
+        (manner, chance): (Manner, &mut Stream),
+        journal: Option<LostCommit<'_>>,
+        new_len: u64,
+    ) {
+        let committed = journal.as_ref().map_or(u64::MAX, |lost| lost.first);
+        // Linux writes a file back from its start, and the length follows the data.
+        let (old_len, mut is_growing) = (self.len, true);
+        for (number, versions) in std::mem::take(&mut self.dirty) {
+            let (start, end) = (number * PAGE_BYTES, (number + 1) * PAGE_BYTES);
+            let is_in_place = journal.is_none() || self.pages.contains_key(&number);
+            let frees_it =
+                |change: &FileChange| covered_pages(&change.zeroed_bytes()).contains(&number);
+            let mut lost = journal.iter().flat_map(|lost| lost.changes);
+            // A write to a new block is seen only if the block's allocation is committed.
+            let visible = match is_in_place {
+                true => lost.find(|(_, it)| frees_it(it)).map_or(u64::MAX, |(change, _)| *change),
+                false => committed,
+            };
+            let is_left_out = versions.iter().any(|it| manner == Manner::KeepsAllBut(it.change));
+            let mut whole = None;
+            for version in versions.iter().filter(|it| it.change < visible && !is_left_out) {
+                let sectors = manner.kept_sectors(chance, version.change);
+                let is_whole = sectors == Sectors::MAX;
+                if is_in_place || (is_whole && (is_growing || start < old_len)) {
+                    self.write_sectors(number, &version.page, sectors);
+                    whole = Some(version).filter(|it| is_whole && it.change < committed).or(whole);
+                }
+            }
+            if is_growing && end > old_len && versions[0].change < committed {
+                let latest = versions[versions.len() - 1].change;
+                self.len = self.len.max(whole.map_or(0, |it| it.file_len.min(end)));
+                is_growing = whole.is_some_and(|it| it.change == latest || it.file_len >= end);
+            }
+        }
+        if journal.is_none() && manner != Manner::KeepsNothing && chance.chance(500_000) {
+            self.len = self.len.max(new_len);
+        }
+        let mut pages = std::mem::take(&mut self.pages);
+        pages.zero(&(self.len..WHOLE_FILE.end));
+        *self = Stored { len: self.len, ..Stored::default() };
+        pages.keys().for_each(|number| self.placed.insert(*number..number + 1));
+        self.pages = pages;
+    }
+}

@@ -1,0 +1,160 @@
+//! How writes become dirty pages, and what ext4 does with them although nobody syncs.
+
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+
+use quorate_engine::WorldTime;
+
+use super::Storage;
+use super::inode::InodeId;
+use super::journal::SyncKind;
+use super::pages::{PAGE_BYTES, WHOLE_FILE, touched_pages};
+use super::space::Shortage;
+use super::stored::{FileChange, Version};
+use crate::kernel::ids::FileId;
+
+/// The default of ext4's option `commit`.
+const COMMIT_SECONDS: u32 = 5;
+/// `dirty_expire_centisecs`, the flusher's period, and the commit that follows it.
+const WRITE_BACK_SECONDS: u32 = 30 + 5 + COMMIT_SECONDS;
+/// The times of files come from a clock that ticks 250 times a second.
+const TICK_NANOS: u64 = 4_000_000;
+/// Stores in a mapping of more pages are taken only if there is memory for them.
+const MAX_UNCHECKED_PAGES: u64 = 8192;
+/// In a memory map, the id of a simulated file's inode follows this.
+const COPY_PREFIX: &str = "quorate-inode-";
+
+impl Storage {
+    /// Notes that these pages of the cache have changed.
+    pub(super) fn mark_dirty(&mut self, id: InodeId, pages: impl IntoIterator<Item = u64>) {
+        if !self.tree[id].is_on_disk {
+            return;
+        }
+        for number in pages {
+            let change = self.tree.journal.next_number();
+            let Some(file) = self.tree.file(id) else { return };
+            let (page, file_len) = (file.cache.page(number).clone(), file.len());
+            file.stored.add_version(number, Version { change, page, file_len });
+            self.dirty.entry(id).or_insert(0);
+        }
+    }
+
+    /// Notes what a write changes in ext4's journal.
+    pub(super) fn journal_write(&mut self, id: InodeId, now: WorldTime, appended: Range<u64>) {
+        let is_journaled = self.tree.journal.is_ext4() && self.tree[id].is_on_disk;
+        let Some(file) = self.tree.file(id).filter(|_| is_journaled) else { return };
+        let tick = Some(now.as_nanos() / TICK_NANOS);
+        // As far as an append needs no new block, it changes the length at once, ahead of its data.
+        let first = appended.start / PAGE_BYTES;
+        let is_ahead = !appended.is_empty() && file.stored.is_placed(first);
+        let grown = is_ahead.then(|| appended.end.min((first + 1) * PAGE_BYTES));
+        if std::mem::replace(&mut file.stored.last_tick, tick) != tick {
+            self.tree.journal.touch(id, SyncKind::Full);
+        }
+        grown.into_iter().for_each(|len| self.tree.change_file(id, FileChange::Append(len)));
+    }
+
+    /// The file that programs map for an open file. `None` if that is no regular file.
+    pub(crate) fn copy_for_mapping(&mut self, file: FileId) -> Option<io::Result<&File>> {
+        let id = self.inode_of(file)?;
+        let contents = self.tree.file(id)?;
+        self.mapped.insert(id, file);
+        Some(contents.copy_for_mapping(&format!("{COPY_PREFIX}{}", id.0), false))
+    }
+
+    /// The file whose copy has this name in a memory map, and the open file that was mapped last.
+    pub(crate) fn mapped_file(&mut self, name: &str) -> Option<(InodeId, FileId)> {
+        let id = InodeId(name.split_once(COPY_PREFIX)?.1.split(' ').next()?.parse().ok()?);
+        self.tree.file(id).and(self.mapped.get(&id)).map(|file| (id, *file))
+    }
+
+    /// From now on programs may change a file without a system call.
+    pub(crate) fn expect_stores(&mut self, id: InodeId) {
+        self.write_protected.remove(&id);
+        self.tree.file(id).into_iter().for_each(|file| file.is_mapped_for_writing = true);
+        if self.tree[id].is_on_disk {
+            self.dirty.entry(id).or_insert(0);
+        }
+    }
+
+    /// Treats what programs have stored in these bytes through their mappings as writes.
+    pub(super) fn find_stores(&mut self, id: InodeId, bytes: &Range<u64>) {
+        let Some(file) = self.tree.file(id) else { return };
+        let max_pages = file.pages_in_copy().min((bytes.end - bytes.start) / PAGE_BYTES);
+        let max_pages = max_pages.min(self.usage.total_blocks);
+        let new_pages = max_pages.saturating_sub(file.cache.len() as u64);
+        if new_pages > MAX_UNCHECKED_PAGES && !self.usage.has_memory_for(new_pages) {
+            return;
+        }
+        if !self.take_stores(id, bytes) {
+            self.count_blocks();
+            if !self.take_stores(id, bytes) {
+                self.usage.shortage = Some(Shortage::Disk);
+            }
+        }
+    }
+
+    fn take_stores(&mut self, id: InodeId, bytes: &Range<u64>) -> bool {
+        let free = self.min_free_blocks(self.tree[id].is_on_disk);
+        let Some(file) = self.tree.file(id) else { return true };
+        let before = file.blocks.count();
+        let fits = file.find_stores(bytes, free);
+        let (blocks, pages) =
+            (file.blocks.count() - before, std::mem::take(&mut file.found_stores));
+        if !pages.is_empty() && self.tree[id].is_on_disk {
+            self.tree.journal.touch(id, SyncKind::Full);
+        }
+        self.charge(id, blocks, pages.len() as u64);
+        self.mark_dirty(id, pages);
+        fits
+    }
+
+    /// Lets ext4 begin to write some bytes of a file. Nothing is durable by that, but the next
+    /// commit of the journal includes the pages that get their place now.
+    pub(crate) fn start_write_back(&mut self, id: InodeId, bytes: &Range<u64>) {
+        if !self.tree.journal.is_ext4() || !self.tree[id].is_on_disk {
+            return;
+        }
+        self.find_stores(id, bytes);
+        let Some(file) = self.tree.file(id) else { return };
+        let zeroed = Vec::from_iter(file.stored.partly_zeroed.range(touched_pages(bytes)).copied());
+        file.stored.partly_zeroed.retain(|number| !zeroed.contains(number));
+        let zeroed = Vec::from_iter(zeroed.into_iter().filter(|it| file.cache.contains_key(it)));
+        let delayed = file.stored.dirty_pages(bytes).into_iter();
+        let delayed = delayed.filter(|number| !file.stored.is_placed(*number));
+        let pages =
+            Vec::from_iter(delayed.filter_map(|it| Some((it, file.cache.get(&it)?.clone()))));
+        if let Some(len) = pages.last().map(|(last, _)| file.len().min((last + 1) * PAGE_BYTES)) {
+            // The length must not pass an old last page that an append has filled.
+            let old_last = file.stored.dirty_pages(&(bytes.start..len)).into_iter().rev();
+            let old_last = old_last.filter(|it| file.stored.is_placed(*it)).take(1);
+            let old_last = old_last.filter_map(|it| Some((it, file.cache.get(&it)?.clone())));
+            let pages = old_last.chain(pages).collect();
+            self.tree.change_file(id, FileChange::Place(pages, len));
+        }
+        self.mark_dirty(id, zeroed);
+    }
+
+    /// ext4's `auto_da_alloc`, for a file that a rename is about to put in the place of another.
+    pub(super) fn prepare_replacement(&mut self, id: InodeId) {
+        self.start_write_back(id, &WHOLE_FILE);
+    }
+
+    /// ext4's `auto_da_alloc`, for a file that was truncated and written anew.
+    pub(super) fn note_close(&mut self, id: InodeId) {
+        if self.tree.file(id).is_some_and(|file| std::mem::take(&mut file.stored.was_emptied)) {
+            self.start_write_back(id, &WHOLE_FILE);
+        }
+    }
+
+    /// Ages ext4's changes by a second, and returns the files that are due to be written back.
+    pub(super) fn age_changes(&mut self) -> Vec<InodeId> {
+        self.tree.journal.age += u32::from(!self.tree.journal.touched.is_empty());
+        if self.tree.journal.age > COMMIT_SECONDS {
+            self.tree.commit_all();
+        }
+        self.dirty.values_mut().for_each(|age| *age += 1);
+        self.dirty.ids(|age| *age > WRITE_BACK_SECONDS)
+    }
+}

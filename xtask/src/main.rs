@@ -1,7 +1,7 @@
 //! Development tasks, `cargo run --release -p xtask -- …`.
 //!
-//! `dist` builds the packages that people install, and `pgo` the program for long campaigns. The others plant
-//! mistakes in a copy of the code:
+//! `dist` builds the packages that people install, and `pgo` the program for long campaigns. `ext4` compares
+//! the simulated disk with real ones. The others plant mistakes in a copy of the code:
 //! - `canaries` requires that campaigns of seeds report each known mistake;
 //! - `causes` counts the reports that name the step which a known mistake changes;
 //! - `models` requires that searches of the models find the mistakes that the models can express;
@@ -18,6 +18,7 @@ mod canary_patch;
 mod canary_results_table;
 mod cargo_build;
 mod dist;
+mod ext4;
 mod failure_report_quality;
 mod hunt_canary;
 mod hunt_independent_mistakes;
@@ -69,6 +70,8 @@ enum Task {
     Dist(dist::Options),
     /// Builds target/pgo/quorate, which is optimised for campaigns by their profile
     Pgo(pgo::Options),
+    /// Requires that the model of ext4 in 'quorate run' can give each state of real images; needs root
+    Ext4(ext4::Options),
 }
 
 #[derive(Args)]
@@ -174,6 +177,7 @@ fn main() -> ExitCode {
         Task::Mutants(options) => mutants::run(&options),
         Task::Dist(options) => dist::run(&options),
         Task::Pgo(options) => pgo::run(&options),
+        Task::Ext4(options) => ext4::run(&options),
     };
     match outcome {
         Ok(true) => ExitCode::SUCCESS,

@@ -12,6 +12,9 @@ pub(crate) const NODE_ENDED: &str = "NodeEnded";
 const QUOTED_LINES: usize = 8;
 pub(crate) const QUOTED_CHARACTERS: usize = 300;
 
+const CAUSE: &str = "Caused by: ";
+/// The pattern is slow, and each of its matches has one of these words.
+const FATAL_WORDS: [&str; 5] = ["panic", "error", "exception", "fatal", "assertion"];
 /// Matches the fatal-error messages of common languages. Stack frames are indented.
 static FATAL_ERROR_PATTERN: LazyLock<Regex> = LazyLock::new(|| {
     let pattern = r#"^(panic: |[\w.]*(Error|Exception)\b)|^\S.*(panicked at|\b(?i:fatal|assertion)\b|"level":"panic")"#;
@@ -80,29 +83,44 @@ enum Awaited {
     Message,
 }
 
+fn quote(line: &str) -> String {
+    excerpt(line, QUOTED_CHARACTERS).replace(char::is_control, " ")
+}
+
+fn is_fatal_error(line: &str) -> bool {
+    let lower = line.to_ascii_lowercase();
+    FATAL_WORDS.iter().any(|word| lower.contains(word)) && FATAL_ERROR_PATTERN.is_match(line)
+}
+
 impl LastLines {
     pub(crate) fn push(&mut self, line: &str) {
-        let quoted = excerpt(line, QUOTED_CHARACTERS).replace(char::is_control, " ");
-        self.note_error(line, &quoted);
+        self.note_error(line);
         if self.lines.len() == QUOTED_LINES {
             self.lines.pop_front();
         }
-        self.lines.push_back(quoted);
+        // Few lines are ever shown, so only long ones are shortened at once.
+        self.lines.push_back(if line.len() > QUOTED_CHARACTERS {
+            quote(line)
+        } else {
+            line.to_owned()
+        });
     }
 
-    fn note_error(&mut self, line: &str, quoted: &str) {
+    fn note_error(&mut self, line: &str) {
         if line.trim().is_empty() || line.starts_with(char::is_whitespace) {
             return;
         }
         let awaited = std::mem::take(&mut self.awaits);
-        if let Some(cause) = quoted.strip_prefix("Caused by: ") {
+        if line.contains(CAUSE)
+            && let Some(cause) = quote(line).strip_prefix(CAUSE)
+        {
             self.cause = Some(cause.to_owned());
         } else if let (Awaited::Message, Some(place)) = (awaited, &mut self.fatal_error) {
-            place.extend([" ", quoted]);
+            place.extend([" ", &quote(line)]);
         } else if line.starts_with("Traceback (most recent call last)") {
             self.awaits = Awaited::Error;
-        } else if awaited == Awaited::Error || FATAL_ERROR_PATTERN.is_match(line) {
-            self.fatal_error = Some(quoted.to_owned());
+        } else if awaited == Awaited::Error || is_fatal_error(line) {
+            self.fatal_error = Some(quote(line));
             self.cause = None;
             if line.contains("panicked at") && line.ends_with(':') {
                 self.awaits = Awaited::Message;
@@ -116,10 +134,10 @@ impl LastLines {
 
     /// The words that best say why the program has ended.
     pub(crate) fn reason(&self) -> Option<String> {
-        let last = self.lines.iter().rfind(|line| !line.trim().is_empty());
+        let last = self.lines.iter().map(|line| quote(line)).rfind(|line| !line.trim().is_empty());
         match (&self.fatal_error, &self.cause) {
             (Some(error), Some(cause)) => Some(format!("{error}, caused by {cause}")),
-            (error, cause) => error.as_ref().or(cause.as_ref()).or(last).cloned(),
+            (error, cause) => error.as_ref().or(cause.as_ref()).cloned().or(last),
         }
     }
 
@@ -127,10 +145,9 @@ impl LastLines {
     pub(crate) fn quoted(&self) -> String {
         match self.lines.is_empty() {
             true => "\n  It has printed nothing.".to_owned(),
-            false => self
-                .lines
-                .iter()
-                .fold("\n  Its last lines:".to_owned(), |text, line| format!("{text}\n  | {line}")),
+            false => self.lines.iter().fold("\n  Its last lines:".to_owned(), |text, line| {
+                format!("{text}\n  | {}", quote(line))
+            }),
         }
     }
 }

@@ -14,6 +14,9 @@ use serde::{Deserialize, Serialize, Serializer};
 use crate::command_placeholders::Machine;
 use crate::machine_settings::{FileSystem, Scheduling, User, default_disk_bytes};
 
+/// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
+pub(crate) const KERNEL_REVISION: u32 = 1;
+
 /// The programs of a run, and what happens to them. Its times count from the moment when all nodes
 /// are ready.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +25,9 @@ pub struct Plan {
     /// The name of its cluster file, and the seed that drew it.
     pub(crate) scenario: String,
     pub(crate) seed: Seed,
+    /// The [`KERNEL_REVISION`] of the quorate that has drawn it, or 0.
+    #[serde(default)]
+    pub(crate) kernel: u32,
     /// Where the commands start. A repro file has the way there from its own folder.
     #[serde(serialize_with = "as_text")]
     pub(crate) directory: PathBuf,
@@ -190,6 +196,12 @@ pub(crate) enum StepNodes {
 }
 
 impl Plan {
+    /// Whether a release has drawn it whose simulated kernel has been corrected since. Its run
+    /// will differ from the recorded one.
+    pub fn is_of_older_kernel(&self) -> bool {
+        self.kernel < KERNEL_REVISION
+    }
+
     /// The clients' machines come after those of the nodes.
     pub(crate) fn machine(&self, node: NodeId) -> Machine {
         node.0.checked_sub(self.nodes.len() as u32).map_or(Machine::Node(node.0), Machine::Client)

@@ -93,6 +93,27 @@ fn an_answer_that_cannot_be_judged_is_refused() {
 }
 
 #[test]
+fn a_replay_says_that_the_kernel_has_changed_since_its_record() {
+    let Some(folder) = folder_with(CLUSTER) else { return };
+    write(folder.path(), "verdict.sh", "false\n");
+    run_in(&folder, ONE_SEED).expect_code(1);
+    let repro =
+        fs::read_to_string(folder.path().join("out/cluster-1/repro.toml")).expect("it is there");
+    let is_kept = |line: &&str| !line.starts_with("kernel = ");
+    let old = |line: &str| {
+        if line.starts_with("trace_hash") { "trace_hash = '0123456789abcdef'" } else { line }
+            .to_owned()
+    };
+    let old = Vec::from_iter(repro.lines().filter(is_kept).map(old)).join("\n");
+    write(folder.path(), "out/cluster-1/old.toml", &old);
+    let says_so = |name: &str| {
+        let run = run_in(&folder, &format!("replay out/cluster-1/{name}.toml")).expect_code(1);
+        run.stderr.contains("its simulated kernel has been corrected since")
+    };
+    assert_eq!([says_so("repro"), says_so("old")], [false, true]);
+}
+
+#[test]
 fn a_repro_runs_the_programs_beside_it_whatever_its_folder_is_called() {
     let Some(folder) = folder_with("") else { return };
     let [first, copy, moved] = ["a", "a copy of it", "moved"].map(|it| folder.path().join(it));

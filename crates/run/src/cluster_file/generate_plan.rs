@@ -44,6 +44,7 @@ impl Cluster {
             cluster_file: Some(self.file_name.clone()),
             origin: Some(self.directory.display().to_string().into()),
             is_replay: false,
+            kernel: crate::plan::KERNEL_REVISION,
             unlisted: self.unlisted.clone(),
             path: self.path.clone(),
             // A command may pass this seed to a program that reads 32 bits.

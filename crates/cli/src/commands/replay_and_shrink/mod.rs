@@ -178,6 +178,7 @@ fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error>
         },
     };
     let directory = args.project.apply(S::plan(&mut schedule), output)?;
+    let is_of_older_kernel = S::plan(&mut schedule).is_some_and(|plan| plan.is_of_older_kernel());
     let schedule = Arc::new(schedule);
     let expected = match expected {
         Some(expected) => expected,
@@ -208,6 +209,12 @@ fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error>
         output.json(&line);
     } else {
         output.data(format_text(&comparison, output.paint()));
+    }
+    if is_of_older_kernel && !comparison.same_trace {
+        output.message(
+            "an older quorate has recorded this run, and its simulated kernel has been corrected since; \
+             if the failure is gone, look for it again with 'quorate run'",
+        );
     }
     if args.seed.is_some() && !output.is_json() {
         output.message("the seed ran twice; 'outcome' and 'trace' compare these two runs");

@@ -1,7 +1,7 @@
 //! Development tasks, `cargo run --release -p xtask -- …`.
 //!
-//! `dist` builds the packages that people install, and `pgo` the program for long campaigns. `ext4` compares
-//! the simulated disk with real ones. The others plant mistakes in a copy of the code:
+//! `dist` builds the packages that people install, and `pgo` the program for long campaigns. `differential`
+//! and `ext4` compare the simulated kernel and disk with real ones. The others plant mistakes in a copy of the code:
 //! - `canaries` requires that campaigns of seeds report each known mistake;
 //! - `causes` counts the reports that name the step which a known mistake changes;
 //! - `models` requires that searches of the models find the mistakes that the models can express;
@@ -17,6 +17,7 @@
 mod canary_patch;
 mod canary_results_table;
 mod cargo_build;
+mod differential;
 mod dist;
 mod ext4;
 mod failure_report_quality;
@@ -66,6 +67,8 @@ enum Task {
     Independent(hunt_independent_mistakes::Options),
     /// Changes the core's code by rule, and lists the changes that no campaign reports
     Mutants(mutants::Options),
+    /// Compares the simulated kernel with this Linux, by random sequences of system calls
+    Differential(differential::Options),
     /// Builds the packages: a static binary, an archive, and a Debian package
     Dist(dist::Options),
     /// Builds target/pgo/quorate, which is optimised for campaigns by their profile
@@ -175,6 +178,7 @@ fn main() -> ExitCode {
         Task::Models { record } => models(record),
         Task::Independent(options) => hunt_independent_mistakes::run(&options),
         Task::Mutants(options) => mutants::run(&options),
+        Task::Differential(options) => differential::run(&options),
         Task::Dist(options) => dist::run(&options),
         Task::Pgo(options) => pgo::run(&options),
         Task::Ext4(options) => ext4::run(&options),

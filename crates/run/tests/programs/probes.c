@@ -1,4 +1,5 @@
 // Small programs for what safe Rust cannot do. Each prints what it sees.
+#define _GNU_SOURCE
 #include <cpuid.h>
 #include <errno.h>
 #include <linux/futex.h>
@@ -94,6 +95,17 @@ static void endless_threads(void) {
     while (pthread_create(&thread, NULL, waits, NULL) == 0) {}
 }
 
+static void thread_names(void) {
+    pthread_t thread;
+    char name[16] = "";
+    pthread_create(&thread, NULL, waits, NULL);
+    printf("named: %d\n", pthread_setname_np(thread, "worker"));
+    pthread_getname_np(thread, name, sizeof name);
+    puts(name);
+    pthread_getname_np(pthread_self(), name, sizeof name);
+    puts(name);
+}
+
 int main(int count, char **arguments) {
     const char *name = count == 2 ? arguments[1] : "";
     if (strcmp(name, "dying-owner") == 0) dying_owner();
@@ -101,5 +113,6 @@ int main(int count, char **arguments) {
     if (strcmp(name, "changes-of-children") == 0) changes_of_children();
     if (strcmp(name, "processor") == 0) processor();
     if (strcmp(name, "endless-threads") == 0) endless_threads();
+    if (strcmp(name, "thread-names") == 0) thread_names();
     return 0;
 }

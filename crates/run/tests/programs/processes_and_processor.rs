@@ -32,7 +32,7 @@ fn build_probes() -> (TempDir, String) {
 
 fn processes_wait_for_each_other_as_in_linux() {
     let (_folder, program) = build_probes();
-    for name in ["dying-owner", "shared-futex", "changes-of-children"] {
+    for name in ["dying-owner", "shared-futex", "changes-of-children", "thread-names"] {
         let real =
             String::from_utf8(Command::new(&program).arg(name).output().unwrap().stdout).unwrap();
         assert!(real.lines().count() > 1, "{name}: {real}");

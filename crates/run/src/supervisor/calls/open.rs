@@ -129,7 +129,13 @@ fn open_on_host(call: &mut Call<'_>, host: &HostPath, given: At, flags: OFlag) -
         Ok(kind) if kind.is_fifo() || kind.is_char_device() || kind.is_block_device() => {
             unsupported(format!("the host's device or pipe {}", host.path.display()))
         }
-        Ok(_) if flags.intersects(WRITES) => refuse_change(host, "writes to"),
+        // A thread names another one in this way.
+        Ok(_)
+            if flags.intersects(WRITES)
+                && !(host.path.starts_with("/proc") && host.path.ends_with("comm")) =>
+        {
+            refuse_change(host, "writes to")
+        }
         Err(_) if creates && is_in_a_folder() => refuse_change(host, "creates"),
         Err(error) => Err(error.into()),
         Ok(_) if host.is_as_given && !creates => Err(NoResult::Passed),

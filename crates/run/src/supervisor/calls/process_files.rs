@@ -14,7 +14,7 @@ use super::target::{Found, Target};
 use crate::kernel::credentials::Ids;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Contents, InodeKind};
-use crate::kernel::ids::ProcessId;
+use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::supervisor::answer::Answer;
 use crate::supervisor::arguments::Fd;
 use crate::supervisor::call::Call;
@@ -42,6 +42,13 @@ pub(super) fn find(
     let is_alive = call.kernel.processes[id].is_alive();
     let text = |text: String| Some(InodeKind::File(Contents::of(text.as_bytes())));
     let link = match *names {
+        ["task", thread, "comm"] if is_alive && process_named(call, thread) == Some(id) => {
+            let thread = thread.parse().map_or(id.first_thread(), ThreadId);
+            return Ok(Found::Target(Target::on_host(
+                call,
+                call.tracees[thread].host_proc().join("comm"),
+            )));
+        }
         ["task", thread, ref rest @ ..] if process_named(call, thread) == Some(id) => {
             let is_nested = rest.first() == Some(&"task");
             return find(call, id, path, if is_nested { &["?"] } else { rest }, follows);

@@ -47,4 +47,5 @@ class Connection(socketserver.StreamRequestHandler):
 
 
 REGISTERS = open_registers(sys.argv[1])
+socketserver.ThreadingTCPServer.allow_reuse_address = True
 socketserver.ThreadingTCPServer(("", 6379), Connection).serve_forever()

@@ -19,6 +19,8 @@ pub(crate) struct Progress {
     pub(crate) moved: u64,
     /// The lock for which the call waits.
     pub(crate) lock: Option<Lock>,
+    /// How many messages it has sent or received.
+    pub(crate) messages: u32,
     /// The thread that the call has created.
     pub(crate) child: Option<ThreadId>,
     pub(crate) sync: Option<(SyncStage, SyncScope)>,

@@ -12,7 +12,7 @@ use super::credentials::Credentials;
 use super::descriptors::FileKind;
 use super::fs::Directory;
 use super::ids::{AddressSpace, JobId, ProcessId, ThreadId};
-use super::net::Protocol;
+use super::net::Envelope;
 use super::notices::{ExitStatus, Notice, OutputStream, Refusal};
 use super::output::Output;
 use super::scheduler::WaitKey;
@@ -33,7 +33,7 @@ impl Kernel {
         }
         let job = JobId(self.world.new_id());
         let (stdin, input) = if has_input {
-            let ends = self.with_network(|net, world| net.pair(world, node, Protocol::PIPE));
+            let ends = self.with_network(|net, world| net.add_pipe(world, node));
             (self.open_socket(ends[0]), Some(self.open_socket(ends[1])))
         } else {
             let null = self.storage[node.index()].tree.add_null_device();
@@ -54,7 +54,7 @@ impl Kernel {
     /// Appends to the standard input of a job that has one.
     pub(crate) fn write_input(&mut self, job: JobId, bytes: &[u8]) {
         if let Some(input) = self.processes.input_of(job) {
-            self.with_network(|net, world| net.send(world, input, bytes));
+            self.with_network(|net, world| net.send(world, input, bytes, Envelope::default()));
         }
     }
 

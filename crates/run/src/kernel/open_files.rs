@@ -103,6 +103,9 @@ impl Kernel {
         change: impl FnOnce(&mut Network, &mut World) -> T,
     ) -> T {
         let result = change(&mut self.network, &mut self.world);
+        while let Some(file) = self.network.next_released() {
+            self.release_file(file);
+        }
         while let Some((socket, events)) = self.network.next_notification() {
             self.notify(socket, events);
         }

@@ -58,8 +58,10 @@ pub(super) enum NetworkEvent {
     Reset {
         from: NodeId,
         to: FileId,
+        connection: u32,
     },
     KeepAlive(FileId),
+    TimeWaitOver(FileId),
     /// The datagram with this number arrives.
     Datagram(u64),
 }

@@ -23,16 +23,30 @@ pub(super) struct Iovec {
 pub(super) struct Buffers {
     memory: Memory,
     parts: Vec<Iovec>,
+    /// The bytes to be read, if they come from another file.
+    copied: Option<Vec<u8>>,
 }
 
 impl Buffers {
     pub(super) fn one(call: &Call<'_>, bytes: Ptr<u8>, len: usize) -> Buffers {
-        Buffers { memory: call.memory, parts: vec![Iovec { address: bytes.address, len }] }
+        Buffers {
+            memory: call.memory,
+            parts: vec![Iovec { address: bytes.address, len }],
+            copied: None,
+        }
     }
 
     pub(super) fn many(call: &Call<'_>, parts: Ptr<Iovec>, count: usize) -> Answer<Buffers> {
         require(count <= MAX_PARTS, Errno::EINVAL)?;
-        Ok(Buffers { memory: call.memory, parts: call.load_all(parts, count)? })
+        let parts = call.load_all(parts, count)?;
+        require(parts.iter().all(|part| isize::try_from(part.len).is_ok()), Errno::EINVAL)?;
+        Ok(Buffers { memory: call.memory, parts, copied: None })
+    }
+
+    /// Bytes that the kernel itself writes to a file.
+    pub(super) fn copied(call: &Call<'_>, bytes: Vec<u8>) -> Buffers {
+        let parts = vec![Iovec { address: 0, len: bytes.len() }];
+        Buffers { memory: call.memory, parts, copied: Some(bytes) }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -59,6 +73,9 @@ impl Buffers {
     }
 
     pub(super) fn read(&self, skip: usize, limit: usize) -> Answer<Vec<u8>> {
+        if let Some(rest) = self.copied.as_ref().and_then(|bytes| bytes.get(skip..)) {
+            return Ok(rest[..limit.min(rest.len())].to_vec());
+        }
         Ok(self.memory.read_parts(&self.range(skip, limit.min(MAX_TRANSFER_BYTES)))?)
     }
 

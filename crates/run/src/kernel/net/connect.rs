@@ -1,192 +1,142 @@
 //! Binding, listening and connecting.
 
-use std::net::{Ipv4Addr, SocketAddrV4};
-
 use nix::errno::Errno;
 use nix::libc;
-use quorate_engine::NodeId;
 
 use super::Network;
 use super::address::Address;
-use super::links::route;
-use super::socket::{Protocol, Socket, State};
+use super::queue::Ucred;
+use super::socket::{ConnectStage, Protocol, Socket, State};
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
 
-/// The range of ephemeral ports.
-const FIRST_FREE_PORT: u16 = 32_768;
-const FREE_PORTS: u16 = 28_232;
+/// Linux's `somaxconn`.
+const MAX_BACKLOG: u32 = 4096;
 
 impl Network {
-    fn bound(
-        &self,
-        node: NodeId,
-        protocol: Protocol,
-    ) -> impl DoubleEndedIterator<Item = (FileId, &Socket)> {
-        let bound = self.ports[node.index()].bound.iter().map(|id| (*id, &self[*id]));
-        bound.filter(move |(_, socket)| socket.protocol == protocol)
-    }
-
-    /// The socket of a machine that receives packets for an address.
-    pub(super) fn bound_to(
-        &self,
-        node: NodeId,
-        protocol: Protocol,
-        address: &Address,
-    ) -> Option<FileId> {
-        let takes_it = |(_, socket): &(FileId, &Socket)| {
-            socket.name().covers(address)
-                && (protocol.has_datagrams() || socket.state == State::Listening)
-        };
-        self.bound(node, protocol).rfind(takes_it).map(|(id, _)| id)
-    }
-
-    fn is_in_use(&self, node: NodeId, protocol: Protocol, address: &Address) -> bool {
-        self.bound(node, protocol).any(|(_, socket)| {
-            let may_share = socket.number_option(libc::SOL_SOCKET, libc::SO_REUSEPORT) == Some(1);
-            !may_share && (socket.name().covers(address) || address.covers(&socket.name()))
-        })
-    }
-
-    fn free_port(&mut self, node: NodeId, protocol: Protocol) -> Result<u16, Errno> {
-        for _ in 0..FREE_PORTS {
-            let last = &mut self.ports[node.index()].last_ephemeral;
-            *last = (*last + 1) % FREE_PORTS;
-            let address = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, FIRST_FREE_PORT + *last);
-            if !self.is_in_use(node, protocol, &Address::Internet(address)) {
-                return Ok(address.port());
-            }
-        }
-        Err(Errno::EADDRINUSE)
-    }
-
-    /// Gives a socket an address, unless it has one. A path is absolute, and the caller has made its
-    /// file.
+    /// The caller has made the file of a path.
     pub(crate) fn bind(
         &mut self,
         world: &World,
         id: FileId,
-        mut address: Address,
+        address: Address,
     ) -> Result<(), Errno> {
-        let Socket { node, protocol, .. } = self[id];
-        if self[id].is_bound() {
-            return Ok(());
+        match address {
+            Address::Internet(address) => self.bind_port(world, id, address),
+            Address::Netlink(port) => self.bind_netlink(id, port),
+            _ => self.bind_name(id, address),
         }
-        self[id].check_family(&address)?;
-        if let Address::Internet(address) = &mut address {
-            if route(world, node, *address.ip()) != Some(node) {
-                return Err(Errno::EADDRNOTAVAIL);
-            } else if address.port() == 0 {
-                address.set_port(self.free_port(node, protocol)?);
-            }
-        }
-        if !matches!(address, Address::Path(_)) && self.is_in_use(node, protocol, &address) {
-            return Err(Errno::EADDRINUSE);
-        }
-        self[id].local = Some(address);
-        self.ports[node.index()].bound.push(id);
-        Ok(())
     }
 
-    pub(crate) fn listen(&mut self, world: &World, id: FileId) -> Result<(), Errno> {
-        if self[id].protocol.has_datagrams() {
+    pub(crate) fn listen(&mut self, id: FileId, backlog: u32, process: Ucred) -> Result<(), Errno> {
+        let socket = &self[id];
+        let is_free = matches!(socket.state, State::Unconnected | State::Listening)
+            && socket.stage == ConnectStage::Unconnected;
+        if !socket.protocol.has_connections() {
             return Err(Errno::EOPNOTSUPP);
-        } else if !self[id].lacks_connection() {
+        } else if !is_free || socket.protocol.is_unix() && !socket.is_bound() {
             return Err(Errno::EINVAL);
+        } else if socket.protocol.is_unix() {
+            self[id].peer_process = Some(process);
+            self.notify_unix_senders(id);
+        } else if socket.state != State::Listening {
+            self.ensure_port(id)?;
+            self.check_port(id)?;
+            let socket = &mut self.sockets[id];
+            socket.error = None;
+            self.ports[socket.node.index()].receivers.insert((socket.endpoint().port(), id));
         }
-        self.bind(world, id, Address::ANY)?;
-        (self[id].state, self[id].is_read_shut) = (State::Listening, false);
+        let socket = &mut self[id];
+        (socket.state, socket.max_backlog) = (State::Listening, backlog.min(MAX_BACKLOG) as usize);
         Ok(())
     }
 
     /// Makes the listener's end of a new connection, which waits to be accepted.
-    pub(super) fn add_to_backlog(
-        &mut self,
-        world: &mut World,
-        listener: FileId,
-        local: Address,
-    ) -> FileId {
-        let id = self.add_socket(world, self[listener].node, self[listener].protocol);
-        (self[id].local, self[id].options) = (Some(local), self[listener].options.clone());
+    pub(super) fn add_to_backlog(&mut self, world: &mut World, listener: FileId) -> FileId {
+        let Socket { node, family, protocol, .. } = self[listener];
+        let id = self.add_socket(world, node, family, protocol);
+        let mut options = self[listener].options.clone();
+        options
+            .retain(|key, _| !protocol.is_unix() || *key == (libc::SOL_SOCKET, libc::SO_PASSCRED));
+        (self[id].local, self[id].options) = (self[listener].local.clone(), options);
+        self[id].is_unaccepted = true;
         self[listener].backlog.push_back(id);
         self.notify(listener, libc::EPOLLIN);
         id
     }
 
-    /// Makes two connected sockets of one machine.
-    pub(crate) fn pair(
-        &mut self,
-        world: &mut World,
-        node: NodeId,
-        ends: [Protocol; 2],
-    ) -> [FileId; 2] {
-        let ends = ends.map(|protocol| self.add_socket(world, node, protocol));
-        self.join(ends[0], ends[1]);
-        ends
-    }
-
-    fn join(&mut self, one: FileId, other: FileId) {
-        for (id, peer) in [(one, other), (other, one)] {
-            let remote = self[peer].name();
-            let socket = &mut self[id];
-            (socket.state, socket.peer, socket.remote) =
-                (State::Connected, Some(peer), Some(remote));
+    /// The next connection of a listener.
+    pub(crate) fn accept(&mut self, id: FileId) -> Result<Option<FileId>, Errno> {
+        let socket = &self[id];
+        if !socket.protocol.has_connections() {
+            return Err(Errno::EOPNOTSUPP);
+        } else if socket.state != State::Listening {
+            return Err(Errno::EINVAL);
+        } else if socket.protocol.is_unix() && socket.is_backlog_full() {
+            self.notify_unix_senders(id);
         }
+        Ok(self[id].backlog.pop_front().inspect(|it| self[*it].is_unaccepted = false))
     }
 
-    /// The address that a program means, and its machine. Binds an internet socket if necessary.
-    pub(super) fn destination(
-        &mut self,
-        world: &World,
-        id: FileId,
-        address: Address,
-    ) -> Result<(Address, NodeId), Errno> {
-        self[id].check_family(&address)?;
-        let Some(mut to) = address.internet() else { return Ok((address, self[id].node)) };
-        if to.ip().is_unspecified() {
-            to.set_ip(Ipv4Addr::LOCALHOST);
-        }
-        let node = route(world, self[id].node, *to.ip()).ok_or(Errno::ENETUNREACH)?;
-        self.bind(world, id, Address::ANY)?;
-        Ok((Address::Internet(to), node))
-    }
-
-    /// The address from which a socket sends to another one.
-    pub(super) fn source(&self, world: &World, id: FileId, to: &Address) -> Address {
-        let own = world.config.machines[self[id].node.index()].address;
-        match (self[id].name(), to.internet()) {
-            (Address::Internet(from), Some(to)) if from.ip().is_unspecified() => {
-                let ip = if to.ip().is_loopback() { Ipv4Addr::LOCALHOST } else { own };
-                Address::Internet(SocketAddrV4::new(ip, from.port()))
-            }
-            (name, _) => name,
-        }
-    }
-
-    /// Connects a socket, or begins to if it is one of TCP. A path is absolute.
+    /// Connects a socket, or with `None` undoes that. After `EINPROGRESS`, `EALREADY` and `EAGAIN`
+    /// a blocking call has to wait and call again.
     pub(crate) fn connect(
         &mut self,
         world: &mut World,
         id: FileId,
-        address: Address,
+        address: Result<Option<Address>, Errno>,
+        process: Ucred,
     ) -> Result<(), Errno> {
-        let (protocol, (remote, node)) = (self[id].protocol, self.destination(world, id, address)?);
-        let (local, receiver) =
-            (self.source(world, id, &remote), self.bound_to(node, protocol, &remote));
-        if !protocol.is_internet() && receiver.is_none() {
-            return Err(Errno::ECONNREFUSED);
-        }
-        let socket = &mut self[id];
-        (socket.state, socket.local, socket.remote) =
-            (State::Connected, Some(local), Some(remote.clone()));
-        match (protocol, receiver) {
-            (Protocol::Tcp, _) => self.send_open(world, id, node),
-            (Protocol::UnixStream, Some(listener)) => {
-                let accepted = self.add_to_backlog(world, listener, remote);
-                self.join(id, accepted);
+        match (self[id].protocol, address) {
+            (Protocol::Tcp, Ok(None)) => self.disconnect(world, id),
+            (Protocol::Tcp, address) => return self.connect_tcp(world, id, address),
+            (Protocol::Udp, address) => return self.connect_udp(world, id, address),
+            (Protocol::Netlink, address) => _ = address?,
+            (Protocol::UnixDatagram, address) => return self.connect_datagrams(id, address?),
+            (_, address) => {
+                return self.connect_unix(world, id, &address?.ok_or(Errno::EINVAL)?, process);
             }
-            _ => {}
         }
         Ok(())
+    }
+
+    fn connect_tcp(
+        &mut self,
+        world: &mut World,
+        id: FileId,
+        address: Result<Option<Address>, Errno>,
+    ) -> Result<(), Errno> {
+        let socket = &mut self[id];
+        match (socket.stage, socket.state) {
+            (ConnectStage::Disconnecting, _) => return Err(Errno::EINVAL),
+            (ConnectStage::Connecting, State::Connecting) => return Err(Errno::EALREADY),
+            (ConnectStage::Connecting, State::Unconnected) => {
+                let errno = socket.error.take().unwrap_or(Errno::ECONNABORTED);
+                self.disconnect(world, id);
+                return Err(errno);
+            }
+            (ConnectStage::Connecting, _) => {
+                socket.stage = ConnectStage::Connected;
+                return Ok(());
+            }
+            (ConnectStage::Unconnected, State::Unconnected) => {}
+            _ => return Err(Errno::EISCONN),
+        }
+        let to = address?.and_then(|it| it.internet()).ok_or(Errno::EAFNOSUPPORT)?;
+        let (from, to, node) = self.path(world, id, to)?;
+        if self[id].is_bound() && self.is_duplicate(id, from, to) {
+            return Err(Errno::EADDRNOTAVAIL);
+        }
+        self[id].state = State::Connecting;
+        if self.ensure_port(id).is_err() {
+            self[id].state = State::Unconnected;
+            return Err(Errno::EADDRNOTAVAIL);
+        }
+        let socket = &mut self[id];
+        socket.local = Some(Address::Internet((from.ip(), socket.endpoint().port()).into()));
+        (socket.remote, socket.stage) = (Some(Address::Internet(to)), ConnectStage::Connecting);
+        (socket.error, socket.flow.has_fin, socket.flow.to) = (None, false, node);
+        self.send_open(world, id);
+        Err(Errno::EINPROGRESS)
     }
 }

@@ -1,7 +1,6 @@
 //! The links between machines: how long a packet takes, and whether it gets through.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 
 use quorate_engine::trace::{self, Kind, Sent};
 use quorate_engine::{Count, Delivery, Fault, Nanos, NodeId, Noise, Stream};
@@ -74,15 +73,6 @@ impl Links {
         }
         number
     }
-}
-
-/// The machine that has an address, as seen from a machine.
-pub(super) fn route(world: &World, from: NodeId, address: Ipv4Addr) -> Option<NodeId> {
-    if address.is_loopback() || address.is_unspecified() {
-        return Some(from);
-    }
-    let index = world.config.machines.iter().position(|machine| machine.address == address)?;
-    Some(NodeId(index as u32))
 }
 
 /// Whether a packet that is due now reaches its machine.

@@ -1,23 +1,38 @@
-//! Pipes, Unix sockets, TCP and UDP over IPv4. No packet leaves the simulation.
+//! Pipes, Unix sockets, TCP and UDP over IPv4 and IPv6, and netlink. No packet leaves the
+//! simulation.
 
 mod address;
+mod closing;
 mod connect;
-mod datagram;
+mod interfaces;
 mod links;
+mod netlink;
 mod options;
+mod pipe;
+mod ports;
+mod queue;
+mod readiness;
 mod socket;
-mod stream;
 mod tcp;
+mod tcp_end;
+mod transfer;
+mod udp;
+mod unix;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Index, IndexMut};
 
 use quorate_engine::NodeId;
 
-pub(crate) use self::address::Address;
-use self::datagram::Datagram;
+pub(crate) use self::address::{Address, Family};
+pub(crate) use self::interfaces::{Interface, interfaces};
 use self::links::Links;
-pub(crate) use self::socket::{PIPE_BYTES, Protocol, Socket, State};
+pub(crate) use self::pipe::PIPE_BYTES;
+use self::pipe::{Pipe, PipeId};
+use self::ports::Ports;
+pub(crate) use self::queue::{Envelope, IpHeader, PassedFile, Ucred};
+pub(crate) use self::socket::{Protocol, Socket, State};
+use self::udp::Datagram;
 use super::epoll::Events;
 use super::ids::{FileId, IdMap};
 use super::world::{NetworkEvent, World};
@@ -25,8 +40,9 @@ use super::world::{NetworkEvent, World};
 /// The sockets of all machines, and what is under way between them.
 #[derive(Clone, Debug)]
 pub(crate) struct Network {
-    /// A socket that nobody has open stays until it has sent all its data.
+    /// A socket of TCP that nobody has open stays until it has sent all its data, and in TIME_WAIT.
     sockets: IdMap<FileId, Socket>,
+    pipes: IdMap<PipeId, Pipe>,
     /// By machine.
     ports: Vec<Ports>,
     links: Links,
@@ -35,24 +51,21 @@ pub(crate) struct Network {
     last_datagram: u64,
     /// The events that may have become ready, and of which the waiters do not know yet.
     notifications: VecDeque<(FileId, Events)>,
-}
-
-#[derive(Clone, Debug, Default)]
-struct Ports {
-    /// The sockets that have an address.
-    bound: Vec<FileId>,
-    last_ephemeral: u16,
+    /// The references to open files that messages have held until they were read or dropped.
+    released: VecDeque<FileId>,
 }
 
 impl Network {
     pub(super) fn new(machines: usize) -> Network {
         Network {
             sockets: IdMap::default(),
+            pipes: IdMap::default(),
             ports: vec![Ports::default(); machines],
             links: Links::default(),
             datagrams: BTreeMap::new(),
             last_datagram: 0,
             notifications: VecDeque::new(),
+            released: VecDeque::new(),
         }
     }
 
@@ -60,38 +73,56 @@ impl Network {
         &mut self,
         world: &mut World,
         node: NodeId,
+        family: Family,
         protocol: Protocol,
     ) -> FileId {
         let id = FileId(world.new_id());
-        self.sockets.insert(id, Socket::new(node, protocol));
+        self.sockets.insert(id, Socket::new(node, family, protocol));
+        if protocol.is_unix() {
+            self.ports[node.index()].unix.insert(id);
+        }
         id
     }
 
     pub(super) fn handle(&mut self, world: &mut World, event: NetworkEvent) {
         match event {
             NetworkEvent::Segment(socket, attempt) => self.transmit(world, socket, attempt),
-            NetworkEvent::Reset { from, to } => self.receive_reset(world, from, to),
+            NetworkEvent::Reset { from, to, connection } => {
+                self.receive_reset(world, from, to, connection);
+            }
             NetworkEvent::KeepAlive(socket) => self.keep_alive(world, socket),
+            NetworkEvent::TimeWaitOver(socket) => self.remove(socket),
             NetworkEvent::Datagram(number) => self.deliver_datagram(world, number),
         }
     }
 
     /// Forgets a machine's sockets, all of which are closed. The packets that have left it go on.
     pub(super) fn lose_power(&mut self, node: NodeId) {
-        self.sockets.retain(|_, socket| socket.node != node || socket.stop_retransmission());
+        for id in self.sockets.ids(|socket| socket.node == node) {
+            self.release_port(id);
+            if !self[id].stop_retransmission() {
+                self.remove(id);
+            }
+        }
     }
 
     pub(super) fn next_notification(&mut self) -> Option<(FileId, Events)> {
         self.notifications.pop_front()
     }
 
+    pub(super) fn next_released(&mut self) -> Option<FileId> {
+        self.released.pop_front()
+    }
+
     fn notify(&mut self, id: FileId, events: Events) {
         self.notifications.push_back((id, events));
     }
 
-    /// The other end of a socket's connection, if that still exists.
+    /// The socket to which one is connected, if that still exists. A socket of TCP may have gone on
+    /// to another connection.
     fn peer(&self, id: FileId) -> Option<FileId> {
-        self[id].peer.filter(|peer| self.sockets.contains_key(peer))
+        let is_current = |it: &Socket| it.protocol != Protocol::Tcp || it.peer == Some(id);
+        self[id].peer.filter(|peer| self.sockets.get(peer).is_some_and(is_current))
     }
 }
 

@@ -1,59 +1,315 @@
-//! Socket options. Any can be set, and those that only tune Linux have no effect.
+//! Socket options. Those that only tune Linux are kept and shown, and have no effect.
 
-use nix::libc::{self, SOL_SOCKET};
+use std::ops::RangeInclusive;
 
-use super::socket::{BUFFER_BYTES, Protocol, Socket, State};
+use nix::errno::Errno;
+use nix::libc::{self, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, SOL_SOCKET};
+
+use super::Network;
+use super::address::Family;
+use super::socket::{Protocol, Socket, State};
 use crate::kernel::clocks::SECOND;
+use crate::kernel::ids::FileId;
+use crate::kernel::world::World;
 
-/// A `linger` that is on, for no time.
-const ABORT: [u8; 8] = 1_u64.to_le_bytes();
+/// Linux's default and largest size of a buffer, and the size to which those of TCP have grown.
+const BUFFER_BYTES: i32 = 212_992;
+const TCP_BUFFER_BYTES: i32 = 256 << 10;
+const HOP_LIMIT: i32 = 64;
+const TCP_INFO_BYTES: usize = 232;
+const ANY: RangeInclusive<i32> = i32::MIN..=i32::MAX;
+
+enum Kind {
+    Flag,
+    /// The default, and the values that can be set.
+    Number(i32, RangeInclusive<i32>),
+    /// Linux doubles the size, and makes it at least this.
+    Buffer(i32),
+    /// A structure of this size that begins as zeros.
+    Structure(usize),
+    Bytes(&'static [u8]),
+    ReadOnly(i32),
+}
 
 impl Socket {
-    pub(crate) fn set_option(&mut self, level: i32, name: i32, value: Vec<u8>) {
-        self.options.insert((level, name), value);
-    }
-
-    /// The value of an option, of which the caller takes up to `len` bytes.
-    pub(crate) fn option(&mut self, level: i32, name: i32, len: usize) -> Vec<u8> {
-        let number = |number: i32| number.to_le_bytes().to_vec();
-        let protocol = self.protocol;
-        match (level, name) {
-            (SOL_SOCKET, libc::SO_ERROR) => number(self.error.take().map_or(0, |it| it as i32)),
-            (SOL_SOCKET, libc::SO_TYPE) if protocol.has_datagrams() => number(libc::SOCK_DGRAM),
-            (SOL_SOCKET, libc::SO_TYPE) => number(libc::SOCK_STREAM),
-            (SOL_SOCKET, libc::SO_DOMAIN) if protocol.is_internet() => number(libc::AF_INET),
-            (SOL_SOCKET, libc::SO_DOMAIN) => number(libc::AF_UNIX),
-            (SOL_SOCKET, libc::SO_PROTOCOL) if protocol == Protocol::Tcp => {
-                number(libc::IPPROTO_TCP)
+    /// Fails for an option that the socket does not have.
+    fn kind_of(&self, level: i32, name: i32) -> Result<Kind, Errno> {
+        let (protocol, is_tcp) = (self.protocol, self.protocol == Protocol::Tcp);
+        let is_local = self.remote().and_then(|it| it.internet()).map(|it| it.ip().is_loopback());
+        Ok(match (level, name) {
+            (SOL_SOCKET, _) => return self.kind_at_socket_level(name),
+            _ if protocol.is_unix() => return Err(Errno::EOPNOTSUPP),
+            (libc::SOL_NETLINK, 3..=12) if protocol == Protocol::Netlink => Kind::Flag,
+            _ if protocol == Protocol::Netlink => return Err(Errno::ENOPROTOOPT),
+            (IPPROTO_TCP, _) if is_tcp => match name {
+                libc::TCP_NODELAY | libc::TCP_CORK => Kind::Flag,
+                libc::TCP_MAXSEG => Kind::Number(
+                    is_local.map_or(536, |it| if it { 32_768 } else { 1448 }),
+                    0..=32_767,
+                ),
+                libc::TCP_KEEPIDLE => Kind::Number(7200, 1..=32_767),
+                libc::TCP_KEEPINTVL => Kind::Number(75, 1..=32_767),
+                libc::TCP_KEEPCNT => Kind::Number(9, 1..=127),
+                libc::TCP_SYNCNT => Kind::Number(6, 1..=127),
+                libc::TCP_LINGER2 => Kind::Number(60, ANY),
+                libc::TCP_QUICKACK => Kind::Number(1, ANY),
+                libc::TCP_USER_TIMEOUT | libc::TCP_FASTOPEN => Kind::Number(0, 0..=i32::MAX),
+                libc::TCP_DEFER_ACCEPT
+                | libc::TCP_WINDOW_CLAMP
+                | libc::TCP_NOTSENT_LOWAT
+                | libc::TCP_THIN_LINEAR_TIMEOUTS => Kind::Number(0, ANY),
+                libc::TCP_CONGESTION => Kind::Bytes(b"cubic\0\0\0\0\0\0\0\0\0\0\0"),
+                _ => return Err(Errno::ENOPROTOOPT),
+            },
+            (IPPROTO_IP, libc::IP_TTL) => Kind::Number(HOP_LIMIT, 1..=255),
+            (IPPROTO_IP, libc::IP_TOS) => Kind::Number(0, ANY),
+            (IPPROTO_IP, libc::IP_MULTICAST_TTL) => Kind::Number(1, -1..=255),
+            (IPPROTO_IP, libc::IP_MULTICAST_LOOP | libc::IP_MULTICAST_ALL)
+            | (IPPROTO_IP, libc::IP_MTU_DISCOVER) => Kind::Number(1, ANY),
+            (IPPROTO_IP, libc::IP_OPTIONS | 32..=48) => Kind::Bytes(b""),
+            (IPPROTO_IP, libc::IP_MTU) => {
+                Kind::ReadOnly(if is_local.ok_or(Errno::ENOTCONN)? { 65_535 } else { 1500 })
             }
-            (SOL_SOCKET, libc::SO_ACCEPTCONN) => number((self.state == State::Listening).into()),
-            (SOL_SOCKET, libc::SO_SNDBUF | libc::SO_RCVBUF) => number(BUFFER_BYTES as i32),
-            key if self.options.contains_key(&key) => self.options[&key].clone(),
-            (SOL_SOCKET, libc::SO_LINGER | libc::SO_RCVTIMEO | libc::SO_SNDTIMEO)
-            | (libc::IPPROTO_TCP, libc::TCP_INFO) => vec![0; len],
-            (libc::IPPROTO_IP, libc::IP_OPTIONS) => Vec::new(),
-            _ => number(0),
-        }
+            (IPPROTO_IP, 6..=8 | 11..=13 | 15 | 20 | 24) => Kind::Flag,
+            (IPPROTO_IPV6, _) if self.family == Family::Ipv6 => match name {
+                libc::IPV6_UNICAST_HOPS => Kind::Number(HOP_LIMIT, 0..=255),
+                libc::IPV6_TCLASS => Kind::Number(0, 0..=255),
+                libc::IPV6_MULTICAST_HOPS
+                | libc::IPV6_MULTICAST_LOOP
+                | libc::IPV6_MTU_DISCOVER
+                | libc::IPV6_MULTICAST_ALL => Kind::Number(1, -1..=255),
+                libc::IPV6_MULTICAST_IF | libc::IPV6_ADDR_PREFERENCES => Kind::Number(0, ANY),
+                libc::IPV6_ADD_MEMBERSHIP | libc::IPV6_DROP_MEMBERSHIP | 42..=48 => {
+                    Kind::Bytes(b"")
+                }
+                libc::IPV6_V6ONLY
+                | libc::IPV6_RECVERR
+                | libc::IPV6_RECVPKTINFO
+                | libc::IPV6_RECVHOPLIMIT
+                | libc::IPV6_RECVTCLASS
+                | libc::IPV6_DONTFRAG
+                | libc::IPV6_FREEBIND
+                | libc::IPV6_FLOWINFO_SEND => Kind::Flag,
+                _ => return Err(Errno::ENOPROTOOPT),
+            },
+            _ => return Err(Errno::ENOPROTOOPT),
+        })
     }
 
-    pub(super) fn number_option(&self, level: i32, name: i32) -> Option<u32> {
-        Some(u32::from_le_bytes(*self.options.get(&(level, name))?.first_chunk()?))
+    fn kind_at_socket_level(&self, name: i32) -> Result<Kind, Errno> {
+        let (kind, number) = match self.protocol {
+            Protocol::Tcp => (libc::SOCK_STREAM, libc::IPPROTO_TCP),
+            Protocol::Udp => (libc::SOCK_DGRAM, libc::IPPROTO_UDP),
+            Protocol::UnixSeqpacket => (libc::SOCK_SEQPACKET, 0),
+            Protocol::UnixDatagram => (libc::SOCK_DGRAM, 0),
+            Protocol::Netlink => (libc::SOCK_RAW, 0),
+            Protocol::UnixStream | Protocol::Pipe { .. } => (libc::SOCK_STREAM, 0),
+        };
+        Ok(match name {
+            libc::SO_TYPE => Kind::ReadOnly(kind),
+            libc::SO_PROTOCOL => Kind::ReadOnly(number),
+            libc::SO_DOMAIN => Kind::ReadOnly(self.family as i32),
+            libc::SO_ACCEPTCONN => Kind::ReadOnly((self.state == State::Listening).into()),
+            libc::SO_ERROR => Kind::ReadOnly(self.error.map_or(0, |errno| errno as i32)),
+            libc::SO_SNDLOWAT => Kind::ReadOnly(1),
+            libc::SO_SNDBUF => Kind::Buffer(4608),
+            libc::SO_RCVBUF => Kind::Buffer(2304),
+            libc::SO_RCVLOWAT => Kind::Number(1, ANY),
+            libc::SO_LINGER => Kind::Structure(8),
+            libc::SO_RCVTIMEO | libc::SO_SNDTIMEO => Kind::Structure(16),
+            libc::SO_BINDTODEVICE => Kind::Bytes(b""),
+            libc::SO_PRIORITY
+            | libc::SO_MARK
+            | libc::SO_INCOMING_CPU
+            | libc::SO_BUSY_POLL
+            | libc::SO_MAX_PACING_RATE => Kind::Number(0, ANY),
+            libc::SO_DEBUG
+            | libc::SO_REUSEADDR
+            | libc::SO_REUSEPORT
+            | libc::SO_KEEPALIVE
+            | libc::SO_BROADCAST
+            | libc::SO_DONTROUTE
+            | libc::SO_OOBINLINE
+            | libc::SO_NO_CHECK
+            | libc::SO_PASSCRED
+            | libc::SO_PASSSEC
+            | libc::SO_TIMESTAMP
+            | libc::SO_TIMESTAMPNS
+            | libc::SO_RXQ_OVFL => Kind::Flag,
+            _ => return Err(Errno::ENOPROTOOPT),
+        })
+    }
+
+    fn set_option(&mut self, level: i32, name: i32, value: &[u8]) -> Result<(), Errno> {
+        let number = match value {
+            [] if level == IPPROTO_IP => Ok(0),
+            &[byte] | &[byte, _] | &[byte, _, _] if level == IPPROTO_IP => Ok(byte.into()),
+            _ => value.first_chunk().map(|it| i32::from_le_bytes(*it)).ok_or(Errno::EINVAL),
+        };
+        if level == SOL_SOCKET && name != libc::SO_BINDTODEVICE {
+            number?;
+        }
+        let is_ip = matches!(level, IPPROTO_IP | IPPROTO_IPV6);
+        let number = match self.kind_of(level, name)? {
+            Kind::ReadOnly(_) => return Err(Errno::ENOPROTOOPT),
+            Kind::Flag if (level, name) == (IPPROTO_IPV6, libc::IPV6_V6ONLY) && self.is_bound() => {
+                return Err(Errno::EINVAL);
+            }
+            Kind::Flag => (number? != 0).into(),
+            Kind::Buffer(min) => (2 * (number? as u32).min(BUFFER_BYTES as u32) as i32).max(min),
+            Kind::Number(..) if (level, name) == (SOL_SOCKET, libc::SO_RCVLOWAT) => {
+                (number? as u32).clamp(1, i32::MAX as u32) as i32
+            }
+            Kind::Number(default, _) if is_ip && number == Ok(-1) => default,
+            Kind::Number(_, valid) => {
+                Some(number?).filter(|it| valid.contains(it)).ok_or(Errno::EINVAL)?
+            }
+            Kind::Structure(len) => {
+                return self.set_structure(name, value.get(..len).ok_or(Errno::EINVAL)?);
+            }
+            Kind::Bytes(_) => {
+                self.options.insert((level, name), value.to_vec());
+                return Ok(());
+            }
+        };
+        self.options.insert((level, name), number.to_le_bytes().to_vec());
+        Ok(())
+    }
+
+    /// A `linger` or a `timeval`.
+    fn set_structure(&mut self, name: i32, value: &[u8]) -> Result<(), Errno> {
+        let mut value = value.to_vec();
+        if let &[seconds, micros] = value.as_chunks().0 {
+            if u64::from_le_bytes(micros) >= 1_000_000 {
+                return Err(Errno::EDOM);
+            } else if i64::from_le_bytes(seconds) < 0 {
+                value = [0, 1].map(u64::to_le_bytes).concat();
+            }
+        } else if value[..4] == [0; 4] {
+            // Switching it off leaves the time.
+            value = self.option(SOL_SOCKET, name)?;
+            value[0] = 0;
+        } else {
+            value[..4].copy_from_slice(&1_u32.to_le_bytes());
+        }
+        self.options.insert((SOL_SOCKET, name), value);
+        Ok(())
+    }
+
+    /// The value of an option.
+    pub(crate) fn option(&self, level: i32, name: i32) -> Result<Vec<u8>, Errno> {
+        if let Some(value) = self.options.get(&(level, name)) {
+            return Ok(value.clone());
+        } else if (self.protocol, level, name) == (Protocol::Tcp, IPPROTO_TCP, libc::TCP_INFO) {
+            return Ok(self.tcp_info());
+        }
+        let has_level = matches!(level, SOL_SOCKET | IPPROTO_IP)
+            || level == self.number(SOL_SOCKET, libc::SO_PROTOCOL);
+        let number = match self.kind_of(level, name) {
+            Err(_) if self.family == Family::Ipv4 && !has_level => return Err(Errno::EOPNOTSUPP),
+            Err(errno) => return Err(errno),
+            Ok(Kind::Flag) => 0,
+            Ok(Kind::Number(number, _) | Kind::ReadOnly(number)) => number,
+            Ok(Kind::Buffer(_)) => self.default_buffer(),
+            Ok(Kind::Structure(len)) => return Ok(vec![0; len]),
+            Ok(Kind::Bytes(bytes)) => return Ok(bytes.to_vec()),
+        };
+        Ok(number.to_le_bytes().to_vec())
+    }
+
+    /// The state, the size of segments, the time of a round trip and the window of a `tcp_info`.
+    fn tcp_info(&self) -> Vec<u8> {
+        let mut info = vec![0; TCP_INFO_BYTES];
+        info[0] = match (self.state, self.is_write_shut, self.flow.has_fin) {
+            (State::Connected, false, false) => 1,
+            (State::Connecting, ..) => 2,
+            (State::Connected, true, false) => 4 + u8::from(self.flow.segments.is_empty()),
+            (State::Unconnected, ..) => 7,
+            (State::Connected, false, true) => 8,
+            (State::Connected, true, true) => 9,
+            (State::Listening, ..) => 10,
+        };
+        let segment = self.number(IPPROTO_TCP, libc::TCP_MAXSEG);
+        for (at, value) in [(8, 200_000), (16, segment), (20, segment), (68, 1000), (80, 10)] {
+            info[at..at + 4].copy_from_slice(&value.to_le_bytes());
+        }
+        info
+    }
+
+    fn stored(&self, level: i32, name: i32) -> Option<i32> {
+        Some(i32::from_le_bytes(*self.options.get(&(level, name))?.first_chunk()?))
+    }
+
+    pub(super) fn number(&self, level: i32, name: i32) -> i32 {
+        self.stored(level, name).unwrap_or_else(|| match self.kind_of(level, name) {
+            Ok(Kind::Number(number, _) | Kind::ReadOnly(number)) => number,
+            _ => 0,
+        })
+    }
+
+    pub(crate) fn is_on(&self, level: i32, name: i32) -> bool {
+        self.stored(level, name).is_some_and(|value| value != 0)
+    }
+
+    pub(super) fn is_ipv6_only(&self) -> bool {
+        self.is_on(IPPROTO_IPV6, libc::IPV6_V6ONLY)
+    }
+
+    fn default_buffer(&self) -> i32 {
+        if self.protocol == Protocol::Tcp { TCP_BUFFER_BYTES } else { BUFFER_BYTES }
+    }
+
+    pub(super) fn send_buffer(&self) -> usize {
+        self.stored(SOL_SOCKET, libc::SO_SNDBUF).unwrap_or(self.default_buffer()) as usize
+    }
+
+    pub(super) fn receive_buffer(&self) -> usize {
+        self.stored(SOL_SOCKET, libc::SO_RCVBUF).unwrap_or(self.default_buffer()) as usize
+    }
+
+    /// `SO_RCVLOWAT`.
+    pub(crate) fn min_read_bytes(&self) -> usize {
+        self.stored(SOL_SOCKET, libc::SO_RCVLOWAT).unwrap_or(1) as usize
+    }
+
+    /// The hop limit and the traffic class of its packets.
+    pub(super) fn ip_fields(&self, is_ipv4: bool) -> (u8, u8) {
+        let (level, hops, class) = match is_ipv4 {
+            true => (IPPROTO_IP, libc::IP_TTL, libc::IP_TOS),
+            false => (IPPROTO_IPV6, libc::IPV6_UNICAST_HOPS, libc::IPV6_TCLASS),
+        };
+        (self.number(level, hops) as u8, self.number(level, class) as u8)
     }
 
     /// `SO_RCVTIMEO` or `SO_SNDTIMEO`, in nanoseconds.
     pub(crate) fn timeout(&self, name: i32) -> Option<u64> {
         let fields = self.options.get(&(SOL_SOCKET, name))?.as_chunks().0.first_chunk()?;
         let [seconds, micros] = fields.map(u64::from_le_bytes);
-        let timeout = seconds.saturating_mul(SECOND).saturating_add(micros.saturating_mul(1000));
+        let timeout = seconds.saturating_mul(SECOND).saturating_add(micros * 1000);
         (timeout > 0).then_some(timeout)
     }
 
-    /// Whether closing it resets its connection.
+    /// Whether closing it resets its connection, since it lingers for no time.
     pub(super) fn is_aborting(&self) -> bool {
-        self.options.get(&(SOL_SOCKET, libc::SO_LINGER)).is_some_and(|linger| *linger == ABORT)
+        self.options
+            .get(&(SOL_SOCKET, libc::SO_LINGER))
+            .is_some_and(|it| *it == 1_u64.to_le_bytes())
     }
+}
 
-    pub(super) fn set_aborting(&mut self) {
-        self.set_option(SOL_SOCKET, libc::SO_LINGER, ABORT.to_vec());
+impl Network {
+    pub(crate) fn set_option(
+        &mut self,
+        world: &mut World,
+        id: FileId,
+        (level, name): (i32, i32),
+        value: &[u8],
+    ) -> Result<(), Errno> {
+        let before = self.readiness(id);
+        self[id].set_option(level, name, value)?;
+        self.start_keep_alive(world, id);
+        let new = self.readiness(id) & !before;
+        self.notifications.extend((new != 0).then_some((id, new)));
+        Ok(())
     }
 }

@@ -1,39 +1,46 @@
 //! A socket's state.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc::{self, EPOLLERR, EPOLLHUP, EPOLLIN, EPOLLOUT, EPOLLRDHUP};
 use quorate_engine::{Nanos, NodeId, WorldTime};
 
-use super::address::Address;
+use super::address::{Address, Family};
+use super::queue::{Queue, Ucred};
 use crate::kernel::epoll::Events;
 use crate::kernel::ids::FileId;
 
-/// The sizes of a connection's buffers for sending and for receiving.
-pub(crate) const BUFFER_BYTES: usize = 256 << 10;
-pub(crate) const PIPE_BYTES: usize = 64 << 10;
 /// The events to signal when a connection ends.
 pub(super) const ALL_EVENTS: Events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLHUP | EPOLLERR;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Socket {
     pub(crate) node: NodeId,
+    pub(crate) family: Family,
     pub(crate) protocol: Protocol,
     pub(crate) state: State,
+    pub(super) stage: ConnectStage,
     /// Whether a program has it, or can still accept it.
     pub(super) is_open: bool,
+    pub(super) is_unaccepted: bool,
     pub(super) local: Option<Address>,
+    pub(super) binding: Binding,
     pub(super) remote: Option<Address>,
-    /// The other end of its connection. That may be gone.
+    /// The socket to which it is connected. That may be gone.
     pub(super) peer: Option<FileId>,
-    pub(super) bytes: VecDeque<u8>,
-    pub(super) datagrams: VecDeque<(Address, Vec<u8>)>,
+    /// Whose credentials `SO_PEERCRED` shows. A listener has those of its own process.
+    pub(crate) peer_process: Option<Ucred>,
+    pub(super) queue: Queue,
+    /// How much of a Unix socket's buffer the messages take up that it has sent.
+    pub(super) charged_bytes: usize,
     /// The connections that wait to be accepted.
     pub(super) backlog: VecDeque<FileId>,
-    pub(crate) is_read_shut: bool,
-    pub(crate) is_write_shut: bool,
+    pub(super) max_backlog: usize,
+    pub(super) is_read_shut: bool,
+    pub(super) is_write_shut: bool,
     /// The pending error, which the next call reports.
     pub(crate) error: Option<Errno>,
     /// By level and name.
@@ -43,22 +50,44 @@ pub(crate) struct Socket {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Protocol {
-    PipeReader,
-    PipeWriter,
+    /// An end of the pipe with this number.
+    Pipe {
+        pipe: u32,
+        access: OFlag,
+    },
     UnixStream,
+    UnixSeqpacket,
     UnixDatagram,
     Tcp,
     Udp,
+    Netlink,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
+    /// A socket of TCP comes back to this when its connection has ended.
     Unconnected,
     Listening,
     Connecting,
     Connected,
-    /// A reset or a timeout has ended its connection.
-    Broken,
+}
+
+/// What `connect` has told the program of a connection of TCP: Linux's `socket_state`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ConnectStage {
+    Unconnected,
+    Connecting,
+    Connected,
+    Disconnecting,
+}
+
+/// An internet socket keeps only the parts of its address beyond a connection that `bind` named.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Binding {
+    /// Whether others find it by its port, or a Unix socket by its name.
+    pub(super) is_listed: bool,
+    pub(super) keeps_port: bool,
+    pub(super) keeps_ip: bool,
 }
 
 /// The segments that one end of a connection has sent and the other has not received.
@@ -67,6 +96,8 @@ pub(super) struct Flow {
     pub(super) to: NodeId,
     pub(super) segments: VecDeque<Segment>,
     pub(super) bytes: usize,
+    /// Counts the socket's connections, so that a late reset does not end the next one.
+    pub(super) connection: u32,
     /// Counts the events queued for this flow. Only the last one is valid.
     pub(super) attempt: u64,
     /// Since when the oldest segment fails to arrive, and how long the last wait was.
@@ -77,9 +108,11 @@ pub(super) struct Flow {
     pub(super) keeps_alive: bool,
     /// Whether it has been idle for its first interval, after which the probes begin.
     pub(super) has_waited: bool,
-    /// Whether `connect` has yet to report that the connection is established.
-    pub(super) connect_unreported: bool,
-    /// Whether the sender has lost its power, so that no segment is sent again.
+    /// Whether the other end's FIN has arrived.
+    pub(super) has_fin: bool,
+    /// Whether this end has sent its FIN first, and so ends in TIME_WAIT.
+    pub(super) has_closed_first: bool,
+    /// Whether the sender is gone, so that no segment is sent again.
     pub(super) is_abandoned: bool,
 }
 
@@ -102,54 +135,81 @@ pub(super) enum Payload {
 }
 
 impl Protocol {
-    /// The end for reading, and the end for writing.
-    pub(crate) const PIPE: [Protocol; 2] = [Protocol::PipeReader, Protocol::PipeWriter];
-
-    pub(crate) fn of(family: i32, kind: i32) -> Result<Protocol, Errno> {
-        match (family, kind) {
-            (libc::AF_INET, libc::SOCK_STREAM) => Ok(Protocol::Tcp),
-            (libc::AF_INET, libc::SOCK_DGRAM) => Ok(Protocol::Udp),
-            (libc::AF_UNIX, libc::SOCK_STREAM | libc::SOCK_SEQPACKET) => Ok(Protocol::UnixStream),
-            (libc::AF_UNIX, libc::SOCK_DGRAM) => Ok(Protocol::UnixDatagram),
-            (libc::AF_INET | libc::AF_UNIX, _) => Err(Errno::EPROTONOSUPPORT),
-            _ => Err(Errno::EAFNOSUPPORT),
-        }
+    /// What the arguments of `socket` ask for.
+    pub(crate) fn of(family: i32, kind: i32, number: i32) -> Result<(Family, Protocol), Errno> {
+        use libc::{SOCK_DGRAM, SOCK_RAW, SOCK_SEQPACKET, SOCK_STREAM};
+        const SOCK_PACKET: i32 = 10;
+        let families = [Family::Unix, Family::Ipv4, Family::Ipv6, Family::Netlink];
+        let family = families.into_iter().find(|it| *it as i32 == family);
+        let protocol = match (family, kind, number) {
+            (_, ..=-1 | 11.., _) => return Err(Errno::EINVAL),
+            (None, ..) => return Err(Errno::EAFNOSUPPORT),
+            (Some(Family::Unix), _, ..=-1 | 2..) => return Err(Errno::EPROTONOSUPPORT),
+            (Some(Family::Unix), SOCK_STREAM, _) => Protocol::UnixStream,
+            (Some(Family::Unix), SOCK_SEQPACKET, _) => Protocol::UnixSeqpacket,
+            (Some(Family::Unix), SOCK_DGRAM | SOCK_RAW, _) => Protocol::UnixDatagram,
+            (Some(Family::Netlink), SOCK_DGRAM | SOCK_RAW, libc::NETLINK_ROUTE) => {
+                Protocol::Netlink
+            }
+            (Some(Family::Netlink), SOCK_DGRAM | SOCK_RAW, _) => {
+                return Err(Errno::EPROTONOSUPPORT);
+            }
+            (Some(Family::Unix | Family::Netlink), ..) => return Err(Errno::ESOCKTNOSUPPORT),
+            (_, _, ..=-1 | 263..) => return Err(Errno::EINVAL),
+            (_, SOCK_STREAM, 0 | libc::IPPROTO_TCP) => Protocol::Tcp,
+            (_, SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => Protocol::Udp,
+            (_, SOCK_RAW, 1..) | (_, SOCK_PACKET, _) => return Err(Errno::EPERM),
+            (_, SOCK_STREAM | SOCK_DGRAM | SOCK_RAW, _) => return Err(Errno::EPROTONOSUPPORT),
+            _ => return Err(Errno::ESOCKTNOSUPPORT),
+        };
+        family.map(|family| (family, protocol)).ok_or(Errno::EAFNOSUPPORT)
     }
 
+    /// Whether it keeps the boundaries of messages.
     pub(crate) fn has_datagrams(self) -> bool {
-        matches!(self, Protocol::Udp | Protocol::UnixDatagram)
+        self == Protocol::UnixSeqpacket || !(self.has_connections() || self.is_pipe())
+    }
+
+    pub(crate) fn has_connections(self) -> bool {
+        matches!(self, Protocol::Tcp | Protocol::UnixStream | Protocol::UnixSeqpacket)
     }
 
     pub(crate) fn is_internet(self) -> bool {
         matches!(self, Protocol::Tcp | Protocol::Udp)
     }
 
+    pub(crate) fn is_unix(self) -> bool {
+        matches!(self, Protocol::UnixStream | Protocol::UnixSeqpacket | Protocol::UnixDatagram)
+    }
+
     pub(crate) fn is_pipe(self) -> bool {
-        Protocol::PIPE.contains(&self)
+        matches!(self, Protocol::Pipe { .. })
     }
 
     pub(crate) fn access(self) -> OFlag {
-        match self {
-            Protocol::PipeReader => OFlag::O_RDONLY,
-            Protocol::PipeWriter => OFlag::O_WRONLY,
-            _ => OFlag::O_RDWR,
-        }
+        if let Protocol::Pipe { access, .. } = self { access } else { OFlag::O_RDWR }
     }
 }
 
 impl Socket {
-    pub(super) fn new(node: NodeId, protocol: Protocol) -> Socket {
+    pub(super) fn new(node: NodeId, family: Family, protocol: Protocol) -> Socket {
         Socket {
             node,
+            family,
             protocol,
             state: State::Unconnected,
+            stage: ConnectStage::Unconnected,
             is_open: true,
+            is_unaccepted: false,
             local: None,
+            binding: Binding::default(),
             remote: None,
             peer: None,
-            bytes: VecDeque::new(),
-            datagrams: VecDeque::new(),
+            peer_process: None,
+            queue: Queue::default(),
+            charged_bytes: 0,
             backlog: VecDeque::new(),
+            max_backlog: 0,
             is_read_shut: false,
             is_write_shut: false,
             error: None,
@@ -160,64 +220,53 @@ impl Socket {
 
     /// The local address, or the unspecified one.
     pub(crate) fn name(&self) -> Address {
-        let none =
-            if self.protocol.is_internet() { Address::ANY } else { Address::Abstract(Vec::new()) };
-        self.local.clone().unwrap_or(none)
+        self.local.clone().unwrap_or(self.family.unspecified())
     }
 
+    pub(super) fn endpoint(&self) -> SocketAddr {
+        self.name().internet().unwrap_or((Ipv4Addr::UNSPECIFIED, 0).into())
+    }
+
+    /// Whether packets for an address are for its own one.
+    pub(super) fn covers(&self, ip: IpAddr) -> bool {
+        match self.endpoint().ip() {
+            own if !own.is_unspecified() => own == ip,
+            IpAddr::V4(_) => ip.is_ipv4(),
+            IpAddr::V6(_) => ip.is_ipv6() || !self.is_ipv6_only(),
+        }
+    }
+
+    /// The address to which it is or was connected.
     pub(crate) fn remote(&self) -> Option<&Address> {
         self.remote.as_ref()
     }
 
     pub(crate) fn is_bound(&self) -> bool {
-        self.local.is_some()
+        if self.protocol.is_internet() { self.binding.is_listed } else { self.local.is_some() }
     }
 
     /// Whether other machines can reach it by its address.
     pub(crate) fn is_public(&self) -> bool {
-        self.name().internet().is_some_and(|address| !address.ip().is_loopback())
+        let ip = self.endpoint().ip();
+        // A server that has a socket for each version of IP is reached by the one of IPv4.
+        let is_second = ip.is_unspecified() && self.is_ipv6_only();
+        self.protocol.is_internet() && !ip.is_loopback() && !is_second
     }
 
-    /// Whether it is a stream that has never had a connection.
-    pub(crate) fn lacks_connection(&self) -> bool {
-        matches!(self.state, State::Unconnected | State::Listening)
-    }
-
-    pub(crate) fn check_family(&self, address: &Address) -> Result<(), Errno> {
-        let is_same = self.protocol.is_internet() == address.internet().is_some();
-        is_same.then_some(()).ok_or(Errno::EAFNOSUPPORT)
-    }
-
-    /// The bytes of a stream that wait to be read.
-    pub(crate) fn received(&mut self) -> &[u8] {
-        self.bytes.make_contiguous()
-    }
-
-    /// How many bytes the next read could return.
-    pub(crate) fn unread_bytes(&self) -> usize {
-        self.datagrams.front().map_or(self.bytes.len(), |(_, bytes)| bytes.len())
+    pub(crate) fn is_read_shut(&self) -> bool {
+        self.is_read_shut
     }
 
     pub(crate) fn unsent_bytes(&self) -> usize {
-        self.flow.bytes
+        self.flow.bytes + self.charged_bytes
     }
 
-    /// The next datagram, and its sender.
-    pub(crate) fn next_datagram(&mut self, is_peeking: bool) -> Option<(Address, Vec<u8>)> {
-        if is_peeking { self.datagrams.front().cloned() } else { self.datagrams.pop_front() }
+    /// Fails with the pending error, which is then gone.
+    pub(crate) fn take_error(&mut self) -> Result<(), Errno> {
+        self.error.take().map_or(Ok(()), Err)
     }
 
-    /// The next connection of a listener.
-    pub(crate) fn accept(&mut self) -> Option<FileId> {
-        self.backlog.pop_front()
-    }
-
-    /// Whether `connect` has yet to report that the connection is established. It is asked once.
-    pub(crate) fn take_connected(&mut self) -> bool {
-        std::mem::take(&mut self.flow.connect_unreported)
-    }
-
-    pub(crate) fn disconnect(&mut self) {
-        (self.state, self.remote, self.peer) = (State::Unconnected, None, None);
+    pub(super) fn is_backlog_full(&self) -> bool {
+        self.backlog.len() > self.max_backlog
     }
 }

@@ -5,9 +5,8 @@ use nix::fcntl::OFlag;
 use nix::libc;
 use syscalls::Sysno;
 
-use super::{files, locks, socket_options};
+use super::{files, locks, pipes, socket_options};
 use crate::kernel::descriptors::FileKind;
-use crate::kernel::net::PIPE_BYTES;
 use crate::supervisor::answer::{Answer, NoResult, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr, Variant};
 use crate::supervisor::call::Call;
@@ -61,7 +60,8 @@ pub(super) fn fcntl(call: &mut Call<'_>, fd: Fd, command: i32, argument: Variant
             call.kernel.descriptors[file].change_flags(argument.get());
             Ok(0)
         }
-        libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => Ok(PIPE_BYTES as u64),
+        libc::F_GETPIPE_SZ => pipes::size(call, fd, None),
+        libc::F_SETPIPE_SZ => pipes::size(call, fd, Some(argument.get())),
         libc::F_SETOWN | libc::F_GETOWN => Ok(0),
         _ => fail(Errno::EINVAL),
     }

@@ -3,23 +3,31 @@
 use std::mem::offset_of;
 
 use bytemuck::{Pod, Zeroable};
-use nix::libc;
+use nix::errno::Errno;
 use nix::sys::socket::MsgFlags;
 
-use super::sockets::{load_address, store_address};
-use super::transfer::{receive, send};
+use super::ancillary;
+use super::sockets::{self, MAX_ADDRESS_BYTES, load_address, store_address};
+use super::transfer::{Received, Sending, receive, receive_message, send};
 use crate::kernel::ids::FileId;
-use crate::supervisor::answer::{Answer, unsupported};
+use crate::kernel::net::{Family, Protocol};
+use crate::supervisor::abi::Timespec;
+use crate::supervisor::answer::{Answer, NoResult, require};
 use crate::supervisor::arguments::{Argument as _, Ptr};
 use crate::supervisor::buffers::Buffers;
 use crate::supervisor::call::Call;
 
-/// `msghdr`. In an `mmsghdr` the length of the message follows it.
+/// The limit of the parts of a message, and of the messages of a call.
+const MAX_COUNT: u32 = 1024;
+/// In an `mmsghdr` the length of the message follows its header.
+const MMSGHDR_BYTES: usize = size_of::<MessageHeader>() + 8;
+
+/// `msghdr`.
 #[derive(Clone, Copy, Debug, Pod, Zeroable)]
 #[repr(C)]
 pub(super) struct MessageHeader {
     address: u64,
-    address_len: u32,
+    address_len: i32,
     padding: u32,
     parts: u64,
     count: usize,
@@ -29,25 +37,25 @@ pub(super) struct MessageHeader {
     last_padding: u32,
 }
 
-/// `cmsghdr`.
-#[derive(Clone, Copy, Debug, Pod, Zeroable)]
-#[repr(C)]
-struct ControlHeader {
-    len: usize,
-    level: i32,
-    kind: i32,
+impl MessageHeader {
+    fn buffers(&self, call: &Call<'_>) -> Answer<Buffers> {
+        require(self.address == 0 || self.address_len >= 0, Errno::EINVAL)?;
+        require(self.count <= MAX_COUNT as usize, Errno::EMSGSIZE)?;
+        Buffers::many(call, Ptr::at(self.parts), self.count)
+    }
 }
 
 pub(super) fn sendto(
     call: &mut Call<'_>,
     id: FileId,
     from: &Buffers,
-    flags: MsgFlags,
+    flags: i32,
     to: Option<Ptr<u8>>,
     to_len: u32,
 ) -> Answer {
-    let to = to.filter(|_| to_len > 0).map_or(Ok(None), |to| load_address(call, to, to_len))?;
-    send(call, id, from, flags, to)
+    let to = to.filter(|_| to_len > 0 || sockets::get(call, id).family == Family::Ipv4);
+    let to = to.map(|to| load_address(call, to, to_len)).transpose()?;
+    send(call, id, from, Sending { flags, to, ..Sending::default() })
 }
 
 pub(super) fn recvfrom(
@@ -58,25 +66,27 @@ pub(super) fn recvfrom(
     from: Option<Ptr<u8>>,
     from_len: Ptr<u32>,
 ) -> Answer {
-    let received = receive(call, id, into, flags)?;
-    store_address(call, from, from_len, received.from.as_ref()).map(|_| received.len)
+    let Received { len, envelope, .. } = receive(call, id, into, flags)?;
+    store_address(call, id, from, from_len, envelope.and_then(|it| it.from).as_ref()).map(|_| len)
 }
 
 pub(super) fn sendmsg(
     call: &mut Call<'_>,
     id: FileId,
     at: Ptr<MessageHeader>,
-    flags: MsgFlags,
+    flags: i32,
 ) -> Answer {
     let header = call.load(at)?;
-    if header.control_len > 0 {
-        let control: ControlHeader = call.load(Ptr::at(header.control))?;
-        if (control.level, control.kind) == (libc::SOL_SOCKET, libc::SCM_RIGHTS) {
-            return unsupported("a socket to pass descriptors (SCM_RIGHTS)");
-        }
+    let from = header.buffers(call)?;
+    let len = (header.address_len as u32).min(MAX_ADDRESS_BYTES);
+    let to = Option::<Ptr<u8>>::decode(header.address).filter(|_| len > 0);
+    let to = to.map(|to| load_address(call, to, len)).transpose()?;
+    if sockets::get(call, id).protocol == Protocol::UnixSeqpacket {
+        // Linux looks at its connection before the control messages, as it does before a read.
+        call.kernel.with_network(|net, _| net.check_readable(id))?;
     }
-    let from = Buffers::many(call, Ptr::at(header.parts), header.count)?;
-    sendto(call, id, &from, flags, Option::decode(header.address), header.address_len)
+    let envelope = ancillary::load(call, id, Ptr::at(header.control), header.control_len)?;
+    send(call, id, &from, Sending { flags, to, envelope })
 }
 
 pub(super) fn recvmsg(
@@ -86,27 +96,88 @@ pub(super) fn recvmsg(
     flags: MsgFlags,
 ) -> Answer {
     let header = call.load(at)?;
-    let received =
-        receive(call, id, &Buffers::many(call, Ptr::at(header.parts), header.count)?, flags)?;
-    let len = at.field(offset_of!(MessageHeader, address_len));
-    store_address(call, Option::decode(header.address), len, received.from.as_ref())?;
-    call.store(at.field(offset_of!(MessageHeader, control_len)), 0_usize)?;
-    let flags = if received.is_truncated { libc::MSG_TRUNC } else { 0 };
-    call.store(at.field(offset_of!(MessageHeader, flags)), flags).map(|_| received.len)
+    let Received { len, envelope, is_truncated } =
+        receive_message(call, id, &header.buffers(call)?, flags)?;
+    let space = if header.control == 0 { 0 } else { header.control_len };
+    let control = ancillary::deliver(call, id, envelope.as_ref(), space, flags);
+    for (offset, bytes) in &control.messages {
+        call.store_all(Ptr::<u8>::at(header.control).field(*offset), bytes)?;
+    }
+    let (address, from) = (Option::decode(header.address), envelope.and_then(|it| it.from));
+    store_address(
+        call,
+        id,
+        address,
+        at.field(offset_of!(MessageHeader, address_len)),
+        from.as_ref(),
+    )?;
+    call.store(at.field(offset_of!(MessageHeader, control_len)), control.len)?;
+    let mut result = flags & MsgFlags::MSG_CMSG_CLOEXEC;
+    result.set(MsgFlags::MSG_TRUNC, is_truncated);
+    result.set(MsgFlags::MSG_CTRUNC, control.is_truncated);
+    call.store(at.field(offset_of!(MessageHeader, flags)), result.bits()).map(|_| len)
 }
 
-/// `sendmmsg` and `recvmmsg`, which may handle fewer messages than they are given.
-pub(super) fn first_of_many(
+pub(super) fn sendmmsg(
+    call: &mut Call<'_>,
+    id: FileId,
+    headers: Ptr<MessageHeader>,
+    count: u32,
+    flags: i32,
+) -> Answer {
+    for_each(call, headers, count, |call, at, _| {
+        let len = sendmsg(call, id, at, flags)?;
+        Ok((len, len == call.load(at)?.buffers(call)?.len() as u64))
+    })
+}
+
+/// With a timeout it waits only for the first message.
+pub(super) fn recvmmsg(
     call: &mut Call<'_>,
     id: FileId,
     headers: Ptr<MessageHeader>,
     count: u32,
     flags: MsgFlags,
-    one: fn(&mut Call<'_>, FileId, Ptr<MessageHeader>, MsgFlags) -> Answer,
+    timeout: Option<Ptr<Timespec>>,
 ) -> Answer {
-    if count == 0 {
-        return Ok(0);
+    let waits_once = call.load_time(timeout)?.is_some() || flags.contains(MsgFlags::MSG_WAITFORONE);
+    if call.progress().messages == 0 {
+        call.kernel.socket(id).take_error()?;
     }
-    let len = one(call, id, headers, flags)?;
-    call.store(headers.field(size_of::<MessageHeader>()), len as u32).map(|_| 1)
+    for_each(call, headers, count, |call, at, is_first| {
+        let more = if waits_once && !is_first { MsgFlags::MSG_DONTWAIT } else { MsgFlags::empty() };
+        let answer = recvmsg(call, id, at, flags | more);
+        match answer {
+            Err(NoResult::Failed(errno)) if !is_first && errno != Errno::EAGAIN => {
+                call.kernel.socket(id).error = Some(errno);
+            }
+            _ => {}
+        }
+        Ok((answer?, true))
+    })
+}
+
+/// Handles messages until one fails, and returns their number. `one` learns whether it has the
+/// first, and returns its length and whether the next may follow.
+fn for_each(
+    call: &mut Call<'_>,
+    headers: Ptr<MessageHeader>,
+    count: u32,
+    one: impl Fn(&mut Call<'_>, Ptr<MessageHeader>, bool) -> Answer<(u64, bool)>,
+) -> Answer {
+    while call.progress().messages < count.min(MAX_COUNT) {
+        let done = call.progress().messages;
+        let at = headers.field(done as usize * MMSGHDR_BYTES);
+        let (len, goes_on) = match one(call, at, done == 0) {
+            Err(NoResult::Failed(_)) if done > 0 => break,
+            Err(NoResult::Blocked { .. }) if done > 0 && call.has_pending_signals() => break,
+            answer => answer?,
+        };
+        call.store(at.field(size_of::<MessageHeader>()), len as u32)?;
+        (call.progress().messages, call.progress().moved) = (done + 1, 0);
+        if !goes_on {
+            break;
+        }
+    }
+    Ok(call.progress().messages.into())
 }

@@ -1,6 +1,7 @@
 //! The handlers of system calls. Each takes typed arguments, and `table` says which answers which
 //! call.
 
+mod ancillary;
 mod attributes;
 mod code;
 mod descriptors;
@@ -8,6 +9,7 @@ mod epoll;
 mod exit;
 mod files;
 mod futex;
+mod interfaces;
 mod io;
 mod ipc;
 mod listing;
@@ -19,6 +21,7 @@ mod names;
 mod offsets;
 mod open;
 mod paths;
+mod pipes;
 mod poll;
 mod process_files;
 mod pseudo_files;
@@ -28,6 +31,7 @@ mod signals;
 mod socket_options;
 mod sockets;
 mod spawn;
+mod splice;
 mod stat;
 mod syncs;
 mod system;

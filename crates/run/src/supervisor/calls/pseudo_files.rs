@@ -104,11 +104,12 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
     let (processors, kibibytes) = (config.processors, MEMORY_BYTES / 1024);
     let uptime = call.read_clock(ClockKind::Monotonic) / SECOND;
     let text = match names {
-        ["etc", "hosts"] => {
-            config.machines.iter().fold("127.0.0.1 localhost".to_owned(), |text, it| {
+        ["etc", "hosts"] => config
+            .machines
+            .iter()
+            .fold("127.0.0.1 localhost\n::1 ip6-localhost".to_owned(), |text, it| {
                 format!("{text}\n{} {}", it.address, it.name)
-            })
-        }
+            }),
         ["etc", "hostname"] | ["proc", "sys", "kernel", "hostname"] => machine.name.clone(),
         ["etc", "passwd"] => {
             let line = |(name, id, home)| format!("{name}:x:{id}:{id}:{name}:{home}:/bin/sh");
@@ -142,6 +143,7 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
         ["proc", "uptime"] => format!("{uptime}.00 {uptime}.00"),
         ["proc", "loadavg"] => "0.00 0.00 0.00 1/1 1".to_owned(),
         ["proc", "sys", "kernel", "osrelease"] => KERNEL_RELEASE.to_owned(),
+        ["proc", "net", "if_inet6"] => super::interfaces::ipv6_table(call),
         ["proc", "sys", "net", "core", "somaxconn"] => "4096".to_owned(),
         ["proc", "sys", "vm", "overcommit_memory"] => "1".to_owned(),
         ["sys", "devices", "system", "cpu", "online" | "possible" | "present"] => {

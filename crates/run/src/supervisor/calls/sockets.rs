@@ -1,8 +1,11 @@
-//! The calls that make pipes and sockets, and give them addresses and connections.
+//! The calls that make sockets, and give them addresses and connections.
+
+use std::path::Path;
 
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
+use syscalls::Sysno;
 
 use super::names;
 use super::paths::resolve_path;
@@ -11,13 +14,13 @@ use crate::kernel::Notice;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::Follow;
 use crate::kernel::ids::FileId;
-use crate::kernel::net::{Address, Protocol, Socket, State};
+use crate::kernel::net::{Address, Family, Protocol, Socket, State, Ucred};
 use crate::kernel::scheduler::WaitKey;
-use crate::supervisor::answer::{Answer, OnSignal, block, done, fail, require};
+use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, done, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
 
-const MAX_ADDRESS_BYTES: u32 = 128;
+pub(super) const MAX_ADDRESS_BYTES: u32 = 128;
 /// The flags that the type of a new socket may carry.
 const TYPE_FLAGS: OFlag = OFlag::O_NONBLOCK.union(OFlag::O_CLOEXEC);
 
@@ -32,50 +35,82 @@ pub(super) fn get<'a>(call: &'a Call<'_>, id: FileId) -> &'a Socket {
     &call.kernel.network()[id]
 }
 
-/// `None` for `AF_UNSPEC`.
-pub(super) fn load_address(call: &Call<'_>, at: Ptr<u8>, len: u32) -> Answer<Option<Address>> {
+/// What the peer of a socket learns of the caller.
+fn identity(call: &Call<'_>) -> Ucred {
+    [call.process.0, call.credentials().user.effective, call.credentials().group.effective]
+}
+
+/// Waits for a socket for as long as `SO_RCVTIMEO` or `SO_SNDTIMEO` allows. A call with such a
+/// timeout does not begin again after a signal.
+pub(super) fn wait<T>(call: &mut Call<'_>, id: FileId, option: i32, may_wait: bool) -> Answer<T> {
+    let timeout = get(call, id).timeout(option);
+    call.set_timeout(timeout);
+    match call.block_on_file(id, may_wait) {
+        Err(NoResult::Blocked { .. }) if timeout.is_some() => {
+            block([WaitKey::File(id)], OnSignal::Fail)
+        }
+        answer => answer,
+    }
+}
+
+pub(super) fn load_address(call: &Call<'_>, at: Ptr<u8>, len: u32) -> Answer<Vec<u8>> {
     require(len <= MAX_ADDRESS_BYTES, Errno::EINVAL)?;
-    Ok(Address::decode(&call.load_all(at, len as usize)?)?)
+    Ok(call.load_all(at, len as usize)?)
 }
 
 /// Writes an address as far as `len` allows, and its whole length there.
 pub(super) fn store_address(
     call: &Call<'_>,
+    id: FileId,
     to: Option<Ptr<u8>>,
     len: Ptr<u32>,
     address: Option<&Address>,
 ) -> Answer {
     let Some(to) = to else { return Ok(0) };
-    let bytes = address.map(Address::encode).unwrap_or_default();
-    call.store_all(to, &bytes[..bytes.len().min(call.load(len)? as usize)])?;
+    let bytes = address.map(|it| it.encode(get(call, id).family)).unwrap_or_default();
+    let limit = i32::try_from(call.load(len)?).map_err(|_| Errno::EINVAL)?;
+    call.store_all(to, &bytes[..bytes.len().min(limit as usize)])?;
     call.store(len, bytes.len() as u32)
 }
 
-/// Makes the path of a Unix socket absolute.
-pub(super) fn resolve_address(
+/// The address to which a socket is to connect or to send, with the inode of a path. `None` for
+/// `AF_UNSPEC`.
+pub(super) fn destination(
     call: &mut Call<'_>,
     id: FileId,
-    address: Address,
-) -> Answer<Address> {
-    get(call, id).check_family(&address)?;
-    let Address::Path(path) = &address else { return Ok(address) };
-    match resolve_path(call, Fd::CWD, path, Follow::Yes)? {
-        Target::Entry(entry) if entry.node.is_some() => Ok(Address::Path(entry.path)),
-        _ => fail(Errno::ENOENT),
+    bytes: &[u8],
+) -> Result<Option<Address>, Errno> {
+    let socket = get(call, id);
+    let takes_ipv4 = (socket.protocol, socket.family) == (Protocol::Udp, Family::Ipv6);
+    let family = match Address::family_of(bytes)? {
+        libc::AF_UNSPEC => return Ok(None),
+        libc::AF_INET if takes_ipv4 => Family::Ipv4,
+        _ => socket.family,
+    };
+    Ok(Some(match Address::decode(bytes, family)? {
+        Address::Path(path, _) => Address::Path(path.clone(), inode_of(call, &path)?),
+        address if address.is_unnamed() => return Err(Errno::EINVAL),
+        address => address,
+    }))
+}
+
+fn inode_of(call: &mut Call<'_>, path: &Path) -> Result<u64, Errno> {
+    match resolve_path(call, Fd::CWD, path, Follow::Yes) {
+        Ok(Target::Entry(entry)) => Ok(call.tree()[entry.inode()?].number),
+        Err(NoResult::Failed(errno)) => Err(errno),
+        _ => Err(Errno::ENOENT),
     }
 }
 
-fn split_type(family: i32, kind: i32) -> Result<(Protocol, OFlag), Errno> {
-    Ok((
-        Protocol::of(family, kind & !TYPE_FLAGS.bits())?,
-        OFlag::from_bits_retain(kind) & TYPE_FLAGS,
-    ))
+fn split_type(family: i32, kind: i32, number: i32) -> Result<(Family, Protocol, OFlag), Errno> {
+    let (family, protocol) = Protocol::of(family, kind & !TYPE_FLAGS.bits(), number)?;
+    Ok((family, protocol, OFlag::from_bits_retain(kind) & TYPE_FLAGS))
 }
 
 pub(super) fn socket(call: &mut Call<'_>, family: i32, kind: i32, number: i32) -> Answer {
-    let (protocol, flags) = split_type(family, kind)?;
-    require(matches!(number, 0 | libc::IPPROTO_TCP | libc::IPPROTO_UDP), Errno::EPROTONOSUPPORT)?;
-    let id = call.kernel.with_network(|net, world| net.add_socket(world, call.node, protocol));
+    let (family, protocol, flags) = split_type(family, kind, number)?;
+    let id =
+        call.kernel.with_network(|net, world| net.add_socket(world, call.node, family, protocol));
     add_descriptor(call, id, flags)
 }
 
@@ -84,28 +119,50 @@ fn add_descriptor(call: &mut Call<'_>, id: FileId, flags: OFlag) -> Answer {
     call.add_descriptor(id, flags)
 }
 
-pub(super) fn pipe(call: &mut Call<'_>, fds: Ptr<[u32; 2]>, flags: OFlag) -> Answer {
-    add_pair(call, Protocol::PIPE, fds, flags)
+/// Closes a new descriptor of a call that fails after all.
+fn take_back(call: &mut Call<'_>, fd: u64) -> Answer {
+    call.kernel.set_descriptor(call.process, fd as u32, None);
+    call.execute(Sysno::close, &[fd])
 }
 
-pub(super) fn pair(call: &mut Call<'_>, family: i32, kind: i32, fds: Ptr<[u32; 2]>) -> Answer {
-    let (protocol, flags) = split_type(family, kind)?;
-    require(!protocol.is_internet(), Errno::EOPNOTSUPP)?;
-    add_pair(call, [protocol; 2], fds, flags)
+pub(super) fn pair(
+    call: &mut Call<'_>,
+    family: i32,
+    kind: i32,
+    number: i32,
+    fds: Ptr<[u32; 2]>,
+) -> Answer {
+    let ((_, protocol, flags), own) = (split_type(family, kind, number)?, identity(call));
+    call.store(fds, call.load(fds)?)?;
+    require(protocol.is_unix(), Errno::EOPNOTSUPP)?;
+    let ends = call.kernel.with_network(|net, world| net.pair(world, call.node, protocol, own));
+    add_pair(call, ends, fds, flags)
 }
 
-fn add_pair(call: &mut Call<'_>, ends: [Protocol; 2], fds: Ptr<[u32; 2]>, flags: OFlag) -> Answer {
-    let ends = call.kernel.with_network(|net, world| net.pair(world, call.node, ends));
+pub(super) fn add_pair(
+    call: &mut Call<'_>,
+    ends: [FileId; 2],
+    fds: Ptr<[u32; 2]>,
+    flags: OFlag,
+) -> Answer {
     let [first, second] = ends.map(|end| add_descriptor(call, end, flags));
+    if let (Ok(first), Err(_)) = (&first, &second) {
+        take_back(call, *first)?;
+    }
     call.store(fds, [first? as u32, second? as u32])
 }
 
 pub(super) fn bind(call: &mut Call<'_>, id: FileId, at: Ptr<u8>, len: u32) -> Answer {
-    require(!get(call, id).is_bound(), Errno::EINVAL)?;
-    let mut address = load_address(call, at, len)?.ok_or(Errno::EAFNOSUPPORT)?;
-    get(call, id).check_family(&address)?;
-    if let Address::Path(path) = &mut address {
-        *path = names::create_socket(call, path)?;
+    let mut address = Address::decode(&load_address(call, at, len)?, get(call, id).family)?;
+    if let Address::Path(path, inode) = &mut address {
+        if get(call, id).is_bound() {
+            return fail(match inode_of(call, path) {
+                Ok(_) => Errno::EADDRINUSE,
+                Err(_) => Errno::EINVAL,
+            });
+        }
+        names::create_socket(call, path)?;
+        *inode = inode_of(call, path)?;
     }
     let names_port = address.internet().is_some_and(|address| address.port() != 0);
     call.kernel.with_network(|net, world| net.bind(world, id, address))?;
@@ -115,8 +172,9 @@ pub(super) fn bind(call: &mut Call<'_>, id: FileId, at: Ptr<u8>, len: u32) -> An
     Ok(0)
 }
 
-pub(super) fn listen(call: &mut Call<'_>, id: FileId) -> Answer {
-    call.kernel.with_network(|net, world| net.listen(world, id))?;
+pub(super) fn listen(call: &mut Call<'_>, id: FileId, backlog: u32) -> Answer {
+    let own = identity(call);
+    call.kernel.with_network(|net, _| net.listen(id, backlog, own))?;
     note_listening(call, id);
     Ok(0)
 }
@@ -130,49 +188,42 @@ fn note_listening(call: &mut Call<'_>, id: FileId) {
 
 pub(super) fn accept(
     call: &mut Call<'_>,
-    id: FileId,
+    fd: Fd,
     address: Option<Ptr<u8>>,
     len: Ptr<u32>,
     flags: OFlag,
 ) -> Answer {
-    require(get(call, id).state == State::Listening, Errno::EINVAL)?;
-    let Some(connection) = call.kernel.socket(id).accept() else {
-        call.set_timeout(get(call, id).timeout(libc::SO_RCVTIMEO));
-        return call.block_on_file(id, true);
+    call.file(fd)?;
+    require(TYPE_FLAGS.contains(flags), Errno::EINVAL)?;
+    let id = of(call, fd)?;
+    let Some(connection) = call.kernel.with_network(|net, _| net.accept(id))? else {
+        let is_shut = get(call, id).protocol.is_unix() && get(call, id).is_read_shut();
+        require(!is_shut || call.kernel.descriptors[id].is_nonblocking(), Errno::EINVAL)?;
+        return wait(call, id, libc::SO_RCVTIMEO, true);
     };
     let fd = add_descriptor(call, connection, flags)?;
-    store_address(call, address, len, get(call, connection).remote()).map(|_| fd)
+    let stored = store_address(call, connection, address, len, get(call, connection).remote());
+    if stored.is_err() {
+        take_back(call, fd)?;
+    }
+    stored.map(|_| fd)
 }
 
 pub(super) fn connect(call: &mut Call<'_>, id: FileId, at: Ptr<u8>, len: u32) -> Answer {
-    let socket = call.kernel.socket(id);
-    let state = socket.state;
-    match state {
-        State::Broken => return fail(socket.error.take().unwrap_or(Errno::ECONNABORTED)),
-        State::Connecting => return wait_for_connection(call, id, Errno::EALREADY),
-        State::Connected if socket.take_connected() => return Ok(0),
-        State::Connected | State::Listening if !socket.protocol.has_datagrams() => {
-            return fail(Errno::EISCONN);
-        }
-        _ => {}
-    }
-    let Some(address) = load_address(call, at, len)? else {
-        call.kernel.socket(id).disconnect();
-        return Ok(0);
+    let bytes = load_address(call, at, len)?;
+    Address::family_of(&bytes)?;
+    let (to, own) = (destination(call, id, &bytes), identity(call));
+    let result = call.kernel.with_network(|net, world| net.connect(world, id, to, own));
+    let Err(errno @ (Errno::EINPROGRESS | Errno::EALREADY | Errno::EAGAIN)) = result else {
+        return done(result);
     };
-    let address = resolve_address(call, id, address)?;
-    call.kernel.with_network(|net, world| net.connect(world, id, address))?;
-    match get(call, id).state {
-        State::Connecting => wait_for_connection(call, id, Errno::EINPROGRESS),
-        _ => Ok(0),
+    match wait(call, id, libc::SO_SNDTIMEO, true) {
+        Err(NoResult::Failed(_)) if call.is_retry && errno == Errno::EALREADY => {
+            fail(Errno::EINPROGRESS)
+        }
+        Err(NoResult::Failed(_)) => fail(errno),
+        answer => answer,
     }
-}
-
-fn wait_for_connection(call: &mut Call<'_>, id: FileId, otherwise: Errno) -> Answer {
-    call.set_timeout(get(call, id).timeout(libc::SO_SNDTIMEO));
-    require(!call.kernel.descriptors[id].is_nonblocking(), otherwise)?;
-    require(!call.is_timed_out(), Errno::EINPROGRESS)?;
-    block([WaitKey::File(id)], OnSignal::Restart)
 }
 
 pub(super) fn shutdown(call: &mut Call<'_>, id: FileId, how: i32) -> Answer {
@@ -180,11 +231,11 @@ pub(super) fn shutdown(call: &mut Call<'_>, id: FileId, how: i32) -> Answer {
 }
 
 pub(super) fn name(call: &Call<'_>, id: FileId, to: Ptr<u8>, len: Ptr<u32>) -> Answer {
-    store_address(call, Some(to), len, Some(&get(call, id).name()))
+    store_address(call, id, Some(to), len, Some(&get(call, id).name()))
 }
 
 pub(super) fn peer_name(call: &Call<'_>, id: FileId, to: Ptr<u8>, len: Ptr<u32>) -> Answer {
     let socket = get(call, id);
     let remote = socket.remote().filter(|_| socket.state == State::Connected);
-    store_address(call, Some(to), len, Some(remote.ok_or(Errno::ENOTCONN)?))
+    store_address(call, id, Some(to), len, Some(remote.ok_or(Errno::ENOTCONN)?))
 }

@@ -10,8 +10,8 @@ use super::paths::At;
 use super::users::{self, Kind::Group, Kind::User};
 use super::{
     attributes, code, descriptors, epoll, exit, files, futex, io, ipc, listing, locks, messages,
-    mmap, names, offsets, open, paths, poll, scheduling, signals, socket_options, sockets, spawn,
-    stat, syncs, system, time, timers,
+    mmap, names, offsets, open, paths, pipes, poll, scheduling, signals, socket_options, sockets,
+    spawn, splice, stat, syncs, system, time, timers,
 };
 use crate::kernel::fs::SyncKind;
 use crate::supervisor::abi::{Timespec, Timeval};
@@ -62,12 +62,17 @@ table! { c:
     write(fd, bytes, len) => io::write(c, c.file(fd)?, &Buffers::one(c, bytes, len), None),
     pwrite64(fd, bytes, len, offset) =>
         offsets::write(c, fd, &Buffers::one(c, bytes, len), Some(offset), 0),
-    writev(fd, parts, count) => io::write(c, c.file(fd)?, &Buffers::many(c, parts, count)?, None),
+    writev(fd, parts, count) => io::writev(c, c.file(fd)?, &Buffers::many(c, parts, count)?),
     pwritev(fd, parts, count, offset) =>
         offsets::write(c, fd, &Buffers::many(c, parts, count)?, Some(offset), 0),
     pwritev2(fd, parts, count, offset, _high: u64, flags) =>
         offsets::write(c, fd, &Buffers::many(c, parts, count)?, offsets::explicit(offset), flags),
-    sendfile(to, from, offset, len) => io::sendfile(c, to, from, offset, len),
+    sendfile(to, from, offset, len) => splice::sendfile(c, to, (from, offset), len),
+    splice(from, from_offset, to, to_offset, len, flags) =>
+        splice::splice(c, (from, from_offset), (to, to_offset), len, flags),
+    tee(from, to, len, flags) => splice::tee(c, from, to, len, flags),
+    copy_file_range(from, from_offset, to, to_offset, len, flags) =>
+        splice::copy_file_range(c, (from, from_offset), (to, to_offset), len, flags),
 
     // Descriptors
     close(fd) => descriptors::close(c, fd),
@@ -133,14 +138,14 @@ table! { c:
     timerfd_settime(fd, flags, new, old) => timers::set_file(c, fd, flags, new, old),
 
     // Pipes and sockets
-    pipe(fds) => sockets::pipe(c, fds, NO_FLAGS),
-    pipe2(fds, flags) => sockets::pipe(c, fds, flags),
+    pipe(fds) => pipes::create(c, fds, NO_FLAGS),
+    pipe2(fds, flags) => pipes::create(c, fds, flags),
     socket(family, kind, protocol) => sockets::socket(c, family, kind, protocol),
-    socketpair(family, kind, _protocol: i32, fds) => sockets::pair(c, family, kind, fds),
+    socketpair(family, kind, protocol, fds) => sockets::pair(c, family, kind, protocol, fds),
     bind(fd, address, len) => sockets::bind(c, sockets::of(c, fd)?, address, len),
-    listen(fd) => sockets::listen(c, sockets::of(c, fd)?),
-    accept(fd, address, len) => sockets::accept(c, sockets::of(c, fd)?, address, len, NO_FLAGS),
-    accept4(fd, address, len, flags) => sockets::accept(c, sockets::of(c, fd)?, address, len, flags),
+    listen(fd, backlog) => sockets::listen(c, sockets::of(c, fd)?, backlog),
+    accept(fd, address, len) => sockets::accept(c, fd, address, len, NO_FLAGS),
+    accept4(fd, address, len, flags) => sockets::accept(c, fd, address, len, flags),
     connect(fd, address, len) => sockets::connect(c, sockets::of(c, fd)?, address, len),
     shutdown(fd, how) => sockets::shutdown(c, sockets::of(c, fd)?, how),
     getsockname(fd, address, len) => sockets::name(c, sockets::of(c, fd)?, address, len),
@@ -158,9 +163,9 @@ table! { c:
     sendmsg(fd, header, flags) => messages::sendmsg(c, sockets::of(c, fd)?, header, flags),
     recvmsg(fd, header, flags) => messages::recvmsg(c, sockets::of(c, fd)?, header, flags),
     sendmmsg(fd, headers, count, flags) =>
-        messages::first_of_many(c, sockets::of(c, fd)?, headers, count, flags, messages::sendmsg),
-    recvmmsg(fd, headers, count, flags) =>
-        messages::first_of_many(c, sockets::of(c, fd)?, headers, count, flags, messages::recvmsg),
+        messages::sendmmsg(c, sockets::of(c, fd)?, headers, count, flags),
+    recvmmsg(fd, headers, count, flags, timeout) =>
+        messages::recvmmsg(c, sockets::of(c, fd)?, headers, count, flags, timeout),
 
     // The contents of files
     open(path, flags, mode) => open::open(c, Fd::CWD, path, flags, mode),
@@ -340,7 +345,7 @@ table! { c:
     // These concern only how fast the real machine is.
     ioprio_set | ioprio_get | mlock | mlock2 | munlock | mlockall | munlockall() => Ok(0),
     // Programs expect kernels without these, and use older calls then.
-    clone3 | rseq | pidfd_open | pidfd_send_signal | openat2 | copy_file_range | splice
+    clone3 | rseq | pidfd_open | pidfd_send_signal | openat2
         | futex_waitv | io_uring_setup | io_setup | inotify_init | inotify_init1 | get_mempolicy
         | set_mempolicy | mbind | pkey_alloc | sched_getattr | sched_setattr | capget
         | landlock_create_ruleset | mseal | map_shadow_stack | cachestat() => fail(Errno::ENOSYS),

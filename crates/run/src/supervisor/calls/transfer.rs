@@ -1,23 +1,36 @@
 //! Sending and receiving on pipes and sockets.
 
 use nix::errno::Errno;
+use nix::fcntl::OFlag;
 use nix::libc;
 use nix::sys::socket::MsgFlags;
 
-use super::sockets::{self, resolve_address};
+use super::sockets;
 use crate::kernel::ids::FileId;
-use crate::kernel::net::Address;
+use crate::kernel::net::{Envelope, Protocol, State};
 use crate::kernel::signals::{Recipient, SignalInfo};
-use crate::machine_settings::Moment;
 use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
 use crate::supervisor::buffers::Buffers;
 use crate::supervisor::call::Call;
+
+/// No datagram is longer than the largest buffer of a socket.
+const MAX_DATAGRAM_BYTES: usize = 512 << 10;
+
+/// What a call sends beside its bytes.
+#[derive(Debug, Default)]
+pub(super) struct Sending {
+    pub(super) flags: i32,
+    /// A `sockaddr`.
+    pub(super) to: Option<Vec<u8>>,
+    pub(super) envelope: Envelope,
+}
 
 /// The result of a call that receives.
 #[derive(Debug, Default)]
 pub(super) struct Received {
     pub(super) len: u64,
-    pub(super) from: Option<Address>,
+    /// `None` at the end of the stream. The caller has to release its files.
+    pub(super) envelope: Option<Envelope>,
     pub(super) is_truncated: bool,
 }
 
@@ -25,96 +38,172 @@ pub(super) fn send(
     call: &mut Call<'_>,
     id: FileId,
     from: &Buffers,
-    flags: MsgFlags,
-    to: Option<Address>,
+    mut sending: Sending,
 ) -> Answer {
-    if flags.contains(MsgFlags::MSG_OOB) {
-        return unsupported("urgent data of TCP");
+    let (socket, flags) = (sockets::get(call, id), sending.flags);
+    let (protocol, is_connected) = (socket.protocol, socket.state == State::Connected);
+    if flags & libc::MSG_OOB != 0 && !protocol.has_datagrams() {
+        return unsupported("urgent data (MSG_OOB)");
+    } else if flags & libc::MSG_MORE != 0 && protocol == Protocol::Udp {
+        return unsupported("a datagram of several calls (MSG_MORE)");
     }
-    require(flags.bits() & libc::MSG_FASTOPEN == 0, Errno::EOPNOTSUPP)?;
-    let (moved, socket) = (call.progress().moved, call.kernel.socket(id));
-    if let Some(errno) = socket.error.take_if(|_| moved == 0).filter(|it| *it != Errno::EPIPE) {
-        return fail(errno);
-    } else if socket.protocol.has_datagrams() {
-        return send_datagram(call, id, from, to);
-    } else if socket.is_write_shut && moved > 0 {
-        return Ok(moved);
-    } else if socket.is_write_shut || socket.lacks_connection() {
-        if !flags.contains(MsgFlags::MSG_NOSIGNAL) {
-            call.kernel
-                .raise(Recipient::Thread(call.thread), SignalInfo::from_kernel(libc::SIGPIPE));
+    require(flags & (libc::MSG_OOB | libc::MSG_FASTOPEN) == 0, Errno::EOPNOTSUPP)?;
+    let own = [call.process.0, call.credentials().user.real, call.credentials().group.real];
+    sending.envelope.process.get_or_insert(own);
+    match protocol {
+        _ if protocol.has_datagrams() => send_datagram(call, id, from, sending),
+        Protocol::UnixStream if sending.to.is_some() => {
+            fail(if is_connected { Errno::EISCONN } else { Errno::EOPNOTSUPP })
         }
-        return fail(Errno::EPIPE);
+        Protocol::Pipe { .. } if from.len() == 0 => Ok(0),
+        _ => send_stream(call, id, from, sending),
     }
-    let (timeout, space) =
-        (socket.timeout(libc::SO_SNDTIMEO), call.kernel.network().space_to_send(id));
-    // A short write to a pipe is not mixed with others, so it may exceed the space.
-    let bytes =
-        from.read(moved as usize, if space == 0 { 0 } else { space.max(libc::PIPE_BUF) })?;
+}
+
+fn send_stream(call: &mut Call<'_>, id: FileId, from: &Buffers, sending: Sending) -> Answer {
+    let Sending { flags, mut envelope, .. } = sending;
+    let (moved, is_pipe) = (call.progress().moved, sockets::get(call, id).protocol.is_pipe());
+    let left = from.len().saturating_sub(moved as usize);
+    let space = call.kernel.with_network(|net, _| net.space_to_send(id, left, moved == 0));
+    if space == Err(Errno::EPIPE) && flags & libc::MSG_NOSIGNAL == 0 && (moved == 0 || is_pipe) {
+        raise_broken_pipe(call);
+    }
+    let bytes = match space.map_err(NoResult::from).and_then(|len| from.read(moved as usize, len)) {
+        Err(_) if moved > 0 => return Ok(moved),
+        bytes => bytes?,
+    };
     call.kernel.world.hash_bytes(&bytes);
     if !bytes.is_empty() {
-        call.kernel.with_network(|net, world| net.send(world, id, &bytes));
+        envelope.is_packet = is_pipe && call.kernel.descriptors[id].flags.contains(OFlag::O_DIRECT);
+        envelope.files.retain(|_| moved == 0);
+        envelope.simulated_files().for_each(|file| call.kernel.descriptors.retain(file));
+        call.kernel.with_network(|net, world| net.send(world, id, &bytes, envelope));
     }
     call.progress().moved += bytes.len() as u64;
-    finish_or_block(call, id, from.len(), timeout, flags)
+    finish_or_wait(call, id, from.len(), libc::SO_SNDTIMEO, flags & libc::MSG_DONTWAIT == 0)
+}
+
+pub(super) fn raise_broken_pipe(call: &mut Call<'_>) {
+    call.kernel.raise(Recipient::Thread(call.thread), SignalInfo::from_kernel(libc::SIGPIPE));
 }
 
 /// Ends a call, or lets it wait until it has moved `wanted` bytes in all.
-fn finish_or_block(
+fn finish_or_wait(
     call: &mut Call<'_>,
     id: FileId,
     wanted: usize,
-    timeout: Option<u64>,
-    flags: MsgFlags,
+    timeout: i32,
+    may_wait: bool,
 ) -> Answer {
     let moved = call.progress().moved;
     if moved >= wanted as u64 || (moved > 0 && call.has_pending_signals()) {
         return Ok(moved);
     }
-    call.set_timeout(timeout);
-    match call.block_on_file(id, !flags.contains(MsgFlags::MSG_DONTWAIT)) {
+    match sockets::wait(call, id, timeout, may_wait) {
         Err(NoResult::Failed(_)) if moved > 0 => Ok(moved),
         answer => answer,
     }
 }
 
-fn send_datagram(call: &mut Call<'_>, id: FileId, from: &Buffers, to: Option<Address>) -> Answer {
+fn send_datagram(call: &mut Call<'_>, id: FileId, from: &Buffers, sending: Sending) -> Answer {
+    let Sending { flags, to, envelope } = sending;
+    require(from.len() <= MAX_DATAGRAM_BYTES, Errno::EMSGSIZE)?;
     let bytes = from.read_all()?;
     call.kernel.world.hash_bytes(&bytes);
-    let to = to.or_else(|| call.kernel.network().default_destination(id));
-    let (to, len) = (to.map(|to| resolve_address(call, id, to)).transpose()?, bytes.len());
-    call.kernel.with_network(|net, world| net.send_datagram(world, id, to, bytes))?;
-    Ok(len as u64)
+    let to = match to.map(|to| sockets::destination(call, id, &to)) {
+        Some(Ok(None)) => Err(Errno::EINVAL),
+        to => to.unwrap_or(Ok(None)),
+    };
+    let files = Vec::from_iter(envelope.simulated_files());
+    match call.kernel.with_network(|net, world| net.send_datagram(world, id, to, bytes, envelope)) {
+        Err(Errno::EAGAIN) => {
+            sockets::wait(call, id, libc::SO_SNDTIMEO, flags & libc::MSG_DONTWAIT == 0)
+        }
+        Err(errno) => fail(errno),
+        Ok(()) => {
+            files.into_iter().for_each(|file| call.kernel.descriptors.retain(file));
+            Ok(from.len() as u64)
+        }
+    }
 }
 
+/// Like [`receive_message`], for the calls that drop descriptors.
 pub(super) fn receive(
     call: &mut Call<'_>,
     id: FileId,
     into: &Buffers,
     flags: MsgFlags,
 ) -> Answer<Received> {
-    require(!flags.intersects(MsgFlags::MSG_OOB | MsgFlags::MSG_ERRQUEUE), Errno::EAGAIN)?;
-    let (moved, socket) = (call.progress().moved, call.kernel.socket(id));
-    if socket.protocol.has_datagrams() {
-        return receive_datagram(call, id, into, flags);
+    let received = receive_message(call, id, into, flags)?;
+    let files = received.envelope.iter().flat_map(Envelope::simulated_files);
+    files.for_each(|file| call.kernel.release_file(file));
+    Ok(received)
+}
+
+pub(super) fn receive_message(
+    call: &mut Call<'_>,
+    id: FileId,
+    into: &Buffers,
+    flags: MsgFlags,
+) -> Answer<Received> {
+    let protocol = sockets::get(call, id).protocol;
+    require(!(protocol.is_internet() && flags.contains(MsgFlags::MSG_ERRQUEUE)), Errno::EAGAIN)?;
+    if flags.contains(MsgFlags::MSG_OOB) && protocol != Protocol::Udp {
+        return fail(if protocol.has_datagrams() { Errno::EOPNOTSUPP } else { Errno::EINVAL });
     }
-    require(!socket.lacks_connection(), Errno::ENOTCONN)?;
-    if socket.unread_bytes() == 0 && socket.is_read_shut {
-        return match socket.error.take_if(|errno| moved == 0 && *errno != Errno::EPIPE) {
-            Some(errno) => fail(errno),
-            None => Ok(Received { len: moved, ..Received::default() }),
-        };
+    call.kernel.with_network(|net, _| net.check_readable(id))?;
+    if protocol.has_datagrams() {
+        receive_datagram(call, id, into, flags)
+    } else {
+        receive_stream(call, id, into, flags)
     }
-    let (timeout, is_peeking) =
-        (socket.timeout(libc::SO_RCVTIMEO), flags.contains(MsgFlags::MSG_PEEK));
-    let wants_all = flags.contains(MsgFlags::MSG_WAITALL) && !is_peeking && !socket.is_read_shut;
-    let len = into.write(moved as usize, socket.received())?;
-    if len > 0 && !is_peeking {
-        call.kernel.with_network(|net, world| net.consume(world, id, len as usize));
+}
+
+fn receive_stream(
+    call: &mut Call<'_>,
+    id: FileId,
+    into: &Buffers,
+    flags: MsgFlags,
+) -> Answer<Received> {
+    let (moved, socket) = (call.progress().moved as usize, sockets::get(call, id));
+    let (is_tcp, is_peeking) =
+        (socket.protocol == Protocol::Tcp, flags.contains(MsgFlags::MSG_PEEK));
+    let wants_all = flags.contains(MsgFlags::MSG_WAITALL) && (is_tcp || !is_peeking);
+    let wanted = if wants_all { into.len() } else { into.len().min(socket.min_read_bytes()) };
+    let mut received = Received::default();
+    // A peek begins at the first byte each time.
+    let skip = if is_peeking { 0 } else { moved };
+    if let Some(incoming) = call.kernel.network().peek(id, into.len().saturating_sub(skip)) {
+        if !(is_tcp && flags.contains(MsgFlags::MSG_TRUNC)) {
+            into.write(skip, &incoming.bytes)?;
+        }
+        take(call, id, &incoming.envelope, incoming.bytes.len(), is_peeking);
+        received.len = (skip + incoming.bytes.len()) as u64;
+        call.progress().moved = received.len;
+        let has_more = !is_peeking && call.kernel.network().peek(id, 0).is_some();
+        let is_cut = has_more || !incoming.envelope.files.is_empty();
+        received.envelope = Some(incoming.envelope);
+        if is_cut || received.len >= wanted as u64 {
+            return Ok(received);
+        }
     }
-    call.progress().moved += len;
-    let wanted = if wants_all { into.len() } else { into.len().min(1) };
-    Ok(Received { len: finish_or_block(call, id, wanted, timeout, flags)?, ..Received::default() })
+    let moved = call.progress().moved;
+    received.len = match call.kernel.with_network(|net, _| net.has_ended(id, moved == 0))? {
+        true => moved,
+        false => {
+            let may_wait = !flags.contains(MsgFlags::MSG_DONTWAIT);
+            finish_or_wait(call, id, wanted.max(1), libc::SO_RCVTIMEO, may_wait)?
+        }
+    };
+    Ok(received)
+}
+
+/// Takes references to the files of a message, and unless the call only peeks, its bytes.
+fn take(call: &mut Call<'_>, id: FileId, envelope: &Envelope, len: usize, is_peeking: bool) {
+    envelope.simulated_files().for_each(|file| call.kernel.descriptors.retain(file));
+    if !is_peeking {
+        call.kernel.with_network(|net, world| net.consume(world, id, len));
+    }
 }
 
 fn receive_datagram(
@@ -123,19 +212,16 @@ fn receive_datagram(
     into: &Buffers,
     flags: MsgFlags,
 ) -> Answer<Received> {
-    let socket = call.kernel.socket(id);
-    socket.error.take().map_or(Ok(()), fail)?;
-    let Some((from, bytes)) = socket.next_datagram(flags.contains(MsgFlags::MSG_PEEK)) else {
-        call.set_timeout(sockets::get(call, id).timeout(libc::SO_RCVTIMEO));
-        return match sockets::get(call, id).is_read_shut {
+    let Some(incoming) = call.kernel.network().peek(id, into.len()) else {
+        let (socket, file) = (sockets::get(call, id), &call.kernel.descriptors[id]);
+        let may_wait = !flags.contains(MsgFlags::MSG_DONTWAIT) && !file.is_nonblocking();
+        return match socket.is_read_shut() && (may_wait || socket.protocol.has_connections()) {
             true => Ok(Received::default()),
-            false => call.block_on_file(id, !flags.contains(MsgFlags::MSG_DONTWAIT)),
+            false => sockets::wait(call, id, libc::SO_RCVTIMEO, may_wait),
         };
     };
-    if from.internet().is_some() {
-        call.kernel.world.reach(call.node, Moment::Receive);
-    }
-    let (len, whole) = (into.write(0, &bytes)?, bytes.len() as u64);
+    let (len, whole) = (into.write(0, &incoming.bytes)?, incoming.whole_len as u64);
+    take(call, id, &incoming.envelope, incoming.bytes.len(), flags.contains(MsgFlags::MSG_PEEK));
     let reported = if flags.contains(MsgFlags::MSG_TRUNC) { whole } else { len };
-    Ok(Received { len: reported, from: Some(from), is_truncated: len < whole })
+    Ok(Received { len: reported, envelope: Some(incoming.envelope), is_truncated: len < whole })
 }

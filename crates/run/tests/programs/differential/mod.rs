@@ -6,10 +6,12 @@ mod description;
 mod events;
 mod locks;
 mod paths;
+mod pipes;
 mod processes;
 mod program;
 mod shared_memory;
 mod signals;
+mod sockets;
 mod timers;
 mod unlike_linux;
 
@@ -44,6 +46,13 @@ const AREAS: &[(&str, Describe)] = &[
     ("processes", processes::area),
     ("futexes", shared_memory::futexes),
     ("system v", shared_memory::system_v),
+    ("pipes", pipes::area),
+    ("sockets: Unix streams", sockets::unix_streams),
+    ("sockets: Unix datagrams", sockets::unix_datagrams),
+    ("sockets: TCP", sockets::tcp),
+    ("sockets: UDP", sockets::udp),
+    ("sockets: TCP over IPv6", sockets::tcp_over_ipv6),
+    ("sockets: UDP over IPv6", sockets::udp_over_ipv6),
 ];
 const CASES: u32 = 20;
 /// Tests that root starts make their calls as `nobody`.

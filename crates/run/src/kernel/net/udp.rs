@@ -1,0 +1,124 @@
+//! UDP. Between machines its datagrams are lost, repeated and reordered.
+
+use std::net::SocketAddr;
+
+use nix::errno::Errno;
+use nix::libc;
+use quorate_engine::{Count, NodeId};
+
+use super::Network;
+use super::address::Address;
+use super::interfaces::route;
+use super::links::{describe, gets_through, note_arrival};
+use super::queue::{IpHeader, MESSAGE_OVERHEAD_BYTES, Message};
+use super::socket::{Protocol, State};
+use crate::kernel::ids::FileId;
+use crate::kernel::world::{Event, NetworkEvent, World};
+
+const MAX_IPV4_BYTES: usize = 65_507;
+const MAX_IPV6_BYTES: usize = 65_527;
+
+#[derive(Clone, Debug)]
+pub(super) struct Datagram {
+    from: (NodeId, SocketAddr),
+    to: (NodeId, SocketAddr),
+    number: u64,
+    message: Message,
+}
+
+impl Network {
+    pub(super) fn connect_udp(
+        &mut self,
+        world: &World,
+        id: FileId,
+        address: Result<Option<Address>, Errno>,
+    ) -> Result<(), Errno> {
+        if address == Ok(None) {
+            (self[id].state, self[id].remote) = (State::Unconnected, None);
+            self.forget_source(id);
+            return Ok(());
+        }
+        self.ensure_port(id)?;
+        let to = address?.and_then(|it| it.internet()).ok_or(Errno::EAFNOSUPPORT)?;
+        let (from, to, _) = self.path(world, id, to)?;
+        let socket = &mut self[id];
+        (socket.state, socket.local, socket.remote) =
+            (State::Connected, Some(Address::Internet(from)), Some(Address::Internet(to)));
+        Ok(())
+    }
+
+    pub(super) fn send_udp(
+        &mut self,
+        world: &mut World,
+        id: FileId,
+        to: Result<Option<Address>, Errno>,
+        mut message: Message,
+    ) -> Result<(), Errno> {
+        self.ensure_port(id)?;
+        let to = match to?.and_then(|it| it.internet()) {
+            Some(to) if to.port() == 0 => return Err(Errno::EINVAL),
+            to => to.or(self[id].remote().and_then(Address::internet)),
+        };
+        let (mut from, to, node) = self.path(world, id, to.ok_or(Errno::EDESTADDRREQ)?)?;
+        let (socket, wanted) = (&mut self.sockets[id], message.envelope.ip);
+        if let Some(ip) = wanted.local.filter(|ip| !ip.is_unspecified()) {
+            if route(world, socket.node, ip) != Some(socket.node) || ip.is_ipv4() != to.is_ipv4() {
+                return Err(Errno::EINVAL);
+            }
+            from.set_ip(ip);
+        }
+        if message.bytes.len() > if to.is_ipv4() { MAX_IPV4_BYTES } else { MAX_IPV6_BYTES } {
+            return Err(Errno::EMSGSIZE);
+        }
+        socket.take_error()?;
+        if socket.is_write_shut {
+            return Err(Errno::EPIPE);
+        }
+        let (hop_limit, traffic_class) = socket.ip_fields(to.is_ipv4());
+        message.envelope.from = Some(Address::Internet(from));
+        message.envelope.ip = IpHeader {
+            local: Some(to.ip()),
+            hop_limit: wanted.hop_limit.or(Some(hop_limit)),
+            traffic_class: wanted.traffic_class.or(Some(traffic_class)),
+        };
+        let text = || format!("UDP to port {}, {}", to.port(), describe(&message.bytes));
+        let number = self.links.note_sent(world, (socket.node, node), text);
+        let outcome = self.links.outcome(world, socket.node, node);
+        let datagram = Datagram { from: (socket.node, from), to: (node, to), number, message };
+        world.faults.count(Count::MessageDuplicated, outcome.duplicate.is_some().into());
+        world.faults.count(Count::MessageReplayed, outcome.replay.is_some().into());
+        for delay in [outcome.arrives, outcome.duplicate, outcome.replay].into_iter().flatten() {
+            self.last_datagram += 1;
+            self.datagrams.insert(self.last_datagram, datagram.clone());
+            let event = NetworkEvent::Datagram(self.last_datagram);
+            world.events.push(world.now + delay, Event::Network(event));
+        }
+        Ok(())
+    }
+
+    pub(super) fn deliver_datagram(&mut self, world: &mut World, event: u64) {
+        let Datagram { from: (from, source), to: (to, destination), number, message } =
+            self.datagrams.remove(&event).expect("each datagram has one event");
+        let has_arrived = gets_through(world, from, to);
+        note_arrival(world, (from, to), number, has_arrived);
+        if !has_arrived {
+            return;
+        }
+        if let Some(id) = self.receiver(world, (to, Protocol::Udp), source, destination) {
+            let queue = &self[id].queue;
+            if queue.bytes + queue.messages.len() * MESSAGE_OVERHEAD_BYTES
+                < self[id].receive_buffer()
+            {
+                self[id].queue.push(message);
+                self.notify(id, libc::EPOLLIN);
+            }
+        } else if let Some(sender) =
+            self.receiver(world, (from, Protocol::Udp), destination, source)
+            && self[sender].state == State::Connected
+            && gets_through(world, to, from)
+        {
+            self[sender].error = Some(Errno::ECONNREFUSED);
+            self.notify(sender, libc::EPOLLERR);
+        }
+    }
+}

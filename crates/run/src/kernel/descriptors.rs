@@ -54,6 +54,8 @@ pub(crate) enum FileKind {
     /// A `signalfd`. It shows the signals of whoever asks.
     Signals(SignalSet),
     Epoll(Epoll),
+    /// Its machine's storage has the rest.
+    Inotify,
 }
 
 impl OpenFile {

@@ -85,7 +85,7 @@ impl Kernel {
         let space = if shares_memory { self.processes[parent].address_space } else { new };
         let child = self.processes.fork(parent, space);
         self.descriptors.fork(parent, child);
-        self.hold_directory(child);
+        self.inherit_inodes(child);
         self.signals.fork(parent, child);
         self.scheduler.add(child.first_thread(), self.processes[child].node);
         child
@@ -125,6 +125,7 @@ impl Kernel {
         self.timers.remove_those_of(id, None);
         self.descriptors.take_all(id).into_iter().for_each(|file| self.close_file(id, file));
         self.set_directory(id, Directory::Host(PathBuf::new()));
+        self.set_program(id, None);
         if self.ipc[node.index()].semaphores.undo(id) {
             self.scheduler.wake_all(WaitKey::Semaphores(node));
         }

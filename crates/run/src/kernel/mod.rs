@@ -2,7 +2,7 @@
 //!
 //! Each part owns its data, and imports only parts below it. None knows of ptrace or of a program's
 //! memory, so a [`Kernel`] can be cloned and tested without a process. The files `open_files`,
-//! `lifecycle` and `fault_effects` carry one part's effects to the others.
+//! `inode_uses`, `lifecycle` and `fault_effects` carry one part's effects to the others.
 
 pub(crate) mod call_progress;
 pub(crate) mod clocks;
@@ -15,6 +15,7 @@ mod faults;
 pub(crate) mod fs;
 pub(crate) mod futexes;
 pub(crate) mod ids;
+mod inode_uses;
 pub(crate) mod ipc;
 mod lifecycle;
 pub(crate) mod net;

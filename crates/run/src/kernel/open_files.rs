@@ -1,13 +1,13 @@
 //! Opens and closes files of every kind, and tells those who wait for them.
 
 use nix::fcntl::OFlag;
-use nix::libc::{EPOLLIN, EPOLLOUT};
+use nix::libc::{EPOLLIN, EPOLLOUT, IN_OPEN};
 use quorate_engine::NodeId;
 
 use super::Kernel;
 use super::descriptors::{FileKind, MAX_EVENT_COUNT};
 use super::epoll::{Events, Interest, Key, with_synonyms};
-use super::fs::{Directory, InodeId, LockOwner};
+use super::fs::{InodeId, LockOwner};
 use super::ids::{FileId, ProcessId};
 use super::net::{Network, Socket};
 use super::scheduler::WaitKey;
@@ -25,21 +25,8 @@ impl Kernel {
     pub(crate) fn open_inode(&mut self, node: NodeId, inode: InodeId, flags: OFlag) -> FileId {
         let id = self.open(node, FileKind::Inode, flags);
         self.storage[node.index()].open(id, inode);
+        self.report_use(node, inode, flags, IN_OPEN);
         id
-    }
-
-    /// Changes the working directory of a process.
-    pub(crate) fn set_directory(&mut self, id: ProcessId, directory: Directory) {
-        let old = std::mem::replace(&mut self.processes[id].directory, directory);
-        self.hold_directory(id);
-        let tree = &mut self.storage[self.processes[id].node.index()].tree;
-        old.inode().into_iter().for_each(|old| tree.release(old));
-    }
-
-    pub(super) fn hold_directory(&mut self, id: ProcessId) {
-        let process = &self.processes[id];
-        let tree = &mut self.storage[process.node.index()].tree;
-        process.directory.inode().into_iter().for_each(|inode| tree.hold(inode));
     }
 
     /// Makes the open file of a socket of the network.
@@ -69,10 +56,11 @@ impl Kernel {
         match file.kind {
             FileKind::Inode => {
                 self.release_locks(file.node, id, LockOwner::File(id));
-                self.storage[file.node.index()].close(id);
+                self.close_inode(id, &file);
             }
             FileKind::Socket => self.with_network(|net, world| net.close(world, id)),
             FileKind::Output(mut output) => self.world.notices.extend(output.flush()),
+            FileKind::Inotify => self.storage[file.node.index()].tree.inotify.close(id),
             FileKind::Timer(timer) => self.timers.remove(timer),
             _ => {}
         }
@@ -130,6 +118,9 @@ impl Kernel {
             }
             FileKind::Timer(timer) => readable(self.timers.has_expired(*timer)),
             FileKind::Signals(set) => readable(self.has_signal_of(*set)),
+            FileKind::Inotify => readable(
+                self.storage[self.descriptors[id].node.index()].tree.inotify.has_events(id),
+            ),
             FileKind::Epoll(epoll) => readable(epoll.is_ready(|file| self.readiness(file))),
         })
     }

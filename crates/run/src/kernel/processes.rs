@@ -8,7 +8,7 @@ use nix::libc;
 use quorate_engine::{Nanos, NodeId};
 
 use super::credentials::Credentials;
-use super::fs::Directory;
+use super::fs::{Directory, InodeId};
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
 use super::notices::ExitStatus;
 
@@ -44,6 +44,8 @@ pub(crate) struct Process {
     pub(crate) session: u32,
     pub(crate) threads: Vec<ThreadId>,
     pub(crate) directory: Directory,
+    /// Its program, if that is a simulated file.
+    pub(crate) program: Option<InodeId>,
     pub(crate) umask: u32,
     pub(crate) credentials: Credentials,
     pub(crate) address_space: AddressSpace,
@@ -115,6 +117,7 @@ impl Processes {
             session: id.0,
             threads: Vec::new(),
             directory: Directory::Host(directory),
+            program: None,
             umask: 0o022,
             credentials: Credentials::default(),
             address_space: AddressSpace::default(),

@@ -144,6 +144,7 @@ impl Supervisor {
         let mut call = Call::new(kernel, &mut self.tracees, id);
         let (answer, process) = (calls::dispatch(&mut call, number, registers), call.process);
         call.tree().free_unused();
+        call.kernel.notify_watchers(call.node);
         if kernel.processes.thread(id).is_none() {
             return;
         }

@@ -25,7 +25,7 @@ pub(crate) use self::launch::{Program, launch, try_tracing};
 pub(crate) use self::memory::Memory;
 pub(crate) use self::memory_map::Mapping;
 pub(crate) use self::tracer::{Stop, Tracer, adopt_orphans};
-pub(crate) use self::vdso::{MAX_CLOCK_READS, SharedPages};
+pub(crate) use self::vdso::{MAX_CLOCK_READS, SCRATCH_BYTES, SharedPages};
 pub(crate) use self::watchdog::{MAX_RESIDENT_BYTES, Stuck};
 
 /// The length of the instruction `syscall`.

@@ -1,7 +1,7 @@
 //! Changes of an inode's mode, owner and times. They are durable at once.
 
 use nix::errno::Errno;
-use nix::libc::{S_ISGID, S_ISUID, S_IXGRP};
+use nix::libc::{IN_ACCESS, IN_ATTRIB, IN_MODIFY, S_ISGID, S_ISUID, S_IXGRP};
 
 use super::inode::{Inode, InodeId, Timestamp};
 use super::permissions::{Actor, WRITE};
@@ -39,6 +39,12 @@ impl Tree {
         now: u64,
     ) -> Result<(), Errno> {
         let inode = &mut self[id];
+        let event = match attribute {
+            Attribute::Owner { user: None, group: None } if inode.privilege_bits() == 0 => 0,
+            Attribute::Times([_, None]) => IN_ACCESS,
+            Attribute::Times([None, _]) => IN_MODIFY,
+            _ => IN_ATTRIB,
+        };
         match attribute {
             Attribute::Mode(mode) => {
                 actor.check_owner(inode)?;
@@ -49,6 +55,7 @@ impl Tree {
             Attribute::Times(times) => inode.set_times(actor, times, now.into())?,
         }
         inode.times.changed = now.into();
+        self.report_use(id, event);
         Ok(())
     }
 
@@ -60,6 +67,9 @@ impl Tree {
         if inode.user != ROOT {
             inode.permissions &= !inode.privilege_bits();
         }
+        if !inode.is_directory() {
+            self.report_use(id, IN_MODIFY);
+        }
     }
 
     /// A program has read a file, or listed a directory.
@@ -68,6 +78,7 @@ impl Tree {
         if times.accessed <= times.modified.max(times.changed).max(now - MAX_ACCESS_AGE) {
             times.accessed = now;
         }
+        self.report_use(id, IN_ACCESS);
     }
 }
 

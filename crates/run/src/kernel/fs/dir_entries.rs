@@ -94,7 +94,9 @@ impl Storage {
         let directory = self.check_creation(entry)?;
         let inode = self.add_inode(world, entry, directory, kind, permissions);
         let edits = vec![self.edit(entry, Some(inode))?];
-        self.change_names(world, Moment::Create, entry, edits, None).map(|()| inode)
+        self.change_names(world, Moment::Create, entry, edits, None)?;
+        self.tree.report_creation(entry, inode);
+        Ok(inode)
     }
 
     /// Makes a file of `O_TMPFILE` in a directory. If it is linkable, it can get a name later.
@@ -154,6 +156,8 @@ impl Storage {
         check(!old.is_removed() || old.is_linkable, Errno::ENOENT)?;
         self.change_names(world, Moment::Create, new, vec![self.edit(new, Some(inode))?], None)?;
         self.tree[inode].is_linkable = false;
+        self.tree.report_links(inode);
+        self.tree.report_creation(new, inode);
         Ok(())
     }
 
@@ -172,7 +176,9 @@ impl Storage {
         }
         self.check_removal(entry, is_for_directories)?;
         self.check_empty(entry.inode()?)?;
-        self.change_names(world, Moment::Remove, entry, vec![self.edit(entry, None)?], None)
+        self.change_names(world, Moment::Remove, entry, vec![self.edit(entry, None)?], None)?;
+        self.tree.report_removal(entry, entry.inode()?);
+        Ok(())
     }
 
     pub(crate) fn rename(
@@ -207,7 +213,9 @@ impl Storage {
             self.prepare_replacement(inode);
         }
         let edits = vec![self.edit(old, left_behind)?, self.edit(new, Some(inode))?];
-        self.change_names(world, Moment::Rename, new, edits, Some(&old.path))
+        self.change_names(world, Moment::Rename, new, edits, Some(&old.path))?;
+        self.tree.report_rename(old, new, is_exchange);
+        Ok(())
     }
 
     /// The checks that need no permission. Returns the inode that moves.

@@ -35,6 +35,8 @@ pub(crate) struct Inode {
     pub(crate) is_pseudo: bool,
     /// How many open files and changes that could be undone refer to it.
     pub(super) holds: u32,
+    /// How many of them are open files, working directories and running programs.
+    pub(super) uses: u32,
     pub(crate) times: Times,
     /// Whether the inode is in the data directory. Other inodes are never slow, never fail, and
     /// vanish at a power loss.
@@ -93,6 +95,7 @@ impl Inode {
             is_linkable: false,
             is_pseudo: false,
             holds: 0,
+            uses: 0,
             times: Times::default(),
             is_on_disk,
             kind,

@@ -6,7 +6,9 @@ mod contents;
 mod dir_entries;
 mod disk;
 mod durability;
+mod file_events;
 mod inode;
+mod inotify;
 mod journal;
 mod locks;
 mod manner;
@@ -91,20 +93,25 @@ impl Storage {
     }
 
     pub(super) fn open(&mut self, file: FileId, inode: InodeId) {
-        self.tree.hold(inode);
+        self.tree.begin_use(inode);
         self.open.insert(file, OpenInode { inode, offset: 0, listing: Vec::new() });
     }
 
     pub(super) fn close(&mut self, file: FileId) {
         if let Some(open) = self.open.remove(&file) {
             self.note_close(open.inode);
-            self.tree.release(open.inode);
+            self.tree.end_use(open.inode);
         }
     }
 
     /// `None` for a file of another kind.
     pub(crate) fn opened(&mut self, file: FileId) -> Option<&mut OpenInode> {
         self.open.get_mut(&file)
+    }
+
+    /// The open files of an inode.
+    pub(super) fn files_of(&self, inode: InodeId) -> Vec<FileId> {
+        self.open.ids(|open| open.inode == inode)
     }
 
     pub(crate) fn inode_of(&self, file: FileId) -> Option<InodeId> {

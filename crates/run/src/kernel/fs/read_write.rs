@@ -58,6 +58,10 @@ impl Storage {
         if offset.is_none() {
             open.offset += bytes.len() as u64;
         }
+        let id = open.inode;
+        if !bytes.is_empty() {
+            self.tree.note_read(id, self.date(world));
+        }
         Ok(bytes)
     }
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use super::contents::Contents;
 use super::inode::{Device, Inode, InodeId, InodeKind, Times};
+use super::inotify::Inotify;
 use super::journal::Journal;
 use super::permissions::Actor;
 use crate::kernel::credentials::Credentials;
@@ -23,6 +24,7 @@ const LINKS: [(&str, &str); 2] = [("/var/run", "/run"), ("/var/lock", "/run/lock
 pub(crate) struct Tree {
     inodes: IdMap<InodeId, Inode>,
     pub(super) journal: Journal,
+    pub(crate) inotify: Inotify,
     last_id: u64,
     last_number: u64,
     /// The inodes to which perhaps nothing refers.
@@ -34,6 +36,7 @@ impl Tree {
         let mut tree = Tree {
             inodes: IdMap::default(),
             journal: Journal::new(file_system),
+            inotify: Inotify::default(),
             last_id: 0,
             last_number: 0,
             maybe_unused: Vec::new(),
@@ -132,11 +135,23 @@ impl Tree {
         &self.inodes
     }
 
-    pub(crate) fn hold(&mut self, id: InodeId) {
+    /// A process begins to use an inode, which has to stay even without a name.
+    pub(in crate::kernel) fn begin_use(&mut self, id: InodeId) {
+        self[id].uses += 1;
+        self.hold(id);
+    }
+
+    pub(in crate::kernel) fn end_use(&mut self, id: InodeId) {
+        self[id].uses -= 1;
+        self.report_if_gone(id);
+        self.release(id);
+    }
+
+    pub(super) fn hold(&mut self, id: InodeId) {
         self[id].holds += 1;
     }
 
-    pub(crate) fn release(&mut self, id: InodeId) {
+    pub(super) fn release(&mut self, id: InodeId) {
         self[id].holds -= 1;
         self.maybe_unused.push(id);
     }

@@ -89,6 +89,10 @@ pub(super) fn ioctl(call: &mut Call<'_>, fd: Fd, request: u32, argument: Variant
             let left = call.tree()[inode].len().saturating_sub(offset);
             call.store(number, left as u32)
         }
+        (libc::FIONREAD, FileKind::Inotify) => {
+            let len = call.tree().inotify.unread_bytes(id);
+            call.store(number, len as u32)
+        }
         (_, FileKind::Socket) => socket_options::ioctl(call, id, request, argument),
         _ => fail(Errno::ENOTTY),
     }

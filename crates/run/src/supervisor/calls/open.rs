@@ -89,10 +89,13 @@ fn open_existing(call: &mut Call<'_>, entry: &Entry, flags: OFlag) -> Answer {
     if flags.contains(OFlag::O_NOATIME) {
         entry.actor.check_owner(inode)?;
     }
-    match inode.format() {
+    let (format, len, may_run) = (inode.format(), inode.len(), inode.permissions & 0o111 != 0);
+    let is_busy = flags.intersects(WRITES) && may_run && call.kernel.is_running(call.node, id);
+    require(!is_busy, Errno::ETXTBSY)?;
+    match format {
         libc::S_IFSOCK => return fail(Errno::ENXIO),
         libc::S_IFIFO => return unsupported("a named pipe"),
-        libc::S_IFREG if flags.contains(OFlag::O_TRUNC) && inode.len() > 0 => {
+        libc::S_IFREG if flags.contains(OFlag::O_TRUNC) && len > 0 => {
             files::set_len(call, id, 0)?;
         }
         libc::S_IFREG if flags.contains(OFlag::O_TRUNC) => {

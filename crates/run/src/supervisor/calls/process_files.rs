@@ -54,6 +54,9 @@ pub(super) fn find(
             return find(call, id, path, if is_nested { &["?"] } else { rest }, follows);
         }
         ["cwd", ref rest @ ..] if is_alive => Some((Target::of_working_directory(call, id), rest)),
+        ["exe"] => {
+            call.kernel.processes[id].program.map(|it| (Target::of_inode(call, it), &[][..]))
+        }
         ["root", ref rest @ ..] if is_alive => Some((Target::on_host(call, "/".into()), rest)),
         ["fd", number, ref rest @ ..] if is_alive => {
             let fd = Fd(number.parse().map_err(|_| Errno::ENOENT)?);

@@ -14,12 +14,11 @@ const SHELLS: [&str; 7] = ["sh", "ash", "bash", "dash", "ksh", "mksh", "zsh"];
 /// The endings of the files that shells include.
 const INCLUDED_ENDINGS: [&str; 3] = [".sh", ".bash", ".env"];
 /// Linux reads this much of a line that names an interpreter.
-const FIRST_LINE_BYTES: u64 = 256;
+pub(super) const FIRST_LINE_BYTES: u64 = 256;
 const CHECKED_SCRIPT_BYTES: u64 = 1 << 20;
 
 /// Checks the line that names the interpreter, if this executable has one.
-pub(super) fn check_interpreter_line(path: &Path) -> Answer<()> {
-    let head = head_of(path, FIRST_LINE_BYTES);
+pub(super) fn check_interpreter_line(path: &Path, head: &[u8]) -> Answer<()> {
     let line = head.split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
     match line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).starts_with(b"#!") {
         true => check_form(path, line),
@@ -45,7 +44,7 @@ pub(super) fn check_shell_script(call: &Call<'_>, path: &Path, given: At) -> Ans
     }
 }
 
-fn head_of(path: &Path, len: u64) -> Vec<u8> {
+pub(super) fn head_of(path: &Path, len: u64) -> Vec<u8> {
     let mut head = Vec::new();
     // The call itself reports a file that cannot be read. Opening a pipe would block.
     if path.is_file() {

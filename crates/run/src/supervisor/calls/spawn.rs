@@ -1,5 +1,6 @@
 //! New threads, new processes and new programs.
 
+use std::fs::File;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
@@ -8,9 +9,9 @@ use nix::libc;
 use nix::sched::CloneFlags;
 use syscalls::Sysno;
 
-use super::paths::{At, host_argument, resolve};
-use super::target::Target;
-use super::{descriptors, scripts};
+use super::descriptors;
+use super::executables::{self, Executable, Program};
+use super::paths::{At, host_argument};
 use crate::kernel::fs::{Directory, HostPath};
 use crate::kernel::ids::ProcessId;
 use crate::kernel::scheduler::WaitKey;
@@ -19,7 +20,7 @@ use crate::supervisor::answer::{
 };
 use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
-use crate::tracee::Stop;
+use crate::tracee::{SharedPages, Stop};
 
 /// For all machines together. Each is a real thread of the host.
 const MAX_THREADS: usize = 2048;
@@ -110,55 +111,81 @@ fn wait_in_vfork(call: &mut Call<'_>) -> Answer {
 
 /// Linux alone reads the lists at the two addresses.
 pub(super) fn execve(call: &mut Call<'_>, at: At, arguments: u64, environment: u64) -> Answer {
-    let host = match resolve(call, at)? {
-        Target::Host(host) => host,
-        Target::Entry(entry) if entry.node.is_none() => return fail(Errno::ENOENT),
-        _ => {
-            return Err(NoResult::Refused {
-                action:
-                    "executes a file in {data} or in a temporary folder, which is not simulated"
-                        .to_owned(),
-                remedy: "put the file beside the cluster file, or hand a script to its interpreter",
-            });
+    let Executable { program, arguments, name } = executables::find(call, at, arguments)?;
+    match program {
+        Program::Host(host) => execute_on_host(call, &host, at, [arguments, environment], name)?,
+        Program::Copied(inode, copy) => {
+            execute_copy(call, &copy, [arguments, environment], name)?;
+            call.kernel.set_program(call.process, Some(inode));
         }
-    };
-    scripts::check_interpreter_line(&host.path)?;
-    call.kernel.mounts.note_opened(&host);
-    let stand_in = enter_folder_of(call, &host)?;
-    let path = match &stand_in {
-        Some(stand_in) => call.write_scratch(&[stand_in, &[0][..]].concat())?,
-        None => host_argument(call, &host, at)?,
-    };
-    let (tracee, tracer) = call.tracees.get(call.thread);
-    let stop = tracee.begin(tracer, Sysno::execve, &[path, arguments, environment]);
-    if !matches!(stop, Stop::Exec(_)) {
-        let result = tracee.result(stop);
-        if stand_in.is_some() {
-            restore_directory(call)?;
-        }
-        return linux_answer(result);
-    }
-    go_on_as_first_thread(call, &host.path);
-    if call.tracees.prepare_program(call.kernel, call.process).is_err() {
-        return unsupported("a program that is not made for 64-bit x86");
-    }
-    descriptors::forget_closed(call);
-    if let Some(stand_in) = stand_in {
-        let shown = host.shown.as_os_str().as_bytes();
-        call.tracees[call.thread].tracee.replace_program_path(&stand_in, shown)?;
-        restore_directory(call)?;
     }
     Err(NoResult::Handled)
 }
 
+fn execute_on_host(
+    call: &mut Call<'_>,
+    host: &HostPath,
+    at: At,
+    [arguments, environment]: [u64; 2],
+    name: String,
+) -> Answer<()> {
+    call.kernel.mounts.note_opened(host);
+    let stand_in = enter_folder_of(call, host)?;
+    let path = match &stand_in {
+        Some(stand_in) => call.write_scratch(&[stand_in, &[0][..]].concat())?,
+        None => host_argument(call, host, at)?,
+    };
+    let result = load_program(call, Sysno::execve, &[path, arguments, environment], name);
+    if let Some(stand_in) = stand_in {
+        if result.is_ok() {
+            let shown = host.shown.as_os_str().as_bytes();
+            call.tracees[call.thread].tracee.replace_program_path(&stand_in, shown)?;
+        }
+        restore_directory(call)?;
+    }
+    result
+}
+
+/// The copy is executed by a descriptor, since its path has the real id of the supervisor.
+fn execute_copy(
+    call: &mut Call<'_>,
+    copy: &File,
+    [arguments, environment]: [u64; 2],
+    name: String,
+) -> Answer<()> {
+    let path = call.write_scratch(&SharedPages::path_of(copy))?;
+    let fd = call.execute(Sysno::open, &[path, libc::O_CLOEXEC as u64])?;
+    let all = [fd, call.write_scratch(&[0])?, arguments, environment, libc::AT_EMPTY_PATH as u64];
+    if let Err(failure) = load_program(call, Sysno::execveat, &all, name.clone()) {
+        call.execute(Sysno::close, &[fd])?;
+        return Err(failure);
+    }
+    let name = call.write_scratch_path(name.as_ref())?;
+    call.execute(Sysno::prctl, &[libc::PR_SET_NAME as u64, name]).map(drop)
+}
+
+fn load_program(call: &mut Call<'_>, how: Sysno, arguments: &[u64], name: String) -> Answer<()> {
+    let (tracee, tracer) = call.tracees.get(call.thread);
+    let stop = tracee.begin(tracer, how, arguments);
+    if !matches!(stop, Stop::Exec(_)) {
+        return linux_answer(tracee.result(stop)).and(fail(Errno::ENOEXEC));
+    }
+    go_on_as_first_thread(call, name);
+    call.kernel.set_program(call.process, None);
+    if call.tracees.prepare_program(call.kernel, call.process).is_err() {
+        return unsupported("a program that is not made for 64-bit x86");
+    }
+    descriptors::forget_closed(call);
+    Ok(())
+}
+
 /// Linux has ended the other threads, and the caller goes on with the id of the process.
-fn go_on_as_first_thread(call: &mut Call<'_>, program: &Path) {
+fn go_on_as_first_thread(call: &mut Call<'_>, name: String) {
     let (caller, tracee) = (call.thread, call.tracees.remove(call.thread));
     for other in call.kernel.processes[call.process].threads.iter().filter(|it| **it != caller) {
         call.tracees.remove(*other);
     }
-    call.kernel
-        .exec(caller, program.file_name().unwrap_or_default().to_string_lossy().into_owned());
+    call.kernel.exec(caller, name);
     (call.thread, call.memory) = (call.process.first_thread(), tracee.memory());
     call.tracees.add(call.thread, tracee, 0);
 }

@@ -9,9 +9,9 @@ use syscalls::Sysno;
 use super::paths::At;
 use super::users::{self, Kind::Group, Kind::User};
 use super::{
-    attributes, code, descriptors, epoll, exit, files, futex, io, ipc, listing, locks, messages,
-    mmap, names, offsets, open, paths, pipes, poll, scheduling, signals, socket_options, sockets,
-    spawn, splice, stat, syncs, system, time, timers,
+    attributes, code, descriptors, epoll, exit, files, futex, inotify, io, ipc, listing, locks,
+    messages, mmap, names, offsets, open, paths, pipes, poll, scheduling, signals, socket_options,
+    sockets, spawn, splice, stat, syncs, system, time, timers,
 };
 use crate::kernel::fs::SyncKind;
 use crate::supervisor::abi::{Timespec, Timeval};
@@ -253,6 +253,10 @@ table! { c:
         names::link(c, At::new(from, old, FOLLOW), At::new(to, new, FOLLOW), flags),
     symlink(target, path) => names::symlink(c, target, At::cwd(path)),
     symlinkat(target, directory, path) => names::symlink(c, target, At::new(directory, path, FOLLOW)),
+    inotify_init() => inotify::create(c, NO_FLAGS),
+    inotify_init1(flags) => inotify::create(c, flags),
+    inotify_add_watch(fd, path, mask) => inotify::add_watch(c, fd, At::cwd(path), mask),
+    inotify_rm_watch(fd, watch) => inotify::remove_watch(c, fd, watch),
 
     // Processes
     clone(flags, stack, parent_word, child_word, tls) =>
@@ -260,6 +264,8 @@ table! { c:
     fork() => spawn::fork(c, CloneFlags::empty()),
     vfork() => spawn::fork(c, CloneFlags::CLONE_VM | CloneFlags::CLONE_VFORK),
     execve(path, arguments, environment) => spawn::execve(c, At::cwd(path), arguments, environment),
+    execveat(directory, path, arguments, environment, flags) =>
+        spawn::execve(c, At::new(directory, path, flags), arguments, environment),
     exit(code) => exit::thread(c, code),
     exit_group(code) => exit::process(c, code),
     wait4(which, status, options, usage) => exit::wait4(c, which, status, options, usage),
@@ -346,7 +352,7 @@ table! { c:
     ioprio_set | ioprio_get | mlock | mlock2 | munlock | mlockall | munlockall() => Ok(0),
     // Programs expect kernels without these, and use older calls then.
     clone3 | rseq | pidfd_open | pidfd_send_signal | openat2
-        | futex_waitv | io_uring_setup | io_setup | inotify_init | inotify_init1 | get_mempolicy
+        | futex_waitv | io_uring_setup | io_setup | get_mempolicy
         | set_mempolicy | mbind | pkey_alloc | sched_getattr | sched_setattr | capget
         | landlock_create_ruleset | mseal | map_shadow_stack | cachestat() => fail(Errno::ENOSYS),
     // A process without privileges gets this answer.

@@ -4,6 +4,8 @@
 mod contents;
 mod description;
 mod events;
+mod executables;
+mod inotify;
 mod locks;
 mod paths;
 mod pipes;
@@ -40,6 +42,8 @@ const AREAS: &[(&str, Describe)] = &[
     ("signals", signals::area),
     ("paths", paths::area),
     ("locks", locks::area),
+    ("inotify", inotify::area),
+    ("executables", executables::area),
     ("events", events::area),
     ("contents", contents::area),
     ("timers", timers::area),

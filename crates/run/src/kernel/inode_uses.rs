@@ -1,0 +1,70 @@
+//! How processes use inodes: as working directories, as programs and as open files.
+
+use nix::fcntl::OFlag;
+use nix::libc::{EPOLLIN, IN_CLOSE_NOWRITE, IN_CLOSE_WRITE};
+use quorate_engine::NodeId;
+
+use super::Kernel;
+use super::descriptors::OpenFile;
+use super::fs::{Directory, InodeId};
+use super::ids::{FileId, ProcessId};
+
+impl Kernel {
+    /// Changes the working directory of a process.
+    pub(crate) fn set_directory(&mut self, id: ProcessId, directory: Directory) {
+        let new = directory.inode();
+        let old = std::mem::replace(&mut self.processes[id].directory, directory);
+        self.replace_use(id, old.inode(), new);
+    }
+
+    pub(crate) fn set_program(&mut self, id: ProcessId, program: Option<InodeId>) {
+        let old = std::mem::replace(&mut self.processes[id].program, program);
+        self.replace_use(id, old, program);
+    }
+
+    /// A child has got the working directory and the program of its parent.
+    pub(super) fn inherit_inodes(&mut self, child: ProcessId) {
+        self.replace_use(child, None, self.processes[child].directory.inode());
+        self.replace_use(child, None, self.processes[child].program);
+    }
+
+    fn replace_use(&mut self, id: ProcessId, old: Option<InodeId>, new: Option<InodeId>) {
+        let node = self.processes[id].node;
+        let tree = &mut self.storage[node.index()].tree;
+        new.into_iter().for_each(|new| tree.begin_use(new));
+        old.into_iter().for_each(|old| tree.end_use(old));
+        self.notify_watchers(node);
+    }
+
+    pub(crate) fn is_running(&self, node: NodeId, inode: InodeId) -> bool {
+        self.processes.all().any(|(_, it)| it.node == node && it.program == Some(inode))
+    }
+
+    pub(crate) fn is_open_for_writing(&self, node: NodeId, inode: InodeId) -> bool {
+        let mut files = self.storage[node.index()].files_of(inode).into_iter();
+        files.any(|file| self.descriptors[file].is_writable())
+    }
+
+    pub(super) fn close_inode(&mut self, id: FileId, file: &OpenFile) {
+        let event = if file.is_writable() { IN_CLOSE_WRITE } else { IN_CLOSE_NOWRITE };
+        if let Some(inode) = self.storage[file.node.index()].inode_of(id) {
+            self.report_use(file.node, inode, file.flags, event);
+        }
+        self.storage[file.node.index()].close(id);
+        self.notify_watchers(file.node);
+    }
+
+    /// A descriptor of `O_PATH` causes no events.
+    pub(super) fn report_use(&mut self, node: NodeId, inode: InodeId, flags: OFlag, event: u32) {
+        if !flags.contains(OFlag::O_PATH) {
+            self.storage[node.index()].tree.report_use(inode, event);
+        }
+    }
+
+    /// Wakes those who wait for the instances of `inotify` that have got events.
+    pub(crate) fn notify_watchers(&mut self, node: NodeId) {
+        for file in std::mem::take(&mut self.storage[node.index()].tree.inotify.ready) {
+            self.notify(file, EPOLLIN);
+        }
+    }
+}

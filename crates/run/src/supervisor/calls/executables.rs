@@ -1,0 +1,157 @@
+//! Finds the program that `execve` has to load. Linux cannot see simulated files, so their scripts
+//! are taken apart here, and their programs are copied.
+
+use std::ffi::OsStr;
+use std::fs::File;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
+
+use nix::errno::Errno;
+use nix::libc;
+use rustix::fs::{Access, MemfdFlags};
+
+use super::paths::{At, resolve, resolve_path};
+use super::scripts;
+use super::target::Target;
+use crate::kernel::fs::{EXECUTE, Entry, Follow, HostPath, InodeId};
+use crate::supervisor::answer::{Answer, fail, require};
+use crate::supervisor::arguments::{Fd, Ptr};
+use crate::supervisor::call::Call;
+use crate::tracee::SCRATCH_BYTES;
+
+/// Linux follows this many interpreters that are scripts themselves.
+const MAX_NESTED_SCRIPTS: usize = 5;
+/// New arguments lie in the scratch memory, after the space for a path.
+const ARGUMENTS_OFFSET: usize = 3 * libc::PATH_MAX as usize;
+
+#[derive(Debug)]
+pub(super) struct Executable {
+    pub(super) program: Program,
+    /// The address of the list of its arguments.
+    pub(super) arguments: u64,
+    /// The last part of the path that the caller has named.
+    pub(super) name: String,
+}
+
+#[derive(Debug)]
+pub(super) enum Program {
+    Host(HostPath),
+    /// A simulated file, and a copy of it in Linux.
+    Copied(InodeId, File),
+}
+
+pub(super) fn find(call: &mut Call<'_>, at: At, arguments: u64) -> Answer<Executable> {
+    let mut target = resolve(call, at.allowing(0)?)?;
+    let path = match &target {
+        Target::Host(host) => &host.path,
+        Target::Entry(entry) => &entry.path,
+        Target::Open(_) => return fail(Errno::EACCES),
+    };
+    let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    // These take the place of the first argument.
+    let mut first: Vec<Vec<u8>> = Vec::new();
+    for _ in 0..=MAX_NESTED_SCRIPTS {
+        let head =
+            head_of(call, &target, if first.is_empty() { at.follow() } else { Follow::Yes })?;
+        let line = interpreter_line(&head);
+        let interpreter = line.first().map(|path| Path::new(OsStr::from_bytes(path)));
+        let next = interpreter.map(|path| resolve_path(call, Fd::CWD, path, Follow::Yes));
+        let program = match (target, next.transpose()?) {
+            (Target::Host(host), None | Some(Target::Host(_))) => Program::Host(HostPath {
+                is_as_given: host.is_as_given && first.is_empty(),
+                ..host
+            }),
+            (Target::Entry(entry), None) => copy(call, &entry)?,
+            (_, next) => {
+                if first.is_empty() {
+                    first.push(path_for_interpreter(call, at)?);
+                }
+                (target, first) = (next.ok_or(Errno::EACCES)?, [line, first].concat());
+                continue;
+            }
+        };
+        return Ok(Executable {
+            program,
+            arguments: replace_first(call, arguments, &first)?,
+            name,
+        });
+    }
+    fail(Errno::ELOOP)
+}
+
+/// The first bytes of a file, if it may be executed.
+fn head_of(call: &mut Call<'_>, target: &Target, follow: Follow) -> Answer<Vec<u8>> {
+    let (path, head) = match target {
+        Target::Host(host) => {
+            require(follow == Follow::Yes || !host.path.is_symlink(), Errno::ELOOP)?;
+            rustix::fs::access(&host.path, Access::EXEC_OK).map_err(std::io::Error::from)?;
+            (&host.path, scripts::head_of(&host.path, scripts::FIRST_LINE_BYTES))
+        }
+        Target::Entry(entry) => {
+            let id = entry.inode()?;
+            let is_being_written = call.kernel.is_open_for_writing(call.node, id);
+            let inode = &mut call.tree()[id];
+            require(inode.format() != libc::S_IFLNK, Errno::ELOOP)?;
+            entry.actor.check(inode, EXECUTE)?;
+            // The descriptor that `memfd_create` returns does not count.
+            let is_busy = is_being_written && !inode.is_removed();
+            let contents = inode.contents().ok_or(Errno::EACCES)?;
+            require(!is_busy, Errno::ETXTBSY)?;
+            (&entry.path, contents.read(0, scripts::FIRST_LINE_BYTES as usize))
+        }
+        Target::Open(_) => return fail(Errno::EACCES),
+    };
+    scripts::check_interpreter_line(path, &head).map(|()| head)
+}
+
+/// The interpreter that a script names and perhaps one argument, or else nothing.
+fn interpreter_line(head: &[u8]) -> Vec<Vec<u8>> {
+    let line = head.strip_prefix(b"#!").unwrap_or_default();
+    let line = line.split(|byte| matches!(byte, b'\n' | 0)).next().unwrap_or_default();
+    let words = line.trim_ascii().splitn(2, |byte| matches!(byte, b' ' | b'\t'));
+    words.map(|word| word.trim_ascii().to_vec()).filter(|word| !word.is_empty()).collect()
+}
+
+/// The path by which an interpreter is to open the script.
+fn path_for_interpreter(call: &Call<'_>, at: At) -> Answer<Vec<u8>> {
+    let given = at.text(call)?;
+    if at.directory == Fd::CWD || given.starts_with(b"/") {
+        return Ok(given);
+    }
+    let slash = if given.is_empty() { "" } else { "/" };
+    Ok([format!("/dev/fd/{}{slash}", at.directory.0).into_bytes(), given].concat())
+}
+
+fn copy(call: &mut Call<'_>, entry: &Entry) -> Answer<Program> {
+    let (inode, flags) = (entry.inode()?, MemfdFlags::CLOEXEC);
+    let file =
+        File::from(rustix::fs::memfd_create("program", flags).map_err(std::io::Error::from)?);
+    call.tree()[inode].contents().ok_or(Errno::EACCES)?.export(&file)?;
+    Ok(Program::Copied(inode, file))
+}
+
+/// Returns the address of a list that has these texts in the place of its first entry.
+fn replace_first(call: &Call<'_>, list: u64, texts: &[Vec<u8>]) -> Answer {
+    if texts.is_empty() {
+        return Ok(list);
+    }
+    let start = call.tracees[call.thread].scratch + ARGUMENTS_OFFSET as u64;
+    let (mut bytes, mut addresses) = (Vec::new(), Vec::new());
+    for text in texts {
+        addresses.push(start + bytes.len() as u64);
+        bytes.extend(text.iter().chain(&[0]));
+    }
+    for position in (0..).take_while(|_| list != 0) {
+        match call.load(Ptr::<u64>::at(list).field::<u64>(8 * position))? {
+            0 => break,
+            address => addresses.extend((position > 0).then_some(address)),
+        }
+        require(
+            ARGUMENTS_OFFSET + bytes.len() + 8 * addresses.len() + 8 <= SCRATCH_BYTES,
+            Errno::E2BIG,
+        )?;
+    }
+    let new_list = start + bytes.len() as u64;
+    bytes.extend(addresses.into_iter().chain([0]).flat_map(u64::to_le_bytes));
+    call.store_all(Ptr::at(start), &bytes).map(|_| new_list)
+}

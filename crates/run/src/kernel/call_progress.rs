@@ -2,7 +2,7 @@
 
 use super::clocks::Deadline;
 use super::fs::{Lock, SyncScope};
-use super::ids::ThreadId;
+use super::ids::{FileId, ThreadId};
 use super::signals::SignalSet;
 
 /// The state of a system call that is not answered yet.
@@ -17,6 +17,8 @@ pub(crate) struct Progress {
     pub(crate) mask: Option<SignalSet>,
     /// How many bytes the call has sent or received.
     pub(crate) moved: u64,
+    /// The descriptor and the end of a named pipe that wait for the other side.
+    pub(crate) pipe_end: Option<(u32, FileId)>,
     /// The lock for which the call waits.
     pub(crate) lock: Option<Lock>,
     /// How many messages it has sent or received.

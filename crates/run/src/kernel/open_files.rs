@@ -58,7 +58,10 @@ impl Kernel {
                 self.release_locks(file.node, id, LockOwner::File(id));
                 self.close_inode(id, &file);
             }
-            FileKind::Socket => self.with_network(|net, world| net.close(world, id)),
+            FileKind::Socket => {
+                self.storage[file.node.index()].close(id);
+                self.with_network(|net, world| net.close(world, id));
+            }
             FileKind::Output(mut output) => self.world.notices.extend(output.flush()),
             FileKind::Inotify => self.storage[file.node.index()].tree.inotify.close(id),
             FileKind::Timer(timer) => self.timers.remove(timer),

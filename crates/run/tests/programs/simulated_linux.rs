@@ -21,6 +21,8 @@ pub(crate) fn tests() -> Vec<Trial> {
         the_seed_chooses_among_threads,
         all_chance_follows_the_seed,
         idle_time_passes_at_once,
+        a_named_pipe_is_opened_when_both_sides_are_there,
+        a_copied_program_runs_and_knows_its_path,
         commands_run_as_an_ordinary_user_unless_the_file_names_root,
         a_thread_that_spins_lets_others_run_and_repeats,
         nothing_outside_can_be_reached,
@@ -91,6 +93,18 @@ fn commands_run_as_an_ordinary_user_unless_the_file_names_root() {
          ready = 'root'\n{NO_CLIENT}[faults]"
     ));
     assert_eq!(output(&run(&as_root, 1).unwrap()), ["root 0 root root"]);
+}
+
+fn a_named_pipe_is_opened_when_both_sides_are_there() {
+    let text = "mkfifo p; (sleep 1; echo late > p) & cat p; wait; (sleep 1; cat p) & echo early > p; \
+                wait; timeout 1 cat p; echo $?; (sleep 1; : > p) & cat p; echo $?";
+    assert_eq!(printed(text, 1), ["late", "early", "124", "0"]);
+}
+
+fn a_copied_program_runs_and_knows_its_path() {
+    let text = "cp /bin/sh /tmp/sh; /tmp/sh -c 'readlink /proc/$$/exe; cat /proc/$$/comm; \
+                true 2>/dev/null >> /tmp/sh || echo busy'";
+    assert_eq!(printed(text, 1), ["/tmp/sh", "sh", "busy"]);
 }
 
 fn a_thread_that_spins_lets_others_run_and_repeats() {

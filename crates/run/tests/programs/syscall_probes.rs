@@ -11,6 +11,8 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
+use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
+
 pub(crate) fn run(name: &str) {
     match name {
         "threads" => threads(),
@@ -23,6 +25,7 @@ pub(crate) fn run(name: &str) {
         "receives-datagrams" => receives_datagrams(),
         "spins" => while !std::hint::black_box(&AtomicBool::new(false)).load(Ordering::Relaxed) {},
         "counts" => (0..u64::MAX).for_each(|number| _ = std::hint::black_box(number)),
+        "steals" => _ = pidfd_getfd(std::io::stdin(), 0, PidfdGetfdFlags::empty()),
         "waits-by-spinning" => waits_by_spinning(),
         "escapes" => println!("{:?}", TcpStream::connect("192.0.2.1:80").unwrap_err().kind()),
         other => panic!("there is no probe {other}"),

@@ -62,8 +62,8 @@ pub(crate) enum InodeKind {
     HostDirectory(PathBuf),
     Link(PathBuf),
     Socket,
-    /// A named pipe.
-    Pipe,
+    /// A named pipe, and the number of the network's pipe behind it.
+    Pipe(u32),
     Device(Device),
 }
 
@@ -139,7 +139,7 @@ impl Inode {
             InodeKind::Directory(_) | InodeKind::HostDirectory(_) => libc::S_IFDIR,
             InodeKind::Link(_) => libc::S_IFLNK,
             InodeKind::Socket => libc::S_IFSOCK,
-            InodeKind::Pipe => libc::S_IFIFO,
+            InodeKind::Pipe(_) => libc::S_IFIFO,
             InodeKind::Device(_) => libc::S_IFCHR,
         }
     }
@@ -153,7 +153,7 @@ impl Inode {
             InodeKind::File(contents) => contents.len(),
             InodeKind::Link(target) => target.as_os_str().len() as u64,
             InodeKind::Directory(_) | InodeKind::HostDirectory(_) => 4096,
-            InodeKind::Socket | InodeKind::Pipe | InodeKind::Device(_) => 0,
+            InodeKind::Socket | InodeKind::Pipe(_) | InodeKind::Device(_) => 0,
         }
     }
 }

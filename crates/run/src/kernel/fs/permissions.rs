@@ -71,3 +71,32 @@ impl Actor {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::inode::InodeKind;
+    use super::*;
+
+    fn inode(kind: InodeKind, permissions: u32, user: u32) -> Inode {
+        Inode { user, group: 7, ..Inode::new(1, kind, permissions, true) }
+    }
+
+    fn actor(user: u32, groups: &[u32]) -> Actor {
+        Actor { user, group: user, groups: groups.to_vec() }
+    }
+
+    #[test]
+    fn only_the_first_class_that_fits_counts_and_root_needs_a_bit_to_execute() {
+        let actors = [actor(1, &[7]), actor(2, &[7]), actor(3, &[]), actor(ROOT, &[])];
+        let rights = actors.map(|actor| actor.rights(libc::S_IFREG | 0o046, (1, 7)));
+        assert_eq!(rights, [0, READ, READ | WRITE, READ | WRITE]);
+    }
+
+    #[test]
+    fn a_sticky_directory_protects_the_names_of_others() {
+        let directory = inode(InodeKind::Directory([].into()), 0o1777, 1);
+        let file = inode(InodeKind::Socket, 0o777, 2);
+        let removals = [1, 2, 3, ROOT].map(|it| actor(it, &[]).check_removal(&directory, &file));
+        assert_eq!(removals, [Ok(()), Ok(()), Err(Errno::EPERM), Ok(())]);
+    }
+}

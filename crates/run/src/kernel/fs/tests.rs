@@ -145,3 +145,18 @@ fn a_clone_has_what_programs_wrote_through_a_mapping() {
     contents.write(0, b"later!");
     assert_eq!(clone.read(0, 9), b"mapped");
 }
+
+#[test]
+fn an_unnamed_file_can_get_a_first_name_only_once_and_only_if_it_is_linkable() {
+    let mut machine = Machine::new(1);
+    for (is_linkable, first) in [(true, Ok(())), (false, Err(Errno::ENOENT))] {
+        let (folder, free) = (machine.entry(".").unwrap(), machine.entry("name").unwrap());
+        let (Machine { storage, world, .. }, kind) =
+            (&mut machine, InodeKind::File(Contents::default()));
+        let inode = storage.create_unnamed(world, &folder, kind, 0o600, is_linkable).unwrap();
+        assert_eq!(storage.link(world, inode, &free), first);
+        let named = machine.entry("name").unwrap();
+        assert_eq!(machine.storage.unlink(&mut machine.world, &named, false), first);
+        assert_eq!(machine.storage.link(&mut machine.world, inode, &free), Err(Errno::ENOENT));
+    }
+}

@@ -26,6 +26,8 @@ pub(super) struct Pipe {
     pages: usize,
     pub(super) readers: Vec<FileId>,
     pub(super) writers: Vec<FileId>,
+    /// The ends of a named pipe whose other side has not been open since they were.
+    unmet: Vec<FileId>,
 }
 
 impl Pipe {
@@ -46,8 +48,8 @@ impl Pipe {
 
     pub(super) fn readiness(&self, id: FileId) -> Events {
         let event = |holds: bool, event: Events| if holds { event } else { 0 };
-        let read =
-            event(!self.queue.is_empty(), EPOLLIN) | event(self.writers.is_empty(), EPOLLHUP);
+        let read = event(!self.queue.is_empty(), EPOLLIN)
+            | event(self.writers.is_empty() && !self.unmet.contains(&id), EPOLLHUP);
         let write =
             event(self.free_pages() > 0, EPOLLOUT) | event(self.readers.is_empty(), EPOLLERR);
         event(self.readers.contains(&id), read) | event(self.writers.contains(&id), write)
@@ -71,11 +73,25 @@ impl Network {
     ) -> FileId {
         let id = self.add_socket(world, node, Family::Unix, Protocol::Pipe { pipe, access });
         let (queue, pages) = (Queue::default(), PIPE_BYTES / PAGE_BYTES);
-        let new = Pipe { queue, pages, readers: Vec::new(), writers: Vec::new() };
+        let new =
+            Pipe { queue, pages, readers: Vec::new(), writers: Vec::new(), unmet: Vec::new() };
         let pipe = self.pipes.entry(pipe).or_insert(new);
         pipe.readers.extend((access != OFlag::O_WRONLY).then_some(id));
         pipe.writers.extend((access != OFlag::O_RDONLY).then_some(id));
+        if pipe.readers.is_empty() || pipe.writers.is_empty() {
+            pipe.unmet.push(id);
+        } else {
+            self.notifications.extend(pipe.unmet.drain(..).map(|end| (end, 0)));
+        }
         id
+    }
+
+    pub(crate) fn has_pipe_reader(&self, pipe: PipeId) -> bool {
+        self.pipes.get(&pipe).is_some_and(|pipe| !pipe.readers.is_empty())
+    }
+
+    pub(crate) fn has_met_partner(&self, end: FileId) -> bool {
+        self.pipe_of(end).is_none_or(|pipe| !self.pipes[pipe].unmet.contains(&end))
     }
 
     /// The pipe of which this is an end.
@@ -156,7 +172,8 @@ impl Network {
     }
 
     pub(super) fn close_pipe(&mut self, id: PipeId, end: FileId) {
-        let Pipe { readers, writers, .. } = &mut self.pipes[id];
+        let Pipe { readers, writers, unmet, .. } = &mut self.pipes[id];
+        unmet.retain(|it| *it != end);
         readers.retain(|it| *it != end);
         writers.retain(|it| *it != end);
         if readers.is_empty() != writers.is_empty() {

@@ -7,7 +7,7 @@ use syscalls::Sysno;
 
 use super::{files, locks, pipes, socket_options};
 use crate::kernel::descriptors::FileKind;
-use crate::supervisor::answer::{Answer, NoResult, fail, require};
+use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
 use crate::supervisor::arguments::{Fd, Ptr, Variant};
 use crate::supervisor::call::Call;
 
@@ -62,6 +62,8 @@ pub(super) fn fcntl(call: &mut Call<'_>, fd: Fd, command: i32, argument: Variant
         }
         libc::F_GETPIPE_SZ => pipes::size(call, fd, None),
         libc::F_SETPIPE_SZ => pipes::size(call, fd, Some(argument.get())),
+        libc::F_NOTIFY => unsupported("F_NOTIFY, the older form of inotify"),
+        libc::F_SETLEASE => unsupported("a lease on a file"),
         libc::F_SETOWN | libc::F_GETOWN => Ok(0),
         _ => fail(Errno::EINVAL),
     }

@@ -19,6 +19,7 @@ mod locks;
 mod messages;
 mod mmap;
 mod mount_table;
+mod named_pipes;
 mod names;
 mod offsets;
 mod open;

@@ -60,7 +60,7 @@ pub(super) fn mkdir(call: &mut Call<'_>, at: At, mode: u32) -> Answer {
 pub(super) fn mknod(call: &mut Call<'_>, at: At, mode: u32) -> Answer {
     let kind = match mode & libc::S_IFMT {
         0 | libc::S_IFREG => Some(InodeKind::File(Contents::default())),
-        libc::S_IFIFO => Some(InodeKind::Pipe),
+        libc::S_IFIFO => Some(InodeKind::Pipe(call.kernel.world.new_id())),
         libc::S_IFSOCK => Some(InodeKind::Socket),
         libc::S_IFCHR | libc::S_IFBLK => None,
         libc::S_IFDIR => return fail(Errno::EPERM),

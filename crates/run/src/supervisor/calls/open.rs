@@ -11,7 +11,7 @@ use syscalls::Sysno;
 
 use super::paths::{At, host_argument, resolve_with};
 use super::target::{Target, refuse_change};
-use super::{files, names, scripts};
+use super::{files, named_pipes, names, scripts};
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::fs::{
     Contents, Ending, Entry, Follow, HostPath, InodeId, InodeKind, Lookup, READ, WRITE,
@@ -34,6 +34,9 @@ pub(super) fn open(
     flags: OFlag,
     mode: u32,
 ) -> Answer {
+    if let Some(end) = call.progress().pipe_end {
+        return named_pipes::wait_for_partner(call, end);
+    }
     let flags = if flags.contains(OFlag::O_PATH) { flags & FLAGS_OF_PLACE } else { flags };
     let (creates, is_unnamed) = (flags.contains(OFlag::O_CREAT), flags.contains(TMPFILE_BIT));
     require(!(creates && flags.contains(OFlag::O_DIRECTORY)), Errno::EINVAL)?;
@@ -89,12 +92,14 @@ fn open_existing(call: &mut Call<'_>, entry: &Entry, flags: OFlag) -> Answer {
     if flags.contains(OFlag::O_NOATIME) {
         entry.actor.check_owner(inode)?;
     }
+    if let InodeKind::Pipe(pipe) = inode.kind {
+        return named_pipes::open(call, id, pipe, flags);
+    }
     let (format, len, may_run) = (inode.format(), inode.len(), inode.permissions & 0o111 != 0);
     let is_busy = flags.intersects(WRITES) && may_run && call.kernel.is_running(call.node, id);
     require(!is_busy, Errno::ETXTBSY)?;
     match format {
         libc::S_IFSOCK => return fail(Errno::ENXIO),
-        libc::S_IFIFO => return unsupported("a named pipe"),
         libc::S_IFREG if flags.contains(OFlag::O_TRUNC) && len > 0 => {
             files::set_len(call, id, 0)?;
         }

@@ -61,7 +61,7 @@ impl Target {
             let shown = call.kernel.mounts.shown(&path);
             return Ok(Target::Host(HostPath { path, shown, is_as_given: false }));
         };
-        let inode = call.kernel.storage[call.node.index()].inode_of(file);
+        let inode = call.kernel.storage[call.node.index()].named_inode_of(file);
         Ok(inode.map_or(Target::Open(file), |inode| Target::of_inode(call, inode)))
     }
 

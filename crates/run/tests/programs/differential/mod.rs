@@ -7,6 +7,7 @@ mod events;
 mod executables;
 mod inotify;
 mod locks;
+mod named_pipes;
 mod paths;
 mod pipes;
 mod processes;
@@ -42,6 +43,7 @@ const AREAS: &[(&str, Describe)] = &[
     ("signals", signals::area),
     ("paths", paths::area),
     ("locks", locks::area),
+    ("named pipes", named_pipes::area),
     ("inotify", inotify::area),
     ("executables", executables::area),
     ("events", events::area),

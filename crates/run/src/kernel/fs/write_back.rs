@@ -78,6 +78,13 @@ impl Storage {
         }
     }
 
+    /// Notices stores that have passed the disk's size in a file that nobody syncs.
+    pub(crate) fn check_stores(&mut self, id: InodeId) {
+        if self.tree.file(id).is_some_and(|file| file.pages_in_copy() > self.usage.total_blocks) {
+            self.find_stores(id, &WHOLE_FILE);
+        }
+    }
+
     /// Treats what programs have stored in these bytes through their mappings as writes.
     pub(super) fn find_stores(&mut self, id: InodeId, bytes: &Range<u64>) {
         let Some(file) = self.tree.file(id) else { return };

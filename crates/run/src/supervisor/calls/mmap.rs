@@ -47,6 +47,8 @@ pub(super) fn map(
     if matches!(call.tree()[inode].kind, InodeKind::Device(Device::Zero)) {
         return map(call, flags | MapFlags::MAP_ANONYMOUS, u64::MAX, 0);
     }
+    call.storage().0.check_stores(inode);
+    syncs::check_shortage(call)?;
     let Some(copy) = call.storage().0.copy_for_mapping(id) else { return fail(Errno::ENODEV) };
     let path = SharedPages::path_of(copy?);
     let copy = call.execute(Sysno::open, &[call.write_scratch(&path)?, access.bits() as u64])?;

@@ -74,6 +74,8 @@ pub(super) fn syncfs(call: &mut Call<'_>, fd: Fd) -> Answer {
 }
 
 pub(super) fn begin(call: &mut Call<'_>, mut files: Vec<FileSync>) -> Answer {
+    files.iter().for_each(|file| call.storage().0.check_stores(file.inode));
+    check_shortage(call)?;
     files.retain(|file| call.tree()[file.inode].is_on_disk);
     if files.is_empty() { Ok(0) } else { advance(call, None, SyncScope::Files(files)) }
 }

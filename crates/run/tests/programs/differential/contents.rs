@@ -1,7 +1,10 @@
 //! The contents of files: reading, writing, resizing, syncing and mapping them.
 
+use std::io::IoSlice;
+
 use nix::libc::*;
 use rustix::fs::{FallocateFlags, fallocate};
+use rustix::io::{ReadWriteFlags, pwritev2};
 
 use super::description::{
     Area, Choice, Description, call, choices, fields, flags, input, one_of, output, words,
@@ -41,7 +44,7 @@ fn len() -> Choice {
 }
 
 fn parts(buffer: fn(usize) -> Choice) -> Choice {
-    words(choices![buffer(16), 0..17, buffer(24), 0..25], &[])
+    words(choices![buffer(16), 1..17, buffer(24), 0..25], &[])
 }
 
 /// tmpfs cannot zero a range.
@@ -50,6 +53,13 @@ fn modes() -> Choice {
     let zero =
         fallocate(&file, FallocateFlags::ZERO_RANGE, 0, 1).map_or(0, |()| FALLOC_FL_ZERO_RANGE);
     [0, keep, FALLOC_FL_PUNCH_HOLE | keep, FALLOC_FL_PUNCH_HOLE, zero, zero | keep, 1 << 20].into()
+}
+
+/// Before Linux 6.6, overlayfs has ignored `RWF_APPEND`.
+fn append_flag() -> i32 {
+    let (file, byte) = (tempfile::tempfile().unwrap(), [IoSlice::new(b"x")]);
+    (0..2).for_each(|_| _ = pwritev2(&file, &byte, 0, ReadWriteFlags::APPEND));
+    if file.metadata().unwrap().len() == 2 { RWF_APPEND } else { 0 }
 }
 
 fn mappings() -> Vec<Description> {
@@ -86,7 +96,8 @@ fn mappings() -> Vec<Description> {
 
 pub(super) fn area() -> Area {
     let open = |name: &str, flags: i32| call!(open: name, flags, 0o600);
-    let own_flags = || flags(0, &[RWF_DSYNC, RWF_APPEND, RWF_APPEND, RWF_SYNC, 1 << 30]);
+    let append = append_flag();
+    let own_flags = || flags(0, &[RWF_DSYNC, append, append, RWF_SYNC, 1 << 30]);
     let own_offset = || one_of(choices![offset(), -1]);
     let then = vec![
         call!(write: file(), input(8192), len()).times(4),

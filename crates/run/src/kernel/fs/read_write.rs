@@ -179,7 +179,7 @@ impl Storage {
             self.tree
                 .change_file(id, FileChange::Grow(if reaches { len.min(bytes.end) } else { 0 }));
             if how.zeroes {
-                self.tree.change_file(id, FileChange::Zero(bytes.clone()));
+                self.note_hole(id, &bytes);
             }
             self.charge(id, blocks, 0);
         }

@@ -24,7 +24,7 @@ pub(super) struct Stored {
     /// The pages that have their place on the disk, once the journal is committed. ext4 delays the
     /// allocation of the others until it writes them back.
     placed: Ranges,
-    /// The pages of which a truncation or a hole has zeroed a part.
+    /// The pages of which a truncation has zeroed a part.
     pub(super) partly_zeroed: BTreeSet<u64>,
     /// Whether the file was truncated to nothing, and not closed since.
     pub(super) was_emptied: bool,
@@ -49,6 +49,7 @@ pub(super) enum FileChange {
     Grow(u64),
     /// The same, by an append whose data may not be written yet.
     Append(u64),
+    /// Whole pages become a hole.
     Zero(Range<u64>),
     /// Pages get their place, with these contents, and the file grows up to a length.
     Place(Vec<(u64, Page)>, u64),
@@ -107,9 +108,9 @@ impl Stored {
     pub(super) fn begin(&mut self, change: &FileChange) {
         let zeroed = change.zeroed_bytes();
         self.placed.remove(covered_pages(&zeroed));
-        let edges = [zeroed.start, zeroed.end].into_iter().filter(|at| at % PAGE_BYTES != 0);
-        let edges = edges.map(|at| at / PAGE_BYTES).filter(|page| self.placed.contains(*page));
-        self.partly_zeroed.extend(edges);
+        if !zeroed.start.is_multiple_of(PAGE_BYTES) && self.is_placed(zeroed.start / PAGE_BYTES) {
+            self.partly_zeroed.insert(zeroed.start / PAGE_BYTES);
+        }
         match change {
             FileChange::Place(pages, _) => {
                 pages.iter().for_each(|(number, _)| self.placed.insert(*number..number + 1));

@@ -9,7 +9,7 @@ use quorate_engine::WorldTime;
 use super::Storage;
 use super::inode::InodeId;
 use super::journal::SyncKind;
-use super::pages::{PAGE_BYTES, WHOLE_FILE, touched_pages};
+use super::pages::{PAGE_BYTES, WHOLE_FILE, covered_pages, touched_pages};
 use super::space::Shortage;
 use super::stored::{FileChange, Version};
 use crate::kernel::ids::FileId;
@@ -38,6 +38,19 @@ impl Storage {
             file.stored.add_version(number, Version { change, page, file_len });
             self.dirty.entry(id).or_insert(0);
         }
+    }
+
+    /// The journal frees the whole pages of a hole. Its edges are ordinary writes of zeros.
+    pub(super) fn note_hole(&mut self, id: InodeId, bytes: &Range<u64>) {
+        let Some(file) = self.tree.file(id) else { return };
+        let (edges, freed) = (file.cache.numbers(touched_pages(bytes)), covered_pages(bytes));
+        if !freed.is_empty() {
+            self.tree.change_file(
+                id,
+                FileChange::Zero(freed.start * PAGE_BYTES..freed.end * PAGE_BYTES),
+            );
+        }
+        self.mark_dirty(id, edges);
     }
 
     /// Notes what a write changes in ext4's journal.

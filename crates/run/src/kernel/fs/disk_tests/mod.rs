@@ -67,6 +67,13 @@ fn an_append_within_a_block_leaves_zeros_on_ext4_only_after_a_commit() {
 }
 
 #[test]
+fn the_edge_of_a_hole_needs_a_sync_of_its_file() {
+    let hole = Allocate(4090..8192, Allocation { reserves: false, zeroes: true, extends: false });
+    let machine = machine(Ext4, &[("a", hole), ("a", SyncDirectory)]);
+    assert_eq!(outcomes(&machine), ["4090o 4102_", "4096o 4096_"]);
+}
+
+#[test]
 fn a_page_may_come_back_in_a_version_between() {
     let steps = [("a", Write(0..9, b'm')), ("a", Write(0..9, b'n'))];
     assert_eq!(outcomes(&machine(Ext4, &steps)), ["8192o", "9m 8183o", "9n 8183o"]);

@@ -20,7 +20,7 @@ use crate::machine_settings::FileSystem;
 const SEQUENCES: u64 = 50;
 const STEPS: u8 = 14;
 /// How many losses of power the model gets to give a state.
-const MAX_LOSSES: u64 = 100_000;
+const MAX_LOSSES: u64 = 30_000;
 
 fn run(program: &str, options: &str, paths: &[&Path]) {
     let output = Command::new(program).args(options.split_whitespace()).args(paths).output();

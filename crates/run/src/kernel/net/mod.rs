@@ -7,6 +7,7 @@ mod connect;
 mod interfaces;
 mod links;
 mod netlink;
+mod option_table;
 mod options;
 mod pipe;
 mod ports;

@@ -107,7 +107,11 @@ fn finish_or_wait(
 
 fn send_datagram(call: &mut Call<'_>, id: FileId, from: &Buffers, sending: Sending) -> Answer {
     let Sending { flags, to, envelope } = sending;
-    require(from.len() <= MAX_DATAGRAM_BYTES, Errno::EMSGSIZE)?;
+    let is_udp = sockets::get(call, id).protocol == Protocol::Udp;
+    require(
+        from.len() <= if is_udp { u16::MAX.into() } else { MAX_DATAGRAM_BYTES },
+        Errno::EMSGSIZE,
+    )?;
     let bytes = from.read_all()?;
     call.kernel.world.hash_bytes(&bytes);
     let to = match to.map(|to| sockets::destination(call, id, &to)) {

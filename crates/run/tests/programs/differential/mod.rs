@@ -6,6 +6,7 @@ mod description;
 mod events;
 mod executables;
 mod inotify;
+mod internet;
 mod locks;
 mod named_pipes;
 mod paths;
@@ -53,12 +54,10 @@ const AREAS: &[(&str, Describe)] = &[
     ("futexes", shared_memory::futexes),
     ("system v", shared_memory::system_v),
     ("pipes", pipes::area),
-    ("sockets: Unix streams", sockets::unix_streams),
+    ("sockets: Unix connections", sockets::unix_connections),
     ("sockets: Unix datagrams", sockets::unix_datagrams),
-    ("sockets: TCP", sockets::tcp),
-    ("sockets: UDP", sockets::udp),
-    ("sockets: TCP over IPv6", sockets::tcp_over_ipv6),
-    ("sockets: UDP over IPv6", sockets::udp_over_ipv6),
+    ("sockets: TCP", internet::tcp),
+    ("sockets: UDP", internet::udp),
 ];
 const CASES: u32 = 20;
 /// Tests that root starts make their calls as `nobody`.

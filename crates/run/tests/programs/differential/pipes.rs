@@ -14,15 +14,15 @@ const SOURCE: i32 = 7;
 const TARGET: i32 = 8;
 const TARGET_READER: i32 = 9;
 
-pub(super) fn handle_broken_pipes() -> Description {
+pub(super) fn handle(signal: i32, handler: Argument) -> Description {
     const SA_RESTORER: i32 = 0x400_0000;
-    let action = words(choices![Argument::Handler, SA_RESTORER, Argument::Restorer, 0], &[]);
-    call!(rt_sigaction: SIGPIPE, action, 0, 8)
+    let action = words(choices![handler, SA_RESTORER | SA_RESTART, Argument::Restorer, 0], &[]);
+    call!(rt_sigaction: signal, action, 0, 8)
 }
 
 /// Two `iovec`s.
 pub(super) fn parts(buffer: fn(usize) -> Choice) -> Choice {
-    words(choices![buffer(4), [0, 1, 4], buffer(12), [0, 3, 12]], &[])
+    words(choices![buffer(4), [1, 4], buffer(12), [0, 3, 12]], &[])
 }
 
 /// Asks for all events of a descriptor.
@@ -41,7 +41,7 @@ pub(super) fn area() -> Area {
         || Choice::from([0, 0, SPLICE_F_NONBLOCK, SPLICE_F_MOVE | SPLICE_F_MORE, 16]);
     Area {
         first: vec![
-            handle_broken_pipes(),
+            handle(SIGPIPE, Argument::Handler),
             call!(pipe: output(8)),
             call!(fcntl: 3, F_SETFL, O_NONBLOCK),
             call!(fcntl: 4, F_SETFL, O_NONBLOCK),
@@ -58,13 +58,14 @@ pub(super) fn area() -> Area {
             call!(write: writer(), input(20), [0, 1, 20]).times(4),
             call!(write: writer(), input(9000), [2000, 4090, 4096, 4100, 9000]).times(4),
             call!(write: writer(), input(70_000), [60_000, 65_536, 70_000]),
-            call!(writev: writer(), parts(input), [0, 2, 2, 1025]),
+            call!(writev: writer(), parts(input), [0, 2, 2]),
+            call!(writev: TARGET, parts(input), 1025),
             call!(pwrite64: writer(), input(4), 4, 0),
             call!(pwritev: writer(), parts(input), 2, 0),
             call!(pwritev2: writer(), parts(input), 2, [-1, -1, 0]),
             call!(read: reader(), output(16), [0, 1, 16]).times(3),
             call!(read: reader(), fields(9000, &[0..8, 4090..4100]), [2000, 4096, 9000]).times(3),
-            call!(readv: reader(), parts(output), [0, 2, 2, 1025]),
+            call!(readv: reader(), parts(output), [0, 2, 2]),
             call!(pread64: reader(), output(4), 4, 0),
             call!(preadv: reader(), parts(output), 2, 0),
             call!(preadv2: reader(), parts(output), 2, [-1, -1, 0]),

@@ -69,11 +69,14 @@ impl Storage {
             return;
         }
         self.find_stores(id, bytes);
-        let len = self.tree[id].len().min(bytes.end.next_multiple_of(PAGE_BYTES));
-        if let Some(file) = self.tree.file(id)
-            && (len > file.stored.len
-                || file.stored.dirty_pages(bytes).iter().any(|it| !file.stored.is_placed(*it)))
-        {
+        let unplaced = self.tree.file(id).and_then(|file| file.stored.unplaced_pages(bytes).pop());
+        // ext4 records a length as it places pages. A range of old pages leaves that as it is.
+        let end = match self.tree.journal.is_ext4() && *bytes != WHOLE_FILE {
+            true => unplaced.map_or(0, |last| (last + 1) * PAGE_BYTES),
+            false => bytes.end.next_multiple_of(PAGE_BYTES),
+        };
+        let len = self.tree[id].len().min(end);
+        if unplaced.is_some() || self.tree.file(id).is_some_and(|file| len > file.stored.len) {
             self.tree.journal.touch(id, SyncKind::Data);
         }
         self.tree.commit_for(id, kind);
@@ -100,9 +103,14 @@ impl Storage {
         }
         self.find_stores(id, bytes);
         self.tree.commit_for(id, SyncKind::Data);
+        let is_ext4 = self.tree.journal.is_ext4();
         let (Some(file), chance) = (self.tree.file(id), &mut self.disk.chance) else { return };
         let (pages, keeps_cache) = (file.stored.dirty_pages(bytes), chance.chance(500_000));
         let manner = Manner::draw(chance, &pages);
+        // ext4 has recorded the length before the writes fail.
+        if let Some(last) = pages.last().filter(|_| is_ext4) {
+            file.stored.len = file.stored.len.max(file.len().min((last + 1) * PAGE_BYTES));
+        }
         for number in pages {
             file.stored.clean(number, file.cache.page(number), manner.kept_sectors(chance, number));
             if !keeps_cache {

@@ -181,6 +181,12 @@ impl Storage {
             if how.zeroes {
                 self.note_hole(id, &bytes);
             }
+            self.tree
+                .file(id)
+                .ok_or(Errno::EINVAL)?
+                .stored
+                .reserved
+                .insert(touched_pages(&reserved));
             self.charge(id, blocks, 0);
         }
         let operation = |path| match how.zeroes {

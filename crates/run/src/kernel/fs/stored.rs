@@ -24,6 +24,8 @@ pub(super) struct Stored {
     /// The pages that have their place on the disk, once the journal is committed. ext4 delays the
     /// allocation of the others until it writes them back.
     placed: Ranges,
+    /// The pages for which `fallocate` has allocated a block, which reads as zeros until then.
+    pub(super) reserved: Ranges,
     /// The pages of which a truncation has zeroed a part.
     pub(super) partly_zeroed: BTreeSet<u64>,
     /// Whether the file was truncated to nothing, and not closed since.
@@ -94,6 +96,11 @@ impl Stored {
         self.dirty.range(touched_pages(bytes)).map(|(number, _)| *number).collect()
     }
 
+    /// The dirty pages in these bytes that have no place yet.
+    pub(super) fn unplaced_pages(&self, bytes: &Range<u64>) -> Vec<u64> {
+        self.dirty_pages(bytes).into_iter().filter(|number| !self.is_placed(*number)).collect()
+    }
+
     /// The numbers of the writes that a loss of power can take.
     pub(super) fn changes(&self) -> impl Iterator<Item = u64> {
         self.dirty.values().flatten().map(|version| version.change)
@@ -108,6 +115,7 @@ impl Stored {
     pub(super) fn begin(&mut self, change: &FileChange) {
         let zeroed = change.zeroed_bytes();
         self.placed.remove(covered_pages(&zeroed));
+        self.reserved.remove(covered_pages(&zeroed));
         if !zeroed.start.is_multiple_of(PAGE_BYTES) && self.is_placed(zeroed.start / PAGE_BYTES) {
             self.partly_zeroed.insert(zeroed.start / PAGE_BYTES);
         }
@@ -180,6 +188,8 @@ impl Stored {
         new_len: u64,
     ) {
         let committed = journal.as_ref().map_or(u64::MAX, |lost| lost.first);
+        let last_write_back =
+            if let Manner::KeepsPrefix(end) = manner { end.min(committed) } else { committed };
         // Linux writes a file back from its start, and the length follows the data.
         let (old_len, mut is_growing) = (self.len, true);
         for (number, versions) in std::mem::take(&mut self.dirty) {
@@ -203,7 +213,7 @@ impl Stored {
                     whole = Some(version).filter(|it| is_whole && it.change < committed).or(whole);
                 }
             }
-            if is_growing && end > old_len && versions[0].change < committed {
+            if is_growing && end > old_len && versions[0].change < last_write_back {
                 let latest = versions[versions.len() - 1].change;
                 self.len = self.len.max(whole.map_or(0, |it| it.file_len.min(end)));
                 is_growing = whole.is_some_and(|it| it.change == latest || it.file_len >= end);
@@ -214,7 +224,11 @@ impl Stored {
         }
         let mut pages = std::mem::take(&mut self.pages);
         pages.zero(&(self.len..WHOLE_FILE.end));
-        *self = Stored { len: self.len, ..Stored::default() };
+        *self = Stored {
+            len: self.len,
+            reserved: std::mem::take(&mut self.reserved),
+            ..Stored::default()
+        };
         pages.keys().for_each(|number| self.placed.insert(*number..number + 1));
         self.pages = pages;
     }

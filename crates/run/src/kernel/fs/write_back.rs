@@ -141,8 +141,7 @@ impl Storage {
         let zeroed = Vec::from_iter(file.stored.partly_zeroed.range(touched_pages(bytes)).copied());
         file.stored.partly_zeroed.retain(|number| !zeroed.contains(number));
         let zeroed = Vec::from_iter(zeroed.into_iter().filter(|it| file.cache.contains_key(it)));
-        let delayed = file.stored.dirty_pages(bytes).into_iter();
-        let delayed = delayed.filter(|number| !file.stored.is_placed(*number));
+        let delayed = file.stored.unplaced_pages(bytes).into_iter();
         let pages =
             Vec::from_iter(delayed.filter_map(|it| Some((it, file.cache.get(&it)?.clone()))));
         if let Some(len) = pages.last().map(|(last, _)| file.len().min((last + 1) * PAGE_BYTES)) {
@@ -156,15 +155,25 @@ impl Storage {
         self.mark_dirty(id, zeroed);
     }
 
-    /// ext4's `auto_da_alloc`, for a file that a rename is about to put in the place of another.
+    /// ext4's `auto_da_alloc`, for a file that replaces another. It writes nothing if all blocks are
+    /// allocated already, as after `fallocate`.
     pub(super) fn prepare_replacement(&mut self, id: InodeId) {
-        self.start_write_back(id, &WHOLE_FILE);
+        if !self.tree.journal.is_ext4() || !self.tree[id].is_on_disk {
+            return;
+        }
+        self.find_stores(id, &WHOLE_FILE);
+        let Some(file) = self.tree.file(id) else { return };
+        let is_delayed =
+            |page: &u64| file.cache.contains_key(page) && !file.stored.reserved.contains(*page);
+        if file.stored.unplaced_pages(&WHOLE_FILE).iter().any(is_delayed) {
+            self.start_write_back(id, &WHOLE_FILE);
+        }
     }
 
-    /// ext4's `auto_da_alloc`, for a file that was truncated and written anew.
+    /// A file that was truncated and written anew replaces its old self.
     pub(super) fn note_close(&mut self, id: InodeId) {
         if self.tree.file(id).is_some_and(|file| std::mem::take(&mut file.stored.was_emptied)) {
-            self.start_write_back(id, &WHOLE_FILE);
+            self.prepare_replacement(id);
         }
     }
 

@@ -90,6 +90,17 @@ fn ext4_writes_a_file_before_it_replaces_another() {
 }
 
 #[test]
+fn ext4_does_not_write_a_replacement_whose_space_was_reserved() {
+    let steps = [
+        ("b", Allocate(0..9, RESERVE)),
+        ("b", Write(0..9, b'n')),
+        ("b", RenameTo("a")),
+        ("a", SyncDirectory),
+    ];
+    assert_eq!(outcomes(&machine(Ext4, &steps)), ["9_", "9n"]);
+}
+
+#[test]
 fn a_sync_commits_ext4s_journal_only_if_it_needs_metadata() {
     let removal_after = |write, kind| {
         let steps = [

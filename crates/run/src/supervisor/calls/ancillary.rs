@@ -78,7 +78,7 @@ pub(super) fn load(call: &mut Call<'_>, id: FileId, at: Ptr<u8>, len: usize) -> 
 }
 
 fn passed_file(call: &mut Call<'_>, fd: Fd) -> Answer<PassedFile> {
-    if let Ok(file) = call.file(fd) {
+    if let Ok(file) = call.file_or_place(fd) {
         return Ok(PassedFile::Simulated(file));
     }
     let path = call.host_link(fd).read_link().map_err(|_| Errno::EBADF)?;

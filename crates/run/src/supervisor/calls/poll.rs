@@ -29,7 +29,9 @@ pub(super) fn milliseconds(timeout: i32) -> Option<u64> {
 
 /// The events of a descriptor. A simulated file is added to the `keys`.
 fn events_of(call: &Call<'_>, fd: Fd, keys: &mut Vec<WaitKey>) -> Option<Events> {
-    let Ok(file) = call.file(fd) else { return call.is_open(fd).then_some(EPOLLIN | EPOLLOUT) };
+    let Ok(file) = call.file(fd) else {
+        return call.answer_for_host(fd, Ok(0)).ok().map(|_| EPOLLIN | EPOLLOUT);
+    };
     keys.push(WaitKey::File(file));
     Some(call.kernel.readiness(file))
 }

@@ -37,7 +37,7 @@ struct End {
 impl End {
     fn new(call: &Call<'_>, (fd, offset_at): Place) -> Answer<End> {
         let file = call.file(fd).ok();
-        require(file.is_some() || call.is_open(fd), Errno::EBADF)?;
+        require(file.is_some() || call.answer_for_host(fd, Ok(0)).is_ok(), Errno::EBADF)?;
         Ok(End { fd, file, pipe: file.and_then(|id| pipes::of(call, id)), offset_at })
     }
 

@@ -26,7 +26,7 @@ pub(crate) struct Inode {
     pub(super) names: BTreeSet<(InodeId, OsString)>,
     /// Where it was before its last name was removed, or where a pseudo file is shown.
     pub(super) last_path: PathBuf,
-    /// The directory that has got it last. That may be gone.
+    /// The directory that has lost it last. That may be gone.
     pub(super) last_directory: Option<InodeId>,
     pub(super) subdirectories: u32,
     /// Whether it is a file of `O_TMPFILE` that may still get its first name.

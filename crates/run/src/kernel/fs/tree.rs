@@ -158,12 +158,12 @@ impl Tree {
 
     fn add_link(&mut self, directory: InodeId, name: &OsStr, id: InodeId) {
         self[id].names.insert((directory, name.to_owned()));
-        self[id].last_directory = Some(directory);
         self[directory].subdirectories += u32::from(self[id].is_directory());
     }
 
     fn drop_link(&mut self, directory: InodeId, name: &OsStr, id: InodeId) {
         self[id].names.remove(&(directory, name.to_owned()));
+        self[id].last_directory = Some(directory);
         self[directory].subdirectories -= u32::from(self[id].is_directory());
         self.maybe_unused.push(id);
     }

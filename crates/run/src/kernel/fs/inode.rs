@@ -55,6 +55,7 @@ pub(crate) struct Times {
 }
 
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "nearly all inodes are files")]
 pub(crate) enum InodeKind {
     File(Contents),
     Directory(BTreeMap<OsString, InodeId>),

@@ -84,10 +84,10 @@ impl Directory {
 
 impl Follow {
     pub(crate) fn is_followed(self, ending: Ending) -> bool {
-        match (self, ending) {
-            (Follow::Yes, _) | (_, Ending::Dot | Ending::TwoDots) => true,
-            (Follow::No, Ending::NameAndSlash) | (Follow::ToCreate, Ending::Name) => true,
-            _ => false,
+        match ending {
+            Ending::Name => matches!(self, Follow::Yes | Follow::ToCreate),
+            Ending::NameAndSlash => matches!(self, Follow::Yes | Follow::No),
+            Ending::Dot | Ending::TwoDots => true,
         }
     }
 

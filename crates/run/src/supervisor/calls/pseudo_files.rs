@@ -142,6 +142,7 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
         }
         ["proc", "uptime"] => format!("{uptime}.00 {uptime}.00"),
         ["proc", "loadavg"] => "0.00 0.00 0.00 1/1 1".to_owned(),
+        ["proc", "sys", "fs", "pipe-max-size"] => "1048576".to_owned(),
         ["proc", "sys", "kernel", "osrelease"] => KERNEL_RELEASE.to_owned(),
         ["proc", "net", "if_inet6"] => super::interfaces::ipv6_table(call),
         ["proc", "sys", "net", "core", "somaxconn"] => "4096".to_owned(),

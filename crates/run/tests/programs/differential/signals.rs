@@ -54,7 +54,7 @@ pub(super) fn area() -> Area {
             call!(signalfd4: [-1, 3, 4], set(), 8, flags(SFD_NONBLOCK, &[SFD_CLOEXEC, 1])),
             call!(signalfd: 3, set(), [8, 4]),
             call!(read: 3..5, fields(256, &[0..12, 40..48, 128..140]), [8, 128, 256]),
-            call!(ppoll: words(choices![3_i64 | 1 << 32], &[4..8]), 1, no_time(), set(), 8),
+            call!(ppoll: words(choices![3_i64 | 1 << 32], &[4..6, 6..8]), 1, no_time(), set(), 8),
             handled(SIGALRM)
                 .and(call!(rt_sigprocmask: SIG_BLOCK, words(choices![1 << (SIGALRM - 1)], &[]), 0, 8))
                 .and(call!(setitimer: ITIMER_REAL, words(choices![0, 0, 0, 100], &[]), 0))

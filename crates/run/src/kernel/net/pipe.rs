@@ -60,7 +60,11 @@ impl Network {
     /// Makes a pipe. Returns the end for reading, and the end for writing.
     pub(crate) fn add_pipe(&mut self, world: &mut World, node: NodeId) -> [FileId; 2] {
         let pipe = world.new_id();
-        [OFlag::O_RDONLY, OFlag::O_WRONLY].map(|access| self.open_pipe(world, node, pipe, access))
+        let ends = [OFlag::O_RDONLY, OFlag::O_WRONLY]
+            .map(|access| self.open_pipe(world, node, pipe, access));
+        // Unlike with a named pipe, nobody waits for the second end.
+        self.notifications.retain(|(end, _)| *end != ends[0]);
+        ends
     }
 
     /// Adds an end to the pipe with this number. A pipe exists as long as it has an end.

@@ -34,7 +34,7 @@ const PLANTED: [(&str, &str); 19] = [
     ("gives-up", "[faults.one_way]\ncount = 2\nlasts = '300ms'"),
     ("gives-up", "[faults.slow_link]\ncount = 2\nlasts = '300ms'\nextra = '300ms'"),
     ("gives-up", "[faults.noise]\ncount = 2\nlasts = '300ms'\nloss = '20%'"),
-    ("gives-up", "[faults.pause]\ncount = 8\nlasts = '130ms'"),
+    ("gives-up", "[faults.pause]\ncount = 3\nlasts = '300ms'"),
     ("counts-on-speed", "[faults.slow_disk]\ncount = 3\nlasts = '400ms'\nfactor = 100"),
     ("compares-clocks", "[faults.clock_jump]\ncount = 1\nby = '1s'"),
     ("compares-clocks", "[faults.clock_drift]\ncount = 1\nlasts = '1s'\ndrift = '20%'"),

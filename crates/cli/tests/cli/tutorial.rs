@@ -46,11 +46,14 @@ fn words(line: &str) -> Vec<&str> {
     words.filter(|word| !["", "null", "m", "µ"].contains(word)).collect()
 }
 
-/// The output has each of the lines that a page shows, in their order.
+/// The output has each of the lines that a page shows, in their order. One that ends with `…` is cut.
 fn assert_shows(output: &str, shown: &str) {
     let mut printed = output.lines().map(words);
     for line in shown.lines().filter(|line| !words(line).is_empty()) {
-        assert!(printed.any(|it| it == words(line)), "this is not printed:\n{line}\n\n{output}");
+        let is_shown = |it: Vec<&str>| {
+            it == words(line) || line.ends_with('…') && it.starts_with(&words(line))
+        };
+        assert!(printed.any(is_shown), "this is not printed:\n{line}\n\n{output}");
     }
 }
 

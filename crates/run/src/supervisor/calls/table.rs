@@ -322,10 +322,11 @@ table! { c:
     sched_setaffinity(id, len, mask) => scheduling::set_affinity(c, id, len, mask),
     sched_getscheduler(id) => scheduling::process(c, id).map(|_| libc::SCHED_OTHER as u64),
     sched_setscheduler(id, policy, priority) => scheduling::set_policy(c, id, policy, priority),
-    sched_getparam(id, priority: Ptr<u32>) => scheduling::process(c, id).and(c.store(priority, 0)),
+    sched_getparam(id, priority: Ptr<u32>) =>
+        scheduling::process(c, id).and_then(|_| c.store(priority, 0)),
     sched_setparam(id, priority) => scheduling::set_policy(c, id, libc::SCHED_OTHER, priority),
     sched_rr_get_interval(id, to: Ptr<Timespec>) =>
-        scheduling::process(c, id).and(c.store(to, Timespec::of(scheduling::TIME_SLICE))),
+        scheduling::process(c, id).and_then(|_| c.store(to, Timespec::of(scheduling::TIME_SLICE))),
     getcpu(processor: Option<Ptr<u32>>, node: Option<Ptr<u32>>) =>
         c.store(processor, 0).and(c.store(node, 0)),
     getpriority(kind, id) => scheduling::priority(c, kind, id),

@@ -65,7 +65,7 @@ fn signal_after(command: &mut Command, words: &str, signal: &str) -> Run {
     Run { code: output.status.code().expect("it has ended by itself"), stdout, stderr }
 }
 
-/// Seed 2 fails. A run that passes gets to a check which only a cancellation ends.
+/// Seed 4 fails. A run that passes gets to a check which only a cancellation ends.
 fn cluster_with_endless_candidates() -> String {
     format!("spin_limit = '2m'\ncheck = 'while :; do :; done'{FORGETFUL}")
 }
@@ -73,8 +73,8 @@ fn cluster_with_endless_candidates() -> String {
 #[test]
 fn a_signal_ends_shrinking_within_a_run_and_leaves_a_schedule_that_replays() {
     let Some(folder) = folder_with(&cluster_with_endless_candidates()) else { return };
-    let campaign = "run cluster.toml --seed 2 --format json";
-    for (args, signal) in [(campaign, "-INT"), ("shrink out/cluster-2 --format json", "-TERM")] {
+    let campaign = "run cluster.toml --seed 4 --format json";
+    for (args, signal) in [(campaign, "-INT"), ("shrink out/cluster-4 --format json", "-TERM")] {
         let mut command = quorate();
         command.current_dir(&folder).args(args.split(' '));
         let run = signal_after(&mut command, "shrinking its schedule", signal).expect_code(1);
@@ -85,7 +85,7 @@ fn a_signal_ends_shrinking_within_a_run_and_leaves_a_schedule_that_replays() {
         let replayed = run_in(&folder, &format!("replay {repro}")).expect_code(1).stdout;
         assert!(replayed.contains("outcome  the same"), "{replayed}");
     }
-    let timed = run_in(&folder, "run cluster.toml --seed 2 --shrink-for 2s").expect_code(1);
+    let timed = run_in(&folder, "run cluster.toml --seed 4 --shrink-for 2s").expect_code(1);
     assert!(timed.stderr.contains("shrinking was cut short"), "{timed:?}");
 }
 
@@ -95,7 +95,7 @@ fn the_processor_time_is_that_of_the_process_and_its_programs() {
     let work = "(i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done); echo up;";
     let Some(folder) = folder_with(&FORGETFUL.replace("echo up;", work)) else { return };
     let mut shell = Command::new("sh");
-    let script = r#""$0" run cluster.toml --seed 2 --format json; cat /proc/$$/stat >&2"#;
+    let script = r#""$0" run cluster.toml --seed 4 --format json; cat /proc/$$/stat >&2"#;
     shell.current_dir(&folder).args(["-c", script]).arg(quorate().get_program());
     let run = finish(&mut shell, "");
     let children = run.stderr.rsplit(')').next().expect("it is there").split_whitespace();

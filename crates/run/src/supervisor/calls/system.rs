@@ -76,8 +76,9 @@ pub(super) fn prlimit(
     new: Ptr<[u64; 2]>,
     old: Ptr<[u64; 2]>,
 ) -> Answer {
-    require(call.named_process(id)? == call.process, Errno::EPERM)?;
-    call.execute(Sysno::prlimit64, &[0, resource.into(), new.address, old.address])
+    let process = &call.kernel.processes[call.named_process(id)?];
+    let real = call.tracees[*process.threads.first().ok_or(Errno::ESRCH)?].tracee.tid.as_raw();
+    call.execute(Sysno::prlimit64, &[real as u64, resource.into(), new.address, old.address])
 }
 
 pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: Variant) -> Answer {

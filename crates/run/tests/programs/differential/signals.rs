@@ -1,10 +1,12 @@
-//! Signals that a process sends to itself and to its parent.
+//! Signals that a process sends to itself.
 
 use nix::libc::*;
 
 use super::description::{Area, Choice, call, choices, fd, fields, flags, one_of, output, words};
-use super::program::{Argument, LAST_CHILD, OWN_ID};
+use super::program::{Argument, LAST_CHILD, Variable};
 
+/// A child signals only itself, since on Linux its parent would run beside it.
+const SENDER: Variable = Variable(2);
 const SA_RESTORER: i32 = 0x400_0000;
 /// Linux delivers the lowest first, and queues only the last two.
 const SIGNALS: [i32; 6] = [SIGUSR1, SIGUSR2, SIGCHLD, SIGWINCH, 34, 35];
@@ -33,9 +35,10 @@ fn action(handler: impl Into<Choice>, options: &[i32]) -> Choice {
 
 pub(super) fn area() -> Area {
     let handled = |signal: i32| call!(rt_sigaction: signal, action(Argument::Handler, &[0]), 0, 8);
+    let to_itself = |send| call!(getpid).saves(SENDER).and(send);
     let handler = one_of(choices![Argument::Handler, Argument::Handler, [0, 1]]);
     let options = [SA_NODEFER, SA_RESETHAND, SA_RESTART, SA_SIGINFO, SA_NOCLDWAIT];
-    let target = || one_of(choices![OWN_ID, OWN_ID, OWN_ID, LAST_CHILD]);
+    let target = || one_of(choices![SENDER, SENDER, SENDER, LAST_CHILD]);
     let info = || words(choices![0, SI_QUEUE, 0, 0..9, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0], &[]);
     let no_time = || words(choices![0, [0, 1000, -1]], &[]);
     Area {
@@ -46,11 +49,11 @@ pub(super) fn area() -> Area {
                 .times(3),
             call!(rt_sigpending: output(8), 8).times(2),
             call!(rt_sigtimedwait: set(), fields(128, &[0..12, 24..28]), no_time(), [8, 8, 8, 4]),
-            call!(kill: target(), signal()).times(3),
-            call!(tkill: OWN_ID, signal()),
-            call!(tgkill: target(), OWN_ID, signal()),
-            call!(rt_sigqueueinfo: target(), signal(), info()),
-            call!(rt_tgsigqueueinfo: target(), OWN_ID, signal(), info()),
+            to_itself(call!(kill: target(), signal())).times(3),
+            to_itself(call!(tkill: SENDER, signal())),
+            to_itself(call!(tgkill: target(), SENDER, signal())),
+            to_itself(call!(rt_sigqueueinfo: target(), signal(), info())),
+            to_itself(call!(rt_tgsigqueueinfo: target(), SENDER, signal(), info())),
             call!(signalfd4: [-1, 3, 4], set(), 8, flags(SFD_NONBLOCK, &[SFD_CLOEXEC, 1])),
             call!(signalfd: 3, set(), [8, 4]),
             call!(read: 3..5, fields(256, &[0..12, 40..48, 128..140]), [8, 128, 256]),

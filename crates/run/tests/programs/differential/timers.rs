@@ -2,7 +2,7 @@
 
 use nix::libc::*;
 
-use super::description::{Area, Choice, call, choices, fields, halves, one_of, words};
+use super::description::{Area, Choice, call, choices, fields, halves, one_of, some, words};
 use super::program::{Argument, Variable};
 
 const TIMER: Variable = Variable(2);
@@ -38,6 +38,11 @@ pub(super) fn area() -> Area {
         [SIGEV_SIGNAL, SIGEV_NONE, SIGEV_THREAD_ID, 9].into(),
         [SIGALRM, SIGALRM, 0, 65].into(),
     );
+    let on_timer = vec![
+        call!(timer_settime: TIMER, 0, setting(), interval()).times(2),
+        call!(timer_gettime: TIMER, interval()),
+        call!(timer_getoverrun: TIMER),
+    ];
     Area {
         first: vec![call!(rt_sigprocmask: SIG_BLOCK, alarm(), 0, 8)],
         then: vec![
@@ -51,15 +56,15 @@ pub(super) fn area() -> Area {
             call!(setitimer: [ITIMER_REAL, ITIMER_REAL, 9], setting(), interval()),
             call!(getitimer: [ITIMER_REAL, 9], interval()),
             call!(setitimer: ITIMER_REAL, soon(), 0).and(wait()),
-            call!(timer_create: [CLOCK_REALTIME, CLOCK_MONOTONIC, 99], any_event, Argument::Address(TIMER)).times(2),
+            // Ids differ between processes, so no timer outlives these calls.
+            call!(timer_create: [CLOCK_REALTIME, CLOCK_MONOTONIC, 99], any_event, Argument::Address(TIMER))
+                .and(some(on_timer))
+                .and(call!(timer_delete: TIMER))
+                .times(3),
             call!(timer_create: CLOCK_MONOTONIC, event(SIGEV_SIGNAL.into(), SIGALRM.into()), Argument::Address(TIMER))
                 .and(call!(timer_settime: TIMER, [0, TIMER_ABSTIME], soon(), 0))
-                .and(wait()),
-            call!(timer_settime: TIMER, 0, setting(), interval()).times(2),
-            call!(timer_gettime: TIMER, interval()),
-            call!(timer_getoverrun: TIMER),
-            // Linux gives the id to no later timer for a long time, and the simulator never.
-            call!(timer_delete: TIMER),
+                .and(wait())
+                .and(call!(timer_delete: TIMER)),
         ],
     }
 }

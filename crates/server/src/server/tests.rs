@@ -29,6 +29,9 @@ impl Log {
         let log = Log::default();
         let writer = log.clone();
         let subscriber = tracing_subscriber::fmt().with_writer(move || writer.clone()).finish();
+        // While there is only one subscriber, tracing lets the first thread that reaches a line
+        // decide for all whether it is logged, and the threads of other tests have no subscriber.
+        std::mem::forget(tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new()));
         (log, tracing::subscriber::set_default(subscriber))
     }
 

@@ -289,6 +289,9 @@ async fn strangers_at_the_peer_port_are_answered_without_the_thread_of_the_membe
         }
         std::io::sink()
     });
+    // While there is only one subscriber, tracing lets the first thread that reaches a line decide
+    // for all whether it is logged, and the threads of other tests have no subscriber.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
     let _listening = tracing::subscriber::set_default(log.finish());
 
     let folder = TempDir::new().expect("a folder");

@@ -1,4 +1,4 @@
-//! Hash tables with a fixed seed. They are never iterated, so their order cannot affect a verdict.
+//! Hash tables with a fixed seed. No verdict depends on the order of their entries.
 
 use foldhash::fast::FixedState;
 

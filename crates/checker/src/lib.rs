@@ -16,7 +16,7 @@
 //! | `linearization_search`, [`object`] | the linearizability search, and its interface for your own models |
 //! | `etcd` | stores with revisions, leases, watches, locks and permissions |
 //! | `transactions`, [`isolation`] | dependency graphs, anomalies and consistency levels |
-//! | `workloads` | Jepsen's queues, sets, banks, ids and long forks |
+//! | `workloads` | Jepsen's queues, sets, banks, ids, logs and long forks; Maelstrom's broadcast, counters and echo |
 //! | `evidence` | certificates, minimal counterexamples, the longest valid prefix |
 //! | `wrong_answer_reasons` | why one answer is wrong, and which answers were possible |
 //! | `generate` | valid histories |
@@ -53,4 +53,5 @@ pub use evidence::valid_prefix::{ValidPrefix, longest_valid_prefix};
 pub use generate::Random;
 pub use generate::{Generated, TransactionKind, Workload};
 pub use verdict::{Counterexample, Guarantee, Report, Verdict, Violation};
+pub use workloads::set_figures::SetFigures;
 pub use wrong_answer_reasons::{Cause, Late, Reasons, reasons};

@@ -123,6 +123,14 @@ pub enum Guarantee {
     UniqueIds,
     /// All readers agree on the order of two writes.
     NoLongFork,
+    /// Every request is answered with its payload.
+    Echo,
+    /// Once a cluster has settled, every read of a counter returns the sum of the adds.
+    Convergence,
+    /// Each offset of a log holds one message, and each message has one offset.
+    ConsistentOffsets,
+    /// A client polls the messages of a log once each and in order, and its sends get rising offsets.
+    LogOrder,
 }
 
 impl Guarantee {
@@ -159,6 +167,10 @@ impl fmt::Display for Guarantee {
             Self::NoNegativeBalances => "non-negative balances",
             Self::UniqueIds => "uniqueness of ids",
             Self::NoLongFork => "freedom from long forks",
+            Self::Echo => "echo",
+            Self::Convergence => "convergence",
+            Self::ConsistentOffsets => "consistency of offsets",
+            Self::LogOrder => "log order",
         })
     }
 }

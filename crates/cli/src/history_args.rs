@@ -51,18 +51,22 @@ pub(crate) fn workload_parser() -> impl TypedValueParser<Value = WorkloadKind> {
         .map(|name| workload_named(&name).expect("it is one of the names"))
 }
 
-/// To Jepsen and elle-cli, `set` is the check of the final read. A linearizable set needs no name,
-/// since sets are judged so by default.
+/// To Jepsen and elle-cli, `set` is the check of the final read, so a linearizable set has another
+/// name here than in a header.
 fn workload_names() -> impl Iterator<Item = PossibleValue> {
-    WorkloadKind::ALL.iter().filter_map(|workload| match workload {
-        WorkloadKind::Set => None,
-        WorkloadKind::SetFinal => Some(PossibleValue::new(workload.name()).alias("set")),
-        _ => Some(PossibleValue::new(workload.name())),
+    WorkloadKind::ALL.iter().map(|workload| match workload {
+        WorkloadKind::Set => PossibleValue::new("linearizable-set"),
+        WorkloadKind::SetFinal => PossibleValue::new(workload.name()).alias("set"),
+        _ => PossibleValue::new(workload.name()).aliases(workload.alias()),
     })
 }
 
 fn workload_named(name: &str) -> Option<WorkloadKind> {
-    if name == "set" { Some(WorkloadKind::SetFinal) } else { WorkloadKind::named(name) }
+    match name {
+        "set" => Some(WorkloadKind::SetFinal),
+        "linearizable-set" => Some(WorkloadKind::Set),
+        _ => WorkloadKind::named(name),
+    }
 }
 
 /// The formats of histories.

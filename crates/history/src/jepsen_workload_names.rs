@@ -49,6 +49,16 @@ pub enum WorkloadKind {
     BankAllowNegative,
     /// A generator that never hands out an id twice.
     UniqueIds,
+    /// Maelstrom's broadcast: every message reaches every final read.
+    Broadcast,
+    /// Maelstrom's grow-only set, which has the rules of `Broadcast`.
+    GSet,
+    /// Maelstrom's eventually consistent counters, of which only the final reads count.
+    PnCounter,
+    /// Maelstrom's echo: every request is answered with its payload.
+    Echo,
+    /// Logs like Kafka's, to which clients send messages, and which they poll by offset.
+    Kafka,
 }
 
 impl WorkloadKind {
@@ -68,6 +78,11 @@ impl WorkloadKind {
         Self::Bank,
         Self::BankAllowNegative,
         Self::UniqueIds,
+        Self::Broadcast,
+        Self::GSet,
+        Self::PnCounter,
+        Self::Echo,
+        Self::Kafka,
     ];
 
     /// The name in the header.
@@ -88,13 +103,30 @@ impl WorkloadKind {
             Self::Bank => "bank",
             Self::BankAllowNegative => "bank-allow-negative",
             Self::UniqueIds => "unique-ids",
+            Self::Broadcast => "broadcast",
+            Self::GSet => "g-set",
+            Self::PnCounter => "pn-counter",
+            Self::Echo => "echo",
+            Self::Kafka => "kafka",
         }
     }
 
-    /// The workload with this name.
+    /// Another name that Maelstrom has for the workload.
+    #[must_use]
+    pub const fn alias(self) -> Option<&'static str> {
+        match self {
+            Self::CasRegister => Some("lin-kv"),
+            Self::ListAppend => Some("txn-list-append"),
+            Self::RwRegister => Some("txn-rw-register"),
+            Self::PnCounter => Some("g-counter"),
+            _ => None,
+        }
+    }
+
+    /// The workload with this name or [alias](Self::alias).
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|workload| workload.name() == name)
+        Self::ALL.iter().copied().find(|it| it.name() == name || it.alias() == Some(name))
     }
 }
 
@@ -119,26 +151,20 @@ impl Header {
     /// The workload that the source names, if it is a known one.
     #[must_use]
     pub fn workload(&self) -> Option<WorkloadKind> {
-        WorkloadKind::named(self.source.get(WORKLOAD)?.as_str()?)
+        let name = self.source.get(WORKLOAD)?.as_str()?;
+        WorkloadKind::named(name).filter(|workload| workload.name() == name)
     }
 
     /// The workload of a history that was imported from Jepsen, if it has rules of its own. The
     /// model `kv` then only encodes the operations, and its semantics do not apply.
     #[must_use]
     pub fn own_rules(&self) -> Option<WorkloadKind> {
-        use WorkloadKind::{
-            Bank, BankAllowNegative, FifoQueue, LongFork, SetFinal, SetFull, UniqueIds,
-        };
+        use WorkloadKind::{CasRegister, Counter, ListAppend, Mutex, Queue, RwRegister, Set};
         self.imported_workload().filter(|workload| {
             self.model == Model::Kv
-                && matches!(
+                && !matches!(
                     workload,
-                    Bank | BankAllowNegative
-                        | FifoQueue
-                        | LongFork
-                        | SetFinal
-                        | SetFull
-                        | UniqueIds
+                    CasRegister | Counter | ListAppend | Mutex | Queue | RwRegister | Set
                 )
         })
     }
@@ -149,7 +175,14 @@ impl Header {
         let of_workload: &[&str] = match self.imported_workload() {
             Some(WorkloadKind::Queue) => &["the order of elements"],
             Some(WorkloadKind::SetFinal) => &["reads before the last"],
-            Some(WorkloadKind::SetFull) => &["stale reads", "adds that no read follows"],
+            Some(WorkloadKind::SetFull | WorkloadKind::GSet) => {
+                &["stale reads", "adds that no read follows"]
+            }
+            Some(WorkloadKind::Broadcast) => &["stale reads", "messages that no read follows"],
+            Some(WorkloadKind::PnCounter) => &["reads before the final ones"],
+            Some(WorkloadKind::Kafka) => {
+                &["how soon polls see a send", "the order of different clients' sends"]
+            }
             Some(WorkloadKind::LongFork) => &["anomalies other than long forks"],
             Some(WorkloadKind::Bank) => {
                 &["the initial total", "whether balances match the transfers"]

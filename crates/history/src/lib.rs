@@ -20,6 +20,8 @@ mod import;
 mod initial_values;
 mod jepsen_workload_names;
 mod keys_and_values;
+#[doc(hidden)]
+pub mod log_calls;
 mod models;
 mod reader;
 mod recorder;

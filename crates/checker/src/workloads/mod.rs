@@ -1,10 +1,14 @@
-//! Jepsen's workloads that have rules of their own. The model `kv` only carries their operations,
+//! Jepsen's and Maelstrom's workloads that have rules of their own. The model `kv` only carries their operations,
 //! in the way that `histories/foreign/README.md` lists. None of these checks searches: each sorts
 //! and scans.
 
 mod bank;
+mod echo;
+mod eventual_counter;
 mod fifo_queue;
+mod logs;
 mod long_fork;
+pub(crate) mod set_figures;
 mod sets;
 mod unique_ids;
 
@@ -24,7 +28,8 @@ pub(crate) fn check(history: &History, options: &Options<'_>) -> Option<Report> 
     let workload = history.header().own_rules()?;
     let operations = Operations::of(history).0;
     let mut budget = Budget::new(options, operations.len());
-    let verdict = judge(workload, &operations, &mut budget).err().unwrap_or(Verdict::Valid);
+    let verdict =
+        judge(history, workload, &operations, &mut budget).err().unwrap_or(Verdict::Valid);
     Some(Report { verdict, operations: operations.len(), steps: budget.spent() })
 }
 
@@ -35,9 +40,16 @@ pub(crate) fn counterexample(history: &History, violation: &Violation) -> Counte
     Counterexample { operations, minimal: false, given_revisions: false }
 }
 
-fn judge(workload: WorkloadKind, operations: &[Operation<'_>], budget: &mut Budget<'_>) -> Checked {
-    if workload == WorkloadKind::LongFork {
-        return long_fork::check(operations, budget);
+fn judge(
+    history: &History,
+    workload: WorkloadKind,
+    operations: &[Operation<'_>],
+    budget: &mut Budget<'_>,
+) -> Checked {
+    match workload {
+        WorkloadKind::LongFork => return long_fork::check(operations, budget),
+        WorkloadKind::Kafka => return logs::check(operations, budget),
+        _ => {}
     }
     let calls =
         operations.iter().map(|operation| Call::of(operation).ok_or_else(|| misfit(operation)));
@@ -59,8 +71,27 @@ fn judge(workload: WorkloadKind, operations: &[Operation<'_>], budget: &mut Budg
         WorkloadKind::FifoQueue => {
             independent(calls, name_after_function, |queue| fifo_queue::check(queue, budget))
         }
+        WorkloadKind::Broadcast | WorkloadKind::GSet => {
+            expect_functions(&calls, &["add", "broadcast"])?;
+            independent(calls, name_after_function, |set| sets::check_eventual(set, budget))
+        }
+        WorkloadKind::PnCounter => {
+            expect_functions(&calls, &["add"])?;
+            independent(calls, name_after_function, |it| eventual_counter::check(it, budget))
+        }
+        WorkloadKind::Echo => echo::check(history, &calls, budget),
         other => Err(unknown(format!("the rules of the workload {other} are not known here"))),
     }
+}
+
+/// Refuses a call that is neither one of the `updates` nor a read. A misspelt `final-read` would
+/// otherwise weaken the check.
+fn expect_functions(calls: &[Call<'_>], updates: &[&str]) -> Checked {
+    let fits = |call: &&Call<'_>| match call.given {
+        Some(_) => updates.contains(&call.function()),
+        None => call.function() == "read" || call.is_final_read(),
+    };
+    calls.iter().find(|call| !fits(call)).map_or(Ok(()), |call| Err(misfit(call.operation)))
 }
 
 /// The independent key of a call whose key starts with its function.
@@ -119,6 +150,16 @@ impl<'a> Call<'a> {
             _ => return None,
         };
         Some(Self { operation, key: str::from_utf8(key).ok()?, given, got })
+    }
+
+    /// The function, if the key starts with it.
+    fn function(&self) -> &'a str {
+        self.key.split_once(' ').map_or(self.key, |(function, _)| function)
+    }
+
+    /// Whether this read began after the faults had ended and the cluster had had time to settle.
+    fn is_final_read(&self) -> bool {
+        self.function() == "final-read"
     }
 
     /// The elements of the answer.

@@ -1,5 +1,6 @@
 //! Sets that need not be linearizable: Jepsen's `set`, which looks at the last read alone, and
-//! `set-full`, which looks at all reads and lets them be stale.
+//! `set-full`, which looks at all reads and lets them be stale. Maelstrom's `broadcast` and `g-set`
+//! are `set-full` with a final read at every node.
 
 use super::{Call, Checked, invalid, pass, unknown};
 use crate::budget::Budget;
@@ -7,6 +8,7 @@ use crate::hash_table::Table;
 use crate::verdict::Guarantee;
 
 const NEVER_READ: &str = "nothing was observed: the set was never read";
+const LAST_READ: &str = "the last read of the set";
 
 /// The read that completed last has every acknowledged element, and only elements that were added.
 pub(super) fn check_final(calls: &[Call<'_>], budget: &mut Budget<'_>) -> Checked {
@@ -14,7 +16,7 @@ pub(super) fn check_final(calls: &[Call<'_>], budget: &mut Budget<'_>) -> Checke
         reads(calls).max_by_key(|read| read.completed()).ok_or_else(|| unknown(NEVER_READ))?;
     let mut elements = Elements::of(calls);
     elements.read(last, true, budget)?;
-    elements.check_none_lost(last)?;
+    elements.check_none_lost(last, LAST_READ)?;
     match elements.missing_from(last).next() {
         None => Ok(()),
         Some((name, add)) => Err(unknown(format!(
@@ -26,12 +28,31 @@ pub(super) fn check_final(calls: &[Call<'_>], budget: &mut Budget<'_>) -> Checke
 /// The read that began last has every element that was acknowledged or read before, and no read has
 /// an element twice or one that was not added.
 pub(super) fn check_full(calls: &[Call<'_>], budget: &mut Budget<'_>) -> Checked {
+    check_all_reads(calls, false, |_| false, budget)
+}
+
+/// Like [`check_full`], but each final read has to be as complete as the last one. Maelstrom lets a
+/// read repeat an element.
+pub(super) fn check_eventual(calls: &[Call<'_>], budget: &mut Budget<'_>) -> Checked {
+    check_all_reads(calls, true, |read| read.is_final_read(), budget)
+}
+
+fn check_all_reads(
+    calls: &[Call<'_>],
+    allows_duplicates: bool,
+    is_final: fn(&Call<'_>) -> bool,
+    budget: &mut Budget<'_>,
+) -> Checked {
     let last = reads(calls).next_back().ok_or_else(|| unknown(NEVER_READ))?;
     let mut elements = Elements::of(calls);
     for read in reads(calls) {
-        elements.read(read, false, budget)?;
+        elements.read(read, allows_duplicates, budget)?;
+        if is_final(read) {
+            let name = format!("the final read of client {}", read.operation.client);
+            elements.check_none_lost(read, &name)?;
+        }
     }
-    elements.check_none_lost(last)?;
+    elements.check_none_lost(last, LAST_READ)?;
     match last.elements().next() {
         Some(_) => Ok(()),
         None => Err(unknown("the set was never read after an element had been added")),
@@ -126,13 +147,13 @@ impl<'a> Elements<'a> {
         missing.filter_map(|element| Some((element.name, element.known_by?)))
     }
 
-    fn check_none_lost(&self, last: &Call<'_>) -> Checked {
+    fn check_none_lost(&self, last: &Call<'_>, role: &str) -> Checked {
         let mut lost =
             self.missing_from(last).filter(|(_, known)| known.completed() < last.invoked());
         let Some((name, known)) = lost.next() else { return Ok(()) };
         let verb = if known.given.is_some() { "added" } else { "read" };
         let message = format!(
-            "the last read of the set, {last}, lacks the element {name}, which {known} had {verb} before ({} of {} elements lost)",
+            "{role}, {last}, lacks the element {name}, which {known} had {verb} before ({} of {} elements lost)",
             1 + lost.count(),
             self.all.len()
         );

@@ -19,6 +19,12 @@ pub(super) fn element(form: Form<'_>) -> Cow<'_, str> {
     rewritten(form, ",").replace(' ', "\\u0020").into()
 }
 
+/// Like [`element`], but without quotes: JSON quotes a name as the key of a map, and not elsewhere.
+pub(super) fn unquoted(form: Form<'_>) -> String {
+    let name = element(form);
+    Some(name.trim_matches('"')).filter(|inner| !inner.is_empty()).unwrap_or(&name).to_owned()
+}
+
 fn rewritten(form: Form<'_>, blank: &str) -> String {
     let inner = |form| rewritten(form, blank);
     let sorted = |mut parts: Vec<String>| {

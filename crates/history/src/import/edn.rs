@@ -85,6 +85,11 @@ impl<'a> Form<'a> {
         std::iter::from_fn(move || items.next().zip(items.next()))
     }
 
+    /// Parses the first form of another text in the same notation, EDN or JSON.
+    pub(super) fn parse_alike(self, text: &'a str) -> Option<Self> {
+        Forms { is_json: self.is_json, ..Forms::from(text, 0) }.next()?.ok()
+    }
+
     /// Looks up a keyword in a map.
     pub(super) fn get(self, name: &str) -> Option<Self> {
         self.entries().find(|(key, _)| key.word() == Some(name)).map(|(_, value)| value)

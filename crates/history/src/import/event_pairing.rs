@@ -53,6 +53,8 @@ pub(super) struct Event<'a> {
     pub(super) time: Option<Moment>,
     /// Whether the event is concurrent with the previous one.
     pub(super) is_tied: bool,
+    /// Whether this is a read after the faults have ended and the cluster has had time to settle.
+    pub(super) is_final: bool,
     pub(super) index: Option<u32>,
     /// Why the operation failed, or why its outcome is unknown.
     pub(super) error: Option<&'a str>,
@@ -94,6 +96,7 @@ pub(super) struct Fields<'a> {
     pub(super) time: Option<Form<'a>>,
     pub(super) index: Option<Form<'a>>,
     pub(super) error: Option<Form<'a>>,
+    pub(super) is_final: Option<Form<'a>>,
     /// The name of one of these that the map has twice.
     pub(super) repeated: Option<Form<'a>>,
 }
@@ -112,6 +115,7 @@ impl<'a> Fields<'a> {
             Some("time") => &mut self.time,
             Some("index") => &mut self.index,
             Some("error") => &mut self.error,
+            Some("final?") => &mut self.is_final,
             _ => return,
         };
         if field.replace(value).is_some() {
@@ -200,9 +204,18 @@ impl<'a> Event<'a> {
             key: fields.key,
             time: fields.time.map_or(Ok(None), time)?,
             is_tied: false,
+            is_final: fields.is_final.is_some_and(|flag| flag.text != "false"),
             index: fields.index.and_then(|index| index.integer()?.try_into().ok()),
             error: fields.error.map(|error| error.text),
         })
+    }
+
+    /// Looks up a field that few events have, in an event with a value.
+    pub(super) fn rare_field(&self, name: &str) -> Option<Form<'a>> {
+        if !self.text.contains(name) {
+            return None;
+        }
+        self.value.parse_alike(self.text)?.get(name).filter(|field| !field.is_nil())
     }
 
     /// Whether the function has no argument, and returns data.

@@ -20,7 +20,7 @@ pub(super) fn split(
     workload: Option<WorkloadKind>,
     import: &mut Import<'_>,
 ) -> Result<(), ImportError> {
-    use WorkloadKind::{Counter, Set, SetFinal, SetFull};
+    use WorkloadKind::{Broadcast, Counter, GSet, PnCounter, Set, SetFinal, SetFull};
     let has_pairs = workload.is_some_and(|workload| has_pairs(events, workload, import));
     // The `:key` of a failure may only describe its error.
     let has_key = |it: &Event<'_>| it.key.is_some() && matches!(it.kind, Type::Invoke | Type::Ok);
@@ -29,7 +29,8 @@ pub(super) fn split(
         return Ok(());
     }
     // The answer of a counter or a set cannot be mistaken for a pair.
-    let allows_bare_answers = matches!(workload, Some(Counter | Set | SetFinal | SetFull));
+    let allows_bare_answers =
+        matches!(workload, Some(Counter | PnCounter | Set | SetFinal | SetFull | Broadcast | GSet));
     let mut open = BTreeMap::new();
     for at in 0..events.len() {
         let Some(process) = events[at].process else { continue };
@@ -113,7 +114,9 @@ fn has_pairs(events: &[Event<'_>], workload: WorkloadKind, import: &mut Import<'
         ListAppend | RwRegister | LongFork => {
             (invocations(events).any(|event| is_keyed_transaction(event.value)), false)
         }
-        Counter => (invocations(events).any(|event| event.value.pair().is_some()), false),
+        Counter | PnCounter => {
+            (invocations(events).any(|event| event.value.pair().is_some()), false)
+        }
         Bank | BankAllowNegative if updates().next().is_some() => {
             (updates().any(|event| event.value.pair().is_some()), false)
         }
@@ -121,7 +124,7 @@ fn has_pairs(events: &[Event<'_>], workload: WorkloadKind, import: &mut Import<'
             let has_balances = |it: Form<'_>| matches!(it.kind, Kind::Map | Kind::Sequence);
             (answers().any(|event| after_plain_key(event.value).is_some_and(has_balances)), false)
         }
-        Set | SetFinal | SetFull => {
+        Set | SetFinal | SetFull | Broadcast | GSet => {
             let is_set =
                 |it: &Event<'_>| after_plain_key(it.value).is_some_and(Form::is_collection);
             let fits = updates().all(|event| after_plain_key(event.value).is_some())
@@ -135,6 +138,7 @@ fn has_pairs(events: &[Event<'_>], workload: WorkloadKind, import: &mut Import<'
         UniqueIds => (asks_for_key, false),
         // `mutex` finds the names of locks.
         Mutex => (false, false),
+        Echo | Kafka => (false, false),
         CasRegister => {
             // The majority decides, so that a malformed invocation is refused and does not change
             // the meaning of the others.

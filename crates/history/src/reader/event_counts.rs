@@ -36,7 +36,7 @@ pub enum Reason {
     OtherValue,
     /// A dequeue or a drain failed, perhaps because the queue was empty.
     FailedDequeue,
-    /// The workload judges only the last read of a set.
+    /// The workload judges only the last read of a set, or the final reads of a counter.
     EarlierRead,
     /// The workload judges only transactions that do not write.
     ReadBesideWrite,

@@ -171,7 +171,7 @@ impl Remarks {
 
     /// Counts the answers that a workload with rules of its own does not look at.
     pub fn count_skipped_by_workload(&mut self, history: &History) {
-        use WorkloadKind::{Bank, BankAllowNegative, LongFork, SetFinal};
+        use WorkloadKind::{Bank, BankAllowNegative, LongFork, PnCounter, SetFinal};
         let Some(workload) = history.header().own_rules() else { return };
         let is_read = |op: &KvOp| matches!(op, KvOp::Get { .. });
         let mut open = BTreeMap::new();
@@ -191,6 +191,9 @@ impl Remarks {
                     if let Some(earlier) = last_reads.insert(key, line) {
                         self.skip(Reason::EarlierRead, earlier);
                     }
+                }
+                (PnCounter, KvOp::Get { key }) if key.starts_with(b"read") => {
+                    self.skip(Reason::EarlierRead, line);
                 }
                 (LongFork, KvOp::Txn { ops })
                     if ops.iter().any(is_read) && !ops.iter().all(is_read) =>

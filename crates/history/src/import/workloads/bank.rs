@@ -3,7 +3,7 @@
 //! space. The workload's own rules judge them, not those of the model `kv`.
 
 use crate::import::ImportError;
-use crate::import::canonical_values::element;
+use crate::import::canonical_values::{element, unquoted};
 use crate::import::edn::{Form, Kind};
 use crate::import::event_pairing::{Event, Type, Workload, of_clients};
 use crate::import::independent_keys::function_and_key;
@@ -21,20 +21,15 @@ impl Bank {
     }
 }
 
-/// An account's name without quotes: JSON quotes it as the key of a map, but not in a transfer.
-fn account(form: Form<'_>) -> String {
-    element(form).trim_matches('"').to_owned()
-}
-
 /// The accounts of a read with their balances. A vector has the balances of the accounts from 0 on,
 /// or pairs of both.
 fn balances(read: Form<'_>) -> impl Iterator<Item = (String, Form<'_>)> {
     let items = read.items().take_while(move |_| read.kind == Kind::Sequence).enumerate();
     let of_vector = items.map(|(position, item)| match item.pair() {
-        Some((name, balance)) => (account(name), balance),
+        Some((name, balance)) => (unquoted(name), balance),
         None => (position.to_string(), item),
     });
-    read.entries().map(|(name, balance)| (account(name), balance)).chain(of_vector)
+    read.entries().map(|(name, balance)| (unquoted(name), balance)).chain(of_vector)
 }
 
 impl Workload for Bank {
@@ -47,7 +42,7 @@ impl Workload for Bank {
             ("read", _) => Ok(KvOp::Get { key }.into()),
             ("transfer", [Some(from), Some(to), Some(amount)]) => {
                 let value =
-                    format!("{} from {} to {} ", element(amount), account(from), account(to));
+                    format!("{} from {} to {} ", element(amount), unquoted(from), unquoted(to));
                 Ok(KvOp::Append { key, value: value.into() }.into())
             }
             ("transfer", _) => Err(event.value.error(format!(

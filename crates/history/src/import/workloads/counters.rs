@@ -45,24 +45,11 @@ impl Workload for Counters {
     const MODEL: Model = Model::Register;
 
     fn invoke_to_op(&mut self, event: &Event<'_>) -> Result<Op, ImportError> {
-        let (key, value) = (event.key.map_or(COUNTER, key), event.value);
+        let key = event.key.map_or(COUNTER, key);
         if event.f == "read" {
             return Ok(RegisterOp::Read { key }.into());
         }
-        if !UPDATE_FUNCTIONS.contains(&event.f) {
-            return Err(event.unknown_function(":add, :increment, :decrement and :read"));
-        }
-        let more = match value.integer() {
-            None if value.is_nil() => 1,
-            Some(more) => more,
-            _ => {
-                let what = format!("{} is not a whole number to add to a counter", value.text);
-                return Err(value.error(what));
-            }
-        };
-        let is_less = event.f.starts_with("dec") || event.f.starts_with("sub");
-        let value = if is_less { more.wrapping_neg() } else { more };
-        Ok(RegisterOp::Add { key, value }.into())
+        Ok(RegisterOp::Add { key, value: delta(event)? }.into())
     }
 
     fn ok_to_result(&mut self, invoked: &Op, event: &Event<'_>) -> Result<OpResult, ImportError> {
@@ -70,12 +57,35 @@ impl Workload for Counters {
             // Some tests return the increment and others the sum, and the file does not say which.
             return Ok(RegisterResult::Add { value: None }.into());
         }
-        let read = event.value;
-        let value = match read.integer() {
-            None if read.is_nil() => None,
-            Some(number) => Some(Value::Integer(number)),
-            _ => return Err(read.error(format!("{} is not a counter's value", read.text))),
-        };
-        Ok(RegisterResult::Read { value }.into())
+        Ok(RegisterResult::Read { value: count(event)?.map(Value::Integer) }.into())
+    }
+}
+
+/// What an update adds to its counter.
+pub(super) fn delta(event: &Event<'_>) -> Result<i64, ImportError> {
+    if !UPDATE_FUNCTIONS.contains(&event.f) {
+        return Err(event.unknown_function(":add, :increment, :decrement and :read"));
+    }
+    let value = event.value;
+    let more = match value.integer() {
+        None if value.is_nil() => 1,
+        Some(more) => more,
+        _ => {
+            let what = format!("{} is not a whole number to add to a counter", value.text);
+            return Err(value.error(what));
+        }
+    };
+    let is_less = event.f.starts_with("dec") || event.f.starts_with("sub");
+    Ok(if is_less { more.wrapping_neg() } else { more })
+}
+
+/// What a read of a counter returns, unless that is nil.
+pub(super) fn count(event: &Event<'_>) -> Result<Option<i64>, ImportError> {
+    let read = event.value;
+    match read.integer() {
+        None if !read.is_nil() => {
+            Err(read.error(format!("{} is not a counter's value", read.text)))
+        }
+        count => Ok(count),
     }
 }

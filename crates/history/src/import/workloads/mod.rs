@@ -3,7 +3,10 @@
 
 mod bank;
 mod counters;
+mod echo;
+mod eventual;
 mod fifo_queues;
+mod kafka;
 mod mutex;
 mod queues;
 mod register;
@@ -13,7 +16,10 @@ mod unique_ids;
 
 use self::bank::Bank;
 use self::counters::Counters;
+use self::echo::Echo;
+use self::eventual::Eventual;
 use self::fifo_queues::FifoQueues;
+use self::kafka::Kafka;
 use self::mutex::Mutex;
 use self::register::Register;
 use self::sets::Sets;
@@ -29,6 +35,7 @@ use crate::{History, Reason, WorkloadKind};
 pub(super) fn is_function(f: &str) -> bool {
     matches!(f, "read" | "write" | "cas" | "txn" | "broadcast" | "generate" | "transfer")
         || matches!(f, "acquire" | "release" | "lock" | "unlock" | "enqueue" | "dequeue" | "drain")
+        || matches!(f, "echo" | "send" | "poll" | "assign" | "subscribe")
         || counters::UPDATE_FUNCTIONS.contains(&f)
         || porcupine::is_function(f)
 }
@@ -37,12 +44,24 @@ pub(super) fn is_function(f: &str) -> bool {
 pub(super) fn detect(events: &[Event<'_>]) -> WorkloadKind {
     // Nearly every workload has `:read`, so another function decides.
     match of_clients(events).map(|event| event.f).find(|f| *f != "read") {
+        Some("send" | "poll" | "assign" | "subscribe" | "crash" | "txn")
+            if Kafka::is_in(events) =>
+        {
+            WorkloadKind::Kafka
+        }
         Some("txn") => transactions::workload(events),
         Some(f) if counters::UPDATE_FUNCTIONS.contains(&f) && Counters::are_in(events) => {
-            WorkloadKind::Counter
+            if eventual::has_final_reads(events) {
+                WorkloadKind::PnCounter
+            } else {
+                WorkloadKind::Counter
+            }
         }
+        Some("add") if eventual::has_final_reads(events) => WorkloadKind::GSet,
+        Some("add") if eventual::unmarked_final_reads(events).is_some() => WorkloadKind::GSet,
         Some("add") => WorkloadKind::Set,
-        Some("broadcast") => WorkloadKind::SetFull,
+        Some("broadcast") => WorkloadKind::Broadcast,
+        Some("echo") => WorkloadKind::Echo,
         Some("acquire" | "release" | "lock" | "unlock") => WorkloadKind::Mutex,
         Some("enqueue" | "dequeue" | "drain") => WorkloadKind::Queue,
         Some("generate") => WorkloadKind::UniqueIds,
@@ -72,6 +91,9 @@ pub(super) fn read(
     let detected = detect(&events);
     let workload = import.workload.unwrap_or(detected);
     import.remarks.is_reinterpreted = workload != detected;
+    if workload == WorkloadKind::GSet {
+        eventual::mark_final_reads(&mut events, import);
+    }
     split_keys(&mut events, workload, import)?;
     let (name, all) = (Some(workload), events.iter().copied().map(Ok));
     import.starts_as_nil = transactions::are_of_elle(&events);
@@ -99,6 +121,14 @@ pub(super) fn read(
             import.record(name, Bank, all)
         }
         WorkloadKind::UniqueIds => import.record(name, UniqueIds::default(), all),
+        WorkloadKind::Broadcast | WorkloadKind::GSet | WorkloadKind::PnCounter => {
+            import.record(name, Eventual::new(workload), all)
+        }
+        WorkloadKind::Echo => import.record(name, Echo, all),
+        WorkloadKind::Kafka => {
+            kafka::note_gaps(&events, import);
+            import.record(name, Kafka, all)
+        }
         WorkloadKind::FifoQueue => import.record(name, FifoQueues::default(), all),
         WorkloadKind::Queue => {
             import.record(name, queues::Elements, queues::by_element(events)?.into_iter().map(Ok))
@@ -122,6 +152,9 @@ fn split_keys(
 ) -> Result<(), ImportError> {
     if workload == WorkloadKind::Mutex {
         mutex::name_locks(events, import);
+        return Ok(());
+    }
+    if matches!(workload, WorkloadKind::Echo | WorkloadKind::Kafka) {
         return Ok(());
     }
     independent_keys::split(events, Some(workload), import)?;

@@ -54,8 +54,9 @@ impl Subject for Cluster {
 impl Schedule for Plan {
     const SUBJECT: &'static str = "run";
     const NAMED_FILES: &'static [(&'static str, &'static str)] = &[("output", OUTPUT_FILE)];
-    const NONDETERMINISM: &'static str = "a file of the host that has changed between the runs; the processor's own random \
-        numbers (rdrand, which C++'s random_device uses) or its number (cpuid, rdpid); a signal from outside";
+    const NONDETERMINISM: &'static str = "a file of the host that has changed between the runs; \
+        code that is generated at run time and asks the real processor (cpuid, rdrand); the \
+        processor's number (rdpid); a signal from outside";
 
     fn origin(&self) -> (&str, Seed) {
         (&self.scenario, self.seed)

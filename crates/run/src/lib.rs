@@ -50,6 +50,8 @@ pub fn simulated_calls() -> impl Iterator<Item = &'static str> {
     supervisor::SIMULATED_CALLS.iter().map(syscalls::Sysno::name)
 }
 
+/// The size of a page of memory, and of a block of a simulated disk.
+const PAGE_BYTES: u64 = 4096;
 /// The value of `{data}`. Each machine has its own.
 const DATA_DIRECTORY: &str = "/quorate/data";
 /// Each machine has these to itself, and they are empty after a loss of power.

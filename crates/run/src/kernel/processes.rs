@@ -274,6 +274,12 @@ impl Processes {
         self.get(id).filter(|process| process.node == node).map(|_| id).ok_or(Errno::ESRCH)
     }
 
+    /// A thread of a process that is alive. The first one may have exited before the others.
+    pub(crate) fn running_thread(&self, id: ProcessId) -> ThreadId {
+        let mut threads = self[id].threads.iter().copied();
+        threads.find(|thread| !self[*thread].has_exited).unwrap_or(id.first_thread())
+    }
+
     /// The simulated processor time of a process, in nanoseconds.
     pub(crate) fn processor_time(&self, id: ProcessId) -> u64 {
         let threads = self[id].threads.iter().map(|thread| self[*thread].used);

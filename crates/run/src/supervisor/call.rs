@@ -143,9 +143,7 @@ impl Call<'_> {
 
     /// The same for any process that is alive.
     pub(super) fn host_proc_of(&self, process: ProcessId) -> PathBuf {
-        let mut threads = self.kernel.processes[process].threads.iter().copied();
-        let running = threads.find(|thread| !self.kernel.processes[*thread].has_exited);
-        self.tracees[running.unwrap_or(process.first_thread())].host_proc()
+        self.tracees[self.kernel.processes.running_thread(process)].host_proc()
     }
 }
 

@@ -2,60 +2,29 @@
 
 use std::fs::File;
 use std::io;
+use std::ops::Range;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::libc;
 
-use super::Tracee;
+use super::{Mapping, Tracee};
+use crate::PAGE_BYTES;
 
-const PAGE_BYTES: u64 = 4096;
 const HEADER_BYTES: u64 = 64;
 const SEGMENT_HEADER_BYTES: u64 = 56;
 const NT_FILE: u32 = 0x4649_4c45;
 /// In `/proc/PID/pagemap`, a page is in memory or swapped out.
 const PAGE_IS_USED: u64 = 3 << 62;
 
-/// A line of `/proc/PID/maps`.
-struct Mapping {
-    start: u64,
-    end: u64,
-    /// ELF's flags for reading, writing and executing.
-    flags: u32,
-    offset: u64,
-    path: String,
-}
-
-impl Mapping {
-    fn parse(line: &str) -> Option<Mapping> {
-        let mut fields = line.splitn(6, ' ');
-        let ((start, end), modes) = (fields.next()?.split_once('-')?, fields.next()?);
-        let hex = |digits| u64::from_str_radix(digits, 16).ok();
-        let flags = [('r', 4), ('w', 2), ('x', 1)].iter().filter(|(mode, _)| modes.contains(*mode));
-        Some(Mapping {
-            start: hex(start)?,
-            end: hex(end)?,
-            flags: flags.map(|(_, flag)| flag).sum(),
-            offset: hex(fields.next()?)?,
-            path: fields.nth(2).unwrap_or_default().trim().to_owned(),
-        })
-    }
-
-    /// Whether the debugger finds its contents in a file.
-    fn is_of_file(&self) -> bool {
-        self.path.starts_with('/') && !self.path.ends_with("(deleted)")
-    }
-}
-
 /// Writes the process of these threads, each with its id in the simulation. Returns the path of its
 /// program.
 pub(crate) fn write(threads: &[(u32, &Tracee)], path: &Path) -> io::Result<PathBuf> {
     let (_, first) = threads.first().ok_or(io::ErrorKind::NotFound)?;
     let of_process = |name: &str| format!("/proc/{}/{name}", first.tid);
-    let maps = std::fs::read(of_process("maps"))?;
-    let maps = String::from_utf8_lossy(&maps);
-    let readable = |mapping: &Mapping| mapping.flags & 4 != 0 && !mapping.path.starts_with("[vvar");
-    let mappings: Vec<Mapping> = maps.lines().filter_map(Mapping::parse).filter(readable).collect();
+    let mut mappings = first.mappings();
+    mappings.retain(|it| it.is_readable && !it.path.as_os_str().as_bytes().starts_with(b"[vvar"));
     let mut notes: Vec<u8> = threads.iter().flat_map(|(id, thread)| status(*id, thread)).collect();
     notes.extend(note(libc::NT_AUXV as u32, &std::fs::read(of_process("auxv"))?));
     notes.extend(files(&mappings));
@@ -66,17 +35,18 @@ pub(crate) fn write(threads: &[(u32, &Tracee)], path: &Path) -> io::Result<PathB
     headers.extend(words(&[libc::PT_NOTE.into(), notes_at, 0, 0, notes.len() as u64, 0, 0]));
     let mut at = (notes_at + notes.len() as u64).next_multiple_of(PAGE_BYTES);
     for mapping in &mappings {
-        let (kind, len) = (
-            u64::from(mapping.flags) << 32 | u64::from(libc::PT_LOAD),
-            mapping.end - mapping.start,
-        );
-        headers.extend(words(&[kind, at, mapping.start, 0, len, len, PAGE_BYTES]));
+        let Range { start, end } = mapping.addresses;
+        let flags = libc::PF_R
+            | (libc::PF_W * u32::from(mapping.is_writable))
+            | (libc::PF_X * u32::from(mapping.is_executable));
+        let (kind, len) = (u64::from(flags) << 32 | u64::from(libc::PT_LOAD), end - start);
+        headers.extend(words(&[kind, at, start, 0, len, len, PAGE_BYTES]));
         let mut states = vec![0; (len / PAGE_BYTES * 8) as usize];
-        let _ = used_pages.read_exact_at(&mut states, mapping.start / PAGE_BYTES * 8);
+        let _ = used_pages.read_exact_at(&mut states, start / PAGE_BYTES * 8);
         // Memory that was never touched stays a hole in the file.
         for (page, state) in (0..len).step_by(PAGE_BYTES as usize).zip(states.as_chunks().0) {
-            if (u64::from_le_bytes(*state) & PAGE_IS_USED != 0 || mapping.is_of_file())
-                && let Ok(bytes) = first.memory().read(mapping.start + page, PAGE_BYTES as usize)
+            if (u64::from_le_bytes(*state) & PAGE_IS_USED != 0 || is_of_file(mapping))
+                && let Ok(bytes) = first.memory().read(start + page, PAGE_BYTES as usize)
             {
                 core.write_all_at(&bytes, at + page)?;
             }
@@ -86,6 +56,11 @@ pub(crate) fn write(threads: &[(u32, &Tracee)], path: &Path) -> io::Result<PathB
     core.write_all_at(&[headers, notes].concat(), 0)?;
     core.set_len(at)?;
     std::fs::read_link(of_process("exe"))
+}
+
+/// Whether the debugger finds a mapping's contents in a file.
+fn is_of_file(mapping: &Mapping) -> bool {
+    mapping.path.is_absolute() && !mapping.path.as_os_str().as_bytes().ends_with(b"(deleted)")
 }
 
 fn words(words: &[u64]) -> Vec<u8> {
@@ -121,11 +96,12 @@ fn status(id: u32, thread: &Tracee) -> Vec<u8> {
 
 /// The mapped files, in which the debugger finds the symbols.
 fn files(mappings: &[Mapping]) -> Vec<u8> {
-    let files: Vec<&Mapping> = mappings.iter().filter(|mapping| mapping.is_of_file()).collect();
+    let files: Vec<&Mapping> = mappings.iter().filter(|mapping| is_of_file(mapping)).collect();
     let mut contents = words(&[files.len() as u64, PAGE_BYTES]);
-    contents.extend(
-        files.iter().flat_map(|file| words(&[file.start, file.end, file.offset / PAGE_BYTES])),
-    );
-    contents.extend(files.iter().flat_map(|file| file.path.bytes().chain([0])));
+    contents.extend(files.iter().flat_map(|file| {
+        words(&[file.addresses.start, file.addresses.end, file.offset / PAGE_BYTES])
+    }));
+    contents
+        .extend(files.iter().flat_map(|file| [file.path.as_os_str().as_bytes(), &[0]].concat()));
     note(NT_FILE, &contents)
 }

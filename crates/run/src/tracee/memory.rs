@@ -6,7 +6,8 @@ use nix::errno::Errno;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
 
-const PAGE_BYTES: u64 = 4096;
+use crate::PAGE_BYTES;
+
 /// Most paths are shorter, and take one read.
 const STRING_CHUNK_BYTES: u64 = 256;
 const MAX_STRING_BYTES: usize = 4096;

@@ -10,6 +10,8 @@ use super::Tracee;
 #[derive(Debug)]
 pub(crate) struct Mapping {
     pub(crate) addresses: Range<u64>,
+    pub(crate) is_readable: bool,
+    pub(crate) is_writable: bool,
     pub(crate) is_executable: bool,
     pub(crate) is_shared: bool,
     /// Where it begins in its file.
@@ -33,6 +35,8 @@ fn parse(line: &[u8]) -> Option<Mapping> {
     let ((start, end), modes, offset, _) = (next()?.split_once('-')?, next()?, next()?, next()?);
     Some(Mapping {
         addresses: hexadecimal(start)?..hexadecimal(end)?,
+        is_readable: modes.contains('r'),
+        is_writable: modes.contains('w'),
         is_executable: modes.contains('x'),
         is_shared: modes.ends_with('s'),
         offset: hexadecimal(offset)?,

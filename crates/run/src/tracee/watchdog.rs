@@ -11,6 +11,8 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use quorate_engine::Cancellation;
 
+use crate::PAGE_BYTES;
+
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// A thread is interrupted after it has computed for this long, and again whenever that time has
 /// doubled.
@@ -19,7 +21,6 @@ const FIRST_INTERRUPTION: Duration = Duration::from_millis(30);
 const MAX_CHECKS_ASLEEP: u32 = 300;
 /// How much memory one process may use.
 pub(crate) const MAX_RESIDENT_BYTES: u64 = 4 << 30;
-const PAGE_BYTES: u64 = 4096;
 /// The unit of times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
 

@@ -7,9 +7,10 @@ use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 
 use rustix::fs::{FallocateFlags, MemfdFlags, SeekFrom, fallocate, memfd_create, seek};
 
-use super::pages::{PAGE_BYTES, Pages, WHOLE_FILE, ZEROS, covered_pages, touched_pages};
+use super::pages::{Pages, WHOLE_FILE, ZEROS, covered_pages, touched_pages};
 use super::ranges::Ranges;
 use super::stored::Stored;
+use crate::PAGE_BYTES;
 
 /// How many pages of a mapped file are compared with the cache at once.
 const COMPARED_PAGES: u64 = 32;

@@ -12,11 +12,11 @@ use super::Storage;
 use super::inode::{InodeId, InodeKind};
 use super::journal::SyncKind;
 use super::manner::{Manner, Sectors};
-use super::pages::{PAGE_BYTES, WHOLE_FILE};
-use crate::DATA_DIRECTORY;
+use super::pages::WHOLE_FILE;
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
 use crate::machine_settings::Moment;
+use crate::{DATA_DIRECTORY, PAGE_BYTES};
 
 /// What one call is to make durable.
 #[derive(Clone, Debug)]

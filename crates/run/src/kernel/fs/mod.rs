@@ -39,7 +39,7 @@ pub(crate) use self::journal::SyncKind;
 use self::locks::Locks;
 pub(crate) use self::locks::{Lock, LockKind, LockOwner};
 pub(crate) use self::mounts::{HostPath, Mounts};
-pub(crate) use self::pages::{PAGE_BYTES, WHOLE_FILE};
+pub(crate) use self::pages::WHOLE_FILE;
 pub(crate) use self::paths::{Directory, Ending, Entry, Follow, Lookup, Walked};
 pub(crate) use self::permissions::{Actor, EXECUTE, READ, WRITE};
 pub(crate) use self::read_write::Allocation;

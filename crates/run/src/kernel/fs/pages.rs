@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut, Range};
 use std::sync::{Arc, LazyLock};
 
-/// A block of the disk has the same size.
-pub(crate) const PAGE_BYTES: u64 = 4096;
+use crate::PAGE_BYTES;
+
 /// The bytes of any file.
 pub(crate) const WHOLE_FILE: Range<u64> = 0..1 << 63;
 

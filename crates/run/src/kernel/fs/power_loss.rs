@@ -9,8 +9,9 @@ use quorate_vfs::SECTOR_BYTES;
 use super::Storage;
 use super::contents::Contents;
 use super::manner::Manner;
-use super::pages::{PAGE_BYTES, WHOLE_FILE, part_of_page};
+use super::pages::{WHOLE_FILE, part_of_page};
 use super::stored::{FileChange, LostCommit};
+use crate::PAGE_BYTES;
 use crate::kernel::world::World;
 use crate::trace::shown_path;
 

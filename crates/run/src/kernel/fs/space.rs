@@ -6,7 +6,8 @@ use std::ops::Range;
 
 use super::Storage;
 use super::inode::{InodeId, InodeKind};
-use super::pages::{PAGE_BYTES, touched_pages};
+use super::pages::touched_pages;
+use crate::PAGE_BYTES;
 
 /// A loss of power may bring back this many pages of removed or truncated files. Beyond that their
 /// removal becomes durable, as it does on a real disk that needs the blocks.

@@ -7,8 +7,9 @@ use quorate_engine::Stream;
 use quorate_vfs::SECTOR_BYTES;
 
 use super::manner::{Manner, Sectors};
-use super::pages::{PAGE_BYTES, Page, Pages, WHOLE_FILE, covered_pages, touched_pages, zero_part};
+use super::pages::{Page, Pages, WHOLE_FILE, covered_pages, touched_pages, zero_part};
 use super::ranges::Ranges;
+use crate::PAGE_BYTES;
 
 /// A dirty page has its first version and its latest ones, up to this many in all.
 const MAX_VERSIONS: usize = 4;

@@ -9,9 +9,10 @@ use quorate_engine::WorldTime;
 use super::Storage;
 use super::inode::InodeId;
 use super::journal::SyncKind;
-use super::pages::{PAGE_BYTES, WHOLE_FILE, covered_pages, touched_pages};
+use super::pages::{WHOLE_FILE, covered_pages, touched_pages};
 use super::space::Shortage;
 use super::stored::{FileChange, Version};
+use crate::PAGE_BYTES;
 use crate::kernel::ids::FileId;
 
 /// The default of ext4's option `commit`.

@@ -13,7 +13,8 @@ use crate::kernel::epoll::Events;
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
 
-const PAGE_BYTES: usize = 4096;
+/// Linux keeps a pipe's bytes in buffers of one page.
+const BUFFER_BYTES: usize = crate::PAGE_BYTES as usize;
 /// The size of a new pipe, and the largest that an ordinary user can ask for.
 pub(crate) const PIPE_BYTES: usize = 64 << 10;
 const MAX_PIPE_BYTES: usize = 1 << 20;
@@ -37,13 +38,13 @@ impl Pipe {
 
     /// How many bytes of a write go into the last page: all that do not fill pages, or none.
     fn merged_len(&self, len: usize) -> usize {
-        let fits = |last: &Message| last.bytes.len() + len % PAGE_BYTES <= PAGE_BYTES;
+        let fits = |last: &Message| last.bytes.len() + len % BUFFER_BYTES <= BUFFER_BYTES;
         let last = self.queue.messages.back().filter(|last| last.can_grow && fits(last));
-        last.map_or(0, |_| len % PAGE_BYTES)
+        last.map_or(0, |_| len % BUFFER_BYTES)
     }
 
     pub(super) fn space_for(&self, len: usize) -> usize {
-        self.merged_len(len) + self.free_pages() * PAGE_BYTES
+        self.merged_len(len) + self.free_pages() * BUFFER_BYTES
     }
 
     pub(super) fn readiness(&self, id: FileId) -> Events {
@@ -76,7 +77,7 @@ impl Network {
         access: OFlag,
     ) -> FileId {
         let id = self.add_socket(world, node, Family::Unix, Protocol::Pipe { pipe, access });
-        let (queue, pages) = (Queue::default(), PIPE_BYTES / PAGE_BYTES);
+        let (queue, pages) = (Queue::default(), PIPE_BYTES / BUFFER_BYTES);
         let new =
             Pipe { queue, pages, readers: Vec::new(), writers: Vec::new(), unmet: Vec::new() };
         let pipe = self.pipes.entry(pipe).or_insert(new);
@@ -104,12 +105,12 @@ impl Network {
     }
 
     pub(crate) fn pipe_size(&self, pipe: PipeId) -> usize {
-        self.pipes[pipe].pages * PAGE_BYTES
+        self.pipes[pipe].pages * BUFFER_BYTES
     }
 
     pub(crate) fn resize_pipe(&mut self, id: PipeId, bytes: u32) -> Result<(), Errno> {
         let bytes = bytes.checked_next_power_of_two().ok_or(Errno::EINVAL)? as usize;
-        let (pipe, pages) = (&mut self.pipes[id], bytes.div_ceil(PAGE_BYTES));
+        let (pipe, pages) = (&mut self.pipes[id], bytes.div_ceil(BUFFER_BYTES));
         if bytes > MAX_PIPE_BYTES {
             return Err(Errno::EPERM);
         } else if pages < pipe.queue.messages.len() {
@@ -125,7 +126,7 @@ impl Network {
         let (merged, rest) = bytes.split_at(pipe.merged_len(bytes.len()));
         pipe.queue.messages.back_mut().into_iter().for_each(|last| last.bytes.extend(merged));
         pipe.queue.bytes += merged.len();
-        for page in rest.chunks(PAGE_BYTES) {
+        for page in rest.chunks(BUFFER_BYTES) {
             let page = Message::new(page.to_vec(), Envelope { is_packet, ..Envelope::default() });
             pipe.queue.push(Message { can_grow: !is_packet, ..page });
         }
@@ -138,7 +139,7 @@ impl Network {
     }
 
     pub(crate) fn splice_into_pipe(&mut self, id: PipeId, bytes: &[u8]) {
-        for page in bytes.chunks(PAGE_BYTES) {
+        for page in bytes.chunks(BUFFER_BYTES) {
             self.pipes[id].queue.push(Message::new(page.to_vec(), Envelope::default()));
         }
         self.notify_readers(id);

@@ -10,6 +10,7 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use syscalls::Sysno;
 
 use super::system::MEMORY_BYTES;
+use crate::PAGE_BYTES;
 use crate::kernel::ipc::{Ipc, MAX_SEMAPHORE_VALUE, Object, Operation, Segment, Semaphore};
 use crate::kernel::scheduler::WaitKey;
 use crate::supervisor::abi::Timespec;
@@ -22,7 +23,6 @@ use crate::tracee::{Mapping, SharedPages};
 const NAME_PREFIX: &str = "quorate-segment-";
 /// The bit in a segment's mode which says that it goes when nobody has it attached.
 const REMOVED: u32 = 0o1000;
-const PAGE_BYTES: u64 = 4096;
 /// Linux's defaults.
 const MAX_OBJECTS: usize = 4096;
 const MAX_SEMAPHORES: i32 = 32_000;

@@ -8,7 +8,8 @@ use nix::sys::mman::{MapFlags, MsFlags, ProtFlags};
 use syscalls::Sysno;
 
 use super::syncs;
-use crate::kernel::fs::{Device, FileSync, InodeId, InodeKind, PAGE_BYTES, SyncKind};
+use crate::PAGE_BYTES;
+use crate::kernel::fs::{Device, FileSync, InodeId, InodeKind, SyncKind};
 use crate::kernel::ids::FileId;
 use crate::supervisor::answer::{Answer, NoResult, fail, require};
 use crate::supervisor::arguments::Fd;
@@ -37,8 +38,15 @@ pub(super) fn map(
         call.execute(Sysno::mmap, &[address, len, protection, flags.into(), fd, offset])
     };
     require(offset.is_multiple_of(PAGE_BYTES), Errno::EINVAL)?;
+    let is_shared = flags.contains(MapFlags::MAP_SHARED);
+    // The host's libraries may have instructions that tell of the real processor.
+    if protection.contains(ProtFlags::PROT_EXEC) && !is_shared && call.file_or_place(fd).is_err() {
+        let (start, library) = (map(call, flags, fd.into(), offset)?, call.host_link(fd));
+        call.tracees[call.thread].tracee.replace_instructions(&library, offset, start..start + len);
+        return Ok(start);
+    }
     let (id, inode) = syncs::usable(call, fd)?;
-    let (file, is_shared) = (&call.kernel.descriptors[id], flags.contains(MapFlags::MAP_SHARED));
+    let file = &call.kernel.descriptors[id];
     let (access, may_store) = (file.flags & OFlag::O_ACCMODE, is_shared && file.is_writable());
     let stores = is_shared && protection.contains(ProtFlags::PROT_WRITE);
     require(len > 0, Errno::EINVAL)?;

@@ -3,7 +3,6 @@
 
 mod ancillary;
 mod attributes;
-mod code;
 mod descriptors;
 mod epoll;
 mod executables;

@@ -9,7 +9,7 @@ use nix::fcntl::AtFlags;
 use syscalls::Sysno;
 
 use super::pseudo_files;
-use super::target::{Found, Target};
+use super::target::{PseudoLookup, Target};
 use crate::kernel::fs::{Directory, EXECUTE, Ending, Follow, HostPath, Lookup, Walked};
 use crate::supervisor::answer::{Answer, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr, Text};
@@ -124,13 +124,13 @@ fn walk(
             Walked::Outside { plain, ending, changed } => (plain, ending, changed),
         };
     match (pseudo_files::find(call, &plain, lookup.follow.is_followed(ending))?, changed) {
-        (Some(Found::Target(target)), _) => {
+        (Some(PseudoLookup::Ends(target)), _) => {
             if lookup.follow.needs_directory(ending) {
                 target.clone().into_directory(call)?;
             }
             Ok(target)
         }
-        (Some(Found::Below(directory, rest)), _) => {
+        (Some(PseudoLookup::Continues(directory, rest)), _) => {
             lookup.count_link()?;
             let rest = rest.join(match ending {
                 Ending::Name => return walk(call, directory, false, &rest, lookup),

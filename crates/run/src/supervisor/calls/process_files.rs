@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 use std::fmt::Write as _;
-use std::os::unix::ffi::OsStrExt as _;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
@@ -10,7 +10,7 @@ use nix::libc::{S_IFDIR, S_IFLNK, S_IFREG};
 
 use super::mount_table;
 use super::system::TICK;
-use super::target::{Found, Target};
+use super::target::{PseudoLookup, Target};
 use crate::kernel::credentials::Ids;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Contents, InodeKind};
@@ -38,13 +38,13 @@ pub(super) fn find(
     path: &Path,
     names: &[&str],
     follows: bool,
-) -> Answer<Found> {
+) -> Answer<PseudoLookup> {
     let is_alive = call.kernel.processes[id].is_alive();
     let text = |text: String| Some(InodeKind::File(Contents::of(text.as_bytes())));
     let link = match *names {
         ["task", thread, "comm"] if is_alive && process_named(call, thread) == Some(id) => {
             let thread = thread.parse().map_or(id.first_thread(), ThreadId);
-            return Ok(Found::Target(Target::on_host(
+            return Ok(PseudoLookup::Ends(Target::on_host(
                 call,
                 call.tracees[thread].host_proc().join("comm"),
             )));
@@ -65,11 +65,11 @@ pub(super) fn find(
         _ => None,
     };
     let kind = match (link, names) {
-        (Some((target, [])), _) if follows => return Ok(Found::Target(target)),
+        (Some((target, [])), _) if follows => return Ok(PseudoLookup::Ends(target)),
         (Some((target, [])), _) => Some(InodeKind::Link(text_of_link(call, target))),
         (Some((target, rest)), _) => {
             let rest = path.iter().skip(path.iter().count() - rest.len()).collect();
-            return Ok(Found::Below(target.into_directory(call)?, rest));
+            return Ok(PseudoLookup::Continues(target.into_directory(call)?, rest));
         }
         (_, [] | ["fd" | "task"]) => Some(InodeKind::Directory([].into())),
         (_, ["stat"]) => text(stat(call, id)),
@@ -79,7 +79,7 @@ pub(super) fn find(
         (_, ["cmdline" | "maps"]) if !is_alive => text(String::new()),
         _ if !is_alive => None,
         (_, [name]) if REAL_FILES.contains(name) || *name == "exe" => {
-            return Ok(Found::Target(Target::on_host(call, call.host_proc_of(id).join(name))));
+            return Ok(PseudoLookup::Ends(Target::on_host(call, call.host_proc_of(id).join(name))));
         }
         (_, ["maps"]) => text(memory_map(call, id)),
         (_, ["mounts"]) => text(mount_table::mounts()),
@@ -93,7 +93,7 @@ pub(super) fn find(
     {
         (call.tree()[inode].user, call.tree()[inode].group) = owner;
     }
-    Ok(Found::Target(target))
+    Ok(PseudoLookup::Ends(target))
 }
 
 /// The names and file types in a folder below that of a process.
@@ -175,16 +175,18 @@ fn stat(call: &Call<'_>, id: ProcessId) -> String {
 
 /// A process's memory map, without the devices, inodes and paths of the host.
 fn memory_map(call: &Call<'_>, id: ProcessId) -> String {
-    let real = std::fs::read(call.host_proc_of(id).join("maps")).unwrap_or_default();
     let mut text = String::new();
-    for line in real.split(|byte| *byte == b'\n') {
-        let fields = Vec::from_iter(line.splitn(6, |byte| *byte == b' '));
-        let [range, modes, offset, _, inode, ref path @ ..] = fields[..] else { continue };
-        let start = [range, modes, offset].join(&b' ');
-        let start = String::from_utf8_lossy(&start);
-        let path =
-            call.kernel.mounts.shown(OsStr::from_bytes(path.concat().trim_ascii_start()).as_ref());
-        let _ = writeln!(text, "{start} 00:00 {} {}", u8::from(inode != b"0"), path.display());
+    for mapping in call.tracees[call.kernel.processes.running_thread(id)].tracee.mappings() {
+        let (Range { start, end }, offset) = (mapping.addresses, mapping.offset);
+        let modes = String::from_iter([
+            if mapping.is_readable { 'r' } else { '-' },
+            if mapping.is_writable { 'w' } else { '-' },
+            if mapping.is_executable { 'x' } else { '-' },
+            if mapping.is_shared { 's' } else { 'p' },
+        ]);
+        let (inode, path) = (u8::from(mapping.inode != 0), call.kernel.mounts.shown(&mapping.path));
+        let path = path.display();
+        let _ = writeln!(text, "{start:08x}-{end:08x} {modes} {offset:08x} 00:00 {inode} {path}");
     }
     text
 }

@@ -9,7 +9,7 @@ use nix::libc::{S_IFCHR, S_IFDIR, S_IFLNK, S_IFREG};
 
 use super::process_files::{self, process_named};
 use super::system::{KERNEL_RELEASE, MEMORY_BYTES};
-use super::target::{Found, Target};
+use super::target::{PseudoLookup, Target};
 use crate::kernel::clocks::{ClockKind, SECOND};
 use crate::kernel::credentials::{NOBODY, ORDINARY, ROOT};
 use crate::kernel::fs::{Contents, Device, Directory, InodeKind};
@@ -25,14 +25,21 @@ fn names_of(path: &Path) -> Vec<&str> {
 }
 
 /// `None` if the host's file may be used. The path has no dots. `follows` is for a link at its end.
-pub(super) fn find(call: &mut Call<'_>, path: &Path, follows: bool) -> Answer<Option<Found>> {
+pub(super) fn find(
+    call: &mut Call<'_>,
+    path: &Path,
+    follows: bool,
+) -> Answer<Option<PseudoLookup>> {
     let names = names_of(path);
     let link = names.get(..2).and_then(|start| link_at(call, start));
     let kind = match (link, &names[..]) {
         (Some(target), [_, _]) if !follows => Some(InodeKind::Link(target)),
         (Some(target), [folder, ..]) => {
             let path: PathBuf = target.iter().chain(path.iter().skip(3)).collect();
-            return Ok(Some(Found::Below(Directory::Host(Path::new("/").join(folder)), path)));
+            return Ok(Some(PseudoLookup::Continues(
+                Directory::Host(Path::new("/").join(folder)),
+                path,
+            )));
         }
         (_, ["dev", "null"]) => Some(InodeKind::Device(Device::Null)),
         (_, ["dev", "zero"]) => Some(InodeKind::Device(Device::Zero)),
@@ -54,7 +61,7 @@ pub(super) fn find(call: &mut Call<'_>, path: &Path, follows: bool) -> Answer<Op
         },
         _ => return Ok(None),
     };
-    Ok(Some(Found::Target(Target::pseudo(call, path.to_owned(), kind))))
+    Ok(Some(PseudoLookup::Ends(Target::pseudo(call, path.to_owned(), kind))))
 }
 
 fn link_at(call: &Call<'_>, names: &[&str]) -> Option<PathBuf> {

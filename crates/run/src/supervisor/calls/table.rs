@@ -9,9 +9,9 @@ use syscalls::Sysno;
 use super::paths::At;
 use super::users::{self, Kind::Group, Kind::User};
 use super::{
-    attributes, code, descriptors, epoll, exit, files, futex, inotify, io, ipc, listing, locks,
-    messages, mmap, names, offsets, open, paths, pipes, poll, scheduling, signals, socket_options,
-    sockets, spawn, splice, stat, syncs, system, time, timers,
+    attributes, descriptors, epoll, exit, files, futex, inotify, io, ipc, listing, locks, messages,
+    mmap, names, offsets, open, paths, pipes, poll, scheduling, signals, socket_options, sockets,
+    spawn, splice, stat, syncs, system, time, timers,
 };
 use crate::kernel::fs::SyncKind;
 use crate::supervisor::abi::{Timespec, Timeval};
@@ -184,7 +184,7 @@ table! { c:
     fallocate(fd, mode, offset, len) => files::fallocate(c, fd, mode, offset, len),
     flock(fd, operation) => locks::flock(c, fd, operation),
     mmap(address, len, protection, flags, fd, offset) =>
-        code::map(c, address, len, protection, flags, fd, offset),
+        mmap::map(c, address, len, protection, flags, fd, offset),
     mprotect | pkey_mprotect(address, len, protection) => mmap::protect(c, address, len, protection),
     msync(address, len, flags) => mmap::sync(c, address, len, flags),
     sync_file_range(fd, offset, len, flags) => syncs::sync_file_range(c, fd, offset, len, flags),

@@ -20,10 +20,10 @@ pub(super) enum Target {
 
 /// Where a path among the pseudo files leads.
 #[derive(Debug)]
-pub(super) enum Found {
-    Target(Target),
+pub(super) enum PseudoLookup {
+    Ends(Target),
     /// Through a link to a directory, where the rest of the path goes on.
-    Below(Directory, PathBuf),
+    Continues(Directory, PathBuf),
 }
 
 impl Target {

@@ -2,13 +2,14 @@
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::campaign::{
-    Expected, Failure, FailureKind, Limits, Outcome, RunOptions, Schedule, ShrinkLimits, Shrinker,
-    Size, Subject, repro,
+    Expected, Failure, FailureKind, Limits, Outcome, Program, RunOptions, Schedule, ShrinkLimits,
+    Shrinker, Size, Subject, repro,
 };
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{
@@ -19,7 +20,7 @@ use quorate_history::user_text::printable;
 
 use crate::early_exit::NODE_ENDED;
 use crate::simulation::{Options, simulate};
-use crate::{Cluster, Plan};
+use crate::{Cluster, Plan, ext4_reruns};
 
 const OUTPUT_FILE: &str = "output.log";
 /// How many words at each end of a long message distinguish its failure from others.
@@ -153,6 +154,16 @@ impl Schedule for Plan {
             let mut less = self.clone();
             (less.actions.remove(at).to_string(), less)
         })
+    }
+
+    fn try_variants(
+        &self,
+        outcome: &Outcome,
+        limits: ShrinkLimits,
+        folder: &Path,
+        program: &Program,
+    ) -> io::Result<Option<String>> {
+        ext4_reruns::report(self, outcome, limits, folder, program)
     }
 
     fn signature(failure: &Failure) -> String {

@@ -24,6 +24,7 @@ mod campaign_adapter;
 mod cluster_file;
 mod command_placeholders;
 mod early_exit;
+mod ext4_reruns;
 mod machine_settings;
 mod plan;
 mod project_folder;

@@ -71,6 +71,10 @@ fn as_text<S: Serializer>(path: &Path, serializer: S) -> Result<S::Ok, S::Error>
     serializer.serialize_str(&path.to_string_lossy())
 }
 
+fn is_zero(number: &u32) -> bool {
+    *number == 0
+}
+
 /// The settings that all machines share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -79,6 +83,9 @@ pub(crate) struct Machines {
     pub(crate) file_system: FileSystem,
     #[serde(default = "default_disk_bytes")]
     pub(crate) disk_bytes: u64,
+    /// Changes what losses of power take, and nothing before the first.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) loss_seed: u32,
     /// Whether only syncs make a node's first files durable, and a node has to start after a failed
     /// sync.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

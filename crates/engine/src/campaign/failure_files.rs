@@ -77,7 +77,7 @@ pub fn investigate<S: Schedule>(
     // An undecided history shows no bug in the schedule, so it is not worth shrinking.
     let undecided = found.failure.kind == FailureKind::Undecided;
     let limits = if undecided { ShrinkLimits { reruns: 1, ..limits } } else { limits };
-    let Shrunk { schedule, outcome, failure, reruns, passing, lacks_trace, original_hash } =
+    let Shrunk { schedule, outcome, mut failure, reruns, passing, lacks_trace, original_hash } =
         shrink(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
     write_original(original_hash)?;
     let hash = (!lacks_trace || original_hash.is_some()).then_some(outcome.trace_hash);
@@ -97,6 +97,12 @@ pub fn investigate<S: Schedule>(
         let same = ours.iter().zip(&theirs).take_while(|(one, other)| one == other).count();
         (entry, theirs.split_off(same))
     });
+    if !failure.is_nondeterminism()
+        && let Some(text) =
+            schedule.try_variants(&outcome, limits, &artifacts.directory, program)?
+    {
+        failure.message += &format!("\n  {text}");
+    }
     Ok(FailureReport {
         not_shrunk: failure.is_nondeterminism().then(|| "its runs differ".to_owned()),
         failure,

@@ -1,6 +1,7 @@
 //! The traits that a system implements to be tested by a campaign.
 
 use std::borrow::Cow;
+use std::io;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::sync::Arc;
@@ -8,7 +9,9 @@ use std::time::Duration;
 
 use quorate_history::user_text::shell_path;
 
-use super::{Expected, Failure, Happening, Outcome, RunOptions, ShrinkLimits, Shrinker, Size};
+use super::{
+    Expected, Failure, Happening, Outcome, Program, RunOptions, ShrinkLimits, Shrinker, Size,
+};
 use crate::trace::TraceEvent;
 use crate::{ScheduledFault, Seed};
 
@@ -147,6 +150,22 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// The few events of a trace by which a report compares the failing run with a passing one.
     fn chronicle(_trace: &[TraceEvent]) -> Vec<Happening> {
         Vec::new()
+    }
+
+    /// What runs of variants tell about the failure of this shrunk schedule, whose run had
+    /// `outcome`. The report adds the text to the failure's message. The runs keep to `limits`, and
+    /// may be [written](super::write) below `folder`.
+    ///
+    /// # Errors
+    /// The operating system's error when a file cannot be written.
+    fn try_variants(
+        &self,
+        _outcome: &Outcome,
+        _limits: ShrinkLimits,
+        _folder: &Path,
+        _program: &Program,
+    ) -> io::Result<Option<String>> {
+        Ok(None)
     }
 
     /// The key that groups the failures of one bug. A campaign investigates only the first of them,

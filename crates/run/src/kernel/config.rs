@@ -16,6 +16,8 @@ pub(crate) struct Config {
     pub(crate) disk: DiskConfig,
     pub(crate) file_system: FileSystem,
     pub(crate) disk_bytes: u64,
+    /// Changes what losses of power take.
+    pub(crate) loss_seed: u32,
     pub(crate) scheduling: Scheduling,
     pub(crate) user: User,
     /// How many processors each machine says that it has.
@@ -56,6 +58,7 @@ impl Config {
             disk: DiskConfig::default(),
             file_system: FileSystem::Posix,
             disk_bytes: 1 << 20,
+            loss_seed: 0,
             scheduling: Scheduling {
                 slice: 1,
                 stall_ppm: 0,

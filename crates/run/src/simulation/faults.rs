@@ -84,7 +84,6 @@ impl Simulation<'_> {
             self.jobs.retain(|_, job| job.node != *id);
             let node = &mut self.nodes[id.index()];
             (node.job, node.holds) = (None, node.holds + 1);
-            node.has_lost_power |= matches!(planned.fault, Fault::PowerLoss { .. });
             self.handle_end_of_step(*id, None)?;
         }
         if let Some(lasts) = planned.fault.duration() {

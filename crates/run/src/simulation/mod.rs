@@ -166,6 +166,7 @@ impl<'a> Simulation<'a> {
             disk: plan.world.disk.clone(),
             file_system: plan.machines.file_system,
             disk_bytes: plan.machines.disk_bytes,
+            loss_seed: plan.machines.loss_seed,
             user: plan.machines.user,
             scheduling: plan.scheduling,
             processors: plan.machines.processors,

@@ -9,7 +9,6 @@ use super::operator_actions::StepId;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::EarlyExit;
 use crate::kernel::{ExitStatus, JobId};
-use crate::machine_settings::FileSystem;
 use crate::plan::NodePlan;
 
 /// How long a service manager waits before it starts a node again whose disk has failed.
@@ -28,8 +27,6 @@ pub(super) struct Node {
     /// How many faults and actions keep the node down.
     pub(super) holds: u32,
     is_ready: bool,
-    /// Whether it has lost power since it was last ready.
-    pub(super) has_lost_power: bool,
     /// Whether it has refused its damaged disk, and stays down.
     pub(super) is_lost: bool,
     /// The step of an action that is under way at it.
@@ -46,7 +43,6 @@ impl Node {
             starts: 0,
             holds: 0,
             is_ready: false,
-            has_lost_power: false,
             is_lost: false,
             step: None,
         }
@@ -117,11 +113,6 @@ impl Simulation<'_> {
         }
         let reason = job.last_lines.reason().map(|line| format!(": {line}")).unwrap_or_default();
         let mut text = format!("{id} has ended with {status}{reason}{}", job.last_lines.quoted());
-        if node.has_lost_power && self.plan.machines.file_system == FileSystem::Posix {
-            text += "\n  Its disk has lost power before, and may lose all that POSIX allows. \
-                     To see whether ext4 can cause this too, run a campaign with \
-                     `file_system = \"ext4\"` in [nodes].";
-        }
         if self.kernel.storage[id.index()].usage.was_full {
             text += "\n  Its files have filled its disk or its temporary folders. If it needs more \
                      space, raise `disk_size` in [nodes].";

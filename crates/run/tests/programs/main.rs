@@ -12,6 +12,7 @@
 mod bad_input;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod differential;
+mod ext4_reruns;
 mod isolation_levels;
 mod operator_procedures;
 mod planted_mistakes;
@@ -49,6 +50,7 @@ fn main() {
                 operator_procedures::tests(),
                 isolation_levels::tests(),
                 bad_input::tests(),
+                ext4_reruns::tests(),
                 processes_and_processor::tests(),
                 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
                 differential::tests(),

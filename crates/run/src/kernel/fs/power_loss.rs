@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use quorate_engine::Count;
 use quorate_engine::trace::{DiskOperation, DiskOutcome, Kind};
+use quorate_engine::{Count, Stream};
 use quorate_vfs::SECTOR_BYTES;
 
 use super::Storage;
@@ -18,6 +18,10 @@ use crate::trace::shown_path;
 impl Storage {
     pub(in crate::kernel) fn lose_power(&mut self, world: &mut World) {
         self.tree.empty_temporary_folders();
+        if world.config.loss_seed != 0 {
+            let (seed, earlier) = (world.config.loss_seed.into(), self.disk.chance.next_u64());
+            self.disk.chance = Stream::new(world.config.seed, "loss of power", seed, earlier);
+        }
         let (manner, first_lost) = self.draw_loss();
         let chance = &mut self.disk.chance;
         let mut changes = self.tree.lose_changes(|number| match first_lost {

@@ -1,0 +1,57 @@
+//! Finds out whether a failure under `file_system = "posix"` happens on ext4 too.
+//!
+//! Unless a sync fails, a plan runs alike on both until a loss of power. So reruns on ext4 reach the
+//! same moment, and each draws anew what the disk loses there. One that fails is a proof. Reruns
+//! that pass are none, since the model can give more states than are tried.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use quorate_engine::Count;
+use quorate_engine::campaign::{self, Outcome, Program, RunOptions, Schedule as _, ShrinkLimits};
+
+use crate::Plan;
+use crate::machine_settings::FileSystem;
+
+const MAX_RERUNS: u32 = 16;
+const CAMPAIGN: &str = "a campaign with `file_system = \"ext4\"` in [nodes]";
+
+/// `None` if the model of the disk has no part in the failure. A failing rerun is written into the
+/// folder `ext4` below `folder`.
+pub(crate) fn report(
+    plan: &Plan,
+    outcome: &Outcome,
+    limits: ShrinkLimits,
+    folder: &Path,
+    program: &Program,
+) -> io::Result<Option<String>> {
+    let losses = [Count::DirectoryEntryLost, Count::UnsyncedWriteLost];
+    let has_lost = losses.iter().any(|count| outcome.faults.contains_key(count.name()));
+    let is_in_doubt = has_lost && plan.machines.file_system == FileSystem::Posix;
+    let Some(failure) = outcome.failure.as_ref().filter(|_| is_in_doubt) else { return Ok(None) };
+    let signature = Some(Plan::signature(failure));
+    // The first run that the limits allow only repeats the failure.
+    let allowed = MAX_RERUNS.min(limits.reruns.saturating_sub(1));
+    let (mut reruns, mut steps) = (0, 0);
+    while reruns < allowed && steps < limits.steps {
+        let mut variant = plan.clone();
+        (variant.machines.file_system, variant.machines.loss_seed) = (FileSystem::Ext4, reruns);
+        let variant = Arc::new(variant);
+        let Ok(rerun) = variant.run(RunOptions { trace: true }) else { break };
+        if rerun.failure.as_ref().map(Plan::signature) == signature {
+            campaign::write(&folder.join("ext4"), &*variant, &rerun, program)?;
+            let text = "It fails on ext4 too: the folder `ext4` beside the repro has such a run.";
+            return Ok(Some(text.to_owned()));
+        }
+        (reruns, steps) = (reruns + 1, steps + rerun.events);
+    }
+    let on_ext4 = match reruns {
+        0 => format!("ext4 loses less, and was not tried; for that, run {CAMPAIGN}."),
+        _ => format!(
+            "On ext4, which loses less, 0 of {reruns} reruns failed like this. That is no proof; \
+             to look further, run {CAMPAIGN}."
+        ),
+    };
+    Ok(Some(format!("A loss of power has taken data that POSIX lets a disk lose.\n  {on_ext4}")))
+}

@@ -1,0 +1,70 @@
+//! The report of a failure says whether ext4 would show it too.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use libtest_mimic::Trial;
+use quorate_engine::Seed;
+use quorate_engine::campaign::{
+    Found, Program, RunOptions, Schedule as _, ShrinkLimits, Subject as _, investigate, repro,
+};
+use quorate_run::Plan;
+
+use crate::simulated_linux::NO_CLIENT;
+use crate::{cluster, run, tests};
+
+/// etcd's calls for a snapshot: it renames that over its database, syncs no directory, and then
+/// commits the snapshot's index to the old database, which is still open.
+const INSTALLS_SNAPSHOT: &str = "echo 2 new > snap; sync snap .; exec 3<> db; mv snap db; \
+                                 printf 2 >&3; sync --data /dev/fd/3";
+/// ext4 writes the data of a file before it lets that replace another.
+const REPLACES_WITHOUT_SYNC: &str = "echo 2 new > snap; mv snap db; sync .";
+
+pub(crate) fn tests() -> Vec<Trial> {
+    tests![
+        a_rename_that_ext4_loses_too_comes_with_such_a_run,
+        a_loss_that_ext4_prevents_is_said_to_be_unconfirmed,
+        a_failure_without_a_loss_says_nothing_of_ext4,
+    ]
+}
+
+/// The message of a node that loses power after `change`, and finds neither its old nor its new data.
+fn message(change: &str, reruns: u32, out: &Path) -> String {
+    let cluster = cluster(&format!(
+        "length = '2s'\n[nodes]\nready = 'up'\nprepare = 'echo 1 old > {{data}}/db'\n\
+         command = \"cd {{data}}; grep -qx -e '1 old' -e '2 new' db || exit 1; echo up; sleep 0.5; \
+         if [ {{start}} = 0 ]; then {change}; echo changed; fi; exec sleep 1000\"\n{NO_CLIENT}\
+         [[triggered]]\nfault = 'power_loss'\non = 'output:changed'\nlasts = '100ms'"
+    ));
+    let failing = |seed| Some((Seed(seed), run(&cluster, seed).unwrap().failure?));
+    let (seed, failure) = (0..50).find_map(failing).expect("a seed fails");
+    let found = Found::new(Arc::new(cluster.schedule(seed)), failure);
+    let limits = ShrinkLimits { reruns, ..ShrinkLimits::default() };
+    investigate(&found, out, limits, &Program::default()).unwrap().failure.message
+}
+
+fn a_rename_that_ext4_loses_too_comes_with_such_a_run() {
+    let out = tempfile::tempdir().unwrap();
+    let message = message(INSTALLS_SNAPSHOT, 17, out.path());
+    assert!(message.contains("It fails on ext4 too"), "{message}");
+    let folder = out.path().read_dir().unwrap().next().unwrap().unwrap().path();
+    let file = folder.join("ext4/repro.toml");
+    let text = std::fs::read_to_string(&file).unwrap();
+    assert!(text.contains("file_system = \"ext4\""), "{text}");
+    let (plan, _) = repro::parse::<Plan>("repro.toml", &text).unwrap();
+    let replayed = Arc::new(plan.read_from(&file)).run(RunOptions::default()).unwrap();
+    assert_eq!(replayed.failure.unwrap().violation, "NodeEnded");
+}
+
+fn a_loss_that_ext4_prevents_is_said_to_be_unconfirmed() {
+    let out = tempfile::tempdir().unwrap();
+    for (reruns, expected) in [(7, "0 of 6 reruns failed like this"), (1, "was not tried")] {
+        let message = message(REPLACES_WITHOUT_SYNC, reruns, out.path());
+        assert!(message.contains(expected), "{message}");
+    }
+}
+
+fn a_failure_without_a_loss_says_nothing_of_ext4() {
+    let message = message("echo 3 bad > db; sync db", 3, tempfile::tempdir().unwrap().path());
+    assert!(!message.contains("ext4"), "{message}");
+}

@@ -37,6 +37,10 @@ pub(crate) fn default_disk_bytes() -> u64 {
     2 << 30
 }
 
+pub(crate) fn default_memory_bytes() -> u64 {
+    4 << 30
+}
+
 /// An event that can trigger a fault, besides a line of output. Disk events count only in the data
 /// directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,7 +12,9 @@ use quorate_history::{Consistency, Model};
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::command_placeholders::Machine;
-use crate::machine_settings::{FileSystem, Scheduling, User, default_disk_bytes};
+use crate::machine_settings::{
+    FileSystem, Scheduling, User, default_disk_bytes, default_memory_bytes,
+};
 
 /// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
 pub(crate) const KERNEL_REVISION: u32 = 1;
@@ -83,6 +85,8 @@ pub(crate) struct Machines {
     pub(crate) file_system: FileSystem,
     #[serde(default = "default_disk_bytes")]
     pub(crate) disk_bytes: u64,
+    #[serde(default = "default_memory_bytes")]
+    pub(crate) memory_bytes: u64,
     /// Changes what losses of power take, and nothing before the first.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) loss_seed: u32,

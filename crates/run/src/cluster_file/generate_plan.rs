@@ -56,6 +56,7 @@ impl Cluster {
                 processors: *file.nodes.processors.draw(&mut draw.stream("processors", 0)),
                 file_system: file.nodes.file_system,
                 disk_bytes: file.nodes.disk_size.0,
+                memory_bytes: file.nodes.memory_size.0,
                 loss_seed: 0,
                 strict_disks: file.nodes.strict_disks,
                 user: file.user,

@@ -12,7 +12,7 @@ use quorate_engine::workload::TransactionKind;
 use quorate_history::{Consistency, Model};
 use serde::Deserialize;
 
-use crate::machine_settings::{FileSystem, Moment, User, default_disk_bytes};
+use crate::machine_settings::{FileSystem, Moment, User, default_disk_bytes, default_memory_bytes};
 use crate::plan::{Protocol, StepNodes};
 
 /// A moment with this prefix is a line of output. A regular expression may follow after a colon.
@@ -86,6 +86,8 @@ pub(super) struct NodesSpec {
     pub(super) file_system: FileSystem,
     #[serde(default = "default_disk_size", deserialize_with = "single")]
     pub(super) disk_size: Bytes,
+    #[serde(default = "default_memory_size", deserialize_with = "single")]
+    pub(super) memory_size: Bytes,
     #[serde(default)]
     pub(super) strict_disks: bool,
 }
@@ -231,6 +233,10 @@ fn milliseconds<const N: u64>() -> Nanos {
 
 fn year<const N: u32>() -> u32 {
     N
+}
+
+fn default_memory_size() -> Bytes {
+    Bytes(default_memory_bytes())
 }
 
 fn default_disk_size() -> Bytes {

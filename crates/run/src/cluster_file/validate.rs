@@ -111,6 +111,12 @@ impl ClusterFile {
             "the size is out of range",
             "give 64KiB to 16384GiB",
         )?;
+        require(
+            (1 << 26..=1 << 40).contains(&self.nodes.memory_size.0),
+            "nodes.memory_size",
+            "the size is out of range",
+            "give 64MiB to 1024GiB",
+        )?;
         for (NodeNumber(id), node) in &self.node {
             require(
                 *id < count,

@@ -16,6 +16,8 @@ pub(crate) struct Config {
     pub(crate) disk: DiskConfig,
     pub(crate) file_system: FileSystem,
     pub(crate) disk_bytes: u64,
+    /// For all processes of one machine.
+    pub(crate) memory_bytes: u64,
     /// Changes what losses of power take.
     pub(crate) loss_seed: u32,
     pub(crate) scheduling: Scheduling,
@@ -58,6 +60,7 @@ impl Config {
             disk: DiskConfig::default(),
             file_system: FileSystem::Posix,
             disk_bytes: 1 << 20,
+            memory_bytes: 1 << 30,
             loss_seed: 0,
             scheduling: Scheduling {
                 slice: 1,

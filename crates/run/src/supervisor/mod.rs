@@ -30,7 +30,7 @@ use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice};
-use crate::tracee::{MAX_CLOCK_READS, MAX_RESIDENT_BYTES, Program, Stop, Stuck, core_dump, launch};
+use crate::tracee::{MAX_CLOCK_READS, Program, Stop, Stuck, core_dump, launch};
 
 /// It must stay on the thread that made it, and that thread must have no other children.
 #[derive(Debug)]
@@ -41,9 +41,10 @@ pub(crate) struct Supervisor {
 }
 
 impl Supervisor {
-    /// A thread that computes for `spin_limit` without a system call ends the run.
-    pub(crate) fn new(spin_limit: Duration) -> io::Result<Supervisor> {
-        Ok(Supervisor { tracees: Tracees::new(spin_limit)?, spin_limit, stops: 0 })
+    /// A thread that computes for `spin_limit` without a system call ends the run, and so does a
+    /// machine whose processes use more than `memory_bytes`.
+    pub(crate) fn new(spin_limit: Duration, memory_bytes: u64) -> io::Result<Supervisor> {
+        Ok(Supervisor { tracees: Tracees::new(spin_limit, memory_bytes)?, spin_limit, stops: 0 })
     }
 
     /// How often a thread has stopped, mostly for a system call.
@@ -115,11 +116,14 @@ impl Supervisor {
         for word in [id.0.into(), registers.orig_rax, registers.rip, registers.rsp] {
             world.hash.mix(word);
         }
-        if tracer.takes_too_much_memory(tracee.tid) {
-            return refuse_stuck(kernel, process, Stuck::Growing, self.spin_limit);
-        } else if stop != Stop::Spinning {
+        if tracer.take_tick()
+            && let Some(largest) = self.tracees.largest_beyond_memory(kernel, node)
+        {
+            return refuse_stuck(kernel, largest, Stuck::Growing, self.spin_limit);
+        }
+        if stop != Stop::Spinning {
             kernel.scheduler.note_stop(id, stop == Stop::Call);
-        } else if !kernel.scheduler.pause_spinning(world, id) {
+        } else if !kernel.scheduler.pause_spinning(&mut kernel.world, id) {
             let action = "spins on memory that no other thread changes".to_owned();
             kernel.refuse(process, action, "look for a deadlock or an endless loop");
         }
@@ -196,10 +200,11 @@ fn refuse_stuck(kernel: &mut Kernel, process: ProcessId, stuck: Stuck, spin_limi
         ),
         Stuck::Growing => (
             format!(
-                "uses more than the {} GiB of memory that a machine has",
-                MAX_RESIDENT_BYTES >> 30
+                "is the largest program of a machine that has used up its {} MiB of memory",
+                kernel.world.config.memory_bytes >> 20
             ),
-            "give it smaller caches or a smaller heap, or look for a leak",
+            "give it smaller caches or a smaller heap, look for a leak, \
+             or raise `memory_size` in [nodes]",
         ),
     };
     kernel.refuse(process, action, remedy);

@@ -52,8 +52,8 @@ impl RealThread {
 }
 
 impl Tracees {
-    pub(super) fn new(spin_limit: Duration) -> io::Result<Tracees> {
-        let (pages, tracer) = (SharedPages::new()?, Tracer::new(spin_limit)?);
+    pub(super) fn new(spin_limit: Duration, memory_bytes: u64) -> io::Result<Tracees> {
+        let (pages, tracer) = (SharedPages::new()?, Tracer::new(spin_limit, memory_bytes)?);
         Ok(Tracees { threads: IdMap::default(), segments: BTreeMap::new(), pages, tracer })
     }
 
@@ -78,6 +78,24 @@ impl Tracees {
             let tids = Vec::from_iter(threads.into_iter().map(|id| self.remove(id).tid));
             self.tracer.kill(&tids);
         }
+    }
+
+    /// The largest process of a machine whose processes together use more memory than it has.
+    pub(super) fn largest_beyond_memory(&self, kernel: &Kernel, node: NodeId) -> Option<ProcessId> {
+        let alive = kernel.processes.all().filter(|(_, it)| it.node == node && it.is_alive());
+        // A child of `vfork` has its parent's memory.
+        let owners = BTreeMap::from_iter(alive.map(|(id, it)| (it.address_space.0, id)));
+        let largest = |measure: fn(&Tracee) -> u64| {
+            let size = |id| (measure(&self[kernel.processes.running_thread(id)].tracee), id);
+            let sizes = Vec::from_iter(owners.values().copied().map(size));
+            let total = sizes.iter().map(|(bytes, _)| bytes).sum::<u64>();
+            sizes.into_iter().max().filter(|_| total > kernel.world.config.memory_bytes)
+        };
+        largest(Tracee::resident_bytes)?;
+        let largest = largest(Tracee::proportional_bytes);
+        // A tick during this slow count must not begin the next one at once.
+        self.tracer.take_tick();
+        largest.map(|(_, id)| id)
     }
 
     /// Prepares a process whose `execve` has just loaded a program.

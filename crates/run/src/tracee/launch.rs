@@ -114,7 +114,7 @@ pub(crate) fn try_tracing() -> io::Result<()> {
         shown_directory: "/".into(),
         environment: BTreeMap::new(),
     };
-    let mut tracer = Tracer::new(std::time::Duration::MAX)?;
+    let mut tracer = Tracer::new(std::time::Duration::MAX, u64::MAX)?;
     let mut tracee = launch(&mut tracer, &program)?;
     Ok(super::SharedPages::new()?.install(&mut tracee, &mut tracer, [0; 16]).map(drop)?)
 }

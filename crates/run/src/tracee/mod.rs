@@ -26,7 +26,7 @@ pub(crate) use self::memory::Memory;
 pub(crate) use self::memory_map::Mapping;
 pub(crate) use self::tracer::{Stop, Tracer, adopt_orphans};
 pub(crate) use self::vdso::{MAX_CLOCK_READS, SCRATCH_BYTES, SharedPages};
-pub(crate) use self::watchdog::{MAX_RESIDENT_BYTES, Stuck};
+pub(crate) use self::watchdog::Stuck;
 
 /// The length of the instruction `syscall`.
 const SYSCALL_BYTES: u64 = 2;

@@ -52,9 +52,10 @@ pub(crate) struct Tracer {
 }
 
 impl Tracer {
-    /// A thread that computes for `spin_limit` without a system call is killed.
-    pub(crate) fn new(spin_limit: Duration) -> io::Result<Tracer> {
-        let watchdog = Watchdog::start(spin_limit)?;
+    /// A thread that computes for `spin_limit` without a system call is killed, and so is one whose
+    /// process takes more than `memory_bytes`.
+    pub(crate) fn new(spin_limit: Duration, memory_bytes: u64) -> io::Result<Tracer> {
+        let watchdog = Watchdog::start(spin_limit, memory_bytes)?;
         let (alive, unseen, zombies) = Default::default();
         Ok(Tracer { alive, unseen, zombies, watchdog, processor: keep_to_one_processor() })
     }
@@ -64,8 +65,9 @@ impl Tracer {
         self.watchdog.stuck()
     }
 
-    pub(crate) fn takes_too_much_memory(&self, thread: Pid) -> bool {
-        self.watchdog.is_too_large(thread)
+    /// True about ten times in a real second.
+    pub(crate) fn take_tick(&self) -> bool {
+        self.watchdog.take_tick()
     }
 
     /// Whether the run's [`Cancellation`](quorate_engine::Cancellation) was found to be due.

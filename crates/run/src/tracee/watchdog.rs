@@ -2,7 +2,7 @@
 //! part of a run that reads real time, so it also looks out for the run's [`Cancellation`].
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -11,6 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use quorate_engine::Cancellation;
 
+use super::Tracee;
 use crate::PAGE_BYTES;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -19,8 +20,6 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const FIRST_INTERRUPTION: Duration = Duration::from_millis(30);
 /// How many checks in a row may find a thread asleep in Linux: half a minute.
 const MAX_CHECKS_ASLEEP: u32 = 300;
-/// How much memory one process may use.
-pub(crate) const MAX_RESIDENT_BYTES: u64 = 4 << 30;
 /// The unit of times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -50,13 +49,13 @@ struct Shared {
     wait: AtomicU64,
     may_interrupt: AtomicBool,
     is_cancelled: AtomicBool,
-    /// The last thread whose process was seen to take too much memory.
-    too_large: AtomicI32,
+    /// Whether [`CHECK_INTERVAL`] has passed since the tracer has asked.
+    has_ticked: AtomicBool,
     stuck: OnceLock<Stuck>,
 }
 
 impl Watchdog {
-    pub(super) fn start(spin_limit: Duration) -> io::Result<Watchdog> {
+    pub(super) fn start(spin_limit: Duration, memory_bytes: u64) -> io::Result<Watchdog> {
         let (shared, (running, ended)) = (Arc::<Shared>::default(), mpsc::channel());
         let watched = Arc::clone(&shared);
         let cancellation = Cancellation::current();
@@ -65,14 +64,12 @@ impl Watchdog {
             let mut interruption = FIRST_INTERRUPTION;
             while ended.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 let was_cancelled = watched.is_cancelled.swap(cancellation.is_due(), Relaxed);
+                watched.has_ticked.store(true, Relaxed);
                 let wait = watched.wait.load(Relaxed);
                 let thread = Pid::from_raw(wait as u32 as i32);
                 let Some(State { is_asleep, used, resident_bytes }) = state_of(thread) else {
                     continue;
                 };
-                if resident_bytes > MAX_RESIDENT_BYTES {
-                    watched.too_large.store(thread.as_raw(), Relaxed);
-                }
                 if std::mem::replace(&mut last, wait) != wait {
                     (used_at_first, looks_asleep, interruption) = (used, 0, FIRST_INTERRUPTION);
                 }
@@ -84,7 +81,7 @@ impl Watchdog {
                 }
                 looks_asleep = if is_asleep { looks_asleep + 1 } else { 0 };
                 let stuck = match used > spin_limit {
-                    _ if resident_bytes > MAX_RESIDENT_BYTES => Stuck::Growing,
+                    _ if resident_bytes > memory_bytes => Stuck::Growing,
                     true => Stuck::Spinning,
                     false if looks_asleep > MAX_CHECKS_ASLEEP => Stuck::Asleep,
                     // A cancelled run would have ended at the thread's next stop.
@@ -120,8 +117,8 @@ impl Watchdog {
         self.shared.is_cancelled.load(Relaxed)
     }
 
-    pub(super) fn is_too_large(&self, thread: Pid) -> bool {
-        self.shared.too_large.load(Relaxed) == thread.as_raw()
+    pub(super) fn take_tick(&self) -> bool {
+        self.shared.has_ticked.swap(false, Relaxed)
     }
 
     pub(super) fn stuck(&self) -> Option<Stuck> {
@@ -135,6 +132,21 @@ pub(super) struct State {
     /// Processor time.
     pub(super) used: Duration,
     resident_bytes: u64,
+}
+
+impl Tracee {
+    /// The memory of its process.
+    pub(crate) fn resident_bytes(&self) -> u64 {
+        state_of(self.tid).map_or(0, |state| state.resident_bytes)
+    }
+
+    /// The same, with only its share of the pages that others have too. Linux counts that slowly.
+    pub(crate) fn proportional_bytes(&self) -> u64 {
+        let text = std::fs::read_to_string(format!("/proc/{}/smaps_rollup", self.tid));
+        let kibibytes =
+            |line: &str| line.strip_prefix("Pss:")?.strip_suffix("kB")?.trim().parse().ok();
+        text.unwrap_or_default().lines().find_map(kibibytes).unwrap_or(0_u64) << 10
+    }
 }
 
 pub(super) fn state_of(thread: Pid) -> Option<State> {

@@ -1,8 +1,11 @@
 //! Nothing escapes silently, and every mistake of the user's is named.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use libtest_mimic::Trial;
+use quorate_engine::Seed;
+use quorate_engine::campaign::{RunOptions, Schedule as _, Subject as _};
 use quorate_run::Cluster;
 
 use crate::simulated_linux::{NO_CLIENT, script};
@@ -11,6 +14,7 @@ use crate::{cluster, run, tests};
 pub(crate) fn tests() -> Vec<Trial> {
     tests![
         what_is_not_simulated_ends_the_run,
+        a_program_beyond_a_limit_is_named,
         a_node_that_ends_or_never_listens_is_a_finding,
         a_wrong_client_is_named,
         mistakes_about_transactions_are_named,
@@ -39,6 +43,19 @@ fn what_is_not_simulated_ends_the_run() {
     assert_has(&refusal("{quorate} @probe counts"), &["without a system call", "spin_limit"]);
     assert_has(&refusal("{quorate} @probe spins"), &["spins on memory"]);
     assert_has(&refusal("no-such-program"), &["exit code 127", "no-such-program"]);
+}
+
+fn a_program_beyond_a_limit_is_named() {
+    let refusal = |command: &str, memory: &str| {
+        let nodes = format!("[nodes]\ncommand = '{command}'\nmemory_size = '{memory}'");
+        let plan = cluster(&format!("{nodes}\n{NO_CLIENT}[faults]")).schedule(Seed(1));
+        Arc::new(plan).run(RunOptions::default()).unwrap_err()
+    };
+    assert_has(&refusal("yes", "1GiB"), &["n0, `yes`", "2 million lines"]);
+    assert_has(&refusal("{quorate} @probe starts-threads", "1GiB"), &["`programs-", "2048"]);
+    assert_has(&refusal("tail /dev/zero", "64MiB"), &["`tail`", "64 MiB", "`memory_size`"]);
+    let three = "for n in 1 2 3; do {quorate} @probe takes-30-mib & done; wait";
+    assert_has(&refusal(three, "64MiB"), &["`programs-", "64 MiB"]);
 }
 
 fn a_node_that_ends_or_never_listens_is_a_finding() {

@@ -25,6 +25,15 @@ pub(crate) fn run(name: &str) {
         "receives-datagrams" => receives_datagrams(),
         "spins" => while !std::hint::black_box(&AtomicBool::new(false)).load(Ordering::Relaxed) {},
         "counts" => (0..u64::MAX).for_each(|number| _ = std::hint::black_box(number)),
+        "starts-threads" => loop {
+            thread::Builder::new().stack_size(1 << 16).spawn(thread::park).unwrap();
+        },
+        "takes-30-mib" => {
+            let _memory = std::hint::black_box(vec![1_u8; 30 << 20]);
+            loop {
+                thread::yield_now();
+            }
+        }
         "steals" => _ = pidfd_getfd(std::io::stdin(), 0, PidfdGetfdFlags::empty()),
         "waits-by-spinning" => waits_by_spinning(),
         "escapes" => println!("{:?}", TcpStream::connect("192.0.2.1:80").unwrap_err().kind()),

@@ -9,7 +9,6 @@ use nix::libc;
 use rustix::fs::{MemfdFlags, memfd_create};
 use syscalls::Sysno;
 
-use super::system::MEMORY_BYTES;
 use crate::PAGE_BYTES;
 use crate::kernel::ipc::{Ipc, MAX_SEMAPHORE_VALUE, Object, Operation, Segment, Semaphore};
 use crate::kernel::scheduler::WaitKey;
@@ -105,13 +104,14 @@ fn free_segments(call: &mut Call<'_>) {
 
 pub(super) fn shmget(call: &mut Call<'_>, key: i32, len: u64, flags: i32) -> Answer {
     free_segments(call);
+    let memory_bytes = call.kernel.world.config.memory_bytes;
     let (creator, segments) = (call.process.0, &mut ipc(call).segments);
     if let Some(id) = segments.find(key, flags)? {
         return require(len <= segments.get(id)?.value.len, Errno::EINVAL).map(|()| id as u64);
     }
     require(len > 0, Errno::EINVAL)?;
     let used: u64 = segments.iter().map(|(_, segment)| segment.value.len).sum();
-    require(len <= MEMORY_BYTES - used && flags & libc::SHM_HUGETLB == 0, Errno::ENOMEM)?;
+    require(len <= memory_bytes - used && flags & libc::SHM_HUGETLB == 0, Errno::ENOMEM)?;
     require(segments.iter().count() < MAX_OBJECTS, Errno::ENOSPC)?;
     let id = segments.add(key, flags, Segment { len, creator });
     let memory = memfd_create(format!("{NAME_PREFIX}{id}"), MemfdFlags::CLOEXEC);

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use nix::libc::{S_IFCHR, S_IFDIR, S_IFLNK, S_IFREG};
 
 use super::process_files::{self, process_named};
-use super::system::{KERNEL_RELEASE, MEMORY_BYTES};
+use super::system::KERNEL_RELEASE;
 use super::target::{PseudoLookup, Target};
 use crate::kernel::clocks::{ClockKind, SECOND};
 use crate::kernel::credentials::{NOBODY, ORDINARY, ROOT};
@@ -108,7 +108,7 @@ pub(super) fn list(call: &Call<'_>, path: &Path) -> Vec<(String, u32)> {
 fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
     let config = &call.kernel.world.config;
     let machine = &config.machines[call.node.index()];
-    let (processors, kibibytes) = (config.processors, MEMORY_BYTES / 1024);
+    let (processors, kibibytes) = (config.processors, config.memory_bytes / 1024);
     let uptime = call.read_clock(ClockKind::Monotonic) / SECOND;
     let text = match names {
         ["etc", "hosts"] => config

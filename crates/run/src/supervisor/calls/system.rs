@@ -13,8 +13,6 @@ use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
 use crate::supervisor::arguments::{Ptr, Variant};
 use crate::supervisor::call::Call;
 
-/// The memory that each machine reports.
-pub(super) const MEMORY_BYTES: u64 = crate::tracee::MAX_RESIDENT_BYTES;
 pub(super) const KERNEL_RELEASE: &str = "6.1.0";
 /// The unit of `times`.
 pub(super) const TICK: u64 = SECOND / 100;
@@ -44,7 +42,8 @@ pub(super) fn uname(call: &mut Call<'_>, to: Ptr<u8>) -> Answer {
 
 pub(super) fn sysinfo(call: &mut Call<'_>, to: Ptr<SystemInfo>) -> Answer {
     let uptime = call.read_clock(ClockKind::Monotonic) / SECOND;
-    let (memory, free_memory) = (MEMORY_BYTES, MEMORY_BYTES / 2);
+    let memory = call.kernel.world.config.memory_bytes;
+    let free_memory = memory / 2;
     call.store(
         to,
         SystemInfo { uptime, memory, free_memory, processes: 1, unit: 1, ..SystemInfo::default() },

@@ -18,8 +18,9 @@ use quorate_engine::{
 use quorate_history::Model;
 use quorate_history::user_text::printable;
 
-use crate::early_exit::NODE_ENDED;
+use crate::early_exit::{ASSERTION_FAILED, NAMED_BY_THEIR_WORDS};
 use crate::simulation::{Options, simulate};
+use crate::test_template::{CommandKind, success_mark};
 use crate::{Cluster, Plan, ext4_reruns};
 
 const OUTPUT_FILE: &str = "output.log";
@@ -41,6 +42,10 @@ impl Subject for Cluster {
         let mut hasher = DigestHasher::default();
         std::hash::Hasher::write(&mut hasher, self.text.as_bytes());
         format!("{:016x}", std::hash::Hasher::finish(&hasher))
+    }
+
+    fn must_reach(&self) -> Vec<String> {
+        self.templates.iter().flat_map(|it| &it.0).map(|path| success_mark(path)).collect()
     }
 
     fn limits(&self) -> Limits {
@@ -112,15 +117,19 @@ impl Schedule for Plan {
             .map(|(name, value)| format!(", {name} = {value}"))
             .collect::<String>();
         let workload = format!(
-            "{clients} {} for {time}{variables}; these times count from when all nodes are ready",
+            "{clients} {} for {time}{variables}; these times count from when all are ready",
             if clients == 1 { "client works" } else { "clients work" }
         );
-        [workload].into_iter().chain(entries.into_iter().map(|(_, text)| text)).collect()
+        let template = &self.clients.template;
+        let commands = (!template.is_empty()).then(|| format!("commands: {}", template.join(", ")));
+        let entries = entries.into_iter().map(|(_, text)| self.with_names(&text));
+        [workload].into_iter().chain(commands).chain(entries).collect()
     }
 
     /// Any change alters all that happens after it. So the end goes first, which also makes each
     /// attempt cheaper.
     fn shrink(shrinker: &mut Shrinker<Plan>) {
+        shrinker.attempt_with(|plan| plan.settle = Nanos::ZERO);
         cut_end(shrinker);
         shrinker.remove_faults();
         shrinker.remove_from(|plan| &mut plan.actions);
@@ -130,7 +139,9 @@ impl Schedule for Plan {
             shrinker.remove_from(Plan::faults_mut);
         }
         shrinker.remove_from(|plan| &mut plan.clients.running);
+        shrinker.remove_from(|plan| &mut plan.clients.template);
         shrinker.simplify(&[
+            |plan| plan.clients.parallel = plan.clients.parallel.min(1),
             |plan| {
                 plan.world.nodes.iter_mut().for_each(|it| {
                     *it = NodeConfig { has_disk: it.has_disk, ..NodeConfig::default() }
@@ -167,12 +178,14 @@ impl Schedule for Plan {
     }
 
     fn signature(failure: &Failure) -> String {
+        let line = failure.message.lines().next().unwrap_or_default();
         if failure.kind == FailureKind::History {
             return failure.signature();
-        } else if failure.violation != NODE_ENDED {
+        } else if failure.violation == ASSERTION_FAILED {
+            return format!("{ASSERTION_FAILED}: {line}");
+        } else if !NAMED_BY_THEIR_WORDS.contains(&failure.violation.as_str()) {
             return failure.violation.clone();
         }
-        let line = failure.message.lines().next().unwrap_or_default();
         // Words with digits are times, ids and places, which differ from run to run.
         let words = line
             .split(|it: char| !it.is_alphanumeric())
@@ -244,15 +257,15 @@ impl Plan {
     fn merged_output(&self, trace: &[TraceEvent]) -> String {
         let mut log = String::new();
         for event in trace {
-            let name = event
-                .node
-                .map_or_else(|| "--".to_owned(), |node| self.machine(NodeId(node)).name());
+            let name =
+                event.node.map_or_else(|| "--".to_owned(), |node| self.name_of(NodeId(node)));
             let own = match &event.kind {
                 Kind::Fault { text, .. } => Some(format!("fault: {text}")),
                 Kind::FaultOver { text, .. } => Some(format!("over: {text}")),
                 Kind::Healed { .. } => Some("all faults are over".to_owned()),
                 Kind::Note { text } => Some(text.clone()),
                 Kind::Halt => event.error.as_ref().map(|status| format!("-- ends with {status}")),
+                _ if event.error.is_some() => event.error.as_ref().map(|it| format!("-- {it}")),
                 _ => event
                     .notes
                     .first()
@@ -299,8 +312,10 @@ impl Plan {
                 self.directory.display()
             ))
         } else if nodes == 0
-            || machines > 500
-            || self.clients.running.is_empty()
+            || !(nodes..=500).contains(&machines)
+            || self.nodes.iter().any(|node| node.programs().is_empty())
+            || self.clients.running.is_empty() && machines > nodes
+            || self.clients.running.is_empty() && !self.clients.template.is_empty()
             || !self.clients.running.iter().all(is_client)
         {
             mistake("a run needs nodes and clients, and a machine for each")
@@ -312,6 +327,11 @@ impl Plan {
             self.actions.iter().find(|it| it.node.index() >= nodes || it.steps.is_empty())
         {
             mistake(&format!("the action '{action}' names no node, or has no step"))
+        } else if self.clients.template.iter().any(|path| CommandKind::of(path).is_none())
+            || self.clients.parallel > 64
+            || self.fails_on.as_ref().is_some_and(|it| regex_lite::Regex::new(it).is_err())
+        {
+            mistake("`template`, `parallel` or `fails_on` is not valid")
         } else if !(1..=64).contains(&self.machines.processors)
             || !(1 << 20..1 << 33).contains(&self.machines.start_date)
         {
@@ -321,11 +341,9 @@ impl Plan {
             || self.clients.lacks_operations()
         {
             mistake("the slice, the keys and the operations cannot be none")
-        } else if self
-            .clients
-            .workload
-            .map_or(self.clients.consistency.is_some(), |_| self.clients.model != Model::Kv)
-        {
+        } else if self.clients.workload.map_or(self.clients.consistency.is_some(), |_| {
+            self.clients.model.is_some_and(|it| it != Model::Kv)
+        }) {
             mistake("a level needs a workload, and a workload needs the model kv")
         } else {
             Ok(())
@@ -336,6 +354,7 @@ impl Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::early_exit::NODE_ENDED;
 
     #[test]
     fn nodes_that_end_are_told_apart_by_the_end_of_a_long_error() {

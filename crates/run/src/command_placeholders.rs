@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use crate::DATA_DIRECTORY;
+use crate::plan::NodePlan;
 
 const EACH_PREFIX: &str = "each:";
 /// The names that every command may use.
@@ -17,8 +18,7 @@ pub(crate) const NAMES: [&str; 9] =
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Values<'a> {
     pub(crate) machine: Machine,
-    /// The number of nodes.
-    pub(crate) count: u32,
+    pub(crate) nodes: &'a [NodePlan],
     /// How often the command was started before.
     pub(crate) start: u32,
     pub(crate) seed: u64,
@@ -37,9 +37,11 @@ pub(crate) enum Machine {
 }
 
 impl Machine {
-    pub(crate) fn name(self) -> String {
+    pub(crate) fn name(self, nodes: &[NodePlan]) -> String {
         match self {
-            Machine::Node(id) => format!("n{id}"),
+            Machine::Node(id) => {
+                nodes[id as usize].name.clone().unwrap_or_else(|| format!("n{id}"))
+            }
             Machine::Client(id) => format!("c{id}"),
         }
     }
@@ -59,7 +61,7 @@ impl Values<'_> {
         while let Some((before, after)) = rest.split_once('{') {
             text.push_str(before);
             match inside_braces(after)
-                .filter(|inside| !before.ends_with('$') && is_placeholder(inside))
+                .filter(|inside| !before.ends_with('$') && self.is_placeholder(inside))
             {
                 Some(inside) => {
                     text.push_str(&self.value(inside)?);
@@ -74,19 +76,50 @@ impl Values<'_> {
         Ok(text + rest)
     }
 
-    fn value(self, name: &str) -> Result<String, String> {
-        if let Some(template) = name.strip_prefix(EACH_PREFIX) {
-            let each = (0..self.count)
-                .map(|id| Values { machine: Machine::Node(id), ..self }.expand(template));
-            return Ok(each.collect::<Result<Vec<_>, _>>()?.join(","));
+    fn is_placeholder(self, inside: &str) -> bool {
+        let (group, name) = split_group(inside);
+        let is_group = group.is_some() && self.members(group).next().is_some();
+        let is_list = name == "addresses" || name.starts_with(EACH_PREFIX);
+        is_list || is_name(name) && (group.is_none() || is_group)
+    }
+
+    /// The nodes of a group, or else all.
+    fn members(self, group: Option<&str>) -> impl Iterator<Item = Machine> {
+        let nodes = self.nodes.iter().zip(0..);
+        let members = nodes.filter(move |(it, _)| group.is_none() || it.group.as_deref() == group);
+        members.map(|(_, id)| Machine::Node(id))
+    }
+
+    fn value(self, whole: &str) -> Result<String, String> {
+        let (group, name) = split_group(whole);
+        let first = self.members(group).next().ok_or(whole)?;
+        let each = |template: &str| {
+            let each =
+                self.members(group).map(|machine| Values { machine, ..self }.expand(template));
+            Ok(each.collect::<Result<Vec<_>, String>>()?.join(","))
+        };
+        match (name, name.strip_prefix(EACH_PREFIX)) {
+            (_, Some(template)) => each(template),
+            ("addresses", _) => each("{address}"),
+            ("count", _) => Ok(self.members(group).count().to_string()),
+            ("address" | "name", _) if group.is_some() => {
+                Values { machine: first, ..self }.own_value(name)
+            }
+            _ => self.own_value(whole),
         }
-        let (Machine::Node(id) | Machine::Client(id)) = self.machine;
+    }
+
+    fn own_value(self, name: &str) -> Result<String, String> {
         Ok(match name {
-            "id" => id.to_string(),
-            "name" => self.machine.name(),
+            "id" => match self.machine {
+                Machine::Client(id) => id.to_string(),
+                Machine::Node(id) => {
+                    let (before, rest) = self.nodes.split_at(id as usize);
+                    before.iter().filter(|it| it.group == rest[0].group).count().to_string()
+                }
+            },
+            "name" => self.machine.name(self.nodes),
             "address" => self.machine.address().to_string(),
-            "addresses" => self.value("each:{address}")?,
-            "count" => self.count.to_string(),
             "data" => DATA_DIRECTORY.to_owned(),
             "start" => self.start.to_string(),
             "seed" => self.seed.to_string(),
@@ -107,8 +140,12 @@ pub(crate) fn is_name(text: &str) -> bool {
         && text.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '_')
 }
 
-fn is_placeholder(inside: &str) -> bool {
-    is_name(inside) || inside.starts_with(EACH_PREFIX)
+/// Takes `GROUP.NAME` apart.
+fn split_group(inside: &str) -> (Option<&str>, &str) {
+    match inside.split_once('.') {
+        Some((group, name)) if is_name(group) => (Some(group), name),
+        _ => (None, inside),
+    }
 }
 
 /// The text up to the brace that closes the one before `after`.
@@ -126,13 +163,22 @@ mod tests {
     use super::*;
 
     fn expand(template: &str) -> Result<String, String> {
+        expand_among(&[None; 3], template)
+    }
+
+    fn expand_among(groups: &[Option<&str>], template: &str) -> Result<String, String> {
+        let node = |group: &Option<&str>| NodePlan {
+            group: group.map(str::to_owned),
+            ..NodePlan::default()
+        };
+        let nodes = &Vec::from_iter(groups.iter().map(node));
         let variables =
             [("size", "7"), ("log", "{data}/{name}-{size}"), ("a", "{b}"), ("b", "{a}")];
         let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         let quorate = "/it's/quorate";
         Values {
             machine: Machine::Node(1),
-            count: 3,
+            nodes,
             start: 2,
             seed: 9,
             quorate,
@@ -148,6 +194,16 @@ mod tests {
         assert_eq!(expand("{addresses}").unwrap(), "10.0.0.1,10.0.0.2,10.0.0.3");
         assert_eq!(expand("{each:{name}=:{size}} {id}").unwrap(), "n0=:7,n1=:7,n2=:7 1");
         assert_eq!(expand("{quorate}").unwrap(), r"'/it'\''s/quorate'");
+    }
+
+    #[test]
+    fn a_group_has_its_own_numbers_and_addresses() {
+        let expand = |template| expand_among(&[Some("db"), Some("web"), Some("web")], template);
+        assert_eq!(expand("{id} {web.count} {count} {db.address}").unwrap(), "0 2 3 10.0.0.1");
+        assert_eq!(expand("{web.each:{id}@{address}}").unwrap(), "0@10.0.0.2,1@10.0.0.3");
+        assert_eq!(expand("{self.count}").unwrap(), "{self.count}");
+        assert_eq!(expand("{wep.addresses}"), Err("wep.addresses".to_owned()));
+        assert_eq!(expand("{web.adress}"), Err("web.adress".to_owned()));
     }
 
     #[test]

@@ -8,6 +8,11 @@ use quorate_engine::trace::excerpt;
 use regex_lite::Regex;
 
 pub(crate) const NODE_ENDED: &str = "NodeEnded";
+pub(crate) const ASSERTION_FAILED: &str = "AssertionFailed";
+const COMMAND_FAILED: &str = "CommandFailed";
+const FORBIDDEN_OUTPUT: &str = "ForbiddenOutput";
+/// The words that programs have printed tell failures of these kinds apart.
+pub(crate) const NAMED_BY_THEIR_WORDS: [&str; 3] = [NODE_ENDED, COMMAND_FAILED, FORBIDDEN_OUTPUT];
 /// How much of a program's output a message quotes.
 const QUOTED_LINES: usize = 8;
 pub(crate) const QUOTED_CHARACTERS: usize = 300;
@@ -27,6 +32,9 @@ pub(crate) enum EarlyExit {
     NotReady(String),
     NoRecovery(String),
     CheckFailed(String),
+    AssertionFailed(String),
+    CommandFailed(String),
+    ForbiddenOutput(String),
     Storm(String),
     /// The run says nothing about the system: a command is wrong, or does what is not simulated.
     CannotRun(String),
@@ -53,6 +61,15 @@ impl EarlyExit {
             ),
             EarlyExit::CheckFailed(text) => {
                 (FailureKind::Invariant, "CheckFailed", "the cluster's own check succeeds", text)
+            }
+            EarlyExit::AssertionFailed(text) => {
+                (FailureKind::Invariant, ASSERTION_FAILED, "the programs' assertions hold", text)
+            }
+            EarlyExit::CommandFailed(text) => {
+                (FailureKind::Invariant, COMMAND_FAILED, "the clients' commands succeed", text)
+            }
+            EarlyExit::ForbiddenOutput(text) => {
+                (FailureKind::Invariant, FORBIDDEN_OUTPUT, "no line matches `fails_on`", text)
             }
             EarlyExit::Storm(text) => return Ok(Failure::of_storm(text)),
             EarlyExit::CannotRun(text) => return Err(text),
@@ -83,7 +100,7 @@ enum Awaited {
     Message,
 }
 
-fn quote(line: &str) -> String {
+pub(crate) fn quote(line: &str) -> String {
     excerpt(line, QUOTED_CHARACTERS).replace(char::is_control, " ")
 }
 
@@ -139,6 +156,11 @@ impl LastLines {
             (Some(error), Some(cause)) => Some(format!("{error}, caused by {cause}")),
             (error, cause) => error.as_ref().or(cause.as_ref()).cloned().or(last),
         }
+    }
+
+    /// The rest of a sentence about the program's end, and further lines.
+    pub(crate) fn explanation(&self) -> String {
+        self.reason().map(|line| format!(": {line}")).unwrap_or_default() + &self.quoted()
     }
 
     /// Further lines for a message about the program.

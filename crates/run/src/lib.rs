@@ -6,6 +6,7 @@
 //! | --- | --- |
 //! | `cluster_file`, `plan` | the programs to run, and their faults and actions |
 //! | `project_folder` | finds a repro file's programs, and shows them at a fixed path |
+//! | `test_template` | reads Antithesis' test templates, and draws a run's commands |
 //! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
 //! | `supervisor` | runs one thread at a time, and answers its system calls from the kernel |
 //! | `kernel` | processes, clocks, disks and a network, as plain data |
@@ -28,6 +29,7 @@ mod ext4_reruns;
 mod machine_settings;
 mod plan;
 mod project_folder;
+mod test_template;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod kernel;
@@ -55,5 +57,7 @@ pub fn simulated_calls() -> impl Iterator<Item = &'static str> {
 const PAGE_BYTES: u64 = 4096;
 /// The value of `{data}`. Each machine has its own.
 const DATA_DIRECTORY: &str = "/quorate/data";
+/// Here each machine can read the data directories of all, under their names.
+const MACHINES_DIRECTORY: &str = "/quorate/machines";
 /// Each machine has these to itself, and they are empty after a loss of power.
 const TEMPORARY_FOLDERS: [&str; 4] = ["/tmp", "/var/tmp", "/dev/shm", "/run"];

@@ -17,10 +17,10 @@ use crate::machine_settings::{
 };
 
 /// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
-pub(crate) const KERNEL_REVISION: u32 = 1;
+pub(crate) const KERNEL_REVISION: u32 = 2;
 
-/// The programs of a run, and what happens to them. Its times count from the moment when all nodes
-/// are ready.
+/// The programs of a run, and what happens to them. Its times count from the moment when nodes
+/// and clients are ready.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Plan {
@@ -56,6 +56,12 @@ pub struct Plan {
     /// The command that runs there after the clients have ended, and has to succeed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) check: Option<String>,
+    /// A regular expression for the lines of output that fail the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fails_on: Option<String>,
+    /// How long the cluster is left alone after it has recovered, until the last reads.
+    #[serde(default, rename = "settle_ns")]
+    pub(crate) settle: Nanos,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) variables: BTreeMap<String, String>,
     pub(crate) machines: Machines,
@@ -106,30 +112,87 @@ pub(crate) struct Machines {
     pub(crate) recovery_timeout: Nanos,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NodePlan {
-    pub(crate) command: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) group: Option<String>,
+    /// Its host name, unless that is `n` and its number.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) name: Option<String>,
+    /// The command of its main program, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) command: Option<String>,
     /// The command that runs before the first start.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) prepare: Option<String>,
-    /// The output that shows that the node is ready. Without it, a node is ready when it listens.
+    /// The output that shows that the main program is ready. If no program has such a pattern, the
+    /// node is ready when it listens.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ready: Option<String>,
+    /// The kinds of faults that never strike it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) leave_out: Vec<String>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) environment: BTreeMap<String, String>,
+    /// Its other programs, by their names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) program: BTreeMap<String, NodeProgram>,
+}
+
+/// One of the programs that run side by side on a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NodeProgram {
+    pub(crate) command: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ready: Option<String>,
+}
+
+/// The name of the program in a node's `command`.
+pub(crate) const MAIN_PROGRAM: &str = "main";
+
+impl NodePlan {
+    pub(crate) fn programs(&self) -> Vec<(String, NodeProgram)> {
+        let main = self.command.clone().map(|command| {
+            (MAIN_PROGRAM.to_owned(), NodeProgram { command, ready: self.ready.clone() })
+        });
+        main.into_iter().chain(self.program.clone()).collect()
+    }
+
+    pub(crate) fn is_spared(&self, kind: &str) -> bool {
+        self.leave_out.iter().any(|name| name == kind)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClientsPlan {
-    pub(crate) model: Model,
+    /// Without a model there is no history, and commands are judged by their exit codes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) model: Option<Model>,
     /// Elle's transactions, in the place of `operations`, and the level that they have to keep.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) workload: Option<TransactionKind>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) consistency: Option<Consistency>,
+    /// It is empty if the clients have none.
     pub(crate) command: String,
+    /// The paths of the test template's commands that this run uses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) template: Vec<String>,
+    /// How many of the template's parallel drivers run at once.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) parallel: u32,
+    /// Whether the clients' machines have their files in common.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) share_files: bool,
+    /// How long the faults wait for each client's first answer.
+    #[serde(default, rename = "warm_up_ns")]
+    pub(crate) warm_up: Nanos,
+    /// A run is empty if fewer operations are answered while faults strike.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) floor: u32,
     pub(crate) protocol: Protocol,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) environment: BTreeMap<String, String>,
@@ -188,12 +251,23 @@ pub(crate) struct ActionStep {
     /// The node gets SIGTERM, and stays down for this long after the command.
     #[serde(rename = "down_ns", skip_serializing_if = "Option::is_none")]
     pub(crate) down: Option<Nanos>,
+    /// One of the node's programs gets SIGKILL, and stays down for a time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) kills: Option<Kill>,
     /// A command to run on the node's machine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) command: Option<String>,
     /// The node's command from its next start on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) then: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Kill {
+    pub(crate) program: String,
+    #[serde(rename = "down_ns")]
+    pub(crate) down: Nanos,
 }
 
 /// The nodes that a step is for.
@@ -217,11 +291,36 @@ impl Plan {
     pub(crate) fn machine(&self, node: NodeId) -> Machine {
         node.0.checked_sub(self.nodes.len() as u32).map_or(Machine::Node(node.0), Machine::Client)
     }
+
+    pub(crate) fn name_of(&self, node: NodeId) -> String {
+        self.machine(node).name(&self.nodes)
+    }
+
+    /// Gives the nodes of groups their names in a text of the engine, which only has numbers.
+    pub(crate) fn with_names(&self, text: &str) -> String {
+        let named = |word: &str| {
+            let end = word.trim_end_matches(|it: char| !it.is_alphanumeric()).len();
+            let number: usize = word[..end].strip_prefix('n')?.parse().ok()?;
+            Some(self.nodes.get(number)?.name.clone()? + &word[end..])
+        };
+        let words = text.split_inclusive(|it: char| !it.is_alphanumeric());
+        words.map(|word| named(word).unwrap_or_else(|| word.to_owned())).collect()
+    }
 }
 
 impl ClientsPlan {
+    pub(crate) fn has_history(&self) -> bool {
+        self.model.is_some() || self.workload.is_some()
+    }
+
+    /// The model of the history, if there is one. A workload needs none to be named.
+    pub(crate) fn model(&self) -> Model {
+        self.model.unwrap_or(Model::Kv)
+    }
+
     pub(crate) fn lacks_operations(&self) -> bool {
-        self.protocol == Protocol::Operations
+        self.has_history()
+            && self.protocol == Protocol::Operations
             && self.operations.is_empty()
             && self.workload.is_none()
     }
@@ -244,6 +343,9 @@ impl fmt::Display for ActionStep {
             self.resets.then(|| "its connections are reset".to_owned()),
             self.fails_read.map(|number| format!("read {number} of its disk from now on fails")),
             self.down.map(|down| format!("it gets SIGTERM and stays down for {down}")),
+            self.kills.as_ref().map(|Kill { program, down }| {
+                format!("its program '{program}' is killed and stays down for {down}")
+            }),
             self.command.as_ref().map(|_| "a command runs on its machine".to_owned()),
             self.then.as_ref().map(|_| "it gets another command".to_owned()),
         ];

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use quorate_history::user_text::shell_path;
 use quorate_judge::text::wrapped;
 use quorate_sim::campaign::{Ended, Finding, Report, Shard, Shortcoming, Tally};
-use quorate_sim::engine::campaign::ANSWERED;
+use quorate_sim::engine::campaign::{ANSWERED, STAYED_DOWN};
 use quorate_sim::engine::trace::excerpt;
 
 use super::tables;
@@ -22,6 +22,8 @@ const LABEL_WIDTH: usize = 13;
 /// what is missing. With the other lines they make 24.
 const MAX_FAILURES_LISTED: usize = 5;
 const MAX_MISSING_LINES: usize = 3;
+/// The summary mentions empty runs if more than one in this many are.
+const NOTABLE_SHARE: u64 = 50;
 
 /// Prints a JSON line for each run that failed earlier or on another machine. The text summary
 /// lists these runs anyway.
@@ -115,7 +117,27 @@ impl Summary<'_> {
         if !shortcomings.is_empty() {
             let text = format!("tested too little: {}", shortcomings.join("; "));
             self.add("warning", Paint::yellow, self.abridged(&text, MAX_MISSING_LINES - 1));
+        } else if let Some(text) = self.weak_passes() {
+            self.add("warning", Paint::yellow, self.abridged(&text, MAX_MISSING_LINES - 1));
         }
+    }
+
+    /// The runs whose pass says little, although they are too few to fail the campaign.
+    fn weak_passes(&self) -> Option<String> {
+        let Tally { seeds, empty, runs_with, failed_with, .. } = &self.total;
+        let [all, failed] =
+            [runs_with, failed_with].map(|runs| *runs.get(STAYED_DOWN).unwrap_or(&0));
+        let down = ("a node stayed down", all.saturating_sub(failed));
+        let empty = empty.iter().map(|(why, runs)| (why.as_str(), *runs));
+        let weak = empty.filter(|(_, runs)| *runs > seeds / NOTABLE_SHARE).chain([down]);
+        let texts = weak.filter(|(_, runs)| *runs > 0).map(|(why, runs)| {
+            format!(
+                "{} of {} passed, but tested little ({why})",
+                count(runs),
+                plural(*seeds, "run")
+            )
+        });
+        Some(Vec::from_iter(texts).join("; ")).filter(|text| !text.is_empty())
     }
 
     fn abridged(&self, text: &str, max_lines: usize) -> Vec<String> {

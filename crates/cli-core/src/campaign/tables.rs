@@ -74,7 +74,11 @@ fn aligned(rows: &[Vec<String>]) -> Vec<String> {
 }
 
 fn counts(numbers: &BTreeMap<String, u64>) -> Vec<(String, String)> {
-    numbers.iter().map(|(name, number)| (name.clone(), count(*number))).collect()
+    numbers
+        .iter()
+        .filter(|it| *it.1 > 0)
+        .map(|(name, number)| (name.clone(), count(*number)))
+        .collect()
 }
 
 /// Writes a title and its entries in two columns, or nothing if there are no entries.

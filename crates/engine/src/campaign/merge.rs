@@ -143,7 +143,8 @@ fn add_parts(parts: &[ScenarioRuns<'_>], scenarios: &mut [ScenarioReport]) -> Ve
     let mut overlaps = BTreeMap::new();
     for sum in scenarios {
         let mut counted: Vec<&ScenarioRuns<'_>> = Vec::new();
-        for part in parts.iter().filter(|part| part.scenario.name == sum.name) {
+        let name = sum.name.clone();
+        for part in parts.iter().filter(|part| part.scenario.name == name) {
             let common =
                 |other: &&ScenarioRuns<'_>| Some((other.campaign, part.common_seed(other)?));
             if let Some((other, seed)) = counted.iter().find_map(common) {
@@ -152,12 +153,10 @@ fn add_parts(parts: &[ScenarioRuns<'_>], scenarios: &mut [ScenarioReport]) -> Ve
                 scenarios.push(sum.name.clone());
                 continue;
             }
-            sum.runs.add(&part.scenario.runs);
             if counted.is_empty() {
                 sum.unreached.clone_from(&part.scenario.unreached);
-            } else {
-                sum.unreached.retain(|mark| part.scenario.unreached.contains(mark));
             }
+            sum.add(&part.scenario.runs);
             counted.push(part);
         }
     }

@@ -41,7 +41,10 @@ pub use failure::{Failure, FailureKind};
 pub use failure_files::{Artifacts, investigate, write};
 pub use failure_report::{Failed, FailureReport, Found, Happening, Size};
 pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
-pub use outcome::{ANSWERED, NO_ANSWER, NO_SERVER, Outcome, RunOptions, UNDECIDED, owned_names};
+pub use outcome::{
+    ANSWERED, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, RunOptions, STAYED_DOWN, UNDECIDED,
+    owned_names,
+};
 pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};
 pub use repro::{Expected, Program};
 pub use resume_file::{Plan, Record, RecordError};

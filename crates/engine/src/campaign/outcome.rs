@@ -14,6 +14,10 @@ pub const ANSWERED: &str = "operation-answered";
 pub const NO_SERVER: &str = "no server booted";
 /// [`Outcome::empty`] of a run whose clients never heard from the system again.
 pub const NO_ANSWER: &str = "no operation was answered after the faults ended";
+/// [`Outcome::empty`] of a run that had no history, assertion or command to judge.
+pub const NO_CHECK: &str = "nothing was checked";
+/// The entry of [`Outcome::faults`] that counts the nodes which were down at the end of a run.
+pub const STAYED_DOWN: &str = "stayed_down";
 /// [`Outcome::empty`] of a run whose history the checker could not decide.
 pub const UNDECIDED: &str = "the history stayed undecided";
 
@@ -38,7 +42,8 @@ pub struct Outcome {
     pub lived: Nanos,
     /// Faults that took effect, and their effects, by name.
     pub faults: BTreeMap<String, u64>,
-    /// The marks that the run reached, and how often.
+    /// The marks that the run reached, and how often. With a count of 0 the run declares a mark
+    /// that some run of the campaign has to reach.
     pub marks: BTreeMap<String, u64>,
     /// Operations that clients invoked.
     pub operations: u64,

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::run_tally::nanos;
 use super::seed_queue::Task;
-use super::{ANSWERED, NO_ANSWER, NO_SERVER, UNDECIDED};
+use super::{ANSWERED, NO_ANSWER, NO_CHECK, NO_SERVER, UNDECIDED};
 use super::{CampaignOptions, Failure, FailureKind, Shard, Subject, Tally};
 use crate::{Count, Seed};
 
@@ -163,6 +163,19 @@ impl ScenarioReport {
         !self.unreached.is_empty() || self.has_too_many_empty()
     }
 
+    /// Adds runs, with the marks that they reach or declare.
+    pub(super) fn add(&mut self, runs: &Tally) {
+        let is_new =
+            |(mark, count): &(&String, &u64)| **count == 0 && !self.unreached.contains(mark);
+        let declared = Vec::from_iter(runs.reached.iter().filter(is_new).map(|it| it.0.clone()));
+        self.unreached.extend(declared);
+        self.runs.add(runs);
+        let Tally { reached, faults, .. } = &self.runs;
+        self.unreached.retain(|mark| {
+            reached.get(mark).is_none_or(|it| *it == 0) && !faults.contains_key(mark)
+        });
+    }
+
     fn has_too_many_empty(&self) -> bool {
         let seeds = self.runs.seeds;
         let is_judged = seeds >= MIN_RUNS_TO_JUDGE_EMPTY;
@@ -171,7 +184,7 @@ impl ScenarioReport {
 
     /// Whether most runs have tested nothing at all. That is not chance, even in a small campaign.
     fn proves_nothing(&self) -> bool {
-        let runs = [NO_SERVER, NO_ANSWER, UNDECIDED].map(|why| self.runs.empty.get(why));
+        let runs = [NO_SERVER, NO_ANSWER, NO_CHECK, UNDECIDED].map(|why| self.runs.empty.get(why));
         runs.into_iter().flatten().map(|runs| u128::from(*runs) * 2).sum::<u128>()
             > self.runs.seeds.into()
     }
@@ -220,11 +233,7 @@ impl Report {
 
     /// Counts a run.
     pub(super) fn count(&mut self, task: Task, run: &Tally) {
-        let scenario = &mut self.scenarios[task.batch];
-        scenario.runs.add(run);
-        let reached =
-            |mark: &String| run.reached.contains_key(mark) || run.faults.contains_key(mark);
-        scenario.unreached.retain(|mark| !reached(mark));
+        self.scenarios[task.batch].add(run);
     }
 
     /// Records a run's failure. Returns the index of an earlier one with the same signature, if
@@ -354,7 +363,8 @@ impl Report {
 
     /// The summary line of the JSON format.
     pub fn to_json(&self) -> Value {
-        let total = self.total();
+        let mut total = self.total();
+        total.reached.retain(|_, count| *count > 0);
         let unreached: BTreeSet<&String> =
             self.scenarios.iter().flat_map(|scenario| &scenario.unreached).collect();
         json!({

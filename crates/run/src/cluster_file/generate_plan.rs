@@ -8,11 +8,16 @@ use quorate_engine::{
 use quorate_history::Model;
 
 use super::Cluster;
-use super::toml_tables::{ClusterFile, NodeNumber, NodeSpec, StepSpec, TriggeredKind};
+use super::groups::spare;
+use super::toml_tables::{ClusterFile, StepSpec, TriggeredKind};
 use crate::machine_settings::Scheduling;
-use crate::plan::{ActionStep, ClientsPlan, Machines, NodePlan, Plan, Protocol, ScheduledAction};
+use crate::plan::{ActionStep, ClientsPlan, Kill, Machines, Plan, Protocol, ScheduledAction};
+use crate::test_template::Template;
 
 const DEFAULT_ENDPOINTS: &str = "{each:{address}:2379}";
+/// Many systems look after their members at fixed intervals, mostly of up to ten seconds.
+const MIN_SETTLE: Nanos = Nanos::from_secs(20);
+const MAX_PARALLEL_DRIVERS: u64 = 4;
 
 /// The streams of one seed.
 #[derive(Clone, Copy)]
@@ -27,10 +32,13 @@ impl SeedStreams {
 impl Cluster {
     pub(crate) fn plan(&self, seed: Seed) -> Plan {
         let (file, draw, nemesis) = (&self.file, SeedStreams(seed), self.file.nemesis());
-        let mut world = nemesis.draw(seed, file.nodes.count, file.clients.count);
+        let nodes = file.node_plans();
+        let mut world = nemesis.draw(seed, nodes.len() as u32, file.clients.count());
+        world.faults.retain_mut(|planned| spare(&nodes, &mut planned.fault));
+        world.faults.extend(file.faults_of_groups(seed, &nodes));
         world.faults.extend(triggered_faults(file, draw));
         world.faults.sort_by_key(|fault| fault.at);
-        if file.clients.model == Model::Etcd {
+        if file.clients.model == Some(Model::Etcd) {
             drift_by_slowing(&mut world);
         }
         let variable = |(name, values): (&String, &Vec<toml::Value>)| {
@@ -51,6 +59,10 @@ impl Cluster {
             workload_seed: Seed(draw.stream("workload", 0).next_u64() >> 33),
             setup: file.setup.clone(),
             check: file.check.clone(),
+            fails_on: file.fails_on.clone(),
+            settle: file.settle.map_or(MIN_SETTLE.max(file.time_unit * 20), |settle| {
+                settle.draw(&mut draw.stream("settle", 0))
+            }),
             variables: file.vary.iter().map(variable).collect(),
             machines: Machines {
                 processors: *file.nodes.processors.draw(&mut draw.stream("processors", 0)),
@@ -66,8 +78,13 @@ impl Cluster {
                 recovery_timeout: file.recovery_timeout,
             },
             scheduling: scheduling(file, &mut draw.stream("scheduling", 0)),
-            nodes: (0..file.nodes.count).map(|id| node(file, id)).collect(),
-            clients: clients(file, &mut draw.stream("clients", 0)),
+            nodes,
+            clients: clients(
+                file,
+                &self.templates,
+                world.fault_time,
+                &mut draw.stream("clients", 0),
+            ),
             actions: actions(file, &nemesis, world.fault_time, draw),
             world,
         }
@@ -105,25 +122,18 @@ fn scheduling(file: &ClusterFile, stream: &mut Stream) -> Scheduling {
     }
 }
 
-fn node(file: &ClusterFile, id: u32) -> NodePlan {
-    let NodeSpec { command, prepare, ready, environment } =
-        file.node.get(&NodeNumber(id)).cloned().unwrap_or_default();
-    let all = file.nodes.clone();
-    NodePlan {
-        command: command.or(all.command).expect("the file was checked"),
-        prepare: prepare.or(all.prepare),
-        ready: ready.or(all.ready),
-        environment: all.environment.into_iter().chain(environment).collect(),
-    }
-}
-
-fn clients(file: &ClusterFile, stream: &mut Stream) -> ClientsPlan {
+fn clients(
+    file: &ClusterFile,
+    templates: &[Template],
+    fault_time: Nanos,
+    stream: &mut Stream,
+) -> ClientsPlan {
     let spec = &file.clients;
-    let (keys, think) = (spec.keys.draw(stream), spec.think.draw_magnitude(stream));
+    let (keys, think) = (spec.keys.draw(stream), spec.think().draw_magnitude(stream));
     let built_in = || {
         let endpoints = spec.endpoints.as_deref().unwrap_or(DEFAULT_ENDPOINTS);
         let (think, timeout) = (think.as_nanos() / 1000, spec.timeout.as_millis());
-        let (count, options) = (spec.count, spec.options.as_deref().unwrap_or_default());
+        let (count, options) = (spec.count(), spec.options.as_deref().unwrap_or_default());
         let command = format!(
             "exec {{quorate}} etcd-client --endpoints {endpoints} --seed {{seed}} --number {{id}} --clients {count} \
              --start {{start}} --think {think}us --timeout {timeout}ms {options}"
@@ -137,15 +147,25 @@ fn clients(file: &ClusterFile, stream: &mut Stream) -> ClientsPlan {
         .unwrap_or_else(|| known[..usual].iter().map(|&name| name.to_owned()).collect());
     let weighted =
         kinds.into_iter().flat_map(|kind| std::iter::repeat_n(kind, 1 + stream.below(3) as usize));
+    let operations = weighted.collect();
+    let template = (!templates.is_empty()).then(|| stream.pick(templates).draw(stream));
+    // One answer a second, or fewer if the clients pause for longer.
+    let floor = fault_time.as_nanos() / (think * 4).max(Nanos::from_secs(1)).as_nanos();
+    let is_built_in = spec.command.is_none() && spec.model == Some(Model::Etcd);
     ClientsPlan {
         model: spec.model,
         workload: spec.workload,
         consistency: spec.consistency,
-        command: spec.command.clone().unwrap_or_else(built_in),
-        protocol: if spec.command.is_some() { spec.protocol } else { Protocol::Events },
+        command: if is_built_in { built_in() } else { spec.command.clone().unwrap_or_default() },
+        parallel: template.as_ref().map_or(0, |_| 1 + stream.below(MAX_PARALLEL_DRIVERS) as u32),
+        template: template.unwrap_or_default(),
+        share_files: spec.share_files,
+        warm_up: spec.timeout * 5,
+        floor: file.floors.operations.unwrap_or(floor as u32),
+        protocol: if is_built_in { Protocol::Events } else { spec.protocol },
         environment: spec.environment.clone(),
-        running: (0..spec.count).collect(),
-        operations: weighted.collect(),
+        running: (0..spec.count()).collect(),
+        operations,
         keys,
         think,
         timeout: spec.timeout,
@@ -178,7 +198,7 @@ fn actions(
     for (name, spec) in file.all_actions() {
         let stream = &mut draw.stream(&format!("action/{name}"), 0);
         let is_present = nemesis.swarm.as_ref().is_none_or(|swarm| stream.chance(swarm.kinds.0));
-        let nodes = spec.nodes.clone().unwrap_or_else(|| (0..file.nodes.count).collect());
+        let nodes = file.targets(&spec);
         let count = spec.count.draw(stream);
         for _ in 0..if is_present { count } else { spec.count.least } {
             actions.push(ScheduledAction {
@@ -195,9 +215,11 @@ fn actions(
 }
 
 fn step(spec: StepSpec, stream: &mut Stream) -> ActionStep {
-    let StepSpec { on, resets, fails_read, down, command, then } = spec;
-    let (down, fails_read) = (down.map(|it| it.draw(stream)), fails_read.map(|it| it.draw(stream)));
-    ActionStep { on, resets, fails_read, down, command, then }
+    let StepSpec { on, resets, kills, fails_read, down, command, then } = spec;
+    let (mut down, fails_read) =
+        (down.map(|it| it.draw(stream)), fails_read.map(|it| it.draw(stream)));
+    let kills = kills.map(|program| Kill { program, down: down.take().unwrap_or_default() });
+    ActionStep { on, resets, kills, fails_read, down, command, then }
 }
 
 #[cfg(test)]

@@ -2,9 +2,11 @@
 //! describes it.
 
 mod generate_plan;
+mod groups;
 mod toml_tables;
 mod validate;
 mod validate_commands;
+mod validate_nodes;
 
 use std::path::{Path, PathBuf};
 
@@ -13,6 +15,7 @@ use quorate_engine::document::{self, DocumentError};
 use self::toml_tables::ClusterFile;
 pub(crate) use self::toml_tables::output_pattern;
 use crate::project_folder::{SHOWN_FOLDER, resolved, shown_search_path};
+use crate::test_template::Template;
 
 /// A cluster file that has been read and checked.
 #[derive(Clone, Debug)]
@@ -25,13 +28,15 @@ pub struct Cluster {
     /// Where the commands look for programs.
     path: Option<String>,
     file: ClusterFile,
+    pub(crate) templates: Vec<Template>,
 }
 
 impl Cluster {
     /// Whether `text` is meant as a cluster file, valid or not.
     #[must_use]
     pub fn is_meant_by(text: &str) -> bool {
-        text.parse::<toml::Table>().is_ok_and(|file| file.contains_key("nodes"))
+        text.parse::<toml::Table>()
+            .is_ok_and(|file| file.contains_key("nodes") || file.contains_key("group"))
     }
 
     /// Reads the text of the file at `path`. Its commands start in the file's folder, and find
@@ -40,14 +45,21 @@ impl Cluster {
     /// # Errors
     /// The errors in the file.
     pub fn from_text(path: &Path, text: &str) -> Result<Cluster, DocumentError> {
-        let file = document::read_all(&path.display().to_string(), text, ClusterFile::check)?;
         let directory = resolved(path.parent().unwrap_or(path));
+        let templates = |file: &ClusterFile| {
+            let folder = file.clients.templates.as_ref();
+            let read = folder.map_or(Ok(Vec::new()), |it| Template::read_all(&directory, it));
+            read.or_else(|[what, remedy]| document::misfit("clients.templates", what, remedy))
+        };
+        let check = |file: &ClusterFile| file.check().and_then(|()| templates(file).map(drop));
+        let file = document::read_all(&path.display().to_string(), text, check)?;
         let search_path = std::env::var_os("PATH");
         let cluster = Cluster {
             name: path.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
             text: text.to_owned(),
             file_name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
             path: search_path.map(|it| shown_search_path(&it, &directory, SHOWN_FOLDER.as_ref())),
+            templates: templates(&file).unwrap_or_default(),
             directory,
             unlisted: Vec::new(),
             file,

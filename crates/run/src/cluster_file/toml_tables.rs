@@ -11,15 +11,17 @@ use quorate_engine::quantity::{Bytes, Choices, Within, single};
 use quorate_engine::workload::TransactionKind;
 use quorate_history::{Consistency, Model};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 use crate::machine_settings::{FileSystem, Moment, User, default_disk_bytes, default_memory_bytes};
-use crate::plan::{Protocol, StepNodes};
+use crate::plan::{NodePlan, NodeProgram, Protocol, StepNodes};
 
 /// A moment with this prefix is a line of output. A regular expression may follow after a colon.
 pub(crate) const OUTPUT: &str = "output";
 /// The names of the actions that the default mixture has.
 pub(super) const RESET: &str = "reset";
 pub(super) const RESTART: &str = "restart";
+pub(super) const KILL: &str = "kill";
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -45,13 +47,23 @@ pub(super) struct ClusterFile {
     pub(super) user: User,
     pub(super) setup: Option<String>,
     pub(super) check: Option<String>,
+    pub(super) fails_on: Option<String>,
+    /// How long the cluster is left alone before the last reads.
+    pub(super) settle: Option<Within<Nanos>>,
+    #[serde(default)]
+    pub(super) floors: FloorsSpec,
     /// Kinds of faults to leave out of the default mixture.
     #[serde(default)]
     pub(super) leave_out: Vec<String>,
+    #[serde(default = "empty_table")]
     pub(super) nodes: NodesSpec,
+    /// `[group.NAME]`
+    #[serde(default)]
+    pub(super) group: BTreeMap<String, GroupSpec>,
     /// `[node.ID]`
     #[serde(default)]
     pub(super) node: BTreeMap<NodeNumber, NodeSpec>,
+    #[serde(default = "empty_table")]
     pub(super) clients: ClientsSpec,
     /// Placeholders, and the values from which each run draws one.
     #[serde(default)]
@@ -73,11 +85,12 @@ pub(super) struct ClusterFile {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct NodesSpec {
-    #[serde(default = "one")]
-    pub(super) count: u32,
+    pub(super) count: Option<u32>,
     pub(super) command: Option<String>,
     pub(super) prepare: Option<String>,
     pub(super) ready: Option<String>,
+    #[serde(default)]
+    pub(super) program: BTreeMap<String, NodeProgram>,
     #[serde(default)]
     pub(super) environment: BTreeMap<String, String>,
     #[serde(default = "one_processor")]
@@ -90,6 +103,32 @@ pub(super) struct NodesSpec {
     pub(super) memory_size: Bytes,
     #[serde(default)]
     pub(super) strict_disks: bool,
+}
+
+/// `[group.NAME]`: nodes of one kind.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct GroupSpec {
+    /// Without it there is one node, which has the group's name.
+    pub(super) count: Option<u32>,
+    pub(super) command: Option<String>,
+    pub(super) prepare: Option<String>,
+    pub(super) ready: Option<String>,
+    #[serde(default)]
+    pub(super) program: BTreeMap<String, NodeProgram>,
+    #[serde(default)]
+    pub(super) environment: BTreeMap<String, String>,
+    #[serde(default)]
+    pub(super) leave_out: Vec<String>,
+    /// These replace the cluster's faults, except for those of the network.
+    pub(super) faults: Option<FaultsSpec>,
+}
+
+/// `[floors]`
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct FloorsSpec {
+    pub(super) operations: Option<u32>,
 }
 
 /// The `ID` of `[node.ID]`.
@@ -125,9 +164,11 @@ pub(super) struct NodeSpec {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ClientsSpec {
-    #[serde(default = "three")]
-    pub(super) count: u32,
-    pub(super) model: Model,
+    pub(super) count: Option<u32>,
+    pub(super) model: Option<Model>,
+    pub(super) templates: Option<String>,
+    #[serde(default)]
+    pub(super) share_files: bool,
     pub(super) workload: Option<TransactionKind>,
     pub(super) consistency: Option<Consistency>,
     pub(super) command: Option<String>,
@@ -138,8 +179,7 @@ pub(super) struct ClientsSpec {
     pub(super) operations: Option<Vec<String>>,
     #[serde(default = "few_keys")]
     pub(super) keys: Within<u32>,
-    #[serde(default = "usual_think")]
-    pub(super) think: Within<Nanos>,
+    pub(super) think: Option<Within<Nanos>>,
     #[serde(default = "seconds::<3>", deserialize_with = "single")]
     pub(super) timeout: Nanos,
     /// Where the built-in clients of etcd's API connect, and more of their options.
@@ -154,13 +194,15 @@ pub(super) struct ActionSpec {
     pub(super) count: Within<u32>,
     /// The nodes to choose from; left out: all.
     pub(super) nodes: Option<Vec<u32>>,
+    pub(super) group: Option<String>,
     #[serde(default)]
     pub(super) resets: bool,
+    pub(super) kills: Option<String>,
     pub(super) fails_read: Option<Within<u32>>,
     pub(super) down: Option<Within<Nanos>>,
     pub(super) command: Option<String>,
     pub(super) then: Option<String>,
-    /// Replaces the five fields above, and makes the action a procedure.
+    /// Replaces the six fields above, and makes the action a procedure.
     #[serde(default)]
     pub(super) steps: Vec<StepSpec>,
 }
@@ -171,6 +213,7 @@ pub(super) struct ActionSpec {
 pub(super) struct StepSpec {
     #[serde(default)]
     pub(super) on: StepNodes,
+    pub(super) kills: Option<String>,
     #[serde(default)]
     pub(super) resets: bool,
     pub(super) fails_read: Option<Within<u32>>,
@@ -182,8 +225,8 @@ pub(super) struct StepSpec {
 impl ActionSpec {
     /// The step that the action's own fields describe.
     pub(super) fn own_step(&self) -> StepSpec {
-        let ActionSpec { resets, fails_read, down, command, then, .. } = self.clone();
-        StepSpec { on: StepNodes::One, resets, fails_read, down, command, then }
+        let ActionSpec { resets, kills, fails_read, down, command, then, .. } = self.clone();
+        StepSpec { on: StepNodes::One, resets, kills, fails_read, down, command, then }
     }
 
     pub(super) fn all_steps(&self) -> Vec<StepSpec> {
@@ -194,6 +237,7 @@ impl ActionSpec {
 impl StepSpec {
     pub(super) fn does_something(&self) -> bool {
         self.resets
+            || self.kills.is_some()
             || self.fails_read.is_some()
             || self.down.is_some()
             || self.command.is_some()
@@ -243,12 +287,9 @@ fn default_disk_size() -> Bytes {
     Bytes(default_disk_bytes())
 }
 
-fn one() -> u32 {
-    1
-}
-
-fn three() -> u32 {
-    3
+/// A table whose fields all have defaults.
+fn empty_table<T: DeserializeOwned>() -> T {
+    toml::Table::new().try_into().expect("no field is required")
 }
 
 fn first() -> Within<u32> {
@@ -265,10 +306,6 @@ fn one_processor() -> Choices<u32> {
 
 fn few_keys() -> Within<u32> {
     Within::new(1, 8)
-}
-
-fn usual_think() -> Within<Nanos> {
-    Within::new(Nanos::from_millis(10), Nanos::from_millis(100))
 }
 
 impl ClusterFile {
@@ -308,7 +345,9 @@ impl ClusterFile {
         let none = ActionSpec {
             count: Within::new(0, 3),
             nodes: None,
+            group: None,
             resets: false,
+            kills: None,
             fails_read: None,
             down: None,
             command: None,
@@ -316,30 +355,68 @@ impl ClusterFile {
             steps: Vec::new(),
         };
         let down = Some(Within::new(Nanos::ZERO, self.time_unit * 3));
-        let defaults = [
-            (RESET, ActionSpec { resets: true, ..none.clone() }),
-            (RESTART, ActionSpec { down, ..none }),
+        let nodes = self.node_plans();
+        let mut defaults = vec![
+            (RESET, RESET.to_owned(), ActionSpec { resets: true, ..none.clone() }),
+            (RESTART, RESTART.to_owned(), ActionSpec { down, ..none.clone() }),
         ];
-        let is_wanted = |name: &str| {
-            self.has_default_faults() && !self.leave_out.iter().any(|other| other == name)
+        let programs = nodes.iter().map(NodePlan::programs).filter(|programs| programs.len() > 1);
+        for (name, _) in programs.flatten() {
+            let action = ActionSpec { down, kills: Some(name.clone()), ..none.clone() };
+            defaults.push((KILL, format!("{KILL} {name}"), action));
+        }
+        let mut all = BTreeMap::new();
+        for (kind, name, action) in defaults.into_iter().filter(|_| self.has_default_faults()) {
+            let mut targets = self.targets(&action);
+            targets.retain(|id| !nodes[*id as usize].is_spared(kind));
+            if !targets.is_empty() && !self.leave_out.iter().any(|other| other == kind) {
+                all.insert(name, ActionSpec { nodes: Some(targets), ..action });
+            }
+        }
+        all.extend(self.actions.clone());
+        all
+    }
+
+    /// The nodes from which an action chooses.
+    pub(super) fn targets(&self, action: &ActionSpec) -> Vec<u32> {
+        let kills = Vec::from_iter(action.all_steps().into_iter().filter_map(|step| step.kills));
+        let is_meant = |(node, id): &(NodePlan, u32)| {
+            action.nodes.as_ref().is_none_or(|ids| ids.contains(id))
+                && (action.group.is_none() || action.group == node.group)
+                && kills.iter().all(|name| node.programs().iter().any(|it| it.0 == *name))
         };
-        let defaults = defaults.into_iter().filter(|(name, _)| is_wanted(name));
-        defaults
-            .map(|(name, action)| (name.to_owned(), action))
-            .chain(self.actions.clone())
-            .collect()
+        self.node_plans().into_iter().zip(0..).filter(is_meant).map(|(_, id)| id).collect()
     }
 }
 
 impl ClientsSpec {
+    pub(super) fn has_history(&self) -> bool {
+        self.model.is_some() || self.workload.is_some()
+    }
+
+    pub(super) fn count(&self) -> u32 {
+        self.count.unwrap_or(match (&self.templates, &self.command) {
+            _ if self.has_history() => 3,
+            (Some(_), _) => 1,
+            (None, Some(_)) => 3,
+            (None, None) => 0,
+        })
+    }
+
+    /// Each command of a template is a new process, which costs more than an operation.
+    pub(super) fn think(&self) -> Within<Nanos> {
+        let shortest = Nanos::from_millis(if self.templates.is_some() { 100 } else { 10 });
+        self.think.unwrap_or(Within::new(shortest, shortest * 10))
+    }
+
     /// The kinds of operations that the supervisor can draw for the model, and how many of them it
     /// does by default.
     pub(super) fn known_operations(&self) -> (&'static [&'static str], usize) {
         match self.model {
             _ if self.workload.is_some() => (&[], 0),
-            Model::Register => (&["read", "write", "cas", "add"], 3),
-            Model::Kv => (&["get", "put", "append", "txn"], 3),
-            Model::Etcd => (&[], 0),
+            Some(Model::Register) => (&["read", "write", "cas", "add"], 3),
+            Some(Model::Kv) => (&["get", "put", "append", "txn"], 3),
+            Some(Model::Etcd) | None => (&[], 0),
         }
     }
 }

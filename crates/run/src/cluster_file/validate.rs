@@ -2,16 +2,16 @@
 
 use quorate_engine::Nanos;
 use quorate_engine::document::{Lookalike, Misfit, misfit};
-use quorate_engine::nemesis::{FaultKind, Nemesis};
+use quorate_engine::nemesis::Nemesis;
 use quorate_engine::quantity::Choices;
 use quorate_history::{Model, closest};
 
-use super::toml_tables::{ClusterFile, NodeNumber, RESET, RESTART, StepSpec, output_pattern};
+use super::toml_tables::{ClusterFile, StepSpec, output_pattern};
 use crate::command_placeholders::NAMES;
 use crate::plan::Protocol;
 
 /// Each role's machines have their addresses in one block of 256.
-const MAX_MACHINES: u32 = 250;
+pub(super) const MAX_MACHINES: u32 = 250;
 const MAX_PROCESSORS: u32 = 64;
 const MAX_KEYS: u32 = 10_000;
 const MAX_ACTIONS: u32 = 10_000;
@@ -37,7 +37,7 @@ pub(super) fn require_known(path: &str, kind: &str, name: &str, known: &[&str]) 
     require(known.contains(&name), path, format!("there is no {kind} '{name}'"), remedy)
 }
 
-fn check_pattern(path: &str, pattern: &str) -> Checked {
+pub(super) fn check_pattern(path: &str, pattern: &str) -> Checked {
     if let Some(found) = Lookalike::unseen_in(pattern) {
         let remedy =
             format!("{}; if it is meant, write its number as in \\x{{A0}}", found.remedy());
@@ -65,7 +65,8 @@ impl ClusterFile {
             ("recovery_timeout", self.recovery_timeout),
             ("spin_limit", self.spin_limit),
             ("clients.timeout", self.clients.timeout),
-            ("clients.think", self.clients.think.most.max(Nanos::from_nanos(1))),
+            ("clients.think", self.clients.think().most.max(Nanos::from_nanos(1))),
+            ("settle", self.settle.map_or(Nanos::ZERO, |it| it.most).max(Nanos::from_nanos(1))),
         ];
         for (path, time) in times {
             require(
@@ -81,6 +82,8 @@ impl ClusterFile {
             "the year is out of range",
             "give one from 1971 to 2200",
         )?;
+        self.fails_on.iter().try_for_each(|pattern| check_pattern("fails_on", pattern))?;
+        self.check_machines()?;
         self.check_nodes()?;
         self.check_workload()?;
         self.check_clients()?;
@@ -89,14 +92,7 @@ impl ClusterFile {
         self.check_templates()
     }
 
-    fn check_nodes(&self) -> Checked {
-        let count = self.nodes.count;
-        require(
-            (1..=MAX_MACHINES).contains(&count),
-            "nodes.count",
-            format!("there cannot be {count} nodes"),
-            format!("give 1 to {MAX_MACHINES}"),
-        )?;
+    fn check_machines(&self) -> Checked {
         let fits =
             self.nodes.processors.all().iter().all(|count| (1..=MAX_PROCESSORS).contains(count));
         require(
@@ -116,31 +112,7 @@ impl ClusterFile {
             "nodes.memory_size",
             "the size is out of range",
             "give 64MiB to 1024GiB",
-        )?;
-        for (NodeNumber(id), node) in &self.node {
-            require(
-                *id < count,
-                &format!("node.{id}"),
-                format!("there is no node '{id}'"),
-                format!("the ids go from 0 to {}", count - 1),
-            )?;
-            node.ready
-                .iter()
-                .try_for_each(|ready| check_pattern(&format!("node.{id}.ready"), ready))?;
-        }
-        for id in 0..count {
-            let own = self.node.get(&NodeNumber(id)).and_then(|node| node.command.as_ref());
-            let has_command = own
-                .or(self.nodes.command.as_ref())
-                .is_some_and(|command| !command.trim().is_empty());
-            require(
-                has_command,
-                "nodes.command",
-                format!("node {id} has no command"),
-                "add `command = \"…\"` to [nodes]",
-            )?;
-        }
-        self.nodes.ready.iter().try_for_each(|ready| check_pattern("nodes.ready", ready))
+        )
     }
 
     fn check_workload(&self) -> Checked {
@@ -154,7 +126,7 @@ impl ClusterFile {
             );
         }
         require(
-            clients.model == Model::Kv,
+            clients.model.is_none_or(|model| model == Model::Kv),
             "clients.model",
             "a workload of transactions has the model kv",
             "write `model = \"kv\"`",
@@ -168,9 +140,9 @@ impl ClusterFile {
     }
 
     fn check_clients(&self) -> Checked {
-        let (clients, count) = (&self.clients, self.clients.count);
+        let (clients, count) = (&self.clients, self.clients.count());
         require(
-            (1..=MAX_MACHINES).contains(&count),
+            clients.count.is_none() || (1..=MAX_MACHINES).contains(&count),
             "clients.count",
             format!("there cannot be {count} clients"),
             format!("give 1 to {MAX_MACHINES}"),
@@ -182,7 +154,16 @@ impl ClusterFile {
             "the number is out of range",
             format!("give 1 to {MAX_KEYS}"),
         )?;
-        match (&clients.command, clients.model) {
+        if !clients.has_history() {
+            return self.check_clients_without_model();
+        }
+        require(
+            clients.templates.is_none(),
+            "clients.templates",
+            "the commands of a template record no history",
+            "leave `model` and `workload` out",
+        )?;
+        match (&clients.command, clients.model.unwrap_or(Model::Kv)) {
             (None, Model::Etcd) => {}
             (None, model) => {
                 return misfit(
@@ -230,18 +211,48 @@ impl ClusterFile {
         )
     }
 
+    fn check_clients_without_model(&self) -> Checked {
+        let clients = &self.clients;
+        let for_histories = [
+            ("clients.operations", clients.operations.is_some()),
+            ("clients.protocol", clients.protocol != Protocol::default()),
+            ("clients.endpoints", clients.endpoints.is_some()),
+            ("clients.options", clients.options.is_some()),
+            ("floors.operations", self.floors.operations.is_some()),
+        ];
+        for (path, is_given) in for_histories {
+            let remedy = "add `model` to [clients], or leave the field out";
+            require(!is_given, path, "this field is for clients that record a history", remedy)?;
+        }
+        require(
+            clients.count.is_none() || clients.command.is_some() || clients.templates.is_some(),
+            "clients",
+            "the clients have nothing to do",
+            "add `command`, `templates` or `model`",
+        )
+    }
+
+    /// `table` is the path of the table that has these faults and this `leave_out`, with its dot.
+    pub(super) fn check_kinds(
+        &self,
+        table: &str,
+        nemesis: &Nemesis,
+        leave_out: &[String],
+    ) -> Checked {
+        let names = self.fault_names();
+        if let Some(kind) =
+            nemesis.faults.kinds().into_iter().find(|it| !names.contains(&it.name()))
+        {
+            let what = "this fault needs to know a program's files or messages";
+            misfit(&format!("{table}faults.{}", kind.name()), what, "leave it out")?;
+        }
+        let path = format!("{table}leave_out");
+        leave_out.iter().try_for_each(|name| require_known(&path, "kind of fault", name, &names))
+    }
+
     fn check_faults(&self) -> Checked {
         let nemesis = self.nemesis();
-        let usual = Nemesis::swarm(self.time_unit, self.length).faults.kinds();
-        if let Some(kind) = nemesis.faults.kinds().into_iter().find(|kind| !usual.contains(kind)) {
-            let what = "this fault needs to know a program's files or messages";
-            misfit(&format!("faults.{}", kind.name()), what, "leave it out")?;
-        }
-        let names: Vec<&str> =
-            usual.into_iter().map(FaultKind::name).chain([RESET, RESTART]).collect();
-        self.leave_out
-            .iter()
-            .try_for_each(|name| require_known("leave_out", "kind of fault", name, &names))?;
+        self.check_kinds("", &nemesis, &self.leave_out)?;
         let known: Vec<&str> = nemesis.moments.iter().map(String::as_str).collect();
         let chosen =
             self.triggers.iter().flat_map(|triggers| &triggers.moments).flat_map(Choices::all);
@@ -281,7 +292,7 @@ impl ClusterFile {
                 steps.iter().all(StepSpec::does_something),
                 &path,
                 "the action or one of its steps does nothing",
-                "add `command`, `down`, `then`, `resets` or `fails_read`",
+                "add `command`, `down`, `then`, `kills`, `resets` or `fails_read`",
             )?;
             let fits = action.count.most <= MAX_ACTIONS
                 && steps.iter().filter_map(|step| step.down).all(|down| down.most <= MAX_TIME);
@@ -291,14 +302,21 @@ impl ClusterFile {
                 "its count or time is too large",
                 format!("give at most {MAX_ACTIONS}, and a day"),
             )?;
+            let nodes = self.node_plans();
             let are_nodes =
-                |ids: &Vec<u32>| !ids.is_empty() && ids.iter().all(|id| *id < self.nodes.count);
-            let remedy = format!("name some of 0 to {}", self.nodes.count - 1);
+                |ids: &Vec<u32>| !ids.is_empty() && ids.iter().all(|id| *id < nodes.len() as u32);
+            let remedy = format!("name some of 0 to {}", nodes.len() - 1);
             require(
                 action.nodes.iter().all(are_nodes),
                 &format!("{path}.nodes"),
                 "these are no nodes",
                 remedy,
+            )?;
+            require(
+                !self.targets(action).is_empty(),
+                &path,
+                "no node fits its `nodes`, `group` and `kills`",
+                "name a [group.NAME], and one of its programs; that of `command` is called main",
             )?;
         }
         Ok(())

@@ -35,15 +35,18 @@ impl ClusterFile {
             self.vary.iter().map(|(name, values)| (name.clone(), texts(values))).collect();
         let values = Values {
             machine: Machine::Node(0),
-            count: 1,
+            nodes: &self.node_plans(),
             start: 0,
             seed: 0,
             quorate: "",
             variables: &variables,
             expands_variables: true,
         };
-        let known: Vec<&str> =
-            NAMES.into_iter().chain(self.vary.keys().map(String::as_str)).collect();
+        let of_groups = self.group.keys().flat_map(|group| {
+            ["address", "addresses", "count", "name"].map(|name| format!("{group}.{name}"))
+        });
+        let own = Vec::from_iter(self.vary.keys().cloned().chain(of_groups));
+        let known: Vec<&str> = NAMES.into_iter().chain(own.iter().map(String::as_str)).collect();
         for (path, template) in self.templates() {
             require(
                 !template.contains('\0'),
@@ -90,6 +93,19 @@ impl ClusterFile {
                 (format!("node.{id}.prepare"), &node.prepare),
             ]);
             environments.push((format!("node.{id}"), &node.environment));
+        }
+        let mut programs = vec![("nodes".to_owned(), &nodes.program)];
+        for (name, group) in &self.group {
+            texts.extend([
+                (format!("group.{name}.command"), &group.command),
+                (format!("group.{name}.prepare"), &group.prepare),
+            ]);
+            environments.push((format!("group.{name}"), &group.environment));
+            programs.push((format!("group.{name}"), &group.program));
+        }
+        for (table, programs) in programs {
+            let path = |name| format!("{table}.program.{name}.command");
+            all.extend(programs.iter().map(|(name, program)| (path(name), &program.command)));
         }
         for (name, action) in &self.actions {
             texts.extend([

@@ -12,6 +12,8 @@ use crate::project_folder::Mount;
 pub(crate) struct Config {
     pub(crate) seed: NoiseSeed,
     pub(crate) machines: Vec<MachineConfig>,
+    /// The machines from this one on have their files in common.
+    pub(crate) last_storage: usize,
     pub(crate) network: NetworkConfig,
     pub(crate) disk: DiskConfig,
     pub(crate) file_system: FileSystem,
@@ -56,6 +58,7 @@ impl Config {
         Config {
             seed: NoiseSeed(seed),
             machines: vec![machine(0), machine(1)],
+            last_storage: 1,
             network: NetworkConfig::default(),
             disk: DiskConfig::default(),
             file_system: FileSystem::Posix,

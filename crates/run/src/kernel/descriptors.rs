@@ -13,7 +13,7 @@ use quorate_engine::NodeId;
 
 use super::epoll::{Epoll, Events, Interest, Key, with_synonyms};
 use super::ids::{FileId, IdMap, ProcessId, TimerId};
-use super::output::Output;
+use super::output::{Output, Tee};
 use super::signals::SignalSet;
 
 /// What an `eventfd` holds at most.
@@ -34,6 +34,8 @@ pub(crate) struct OpenFile {
     pub(super) node: NodeId,
     pub(crate) kind: FileKind,
     pub(crate) flags: OFlag,
+    /// It gets a copy of all that is written to the file.
+    pub(crate) tee: Option<Tee>,
     references: u32,
     /// Each epoll that has an interest in it, with the descriptor by which it was added.
     watchers: Vec<(FileId, u32)>,
@@ -81,7 +83,7 @@ impl Descriptors {
     /// Adds an open file with one reference.
     pub(crate) fn add_file(&mut self, id: FileId, node: NodeId, kind: FileKind, flags: OFlag) {
         let (flags, watchers) = (flags & STATUS_FLAGS, Vec::new());
-        self.files.insert(id, OpenFile { node, kind, flags, references: 1, watchers });
+        self.files.insert(id, OpenFile { node, kind, flags, tee: None, references: 1, watchers });
     }
 
     pub(crate) fn retain(&mut self, id: FileId) {

@@ -117,7 +117,9 @@ impl Kernel {
     pub(crate) fn end_process(&mut self, id: ProcessId, status: ExitStatus) {
         let Some(process) = self.processes.get(id).filter(|it| it.is_alive()) else { return };
         let (job, parent, threads) = (process.job, process.parent, process.threads.clone());
-        let node = process.node;
+        let (node, program) = (process.node, process.execution.clone());
+        // A child that was only forked is its parent's business.
+        let has_failed = process.has_executed && !status.is_success();
         self.processes[id].status = Some(status);
         threads.iter().for_each(|thread| self.remove_thread(*thread));
         self.to_kill.push(threads);
@@ -150,7 +152,15 @@ impl Kernel {
         if let Some(status) = self.processes.note_end(job, id, status) {
             self.world.notices.push_back(Notice::Ended { job, status });
             self.kill_job(job);
+        } else if has_failed && self.processes.has_job(job) {
+            self.world.notices.push_back(Notice::ProcessFailed { job, program, status });
         }
+    }
+
+    /// Lets a machine's connections reach only one other machine.
+    pub(crate) fn confine(&mut self, node: NodeId, to: NodeId) {
+        self.world.machines[node.index()].only_peer = Some(to);
+        self.with_network(|net, _| net.reset_connections(node));
     }
 
     /// Ends the run, because a process did something that is not simulated.

@@ -21,24 +21,27 @@ mod lifecycle;
 pub(crate) mod net;
 mod notices;
 mod open_files;
-mod output;
+pub(crate) mod output;
 pub(crate) mod processes;
 pub(crate) mod scheduler;
 pub(crate) mod signals;
 pub(crate) mod timers;
 pub(crate) mod world;
 
-use quorate_engine::{Nanos, NodeId, WorldTime};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use quorate_engine::{Nanos, WorldTime};
 
 pub(crate) use self::config::{Config, MachineConfig};
 use self::descriptors::Descriptors;
-use self::fs::{Mounts, Storage};
+use self::fs::{Mounts, Storage, Storages};
 use self::futexes::Futexes;
 pub(crate) use self::ids::JobId;
 use self::ids::ThreadId;
 use self::ipc::Ipc;
 use self::net::Network;
-pub(crate) use self::notices::{ExitStatus, Notice, OutputStream};
+pub(crate) use self::notices::{Execution, ExitStatus, Notice, OutputStream};
 use self::processes::Processes;
 use self::scheduler::{Scheduler, WaitKey};
 use self::signals::Signals;
@@ -57,8 +60,10 @@ pub(crate) struct Kernel {
     pub(crate) timers: Timers,
     pub(crate) descriptors: Descriptors,
     pub(crate) mounts: Mounts,
-    /// By machine.
-    pub(crate) storage: Vec<Storage>,
+    pub(crate) storage: Storages,
+    /// What programs write to simulated files at these paths is also an output of their jobs. So no
+    /// line is lost to a truncation or to a loss of power.
+    pub(crate) assertion_files: BTreeSet<PathBuf>,
     /// By machine.
     pub(crate) ipc: Vec<Ipc>,
     /// It is changed through [`Kernel::with_network`].
@@ -71,7 +76,6 @@ pub(crate) struct Kernel {
 
 impl Kernel {
     pub(crate) fn new(config: Config) -> Kernel {
-        let nodes = (0..config.machines.len() as u32).map(NodeId);
         let mut kernel = Kernel {
             scheduler: Scheduler::new(config.seed),
             processes: Processes::default(),
@@ -80,7 +84,8 @@ impl Kernel {
             timers: Timers::default(),
             descriptors: Descriptors::default(),
             mounts: Mounts::new(&config),
-            storage: nodes.map(|node| Storage::new(node, &config)).collect(),
+            storage: Storages::new(&config),
+            assertion_files: BTreeSet::new(),
             network: Network::new(config.machines.len()),
             running: None,
             ipc: vec![Ipc::default(); config.machines.len()],

@@ -1,10 +1,11 @@
 //! What the kernel tells the simulation.
 
 use std::fmt;
+use std::sync::Arc;
 
 use nix::libc;
 use nix::sys::signal::Signal;
-use quorate_engine::NodeId;
+use quorate_engine::{NodeId, WorldTime};
 
 use super::ids::JobId;
 use crate::machine_settings::Moment;
@@ -22,9 +23,16 @@ pub(crate) enum Notice {
         job: JobId,
         status: ExitStatus,
     },
+    /// A process has failed, and its job goes on.
+    ProcessFailed {
+        job: JobId,
+        program: Arc<Execution>,
+        status: ExitStatus,
+    },
     /// A job takes connections or datagrams from other machines.
     Listening {
         job: JobId,
+        program: Arc<Execution>,
     },
     Moment {
         node: NodeId,
@@ -38,6 +46,17 @@ pub(crate) enum Notice {
 pub(crate) enum OutputStream {
     Output,
     Error,
+    /// What the job writes to a file of [`Kernel::assertion_files`](super::Kernel).
+    Assertions,
+}
+
+/// The program that a process has executed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Execution {
+    pub(crate) name: String,
+    /// As in `/proc/PID/cmdline`, before the program could change them.
+    pub(crate) arguments: Vec<u8>,
+    pub(crate) began: WorldTime,
 }
 
 /// A program did something that is not simulated.
@@ -72,6 +91,11 @@ impl ExitStatus {
 
     pub(crate) fn is_success(self) -> bool {
         self.0 == 0
+    }
+
+    /// Whether it is one of the signals by which a process is told to end.
+    pub(crate) fn is_requested(self) -> bool {
+        [libc::SIGKILL, libc::SIGTERM, libc::SIGINT, libc::SIGHUP].contains(&self.0)
     }
 
     /// `None` if a signal has ended the process.

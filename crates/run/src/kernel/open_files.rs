@@ -1,5 +1,7 @@
 //! Opens and closes files of every kind, and tells those who wait for them.
 
+use std::path::Path;
+
 use nix::fcntl::OFlag;
 use nix::libc::{EPOLLIN, EPOLLOUT, IN_OPEN};
 use quorate_engine::NodeId;
@@ -8,8 +10,9 @@ use super::Kernel;
 use super::descriptors::{FileKind, MAX_EVENT_COUNT};
 use super::epoll::{Events, Interest, Key, with_synonyms};
 use super::fs::{InodeId, LockOwner};
-use super::ids::{FileId, ProcessId};
+use super::ids::{FileId, JobId, ProcessId};
 use super::net::{Network, Socket};
+use super::output::Tee;
 use super::scheduler::WaitKey;
 use super::signals::SignalSet;
 use super::world::World;
@@ -27,6 +30,13 @@ impl Kernel {
         self.storage[node.index()].open(id, inode);
         self.report_use(node, inode, flags, IN_OPEN);
         id
+    }
+
+    /// Makes what is written to an open file an output of a job, if it is a file for assertions.
+    pub(crate) fn tee_assertions(&mut self, file: FileId, path: &Path, job: JobId) {
+        if self.assertion_files.contains(path) {
+            self.descriptors[file].tee = Some(Tee::new(job));
+        }
     }
 
     /// Makes the open file of a socket of the network.
@@ -52,7 +62,8 @@ impl Kernel {
     }
 
     pub(crate) fn release_file(&mut self, id: FileId) {
-        let Some(file) = self.descriptors.release(id) else { return };
+        let Some(mut file) = self.descriptors.release(id) else { return };
+        self.world.notices.extend(file.tee.take().into_iter().flat_map(Tee::close));
         match file.kind {
             FileKind::Inode => {
                 self.release_locks(file.node, id, LockOwner::File(id));

@@ -1,6 +1,10 @@
 //! Cuts what a job prints into lines.
 
-use super::ids::JobId;
+use std::collections::BTreeMap;
+
+use serde::de::IgnoredAny;
+
+use super::ids::{JobId, ProcessId, ThreadId};
 use super::notices::{Notice, OutputStream};
 
 /// A longer line is reported in parts.
@@ -57,6 +61,32 @@ impl Output {
         let line = Some(std::mem::take(&mut self.line)).filter(|line| !line.is_empty())?;
         let line = String::from_utf8_lossy(&line).trim_end_matches(['\n', '\r']).to_owned();
         Some(Notice::Output { job: self.job, stream: self.stream, line })
+    }
+}
+
+/// Makes lines of what is written to a file of assertions.
+#[derive(Clone, Debug)]
+pub(crate) struct Tee {
+    job: JobId,
+    /// An SDK may write a line in many parts, without a lock. The first threads of all processes
+    /// have one entry, since a script may let several programs write one line.
+    by_thread: BTreeMap<Option<ThreadId>, Output>,
+}
+
+impl Tee {
+    pub(super) fn new(job: JobId) -> Tee {
+        Tee { job, by_thread: BTreeMap::new() }
+    }
+
+    pub(crate) fn output_of(&mut self, process: ProcessId, thread: ThreadId) -> &mut Output {
+        let output = self.by_thread.entry(Some(thread).filter(|it| *it != process.first_thread()));
+        output.or_insert_with(|| Output::new(self.job, OutputStream::Assertions))
+    }
+
+    /// The last lines that lack only their newline. A process may have ended within the others.
+    pub(super) fn close(self) -> impl Iterator<Item = Notice> {
+        let is_whole = |it: &Output| serde_json::from_slice::<IgnoredAny>(&it.line).is_ok();
+        self.by_thread.into_values().filter(is_whole).filter_map(|mut output| output.flush())
     }
 }
 

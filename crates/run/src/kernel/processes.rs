@@ -2,6 +2,7 @@
 
 use std::ops::{Index, IndexMut};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use nix::errno::Errno;
 use nix::libc;
@@ -10,7 +11,7 @@ use quorate_engine::{Nanos, NodeId};
 use super::credentials::Credentials;
 use super::fs::{Directory, InodeId};
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
-use super::notices::ExitStatus;
+use super::notices::{Execution, ExitStatus};
 
 /// Ids of threads and processes begin above this one.
 const FIRST_ID: u32 = 100;
@@ -39,6 +40,7 @@ pub(crate) struct Process {
     pub(crate) job: JobId,
     /// The last part of its program's path.
     pub(crate) name: String,
+    pub(crate) execution: Arc<Execution>,
     pub(crate) parent: Option<ProcessId>,
     pub(crate) group: u32,
     pub(crate) session: u32,
@@ -112,6 +114,7 @@ impl Processes {
             node,
             job,
             name: "sh".to_owned(),
+            execution: Arc::default(),
             parent: None,
             group: id.0,
             session: id.0,
@@ -236,6 +239,16 @@ impl Processes {
         }
         let is_left = self.processes.values().any(|other| other.job == id && other.is_alive());
         (!is_left).then(|| job.status.unwrap_or(status))
+    }
+
+    /// Whether a process of a job runs a program with these arguments.
+    pub(crate) fn runs(&self, job: JobId, arguments: &[u8]) -> bool {
+        let mut living = self.processes.values().filter(|it| it.job == job && it.is_alive());
+        living.any(|it| it.has_executed && it.execution.arguments == arguments)
+    }
+
+    pub(super) fn has_job(&self, job: JobId) -> bool {
+        self.jobs.contains_key(&job)
     }
 
     pub(super) fn input_of(&self, job: JobId) -> Option<FileId> {

@@ -36,6 +36,8 @@ pub(super) struct Machine {
     pub(super) clocks: Clocks,
     pub(super) has_power: bool,
     pub(super) is_paused: bool,
+    /// All other machines refuse its connections and datagrams.
+    pub(super) only_peer: Option<NodeId>,
     /// The source of all randomness that programs see.
     random: Stream,
 }
@@ -72,6 +74,7 @@ impl World {
             clocks: Clocks::new(&config.machines[node].clock, config.start_date),
             has_power: true,
             is_paused: false,
+            only_peer: None,
             random: Stream::new(config.seed, "random", node as u64, 0),
         };
         World {
@@ -103,6 +106,10 @@ impl World {
 
     pub(super) fn has_power(&self, node: NodeId) -> bool {
         self.machines[node.index()].has_power
+    }
+
+    pub(super) fn refuses(&self, from: NodeId, to: NodeId) -> bool {
+        from != to && self.machines[from.index()].only_peer.is_some_and(|peer| peer != to)
     }
 
     pub(crate) fn random(&mut self, node: NodeId) -> &mut Stream {

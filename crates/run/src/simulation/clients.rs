@@ -18,7 +18,9 @@ use crate::plan::{Plan, Protocol};
 const BACK_OFF: Nanos = Nanos::from_millis(100);
 /// A client that ends this often without ever printing a line is taken to be broken.
 const MAX_SILENT_STARTS: u32 = 20;
-const FINISH: &[u8] = b"finish\n";
+/// A client leaves a node in the last reads after this many errors in a row.
+const MAX_MISSES: u32 = 12;
+pub(super) const FINISH: &[u8] = b"finish\n";
 
 type Event = Map<String, Value>;
 
@@ -35,7 +37,12 @@ pub(super) struct Client {
     open: BTreeMap<u64, (u64, u64, Event)>,
     /// How many operations of its final round were answered, once that has begun.
     final_round: Option<u32>,
+    /// The nodes at which it has yet to read in the last reads, the next one last.
+    unvisited: Vec<NodeId>,
+    /// While it reaches only one node, how many operations in a row have failed there.
+    misses: Option<u32>,
     is_done: bool,
+    has_succeeded: bool,
     has_printed: bool,
     /// The errors that it has answered with, and what its earlier processes printed.
     last_lines: LastLines,
@@ -51,7 +58,10 @@ impl Client {
             turn: 0,
             open: BTreeMap::new(),
             final_round: None,
+            unvisited: Vec::new(),
+            misses: None,
             is_done: false,
+            has_succeeded: false,
             has_printed: false,
             last_lines: LastLines::default(),
         }
@@ -80,6 +90,7 @@ impl Simulation<'_> {
             // A late answer would be mistaken for that of the next operation.
             self.kernel.kill_job(job);
             self.jobs.remove(&job);
+            client.misses = client.misses.map(|_| MAX_MISSES);
             self.give_up(index, &format!("no answer within {}", self.plan.clients.timeout));
         }
         self.advance_client(index)
@@ -109,10 +120,12 @@ impl Simulation<'_> {
             }
             (Protocol::Operations, None) => Some(self.workload.draw(&mut client.chance)),
             (Protocol::Operations, Some(number)) => {
-                self.workload.final_operation(number, &mut client.chance)
+                let is_write = number == plan.keys && plan.workload.is_none();
+                let leaves = client.misses.is_some_and(|misses| is_write || misses >= MAX_MISSES);
+                self.workload.final_operation(number, &mut client.chance).filter(|_| !leaves)
             }
         };
-        let Some(operation) = operation else { return self.set_done(index) };
+        let Some(operation) = operation else { return self.visit_next_node(index) };
         self.kernel.write_input(job, format!("{operation}\n").as_bytes());
         self.invoke(index, 0, 0, event(json!({ "type": "invoke", "op": operation })));
         self.wake_after(index, plan.timeout);
@@ -128,10 +141,57 @@ impl Simulation<'_> {
         }
     }
 
+    /// Repeats the final round, and then reads at each node. A client chooses its node itself, so
+    /// all others refuse it meanwhile. That is only a fault of the network, and so suits any client.
+    pub(super) fn read_again(&mut self) -> RunResult {
+        let (nodes, count) = (self.node_ids(), self.clients.len());
+        let visits = self.nodes.len() > 1 && self.plan.clients.protocol == Protocol::Operations;
+        for node in nodes.filter(|_| visits) {
+            self.clients[node.index() % count].unvisited.push(node);
+        }
+        for index in 0..count {
+            (self.clients[index].final_round, self.clients[index].is_done) = (Some(0), false);
+            self.wake_after(index, Nanos::ZERO);
+        }
+        Ok(())
+    }
+
+    fn visit_next_node(&mut self, index: usize) -> RunResult {
+        let client = &mut self.clients[index];
+        let Some(next) = client.unvisited.pop() else { return self.set_done(index) };
+        (client.final_round, client.misses) = (Some(0), Some(0));
+        let node = client.node;
+        self.kernel.confine(node, next);
+        self.note_step(node, format!("reaches only {} from now on", self.plan.name_of(next)));
+        self.wake_after(index, BACK_OFF);
+        Ok(())
+    }
+
+    /// Whether a client has not yet got the answers that the cluster owes it.
+    pub(super) fn has_waiting_client(&self) -> bool {
+        self.clients.iter().any(|client| !client.is_done && client.misses.is_none())
+    }
+
+    /// The time for the last reads is over, while clients read at single nodes.
+    pub(super) fn end_visits(&mut self) -> RunResult {
+        for client in &mut self.clients {
+            (client.unvisited, client.misses) = (Vec::new(), Some(MAX_MISSES));
+        }
+        self.after(self.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::LastReads));
+        Ok(())
+    }
+
     fn set_done(&mut self, index: usize) -> RunResult {
         self.clients[index].is_done = true;
-        let are_done = self.clients.iter().all(|client| client.is_done);
-        if are_done && self.phase == Phase::Recovery { self.begin_check() } else { Ok(()) }
+        if self.clients.iter().all(|client| client.is_done) { self.end_round() } else { Ok(()) }
+    }
+
+    fn count_success(&mut self, index: usize) {
+        self.answered_under_faults += u32::from(self.phase == Phase::Faults);
+        self.clients[index].has_succeeded = true;
+        if self.phase == Phase::WarmUp && self.clients.iter().all(|client| client.has_succeeded) {
+            self.after(Nanos::ZERO, ScheduledEvent::EndOf(Phase::WarmUp));
+        }
     }
 
     /// `own_client` and `own_id` are the numbers that the program uses.
@@ -147,6 +207,11 @@ impl Simulation<'_> {
     }
 
     fn record(&mut self, node: NodeId, client: u64, id: u64, event: Event) {
+        let index = self.clients.iter().position(|client| client.node == node);
+        index
+            .filter(|_| event.get("type").is_some_and(|it| it == "ok"))
+            .into_iter()
+            .for_each(|it| self.count_success(it));
         self.history.push(self.kernel.now(), client, id, event);
         self.kernel.world.trace.step(self.kernel.now(), node, Kind::Operation { id }, |_| {});
     }
@@ -181,7 +246,7 @@ impl Simulation<'_> {
             let node = self.clients[index].node;
             // An excerpt leaves out the codes of colors, which may be the cause here.
             let line = line.replace('\u{1b}', "\\u{1b}");
-            let (name, line) = (self.plan.machine(node).name(), excerpt(&line, QUOTED_CHARACTERS));
+            let (name, line) = (self.plan.name_of(node), excerpt(&line, QUOTED_CHARACTERS));
             let text = format!(
                 "the client {name} has printed `{line}`, but {why}; a client answers each line of its input with one line \
                  such as {{\"type\":\"ok\",\"result\":{{\"value\":1}}}} or {{\"type\":\"info\",\"error\":\"timeout\"}}, \
@@ -203,7 +268,7 @@ impl Simulation<'_> {
         let (field, empty) = if is_ok { ("result", json!({})) } else { ("error", json!("")) };
         let content = answer.remove(field).filter(|content| !content.is_null()).unwrap_or(empty);
         if is_ok {
-            check_result(self.plan.clients.model, operation, &content)?;
+            check_result(self.plan.clients.model(), operation, &content)?;
         }
         match content.as_str() {
             Some(error) => client.last_lines.push(error),
@@ -213,6 +278,7 @@ impl Simulation<'_> {
         let checked = self.history.check_answer(invocation.clone(), answer.clone());
         checked.map_err(|problem| format!("that does not answer {operation}: {problem}"))?;
         client.final_round.iter_mut().for_each(|answered| *answered += u32::from(is_ok));
+        client.misses = client.misses.map(|it| if is_ok && it < MAX_MISSES { 0 } else { it + 1 });
         let think =
             if client.final_round.is_some() { Nanos::ZERO } else { self.plan.clients.think };
         let (node, pause) = (client.node, client.chance.between(Nanos::ZERO, think));
@@ -235,7 +301,7 @@ impl Simulation<'_> {
                     client.open.get(&own_id).ok_or("no operation with this id is open")?;
                 if let (Some("ok"), Some(operation)) = (kind, invocation.get("op")) {
                     let result = event.get("result").unwrap_or(&Value::Null);
-                    check_result(self.plan.clients.model, operation, result)?;
+                    check_result(self.plan.clients.model(), operation, result)?;
                 }
                 if kind != Some("watch") {
                     client.open.remove(&own_id);
@@ -264,7 +330,7 @@ impl Simulation<'_> {
             step.error = Some(status.to_string())
         });
         if !client.has_printed && client.starts >= MAX_SILENT_STARTS {
-            let name = self.plan.machine(node).name();
+            let name = self.plan.name_of(node);
             let text = format!(
                 "the client {name} keeps ending with {status}, and never answers; correct its command{}",
                 lines.quoted()
@@ -274,17 +340,17 @@ impl Simulation<'_> {
         if client.is_done || (is_finished && self.plan.clients.protocol == Protocol::Events) {
             return self.set_done(index);
         }
-        client.last_lines = lines;
+        (client.last_lines, client.misses) = (lines, client.misses.map(|_| MAX_MISSES));
         self.give_up(index, &format!("the client has ended with {status}"));
         self.wake_after(index, BACK_OFF * 5);
         Ok(())
     }
 
-    pub(super) fn clients_not_done(&self) -> EarlyExit {
-        let client =
-            self.clients.iter().find(|client| !client.is_done).expect("the run would be over");
-        let (name, timeout) =
-            (self.plan.machine(client.node).name(), self.plan.machines.recovery_timeout);
+    /// What a client waits for, and what it has printed. The error says that it is broken.
+    pub(super) fn unfinished_client(&self) -> Result<(String, String), EarlyExit> {
+        let client = self.clients.iter().find(|client| !client.is_done && client.misses.is_none());
+        let client = client.expect("the run would be over");
+        let name = self.plan.name_of(client.node);
         let printed = client.job.and_then(|job| self.jobs.get(&job)).map(|job| &job.last_lines);
         let lines =
             printed.filter(|lines| !lines.is_empty()).unwrap_or(&client.last_lines).quoted();
@@ -292,12 +358,9 @@ impl Simulation<'_> {
             let text = format!(
                 "the client {name} has never answered; let it flush its output after each line{lines}"
             );
-            return EarlyExit::CannotRun(text);
+            return Err(EarlyExit::CannotRun(text));
         }
-        let text = format!(
-            "{timeout} after the faults had ended, the client {name} had not got its last answers{lines}"
-        );
-        EarlyExit::NoRecovery(text)
+        Ok((format!("the client {name} had not got its last answers"), lines))
     }
 }
 

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use quorate_engine::NodeId;
 use quorate_engine::trace::{Kind, Output};
 
+use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, is_chatter};
 use super::{Phase, RunResult, Simulation};
 use crate::TEMPORARY_FOLDERS;
 use crate::command_placeholders::{Machine, Values};
-use crate::early_exit::{EarlyExit, LastLines};
+use crate::early_exit::{EarlyExit, LastLines, quote};
 use crate::kernel::{ExitStatus, JobId, OutputStream};
 use crate::plan::Plan;
 use crate::tracee::Program;
@@ -45,6 +46,11 @@ pub(super) enum Role {
     Check,
     /// Has the client's index among the running clients.
     Client(usize),
+    /// The command of a client without a model, and that of one with a test template.
+    Driver,
+    Entrypoint,
+    /// Has the command's position in the template.
+    Template(usize),
     Action,
 }
 
@@ -58,12 +64,11 @@ impl Simulation<'_> {
         start: u32,
     ) -> Result<JobId, EarlyExit> {
         let (plan, machine) = (self.plan, self.plan.machine(node));
-        let (count, seed) = (plan.nodes.len() as u32, plan.workload_seed.0);
         let values = Values {
             machine,
-            count,
+            nodes: &plan.nodes,
             start,
-            seed,
+            seed: plan.workload_seed.0,
             quorate: &self.quorate,
             variables: &plan.variables,
             expands_variables: !plan.is_legacy(),
@@ -78,6 +83,8 @@ impl Simulation<'_> {
         let mut environment: BTreeMap<_, _> =
             ENVIRONMENT.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         environment.insert("PATH".to_owned(), search_path(plan));
+        environment.insert(FOLDER_VARIABLE.to_owned(), FOLDER.to_owned());
+        environment.insert(FILE_VARIABLE.to_owned(), format!("{FOLDER}/{FILE_NAME}"));
         let own = match machine {
             Machine::Node(_) => &plan.nodes[node.index()].environment,
             Machine::Client(_) => &plan.clients.environment,
@@ -85,13 +92,15 @@ impl Simulation<'_> {
         for (name, value) in own {
             environment.insert(name.clone(), expand(value)?);
         }
+        let in_folder = Path::new(&environment[FOLDER_VARIABLE]).join(FILE_NAME);
+        self.kernel.assertion_files.extend([in_folder, (&environment[FILE_VARIABLE]).into()]);
         let program = Program {
             command: expand(command)?,
             directory: plan.directory.clone(),
             shown_directory: plan.shown_directory(),
             environment,
         };
-        let job = self.supervisor.spawn(&mut self.kernel, node, &program, matches!(role, Role::Client(_))).map_err(
+        let job = self.supervisor.spawn(&mut self.kernel, node, &program, matches!(role, Role::Client(_) | Role::Driver)).map_err(
             |error| {
                 EarlyExit::CannotRun(format!(
                     "cannot start a command in {}: {error}; check the permissions of the folder, and the length of the command",
@@ -99,12 +108,14 @@ impl Simulation<'_> {
                 ))
             },
         )?;
-        let kind = match role {
-            Role::Node | Role::Client(_) => {
-                Kind::Boot { incarnation: start + 1, name: Some(machine.name()) }
-            }
-            _ => Kind::Run,
+        let is_boot = match role {
+            Role::Node => self.nodes[node.index()].jobs().is_empty(),
+            Role::Client(_) => true,
+            Role::Driver | Role::Entrypoint | Role::Template(_) => self.used_clients.insert(node),
+            _ => false,
         };
+        let boot = || Kind::Boot { incarnation: start + 1, name: Some(plan.name_of(node)) };
+        let kind = if is_boot { boot() } else { Kind::Run };
         self.kernel.world.trace.step(self.kernel.now(), node, kind, |step| {
             step.notes.push(format!("runs {}", program.command).into())
         });
@@ -120,23 +131,32 @@ impl Simulation<'_> {
     ) -> RunResult {
         let Some(job) = self.jobs.get_mut(&id) else { return Ok(()) };
         let (node, role) = (job.node, job.role);
-        if let (Role::Client(client), OutputStream::Output) = (role, stream) {
-            return self.handle_client_line(client, &line);
+        match (role, stream) {
+            (_, OutputStream::Assertions) => return self.handle_sdk_line(node, role, &line),
+            (_, OutputStream::Output) if is_chatter(&line) => return Ok(()),
+            (Role::Client(client), OutputStream::Output) => {
+                return self.handle_client_line(client, &line);
+            }
+            _ => {}
         }
         job.last_lines.push(&line);
         let output = if stream == OutputStream::Output { Output::Stdout } else { Output::Stderr };
         self.kernel.world.trace.step(self.kernel.now(), node, Kind::Run, |step| {
             step.output.push(output(line.clone()))
         });
-        if role == Role::Node && self.nodes[node.index()].is_ready_by(&line) {
-            self.set_ready(node)?;
+        self.has_checked |= self.fails_on.is_some();
+        if self.fails_on.as_ref().is_some_and(|pattern| pattern.is_match(&line)) {
+            let (name, line) = (self.plan.name_of(node), quote(&line));
+            let lines = self.jobs[&id].last_lines.quoted();
+            return Err(EarlyExit::ForbiddenOutput(format!("{name} has printed: {line}{lines}")));
         }
+        self.handle_line_of_node(id, &line);
         self.reach(node, |waiting| waiting.is_for_line(&line))
     }
 
     pub(super) fn handle_end(&mut self, id: JobId, status: ExitStatus) -> RunResult {
         let Some(job) = self.jobs.remove(&id) else { return Ok(()) };
-        let name = self.plan.machine(job.node).name();
+        let name = self.plan.name_of(job.node);
         let remedy = match self.plan.is_replay {
             true => {
                 "install or build what it lacks, name the folder of the programs with --directory, \
@@ -153,18 +173,25 @@ impl Simulation<'_> {
                 Err(fails(&format!("a command on {name}")))
             }
             Role::Prepare if !status.is_success() => Err(fails(&format!("`prepare` on {name}"))),
+            Role::Setup if !status.is_success() && self.phase > Phase::Setup => {
+                let lines = job.last_lines.explanation();
+                Err(EarlyExit::CommandFailed(format!("`setup` has ended with {status}{lines}")))
+            }
             Role::Setup if !status.is_success() => Err(fails("`setup`")),
             Role::Check if !status.is_success() => Err(EarlyExit::CheckFailed(format!(
                 "`check` has ended with {status}{}",
                 job.last_lines.quoted()
             ))),
             Role::Check => {
-                self.phase = Phase::Over;
+                (self.phase, self.has_checked) = (Phase::Over, true);
                 Ok(())
             }
             Role::Prepare => self.start_node(job.node),
-            Role::Setup => self.begin_faults(),
-            Role::Node => self.handle_end_of_node(&job, status),
+            Role::Setup => self.begin_warm_up(),
+            Role::Node => self.handle_end_of_node(id, &job, status),
+            Role::Driver | Role::Entrypoint | Role::Template(_) => {
+                self.handle_end_of_driver(&job, status)
+            }
             Role::Client(client) => self.handle_end_of_client(client, job.last_lines, status),
             Role::Action => self.handle_end_of_step(job.node, Some(status)),
         }

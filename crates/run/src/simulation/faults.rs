@@ -59,11 +59,13 @@ impl Simulation<'_> {
         node: NodeId,
         is_for_it: impl Fn(&PendingTrigger) -> bool,
     ) -> RunResult {
-        if node.index() >= self.nodes.len() {
+        let (plan, Some(own)) = (self.plan, self.plan.nodes.get(node.index())) else {
             return Ok(());
-        }
+        };
         let is_due = |waiting: &mut PendingTrigger| {
-            waiting.left = waiting.left.saturating_sub(is_for_it(waiting).into());
+            let counts = is_for_it(waiting)
+                && !own.is_spared(plan.world.faults[waiting.number].fault.kind());
+            waiting.left = waiting.left.saturating_sub(counts.into());
             waiting.left == 0
         };
         for PendingTrigger { number, .. } in self.waiting.extract_if(.., is_due).collect::<Vec<_>>()
@@ -83,7 +85,8 @@ impl Simulation<'_> {
         for id in victims(&planned.fault) {
             self.jobs.retain(|_, job| job.node != *id);
             let node = &mut self.nodes[id.index()];
-            (node.job, node.holds) = (None, node.holds + 1);
+            node.programs.iter_mut().for_each(|program| program.job = None);
+            node.holds += 1;
             self.handle_end_of_step(*id, None)?;
         }
         if let Some(lasts) = planned.fault.duration() {
@@ -97,7 +100,7 @@ impl Simulation<'_> {
         let Some(planned) = self.faults.remove(&number) else { return Ok(()) };
         self.record_scheduled(&planned, false);
         self.kernel.end_fault(number);
-        victims(&planned.fault).iter().try_for_each(|node| self.release(*node))
+        victims(&planned.fault).iter().try_for_each(|node| self.release(*node, None))
     }
 
     pub(super) fn heal(&mut self) -> RunResult {
@@ -120,6 +123,7 @@ impl Simulation<'_> {
         if begins {
             self.history.fault(self.kernel.now(), &fault);
         }
+        let text = self.plan.with_names(&text);
         let kind =
             || if begins { Kind::Fault { fault, text } } else { Kind::FaultOver { fault, text } };
         self.kernel.world.trace.event(self.kernel.now(), kind);

@@ -21,7 +21,7 @@ impl HistoryLines {
             source["workload"] = json!(workload);
             source["consistency"] = json!(plan.consistency.unwrap_or_default());
         }
-        let header = json!({ "format": "quorate-history", "version": 1, "model": plan.model, "source": source });
+        let header = json!({ "format": "quorate-history", "version": 1, "model": plan.model(), "source": source });
         HistoryLines { header: format!("{header}\n"), events: String::new(), operations: 0 }
     }
 

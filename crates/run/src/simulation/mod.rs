@@ -2,30 +2,37 @@
 //! has to recover.
 
 mod answers;
+mod assertions;
 mod clients;
 mod command_execution;
+mod drivers;
+mod failed_processes;
 mod faults;
 mod history;
 mod node_lifecycle;
 mod operator_actions;
+mod phases;
 mod workload;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_engine::campaign::{Outcome, owned_names};
+use quorate_engine::campaign::{NO_CHECK, Outcome, STAYED_DOWN, owned_names};
 use quorate_engine::stopwatch::{self, CpuStopwatch};
 use quorate_engine::trace::Kind;
 use quorate_engine::{Cancellation, EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
+use regex_lite::Regex;
 
 use self::clients::Client;
-use self::command_execution::{Job, Role};
+use self::command_execution::Job;
+use self::drivers::Drivers;
 use self::faults::PendingTrigger;
 use self::history::HistoryLines;
 use self::node_lifecycle::Node;
 use self::operator_actions::StepId;
+use self::phases::Phase;
 use self::workload::Workload;
 use crate::early_exit::EarlyExit;
 use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
@@ -36,21 +43,10 @@ use crate::supervisor::Supervisor;
 /// A run may have this many steps, and as many more for each second in which faults strike.
 const STEP_BUDGET: u64 = 5_000_000;
 const STEPS_PER_SECOND: u64 = 250_000;
+/// Why a run that misses its floor is empty.
+const FEW_ANSWERS: &str = "too few operations were answered while faults struck";
 /// How often the budget is checked.
 const BUDGET_INTERVAL: Nanos = Nanos::from_millis(100);
-
-/// The phase of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Phase {
-    Starting,
-    Setup,
-    Faults,
-    /// The faults are over, and a procedure is not.
-    Healed,
-    Recovery,
-    Check,
-    Over,
-}
 
 /// A scheduled event.
 #[derive(Debug)]
@@ -68,8 +64,13 @@ enum ScheduledEvent {
     ActionCommand(StepId, NodeId),
     /// The timeout of a node that was asked to stop has passed.
     Kill(JobId),
-    /// One hold on a node ends.
-    Release(NodeId),
+    /// One hold on a node ends, or on the program at this position.
+    Release(NodeId, Option<usize>),
+    /// A job has had the time to replace a process that has failed with its disk.
+    Abandoned(JobId),
+    /// The next driver of the template starts, or its next `anytime_` command.
+    Driver,
+    Anytime,
     /// A client continues, unless a later turn has superseded the one with this number.
     Client(usize, u64),
 }
@@ -97,6 +98,16 @@ struct Simulation<'a> {
     unfinished_nodes: BTreeMap<usize, usize>,
     workload: Workload,
     history: HistoryLines,
+    drivers: Drivers,
+    /// The clients' machines on which a command has run.
+    used_clients: BTreeSet<NodeId>,
+    fails_on: Option<Regex>,
+    /// Whether a program has said that the setup is complete.
+    is_set_up: bool,
+    /// Whether anything but a history could have failed the run.
+    has_checked: bool,
+    answered_under_faults: u32,
+    marks: BTreeMap<String, u64>,
 }
 
 /// How a plan is run.
@@ -156,12 +167,17 @@ impl<'a> Simulation<'a> {
     fn new(plan: &'a Plan, options: Options<'_>) -> io::Result<Simulation<'a>> {
         let quorate = std::env::current_exe()?;
         let machine = |(clock, node): (&quorate_engine::NodeConfig, u32)| {
-            let machine = plan.machine(NodeId(node));
-            MachineConfig { name: machine.name(), address: machine.address(), clock: clock.clone() }
+            let (name, address) =
+                (plan.name_of(NodeId(node)), plan.machine(NodeId(node)).address());
+            MachineConfig { name, address, clock: clock.clone() }
         };
         let config = Config {
             seed: NoiseSeed(plan.world.noise_seed.0),
             machines: plan.world.nodes.iter().zip(0..).map(machine).collect(),
+            last_storage: match plan.clients.share_files {
+                true => plan.nodes.len(),
+                false => plan.world.nodes.len() - 1,
+            },
             network: plan.world.network.clone(),
             disk: plan.world.disk.clone(),
             file_system: plan.machines.file_system,
@@ -178,6 +194,7 @@ impl<'a> Simulation<'a> {
             unlisted: plan.unlisted.iter().map(|name| plan.directory.join(name)).collect(),
             is_traced: options.is_traced,
         };
+        let with_history = plan.clients.running.iter().filter(|_| plan.clients.has_history());
         Ok(Simulation {
             plan,
             quorate: plan.shown_program(&quorate).display().to_string(),
@@ -190,13 +207,20 @@ impl<'a> Simulation<'a> {
             phase: Phase::Starting,
             healed: WorldTime::ZERO,
             nodes: plan.nodes.iter().map(Node::new).collect(),
-            clients: plan.clients.running.iter().map(|id| Client::new(plan, *id)).collect(),
+            clients: Vec::from_iter(with_history.map(|id| Client::new(plan, *id))),
             jobs: BTreeMap::new(),
             faults: BTreeMap::new(),
             waiting: Vec::new(),
             unfinished_nodes: BTreeMap::new(),
             workload: Workload::new(&plan.clients),
             history: HistoryLines::new(&plan.clients),
+            drivers: Drivers::new(plan),
+            used_clients: BTreeSet::new(),
+            fails_on: plan.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
+            is_set_up: false,
+            has_checked: false,
+            answered_under_faults: 0,
+            marks: BTreeMap::new(),
         })
     }
 
@@ -215,14 +239,15 @@ impl<'a> Simulation<'a> {
             self.leave_nodes_in(folder).map_err(cannot)
         };
         let core_files = options.until.map_or(Ok(Vec::new()), |(_, folder)| leave(folder))?;
-        let history = self
-            .history
-            .read()
+        let history = (self.plan.clients.has_history().then(|| self.history.read()).transpose())
             .map_err(|error| format!("the clients' events are no history: {error}; let them print the events of docs/formats.md"))?;
         let (kernel, mut outcome) = (&mut self.kernel, Outcome::default());
         outcome.failure = failure.map(|failure| failure.at(kernel.now(), self.supervisor.stops()));
         (outcome.trace_hash, outcome.events) = (kernel.world.hash, self.supervisor.stops());
         outcome.lived = kernel.now().since(WorldTime::ZERO);
+        let lost = self.nodes.iter().filter(|node| node.is_lost).count() as u64;
+        kernel.world.faults.count_name(STAYED_DOWN, lost);
+        outcome.marks = self.marks;
         outcome.faults = owned_names(kernel.world.faults.counts().clone());
         outcome.took_effect = (0..self.plan.world.faults.len())
             .map(|number| kernel.world.faults.has_had_effect(number))
@@ -230,13 +255,20 @@ impl<'a> Simulation<'a> {
         outcome.trace = kernel.world.trace.take();
         // The programs end before the checker takes its memory.
         drop((self.supervisor, self.kernel));
-        let has_lost_node = self.nodes.iter().any(|node| node.is_lost);
-        outcome.judge(history, if has_lost_node { WorldTime::ZERO } else { self.healed });
+        match history {
+            Some(history) => {
+                outcome.judge(history, if lost > 0 { WorldTime::ZERO } else { self.healed });
+                let is_below = self.answered_under_faults < self.plan.clients.floor;
+                outcome.empty = outcome.empty.or(is_below.then_some(FEW_ANSWERS));
+            }
+            None => outcome.empty = (!self.has_checked).then_some(NO_CHECK),
+        }
         Ok(Run { outcome, core_files })
     }
 
     fn go_until(&mut self, until: WorldTime) -> RunResult {
-        let budget = STEP_BUDGET + STEPS_PER_SECOND * self.plan.world.fault_time.as_millis() / 1000;
+        let time = self.plan.world.fault_time.saturating_add(self.plan.settle);
+        let budget = STEP_BUDGET + STEPS_PER_SECOND * time.as_millis() / 1000;
         self.after(self.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
         self.node_ids().try_for_each(|node| self.start_node(node))?;
         while self.phase != Phase::Over
@@ -278,40 +310,35 @@ impl<'a> Simulation<'a> {
         self.kernel.world.trace.event(self.kernel.now(), || Kind::Note { text: text() });
     }
 
+    fn note_step(&mut self, node: NodeId, text: String) {
+        let trace = &mut self.kernel.world.trace;
+        trace.step(self.kernel.world.now, node, Kind::Run, |step| step.notes.push(text.into()));
+    }
+
     fn handle_notice(&mut self, notice: Notice) -> RunResult {
         match notice {
             Notice::Output { job, stream, line } => self.handle_output(job, stream, line),
             Notice::Ended { job, status } => self.handle_end(job, status),
-            Notice::Listening { job } => match self.jobs.get(&job) {
-                Some(&Job { node, role: Role::Node, .. })
-                    if self.plan.nodes[node.index()].ready.is_none() =>
-                {
-                    self.set_ready(node)
-                }
-                _ => Ok(()),
-            },
+            Notice::ProcessFailed { job, program, status } => {
+                self.handle_failed_process(job, program, status);
+                Ok(())
+            }
+            Notice::Listening { job, program } => {
+                self.handle_listening(job, &program);
+                Ok(())
+            }
             Notice::Moment { node, moment } => self.reach(node, |waiting| waiting.is_for(moment)),
             Notice::Refused(refusal) => Err(EarlyExit::CannotRun(format!(
                 "on {}, {refusal}",
-                self.plan.machine(refusal.node).name()
+                self.plan.name_of(refusal.node)
             ))),
         }
     }
 
     fn handle_due(&mut self, due: ScheduledEvent) -> RunResult {
         match due {
-            ScheduledEvent::EndOf(Phase::Starting) if self.phase < Phase::Faults => {
-                Err(self.not_ready())
-            }
+            ScheduledEvent::EndOf(phase) => self.handle_end_of(phase),
             ScheduledEvent::Setup => self.begin_setup(),
-            ScheduledEvent::EndOf(Phase::Faults) => self.end_faults(),
-            ScheduledEvent::EndOf(Phase::Recovery)
-                if self.nodes.iter().any(|node| node.is_lost) =>
-            {
-                self.phase = Phase::Over;
-                Ok(())
-            }
-            ScheduledEvent::EndOf(Phase::Recovery) => Err(self.no_recovery()),
             ScheduledEvent::Fault(number) if self.phase == Phase::Faults => {
                 self.begin_or_wait(number)
             }
@@ -322,89 +349,19 @@ impl<'a> Simulation<'a> {
             ScheduledEvent::ActionStep(step, node) => self.begin_step_at(step, node),
             ScheduledEvent::ActionCommand(step, node) => self.run_step_command(step, node),
             ScheduledEvent::Kill(job) => self.kill_stopping(job),
-            ScheduledEvent::Release(node) => self.release(node),
+            ScheduledEvent::Release(node, program) => self.release(node, program),
+            ScheduledEvent::Abandoned(job) => self.end_abandoned(job),
+            ScheduledEvent::Driver => self.start_driver(),
+            ScheduledEvent::Anytime => self.start_anytime(),
             ScheduledEvent::Client(client, turn) => self.wake_client(client, turn),
-            ScheduledEvent::EndOf(_) | ScheduledEvent::Fault(_) | ScheduledEvent::Action(_) => {
-                Ok(())
-            }
-        }
-    }
-
-    fn begin_setup(&mut self) -> RunResult {
-        match &self.plan.setup {
-            Some(command) => self.start_job(NodeId(0), Role::Setup, command, 0).map(drop),
-            None => self.begin_faults(),
-        }
-    }
-
-    fn begin_faults(&mut self) -> RunResult {
-        self.phase = Phase::Faults;
-        self.note(|| {
-            "all nodes are ready: the clients start, and the times of faults count from here"
-                .to_owned()
-        });
-        // A real cluster has usually run for a while before its first fault.
-        if !self.plan.machines.strict_disks {
-            self.node_ids().for_each(|node| self.kernel.storage[node.index()].write_back());
-        }
-        let plan = self.plan;
-        for (number, fault) in plan.world.faults.iter().enumerate() {
-            self.after(fault.at.since(WorldTime::ZERO), ScheduledEvent::Fault(number));
-        }
-        for (number, action) in plan.actions.iter().enumerate() {
-            self.after(action.at.since(WorldTime::ZERO), ScheduledEvent::Action(number));
-        }
-        self.after(plan.world.fault_time, ScheduledEvent::EndOf(Phase::Faults));
-        (0..self.clients.len()).try_for_each(|client| self.advance_client(client))
-    }
-
-    fn end_faults(&mut self) -> RunResult {
-        (self.phase, self.healed) = (Phase::Healed, self.kernel.now());
-        self.after(self.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::Recovery));
-        self.heal()?;
-        self.recover_after_procedures();
-        self.shorten_recovery();
-        Ok(())
-    }
-
-    fn recover_after_procedures(&mut self) {
-        if self.phase == Phase::Healed && self.procedure_under_way().is_none() {
-            self.phase = Phase::Recovery;
-            self.begin_final_round();
-        }
-    }
-
-    fn begin_check(&mut self) -> RunResult {
-        self.phase = Phase::Over;
-        // Nothing is promised of a cluster that has lost a node.
-        let is_whole = self.nodes.iter().all(|node| !node.is_lost);
-        let Some(command) = self.plan.check.as_ref().filter(|_| is_whole) else { return Ok(()) };
-        self.phase = Phase::Check;
-        self.start_job(NodeId(0), Role::Check, command, 0).map(drop)
-    }
-
-    fn no_recovery(&self) -> EarlyExit {
-        let what = match self.procedure_under_way() {
-            Some(action) => format!("the procedure '{}' of {}", action.name, action.node),
-            None if self.phase == Phase::Check => "`check`".to_owned(),
-            None => return self.clients_not_done(),
-        };
-        let timeout = self.plan.machines.recovery_timeout;
-        EarlyExit::NoRecovery(format!("{timeout} after the faults had ended, {what} had not ended"))
-    }
-
-    /// The other nodes may depend on a lost one, so the run does not wait long for them.
-    fn shorten_recovery(&mut self) {
-        if self.phase >= Phase::Healed && self.nodes.iter().any(|node| node.is_lost) {
-            let timeout = self.plan.machines.recovery_timeout.as_nanos();
-            self.after(Nanos::from_nanos(timeout / 10), ScheduledEvent::EndOf(Phase::Recovery));
+            ScheduledEvent::Fault(_) | ScheduledEvent::Action(_) => Ok(()),
         }
     }
 
     fn leave_nodes_in(&mut self, folder: &Path) -> io::Result<Vec<(PathBuf, PathBuf)>> {
         let mut core_files = Vec::new();
         for node in self.node_ids() {
-            let folder = folder.join(self.plan.machine(node).name());
+            let folder = folder.join(self.plan.name_of(node));
             self.kernel.storage[node.index()].export_data(&folder.join("data"))?;
             core_files.extend(self.supervisor.write_core_files(&self.kernel, node, &folder)?);
         }

@@ -1,118 +1,224 @@
 //! The life of a node: it is prepared, starts, gets ready, is kept down, and starts again.
 
+use std::collections::BTreeSet;
+
 use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Nanos, NodeId};
 use regex_lite::Regex;
 
 use super::command_execution::{Job, Role};
+use super::failed_processes::FailedProcess;
 use super::operator_actions::StepId;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::EarlyExit;
-use crate::kernel::{ExitStatus, JobId};
-use crate::plan::NodePlan;
+use crate::kernel::{Execution, ExitStatus, JobId};
+use crate::plan::{Kill, NodePlan, NodeProgram};
 
 /// How long a service manager waits before it starts a node again whose disk has failed.
 const RESTART_DELAY: Nanos = Nanos::from_millis(500);
 
-/// A server mostly listens before it has made its files.
-const SETTLING_TIME: Nanos = Nanos::from_millis(200);
-
 #[derive(Debug)]
 pub(super) struct Node {
-    pub(super) command: String,
+    pub(super) programs: Vec<RunningProgram>,
     prepare: Option<String>,
-    ready: Option<Regex>,
-    pub(super) job: Option<JobId>,
-    starts: u32,
     /// How many faults and actions keep the node down.
     pub(super) holds: u32,
-    is_ready: bool,
+    has_listened: bool,
+    /// The arguments of all processes that have ever listened on it.
+    pub(super) servers: BTreeSet<Vec<u8>>,
     /// Whether it has refused its damaged disk, and stays down.
     pub(super) is_lost: bool,
     /// The step of an action that is under way at it.
     pub(super) step: Option<StepId>,
 }
 
+#[derive(Debug)]
+pub(super) struct RunningProgram {
+    pub(super) name: String,
+    pub(super) command: String,
+    /// The pattern of the line by which it is ready, and whether it has printed one.
+    ready: Option<Regex>,
+    is_ready: bool,
+    pub(super) job: Option<JobId>,
+    starts: u32,
+    /// How many reasons there are to keep this program down, beside those for its node.
+    holds: u32,
+    pub(super) failed: Vec<FailedProcess>,
+}
+
 impl Node {
     pub(super) fn new(plan: &NodePlan) -> Node {
-        Node {
-            command: plan.command.clone(),
-            prepare: plan.prepare.clone(),
-            ready: plan.ready.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
+        let program = |(name, NodeProgram { command, ready })| RunningProgram {
+            name,
+            command,
+            ready: ready.and_then(|pattern| Regex::new(&pattern).ok()),
+            is_ready: false,
             job: None,
             starts: 0,
             holds: 0,
-            is_ready: false,
+            failed: Vec::new(),
+        };
+        Node {
+            programs: plan.programs().into_iter().map(program).collect(),
+            prepare: plan.prepare.clone(),
+            holds: 0,
+            has_listened: false,
+            servers: BTreeSet::new(),
             is_lost: false,
             step: None,
         }
     }
 
-    pub(super) fn is_ready_by(&self, line: &str) -> bool {
-        !self.is_ready && self.ready.as_ref().is_some_and(|pattern| pattern.is_match(line))
+    pub(super) fn jobs(&self) -> Vec<JobId> {
+        self.programs.iter().filter_map(|program| program.job).collect()
+    }
+
+    /// The pattern of a line for which the node still waits.
+    fn awaited_line(&self) -> Option<&Regex> {
+        self.programs.iter().filter(|it| !it.is_ready).find_map(|it| it.ready.as_ref())
+    }
+
+    fn is_ready(&self) -> bool {
+        let has_pattern = self.programs.iter().any(|program| program.ready.is_some());
+        if has_pattern { self.awaited_line().is_none() } else { self.has_listened }
     }
 }
 
 impl Simulation<'_> {
+    pub(super) fn has_lost_node(&self) -> bool {
+        self.nodes.iter().any(|node| node.is_lost)
+    }
+
+    /// The node, and the position among its programs, of a job that is one.
+    pub(super) fn program_of(&self, job: JobId) -> Option<(NodeId, usize)> {
+        let node = self.jobs.get(&job)?.node;
+        Some((
+            node,
+            self.nodes.get(node.index())?.programs.iter().position(|it| it.job == Some(job))?,
+        ))
+    }
+
+    /// Starts those of a node's programs that are down, and that nothing keeps down.
     pub(super) fn start_node(&mut self, id: NodeId) -> RunResult {
         let node = &mut self.nodes[id.index()];
         if let Some(command) = node.prepare.take() {
             return self.start_job(id, Role::Prepare, &command, 0).map(drop);
         }
-        let (command, start) = (node.command.clone(), node.starts);
-        (node.starts, node.is_ready) = (start + 1, false);
-        let storage = &mut self.kernel.storage[id.index()];
-        storage.disk.take_failure(self.kernel.world.now);
-        storage.usage.was_full = false;
-        self.kernel.world.faults.count_name(Count::Restart.name(), (start > 0).into());
-        self.nodes[id.index()].job = Some(self.start_job(id, Role::Node, &command, start)?);
-        Ok(())
-    }
-
-    pub(super) fn set_ready(&mut self, id: NodeId) -> RunResult {
-        self.nodes[id.index()].is_ready = true;
-        if self.phase == Phase::Starting && self.nodes.iter().all(|node| node.is_ready) {
-            self.phase = Phase::Setup;
-            self.after(SETTLING_TIME, ScheduledEvent::Setup);
+        for number in 0..node.programs.len() {
+            let node = &mut self.nodes[id.index()];
+            let (is_down, program) = (node.jobs().is_empty(), &mut node.programs[number]);
+            if program.job.is_some() || program.holds > 0 || node.holds > 0 {
+                continue;
+            }
+            let (command, start) = (program.command.clone(), program.starts);
+            (program.starts, program.is_ready, program.failed) = (start + 1, false, Vec::new());
+            if is_down {
+                let storage = &mut self.kernel.storage[id.index()];
+                storage.disk.forget_failure();
+                storage.usage.was_full = false;
+            }
+            self.kernel.world.faults.count_name(Count::Restart.name(), (start > 0).into());
+            let job = self.start_job(id, Role::Node, &command, start)?;
+            self.nodes[id.index()].programs[number].job = Some(job);
         }
         Ok(())
     }
 
-    /// Ends one hold on a node, and starts it after the last.
-    pub(super) fn release(&mut self, id: NodeId) -> RunResult {
-        let node = &mut self.nodes[id.index()];
-        node.holds -= 1;
-        if node.holds == 0 && node.job.is_none() { self.start_node(id) } else { Ok(()) }
+    pub(super) fn handle_listening(&mut self, job: JobId, program: &Execution) {
+        if let Some((id, _)) = self.program_of(job) {
+            self.nodes[id.index()].has_listened = true;
+            self.nodes[id.index()].servers.insert(program.arguments.clone());
+            self.go_on_if_ready();
+        }
     }
 
-    pub(super) fn handle_end_of_node(&mut self, job: &Job, status: ExitStatus) -> RunResult {
+    pub(super) fn handle_line_of_node(&mut self, job: JobId, line: &str) {
+        let starting = self.program_of(job).filter(|_| self.phase == Phase::Starting);
+        if let Some((id, number)) = starting {
+            let program = &mut self.nodes[id.index()].programs[number];
+            program.is_ready |= program.ready.as_ref().is_some_and(|it| it.is_match(line));
+            self.go_on_if_ready();
+        }
+    }
+
+    fn go_on_if_ready(&mut self) {
+        if self.nodes.iter().all(Node::is_ready) {
+            self.end_starting();
+        }
+    }
+
+    /// Ends one hold on a node or on one of its programs, which start after the last.
+    pub(super) fn release(&mut self, id: NodeId, program: Option<usize>) -> RunResult {
+        let node = &mut self.nodes[id.index()];
+        *program.map_or(&mut node.holds, |number| &mut node.programs[number].holds) -= 1;
+        self.start_node(id)
+    }
+
+    fn hold_program(&mut self, id: NodeId, number: usize, time: Nanos) {
+        self.nodes[id.index()].programs[number].holds += 1;
+        self.after(time, ScheduledEvent::Release(id, Some(number)));
+    }
+
+    pub(super) fn kill_program(&mut self, id: NodeId, kill: &Kill) {
+        let programs = &mut self.nodes[id.index()].programs;
+        let Some(number) = programs.iter().position(|it| it.name == kill.program) else { return };
+        if let Some(job) = programs[number].job.take() {
+            self.kernel.kill_job(job);
+            self.jobs.remove(&job);
+            self.kernel.world.faults.count_name("kill", 1);
+            self.hold_program(id, number, kill.down);
+        }
+    }
+
+    pub(super) fn handle_end_of_node(
+        &mut self,
+        job_id: JobId,
+        job: &Job,
+        status: ExitStatus,
+    ) -> RunResult {
         let (id, node) = (job.node, &mut self.nodes[job.node.index()]);
-        node.job = None;
-        self.kernel
-            .world
-            .trace
-            .step(self.kernel.now(), id, Kind::Halt, |step| step.error = Some(status.to_string()));
-        if let Some(step) = node.step.filter(|step| self.step(*step).down.is_some()) {
-            return self.run_step_command(step, id);
-        }
-        let node = &mut self.nodes[id.index()];
-        if self.kernel.storage[id.index()].disk.take_failure(self.kernel.world.now) {
+        let Some(number) = node.programs.iter().position(|it| it.job == Some(job_id)) else {
+            return Ok(());
+        };
+        node.programs[number].job = None;
+        let (is_last, program) = (node.jobs().is_empty(), &node.programs[number]);
+        let who = match node.programs.len() {
+            1 => self.plan.name_of(id),
+            _ => format!("the program '{}' of {}", program.name, self.plan.name_of(id)),
+        };
+        let disk = &self.kernel.storage[id.index()].disk;
+        let is_excused =
+            disk.excuses_end(self.kernel.now()) || program.failed.iter().any(|it| it.is_excused);
+        self.kernel.world.trace.step(
+            self.kernel.now(),
+            id,
+            if is_last { Kind::Halt } else { Kind::Run },
+            |step| {
+                step.error = Some(if is_last {
+                    status.to_string()
+                } else {
+                    format!("{who} ends with {status}")
+                });
+            },
+        );
+        if let Some(step) = self.stopping_step(id) {
+            return if is_last { self.run_step_command(step, id) } else { Ok(()) };
+        } else if is_excused {
             self.kernel.world.faults.count_name(Count::Halt.name(), 1);
-            node.holds += 1;
-            self.after(RESTART_DELAY, ScheduledEvent::Release(id));
+            self.hold_program(id, number, RESTART_DELAY);
             return Ok(());
         }
+        let node = &mut self.nodes[id.index()];
         if self.kernel.storage[id.index()].disk.has_lost_data && !self.plan.machines.strict_disks {
             self.kernel.world.faults.count_name(Count::StartRefused.name(), 1);
             (node.holds, node.is_lost) = (node.holds + 1, true);
             self.note(|| {
-                format!("{id} stays down: it may refuse a disk on which a sync has failed")
+                format!("{who} stays down: it may refuse a disk on which a sync has failed")
             });
             self.shorten_recovery();
             return Ok(());
         }
-        let reason = job.last_lines.reason().map(|line| format!(": {line}")).unwrap_or_default();
-        let mut text = format!("{id} has ended with {status}{reason}{}", job.last_lines.quoted());
+        let mut text = format!("{who} has ended with {status}{}", job.last_lines.explanation());
         if self.kernel.storage[id.index()].usage.was_full {
             text += "\n  Its files have filled its disk or its temporary folders. If it needs more \
                      space, raise `disk_size` in [nodes].";
@@ -125,21 +231,29 @@ impl Simulation<'_> {
 
     pub(super) fn not_ready(&self) -> EarlyExit {
         let timeout = self.plan.machines.start_timeout;
-        let late = self.node_ids().find(|id| !self.nodes[id.index()].is_ready);
+        let late = self.node_ids().find(|id| !self.nodes[id.index()].is_ready());
+        let late = late.filter(|_| self.phase == Phase::Starting);
         let is_late = |job: &&Job| late.map_or(job.role == Role::Setup, |late| job.node == late);
         let job = self.jobs.values().find(is_late);
-        let what = match (late, job.map(|job| job.role)) {
-            (None, _) => "`setup` has not ended".to_owned(),
-            (Some(id), Some(Role::Prepare)) => format!("`prepare` has not ended on {id}"),
-            (Some(id), _) => match &self.plan.nodes[id.index()].ready {
-                Some(pattern) => format!("{id} has printed no line that matches `{pattern}`"),
+        let mut lines = job.map(|job| job.last_lines.quoted()).unwrap_or_default();
+        let what = match (late.map(|id| (id, self.plan.name_of(id))), job.map(|job| job.role)) {
+            (None, _) => match self.unfinished_driver() {
+                Some((command, printed)) => {
+                    lines = printed;
+                    format!("{command} has neither ended nor let the test begin")
+                }
+                None => "`setup` has not ended".to_owned(),
+            },
+            (Some((_, name)), Some(Role::Prepare)) => format!("`prepare` has not ended on {name}"),
+            (Some((id, name)), _) => match self.nodes[id.index()].awaited_line() {
+                Some(pattern) => format!("{name} has printed no line that matches `{pattern}`"),
                 None => format!(
-                    "{id} has not listened on {} or 0.0.0.0",
+                    "{name} has not listened on {} or 0.0.0.0",
                     self.plan.machine(id).address()
                 ),
             },
         };
-        let lines = job.map(|job| job.last_lines.quoted()).unwrap_or_default();
+        lines.insert_str(0, &self.failed_processes());
         EarlyExit::NotReady(format!(
             "{what} within {timeout}{lines}\n  No fault has struck yet. If all seeds fail like this, correct the cluster file."
         ))

@@ -26,6 +26,11 @@ impl<'a> Simulation<'a> {
         &self.plan.actions[id.action].steps[id.step]
     }
 
+    /// The step for which a node has been told to stop.
+    pub(super) fn stopping_step(&self, id: NodeId) -> Option<StepId> {
+        self.nodes[id.index()].step.filter(|step| self.step(*step).down.is_some())
+    }
+
     pub(super) fn procedure_under_way(&self) -> Option<&'a ScheduledAction> {
         let mut actions = self.unfinished_nodes.keys().map(|number| &self.plan.actions[*number]);
         actions.find(|action| action.is_procedure)
@@ -54,14 +59,15 @@ impl<'a> Simulation<'a> {
             return Ok(());
         }
         let (step, node) = (self.step(id), &mut self.nodes[at.index()]);
-        let Some(job) = node.job.filter(|_| node.step.is_none()) else {
+        let jobs = node.jobs();
+        if jobs.len() < node.programs.len() || node.step.is_some() {
             self.after(RETRY_DELAY, ScheduledEvent::ActionStep(id, at));
             return Ok(());
-        };
+        }
         node.step = Some(id);
         node.holds += u32::from(step.down.is_some());
         if let Some(command) = &step.then {
-            node.command.clone_from(command);
+            node.programs[0].command.clone_from(command);
         }
         self.record_step(id, at, true);
         if step.resets {
@@ -71,12 +77,15 @@ impl<'a> Simulation<'a> {
         if let Some(number) = step.fails_read.filter(|_| self.phase == Phase::Faults) {
             self.kernel.storage[at.index()].disk.fail_read(number);
         }
+        step.kills.iter().for_each(|kill| self.kill_program(at, kill));
         if step.down.is_none() {
             return self.run_step_command(id, at);
         }
         self.kernel.world.faults.count_name("stop", 1);
-        self.kernel.signal_job(job, Signal::SIGTERM);
-        self.after(STOP_TIMEOUT, ScheduledEvent::Kill(job));
+        for job in jobs {
+            self.kernel.signal_job(job, Signal::SIGTERM);
+            self.after(STOP_TIMEOUT, ScheduledEvent::Kill(job));
+        }
         Ok(())
     }
 
@@ -111,6 +120,7 @@ impl<'a> Simulation<'a> {
         if let Some(status) = status {
             let count = if status.is_success() { "command_done" } else { "command_failed" };
             self.kernel.world.faults.count_name(count, 1);
+            let at = self.plan.name_of(at);
             self.note(|| {
                 format!("the command of '{}' on {at} has ended with {status}", action.name)
             });
@@ -126,7 +136,7 @@ impl<'a> Simulation<'a> {
         self.nodes[at.index()].step = None;
         self.record_step(id, at, false);
         if let Some(down) = self.step(id).down {
-            self.after(down, ScheduledEvent::Release(at));
+            self.after(down, ScheduledEvent::Release(at, None));
         }
         let left = self.unfinished_nodes.entry(id.action).or_default();
         *left -= 1;
@@ -139,8 +149,7 @@ impl<'a> Simulation<'a> {
         }
         self.unfinished_nodes.remove(&id.action);
         self.kernel.world.faults.count_name("procedure_done", action.is_procedure.into());
-        self.recover_after_procedures();
-        Ok(())
+        self.recover_after_procedures()
     }
 
     fn record_step(&mut self, id: StepId, at: NodeId, begins: bool) {

@@ -29,7 +29,7 @@ pub(super) struct Workload {
 impl Workload {
     pub(super) fn new(plan: &ClientsPlan) -> Workload {
         Workload {
-            model: plan.model,
+            model: plan.model(),
             operations: plan.operations.clone(),
             keys: plan.keys,
             last_value: 0,

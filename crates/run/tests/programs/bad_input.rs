@@ -8,7 +8,7 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::{RunOptions, Schedule as _, Subject as _};
 use quorate_run::Cluster;
 
-use crate::simulated_linux::{NO_CLIENT, script};
+use crate::simulated_linux::script;
 use crate::{cluster, run, tests};
 
 pub(crate) fn tests() -> Vec<Trial> {
@@ -48,7 +48,7 @@ fn what_is_not_simulated_ends_the_run() {
 fn a_program_beyond_a_limit_is_named() {
     let refusal = |command: &str, memory: &str| {
         let nodes = format!("[nodes]\ncommand = '{command}'\nmemory_size = '{memory}'");
-        let plan = cluster(&format!("{nodes}\n{NO_CLIENT}[faults]")).schedule(Seed(1));
+        let plan = cluster(&format!("{nodes}\n[faults]")).schedule(Seed(1));
         Arc::new(plan).run(RunOptions::default()).unwrap_err()
     };
     assert_has(&refusal("yes", "1GiB"), &["n0, `yes`", "2 million lines"]);
@@ -60,7 +60,7 @@ fn a_program_beyond_a_limit_is_named() {
 
 fn a_node_that_ends_or_never_listens_is_a_finding() {
     let failure = |command: &str| {
-        let cluster = cluster(&format!("[nodes]\ncommand = '{command}'\n{NO_CLIENT}[faults]"));
+        let cluster = cluster(&format!("[nodes]\ncommand = '{command}'\n[faults]"));
         run(&cluster, 1).unwrap().failure.unwrap().to_string()
     };
     assert_has(

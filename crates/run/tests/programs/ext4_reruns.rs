@@ -10,7 +10,6 @@ use quorate_engine::campaign::{
 };
 use quorate_run::Plan;
 
-use crate::simulated_linux::NO_CLIENT;
 use crate::{cluster, run, tests};
 
 /// etcd's calls for a snapshot: it renames that over its database, syncs no directory, and then
@@ -33,7 +32,7 @@ fn message(change: &str, reruns: u32, out: &Path) -> String {
     let cluster = cluster(&format!(
         "length = '2s'\n[nodes]\nready = 'up'\nprepare = 'echo 1 old > {{data}}/db'\n\
          command = \"cd {{data}}; grep -qx -e '1 old' -e '2 new' db || exit 1; echo up; sleep 0.5; \
-         if [ {{start}} = 0 ]; then {change}; echo changed; fi; exec sleep 1000\"\n{NO_CLIENT}\
+         if [ {{start}} = 0 ]; then {change}; echo changed; fi; exec sleep 1000\"\n\
          [[triggered]]\nfault = 'power_loss'\non = 'output:changed'\nlasts = '100ms'"
     ));
     let failing = |seed| Some((Seed(seed), run(&cluster, seed).unwrap().failure?));

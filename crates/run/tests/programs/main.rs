@@ -9,12 +9,17 @@
     reason = "ordinary programs, with files, clocks and threads"
 )]
 
+mod assertions;
 mod bad_input;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod differential;
 mod ext4_reruns;
+mod groups_and_programs;
 mod isolation_levels;
+mod last_reads;
 mod operator_procedures;
+#[cfg(unix)]
+mod own_workloads;
 mod planted_mistakes;
 mod processes_and_processor;
 mod sample_store;
@@ -36,6 +41,9 @@ fn main() {
         ["@client"] => sample_store::client(),
         ["@database", isolation] => isolation_levels::serve(isolation),
         ["@database-client"] => isolation_levels::client(),
+        ["@register", mistake] => last_reads::serve(mistake),
+        ["@register-client", addresses] => last_reads::client(addresses),
+        ["@assert-from-threads"] => assertions::assert_from_threads(),
         ["@probe", name] => syscall_probes::run(name),
         _ => {
             let forbidden = quorate_run::check_machine().err();
@@ -51,6 +59,11 @@ fn main() {
                 isolation_levels::tests(),
                 bad_input::tests(),
                 ext4_reruns::tests(),
+                last_reads::tests(),
+                assertions::tests(),
+                #[cfg(unix)]
+                own_workloads::tests(),
+                groups_and_programs::tests(),
                 processes_and_processor::tests(),
                 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
                 differential::tests(),

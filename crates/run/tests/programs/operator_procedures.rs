@@ -2,7 +2,6 @@
 
 use libtest_mimic::Trial;
 
-use crate::simulated_linux::NO_CLIENT;
 use crate::{cluster, output, run, tests};
 
 pub(crate) fn tests() -> Vec<Trial> {
@@ -57,7 +56,7 @@ fn procedures_keep_their_order_and_end_in_spite_of_faults() {
 /// The failure of a node that sleeps, if there is one.
 fn failure(top: &str, nodes: &str, tables: &str, seed: u64) -> Option<String> {
     let text = format!(
-        "length = '1s'\n{top}\n[nodes]\ncommand = 'echo up; exec sleep 1000'\nready = 'up'\n{nodes}\n{NO_CLIENT}{tables}"
+        "length = '1s'\n{top}\n[nodes]\ncommand = 'echo up; exec sleep 1000'\nready = 'up'\n{nodes}\n{tables}"
     );
     run(&cluster(&text), seed).unwrap().failure.map(|failure| failure.to_string())
 }

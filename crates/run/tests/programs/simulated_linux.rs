@@ -10,10 +10,6 @@ use quorate_run::Cluster;
 
 use crate::{cluster, output, run, test, tests};
 
-/// A client that ends at once, so that a run consists of its nodes and its `setup`.
-pub(crate) const NO_CLIENT: &str =
-    "[clients]\ncount = 1\nmodel = 'etcd'\nprotocol = 'events'\ncommand = 'read line'\n";
-
 pub(crate) fn tests() -> Vec<Trial> {
     let as_linux = ["files", "sockets", "children"]
         .map(|name| test(&format!("{name} are as in Linux"), || is_as_in_linux(name)));
@@ -40,7 +36,7 @@ pub(crate) fn tests() -> Vec<Trial> {
 pub(crate) fn script(script: &str) -> Cluster {
     cluster(&format!(
         "length = '1ms'\nspin_limit = '2s'\nsetup = '''cd {{data}}; {script}'''\n\
-         [nodes]\ncommand = 'echo up; exec sleep 1000'\nready = 'up'\n{NO_CLIENT}[faults]"
+         [nodes]\ncommand = 'echo up; exec sleep 1000'\nready = 'up'\n[faults]"
     ))
 }
 
@@ -90,7 +86,7 @@ fn commands_run_as_an_ordinary_user_unless_the_file_names_root() {
     assert_eq!(printed(command, 1), ["quorate 1000 quorate root"]);
     let as_root = cluster(&format!(
         "user = 'root'\nlength = '1ms'\n[nodes]\ncommand = '{command}; exec sleep 1000'\n\
-         ready = 'root'\n{NO_CLIENT}[faults]"
+         ready = 'root'\n[faults]"
     ));
     assert_eq!(output(&run(&as_root, 1).unwrap()), ["root 0 root root"]);
 }
@@ -124,7 +120,7 @@ fn datagrams_are_lost_repeated_and_reordered() {
     let cluster = cluster(&format!(
         "length = '1s'\n[nodes]\ncount = 2\ncommand = '{{quorate}} @probe receives-datagrams'\n\
          [node.1]\ncommand = 'sleep 1; {{quorate}} @probe sends-datagrams; echo sent; sleep 1000'\nready = 'sent'\n\
-         {NO_CLIENT}[faults]\n[network]\nloss = '10%'\nduplicate = '10%'"
+         [faults]\n[network]\nloss = '10%'\nduplicate = '10%'"
     ));
     let outcome = run(&cluster, 1).unwrap();
     let numbers: Vec<u8> = output(&outcome).iter().filter_map(|line| line.parse().ok()).collect();
@@ -139,7 +135,7 @@ fn each_machine_has_its_own_files_name_and_clock() {
     let cluster = cluster(&format!(
         "length = '1ms'\nyear = 2040\n[nodes]\ncount = 2\nready = 'UTC'\nprepare = 'touch /tmp/t{{id}} {{data}}/d{{id}}'\n\
          command = 'sleep 60; echo $(uname -n) $(ls /tmp | grep ^t.$) $(ls {{data}}) $(date +%F_%Z) $WORD; exec sleep 1000'\n\
-         environment.WORD = '{{word}}'\n[vary]\nword = ['hello']\n{NO_CLIENT}[faults]"
+         environment.WORD = '{{word}}'\n[vary]\nword = ['hello']\n[faults]"
     ).replace("length", "start_timeout = '2m'\nlength"));
     let outcome = run(&cluster, 1).unwrap();
     let lines = BTreeSet::from_iter(output(&outcome));
@@ -150,7 +146,7 @@ fn a_fault_waits_for_a_line_of_output() {
     let cluster = cluster(&format!(
         "length = '3s'\n[nodes]\nready = 'start'\n\
          command = 'echo start {{start}}; sleep 1; [ {{start}} = 0 ] && seq 5 | while read n; do echo step $n; done; sleep 1000'\n\
-         {NO_CLIENT}[[triggered]]\nfault = 'crash'\non = 'output:^step [2-9]'\ntimes = 2"
+         [[triggered]]\nfault = 'crash'\non = 'output:^step [2-9]'\ntimes = 2"
     ));
     assert_eq!(
         output(&run(&cluster, 1).unwrap()),
@@ -162,7 +158,7 @@ fn a_write_fails_only_between_sectors() {
     let cluster = cluster(&format!(
         "length = '500ms'\n[nodes]\nready = 'up'\n\
          command = 'echo up; while printf %777s >> {{data}}/log; do sleep 0.1; done; wc -c < {{data}}/log; sleep 1000'\n\
-         {NO_CLIENT}[faults.write_error]\ncount = 1"
+         [faults.write_error]\ncount = 1"
     ));
     let length = |seed| output(&run(&cluster, seed).unwrap()).last()?.parse::<u64>().ok();
     let torn: Vec<u64> = (0..20).filter_map(length).filter(|length| length % 777 != 0).collect();
@@ -173,7 +169,7 @@ fn an_action_lets_one_read_fail() {
     let cluster = cluster(&format!(
         "length = '1s'\n[nodes]\nready = 'up'\n\
          command = 'echo up; echo x > {{data}}/file; while sleep 0.02; do head -c 1 {{data}}/file > /dev/null; done'\n\
-         {NO_CLIENT}[faults]\n[actions.unreadable]\ncount = 1\nfails_read = 2"
+         [faults]\n[actions.unreadable]\ncount = 1\nfails_read = 2"
     ));
     let outcome = run(&cluster, 1).unwrap();
     let lines = output(&outcome);
@@ -186,7 +182,7 @@ fn an_action_lets_one_read_fail() {
 fn a_run_can_stop_and_leave_files_and_cores() {
     let cluster = cluster(&format!(
         "[nodes]\nready = 'up'\ncommand = 'echo up; for n in 1 2 3 4 5; do echo $n >> {{data}}/log; sleep 1; done'\n\
-         {NO_CLIENT}[faults]"
+         [faults]"
     ));
     let folder = tempfile::tempdir().unwrap();
     let (_, cores) =

@@ -57,6 +57,12 @@ impl Contents {
         contents
     }
 
+    /// The bytes alone, for a file that is on no disk.
+    pub(crate) fn snapshot(&self) -> Contents {
+        let Contents { cache, len, blocks, .. } = self.clone();
+        Contents { cache, len, blocks, ..Contents::default() }
+    }
+
     pub(super) fn len(&self) -> u64 {
         self.len
     }

@@ -57,14 +57,19 @@ impl Disk {
         }
     }
 
-    /// Whether an end of the node at this time may follow from an error since the last call.
-    pub(crate) fn take_failure(&mut self, now: WorldTime) -> bool {
-        self.failure.take().is_some_and(|(time, _)| now.since(time) <= MAX_SHUTDOWN_TIME)
+    /// Whether an end of the node at this time may follow from an error of the disk.
+    pub(crate) fn excuses_end(&self, now: WorldTime) -> bool {
+        self.failure.is_some_and(|(time, _)| now.since(time) <= MAX_SHUTDOWN_TIME)
+    }
+
+    /// A node starts, which has seen none of the errors so far.
+    pub(crate) fn forget_failure(&mut self) {
+        self.failure = None;
     }
 
     /// A paused node cannot react to an error, so its time for that begins anew.
     pub(in crate::kernel) fn note_pause(&mut self, now: WorldTime) {
-        self.failure = self.take_failure(now).then_some((now, 0));
+        self.failure = self.excuses_end(now).then_some((now, 0));
     }
 
     /// Notes how a change of the disk has ended.

@@ -14,7 +14,7 @@ use super::permissions::Actor;
 use crate::kernel::credentials::Credentials;
 use crate::kernel::ids::IdMap;
 use crate::machine_settings::FileSystem;
-use crate::{DATA_DIRECTORY, TEMPORARY_FOLDERS};
+use crate::{DATA_DIRECTORY, MACHINES_DIRECTORY, TEMPORARY_FOLDERS};
 
 const ROOT: InodeId = InodeId(1);
 /// Every distribution has these links into a temporary folder.
@@ -197,11 +197,12 @@ impl Tree {
     pub(super) fn covers(path: &Path) -> bool {
         let disk = Path::new(DATA_DIRECTORY).parent().expect("it is not the root");
         let mut others = TEMPORARY_FOLDERS.into_iter().chain(LINKS.map(|(link, _)| link));
-        path.starts_with(disk) || others.any(|folder| path.starts_with(folder))
+        path.starts_with(disk) && !path.starts_with(MACHINES_DIRECTORY)
+            || others.any(|folder| path.starts_with(folder))
     }
 
     /// The inode at an absolute path without links and dots.
-    pub(super) fn get(&self, path: &Path) -> Option<InodeId> {
+    pub(crate) fn get(&self, path: &Path) -> Option<InodeId> {
         path.iter().skip(1).try_fold(ROOT, |directory, name| self.entry(directory, name))
     }
 

@@ -197,6 +197,7 @@ impl Network {
     fn listener(&self, world: &World, id: FileId) -> Option<FileId> {
         let (socket, to) = (&self[id], self[id].remote()?.internet()?);
         self.receiver(world, (socket.flow.to, Protocol::Tcp), socket.endpoint(), to)
+            .filter(|_| !world.refuses(socket.node, socket.flow.to))
     }
 
     fn receive_open(&mut self, world: &mut World, id: FileId) {

@@ -104,7 +104,8 @@ impl Network {
         if !has_arrived {
             return;
         }
-        if let Some(id) = self.receiver(world, (to, Protocol::Udp), source, destination) {
+        let receiver = self.receiver(world, (to, Protocol::Udp), source, destination);
+        if let Some(id) = receiver.filter(|_| !world.refuses(from, to)) {
             let queue = &self[id].queue;
             if queue.bytes + queue.messages.len() * MESSAGE_OVERHEAD_BYTES
                 < self[id].receive_buffer()

@@ -109,6 +109,10 @@ pub(super) fn write_as(
             storage.write(world, inode, at + moved as u64, &from.read(moved, PART_BYTES)?)?;
         syncs::check_shortage(call).map(|()| count)
     })?;
+    if let Some(tee) = &mut call.kernel.descriptors[id].tee {
+        let output = tee.output_of(call.process, call.thread);
+        super::io::print(&mut call.kernel.world, output, &from.read(0, written as usize)?)?;
+    }
     let bytes = at..at + written;
     if offset.is_none() {
         opened(call, id, Errno::EINVAL)?.offset = bytes.end;

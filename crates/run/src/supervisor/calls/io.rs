@@ -8,6 +8,8 @@ use super::transfer::Sending;
 use super::{files, signals, transfer};
 use crate::kernel::descriptors::{FileKind, MAX_EVENT_COUNT};
 use crate::kernel::ids::FileId;
+use crate::kernel::output::Output;
+use crate::kernel::world::World;
 use crate::supervisor::answer::{Answer, NoResult, fail, require};
 use crate::supervisor::buffers::Buffers;
 use crate::supervisor::call::Call;
@@ -53,16 +55,7 @@ pub(super) fn write(
     match &mut file.kind {
         FileKind::Inode => files::write(call, id, offset, from),
         FileKind::Socket => transfer::send(call, id, from, Sending::default()),
-        FileKind::Output(output) => {
-            let bytes = from.read_all()?;
-            call.kernel.world.printed.add(&bytes).map_err(|limit| NoResult::Refused {
-                action: format!("goes on printing, and the run's programs have printed {limit}"),
-                remedy: "lower its level of logging, or send its output to /dev/null",
-            })?;
-            output.write(&bytes, &mut call.kernel.world.notices);
-            call.kernel.world.hash_bytes(&bytes);
-            Ok(bytes.len() as u64)
-        }
+        FileKind::Output(output) => print(&mut call.kernel.world, output, &from.read_all()?),
         FileKind::Event { count, .. } => {
             let added = from.read(0, 8)?.try_into().map_err(|_| Errno::EINVAL)?;
             let added = u64::from_le_bytes(added);
@@ -76,6 +69,16 @@ pub(super) fn write(
         }
         _ => fail(Errno::EINVAL),
     }
+}
+
+pub(super) fn print(world: &mut World, output: &mut Output, bytes: &[u8]) -> Answer {
+    world.printed.add(bytes).map_err(|limit| NoResult::Refused {
+        action: format!("goes on printing, and the run's programs have printed {limit}"),
+        remedy: "lower its level of logging, or send its output to /dev/null",
+    })?;
+    output.write(bytes, &mut world.notices);
+    world.hash_bytes(bytes);
+    Ok(bytes.len() as u64)
 }
 
 /// Without any bytes it sends no datagram, and meets no error of a connection.

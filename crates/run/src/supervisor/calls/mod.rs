@@ -22,6 +22,7 @@ mod named_pipes;
 mod names;
 mod offsets;
 mod open;
+mod other_machines;
 mod paths;
 mod pipes;
 mod poll;

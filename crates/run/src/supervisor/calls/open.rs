@@ -61,15 +61,28 @@ pub(super) fn open(
         Target::Entry(entry) => entry,
     };
     require(!(creates && entry.ending == Ending::NameAndSlash), Errno::EISDIR)?;
+    let fd = open_entry(call, &entry, flags, mode)?;
+    if let Some(file) = call.kernel.descriptors.get(call.process, fd as u32) {
+        let job = call.caller().job;
+        call.kernel.tee_assertions(file, &entry.path, job);
+    }
+    Ok(fd)
+}
+
+fn open_entry(call: &mut Call<'_>, entry: &Entry, flags: OFlag, mode: u32) -> Answer {
     let empty = || InodeKind::File(Contents::default());
+    if let Some(inode) = entry.node.filter(|_| call.kernel.assertion_files.contains(&entry.path)) {
+        // An SDK that cannot open the file stays silent, and another user may have created it.
+        call.tree()[inode].permissions |= 0o666;
+    }
     let inode = match entry.node {
-        Some(_) if is_unnamed => {
+        Some(_) if flags.contains(TMPFILE_BIT) => {
             let permissions = mode & 0o7777 & !call.caller().umask;
             let ((storage, world), is_linkable) = (call.storage(), !flags.contains(OFlag::O_EXCL));
-            storage.create_unnamed(world, &entry, empty(), permissions, is_linkable)?
+            storage.create_unnamed(world, entry, empty(), permissions, is_linkable)?
         }
-        None if creates => names::create(call, &entry, empty(), mode)?,
-        _ => return open_existing(call, &entry, flags),
+        None if flags.contains(OFlag::O_CREAT) => names::create(call, entry, empty(), mode)?,
+        _ => return open_existing(call, entry, flags),
     };
     open_inode(call, inode, flags)
 }

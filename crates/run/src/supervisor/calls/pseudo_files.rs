@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use nix::libc::{S_IFCHR, S_IFDIR, S_IFLNK, S_IFREG};
 
+use super::other_machines;
 use super::process_files::{self, process_named};
 use super::system::KERNEL_RELEASE;
 use super::target::{PseudoLookup, Target};
@@ -44,6 +45,7 @@ pub(super) fn find(
         (_, ["dev", "null"]) => Some(InodeKind::Device(Device::Null)),
         (_, ["dev", "zero"]) => Some(InodeKind::Device(Device::Zero)),
         (_, ["dev", "random" | "urandom"]) => Some(InodeKind::Device(Device::Random)),
+        (_, ["quorate", "machines", rest @ ..]) => other_machines::find(call.kernel, rest),
         (_, ["proc" | "sys" | "dev"]) => Some(InodeKind::Directory([].into())),
         (
             _,
@@ -90,6 +92,7 @@ pub(super) fn list(call: &Call<'_>, path: &Path) -> Vec<(String, u32)> {
             of(S_IFDIR, &["shm"]),
         ]
         .concat(),
+        ["quorate", "machines", ref rest @ ..] => other_machines::list(call.kernel, rest),
         ["proc"] => {
             let processes = call.kernel.processes.all().filter(|(_, it)| it.node == call.node);
             [

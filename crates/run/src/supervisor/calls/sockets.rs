@@ -181,8 +181,8 @@ pub(super) fn listen(call: &mut Call<'_>, id: FileId, backlog: u32) -> Answer {
 
 fn note_listening(call: &mut Call<'_>, id: FileId) {
     if get(call, id).is_public() {
-        let job = call.caller().job;
-        call.kernel.world.notices.push_back(Notice::Listening { job });
+        let (job, program) = (call.caller().job, call.caller().execution.clone());
+        call.kernel.world.notices.push_back(Notice::Listening { job, program });
     }
 }
 

@@ -12,6 +12,7 @@ use syscalls::Sysno;
 use super::descriptors;
 use super::executables::{self, Executable, Program};
 use super::paths::{At, host_argument};
+use crate::kernel::Execution;
 use crate::kernel::fs::{Directory, HostPath};
 use crate::kernel::ids::ProcessId;
 use crate::kernel::scheduler::WaitKey;
@@ -185,9 +186,11 @@ fn go_on_as_first_thread(call: &mut Call<'_>, name: String) {
     for other in call.kernel.processes[call.process].threads.iter().filter(|it| **it != caller) {
         call.tracees.remove(*other);
     }
-    call.kernel.exec(caller, name);
+    call.kernel.exec(caller, name.clone());
     (call.thread, call.memory) = (call.process.first_thread(), tracee.memory());
     call.tracees.add(call.thread, tracee, 0);
+    let arguments = std::fs::read(call.host_proc().join("cmdline")).unwrap_or_default();
+    call.caller().execution = Execution { name, arguments, began: call.kernel.now() }.into();
 }
 
 /// Linux copies a program's path onto its stack, where a real path would move every address. So

@@ -201,7 +201,7 @@ fn an_error_excuses_an_end_until_the_node_has_gone_on() {
         let mut disk = Machine::new(Posix).storage.disk;
         disk.note_result(WorldTime::ZERO, true);
         (0..changes).for_each(|_| disk.note_result(WorldTime::from_millis(millis), false));
-        disk.take_failure(WorldTime::from_millis(millis))
+        disk.excuses_end(WorldTime::from_millis(millis))
     };
     let cases = [(99, 1000), (1, 9000), (9, 3000), (0, 31_000)];
     assert_eq!(

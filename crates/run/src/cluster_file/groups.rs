@@ -1,0 +1,117 @@
+//! The nodes of a cluster file: first those of `[nodes]`, then each group's, and the faults that
+//! groups have or are spared.
+
+use quorate_engine::nemesis::{FaultKind, FaultsSpec, Nemesis};
+use quorate_engine::{Fault, NodeId, NoiseSeed, ScheduledFault, Seed, Stream};
+
+use super::toml_tables::{ClusterFile, GroupSpec, KILL, NodeNumber, RESET, RESTART};
+use crate::plan::NodePlan;
+
+/// These strike between groups too, so a group's own faults do not replace them.
+const NETWORK_FAULTS: [&str; 4] = ["partition", "one_way", "slow_link", "noise"];
+
+impl GroupSpec {
+    pub(super) fn count(&self) -> u32 {
+        self.count.unwrap_or(1)
+    }
+}
+
+impl ClusterFile {
+    /// Beside groups, `[nodes]` may only describe the machines.
+    pub(super) fn ungrouped_count(&self) -> u32 {
+        let has_programs = self.nodes.command.is_some() || !self.nodes.program.is_empty();
+        self.nodes.count.unwrap_or((has_programs || self.group.is_empty()).into())
+    }
+
+    /// The names that `leave_out` may have.
+    pub(super) fn fault_names(&self) -> Vec<&'static str> {
+        let usual = Nemesis::swarm(self.time_unit, self.length).faults.kinds();
+        usual.into_iter().map(FaultKind::name).chain([RESET, RESTART, KILL]).collect()
+    }
+
+    pub(super) fn node_plans(&self) -> Vec<NodePlan> {
+        let all = &self.nodes;
+        let ungrouped = NodePlan {
+            command: all.command.clone(),
+            prepare: all.prepare.clone(),
+            ready: all.ready.clone(),
+            program: all.program.clone(),
+            environment: all.environment.clone(),
+            ..NodePlan::default()
+        };
+        let mut nodes = vec![ungrouped; self.ungrouped_count() as usize];
+        for (name, group) in &self.group {
+            let mut leave_out = self.fault_names();
+            leave_out.retain(|kind| {
+                group.leave_out.iter().any(|it| it == kind)
+                    || group.faults.is_some() && !NETWORK_FAULTS.contains(kind)
+            });
+            nodes.extend((0..group.count()).map(|id| NodePlan {
+                group: Some(name.clone()),
+                name: Some(group.count.map_or_else(|| name.clone(), |_| format!("{name}{id}"))),
+                command: group.command.clone(),
+                prepare: group.prepare.clone(),
+                ready: group.ready.clone(),
+                program: group.program.clone(),
+                leave_out: leave_out.iter().map(|kind| (*kind).to_owned()).collect(),
+                environment:
+                    all.environment.clone().into_iter().chain(group.environment.clone()).collect(),
+            }));
+        }
+        for (NodeNumber(id), own) in self.node.clone() {
+            let Some(node) = nodes.get_mut(id as usize) else { continue };
+            node.command = own.command.or(node.command.take());
+            node.prepare = own.prepare.or(node.prepare.take());
+            node.ready = own.ready.or(node.ready.take());
+            node.environment.extend(own.environment);
+        }
+        nodes
+    }
+
+    pub(super) fn nemesis_of_group(&self, faults: &FaultsSpec) -> Nemesis {
+        let mut nemesis = self.nemesis();
+        nemesis.faults = faults.clone();
+        (nemesis.swarm, nemesis.worlds, nemesis.triggers) = (None, None, None);
+        nemesis
+    }
+
+    /// Draws each group's own faults, as if it were a cluster with the same clients.
+    pub(super) fn faults_of_groups(&self, seed: Seed, nodes: &[NodePlan]) -> Vec<ScheduledFault> {
+        let mut all = Vec::new();
+        for (name, group) in &self.group {
+            let Some(faults) = &group.faults else { continue };
+            let first =
+                nodes.iter().take_while(|it| it.group.as_ref() != Some(name)).count() as u32;
+            let seed = Stream::new(NoiseSeed(seed.0), "cluster/group", first.into(), 0).next_u64();
+            let (count, clients) = (group.count(), self.clients.count());
+            let mut faults = self.nemesis_of_group(faults).draw(Seed(seed), count, clients).faults;
+            for node in faults.iter_mut().flat_map(|planned| planned.fault.nodes_mut()) {
+                node.0 += if node.0 < count { first } else { nodes.len() as u32 - count };
+            }
+            all.extend(faults);
+        }
+        all
+    }
+}
+
+/// Takes the nodes out of a fault that are spared its kind. Returns whether anything is left of it.
+pub(super) fn spare(nodes: &[NodePlan], fault: &mut Fault) -> bool {
+    let kind = fault.kind();
+    let is_struck = |id: &NodeId| nodes.get(id.index()).is_none_or(|node| !node.is_spared(kind));
+    if fault.nodes().iter().all(is_struck) {
+        return true;
+    }
+    let keep = |ids: &mut Vec<NodeId>| {
+        ids.retain(is_struck);
+        !ids.is_empty()
+    };
+    match fault {
+        Fault::PowerLoss { nodes, .. } => keep(nodes),
+        Fault::OneWay { from, to, .. } => keep(from) && keep(to),
+        Fault::Partition { groups, .. } => {
+            groups.retain_mut(keep);
+            groups.len() > 1
+        }
+        _ => false,
+    }
+}

@@ -1,0 +1,125 @@
+//! The messages of Antithesis' SDKs: assertions, the end of the setup, and events.
+
+use quorate_engine::NodeId;
+use quorate_engine::trace::Kind;
+use quorate_history::user_text::printable;
+use serde_json::{Map, Value};
+
+use super::command_execution::Role;
+use super::{RunResult, Simulation};
+use crate::early_exit::{EarlyExit, quote};
+
+/// The SDKs write to the file that this variable names.
+pub(super) const FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
+/// Scripts append to [`FILE_NAME`] in the folder that this variable names.
+pub(super) const FOLDER_VARIABLE: &str = "ANTITHESIS_OUTPUT_DIR";
+pub(super) const FILE_NAME: &str = "sdk.jsonl";
+pub(super) const FOLDER: &str = "/run";
+
+/// Whether an SDK, and not the program, has printed this line on standard output.
+pub(super) fn is_chatter(line: &str) -> bool {
+    line.starts_with("Assertion output will be sent to")
+}
+
+/// An evaluation of an assertion, or only its declaration.
+#[derive(Debug)]
+struct Assertion {
+    message: String,
+    /// Whether some run has to satisfy it.
+    is_required: bool,
+    is_satisfied: bool,
+    /// The rest of a sentence about it, if it is violated.
+    violation: Option<&'static str>,
+}
+
+impl Assertion {
+    fn read(fields: &Value) -> Result<Assertion, &'static str> {
+        let flag = |name: &str| fields[name].as_bool();
+        let message = fields["message"].as_str().or(fields["id"].as_str());
+        let message = printable(&quote(message.ok_or("it has no \"message\"")?)).into_owned();
+        let is_hit = flag("hit").unwrap_or(true);
+        let holds = || flag("condition").ok_or("it has no \"condition\" that is true or false");
+        let is_required = flag("must_hit").unwrap_or(fields["display_type"] != "Unreachable");
+        let (is_satisfied, violation) = match fields["assert_type"].as_str() {
+            Some("always" | "sometimes" | "reachability") if !is_hit => (false, None),
+            Some("always") => (true, (!holds()?).then_some("is false")),
+            Some("sometimes") => (holds()?, None),
+            Some("reachability") => (true, (!is_required).then_some("is reached")),
+            _ => return Err("its \"assert_type\" is not always, sometimes or reachability"),
+        };
+        Ok(Assertion { message, is_required, is_satisfied, violation })
+    }
+}
+
+/// Where an assertion stands in the source, as far as its message says.
+fn place(location: &Value) -> String {
+    let text = |name: &str| location[name].as_str().filter(|it| !it.is_empty()).map(quote);
+    let line = location["begin_line"].as_u64().filter(|line| *line > 0);
+    let line = line.map(|line| format!(":{line}")).unwrap_or_default();
+    let file = text("file").map(|file| format!(", at {file}{line}"));
+    let function = text("function").map(|function| format!(", in {function}"));
+    file.into_iter().chain(function).collect()
+}
+
+impl Simulation<'_> {
+    pub(super) fn handle_sdk_line(&mut self, node: NodeId, role: Role, line: &str) -> RunResult {
+        let name = self.plan.name_of(node);
+        let refuse = |why: &str| {
+            EarlyExit::CannotRun(format!(
+                "a program on {name} has written `{}` to the file of assertions, but {why}; write \
+                 one object a line, as docs/testing/assertions.md shows",
+                quote(line)
+            ))
+        };
+        for message in serde_json::Deserializer::from_str(line).into_iter::<Map<String, Value>>() {
+            for (key, fields) in message.map_err(|_| refuse("it is no JSON object"))? {
+                match key.as_str() {
+                    "antithesis_assert" => {
+                        self.judge(node, Assertion::read(&fields).map_err(refuse)?, &fields)?;
+                    }
+                    "antithesis_setup" if fields["status"] == "complete" => {
+                        self.note_step(node, "says that the setup is complete".to_owned());
+                        self.complete_setup(role)?;
+                    }
+                    _ if key.starts_with("antithesis_") => {}
+                    _ => self.note_step(node, quote(&format!("event {key}: {fields}"))),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn judge(&mut self, node: NodeId, assertion: Assertion, fields: &Value) -> RunResult {
+        let Assertion { message, is_required, is_satisfied, violation } = assertion;
+        if let Some(violation) = violation {
+            let kind = if violation == "is false" { "assertion" } else { "unreachable code" };
+            let headline = format!("the {kind} \"{message}\" {violation}");
+            let mut text = format!(
+                "{headline}\n  on {}{}",
+                self.plan.name_of(node),
+                place(&fields["location"])
+            );
+            if !fields["details"].is_null() && fields["details"] != Value::Object(Map::new()) {
+                text += &format!("\n  details: {}", quote(&fields["details"].to_string()));
+            }
+            self.kernel.world.trace.step(self.kernel.now(), node, Kind::Run, |step| {
+                step.error = Some(headline);
+                // The message has only an excerpt of the details.
+                step.notes.push(fields.clone());
+            });
+            return Err(EarlyExit::AssertionFailed(text));
+        }
+        // That something was reached shows nothing to be right.
+        self.has_checked |= is_satisfied && fields["assert_type"] == "always"
+            || !is_required && fields["assert_type"] == "reachability";
+        if is_required {
+            let count = self.marks.entry(message.clone()).or_default();
+            *count += u64::from(is_satisfied);
+            if is_satisfied && *count == 1 {
+                let trace = &mut self.kernel.world.trace;
+                trace.step(self.kernel.world.now, node, Kind::Run, |step| step.marks.push(message));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,150 @@
+//! Clients without a model: plain commands, and Antithesis' test templates.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+
+use libtest_mimic::Trial;
+use quorate_engine::campaign::Subject as _;
+use quorate_run::Cluster;
+use tempfile::TempDir;
+
+use crate::{cluster, output, run, tests};
+
+const NODE: &str = "length = '2s'\n[faults]\n[nodes]\nready = 'up'\n\
+    command = 'mkdir {data}/log; echo saved >{data}/log/1; echo up >&2; sleep 999'";
+const COMMANDS: [&str; 8] = [
+    "first_a",
+    "parallel_driver_a",
+    "parallel_driver_b",
+    "serial_driver_a",
+    "singleton_driver_a",
+    "anytime_a",
+    "eventually_a",
+    "finally_a",
+];
+
+pub(crate) fn tests() -> Vec<Trial> {
+    tests![
+        a_command_is_judged_by_its_exit_code,
+        clients_can_share_their_files_and_read_those_of_nodes,
+        the_commands_of_a_template_keep_their_order,
+        each_kind_of_command_can_fail_a_run,
+        a_template_waits_for_the_clients_command,
+        a_bad_template_is_refused,
+    ]
+}
+
+/// A folder `suite/bank` whose commands print when they begin and end.
+fn template(names: &[&str], failing: &str, more: &str) -> (TempDir, Result<Cluster, String>) {
+    let folder = TempDir::new().unwrap();
+    fs::create_dir_all(folder.path().join("suite/bank")).unwrap();
+    for name in names {
+        let (path, code) =
+            (folder.path().join("suite/bank").join(name), u8::from(*name == failing));
+        fs::write(&path, format!("#!/bin/sh\necho +{name}; sleep 0.4; echo -{name}; exit {code}"))
+            .unwrap();
+        let mode = if name.ends_with(".txt") { 0o644 } else { 0o755 };
+        fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
+    }
+    let text = format!("{NODE}\n[clients]\ntemplates = 'suite'\n{more}");
+    let cluster = Cluster::from_text(&folder.path().join("cluster.toml"), &text);
+    (folder, cluster.map_err(|error| error.to_string()))
+}
+
+fn a_command_is_judged_by_its_exit_code() {
+    let run =
+        |command| run(&cluster(&format!("{NODE}\n[clients]\ncommand = '{command}'")), 1).unwrap();
+    let sound = run("read word; test $word = finish");
+    assert_eq!((sound.failure, sound.empty), (None, None));
+    let failure = run("echo sum is off; exit {id}").failure.unwrap();
+    assert_eq!(failure.violation, "CommandFailed");
+    assert!(failure.headline().ends_with(": sum is off"), "{failure}");
+    assert_eq!(run("sleep 999").failure.unwrap().violation, "NoRecovery");
+}
+
+fn clients_can_share_their_files_and_read_those_of_nodes() {
+    let command = "cp -r /quorate/machines/n0 {data}/{name}; sleep 1; cat {data}/*/log/1; \
+        ! echo 2>/dev/null >/quorate/machines/n0/log/1";
+    for (share, lines) in [(false, 3), (true, 9)] {
+        let text = format!("{NODE}\n[clients]\nshare_files = {share}\ncommand = '{command}'");
+        let outcome = run(&cluster(&text), 1).unwrap();
+        assert_eq!((&outcome.failure, &output(&outcome)[1..]), (&None, &vec!["saved"; lines][..]));
+    }
+}
+
+fn the_commands_of_a_template_keep_their_order() {
+    let (_folder, cluster) = template(&[&COMMANDS[..], &["helper_a"]].concat(), "", "");
+    let (cluster, mut reached, mut widest) = (cluster.unwrap(), BTreeSet::new(), 0);
+    for seed in 0..14 {
+        let outcome = run(&cluster, seed).unwrap();
+        assert_eq!((&outcome.failure, outcome.empty), (&None, None));
+        let lines = output(&outcome);
+        let [_, "+first_a", "-first_a", middle @ .., last, _] = &lines[..] else {
+            panic!("{lines:?}")
+        };
+        let mut running = Vec::new();
+        for (sign, name) in middle.iter().map(|line| line.split_at(1)) {
+            assert!(name.contains("driver") || name == "anytime_a", "{lines:?}");
+            match running.iter().position(|it| *it == name).filter(|_| sign == "-") {
+                Some(position) => _ = running.remove(position),
+                None => running.push(name),
+            }
+            let drivers = Vec::from_iter(running.iter().filter(|it| it.contains("driver")));
+            assert!(
+                drivers.len() < 2 || drivers.iter().all(|it| it.starts_with("par")),
+                "{lines:?}"
+            );
+            widest = widest.max(drivers.len());
+        }
+        assert!(
+            *last == "+eventually_a" || *last == "+finally_a" && running.is_empty(),
+            "{lines:?}"
+        );
+        let drivers = lines.iter().filter(|it| it.starts_with('+') && it.contains("driver"));
+        assert!(!lines.contains(&"+singleton_driver_a") || drivers.count() == 1, "{lines:?}");
+        reached.extend(outcome.marks.into_keys());
+    }
+    assert_eq!((reached.len(), widest > 1), (COMMANDS.len(), true));
+    assert_eq!(reached, BTreeSet::from_iter(cluster.must_reach()));
+}
+
+fn each_kind_of_command_can_fail_a_run() {
+    for failing in COMMANDS {
+        let beside = if failing.contains("driver") { "anytime_a" } else { "parallel_driver_a" };
+        let (_folder, cluster) = template(&[failing, beside], failing, "");
+        let failure = run(&cluster.unwrap(), 1).unwrap().failure.unwrap();
+        assert!(
+            failure.message.starts_with(&format!("`suite/bank/{failing}` on c0 has ended")),
+            "{failure}"
+        );
+    }
+}
+
+fn a_template_waits_for_the_clients_command() {
+    let complete =
+        r#"echo '{"antithesis_setup":{"status":"complete"}}' >>/run/sdk.jsonl; sleep 999"#;
+    for end in [complete, "true"] {
+        let command = format!("command = '''sleep 3; echo healthy; {end}'''");
+        let (_folder, cluster) = template(&["singleton_driver_a"], "", &command);
+        let outcome = run(&cluster.unwrap(), 1).unwrap();
+        assert_eq!(
+            output(&outcome)[1..],
+            ["healthy", "+singleton_driver_a", "-singleton_driver_a"]
+        );
+        assert_eq!(outcome.failure, None);
+    }
+}
+
+fn a_bad_template_is_refused() {
+    let cases: [(&[&str], _, _); 4] = [
+        (&["README.txt"], "", "suite has no command"),
+        (&["anytime_a.txt"], "", "anytime_a.txt is not executable"),
+        (&["finally_a"], "", "no command runs while faults strike"),
+        (&["anytime_a"], "model = 'etcd'", "record no history"),
+    ];
+    for (names, more, why) in cases {
+        let error = template(names, "", more).1.unwrap_err();
+        assert!(error.contains(why) && error.contains("cluster.toml:7"), "{error}");
+    }
+}

@@ -19,7 +19,7 @@ pub(crate) struct Options {
 /// True if each sequence has the same results in both.
 pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     let status = cargo_build::cargo()
-        .args(["test", "--package", "quorate-run", "--test", "programs", "--"])
+        .args(["test", "--test", "programs", "--"])
         .arg(format!("differential {}", options.area))
         .env("PROPTEST_CASES", options.sequences.to_string())
         .current_dir(root())

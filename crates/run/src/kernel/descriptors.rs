@@ -55,6 +55,8 @@ pub(crate) enum FileKind {
     Timer(TimerId),
     /// A `signalfd`. It shows the signals of whoever asks.
     Signals(SignalSet),
+    /// A `pidfd`.
+    Process(ProcessId),
     Epoll(Epoll),
     /// Its machine's storage has the rest.
     Inotify,
@@ -80,6 +82,11 @@ impl OpenFile {
 }
 
 impl Descriptors {
+    /// The open files that name a process.
+    pub(super) fn files_naming(&self, process: ProcessId) -> Vec<FileId> {
+        self.files.ids(|file| matches!(file.kind, FileKind::Process(it) if it == process))
+    }
+
     /// Adds an open file with one reference.
     pub(crate) fn add_file(&mut self, id: FileId, node: NodeId, kind: FileKind, flags: OFlag) {
         let (flags, watchers) = (flags & STATUS_FLAGS, Vec::new());

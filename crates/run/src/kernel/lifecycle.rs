@@ -131,6 +131,9 @@ impl Kernel {
         if self.ipc[node.index()].semaphores.undo(id) {
             self.scheduler.wake_all(WaitKey::Semaphores(node));
         }
+        for file in self.descriptors.files_naming(id) {
+            self.notify(file, libc::EPOLLIN);
+        }
         let orphans = self.processes.abandon_children(id);
         self.release_parent(id);
         if parent.is_none_or(|parent| self.signals.reaps_by_itself(parent)) {

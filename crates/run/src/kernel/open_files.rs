@@ -132,6 +132,9 @@ impl Kernel {
             }
             FileKind::Timer(timer) => readable(self.timers.has_expired(*timer)),
             FileKind::Signals(set) => readable(self.has_signal_of(*set)),
+            FileKind::Process(id) => {
+                readable(self.processes.get(*id).is_none_or(|it| !it.is_alive()))
+            }
             FileKind::Inotify => readable(
                 self.storage[self.descriptors[id].node.index()].tree.inotify.has_events(id),
             ),

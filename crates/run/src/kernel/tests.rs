@@ -1,8 +1,11 @@
 //! Tests of the parts together.
 
+use nix::fcntl::OFlag;
 use nix::libc;
 use quorate_engine::NodeId;
 
+use super::descriptors::FileKind;
+use super::epoll::{Epoll, Interest};
 use super::ids::ProcessId;
 use super::signals::bit;
 use super::{Config, ExitStatus, Kernel, Notice};
@@ -26,6 +29,18 @@ fn a_parent_learns_of_its_childs_end_and_the_simulation_of_the_jobs() {
     assert_eq!(kernel.world.notices, [Notice::Ended { job, status }]);
     assert_eq!(kernel.to_kill, [[child.first_thread()], [parent.first_thread()]]);
     assert_eq!((kernel.processes.all().count(), kernel.choose_thread()), (0, None));
+}
+
+#[test]
+fn an_epoll_learns_of_the_end_of_a_process() {
+    let (mut kernel, parent) = with_job();
+    let child = kernel.fork(parent, false);
+    let [pidfd, epoll] = [FileKind::Process(child), FileKind::Epoll(Epoll::default())]
+        .map(|kind| kernel.open(NodeId(0), kind, OFlag::O_RDWR));
+    kernel.watch(epoll, (pidfd, 3), Interest { events: libc::EPOLLIN, data: 7 });
+    assert_eq!(kernel.take_events(epoll, 1).unwrap().len(), 0);
+    kernel.end_process(child, ExitStatus::KILLED);
+    assert_eq!(kernel.take_events(epoll, 1).unwrap().len(), 1);
 }
 
 #[test]

@@ -17,6 +17,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         the_seed_chooses_among_threads,
         all_chance_follows_the_seed,
         idle_time_passes_at_once,
+        a_process_shows_its_signals_and_the_host_has_used_space,
         a_named_pipe_is_opened_when_both_sides_are_there,
         a_copied_program_runs_and_knows_its_path,
         commands_run_as_an_ordinary_user_unless_the_file_names_root,
@@ -75,6 +76,11 @@ fn the_seed_chooses_among_threads() {
 fn all_chance_follows_the_seed() {
     assert_eq!(probe("chance", 1), probe("chance", 1));
     assert_ne!(probe("chance", 1), probe("chance", 2));
+}
+
+fn a_process_shows_its_signals_and_the_host_has_used_space() {
+    let text = "trap '' HUP; grep SigIgn /proc/self/status; stat -fc '%b %f' /bin/sh";
+    assert_eq!(printed(text, 1), ["SigIgn:\t0000000000000001", "524288 262144"]);
 }
 
 fn idle_time_passes_at_once() {

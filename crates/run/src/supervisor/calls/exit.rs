@@ -5,6 +5,7 @@ use nix::libc;
 use nix::sys::wait::WaitPidFlag;
 use syscalls::Sysno;
 
+use super::pidfd;
 use super::signals::selection;
 use crate::kernel::ExitStatus;
 use crate::kernel::futexes::ANY_BITS;
@@ -12,7 +13,7 @@ use crate::kernel::ids::ProcessId;
 use crate::kernel::scheduler::WaitKey;
 use crate::supervisor::abi::{Siginfo, Usage};
 use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, fail, require};
-use crate::supervisor::arguments::Ptr;
+use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
 use crate::supervisor::futex_words::release_robust_futexes;
 
@@ -64,7 +65,8 @@ pub(super) fn waitid(
     kind: u32,
     id: i32,
     result: Option<Ptr<Siginfo>>,
-    options: WaitPidFlag,
+    mut options: WaitPidFlag,
+    usage: Option<Ptr<Usage>>,
 ) -> Answer {
     // Linux clears it even if the call fails.
     call.store(result, Siginfo::default())?;
@@ -72,13 +74,22 @@ pub(super) fn waitid(
         libc::P_ALL => -1,
         libc::P_PID if id > 0 => id,
         libc::P_PGID if id >= 0 => -id,
+        libc::P_PIDFD if id >= 0 => pidfd::process_of(call, Fd(id as u32))?.0 as i32,
         _ => return fail(Errno::EINVAL),
     };
+    let must_not_block = kind == libc::P_PIDFD
+        && call.kernel.descriptors[call.file(Fd(id as u32))?].is_nonblocking()
+        && !options.contains(WaitPidFlag::WNOHANG);
+    if must_not_block {
+        options |= WaitPidFlag::WNOHANG;
+    }
     require(
         options.bits() & (libc::WEXITED | libc::WSTOPPED | libc::WCONTINUED) != 0,
         Errno::EINVAL,
     )?;
     let ended = changed_child(call, which, options)?;
+    require(ended.is_some() || !must_not_block, Errno::EAGAIN)?;
+    call.store(usage.filter(|_| ended.is_some()), Usage::default())?;
     call.store(
         result,
         ended

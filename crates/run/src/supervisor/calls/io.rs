@@ -24,7 +24,9 @@ pub(super) fn read(call: &mut Call<'_>, id: FileId, into: &Buffers, offset: Opti
         FileKind::Socket if into.len() == 0 => return Ok(0),
         FileKind::Socket => return Ok(transfer::receive(call, id, into, MsgFlags::empty())?.len),
         FileKind::Inotify => call.tree().inotify.read(id, into.len())?,
-        FileKind::Output(_) | FileKind::Epoll(_) => return fail(Errno::EINVAL),
+        FileKind::Output(_) | FileKind::Epoll(_) | FileKind::Process(_) => {
+            return fail(Errno::EINVAL);
+        }
         _ if into.len() < 8 => return fail(Errno::EINVAL),
         FileKind::Event { count, is_semaphore } => {
             let taken = if *is_semaphore { (*count).min(1) } else { *count };

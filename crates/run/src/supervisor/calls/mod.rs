@@ -24,6 +24,7 @@ mod offsets;
 mod open;
 mod other_machines;
 mod paths;
+mod pidfd;
 mod pipes;
 mod poll;
 mod process_files;

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use nix::libc::{S_IFDIR, S_IFLNK, S_IFREG};
+use nix::libc::{S_IFDIR, S_IFLNK, S_IFREG, SIG_IGN};
 
 use super::mount_table;
 use super::system::TICK;
@@ -15,6 +15,7 @@ use crate::kernel::credentials::Ids;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Contents, InodeKind};
 use crate::kernel::ids::{ProcessId, ThreadId};
+use crate::kernel::signals::{MAX_SIGNAL, bit};
 use crate::supervisor::answer::Answer;
 use crate::supervisor::arguments::Fd;
 use crate::supervisor::call::Call;
@@ -145,6 +146,11 @@ fn state(call: &Call<'_>, id: ProcessId) -> (char, &'static str) {
 
 fn status(call: &Call<'_>, id: ProcessId) -> String {
     let (process, (letter, word)) = (&call.kernel.processes[id], state(call, id));
+    let signals_with = |is_meant: fn(usize) -> bool| {
+        let has_it = |signal: &i32| is_meant(call.kernel.signals.action(id, *signal).handler);
+        (1..=MAX_SIGNAL).filter(has_it).map(bit).sum::<u64>()
+    };
+    let (ignored, caught) = (signals_with(|it| it == SIG_IGN), signals_with(|it| it > SIG_IGN));
     let (name, threads, used) = (&process.name, process.threads.len(), USED_PAGES * 4);
     let (id, parent) = (id.0, process.parent.map_or(1, |parent| parent.0));
     let line = |Ids { real, effective, saved, file_system }| {
@@ -153,7 +159,8 @@ fn status(call: &Call<'_>, id: ProcessId) -> String {
     let [user, group] = [process.credentials.user, process.credentials.group].map(line);
     format!(
         "Name:\t{name}\nState:\t{letter} ({word})\nTgid:\t{id}\nPid:\t{id}\nPPid:\t{parent}\n\
-         Uid:\t{user}\nGid:\t{group}\nVmSize:\t{used} kB\nVmRSS:\t{used} kB\nThreads:\t{threads}\n"
+         Uid:\t{user}\nGid:\t{group}\nVmSize:\t{used} kB\nVmRSS:\t{used} kB\nThreads:\t{threads}\n\
+         SigIgn:\t{ignored:016x}\nSigCgt:\t{caught:016x}\n"
     )
 }
 

@@ -5,13 +5,14 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use nix::errno::Errno;
+use nix::fcntl::OFlag;
 use nix::libc;
 use nix::sched::CloneFlags;
 use syscalls::Sysno;
 
-use super::descriptors;
 use super::executables::{self, Executable, Program};
 use super::paths::{At, host_argument};
+use super::{descriptors, pidfd};
 use crate::kernel::Execution;
 use crate::kernel::fs::{Directory, HostPath};
 use crate::kernel::ids::ProcessId;
@@ -29,6 +30,7 @@ const MAX_THREADS: usize = 2048;
 const SIMULATED_FLAGS: i32 = libc::CLONE_PARENT_SETTID
     | libc::CLONE_CHILD_SETTID
     | libc::CLONE_CHILD_CLEARTID
+    | libc::CLONE_PIDFD
     | libc::CLONE_VFORK
     | libc::CLONE_UNTRACED;
 const NAMESPACE_FLAGS: i32 = libc::CLONE_NEWNS
@@ -65,7 +67,7 @@ pub(super) fn clone(
         });
     } else if has(NAMESPACE_FLAGS) {
         return fail(Errno::EPERM);
-    } else if has(libc::CLONE_PIDFD) {
+    } else if has(libc::CLONE_PIDFD) && has(libc::CLONE_THREAD | libc::CLONE_PARENT_SETTID) {
         return fail(Errno::EINVAL);
     } else if is_thread != has(libc::CLONE_FILES) {
         return unsupported("clone with descriptors that are shared otherwise than among threads");
@@ -90,6 +92,10 @@ pub(super) fn clone(
     call.tracees.add(child, tracee, scratch);
     if has(libc::CLONE_PARENT_SETTID) {
         call.store(parent_word, child.0)?;
+    }
+    if has(libc::CLONE_PIDFD) {
+        let fd = pidfd::open(call, child.0 as i32, OFlag::empty())?;
+        call.store(parent_word, fd as u32)?;
     }
     if has(libc::CLONE_CHILD_SETTID) {
         child_memory.write(child_word.address, &child.0.to_le_bytes())?;

@@ -218,7 +218,12 @@ pub(super) fn statfs(call: &mut Call<'_>, at: At, to: Ptr<Statfs>) -> Answer {
     );
     let (storage, world) = call.storage();
     let is_full = is_on_disk && storage.disk.is_full(world);
-    let free = if is_full { 0 } else { storage.free_blocks(is_on_disk) };
+    let free = match device {
+        _ if is_full => 0,
+        DISK | MEMORY => storage.free_blocks(is_on_disk),
+        // The host's own numbers would differ from run to run.
+        _ => storage.usage.total_blocks / 2,
+    };
     let statfs = Statfs {
         kind: kind as u64,
         block_bytes: BLOCK_BYTES,

@@ -10,8 +10,8 @@ use super::paths::At;
 use super::users::{self, Kind::Group, Kind::User};
 use super::{
     attributes, descriptors, epoll, exit, files, futex, inotify, io, ipc, listing, locks, messages,
-    mmap, names, offsets, open, paths, pipes, poll, scheduling, signals, socket_options, sockets,
-    spawn, splice, stat, syncs, system, time, timers,
+    mmap, names, offsets, open, paths, pidfd, pipes, poll, scheduling, signals, socket_options,
+    sockets, spawn, splice, stat, syncs, system, time, timers,
 };
 use crate::kernel::fs::SyncKind;
 use crate::supervisor::abi::{Timespec, Timeval};
@@ -269,7 +269,9 @@ table! { c:
     exit(code) => exit::thread(c, code),
     exit_group(code) => exit::process(c, code),
     wait4(which, status, options, usage) => exit::wait4(c, which, status, options, usage),
-    waitid(kind, id, info, options) => exit::waitid(c, kind, id, info, options),
+    waitid(kind, id, info, options, usage) => exit::waitid(c, kind, id, info, options, usage),
+    pidfd_open(id, flags) => pidfd::open(c, id, flags),
+    pidfd_send_signal(fd, signal, info, flags) => pidfd::send_signal(c, fd, signal, info, flags),
     set_tid_address(word) => {
         c.kernel.processes[c.thread].clear_at_exit = word;
         Ok(c.thread.0.into())
@@ -338,6 +340,7 @@ table! { c:
     getresuid(real, effective, saved) => users::get_three(c, User, [real, effective, saved]),
     getresgid(real, effective, saved) => users::get_three(c, Group, [real, effective, saved]),
     getgroups(count, to) => users::getgroups(c, count, to),
+    capget(header, to) => users::capget(c, header, to),
     setuid(id) => users::set(c, User, id),
     setgid(id) => users::set(c, Group, id),
     setreuid(real, effective) => users::set_two(c, User, [real, effective]),
@@ -352,9 +355,8 @@ table! { c:
     // These concern only how fast the real machine is.
     ioprio_set | ioprio_get | mlock | mlock2 | munlock | mlockall | munlockall() => Ok(0),
     // Programs expect kernels without these, and use older calls then.
-    clone3 | rseq | pidfd_open | pidfd_send_signal | openat2
-        | futex_waitv | io_uring_setup | io_setup | get_mempolicy
-        | set_mempolicy | mbind | pkey_alloc | sched_getattr | sched_setattr | capget
+    clone3 | rseq | openat2 | futex_waitv | io_uring_setup | io_setup | get_mempolicy
+        | set_mempolicy | mbind | pkey_alloc | sched_getattr | sched_setattr
         | landlock_create_ruleset | mseal | map_shadow_stack | cachestat() => fail(Errno::ENOSYS),
     // A process without privileges gets this answer.
     clock_settime | settimeofday | adjtimex | clock_adjtime | capset | unshare | setns

@@ -2,7 +2,7 @@
 
 use nix::errno::Errno;
 
-use crate::kernel::credentials::Ids;
+use crate::kernel::credentials::{Ids, ROOT};
 use crate::supervisor::answer::{Answer, done, require};
 use crate::supervisor::arguments::{Id, Ptr};
 use crate::supervisor::call::Call;
@@ -69,4 +69,23 @@ pub(super) fn setgroups(call: &mut Call<'_>, count: u32, from: Ptr<u32>) -> Answ
     groups.sort_unstable();
     call.caller().credentials.groups = groups;
     Ok(0)
+}
+
+/// Root has all capabilities, and other users have none.
+pub(super) fn capget(call: &mut Call<'_>, header: Ptr<u32>, to: Option<Ptr<[u32; 3]>>) -> Answer {
+    const VERSIONS: [u32; 3] = [0x1998_0330, 0x2007_1026, 0x2008_0522];
+    /// The 41 of Linux 6.1, in two words.
+    const ALL: [u32; 2] = [u32::MAX, 0x1ff];
+    let [version, id] = call.load(Ptr::<[u32; 2]>::at(header.address))?;
+    let is_known = VERSIONS.contains(&version);
+    if !is_known {
+        call.store(header, VERSIONS[2])?;
+    }
+    let Some(to) = to else { return Ok(0) };
+    require(is_known && id as i32 >= 0, Errno::EINVAL)?;
+    let user = call.kernel.processes[call.named_process(id)?].credentials.user;
+    let is_effective = user.effective == ROOT;
+    let is_permitted = [user.real, user.effective, user.saved].contains(&ROOT);
+    let sets = ALL.map(|all| [is_effective, is_permitted, false].map(|has| all * u32::from(has)));
+    call.store_all(to, if version == VERSIONS[0] { &sets[..1] } else { &sets }).map(|_| 0)
 }

@@ -2,7 +2,9 @@
 
 use nix::libc::*;
 
-use super::description::{Area, Choice, call, choices, fields, flags, one_of, output, words};
+use super::description::{
+    Area, Choice, call, choices, fields, flags, halves, one_of, output, words,
+};
 use super::program::{LAST_CHILD, OWN_ID, Variable};
 
 /// It is never set.
@@ -23,6 +25,15 @@ pub(super) fn area() -> Area {
             call!(wait4: one_of(choices![-1, 0, LAST_CHILD, OWN_ID]), output(4), options(), unchecked(144)).varies().times(3),
             call!(waitid: [P_ALL, P_PID, P_PGID, 9], process(), fields(128, &[0..12, 24..28]), options(), 0).varies().times(3),
             call!(clone: CLONE_THREAD | CLONE_FILES),
+            // Only newer kernels report a hang-up once the child is reaped, so nothing polls then.
+            call!(pidfd_open: process(), [0, 0, O_NONBLOCK, 1])
+                .and(call!(poll: words(choices![halves(3, i32::from(POLLIN))], std::slice::from_ref(&(4..8))), 1, 0))
+                .and(call!(fcntl: 3, [F_GETFD, F_GETFL]))
+                .and(call!(waitid: P_PIDFD, [3, 3, 3, 1, -1], fields(128, &[0..12, 24..28]), flags(WEXITED, &[WNOHANG, WNOWAIT]), 0))
+                .and(call!(pidfd_send_signal: [3, 3, 3, 1], [0, SIGWINCH, 65], 0, [0, 0, 0, 64]))
+                .and(call!(close: 3))
+                .times(3),
+            call!(capget: words(choices![halves([0x2008_0522, 0x1998_0330, 7], [0, -1, 0x3fff_f000])], std::slice::from_ref(&(0..8))), one_of(choices![fields(24, &[0..8, 12..20]), 0])),
             call!(execve: ["missing", ""], 0, 0),
             call!(setpgid: process(), one_of(choices![process(), -1])).times(3),
             call!(setsid).varies(),

@@ -18,8 +18,6 @@ pub(super) const CALLS: &[(Result<(), Errno>, &[Sysno])] = &[
         &[
             clone3,
             rseq,
-            pidfd_open,
-            pidfd_send_signal,
             openat2,
             futex_waitv,
             io_uring_setup,
@@ -30,7 +28,6 @@ pub(super) const CALLS: &[(Result<(), Errno>, &[Sysno])] = &[
             pkey_alloc,
             sched_getattr,
             sched_setattr,
-            capget,
             landlock_create_ruleset,
             mseal,
             map_shadow_stack,

@@ -1,4 +1,4 @@
-//! Starts the test that compares the model of ext4 with loop-mounted images.
+//! Starts the test that compares the model of ext4, or that of XFS, with loop-mounted images.
 
 use std::path::Path;
 
@@ -17,6 +17,9 @@ pub(crate) struct Options {
     /// How many sequences; each takes about a second
     #[arg(long, value_name = "N", default_value = "50")]
     sequences: u64,
+    /// Checks the model of XFS instead; needs xfsprogs
+    #[arg(long)]
+    xfs: bool,
 }
 
 /// True if the model can give each state.
@@ -29,7 +32,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     }
     let status = cargo_build::cargo()
         .args(["test", "--package", "quorate-run", "--lib", "--config", RUNNER])
-        .args(["--", "--ignored", "real_ext4"])
+        .args(["--", "--ignored", if options.xfs { "a_real_xfs" } else { "a_real_ext4" }])
         .env("EXT4_FROM", options.from.to_string())
         .env("EXT4_SEQUENCES", options.sequences.to_string())
         .current_dir(root())

@@ -14,6 +14,8 @@ pub(crate) enum FileSystem {
     /// What ext4 with its default options can lose. `journaled` is a deprecated name.
     #[serde(alias = "journaled")]
     Ext4,
+    /// What XFS with its default options can lose.
+    Xfs,
 }
 
 /// The user as whom all commands start, whoever runs quorate.

@@ -96,9 +96,9 @@ impl Kernel {
         kernel
     }
 
-    /// POSIX promises nothing without a sync, so only ext4 writes back by itself.
+    /// POSIX promises nothing without a sync, so only the others write back by itself.
     fn schedule_write_back(&mut self) {
-        if self.world.config.file_system == FileSystem::Ext4 {
+        if self.world.config.file_system != FileSystem::Posix {
             self.world.events.push(self.world.now + Nanos::from_millis(1000), Event::WriteBack);
         }
     }

@@ -85,6 +85,7 @@ impl Storage {
             file.stored.clean(number, file.cache.page(number), Sectors::MAX);
         }
         file.stored.len = file.stored.len.max(len);
+        file.stored.recorded_len = file.stored.recorded_len.max(len);
         if *bytes == WHOLE_FILE {
             file.stored.partly_zeroed.clear();
             _ = if file.is_mapped_for_writing {
@@ -153,7 +154,7 @@ impl Storage {
             .for_each(|id| self.sync(id, &WHOLE_FILE, SyncKind::Data));
     }
 
-    /// Lets ext4 commit its journal and write files back, if they have waited long enough.
+    /// Commits the journal and writes files back, if they have waited long enough.
     pub(in crate::kernel) fn pass_second(&mut self) {
         self.age_changes().into_iter().for_each(|id| self.sync(id, &WHOLE_FILE, SyncKind::Data));
     }

@@ -17,7 +17,7 @@ pub(super) struct Journal {
     /// The numbers of the changes of each name in a directory. A file's own have no name.
     index: BTreeSet<(InodeId, OsString, u64)>,
     last_number: u64,
-    /// The inodes that ext4's running transaction has changed, and the syncs that commit it.
+    /// The inodes that the running transaction has changed, and the syncs that commit it.
     pub(super) touched: BTreeMap<InodeId, SyncKind>,
     /// For how many seconds that transaction has been running.
     pub(super) age: u32,
@@ -71,6 +71,15 @@ impl Journal {
         Journal { file_system, ..Journal::default() }
     }
 
+    /// Whether changes become durable in their order, as on ext4 and XFS.
+    pub(super) fn is_ordered(&self) -> bool {
+        self.file_system != FileSystem::Posix
+    }
+
+    pub(super) fn is_xfs(&self) -> bool {
+        self.file_system == FileSystem::Xfs
+    }
+
     pub(super) fn is_ext4(&self) -> bool {
         self.file_system == FileSystem::Ext4
     }
@@ -94,9 +103,9 @@ impl Journal {
         self.changes.insert(number, change);
     }
 
-    /// Notes that a sync of this kind of an inode has to commit ext4's running transaction.
+    /// Notes that a sync of this kind of an inode has to commit the running transaction.
     pub(super) fn touch(&mut self, inode: InodeId, kind: SyncKind) {
-        if self.is_ext4() {
+        if self.is_ordered() {
             self.touched.entry(inode).and_modify(|old| *old = kind.min(*old)).or_insert(kind);
         }
     }

@@ -59,7 +59,7 @@ impl Storage {
         world.trace.step(world.now, self.node, Kind::PowerLoss, |step| step.disk.extend(lost));
     }
 
-    /// Returns the manner, and for ext4 the first change that its journal has not committed.
+    /// Returns the manner, and the first change that an ordered journal has not committed.
     fn draw_loss(&mut self) -> (Manner, Option<u64>) {
         let mut changes = Vec::new();
         for id in self.dirty.ids(|_| true) {
@@ -71,8 +71,8 @@ impl Storage {
         let (journal, chance) = (&self.tree.journal, &mut self.disk.chance);
         changes.extend(journal.numbers());
         let manner = Manner::draw(chance, &changes);
-        // ext4 may commit at any time, such as when its transaction is full.
-        let first_lost = journal.is_ext4().then(|| match manner {
+        // A journal may commit at any time, such as when its transaction is full.
+        let first_lost = journal.is_ordered().then(|| match manner {
             _ if manner.is_random() => {
                 *chance.pick(&Vec::from_iter(journal.numbers().chain([u64::MAX])))
             }

@@ -139,6 +139,7 @@ impl Storage {
         let failure = self.failure_of(world, id, &(0..0));
         if failure.is_none() {
             self.tree.note_write(id, self.date(world));
+            self.write_appends_below(id, len);
             self.tree.file(id).ok_or(Errno::EINVAL)?.set_len(len);
             self.tree.change_file(id, FileChange::SetLen(len));
         }
@@ -162,10 +163,13 @@ impl Storage {
             true => self.failure_of(world, id, &reserved),
             false => Some(Errno::ENOSPC),
         };
-        let old_len = self.tree[id].len();
+        let (old_len, is_xfs) = (self.tree[id].len(), self.tree.journal.is_xfs());
         let len = if how.extends { old_len.max(bytes.end) } else { old_len };
         if failure.is_none() {
             let blocks = self.missing_blocks(id, &reserved);
+            if len > old_len {
+                self.write_appends_below(id, len);
+            }
             self.tree.note_write(id, self.date(world));
             let file = self.tree.file(id).ok_or(Errno::EINVAL)?;
             if how.zeroes {
@@ -176,7 +180,8 @@ impl Storage {
             }
             file.blocks.insert(touched_pages(&reserved));
             // ext4's length on the disk may lag behind, and catches up as far as the call reaches.
-            let reaches = how.extends || (how.zeroes && bytes.start <= len);
+            let catches_up = how.extends || (how.zeroes && bytes.start <= len);
+            let reaches = len > old_len || (catches_up && !is_xfs);
             self.tree
                 .change_file(id, FileChange::Grow(if reaches { len.min(bytes.end) } else { 0 }));
             if how.zeroes {

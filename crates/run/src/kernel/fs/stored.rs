@@ -20,6 +20,8 @@ const MAX_PAGES_WITH_VERSIONS: usize = 1024;
 pub(super) struct Stored {
     pub(super) pages: Pages,
     pub(super) len: u64,
+    /// The length once the journal is committed.
+    pub(super) recorded_len: u64,
     /// The oldest version first.
     dirty: BTreeMap<u64, Vec<Version>>,
     /// The pages that have their place on the disk, once the journal is committed. ext4 delays the
@@ -58,7 +60,7 @@ pub(super) enum FileChange {
     Place(Vec<(u64, Page)>, u64),
 }
 
-/// What ext4's journal has lost, which limits the writes that can be seen.
+/// What an ordered journal has lost, which limits the writes that can be seen.
 #[derive(Debug)]
 pub(super) struct LostCommit<'a> {
     /// The first change that is not committed.
@@ -68,6 +70,16 @@ pub(super) struct LostCommit<'a> {
 }
 
 impl FileChange {
+    fn len_after(&self, old: u64) -> u64 {
+        match *self {
+            FileChange::SetLen(len) => len,
+            FileChange::Grow(len) | FileChange::Append(len) | FileChange::Place(_, len) => {
+                old.max(len)
+            }
+            FileChange::Zero(_) => old,
+        }
+    }
+
     pub(super) fn zeroed_bytes(&self) -> Range<u64> {
         match self {
             FileChange::SetLen(len) => *len..WHOLE_FILE.end,
@@ -120,6 +132,7 @@ impl Stored {
         if !zeroed.start.is_multiple_of(PAGE_BYTES) && self.is_placed(zeroed.start / PAGE_BYTES) {
             self.partly_zeroed.insert(zeroed.start / PAGE_BYTES);
         }
+        self.recorded_len = change.len_after(self.recorded_len);
         match change {
             FileChange::Place(pages, _) => {
                 pages.iter().for_each(|(number, _)| self.placed.insert(*number..number + 1));
@@ -141,15 +154,10 @@ impl Stored {
                 zero_part(number, &mut version.page, &zeroed)
             });
         }
-        match change {
-            FileChange::SetLen(len) => self.len = len,
-            FileChange::Grow(len) | FileChange::Append(len) => self.len = self.len.max(len),
-            FileChange::Zero(_) => {}
-            FileChange::Place(pages, len) => {
-                pages.iter().for_each(|(number, _)| self.revise(*number, own, |_| false));
-                self.pages.extend(pages);
-                self.len = self.len.max(len);
-            }
+        self.len = change.len_after(self.len);
+        if let FileChange::Place(pages, _) = change {
+            pages.iter().for_each(|(number, _)| self.revise(*number, own, |_| false));
+            self.pages.extend(pages);
         }
     }
 
@@ -180,7 +188,7 @@ impl Stored {
         kept.for_each(|(_, (old, new))| old.copy_from_slice(new));
     }
 
-    /// Decides which writes Linux had carried out by itself when the power failed. Without ext4's
+    /// Decides which writes Linux had carried out by itself when the power failed. Without an ordered
     /// journal that can be any, and the file may have the length `new_len` without its data.
     pub(super) fn lose_power(
         &mut self,
@@ -227,6 +235,7 @@ impl Stored {
         pages.zero(&(self.len..WHOLE_FILE.end));
         *self = Stored {
             len: self.len,
+            recorded_len: self.len,
             reserved: std::mem::take(&mut self.reserved),
             ..Stored::default()
         };

@@ -27,8 +27,9 @@ impl Tree {
     pub(super) fn change(&mut self, edits: Vec<Edit>, operation: DiskOperation, time: u64) {
         let is_on_disk = self[edits[0].directory].is_on_disk;
         for inode in edits.iter().flat_map(Edit::inodes).filter(|_| is_on_disk) {
-            let is_new = self[inode].names.is_empty();
-            self.journal.touch(inode, if is_new { SyncKind::Data } else { SyncKind::Full });
+            // For XFS only times are too little to make `fdatasync` commit.
+            let is_needed = self[inode].names.is_empty() || !self.journal.is_ext4();
+            self.journal.touch(inode, if is_needed { SyncKind::Data } else { SyncKind::Full });
             self.hold(inode);
         }
         for edit in &edits {
@@ -60,10 +61,10 @@ impl Tree {
 
     /// Makes the metadata durable that a sync of this inode covers.
     pub(super) fn commit_for(&mut self, id: InodeId, kind: SyncKind) {
-        if !self.journal.is_ext4() {
+        if !self.journal.is_ordered() {
             let changes = self.journal.take_changes_of(id);
             changes.into_iter().for_each(|(number, change)| self.commit(number, change));
-        } else if self[id].is_directory()
+        } else if (self.journal.is_ext4() && self[id].is_directory())
             || self.journal.touched.get(&id).is_some_and(|needed| kind >= *needed)
         {
             self.commit_all();

@@ -1,4 +1,4 @@
-//! How writes become dirty pages, and what ext4 does with them although nobody syncs.
+//! How writes become dirty pages, and what ext4 and XFS do with them although nobody syncs.
 
 use std::fs::File;
 use std::io;
@@ -16,9 +16,11 @@ use crate::PAGE_BYTES;
 use crate::kernel::ids::FileId;
 
 /// The default of ext4's option `commit`.
-const COMMIT_SECONDS: u32 = 5;
-/// `dirty_expire_centisecs`, the flusher's period, and the commit that follows it.
-const WRITE_BACK_SECONDS: u32 = 30 + 5 + COMMIT_SECONDS;
+const EXT4_COMMIT_SECONDS: u32 = 5;
+/// The default of `fs.xfs.xfssyncd_centisecs`.
+const XFS_COMMIT_SECONDS: u32 = 30;
+/// `dirty_expire_centisecs`, and the flusher's period. A commit has to follow.
+const WRITE_BACK_SECONDS: u32 = 30 + 5;
 /// The times of files come from a clock that ticks 250 times a second.
 const TICK_NANOS: u64 = 4_000_000;
 /// Stores in a mapping of more pages are taken only if there is memory for them.
@@ -54,14 +56,15 @@ impl Storage {
         self.mark_dirty(id, edges);
     }
 
-    /// Notes what a write changes in ext4's journal.
+    /// Notes what a write changes in the journal.
     pub(super) fn journal_write(&mut self, id: InodeId, now: WorldTime, appended: Range<u64>) {
-        let is_journaled = self.tree.journal.is_ext4() && self.tree[id].is_on_disk;
+        let is_ext4 = self.tree.journal.is_ext4();
+        let is_journaled = self.tree.journal.is_ordered() && self.tree[id].is_on_disk;
         let Some(file) = self.tree.file(id).filter(|_| is_journaled) else { return };
         let tick = Some(now.as_nanos() / TICK_NANOS);
-        // As far as an append needs no new block, it changes the length at once, ahead of its data.
+        // As far as an append needs no new block, ext4 changes the length ahead of the data.
         let first = appended.start / PAGE_BYTES;
-        let is_ahead = !appended.is_empty() && file.stored.is_placed(first);
+        let is_ahead = is_ext4 && !appended.is_empty() && file.stored.is_placed(first);
         let grown = is_ahead.then(|| appended.end.min((first + 1) * PAGE_BYTES));
         if std::mem::replace(&mut file.stored.last_tick, tick) != tick {
             self.tree.journal.touch(id, SyncKind::Full);
@@ -156,6 +159,20 @@ impl Storage {
         self.mark_dirty(id, zeroed);
     }
 
+    /// Before XFS records a greater length, it writes the appends that lie below it.
+    pub(super) fn write_appends_below(&mut self, id: InodeId, len: u64) {
+        if !self.tree.journal.is_xfs() || !self.tree[id].is_on_disk {
+            return;
+        }
+        let Some(file) = self.tree.file(id) else { return };
+        let appended = file.stored.recorded_len..len.min(file.len());
+        if !appended.is_empty() {
+            let pages = file.stored.dirty_pages(&appended).into_iter();
+            let pages = pages.filter_map(|it| Some((it, file.cache.get(&it)?.clone()))).collect();
+            self.tree.change_file(id, FileChange::Place(pages, appended.end));
+        }
+    }
+
     /// ext4's `auto_da_alloc`, for a file that replaces another. It writes nothing if all blocks are
     /// allocated already, as after `fallocate`.
     pub(super) fn prepare_replacement(&mut self, id: InodeId) {
@@ -178,13 +195,15 @@ impl Storage {
         }
     }
 
-    /// Ages ext4's changes by a second, and returns the files that are due to be written back.
+    /// Ages the changes by a second, and returns the files that are due to be written back.
     pub(super) fn age_changes(&mut self) -> Vec<InodeId> {
         self.tree.journal.age += u32::from(!self.tree.journal.touched.is_empty());
-        if self.tree.journal.age > COMMIT_SECONDS {
+        let period =
+            if self.tree.journal.is_ext4() { EXT4_COMMIT_SECONDS } else { XFS_COMMIT_SECONDS };
+        if self.tree.journal.age > period {
             self.tree.commit_all();
         }
         self.dirty.values_mut().for_each(|age| *age += 1);
-        self.dirty.ids(|age| *age > WRITE_BACK_SECONDS)
+        self.dirty.ids(|age| *age > WRITE_BACK_SECONDS + period)
     }
 }

@@ -1,7 +1,7 @@
 //! What disks keep and lose.
 
 mod machine;
-mod real_ext4;
+mod real_images;
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::FileExt as _;
@@ -14,7 +14,7 @@ use self::machine::{Machine, Step, describe};
 use super::SyncKind::{Data, Full};
 use super::{Allocation, Shortage, WHOLE_FILE};
 use crate::kernel::ids::FileId;
-use crate::machine_settings::FileSystem::{self, Ext4, Posix};
+use crate::machine_settings::FileSystem::{self, Ext4, Posix, Xfs};
 
 const RESERVE: Allocation = Allocation { reserves: true, zeroes: false, extends: true };
 
@@ -40,7 +40,7 @@ fn may_hold(machine: &Machine, contents: &str) -> bool {
 
 #[test]
 fn a_truncation_is_kept_or_lost_as_a_whole() {
-    for file_system in [Posix, Ext4] {
+    for file_system in [Posix, Ext4, Xfs] {
         assert_eq!(outcomes(&machine(file_system, &[("a", Truncate(700))])), ["700o", "8192o"]);
     }
 }
@@ -130,6 +130,24 @@ fn ext4_commits_after_seconds_and_writes_back_after_half_a_minute() {
 }
 
 #[test]
+fn xfs_may_leave_a_replacement_empty_but_no_append_as_zeros() {
+    let steps = [("b", Append(9, b'n')), ("b", RenameTo("a")), ("a", SyncDirectory)];
+    assert_eq!(outcomes(&machine(Xfs, &steps)), ["", "9n"]);
+    let steps =
+        [("a", Append(9, b'n')), ("a", Sync(Data)), ("a", Append(5, b'm')), ("b", Sync(Full))];
+    assert_eq!(outcomes(&machine(Xfs, &steps)), ["8192o 9n", "8192o 9n 5m"]);
+    let steps = [("a", Append(9, b'n')), ("a", Truncate(8210)), ("b", Sync(Full))];
+    assert_eq!(outcomes(&machine(Xfs, &steps)), ["8192o 9n 9_"]);
+}
+
+#[test]
+fn only_xfs_commits_a_rename_with_a_sync_of_the_files_data() {
+    let steps = [("a", RenameTo("b")), ("b", Write(0..9, b'n')), ("b", Sync(Data))];
+    assert_eq!(outcomes(&machine(Ext4, &steps)), ["9n 8183o", "gone"]);
+    assert_eq!(outcomes(&machine(Xfs, &steps)), ["gone"]);
+}
+
+#[test]
 fn a_sync_of_a_range_covers_no_other_page() {
     let steps = [("a", Write(0..9, b'm')), ("a", WriteAndSync(4096..8192, b'n'))];
     assert_eq!(outcomes(&machine(Posix, &steps)), ["4096o 4096n", "9m 4087o 4096n"]);
@@ -137,11 +155,11 @@ fn a_sync_of_a_range_covers_no_other_page() {
 
 #[test]
 fn after_any_steps_a_sync_of_each_file_and_the_directory_keeps_all() {
-    for (seed, file_system) in (0..200).zip([Posix, Ext4].into_iter().cycle()) {
+    for (seed, file_system) in (0..200).zip([Posix, Ext4, Xfs].into_iter().cycle()) {
         let (mut machine, mut chance) =
             (Machine::new(file_system), Stream::new(NoiseSeed(seed), "", 0, 0));
         for letter in b'a'..=b'z' {
-            machine.take_all(&[real_ext4::draw_step(&mut chance, letter)]);
+            machine.take_all(&[real_images::draw_step(&mut chance, letter)]);
             if chance.chance(100_000) {
                 machine.storage.lose_power(&mut machine.world);
             }

@@ -1,4 +1,4 @@
-//! Each state that a real ext4 has on its device is one that the model can give.
+//! Each state that a real ext4 or XFS has on its device is one that its model can give.
 //!
 //! A copy of a loop device's image has all that the device has received, as after a loss of power
 //! that spares the device's cache. `xtask ext4` runs this as root, with mounts of its own.
@@ -26,7 +26,7 @@ fn run(program: &str, options: &str, paths: &[&Path]) {
     let output = Command::new(program).args(options.split_whitespace()).args(paths).output();
     assert!(
         output.as_ref().is_ok_and(|output| output.status.success()),
-        "NOT CHECKED: `{program}` has failed; this check needs root, loop devices and e2fsprogs: {output:?}"
+        "NOT CHECKED: `{program}` has failed; this check needs root, loop devices, and e2fsprogs or xfsprogs: {output:?}"
     );
 }
 
@@ -34,11 +34,13 @@ fn run(program: &str, options: &str, paths: &[&Path]) {
 struct Mounted(PathBuf);
 
 impl Mounted {
-    fn copy_of(original: &Path, image: &Path) -> Mounted {
+    fn copy_of(original: &Path, image: &Path, kind: FileSystem) -> Mounted {
         let folder = image.with_extension("mounted");
         fs::create_dir_all(&folder).unwrap();
         run("cp", "--sparse=always", &[original, image]);
-        run("mount", "-t ext4 -o loop", &[image, &folder]);
+        let options =
+            if kind == FileSystem::Xfs { "-t xfs -o loop,nouuid" } else { "-t ext4 -o loop" };
+        run("mount", options, &[image, &folder]);
         Mounted(folder)
     }
 
@@ -113,17 +115,17 @@ pub(super) fn draw_step(chance: &mut Stream, letter: u8) -> (&'static str, Step)
 }
 
 /// Returns the first state of a sequence that the model cannot give.
-fn check_sequence(folder: &Path, seed: u64) -> Result<(), String> {
+fn check_sequence(folder: &Path, kind: FileSystem, seed: u64) -> Result<(), String> {
     let (image, mut steps) = (folder.join("used"), String::new());
     let (real, mut model) =
-        (Mounted::copy_of(&folder.join("empty"), &image), Machine::new(FileSystem::Ext4));
+        (Mounted::copy_of(&folder.join("empty"), &image, kind), Machine::new(kind));
     let mut chance = Stream::new(NoiseSeed(seed), "steps", 0, 0);
     for letter in b'a'..b'a' + STEPS {
         let (name, step) = draw_step(&mut chance, letter);
         steps += &format!("  {name}: {step:?}\n");
         real.take(name, &step).unwrap();
         model.take(name, &step).unwrap();
-        let state = Mounted::copy_of(&image, &folder.join("copy")).state();
+        let state = Mounted::copy_of(&image, &folder.join("copy"), kind).state();
         if !(0..MAX_LOSSES).any(|loss| model.after_loss_of_power(loss) == state) {
             let files = Vec::from_iter(state.iter().map(|(name, bytes)| (name, describe(bytes))));
             return Err(format!("seed {seed}:\n{steps}leaves {files:?}"));
@@ -136,13 +138,24 @@ fn check_sequence(folder: &Path, seed: u64) -> Result<(), String> {
 #[test]
 #[ignore = "it mounts images; `xtask ext4` runs it"]
 fn the_model_can_give_each_state_of_a_real_ext4() {
+    let options = "-q -T default -b 4096 -E lazy_itable_init=0,lazy_journal_init=0";
+    check_sequences(FileSystem::Ext4, ("mkfs.ext4", options), 16 << 20);
+}
+
+#[test]
+#[ignore = "it mounts images; `xtask ext4 --xfs` runs it"]
+fn the_model_can_give_each_state_of_a_real_xfs() {
+    check_sequences(FileSystem::Xfs, ("mkfs.xfs", "-q"), 300 << 20);
+}
+
+fn check_sequences(kind: FileSystem, (mkfs, options): (&str, &str), image_bytes: u64) {
     let number = |name, default| std::env::var(name).map_or(default, |it| it.parse().unwrap());
     let (first, count) = (number("EXT4_FROM", 1), number("EXT4_SEQUENCES", SEQUENCES));
     let folder = tempfile::tempdir().unwrap();
     let empty = folder.path().join("empty");
-    File::create_new(&empty).unwrap().set_len(16 << 20).unwrap();
-    run("mkfs.ext4", "-q -T default -b 4096 -E lazy_itable_init=0,lazy_journal_init=0", &[&empty]);
-    let check = |seed| check_sequence(folder.path(), seed).err();
+    File::create_new(&empty).unwrap().set_len(image_bytes).unwrap();
+    run(mkfs, options, &[&empty]);
+    let check = |seed| check_sequence(folder.path(), kind, seed).err();
     let unknown = Vec::from_iter((first..first + count).filter_map(check));
     assert!(unknown.is_empty(), "the model cannot give these states:\n{}", unknown.join("\n"));
 }

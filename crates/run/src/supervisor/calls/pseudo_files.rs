@@ -127,7 +127,7 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
         }
         ["etc", "group"] => USERS.map(|(name, id, _)| format!("{name}:x:{id}:")).join("\n"),
         ["etc", "resolv.conf"] => "nameserver 127.0.0.1".to_owned(),
-        ["etc", "nsswitch.conf"] => "passwd: files\ngroup: files\nhosts: files".to_owned(),
+        ["etc", "nsswitch.conf"] => "passwd: files\ngroup: files\nhosts: files dns".to_owned(),
         ["etc", "timezone"] => "Etc/UTC".to_owned(),
         ["proc", "cpuinfo"] => {
             (0..processors).map(|id| format!("processor\t: {id}\nflags\t\t:\n\n")).collect()

@@ -1,6 +1,7 @@
 //! Starts the tests that compare the simulated kernel with Linux, for longer than `cargo test` does.
 
 use std::path::Path;
+use std::process::Stdio;
 
 use clap::Args;
 
@@ -18,11 +19,22 @@ pub(crate) struct Options {
 
 /// True if each sequence has the same results in both.
 pub(crate) fn run(options: &Options) -> Result<bool, Error> {
-    let status = cargo_build::cargo()
-        .args(["test", "--test", "programs", "--"])
-        .arg(format!("differential {}", options.area))
-        .env("PROPTEST_CASES", options.sequences.to_string())
-        .current_dir(root())
-        .status();
-    Ok(status.map_err(Error::io("starting", Path::new("cargo")))?.success())
+    let tests = || {
+        let mut cargo = cargo_build::cargo();
+        cargo.args(["test", "--test", "programs", "--", &format!("differential {}", options.area)]);
+        // With `CI`, a machine that forbids ptrace fails the tests instead of skipping them.
+        cargo.env("CI", "true").env("PROPTEST_CASES", options.sequences.to_string());
+        cargo.current_dir(root());
+        cargo
+    };
+    let program = Path::new("cargo");
+    let listed = tests().arg("--list").stderr(Stdio::inherit()).output();
+    let listed = listed.map_err(Error::io("starting", program))?;
+    if !listed.status.success() {
+        return Ok(false);
+    } else if listed.stdout.is_empty() {
+        let said = format!("no area begins with '{}'; leave it out to see all", options.area);
+        return Err(Error::Called { program: program.to_owned(), said });
+    }
+    Ok(tests().status().map_err(Error::io("starting", program))?.success())
 }

@@ -17,6 +17,8 @@ mod history_generator;
 mod isolation;
 mod jepsen_workloads;
 mod large_histories;
+mod logs;
+mod maelstrom_workloads;
 mod minimize;
 mod search_limits;
 mod streaming;

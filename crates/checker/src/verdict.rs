@@ -123,7 +123,7 @@ pub enum Guarantee {
     UniqueIds,
     /// All readers agree on the order of two writes.
     NoLongFork,
-    /// Every request is answered with its payload.
+    /// Every answer has the payload of its request.
     Echo,
     /// Once a cluster has settled, every read of a counter returns the sum of the adds.
     Convergence,

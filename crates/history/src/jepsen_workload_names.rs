@@ -55,7 +55,7 @@ pub enum WorkloadKind {
     GSet,
     /// Maelstrom's eventually consistent counters, of which only the final reads count.
     PnCounter,
-    /// Maelstrom's echo: every request is answered with its payload.
+    /// Maelstrom's echo: every answer has the payload of its request.
     Echo,
     /// Logs like Kafka's, to which clients send messages, and which they poll by offset.
     Kafka,
@@ -180,6 +180,7 @@ impl Header {
             }
             Some(WorkloadKind::Broadcast) => &["stale reads", "messages that no read follows"],
             Some(WorkloadKind::PnCounter) => &["reads before the final ones"],
+            Some(WorkloadKind::Echo) => &["requests without an answer"],
             Some(WorkloadKind::Kafka) => {
                 &["how soon polls see a send", "the order of different clients' sends"]
             }

@@ -10,6 +10,8 @@ pub enum LogCall<'a> {
     Send(Message<'a>),
     /// Reads the next messages of the client's keys.
     Poll {
+        /// False if the history does not say what the poll returned.
+        has_answer: bool,
         /// The messages, in the order of the answer.
         messages: Vec<Message<'a>>,
         /// The keys whose consumers changed during the operation.
@@ -73,7 +75,7 @@ fn call<'a>(op: &'a KvOp, answer: Option<&'a KvResult>) -> Option<LogCall<'a>> {
                     _ => return None,
                 }
             }
-            Some(LogCall::Poll { messages, rebalanced })
+            Some(LogCall::Poll { has_answer: answer.is_some(), messages, rebalanced })
         }
         (KvOp::Append { value, .. }, _) if CONTROL_FUNCTIONS.contains(&request) => {
             Some(LogCall::Control { f: request, keys: str::from_utf8(value).ok()?.trim_end() })

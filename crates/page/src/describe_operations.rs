@@ -2,6 +2,7 @@
 //! sets, locks and queues have the names that Jepsen gives them.
 
 mod etcd;
+mod logs;
 mod shorten_values;
 
 use quorate_history::{
@@ -32,7 +33,7 @@ pub enum Wording {
     /// Registers that are null or `locked`.
     Locks,
     /// Registers that are elements of a queue: null, `queued` or `taken`. Also the texts of FIFO
-    /// queues, banks and generators of ids, whose keys name their functions.
+    /// queues, banks, generators of ids and Maelstrom's workloads, whose keys name their functions.
     Queues,
 }
 
@@ -54,6 +55,7 @@ impl Wording {
             return match workload.and_then(|workload| workload.as_str()) {
                 Some("set" | "set-final" | "set-full") => Self::Sets,
                 Some("bank" | "bank-allow-negative" | "fifo-queue" | "unique-ids") => Self::Queues,
+                Some("broadcast" | "g-set" | "pn-counter" | "echo" | "kafka") => Self::Queues,
                 _ if history.has_registers() => Self::Registers,
                 _ => Self::Lists,
             };
@@ -91,7 +93,7 @@ impl Wording {
             Ok(text) if self == Self::Sets => format!("{{{}}}", short(text.trim_end())),
             Ok("") if self == Self::Registers => "nil".to_owned(),
             Ok(text) if self == Self::Registers => short(text),
-            Ok(text) if self != Self::Plain => text.to_owned(),
+            Ok(text) if self != Self::Plain => short(text),
             Ok(text) => format!("{:?}", short(text)),
             Err(_) => short(&text.to_string()),
         }
@@ -244,7 +246,9 @@ impl Wording {
             _ => None,
         };
         let text = match (op, answer) {
-            (Op::Kv(op), answer) if self == Self::Queues => named_by_key(op, answer),
+            (Op::Kv(call), answer) if self == Self::Queues => {
+                logs::operation(op, answer).unwrap_or_else(|| named_by_key(call, answer))
+            }
             (_, Some(OpResult::Register(RegisterResult::Read { value: Some(value) }))) => {
                 format!("read {}", self.value(value))
             }
@@ -318,6 +322,11 @@ impl Wording {
 fn named_by_key(op: &KvOp, answer: Option<&OpResult>) -> String {
     let function = String::from_utf8_lossy(op.key());
     match (op, answer) {
+        (_, Some(OpResult::Kv(KvResult::Get { value: Some(value) })))
+            if function.starts_with("echo ") =>
+        {
+            format!("{function} → {}", short(&String::from_utf8_lossy(value)))
+        }
         (KvOp::Append { value, .. }, _)
         | (_, Some(OpResult::Kv(KvResult::Get { value: Some(value) }))) => {
             match String::from_utf8_lossy(value).trim_end() {

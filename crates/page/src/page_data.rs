@@ -170,8 +170,10 @@ fn to_columns(
     // Descriptions omit the key if the history has only one.
     let mut keys = operations.iter().filter_map(|(_, found)| key(found.op));
     let first = keys.next();
-    let has_keys = keys.any(|key| Some(key) != first);
     let wording = Wording::of(history);
+    // These keys name functions, and so are part of the descriptions.
+    let are_keys_functions = wording == Wording::Queues && history.header().own_rules().is_some();
+    let has_keys = !are_keys_functions && keys.any(|key| Some(key) != first);
     let mut columns = Columns::default();
     let (mut before, mut last) = (0, (0, 0));
     for (id, HistoryOperation { at, client, op, end }) in operations {

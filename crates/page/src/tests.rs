@@ -80,3 +80,24 @@ fn a_page_without_its_data_is_small() {
     ];
     assert!(own.iter().map(|part| part.len()).sum::<usize>() < 100_000);
 }
+
+#[test]
+fn a_page_shows_the_operations_of_logs_without_their_encoding() {
+    let edn = "{:process 0 :type :invoke :f :assign :value [1 2]}
+        {:process 0 :type :ok :f :assign :value [1 2]}
+        {:process 0 :type :invoke :f :txn :value [[:send 1 3] [:poll]]}
+        {:process 0 :type :ok :f :txn :value [[:send 1 [7 3]] [:poll {2 [[0 5] [1 6]]}]]}
+        {:process 0 :type :invoke :f :send :value [[:send 2 4]]}";
+    let history = History::read_any(edn.as_bytes(), None, "a log").expect("it is one");
+    let page = Page { title: String::new(), history: &history, finding: None, trace: &[] };
+    let mut written = Vec::new();
+    page.write(&mut written).expect("there is space");
+    assert_eq!(
+        data(&written)["texts"],
+        json!([
+            "assign 1 2",
+            "send 1 3 → offset 7 | poll → 2: 5 at 0, 6 at 1",
+            "send 2 4, no answer"
+        ])
+    );
+}

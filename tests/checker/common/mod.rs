@@ -2,6 +2,7 @@
 //! checker.
 
 pub(crate) mod brute_force;
+pub(crate) mod edn_scripts;
 pub(crate) mod generate;
 pub(crate) mod reference_store;
 

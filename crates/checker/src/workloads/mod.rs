@@ -14,7 +14,7 @@ mod unique_ids;
 
 use std::fmt;
 
-use quorate_history::{History, KvOp, KvResult, Op, OpResult, WorkloadKind};
+use quorate_history::{History, KvOp, KvResult, Op, OpResult, OperationId, WorkloadKind};
 
 use crate::budget::{Budget, Options};
 use crate::operation_intervals::{Operation, Operations, Outcome};
@@ -28,8 +28,7 @@ pub(crate) fn check(history: &History, options: &Options<'_>) -> Option<Report> 
     let workload = history.header().own_rules()?;
     let operations = Operations::of(history).0;
     let mut budget = Budget::new(options, operations.len());
-    let verdict =
-        judge(history, workload, &operations, &mut budget).err().unwrap_or(Verdict::Valid);
+    let verdict = judge(workload, &operations, &mut budget).err().unwrap_or(Verdict::Valid);
     Some(Report { verdict, operations: operations.len(), steps: budget.spent() })
 }
 
@@ -40,12 +39,7 @@ pub(crate) fn counterexample(history: &History, violation: &Violation) -> Counte
     Counterexample { operations, minimal: false, given_revisions: false }
 }
 
-fn judge(
-    history: &History,
-    workload: WorkloadKind,
-    operations: &[Operation<'_>],
-    budget: &mut Budget<'_>,
-) -> Checked {
+fn judge(workload: WorkloadKind, operations: &[Operation<'_>], budget: &mut Budget<'_>) -> Checked {
     match workload {
         WorkloadKind::LongFork => return long_fork::check(operations, budget),
         WorkloadKind::Kafka => return logs::check(operations, budget),
@@ -79,7 +73,7 @@ fn judge(
             expect_functions(&calls, &["add"])?;
             independent(calls, name_after_function, |it| eventual_counter::check(it, budget))
         }
-        WorkloadKind::Echo => echo::check(history, &calls, budget),
+        WorkloadKind::Echo => echo::check(&calls, budget),
         other => Err(unknown(format!("the rules of the workload {other} are not known here"))),
     }
 }
@@ -192,9 +186,16 @@ impl fmt::Display for Call<'_> {
 
 /// `calls`: those that the message is about, the one at fault first.
 fn invalid(guarantee: Guarantee, message: String, calls: &[&Call<'_>]) -> Verdict {
+    Verdict::Invalid(violation(guarantee, message, calls.iter().map(|call| call.operation.id)))
+}
+
+fn violation(
+    guarantee: Guarantee,
+    message: String,
+    ids: impl Iterator<Item = OperationId>,
+) -> Violation {
     let mut named = std::collections::BTreeSet::new();
-    let ids = calls.iter().map(|call| call.operation.id).filter(|id| named.insert(*id));
-    Verdict::Invalid(Violation { guarantee, message, operations: ids.collect() })
+    Violation { guarantee, message, operations: ids.filter(|id| named.insert(*id)).collect() }
 }
 
 fn unknown(reason: impl Into<String>) -> Verdict {

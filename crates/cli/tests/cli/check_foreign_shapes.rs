@@ -322,3 +322,28 @@ fn a_long_cycle_shows_the_edge_of_real_time_wherever_it_lies() {
     let said = check(&text, &[]).expect_code(1).stdout;
     assert!(said.contains("G1c-realtime") && said.contains("T30 ─realtime→ T31"), "{said}");
 }
+
+#[test]
+fn reports_show_maelstroms_operations_without_their_encoding() {
+    let log = r#"0 send [[:send "k" 3]] > [[:send "k" [7 3]]]; 0 send [[:send "k" 4]] > [[:send "k" [9 4]]];
+        1 poll [[:poll]] > [[:poll {"k" [[9 4]]}]]"#;
+    let broadcast = "0 broadcast 3; 0 broadcast 4; 1 read nil :final? true > [4]";
+    for (operations, shown) in [
+        (log, &["send k 3 → offset 7", "poll → k: 4 at 9"][..]),
+        (broadcast, &["broadcast 3", "final-read 4"]),
+        ("0 echo 3 > {:echo 4}", &["echo 3 → 4"]),
+    ] {
+        let found = report(&edn(operations), &["--minimize"]);
+        let rows = found["explanation"]["operations"].as_array().unwrap();
+        assert_eq!(rows.iter().map(|row| &row["text"]).collect::<Vec<_>>(), shown);
+    }
+    assert_eq!(report(&as_json(&edn(log)), &[])["verdict"], "invalid");
+}
+
+#[test]
+fn the_manuals_log_in_our_own_format_is_judged_by_the_rules_of_logs() {
+    let manual = include_str!("../../../../docs/checking/maelstrom.md");
+    let history = manual.split("```json\n").nth(1).unwrap().split("```").next().unwrap();
+    assert_eq!(report(history, &[])["verdict"], "valid");
+    assert_eq!(report(&history.replace("k 7", "k 8"), &[])["guarantee"], "consistency of offsets");
+}

@@ -36,7 +36,7 @@ pub enum Reason {
     OtherValue,
     /// A dequeue or a drain failed, perhaps because the queue was empty.
     FailedDequeue,
-    /// The workload judges only the last read of a set, or the final reads of a counter.
+    /// The workload judges only the last read of a set.
     EarlierRead,
     /// The workload judges only transactions that do not write.
     ReadBesideWrite,
@@ -52,6 +52,8 @@ pub enum Reason {
     TimeIgnored,
     /// Its index is not above an earlier line's, and the indexes were not used.
     IndexIgnored,
+    /// The workload judges only the final reads of a counter.
+    ReadBeforeFinal,
 }
 
 impl Reason {
@@ -70,6 +72,7 @@ impl Reason {
             }
             Self::FailedDequeue => "a failed dequeue does not show that the queue was empty",
             Self::EarlierRead => "only the last read of a set is judged",
+            Self::ReadBeforeFinal => "only the final reads of this counter are judged",
             Self::ReadBesideWrite => "the reads of a transaction that writes are not judged",
             Self::Transfer => "a transfer is not compared with the balances",
             Self::NoEffect => {

@@ -193,7 +193,7 @@ impl Remarks {
                     }
                 }
                 (PnCounter, KvOp::Get { key }) if key.starts_with(b"read") => {
-                    self.skip(Reason::EarlierRead, line);
+                    self.skip(Reason::ReadBeforeFinal, line);
                 }
                 (LongFork, KvOp::Txn { ops })
                     if ops.iter().any(is_read) && !ops.iter().all(is_read) =>

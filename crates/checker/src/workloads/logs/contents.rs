@@ -102,7 +102,7 @@ impl<'a> Logs<'a> {
     }
 
     /// Finds the acknowledged messages that no poll returned. The result is unknown if no poll even
-    /// began after such a send.
+    /// began after such a send, or if a poll whose answer the history lacks may have returned it.
     pub(super) fn find_unpolled(
         &self,
         transactions: &[Transaction<'_>],
@@ -111,12 +111,24 @@ impl<'a> Logs<'a> {
     ) -> Checked {
         let is_poll = |call: &LogCall<'_>| matches!(call, LogCall::Poll { .. });
         let last_poll = transactions.iter().rfind(|it| it.calls.iter().any(is_poll));
+        let lacks_answer = |call| matches!(call, &LogCall::Poll { has_answer: false, .. });
+        let blind =
+            transactions.iter().filter(|it| it.is_ok() && it.calls.iter().any(lacks_answer));
+        let last_blind = blind.max_by_key(|it| it.operation.completed);
         let mut result = Ok(());
         for sender in transactions.iter().filter(|it| it.is_ok()) {
             for message @ Message { key, value, .. } in sender.sent() {
                 pass(budget)?;
                 let log = &self.0[key];
                 if log.values[value].is_polled {
+                    continue;
+                }
+                if let Some(blind) =
+                    last_blind.filter(|it| sender.operation.invoked <= it.operation.completed)
+                {
+                    result = result.and_then(|()| Err(unknown(format!(
+                        "no poll shows the {value} that {sender} sent to key {key}, but the file lacks the answer of a poll, {blind}: if Maelstrom wrote it, check the history.txt beside it"
+                    ))));
                     continue;
                 }
                 let later =

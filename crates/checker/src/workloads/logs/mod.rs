@@ -9,11 +9,10 @@ mod sessions;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use quorate_history::OperationId;
 use quorate_history::log_calls::{self, LogCall, Message};
 
 use self::contents::Logs;
-use super::{Checked, misfit, pass, unknown};
+use super::{Checked, misfit, pass, unknown, violation};
 use crate::budget::Budget;
 use crate::operation_intervals::{Operation, Outcome};
 use crate::verdict::{Guarantee, Verdict, Violation};
@@ -132,17 +131,8 @@ impl Findings {
     /// `involved` has the operation at fault first.
     fn add(&mut self, anomaly: Anomaly, involved: &[&Transaction<'_>], text: fmt::Arguments<'_>) {
         let first = || {
-            let (name, guarantee) = anomaly.name_and_guarantee();
-            let mut named = std::collections::BTreeSet::<OperationId>::new();
-            let ids = involved.iter().map(|it| it.operation.id).filter(|id| named.insert(*id));
-            (
-                Violation {
-                    guarantee,
-                    message: format!("{name}: {text}"),
-                    operations: ids.collect(),
-                },
-                0,
-            )
+            let operations = involved.iter().map(|it| it.operation.id);
+            (violation(anomaly.name_and_guarantee().1, text.to_string(), operations), 0)
         };
         self.0.entry(anomaly).or_insert_with(first).1 += 1;
     }
@@ -152,10 +142,8 @@ impl Findings {
             format!("{cases} {}", anomaly.name_and_guarantee().0)
         };
         let counts: Vec<String> = self.0.iter().map(count).collect();
-        let Some((mut violation, cases)) = self.0.into_values().next() else { return Ok(()) };
-        if cases > 1 || counts.len() > 1 {
-            violation.message += &format!(" (in all: {})", counts.join(", "));
-        }
+        let Some((mut violation, _)) = self.0.into_values().next() else { return Ok(()) };
+        violation.message += &format!(" ({})", counts.join(", "));
         Err(Verdict::Invalid(violation))
     }
 }

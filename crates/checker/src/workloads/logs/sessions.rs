@@ -33,7 +33,8 @@ pub(super) fn check<'a>(
             pass(budget)?;
             match call {
                 LogCall::Send(message) => session.send(message, by, logs, found),
-                LogCall::Poll { messages, rebalanced } => {
+                LogCall::Poll { has_answer: false, .. } => session.polled.clear(),
+                LogCall::Poll { messages, rebalanced, .. } => {
                     for message in messages {
                         pass(budget)?;
                         let Some((last, next)) = session.poll(message, by, logs) else { continue };

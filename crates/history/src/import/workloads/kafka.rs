@@ -33,7 +33,7 @@ pub(super) fn note_gaps(events: &[Event<'_>], import: &mut Import<'_>) {
     }
     let has_answer = |form| match Part::of(form) {
         Ok(Part::Send { offset, .. }) => !offset.is_nil(),
-        Ok(Part::Poll(logs)) => logs.entries().next().is_some(),
+        Ok(Part::Poll(logs)) => logs.is_some_and(|it| it.entries().next().is_some()),
         Err(_) => false,
     };
     let mut unfinished = of_clients(events).filter(|it| matches!(it.kind, Type::Fail | Type::Info));
@@ -42,10 +42,10 @@ pub(super) fn note_gaps(events: &[Event<'_>], import: &mut Import<'_>) {
     }
 }
 
-/// A micro-operation. What it does not have yet is nil.
+/// A micro-operation. An offset that is not known is nil.
 enum Part<'a> {
     Send { key: Form<'a>, offset: Form<'a>, value: Form<'a> },
-    Poll(Form<'a>),
+    Poll(Option<Form<'a>>),
 }
 
 impl<'a> Part<'a> {
@@ -56,7 +56,7 @@ impl<'a> Part<'a> {
                 let (offset, value) = value.pair().unwrap_or((nil, value));
                 Ok(Self::Send { key, offset, value })
             }
-            (Some("poll"), logs, None, None) => Ok(Self::Poll(logs.unwrap_or(nil))),
+            (Some("poll"), logs, None, None) => Ok(Self::Poll(logs)),
             _ => Err(form.error(format!("{} is neither [:send key value] nor [:poll]", form.text))),
         }
     }
@@ -85,7 +85,9 @@ impl<'a> Part<'a> {
     fn answer(&self, rebalanced: &[String]) -> Result<KvResult, ImportError> {
         let text = match *self {
             Self::Send { offset, .. } => offset_text(offset)?,
-            Self::Poll(logs) => polled(logs, rebalanced)?,
+            Self::Poll(Some(logs)) => polled(logs, rebalanced)?,
+            // Maelstrom's `history.edn` may lack the answers of the final polls.
+            Self::Poll(None) => return Ok(KvResult::Get { value: None }),
         };
         Ok(KvResult::Get { value: Some(text.into()) })
     }

@@ -36,6 +36,12 @@ need() {
     done
 }
 
+make_venv() {
+    if ! python3 -m venv "$1" >/dev/null; then
+        { may_install && apt_get install python3-venv && python3 -m venv "$1"; } || not_run "python3 lacks venv"
+    fi
+}
+
 need_commit() {
     git cat-file -e "$1^{commit}" 2>/dev/null || not_run "this clone lacks the commit $1; fetch the whole history"
 }

@@ -1,0 +1,24 @@
+// Makes assertions of each kind with Antithesis' SDK. The argument names the one that fails.
+package main
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/antithesishq/antithesis-sdk-go/assert"
+	"github.com/antithesishq/antithesis-sdk-go/lifecycle"
+	"github.com/antithesishq/antithesis-sdk-go/random"
+)
+
+func main() {
+	mistake, details := os.Args[1], map[string]any{"drawn": random.GetRandom()}
+	fmt.Println(details)
+	lifecycle.SetupComplete(details)
+	assert.Reachable("reached", details)
+	assert.Sometimes(true, "true at times", details)
+	assert.Sometimes(false, "never true", details)
+	assert.Always(mistake != "always", "always", details)
+	if mistake == "unreachable" {
+		assert.Unreachable("unreachable", details)
+	}
+}

@@ -3,7 +3,7 @@
 use quorate_engine::NodeId;
 use quorate_engine::trace::Kind;
 use quorate_history::user_text::printable;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::command_execution::Role;
 use super::{RunResult, Simulation};
@@ -53,7 +53,9 @@ impl Assertion {
 
 /// Where an assertion stands in the source, as far as its message says.
 fn place(location: &Value) -> String {
-    let text = |name: &str| location[name].as_str().filter(|it| !it.is_empty()).map(quote);
+    // Without its instrumenting tool, the SDK for Java gives each field its own name.
+    let text =
+        |name: &str| location[name].as_str().filter(|it| ![name, ""].contains(it)).map(quote);
     let line = location["begin_line"].as_u64().filter(|line| *line > 0);
     let line = line.map(|line| format!(":{line}")).unwrap_or_default();
     let file = text("file").map(|file| format!(", at {file}{line}"));
@@ -99,13 +101,12 @@ impl Simulation<'_> {
                 self.plan.name_of(node),
                 place(&fields["location"])
             );
-            if !fields["details"].is_null() && fields["details"] != Value::Object(Map::new()) {
-                text += &format!("\n  details: {}", quote(&fields["details"].to_string()));
-            }
+            let details = Some(&fields["details"]).filter(|it| !it.is_null() && **it != json!({}));
+            text.extend(details.map(|it| format!("\n  details: {}", quote(&it.to_string()))));
             self.kernel.world.trace.step(self.kernel.now(), node, Kind::Run, |step| {
                 step.error = Some(headline);
                 // The message has only an excerpt of the details.
-                step.notes.push(fields.clone());
+                step.notes.extend(details.cloned());
             });
             return Err(EarlyExit::AssertionFailed(text));
         }

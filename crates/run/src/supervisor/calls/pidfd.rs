@@ -4,6 +4,7 @@ use nix::errno::Errno;
 use nix::fcntl::OFlag;
 
 use super::signals;
+use super::target::Target;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::ids::ProcessId;
 use crate::supervisor::abi::Siginfo;
@@ -33,5 +34,15 @@ pub(super) fn send_signal(
     flags: u32,
 ) -> Answer {
     require(flags == 0, Errno::EINVAL)?;
-    signals::to_process(call, process_of(call, fd)?.0, signal, info)
+    let id = process_of(call, fd).map(|process| process.0).or_else(|_| id_of_folder(call, fd))?;
+    signals::to_process(call, id, signal, info)
+}
+
+/// For signals, a process's folder in `/proc` serves as well.
+fn id_of_folder(call: &Call<'_>, fd: Fd) -> Answer<u32> {
+    let Target::Entry(entry) = Target::of_descriptor(call, call.process, fd)? else {
+        return fail(Errno::EBADF);
+    };
+    let name = entry.path.strip_prefix("/proc").ok().and_then(|name| name.to_str());
+    Ok(name.and_then(|name| name.parse().ok()).ok_or(Errno::EBADF)?)
 }

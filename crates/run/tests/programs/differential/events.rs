@@ -32,7 +32,7 @@ pub(super) fn area() -> Area {
         first: vec![
             call!(timerfd_create: CLOCK_MONOTONIC, TFD_NONBLOCK),
             call!(epoll_create1: 0),
-            call!(eventfd2: 0..2, EFD_NONBLOCK),
+            call!(eventfd2: 0..4, [EFD_NONBLOCK, EFD_NONBLOCK | EFD_SEMAPHORE]),
         ],
         then: vec![
             call!(epoll_create: [1, 0]),
@@ -52,7 +52,7 @@ pub(super) fn area() -> Area {
             call!(ppoll: entries(), 2, timespec(), 0, 0),
             call!(select: [9, 5, -1], set(), set(), 0, words(choices![0, 0], &[])),
             call!(pselect6: 9, set(), 0, set(), timespec(), 0),
-            call!(read: fd(), output(16), [8, 16, 4]).times(3),
+            call!(read: [3, 4, 5, 5, 5, 6, 7, 8], output(16), [8, 16, 4]).times(3),
             call!(write: fd(), words(choices![[1, 1, 3, -1, -2]], &[]), [8, 8, 8, 4]).times(4),
             call!(dup: fd()),
             call!(dup2: fd(), others()),

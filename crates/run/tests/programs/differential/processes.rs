@@ -33,6 +33,9 @@ pub(super) fn area() -> Area {
                 .and(call!(pidfd_send_signal: [3, 3, 3, 1], [0, SIGWINCH, 65], 0, [0, 0, 0, 64]))
                 .and(call!(close: 3))
                 .times(3),
+            call!(open: ["/proc/self", "/proc"], O_DIRECTORY)
+                .and(call!(pidfd_send_signal: 3, [0, 65], 0, 0))
+                .and(call!(close: 3)),
             call!(capget: words(choices![halves([0x2008_0522, 0x1998_0330, 7], [0, -1, 0x3fff_f000])], std::slice::from_ref(&(0..8))), one_of(choices![fields(24, &[0..8, 12..20]), 0])),
             call!(execve: ["missing", ""], 0, 0),
             call!(setpgid: process(), one_of(choices![process(), -1])).times(3),

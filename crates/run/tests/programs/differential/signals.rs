@@ -41,6 +41,7 @@ pub(super) fn area() -> Area {
     let target = || one_of(choices![SENDER, SENDER, SENDER, LAST_CHILD]);
     let info = || words(choices![0, SI_QUEUE, 0, 0..9, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0], &[]);
     let no_time = || words(choices![0, [0, 1000, -1]], &[]);
+    let all = || words(choices![SIGNALS.map(|it| 1_i64 << (it - 1)).iter().sum::<i64>()], &[]);
     Area {
         first: [SIGUSR1, SIGUSR2, 34, 35].map(handled).into(),
         then: vec![
@@ -54,6 +55,13 @@ pub(super) fn area() -> Area {
             to_itself(call!(tgkill: target(), SENDER, signal())),
             to_itself(call!(rt_sigqueueinfo: target(), signal(), info())),
             to_itself(call!(rt_tgsigqueueinfo: target(), SENDER, signal(), info())),
+            // The order shows only while several are pending.
+            call!(rt_sigprocmask: SIG_BLOCK, all(), 0, 8)
+                .and(to_itself(call!(kill: SENDER, SIGNALS)))
+                .and(call!(kill: SENDER, SIGNALS))
+                .and(call!(tkill: SENDER, SIGNALS))
+                .and(call!(rt_sigtimedwait: set(), fields(128, &[0..12, 24..28]), no_time(), 8))
+                .and(call!(rt_sigprocmask: SIG_UNBLOCK, set(), 0, 8)),
             call!(signalfd4: [-1, 3, 4], set(), 8, flags(SFD_NONBLOCK, &[SFD_CLOEXEC, 1])),
             call!(signalfd: 3, set(), [8, 4]),
             call!(read: 3..5, fields(256, &[0..12, 40..48, 128..140]), [8, 128, 256]),

@@ -170,6 +170,14 @@ impl Signals {
         (1..=MAX_SIGNAL).filter(has_effect).fold(0, |set, signal| set | bit(signal))
     }
 
+    /// Delivers those of a thread's pending signals in `set` that have no effect.
+    pub(crate) fn drop_ignored(&mut self, thread: ThreadId, process: ProcessId, set: SignalSet) {
+        let ignored = set & !self.pending_with_effect(thread, process);
+        for recipient in [Recipient::Thread(thread), Recipient::Process(process)] {
+            while self.take(recipient, ignored).is_some() {}
+        }
+    }
+
     /// Takes the lowest pending signal that is in `set`.
     pub(crate) fn take(&mut self, recipient: Recipient, set: SignalSet) -> Option<SignalInfo> {
         let pending = self.pending.get_mut(&recipient)?;

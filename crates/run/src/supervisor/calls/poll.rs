@@ -51,7 +51,10 @@ pub(super) fn block_or_time_out(call: &mut Call<'_>, keys: Vec<WaitKey>) -> Answ
 fn interruptible(call: &mut Call<'_>, keys: Vec<WaitKey>) -> Answer<Vec<WaitKey>> {
     let Some(mask) = call.progress().mask else { return Ok(keys) };
     match call.kernel.signals.pending_with_effect(call.thread, call.process) & !mask {
-        0 => Ok(keys),
+        0 => {
+            call.kernel.signals.drop_ignored(call.thread, call.process, !mask);
+            Ok(keys)
+        }
         _ => block(keys, OnSignal::Fail),
     }
 }

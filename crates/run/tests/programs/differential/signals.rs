@@ -62,6 +62,11 @@ pub(super) fn area() -> Area {
                 .and(call!(tkill: SENDER, SIGNALS))
                 .and(call!(rt_sigtimedwait: set(), fields(128, &[0..12, 24..28]), no_time(), 8))
                 .and(call!(rt_sigprocmask: SIG_UNBLOCK, set(), 0, 8)),
+            // A call's own mask lets Linux drop a signal that has no effect.
+            call!(rt_sigprocmask: SIG_BLOCK, all(), 0, 8)
+                .and(to_itself(call!(kill: SENDER, [SIGCHLD, SIGWINCH])))
+                .and(call!(ppoll: 0, 0, no_time(), set(), 8))
+                .and(call!(rt_sigpending: output(8), 8)),
             call!(signalfd4: [-1, 3, 4], set(), 8, flags(SFD_NONBLOCK, &[SFD_CLOEXEC, 1])),
             call!(signalfd: 3, set(), [8, 4]),
             call!(read: 3..5, fields(256, &[0..12, 40..48, 128..140]), [8, 128, 256]),

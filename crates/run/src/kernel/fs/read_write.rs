@@ -139,7 +139,7 @@ impl Storage {
         let failure = self.failure_of(world, id, &(0..0));
         if failure.is_none() {
             self.tree.note_write(id, self.date(world));
-            self.write_appends_below(id, len);
+            self.prepare_length(id, len);
             self.tree.file(id).ok_or(Errno::EINVAL)?.set_len(len);
             self.tree.change_file(id, FileChange::SetLen(len));
         }
@@ -167,8 +167,11 @@ impl Storage {
         let len = if how.extends { old_len.max(bytes.end) } else { old_len };
         if failure.is_none() {
             let blocks = self.missing_blocks(id, &reserved);
+            if is_xfs && how.zeroes {
+                self.start_write_back(id, &bytes);
+            }
             if len > old_len {
-                self.write_appends_below(id, len);
+                self.prepare_length(id, len);
             }
             self.tree.note_write(id, self.date(world));
             let file = self.tree.file(id).ok_or(Errno::EINVAL)?;

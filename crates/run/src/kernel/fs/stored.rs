@@ -31,8 +31,8 @@ pub(super) struct Stored {
     pub(super) reserved: Ranges,
     /// The pages of which a truncation has zeroed a part.
     pub(super) partly_zeroed: BTreeSet<u64>,
-    /// Whether the file was truncated to nothing, and not closed since.
-    pub(super) was_emptied: bool,
+    /// Whether a truncation has asked for a write-back at the next `close`.
+    pub(super) is_written_at_close: bool,
     /// The tick of Linux's coarse clock at the last write.
     pub(super) last_tick: Option<u64>,
 }
@@ -133,12 +133,8 @@ impl Stored {
             self.partly_zeroed.insert(zeroed.start / PAGE_BYTES);
         }
         self.recorded_len = change.len_after(self.recorded_len);
-        match change {
-            FileChange::Place(pages, _) => {
-                pages.iter().for_each(|(number, _)| self.placed.insert(*number..number + 1));
-            }
-            FileChange::SetLen(0) => self.was_emptied = true,
-            _ => {}
+        if let FileChange::Place(pages, _) = change {
+            pages.iter().for_each(|(number, _)| self.placed.insert(*number..number + 1));
         }
     }
 

@@ -134,18 +134,24 @@ impl Storage {
         fits
     }
 
-    /// Lets ext4 begin to write some bytes of a file. Nothing is durable by that, but the next
-    /// commit of the journal includes the pages that get their place now.
+    /// Begins to write some bytes of a file. Nothing is durable by that, but the next commit of the
+    /// journal includes the pages that get their place now.
     pub(crate) fn start_write_back(&mut self, id: InodeId, bytes: &Range<u64>) {
-        if !self.tree.journal.is_ext4() || !self.tree[id].is_on_disk {
+        if !self.tree.journal.is_ordered() || !self.tree[id].is_on_disk {
             return;
         }
+        let is_xfs = self.tree.journal.is_xfs();
         self.find_stores(id, bytes);
         let Some(file) = self.tree.file(id) else { return };
         let zeroed = Vec::from_iter(file.stored.partly_zeroed.range(touched_pages(bytes)).copied());
         file.stored.partly_zeroed.retain(|number| !zeroed.contains(number));
         let zeroed = Vec::from_iter(zeroed.into_iter().filter(|it| file.cache.contains_key(it)));
-        let delayed = file.stored.unplaced_pages(bytes).into_iter();
+        // XFS records the length of an append only now, also within the old last page.
+        let lengthens =
+            |page: u64| file.len().min((page + 1) * PAGE_BYTES) > file.stored.recorded_len;
+        let delayed = file.stored.dirty_pages(bytes).into_iter();
+        let delayed =
+            delayed.filter(|it| !file.stored.is_placed(*it) || (is_xfs && lengthens(*it)));
         let pages =
             Vec::from_iter(delayed.filter_map(|it| Some((it, file.cache.get(&it)?.clone()))));
         if let Some(len) = pages.last().map(|(last, _)| file.len().min((last + 1) * PAGE_BYTES)) {
@@ -159,24 +165,28 @@ impl Storage {
         self.mark_dirty(id, zeroed);
     }
 
-    /// Before XFS records a greater length, it writes the appends that lie below it.
-    pub(super) fn write_appends_below(&mut self, id: InodeId, len: u64) {
-        if !self.tree.journal.is_xfs() || !self.tree[id].is_on_disk {
-            return;
-        }
+    /// Before XFS changes a file's length, it writes the appends that lie below the new one. A
+    /// truncation makes the next `close` write the file, as one to nothing does on ext4.
+    pub(super) fn prepare_length(&mut self, id: InodeId, len: u64) {
+        let is_xfs = self.tree.journal.is_xfs();
         let Some(file) = self.tree.file(id) else { return };
-        let appended = file.stored.recorded_len..len.min(file.len());
-        if !appended.is_empty() {
-            let pages = file.stored.dirty_pages(&appended).into_iter();
-            let pages = pages.filter_map(|it| Some((it, file.cache.get(&it)?.clone()))).collect();
-            self.tree.change_file(id, FileChange::Place(pages, appended.end));
+        let (recorded, old) = (file.stored.recorded_len, file.len());
+        file.stored.is_written_at_close |= if is_xfs { len <= old && old > 0 } else { len == 0 };
+        if is_xfs && recorded < len.min(old) {
+            self.start_write_back(id, &(recorded..len));
         }
     }
 
-    /// ext4's `auto_da_alloc`, for a file that replaces another. It writes nothing if all blocks are
-    /// allocated already, as after `fallocate`.
+    /// ext4's `auto_da_alloc`, for a file that replaces another.
     pub(super) fn prepare_replacement(&mut self, id: InodeId) {
-        if !self.tree.journal.is_ext4() || !self.tree[id].is_on_disk {
+        if self.tree.journal.is_ext4() {
+            self.allocate_delayed_blocks(id);
+        }
+    }
+
+    /// It writes nothing if all blocks are allocated already, as after `fallocate`.
+    fn allocate_delayed_blocks(&mut self, id: InodeId) {
+        if !self.tree.journal.is_ordered() || !self.tree[id].is_on_disk {
             return;
         }
         self.find_stores(id, &WHOLE_FILE);
@@ -190,8 +200,9 @@ impl Storage {
 
     /// A file that was truncated and written anew replaces its old self.
     pub(super) fn note_close(&mut self, id: InodeId) {
-        if self.tree.file(id).is_some_and(|file| std::mem::take(&mut file.stored.was_emptied)) {
-            self.prepare_replacement(id);
+        let stored = self.tree.file(id).map(|file| &mut file.stored);
+        if stored.is_some_and(|it| std::mem::take(&mut it.is_written_at_close)) {
+            self.allocate_delayed_blocks(id);
         }
     }
 

@@ -141,6 +141,15 @@ fn xfs_may_leave_a_replacement_empty_but_no_append_as_zeros() {
 }
 
 #[test]
+fn xfs_writes_a_file_that_was_truncated_and_a_range_before_it_becomes_a_hole() {
+    let steps = [("a", Rewrite(9, b'n')), ("b", Sync(Full))];
+    assert_eq!(outcomes(&machine(Xfs, &steps)), ["9n"]);
+    let hole = Allocation { reserves: false, zeroes: true, extends: false };
+    let steps = [("a", Append(9, b'n')), ("a", Allocate(8192..12_288, hole)), ("b", Sync(Full))];
+    assert_eq!(outcomes(&machine(Xfs, &steps)), ["8192o 9_"]);
+}
+
+#[test]
 fn only_xfs_commits_a_rename_with_a_sync_of_the_files_data() {
     let steps = [("a", RenameTo("b")), ("b", Write(0..9, b'n')), ("b", Sync(Data))];
     assert_eq!(outcomes(&machine(Ext4, &steps)), ["9n 8183o", "gone"]);

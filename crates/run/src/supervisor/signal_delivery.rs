@@ -21,6 +21,8 @@ const CARRIER_SIGNAL: Signal = Signal::SIGSTKFLT;
 const TRAPS: [Signal; 5] =
     [Signal::SIGSEGV, Signal::SIGBUS, Signal::SIGFPE, Signal::SIGILL, Signal::SIGTRAP];
 const SET_BYTES: u64 = 8;
+/// Where a `ucontext` has the mask that the return from a handler restores.
+const SAVED_MASK_OFFSET: u64 = 296;
 
 fn has_pending_signals(kernel: &Kernel, id: ThreadId) -> bool {
     kernel.signals.pending(id, kernel.processes[id].process) != 0
@@ -104,7 +106,7 @@ fn enter_handler(
     mask: SignalSet,
 ) {
     let (carrier, process) = (CARRIER_SIGNAL as i32, kernel.processes[id].process);
-    let (is_blocked, scratch) = (tracees[id].mask() & bit(carrier) != 0, tracees[id].scratch);
+    let (own_mask, scratch) = (tracees[id].mask(), tracees[id].scratch);
     let mut action = kernel.signals.action(process, info.signal);
     if action.has(libc::SA_RESETHAND) {
         kernel.signals.reset_handler(process, info.signal);
@@ -112,17 +114,27 @@ fn enter_handler(
     action.mask |= if action.has(libc::SA_NODEFER) { 0 } else { bit(info.signal) };
     action.flags |= libc::SA_NODEFER as u64;
     let (tracee, tracer) = tracees.get(id);
-    let arguments = [bytemuck::bytes_of(&action), &(mask & !bit(carrier)).to_le_bytes()].concat();
+    let masks = [mask & !bit(carrier), bit(carrier)];
+    let arguments = [bytemuck::bytes_of(&action), bytemuck::bytes_of(&masks)].concat();
     let _ = tracee.memory().write(scratch, &arguments);
+    let masks_at = scratch + size_of::<SignalAction>() as u64;
+    // Only `sigsuspend` lets a handler begin under another mask than the thread's own.
+    let suspends = own_mask != masks[0];
     tracee.execute(tracer, Sysno::rt_sigaction, &[carrier as u64, scratch, 0, SET_BYTES]);
+    if suspends {
+        let arguments = [libc::SIG_BLOCK as u64, masks_at + SET_BYTES, 0, SET_BYTES];
+        tracee.execute(tracer, Sysno::rt_sigprocmask, &arguments);
+    }
     tracee.execute(tracer, Sysno::tkill, &[tracee.tid.as_raw() as u64, carrier as u64]);
-    if is_blocked {
-        // This call ends at once, and the handler's return restores the thread's own mask.
-        let mask = scratch + size_of::<SignalAction>() as u64;
-        tracee.execute(tracer, Sysno::rt_sigsuspend, &[mask, SET_BYTES]);
+    if suspends {
+        tracee.execute(tracer, Sysno::rt_sigsuspend, &[masks_at, SET_BYTES]);
     }
     if tracee.resume(tracer, None, &mut |_| 0) == Stop::Signal(carrier) {
         tracee.enter_handler(tracer, CARRIER_SIGNAL);
+        if suspends {
+            let saved_mask = tracee.registers.rdx + SAVED_MASK_OFFSET;
+            let _ = tracee.memory().write(saved_mask, &own_mask.to_le_bytes());
+        }
         tracee.registers_mut().rdi = info.signal as u64;
         let _ = tracee.memory().write(
             tracee.registers.rsi,

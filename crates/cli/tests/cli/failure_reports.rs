@@ -65,7 +65,15 @@ fn signal_after(command: &mut Command, words: &str, signal: &str) -> Run {
     Run { code: output.status.code().expect("it has ended by itself"), stdout, stderr }
 }
 
-/// Seed 4 fails. A run that passes gets to a check which only a cancellation ends.
+fn failing_seed(cluster: &str) -> Option<String> {
+    let folder = folder_with(cluster)?;
+    let search = "run cluster.toml --from 1 --max-failures 1 --no-shrink --format json";
+    Some(
+        run_in(&folder, search).expect_code(1).json_lines()[0]["seed"].to_string().replace('"', ""),
+    )
+}
+
+/// A run that passes gets to a check which only a cancellation ends.
 fn cluster_with_endless_candidates() -> String {
     format!("spin_limit = '2m'\ncheck = 'while :; do :; done'{FORGETFUL}")
 }
@@ -73,10 +81,12 @@ fn cluster_with_endless_candidates() -> String {
 #[test]
 fn a_signal_ends_shrinking_within_a_run_and_leaves_a_schedule_that_replays() {
     let Some(folder) = folder_with(&cluster_with_endless_candidates()) else { return };
-    let campaign = "run cluster.toml --seed 4 --format json";
-    for (args, signal) in [(campaign, "-INT"), ("shrink out/cluster-4 --format json", "-TERM")] {
+    let Some(seed) = failing_seed(FORGETFUL) else { return };
+    let campaign = format!("run cluster.toml --seed {seed}");
+    let commands = [(campaign.clone(), "-INT"), (format!("shrink out/cluster-{seed}"), "-TERM")];
+    for (args, signal) in commands {
         let mut command = quorate();
-        command.current_dir(&folder).args(args.split(' '));
+        command.current_dir(&folder).args(args.split(' ')).args(["--format", "json"]);
         let run = signal_after(&mut command, "shrinking its schedule", signal).expect_code(1);
         assert!(run.stderr.contains("shrinking was cut short"), "{run:?}");
         let lines = run.json_lines();
@@ -85,7 +95,7 @@ fn a_signal_ends_shrinking_within_a_run_and_leaves_a_schedule_that_replays() {
         let replayed = run_in(&folder, &format!("replay {repro}")).expect_code(1).stdout;
         assert!(replayed.contains("outcome  the same"), "{replayed}");
     }
-    let timed = run_in(&folder, "run cluster.toml --seed 4 --shrink-for 2s").expect_code(1);
+    let timed = run_in(&folder, &format!("{campaign} --shrink-for 2s")).expect_code(1);
     assert!(timed.stderr.contains("shrinking was cut short"), "{timed:?}");
 }
 
@@ -102,7 +112,7 @@ fn the_processor_time_is_that_of_the_process_and_its_programs() {
     let ticks = children.skip(13).take(2).map(|ticks| ticks.parse::<u64>().expect("a number"));
     let measured_ms = ticks.sum::<u64>() * 10;
     let lines = run.json_lines();
-    let reported_ms = lines[1]["cpu_ns"].as_u64().expect("a number") / 1_000_000;
+    let reported_ms = lines[lines.len() - 1]["cpu_ns"].as_u64().expect("a number") / 1_000_000;
     // Linux rounds to ticks, and the process has yet to end when it reports.
     assert!(reported_ms.abs_diff(measured_ms) <= 60 + measured_ms / 10, "{reported_ms}: {run:?}");
 }

@@ -78,7 +78,7 @@ fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
 
 #[test]
 fn shards_of_our_own_server_merge_into_the_whole_campaign() {
-    let cluster = "length = '500ms'\n[nodes]\nready = '^ready'\n\
+    let cluster = "length = '500ms'\nsettle = '500ms'\n[nodes]\nready = '^ready'\n\
         command = '{quorate} serve --data-dir {data} --listen-client-urls http://{address}:2379 \
         --advertise-client-urls http://{address}:2379'\n[clients]\nmodel = 'etcd'\ncount = 2\n\
         [faults.power_loss]\ncount = 1\ndown = '10ms'";
@@ -93,6 +93,52 @@ fn shards_of_our_own_server_merge_into_the_whole_campaign() {
     summary("cluster.toml --from 1 --seeds 2 --shard 1/2 --out a");
     summary("cluster.toml --from 1 --seeds 2 --shard 2/2 --out b");
     assert_eq!(summary("--merge a b"), whole);
+}
+
+/// Each run declares two marks, and reaches the one that `{seed}` chooses. None reaches the third.
+const MARKS: &str = r#"
+check = "true"
+[faults]
+[nodes]
+ready = "up"
+command = '''
+say() { echo '{"antithesis_assert":{"assert_type":"sometimes","message":"'$1'","condition":'$2'}}'; }
+{ say even false; say odd false; say never false; } >>$ANTITHESIS_SDK_LOCAL_OUTPUT
+say $([ $(({seed} % 2)) = 0 ] && echo even || echo odd) true >>$ANTITHESIS_SDK_LOCAL_OUTPUT
+echo up; sleep 999'''
+"#;
+
+#[test]
+fn the_summary_lists_the_assertions_that_no_shard_has_reached() {
+    let Some(folder) = folder_with(MARKS) else { return };
+    let shards = (1..=8).map(|shard| {
+        let args = format!("run cluster.toml --from 1 --seeds 8 --shard {shard}/8 --out {shard}");
+        let summary = run_in(&folder, &format!("{args} --format json")).json_lines().remove(0);
+        assert_eq!(summary["unreached"].as_array().map(Vec::len), Some(2), "{summary}");
+        shard.to_string()
+    });
+    let merge = format!("run --merge {}", Vec::from_iter(shards).join(" "));
+    for args in [&merge, "run cluster.toml --from 1 --seeds 8"] {
+        let said = run_in(&folder, args).expect_code(0).stdout;
+        assert!(said.contains("\nnot reached  cluster: never\n"), "{said}");
+    }
+}
+
+#[test]
+fn a_pass_that_says_little_is_no_plain_pass() {
+    let Some(folder) = folder_with(&MARKS.replace("check = \"true\"", "")) else { return };
+    let said = run_in(&folder, "run cluster.toml --seed 1").expect_code(3).stdout;
+    assert!(said.contains("nothing was checked"), "{said}");
+
+    let few = FORGETFUL.replace("exit 1", "true") + "[floors]\noperations = 9999";
+    let lost = "fails_on = 'BUG'\n[faults.sync_error]\ncount = 1\n[nodes]\nready = 'up'\ncommand = \
+        'echo up; [ {start} = 0 ] && while date >{data}/a && sync {data}/a; do sleep 1; done'";
+    for (cluster, warning) in [(few.as_str(), "too few operations"), (lost, "a node stayed down")] {
+        write(folder.path(), "cluster.toml", cluster);
+        let said =
+            run_in(&folder, "run cluster.toml --seed 1").stdout.replace("\n            ", "");
+        assert!(said.contains("\nwarning ") && said.contains(warning), "{said}");
+    }
 }
 
 #[test]

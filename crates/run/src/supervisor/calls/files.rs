@@ -111,7 +111,7 @@ pub(super) fn write_as(
     })?;
     if let Some(tee) = &mut call.kernel.descriptors[id].tee {
         let output = tee.output_of(call.process, call.thread);
-        super::io::print(&mut call.kernel.world, output, &from.read(0, written as usize)?)?;
+        super::printing::print(&mut call.kernel.world, output, &from.read(0, written as usize)?)?;
     }
     let bytes = at..at + written;
     if offset.is_none() {

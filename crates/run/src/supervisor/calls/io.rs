@@ -4,13 +4,12 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::sys::socket::MsgFlags;
 
+use super::printing::print;
 use super::transfer::Sending;
 use super::{files, signals, transfer};
 use crate::kernel::descriptors::{FileKind, MAX_EVENT_COUNT};
 use crate::kernel::ids::FileId;
-use crate::kernel::output::Output;
-use crate::kernel::world::World;
-use crate::supervisor::answer::{Answer, NoResult, fail, require};
+use crate::supervisor::answer::{Answer, fail, require};
 use crate::supervisor::buffers::Buffers;
 use crate::supervisor::call::Call;
 
@@ -71,16 +70,6 @@ pub(super) fn write(
         }
         _ => fail(Errno::EINVAL),
     }
-}
-
-pub(super) fn print(world: &mut World, output: &mut Output, bytes: &[u8]) -> Answer {
-    world.printed.add(bytes).map_err(|limit| NoResult::Refused {
-        action: format!("goes on printing, and the run's programs have printed {limit}"),
-        remedy: "lower its level of logging, or send its output to /dev/null",
-    })?;
-    output.write(bytes, &mut world.notices);
-    world.hash_bytes(bytes);
-    Ok(bytes.len() as u64)
 }
 
 /// Without any bytes it sends no datagram, and meets no error of a connection.

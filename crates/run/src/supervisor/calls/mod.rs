@@ -27,6 +27,7 @@ mod paths;
 mod pidfd;
 mod pipes;
 mod poll;
+mod printing;
 mod process_files;
 mod pseudo_files;
 mod scheduling;

@@ -18,9 +18,11 @@ use quorate_engine::{
 use quorate_history::Model;
 use quorate_history::user_text::printable;
 
+use crate::command_placeholders::is_host_name;
 use crate::early_exit::{ASSERTION_FAILED, NAMED_BY_THEIR_WORDS};
+use crate::plan::NodePlan;
 use crate::simulation::{Options, simulate};
-use crate::test_template::{CommandKind, success_mark};
+use crate::test_template::{CommandKind, leave_out, success_mark};
 use crate::{Cluster, Plan, ext4_reruns};
 
 const OUTPUT_FILE: &str = "output.log";
@@ -116,10 +118,13 @@ impl Schedule for Plan {
             .iter()
             .map(|(name, value)| format!(", {name} = {value}"))
             .collect::<String>();
-        let workload = format!(
-            "{clients} {} for {time}{variables}; these times count from when all are ready",
-            if clients == 1 { "client works" } else { "clients work" }
-        );
+        let who = match clients {
+            0 => "the nodes run".to_owned(),
+            1 => "1 client works".to_owned(),
+            _ => format!("{clients} clients work"),
+        };
+        let workload =
+            format!("{who} for {time}{variables}; these times count from when all are ready");
         let template = &self.clients.template;
         let commands = (!template.is_empty()).then(|| format!("commands: {}", template.join(", ")));
         let entries = entries.into_iter().map(|(_, text)| self.with_names(&text));
@@ -129,7 +134,10 @@ impl Schedule for Plan {
     /// Any change alters all that happens after it. So the end goes first, which also makes each
     /// attempt cheaper.
     fn shrink(shrinker: &mut Shrinker<Plan>) {
-        shrinker.attempt_with(|plan| plan.settle = Nanos::ZERO);
+        // A command may fail only because the cluster has not settled, but a history cannot.
+        if shrinker.failure.kind == FailureKind::History {
+            shrinker.attempt_with(|plan| plan.settle = Nanos::ZERO);
+        }
         cut_end(shrinker);
         shrinker.remove_faults();
         shrinker.remove_from(|plan| &mut plan.actions);
@@ -138,8 +146,13 @@ impl Schedule for Plan {
             cut_end(shrinker);
             shrinker.remove_from(Plan::faults_mut);
         }
-        shrinker.remove_from(|plan| &mut plan.clients.running);
-        shrinker.remove_from(|plan| &mut plan.clients.template);
+        // Commands of the user's own may count on each other.
+        if shrinker.best.clients.has_history() {
+            shrinker.remove_from(|plan| &mut plan.clients.running);
+        }
+        for path in shrinker.best.clients.template.clone() {
+            shrinker.attempt_with(|plan| leave_out(&mut plan.clients.template, &path));
+        }
         shrinker.simplify(&[
             |plan| plan.clients.parallel = plan.clients.parallel.min(1),
             |plan| {
@@ -292,6 +305,8 @@ impl Plan {
     fn check(&self) -> Result<(), String> {
         let (nodes, machines) = (self.nodes.len(), self.world.nodes.len());
         let mistake = |what: &str| Err(format!("{what}; correct it in the file"));
+        let programs = self.nodes.iter().flat_map(NodePlan::programs);
+        let mut patterns = programs.filter_map(|it| it.1.ready).chain(self.fails_on.clone());
         let is_client = |id: &u32| nodes + (*id as usize) < machines;
         let is_wrong = |fault: &Fault| {
             let is_of_links = matches!(
@@ -329,9 +344,10 @@ impl Plan {
             mistake(&format!("the action '{action}' names no node, or has no step"))
         } else if self.clients.template.iter().any(|path| CommandKind::of(path).is_none())
             || self.clients.parallel > 64
-            || self.fails_on.as_ref().is_some_and(|it| regex_lite::Regex::new(it).is_err())
+            || patterns.any(|it| regex_lite::Regex::new(&it).is_err())
+            || self.nodes.iter().flat_map(|it| &it.name).any(|name| !is_host_name(name))
         {
-            mistake("`template`, `parallel` or `fails_on` is not valid")
+            mistake("`template`, `parallel`, a pattern or the name of a node is not valid")
         } else if !(1..=64).contains(&self.machines.processors)
             || !(1 << 20..1 << 33).contains(&self.machines.start_date)
         {

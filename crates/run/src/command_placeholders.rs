@@ -78,7 +78,9 @@ impl Values<'_> {
 
     fn is_placeholder(self, inside: &str) -> bool {
         let (group, name) = split_group(inside);
-        let is_group = group.is_some() && self.members(group).next().is_some();
+        // Only a cluster with groups can have meant one, rightly or not.
+        let is_group = self.members(group).next().is_some()
+            || NAMES.contains(&name) && self.nodes.iter().any(|node| node.group.is_some());
         let is_list = name == "addresses" || name.starts_with(EACH_PREFIX);
         is_list || is_name(name) && (group.is_none() || is_group)
     }
@@ -140,10 +142,14 @@ pub(crate) fn is_name(text: &str) -> bool {
         && text.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '_')
 }
 
+pub(crate) fn is_host_name(text: &str) -> bool {
+    is_name(&text.replace('-', "_")) && text.len() < 64
+}
+
 /// Takes `GROUP.NAME` apart.
 fn split_group(inside: &str) -> (Option<&str>, &str) {
     match inside.split_once('.') {
-        Some((group, name)) if is_name(group) => (Some(group), name),
+        Some((group, name)) if is_host_name(group) => (Some(group), name),
         _ => (None, inside),
     }
 }
@@ -201,7 +207,8 @@ mod tests {
         let expand = |template| expand_among(&[Some("db"), Some("web"), Some("web")], template);
         assert_eq!(expand("{id} {web.count} {count} {db.address}").unwrap(), "0 2 3 10.0.0.1");
         assert_eq!(expand("{web.each:{id}@{address}}").unwrap(), "0@10.0.0.2,1@10.0.0.3");
-        assert_eq!(expand("{self.count}").unwrap(), "{self.count}");
+        assert_eq!(expand("{self.size}").unwrap(), "{self.size}");
+        assert_eq!(expand("{dbb.address}"), Err("dbb.address".to_owned()));
         assert_eq!(expand("{wep.addresses}"), Err("wep.addresses".to_owned()));
         assert_eq!(expand("{web.adress}"), Err("web.adress".to_owned()));
     }

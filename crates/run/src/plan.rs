@@ -229,6 +229,9 @@ pub(crate) struct ScheduledAction {
     pub(crate) at: WorldTime,
     pub(crate) name: String,
     pub(crate) node: NodeId,
+    /// The group to which its steps for all nodes are limited.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) group: Option<String>,
     /// Whether the action waits for other procedures, repeats each command until it succeeds, and
     /// outlasts the faults.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

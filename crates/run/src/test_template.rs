@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 
 use quorate_engine::Stream;
+use quorate_history::closest;
 
 /// The prefix of a command's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +55,14 @@ pub(crate) fn success_mark(path: &str) -> String {
     format!("{}/{} succeeds", names[names.len() - 1], names[0])
 }
 
+/// Removes one of a run's commands, if [`Template::draw`] might have left it out as well.
+pub(crate) fn leave_out(commands: &mut Vec<String>, path: &str) {
+    let is_driver = |path: &str| CommandKind::of(path).is_some_and(CommandKind::is_driver);
+    if is_driver(path) && commands.iter().any(|other| other != path && is_driver(other)) {
+        commands.retain(|other| other != path);
+    }
+}
+
 /// The paths of one template's commands, in the order of their names.
 #[derive(Clone, Debug)]
 pub(crate) struct Template(pub(crate) Vec<String>);
@@ -62,7 +71,7 @@ impl Template {
     /// Reads a template, or a folder of templates. `folder` is relative to `directory`, and so are
     /// the paths of the commands. The error is what is wrong, and its remedy.
     pub(crate) fn read_all(directory: &Path, folder: &str) -> Result<Vec<Template>, [String; 2]> {
-        let folder = folder.trim_end_matches('/');
+        let folder = Some(folder.trim_end_matches('/')).filter(|it| !it.is_empty()).unwrap_or(".");
         let entries = |folder: &str| {
             entries(directory, folder).map_err(|error| {
                 let remedy = "name a folder, from that of the cluster file on";
@@ -87,6 +96,11 @@ impl Template {
     }
 
     fn check(&self, directory: &Path) -> Result<(), [String; 2]> {
+        if let Some(path) = self.0.iter().find(|path| CommandKind::of(path).is_none()) {
+            let prefixes = PREFIXES.map(|(prefix, _)| prefix).join(", ");
+            let remedy = format!("begin its name with {prefixes} or helper_");
+            return Err([format!("{path} would never run"), remedy]);
+        }
         if let Some(path) = self.0.iter().find(|path| !is_executable(&directory.join(path))) {
             let remedy = "run chmod +x on it, or begin its name with helper_";
             return Err([format!("{path} is not executable"), remedy.to_owned()]);
@@ -131,12 +145,23 @@ fn entries(directory: &Path, folder: &str) -> io::Result<(Vec<String>, Vec<Strin
         match directory.join(&path).is_dir() {
             true if !name.starts_with("helper_") => folders.push(path),
             false if CommandKind::of(&path).is_some() => commands.push(path),
+            // `Template::check` refuses it.
+            false if is_misspelt(&name) && is_executable(&directory.join(&path)) => {
+                commands.push(path)
+            }
             _ => {}
         }
     }
     commands.sort();
     folders.sort();
     Ok((commands, folders))
+}
+
+fn is_misspelt(name: &str) -> bool {
+    let first_word =
+        |name: &'_ str| name.split(['_', '-']).next().unwrap_or_default().to_lowercase();
+    let known = PREFIXES.map(|(prefix, _)| first_word(prefix));
+    closest(&first_word(name), known.iter().map(String::as_str)).is_some()
 }
 
 fn is_executable(path: &Path) -> bool {

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use quorate_history::user_text::shell_path;
 use quorate_judge::text::wrapped;
 use quorate_sim::campaign::{Ended, Finding, Report, Shard, Shortcoming, Tally};
-use quorate_sim::engine::campaign::{ANSWERED, STAYED_DOWN};
+use quorate_sim::engine::campaign::{ANSWERED, NO_CHECK, STAYED_DOWN};
 use quorate_sim::engine::trace::excerpt;
 
 use super::tables;
@@ -178,6 +178,9 @@ impl Summary<'_> {
             let step = match self.report.ended {
                 Ended::Complete if shortcomings(self.report).is_empty() => {
                     "try more seeds, as with --for 1h"
+                }
+                Ended::Complete if self.total.empty.contains_key(NO_CHECK) => {
+                    "add assertions, clients, `check` or `fails_on`"
                 }
                 Ended::Complete => "change the scenario, so that its runs test what it requires",
                 _ => "run the seeds that are missing",

@@ -128,7 +128,7 @@ fn the_summary_lists_the_assertions_that_no_shard_has_reached() {
 fn a_pass_that_says_little_is_no_plain_pass() {
     let Some(folder) = folder_with(&MARKS.replace("check = \"true\"", "")) else { return };
     let said = run_in(&folder, "run cluster.toml --seed 1").expect_code(3).stdout;
-    assert!(said.contains("nothing was checked"), "{said}");
+    assert!(said.contains("add assertions"), "{said}");
 
     let few = FORGETFUL.replace("exit 1", "true") + "[floors]\noperations = 9999";
     let lost = "fails_on = 'BUG'\n[faults.sync_error]\ncount = 1\n[nodes]\nready = 'up'\ncommand = \

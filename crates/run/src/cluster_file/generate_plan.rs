@@ -205,6 +205,7 @@ fn actions(
                 at: WorldTime::ZERO + stream.between(Nanos::ZERO, fault_time),
                 name: name.clone(),
                 node: NodeId(*stream.pick(&nodes)),
+                group: spec.group.clone(),
                 is_procedure: !spec.steps.is_empty(),
                 steps: spec.all_steps().into_iter().map(|spec| step(spec, stream)).collect(),
             });

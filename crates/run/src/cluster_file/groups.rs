@@ -7,8 +7,8 @@ use quorate_engine::{Fault, NodeId, NoiseSeed, ScheduledFault, Seed, Stream};
 use super::toml_tables::{ClusterFile, GroupSpec, KILL, NodeNumber, RESET, RESTART};
 use crate::plan::NodePlan;
 
-/// These strike between groups too, so a group's own faults do not replace them.
-const NETWORK_FAULTS: [&str; 4] = ["partition", "one_way", "slow_link", "noise"];
+/// These strike between groups too, so they are the cluster's and not a group's.
+pub(super) const NETWORK_FAULTS: [&str; 4] = ["partition", "one_way", "slow_link", "noise"];
 
 impl GroupSpec {
     pub(super) fn count(&self) -> u32 {
@@ -75,7 +75,7 @@ impl ClusterFile {
         nemesis
     }
 
-    /// Draws each group's own faults, as if it were a cluster with the same clients.
+    /// Draws each group's own faults, as if it were a cluster.
     pub(super) fn faults_of_groups(&self, seed: Seed, nodes: &[NodePlan]) -> Vec<ScheduledFault> {
         let mut all = Vec::new();
         for (name, group) in &self.group {
@@ -83,10 +83,10 @@ impl ClusterFile {
             let first =
                 nodes.iter().take_while(|it| it.group.as_ref() != Some(name)).count() as u32;
             let seed = Stream::new(NoiseSeed(seed.0), "cluster/group", first.into(), 0).next_u64();
-            let (count, clients) = (group.count(), self.clients.count());
-            let mut faults = self.nemesis_of_group(faults).draw(Seed(seed), count, clients).faults;
+            let mut faults =
+                self.nemesis_of_group(faults).draw(Seed(seed), group.count(), 0).faults;
             for node in faults.iter_mut().flat_map(|planned| planned.fault.nodes_mut()) {
-                node.0 += if node.0 < count { first } else { nodes.len() as u32 - count };
+                node.0 += first;
             }
             all.extend(faults);
         }

@@ -1,5 +1,7 @@
 //! Checks the values of a cluster file against each other.
 
+use std::collections::BTreeSet;
+
 use quorate_engine::Nanos;
 use quorate_engine::document::{Lookalike, Misfit, misfit};
 use quorate_engine::nemesis::Nemesis;
@@ -83,6 +85,12 @@ impl ClusterFile {
             "give one from 1971 to 2200",
         )?;
         self.fails_on.iter().try_for_each(|pattern| check_pattern("fails_on", pattern))?;
+        require(
+            self.fails_on.as_ref().is_none_or(|pattern| !pattern.is_empty()),
+            "fails_on",
+            "an empty pattern matches every line",
+            "write what a bad line has",
+        )?;
         self.check_machines()?;
         self.check_nodes()?;
         self.check_workload()?;
@@ -312,11 +320,21 @@ impl ClusterFile {
                 "these are no nodes",
                 remedy,
             )?;
+            let groups = Vec::from_iter(self.group.keys().map(String::as_str));
+            let programs =
+                BTreeSet::from_iter(nodes.iter().flat_map(|it| it.programs()).map(|it| it.0));
+            let programs = Vec::from_iter(programs.iter().map(String::as_str));
+            if let Some(name) = &action.group {
+                require_known(&format!("{path}.group"), "group", name, &groups)?;
+            }
+            for name in steps.iter().flat_map(|step| &step.kills) {
+                require_known(&format!("{path}.kills"), "program", name, &programs)?;
+            }
             require(
                 !self.targets(action).is_empty(),
                 &path,
                 "no node fits its `nodes`, `group` and `kills`",
-                "name a [group.NAME], and one of its programs; that of `command` is called main",
+                "name a program that those nodes have",
             )?;
         }
         Ok(())

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engine::document::{Misfit, misfit};
+use quorate_engine::document::{Misfit, misfit, mismatch};
 
+use super::groups::NETWORK_FAULTS;
 use super::toml_tables::{ClusterFile, NodeNumber};
 use super::validate::{Checked, MAX_MACHINES, check_pattern, require};
-use crate::command_placeholders::{Machine, is_name};
+use crate::command_placeholders::{Machine, is_host_name};
 use crate::plan::{MAIN_PROGRAM, NodeProgram};
 
 impl ClusterFile {
@@ -26,6 +27,15 @@ impl ClusterFile {
             )?;
         }
         check_programs("nodes", self.nodes.ready.as_ref(), &self.nodes.program)?;
+        for (field, value) in [("prepare", &self.nodes.prepare), ("ready", &self.nodes.ready)] {
+            let (path, is_used) = (format!("nodes.{field}"), self.ungrouped_count() > 0);
+            require(
+                is_used || value.is_none(),
+                &path,
+                "groups do not inherit this",
+                "move it into each group",
+            )?;
+        }
         self.check_groups()?;
         for (NodeNumber(id), node) in &self.node {
             let (table, remedy) =
@@ -40,12 +50,11 @@ impl ClusterFile {
         for (node, id) in nodes.iter().zip(0..) {
             let table = node.group.as_ref().map_or("nodes".to_owned(), |it| format!("group.{it}"));
             let (programs, name) = (node.programs(), Machine::Node(id).name(&nodes));
-            require(
-                !programs.is_empty() && programs.iter().all(|it| !it.1.command.trim().is_empty()),
-                &format!("{table}.command"),
-                format!("node {id} has no command"),
-                format!("add `command = \"…\"` to [{table}]"),
-            )?;
+            if programs.first().is_none_or(|(_, main)| main.command.trim().is_empty()) {
+                let remedy = format!("add `command = \"…\"` to [{table}]");
+                let what = format!("node {id} has no command");
+                mismatch::<()>(&format!("{table}.command"), &["group", "groups"], what, remedy)?;
+            }
             require(
                 node.ready.is_none() || node.command.is_some(),
                 &format!("{table}.ready"),
@@ -65,6 +74,24 @@ impl ClusterFile {
             check_programs(&table, group.ready.as_ref(), &group.program)?;
             let nemesis = self.nemesis_of_group(&group.faults.clone().unwrap_or_default());
             self.check_kinds(&format!("{table}."), &nemesis, &group.leave_out)?;
+            let kinds = nemesis.faults.kinds();
+            if let Some(kind) =
+                kinds.iter().map(|it| it.name()).find(|it| NETWORK_FAULTS.contains(it))
+            {
+                let remedy =
+                    format!("write [faults.{kind}], and spare other groups with `leave_out`");
+                misfit::<()>(
+                    &format!("{table}.faults.{kind}"),
+                    "this fault strikes between all machines",
+                    remedy,
+                )?;
+            }
+            require(
+                group.leave_out.iter().all(|kind| kind != "noise"),
+                &format!("{table}.leave_out"),
+                "noise strikes all links",
+                "put it into the `leave_out` at the top of the file",
+            )?;
             if group.faults.is_some() {
                 nemesis.check().or_else(|Misfit { path, what, remedy, .. }| {
                     let path =
@@ -78,8 +105,13 @@ impl ClusterFile {
 }
 
 fn check_name(path: &str, name: &str) -> Checked {
-    let remedy = "choose one of up to 60 small letters, digits and _, with a letter first";
-    require(is_name(name) && name.len() <= 60, path, format!("'{name}' cannot be a name"), remedy)
+    let remedy = "choose one of up to 60 small letters, digits, - and _, with a letter first";
+    require(
+        is_host_name(name) && name.len() <= 60,
+        path,
+        format!("'{name}' cannot be a name"),
+        remedy,
+    )
 }
 
 fn check_programs(
@@ -93,6 +125,8 @@ fn check_programs(
         check_name(&table, name)?;
         let what = "this is the name of the program in `command`";
         require(name != MAIN_PROGRAM, &table, what, "choose another")?;
+        let path = format!("{table}.command");
+        require(!program.command.trim().is_empty(), &path, "the command is empty", "write one")?;
         check_programs(&table, program.ready.as_ref(), &BTreeMap::new())?;
     }
     Ok(())

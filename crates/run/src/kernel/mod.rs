@@ -31,7 +31,7 @@ pub(crate) mod world;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use quorate_engine::{Nanos, WorldTime};
+use quorate_engine::{Nanos, NodeId, WorldTime};
 
 pub(crate) use self::config::{Config, MachineConfig};
 use self::descriptors::Descriptors;
@@ -105,6 +105,10 @@ impl Kernel {
 
     pub(crate) fn now(&self) -> WorldTime {
         self.world.now
+    }
+
+    pub(crate) fn is_paused(&self, node: NodeId) -> bool {
+        self.world.machines[node.index()].is_paused
     }
 
     /// Handles one event that is due. Returns false if there is none.

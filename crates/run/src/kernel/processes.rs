@@ -241,10 +241,10 @@ impl Processes {
         (!is_left).then(|| job.status.unwrap_or(status))
     }
 
-    /// Whether a process of a job runs a program with these arguments.
-    pub(crate) fn runs(&self, job: JobId, arguments: &[u8]) -> bool {
-        let mut living = self.processes.values().filter(|it| it.job == job && it.is_alive());
-        living.any(|it| it.has_executed && it.execution.arguments == arguments)
+    /// The programs that a job's living processes have executed.
+    pub(crate) fn programs_of(&self, job: JobId) -> impl Iterator<Item = &Execution> {
+        let own = self.processes.values().filter(move |it| it.job == job && it.is_alive());
+        own.filter(|it| it.has_executed).map(|it| &*it.execution)
     }
 
     pub(super) fn has_job(&self, job: JobId) -> bool {

@@ -5,9 +5,9 @@ use quorate_engine::trace::Kind;
 use quorate_history::user_text::printable;
 use serde_json::{Map, Value, json};
 
-use super::command_execution::Role;
 use super::{RunResult, Simulation};
 use crate::early_exit::{EarlyExit, quote};
+use crate::kernel::JobId;
 
 /// The SDKs write to the file that this variable names.
 pub(super) const FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
@@ -39,7 +39,12 @@ impl Assertion {
         let message = printable(&quote(message.ok_or("it has no \"message\"")?)).into_owned();
         let is_hit = flag("hit").unwrap_or(true);
         let holds = || flag("condition").ok_or("it has no \"condition\" that is true or false");
-        let is_required = flag("must_hit").unwrap_or(fields["display_type"] != "Unreachable");
+        let is_required = match flag("must_hit") {
+            None if fields["assert_type"] == "reachability" => {
+                return Err("it has no \"must_hit\"");
+            }
+            given => given.unwrap_or(true),
+        };
         let (is_satisfied, violation) = match fields["assert_type"].as_str() {
             Some("always" | "sometimes" | "reachability") if !is_hit => (false, None),
             Some("always") => (true, (!holds()?).then_some("is false")),
@@ -64,7 +69,7 @@ fn place(location: &Value) -> String {
 }
 
 impl Simulation<'_> {
-    pub(super) fn handle_sdk_line(&mut self, node: NodeId, role: Role, line: &str) -> RunResult {
+    pub(super) fn handle_sdk_line(&mut self, job: JobId, node: NodeId, line: &str) -> RunResult {
         let name = self.plan.name_of(node);
         let refuse = |why: &str| {
             EarlyExit::CannotRun(format!(
@@ -81,7 +86,12 @@ impl Simulation<'_> {
                     }
                     "antithesis_setup" if fields["status"] == "complete" => {
                         self.note_step(node, "says that the setup is complete".to_owned());
-                        self.complete_setup(role)?;
+                        self.complete_setup(job)?;
+                    }
+                    _ if key == "assert_type" || fields.get("assert_type").is_some() => {
+                        return Err(refuse(
+                            "an assertion has to be the value of \"antithesis_assert\"",
+                        ));
                     }
                     _ if key.starts_with("antithesis_") => {}
                     _ => self.note_step(node, quote(&format!("event {key}: {fields}"))),

@@ -46,9 +46,12 @@ pub(super) enum Role {
     Check,
     /// Has the client's index among the running clients.
     Client(usize),
-    /// The command of a client without a model, and that of one with a test template.
+    /// The command of a client without a model.
     Driver,
-    Entrypoint,
+    /// The command of a client with a test template, and whether it has called `setup_complete`.
+    Entrypoint {
+        is_ready: bool,
+    },
     /// Has the command's position in the template.
     Template(usize),
     Action,
@@ -111,7 +114,9 @@ impl Simulation<'_> {
         let is_boot = match role {
             Role::Node => self.nodes[node.index()].jobs().is_empty(),
             Role::Client(_) => true,
-            Role::Driver | Role::Entrypoint | Role::Template(_) => self.used_clients.insert(node),
+            Role::Driver | Role::Entrypoint { .. } | Role::Template(_) => {
+                self.used_clients.insert(node)
+            }
             _ => false,
         };
         let boot = || Kind::Boot { incarnation: start + 1, name: Some(plan.name_of(node)) };
@@ -132,7 +137,7 @@ impl Simulation<'_> {
         let Some(job) = self.jobs.get_mut(&id) else { return Ok(()) };
         let (node, role) = (job.node, job.role);
         match (role, stream) {
-            (_, OutputStream::Assertions) => return self.handle_sdk_line(node, role, &line),
+            (_, OutputStream::Assertions) => return self.handle_sdk_line(id, node, &line),
             (_, OutputStream::Output) if is_chatter(&line) => return Ok(()),
             (Role::Client(client), OutputStream::Output) => {
                 return self.handle_client_line(client, &line);
@@ -144,13 +149,12 @@ impl Simulation<'_> {
         self.kernel.world.trace.step(self.kernel.now(), node, Kind::Run, |step| {
             step.output.push(output(line.clone()))
         });
-        self.has_checked |= self.fails_on.is_some();
         if self.fails_on.as_ref().is_some_and(|pattern| pattern.is_match(&line)) {
             let (name, line) = (self.plan.name_of(node), quote(&line));
             let lines = self.jobs[&id].last_lines.quoted();
             return Err(EarlyExit::ForbiddenOutput(format!("{name} has printed: {line}{lines}")));
         }
-        self.handle_line_of_node(id, &line);
+        self.handle_line_of_node(id, &line)?;
         self.reach(node, |waiting| waiting.is_for_line(&line))
     }
 
@@ -189,7 +193,7 @@ impl Simulation<'_> {
             Role::Prepare => self.start_node(job.node),
             Role::Setup => self.begin_warm_up(),
             Role::Node => self.handle_end_of_node(id, &job, status),
-            Role::Driver | Role::Entrypoint | Role::Template(_) => {
+            Role::Driver | Role::Entrypoint { .. } | Role::Template(_) => {
                 self.handle_end_of_driver(&job, status)
             }
             Role::Client(client) => self.handle_end_of_client(client, job.last_lines, status),

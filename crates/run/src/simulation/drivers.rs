@@ -13,6 +13,8 @@ use crate::kernel::{ExitStatus, JobId};
 use crate::plan::Plan;
 use crate::test_template::{CommandKind, success_mark};
 
+const PREPARING: Role = Role::Entrypoint { is_ready: false };
+
 #[derive(Debug)]
 pub(super) struct Drivers {
     chance: Stream,
@@ -62,16 +64,15 @@ impl Simulation<'_> {
     /// Beside a template, the clients' command prepares their machines.
     pub(super) fn warm_up_drivers(&mut self) -> RunResult {
         if !self.plan.clients.template.is_empty() {
-            self.start_on_each_client(Role::Entrypoint)?;
+            self.start_on_each_client(PREPARING)?;
         }
         self.run_first_command()
     }
 
     /// Begins the template, unless it has begun or waits for the clients' command.
     pub(super) fn run_first_command(&mut self) -> RunResult {
-        let is_preparing = self.jobs.values().any(|job| job.role == Role::Entrypoint);
-        if self.phase != Phase::WarmUp || self.drivers.has_begun || is_preparing && !self.is_set_up
-        {
+        let is_preparing = self.jobs.values().any(|job| job.role == PREPARING);
+        if self.phase != Phase::WarmUp || self.drivers.has_begun || is_preparing {
             return Ok(());
         }
         match self.commands(|kind| kind == CommandKind::First).first() {
@@ -150,8 +151,10 @@ impl Simulation<'_> {
         self.end_round_of_drivers()
     }
 
-    fn end_round_of_drivers(&mut self) -> RunResult {
-        if self.working_drivers().is_empty() { self.end_round() } else { Ok(()) }
+    /// No client's request shows that the nodes are back after the faults, so the run waits for them.
+    pub(super) fn end_round_of_drivers(&mut self) -> RunResult {
+        let is_back = self.phase != Phase::Recovery || self.late_node().is_none();
+        if is_back && self.working_drivers().is_empty() { self.end_round() } else { Ok(()) }
     }
 
     fn describe(&self, job: &Job) -> String {
@@ -165,8 +168,14 @@ impl Simulation<'_> {
     /// The command for which the run waits, and what it has printed.
     pub(super) fn unfinished_driver(&self) -> Option<(String, String)> {
         let first = self.working_drivers().first().map(|job| &self.jobs[job]);
-        let job = first.or_else(|| self.jobs.values().find(|job| job.role == Role::Entrypoint))?;
-        Some((self.describe(job), job.last_lines.quoted()))
+        let job = first.or_else(|| self.jobs.values().find(|job| job.role == PREPARING))?;
+        let hint = match job.role {
+            Role::Driver => {
+                "\n  It has been given `finish`. A client that answers operations needs a `model`."
+            }
+            _ => "",
+        };
+        Some((self.describe(job), job.last_lines.quoted() + hint))
     }
 
     pub(super) fn handle_end_of_driver(&mut self, job: &Job, status: ExitStatus) -> RunResult {
@@ -181,7 +190,7 @@ impl Simulation<'_> {
             *self.marks.entry(success_mark(&self.plan.clients.template[number])).or_default() += 1;
         }
         match self.kind_of(job.role) {
-            _ if job.role == Role::Entrypoint => return self.run_first_command(),
+            _ if matches!(job.role, Role::Entrypoint { .. }) => return self.run_first_command(),
             Some(CommandKind::First) => return self.begin_faults(),
             Some(CommandKind::Anytime) => self.after_pause(ScheduledEvent::Anytime),
             Some(CommandKind::ParallelDriver | CommandKind::SerialDriver) => {

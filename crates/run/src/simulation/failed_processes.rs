@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_engine::{Nanos, WorldTime};
+use quorate_engine::{Nanos, NodeId, WorldTime};
 
 use super::{RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::{EarlyExit, LastLines};
@@ -21,8 +21,20 @@ pub(super) struct FailedProcess {
     /// Whether it has listened, in this or an earlier life of the node, and nobody has stopped it.
     is_server: bool,
     /// Whether an error of the disk explains its end.
-    pub(super) is_excused: bool,
+    is_excused: bool,
     last_lines: LastLines,
+}
+
+impl FailedProcess {
+    /// Whether the end of its whole command at this time follows from an error of the disk.
+    pub(super) fn excuses_end(&self, now: WorldTime) -> bool {
+        self.is_excused && now.since(self.at) < GRACE * 2
+    }
+
+    /// Whether a program that listens takes its place.
+    pub(super) fn is_replaced_by(&self, server: &Execution) -> bool {
+        server.began >= self.at
+    }
 }
 
 impl Simulation<'_> {
@@ -40,9 +52,7 @@ impl Simulation<'_> {
         self.note_step(id, format!("its process `{}` ends with {status}", program.name));
         let disk = &self.kernel.storage[id.index()].disk;
         let is_excused = disk.excuses_end(now) && !status.is_requested();
-        if is_excused || is_server && disk.has_lost_data && !status.is_requested() {
-            self.after(GRACE, ScheduledEvent::Abandoned(job));
-        }
+        self.after(GRACE, ScheduledEvent::Abandoned(job));
         let (last_lines, is_server) =
             (self.jobs[&job].last_lines.clone(), is_server && !status.is_requested());
         let failed = &mut self.nodes[id.index()].programs[number].failed;
@@ -55,33 +65,55 @@ impl Simulation<'_> {
         let failed =
             self.program_of(job).map(|(id, it)| &self.nodes[id.index()].programs[it].failed);
         let failed = failed.into_iter().flatten();
-        failed.filter(move |it| !self.kernel.processes.runs(job, &it.program.arguments))
+        failed.filter(move |it| {
+            self.kernel.processes.programs_of(job).all(|own| own.arguments != it.program.arguments)
+        })
     }
 
-    /// Ends a command whose process has failed with its disk, so that it starts again as a whole.
-    pub(super) fn end_abandoned(&mut self, id: JobId) -> RunResult {
-        let Some(status) = self.missing_from(id).last().map(|it| it.status) else { return Ok(()) };
-        self.kernel.kill_job(id);
-        self.handle_end(id, status)
+    /// Whether a node's disk is such that it may refuse to start.
+    pub(super) fn may_stay_down(&self, node: NodeId) -> bool {
+        self.kernel.storage[node.index()].disk.has_lost_data && !self.plan.machines.strict_disks
+    }
+
+    /// Judges a job that has had the time to replace a failed process. After an error of the disk
+    /// the job ends, so that it starts again as a whole.
+    pub(super) fn judge_abandoned(&mut self, id: JobId) -> RunResult {
+        let now = self.kernel.now();
+        let due = self.missing_from(id).filter(|it| now.since(it.at) >= GRACE).last().cloned();
+        let (Some(failed), Some((node, _))) = (due, self.program_of(id)) else { return Ok(()) };
+        if failed.is_excused || failed.is_server && self.may_stay_down(node) {
+            self.kernel.kill_job(id);
+            return self.handle_end(id, failed.status);
+        }
+        // A shell that is paused, or that has begun something new, may yet start the server again.
+        let may_recover = self.kernel.is_paused(node)
+            || self.kernel.processes.programs_of(id).any(|it| it.began >= failed.at);
+        if failed.is_server && !may_recover {
+            Err(self.server_ended(node, &failed))
+        } else {
+            Ok(())
+        }
     }
 
     /// Fails if a server has ended by itself, and is not back.
     pub(super) fn require_servers(&self) -> RunResult {
-        for (id, job) in &self.jobs {
-            let has_lost_data = self.kernel.storage[job.node.index()].disk.has_lost_data;
-            let mut missing = self.missing_from(*id).filter(|it| it.is_server && !it.is_excused);
-            if let Some(it) = missing.find(|_| !has_lost_data || self.plan.machines.strict_disks) {
-                let (name, lines) = (self.plan.name_of(job.node), it.last_lines.explanation());
-                let text = format!(
-                    "the process `{}` of {name} has ended with {}",
-                    it.program.name, it.status
-                );
-                let rest =
-                    format!("That was at {}. The rest of the node's command went on.", it.at);
-                return Err(EarlyExit::NodeEnded(format!("{text}{lines}\n  {rest}")));
+        for (id, job) in self.jobs.iter().filter(|(_, job)| !self.may_stay_down(job.node)) {
+            if let Some(failed) = self.missing_from(*id).find(|it| it.is_server && !it.is_excused) {
+                return Err(self.server_ended(job.node, failed));
             }
         }
         Ok(())
+    }
+
+    fn server_ended(&self, node: NodeId, failed: &FailedProcess) -> EarlyExit {
+        let FailedProcess { program, status, at, last_lines, .. } = failed;
+        EarlyExit::NodeEnded(format!(
+            "the process `{}` of {} has ended with {status}{}\n  That was at {at}. The rest of the \
+             node's command went on.",
+            program.name,
+            self.plan.name_of(node),
+            last_lines.explanation()
+        ))
     }
 
     /// Further lines for the message of a cluster that does not work.

@@ -12,6 +12,7 @@ mod history;
 mod node_lifecycle;
 mod operator_actions;
 mod phases;
+mod readiness;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,7 +67,7 @@ enum ScheduledEvent {
     Kill(JobId),
     /// One hold on a node ends, or on the program at this position.
     Release(NodeId, Option<usize>),
-    /// A job has had the time to replace a process that has failed with its disk.
+    /// A job has had the time to replace a process that has failed.
     Abandoned(JobId),
     /// The next driver of the template starts, or its next `anytime_` command.
     Driver,
@@ -102,7 +103,7 @@ struct Simulation<'a> {
     /// The clients' machines on which a command has run.
     used_clients: BTreeSet<NodeId>,
     fails_on: Option<Regex>,
-    /// Whether a program has said that the setup is complete.
+    /// Whether a node has said that the setup is complete.
     is_set_up: bool,
     /// Whether anything but a history could have failed the run.
     has_checked: bool,
@@ -218,7 +219,7 @@ impl<'a> Simulation<'a> {
             used_clients: BTreeSet::new(),
             fails_on: plan.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
             is_set_up: false,
-            has_checked: false,
+            has_checked: plan.fails_on.is_some(),
             answered_under_faults: 0,
             marks: BTreeMap::new(),
         })
@@ -323,10 +324,7 @@ impl<'a> Simulation<'a> {
                 self.handle_failed_process(job, program, status);
                 Ok(())
             }
-            Notice::Listening { job, program } => {
-                self.handle_listening(job, &program);
-                Ok(())
-            }
+            Notice::Listening { job, program } => self.handle_listening(job, &program),
             Notice::Moment { node, moment } => self.reach(node, |waiting| waiting.is_for(moment)),
             Notice::Refused(refusal) => Err(EarlyExit::CannotRun(format!(
                 "on {}, {refusal}",
@@ -350,7 +348,7 @@ impl<'a> Simulation<'a> {
             ScheduledEvent::ActionCommand(step, node) => self.run_step_command(step, node),
             ScheduledEvent::Kill(job) => self.kill_stopping(job),
             ScheduledEvent::Release(node, program) => self.release(node, program),
-            ScheduledEvent::Abandoned(job) => self.end_abandoned(job),
+            ScheduledEvent::Abandoned(job) => self.judge_abandoned(job),
             ScheduledEvent::Driver => self.start_driver(),
             ScheduledEvent::Anytime => self.start_anytime(),
             ScheduledEvent::Client(client, turn) => self.wake_client(client, turn),

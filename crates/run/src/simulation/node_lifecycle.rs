@@ -1,4 +1,4 @@
-//! The life of a node: it is prepared, starts, gets ready, is kept down, and starts again.
+//! The life of a node: it is prepared, starts, is kept down, and starts again.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use super::failed_processes::FailedProcess;
 use super::operator_actions::StepId;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::EarlyExit;
-use crate::kernel::{Execution, ExitStatus, JobId};
+use crate::kernel::{ExitStatus, JobId};
 use crate::plan::{Kill, NodePlan, NodeProgram};
 
 /// How long a service manager waits before it starts a node again whose disk has failed.
@@ -23,7 +23,9 @@ pub(super) struct Node {
     prepare: Option<String>,
     /// How many faults and actions keep the node down.
     pub(super) holds: u32,
-    has_listened: bool,
+    pub(super) has_listened: bool,
+    /// Whether it has ever been ready by its own output or by listening.
+    pub(super) shows_readiness: bool,
     /// The arguments of all processes that have ever listened on it.
     pub(super) servers: BTreeSet<Vec<u8>>,
     /// Whether it has refused its damaged disk, and stays down.
@@ -37,8 +39,8 @@ pub(super) struct RunningProgram {
     pub(super) name: String,
     pub(super) command: String,
     /// The pattern of the line by which it is ready, and whether it has printed one.
-    ready: Option<Regex>,
-    is_ready: bool,
+    pub(super) ready: Option<Regex>,
+    pub(super) is_ready: bool,
     pub(super) job: Option<JobId>,
     starts: u32,
     /// How many reasons there are to keep this program down, beside those for its node.
@@ -63,6 +65,7 @@ impl Node {
             prepare: plan.prepare.clone(),
             holds: 0,
             has_listened: false,
+            shows_readiness: false,
             servers: BTreeSet::new(),
             is_lost: false,
             step: None,
@@ -71,16 +74,6 @@ impl Node {
 
     pub(super) fn jobs(&self) -> Vec<JobId> {
         self.programs.iter().filter_map(|program| program.job).collect()
-    }
-
-    /// The pattern of a line for which the node still waits.
-    fn awaited_line(&self) -> Option<&Regex> {
-        self.programs.iter().filter(|it| !it.is_ready).find_map(|it| it.ready.as_ref())
-    }
-
-    fn is_ready(&self) -> bool {
-        let has_pattern = self.programs.iter().any(|program| program.ready.is_some());
-        if has_pattern { self.awaited_line().is_none() } else { self.has_listened }
     }
 }
 
@@ -113,6 +106,7 @@ impl Simulation<'_> {
             let (command, start) = (program.command.clone(), program.starts);
             (program.starts, program.is_ready, program.failed) = (start + 1, false, Vec::new());
             if is_down {
+                node.has_listened = false;
                 let storage = &mut self.kernel.storage[id.index()];
                 storage.disk.forget_failure();
                 storage.usage.was_full = false;
@@ -121,30 +115,7 @@ impl Simulation<'_> {
             let job = self.start_job(id, Role::Node, &command, start)?;
             self.nodes[id.index()].programs[number].job = Some(job);
         }
-        Ok(())
-    }
-
-    pub(super) fn handle_listening(&mut self, job: JobId, program: &Execution) {
-        if let Some((id, _)) = self.program_of(job) {
-            self.nodes[id.index()].has_listened = true;
-            self.nodes[id.index()].servers.insert(program.arguments.clone());
-            self.go_on_if_ready();
-        }
-    }
-
-    pub(super) fn handle_line_of_node(&mut self, job: JobId, line: &str) {
-        let starting = self.program_of(job).filter(|_| self.phase == Phase::Starting);
-        if let Some((id, number)) = starting {
-            let program = &mut self.nodes[id.index()].programs[number];
-            program.is_ready |= program.ready.as_ref().is_some_and(|it| it.is_match(line));
-            self.go_on_if_ready();
-        }
-    }
-
-    fn go_on_if_ready(&mut self) {
-        if self.nodes.iter().all(Node::is_ready) {
-            self.end_starting();
-        }
+        self.go_on_if_ready()
     }
 
     /// Ends one hold on a node or on one of its programs, which start after the last.
@@ -187,20 +158,14 @@ impl Simulation<'_> {
             _ => format!("the program '{}' of {}", program.name, self.plan.name_of(id)),
         };
         let disk = &self.kernel.storage[id.index()].disk;
+        let now = self.kernel.now();
         let is_excused =
-            disk.excuses_end(self.kernel.now()) || program.failed.iter().any(|it| it.is_excused);
-        self.kernel.world.trace.step(
-            self.kernel.now(),
-            id,
-            if is_last { Kind::Halt } else { Kind::Run },
-            |step| {
-                step.error = Some(if is_last {
-                    status.to_string()
-                } else {
-                    format!("{who} ends with {status}")
-                });
-            },
-        );
+            disk.excuses_end(now) || program.failed.iter().any(|it| it.excuses_end(now));
+        let (kind, error) = match is_last {
+            true => (Kind::Halt, status.to_string()),
+            false => (Kind::Run, format!("{who} ends with {status}")),
+        };
+        self.kernel.world.trace.step(now, id, kind, |step| step.error = Some(error));
         if let Some(step) = self.stopping_step(id) {
             return if is_last { self.run_step_command(step, id) } else { Ok(()) };
         } else if is_excused {
@@ -208,8 +173,8 @@ impl Simulation<'_> {
             self.hold_program(id, number, RESTART_DELAY);
             return Ok(());
         }
-        let node = &mut self.nodes[id.index()];
-        if self.kernel.storage[id.index()].disk.has_lost_data && !self.plan.machines.strict_disks {
+        if self.may_stay_down(id) {
+            let node = &mut self.nodes[id.index()];
             self.kernel.world.faults.count_name(Count::StartRefused.name(), 1);
             (node.holds, node.is_lost) = (node.holds + 1, true);
             self.note(|| {
@@ -227,35 +192,5 @@ impl Simulation<'_> {
             text += "\n  No fault has struck yet. If all seeds fail like this, correct the node's command.";
         }
         Err(EarlyExit::NodeEnded(text))
-    }
-
-    pub(super) fn not_ready(&self) -> EarlyExit {
-        let timeout = self.plan.machines.start_timeout;
-        let late = self.node_ids().find(|id| !self.nodes[id.index()].is_ready());
-        let late = late.filter(|_| self.phase == Phase::Starting);
-        let is_late = |job: &&Job| late.map_or(job.role == Role::Setup, |late| job.node == late);
-        let job = self.jobs.values().find(is_late);
-        let mut lines = job.map(|job| job.last_lines.quoted()).unwrap_or_default();
-        let what = match (late.map(|id| (id, self.plan.name_of(id))), job.map(|job| job.role)) {
-            (None, _) => match self.unfinished_driver() {
-                Some((command, printed)) => {
-                    lines = printed;
-                    format!("{command} has neither ended nor let the test begin")
-                }
-                None => "`setup` has not ended".to_owned(),
-            },
-            (Some((_, name)), Some(Role::Prepare)) => format!("`prepare` has not ended on {name}"),
-            (Some((id, name)), _) => match self.nodes[id.index()].awaited_line() {
-                Some(pattern) => format!("{name} has printed no line that matches `{pattern}`"),
-                None => format!(
-                    "{name} has not listened on {} or 0.0.0.0",
-                    self.plan.machine(id).address()
-                ),
-            },
-        };
-        lines.insert_str(0, &self.failed_processes());
-        EarlyExit::NotReady(format!(
-            "{what} within {timeout}{lines}\n  No fault has struck yet. If all seeds fail like this, correct the cluster file."
-        ))
     }
 }

@@ -47,7 +47,12 @@ impl<'a> Simulation<'a> {
     fn begin_step(&mut self, id: StepId) -> RunResult {
         let nodes: Vec<_> = match self.step(id).on {
             StepNodes::One => vec![self.plan.actions[id.action].node],
-            StepNodes::All => self.node_ids().collect(),
+            StepNodes::All => {
+                let group = &self.plan.actions[id.action].group;
+                let is_meant =
+                    |it: &NodeId| group.is_none() || self.plan.nodes[it.index()].group == *group;
+                self.node_ids().filter(is_meant).collect()
+            }
         };
         self.unfinished_nodes.insert(id.action, nodes.len());
         nodes.into_iter().try_for_each(|node| self.begin_step_at(id, node))

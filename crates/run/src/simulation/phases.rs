@@ -5,6 +5,7 @@ use quorate_engine::{Nanos, NodeId, WorldTime};
 use super::command_execution::Role;
 use super::{RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::EarlyExit;
+use crate::kernel::JobId;
 
 /// A server mostly listens before it has made its files.
 const PAUSE_BEFORE_SETUP: Nanos = Nanos::from_millis(200);
@@ -55,10 +56,8 @@ impl Simulation<'_> {
     }
 
     pub(super) fn end_starting(&mut self) {
-        if self.phase == Phase::Starting {
-            self.phase = Phase::Setup;
-            self.after(PAUSE_BEFORE_SETUP, ScheduledEvent::Setup);
-        }
+        self.phase = Phase::Setup;
+        self.after(PAUSE_BEFORE_SETUP, ScheduledEvent::Setup);
     }
 
     pub(super) fn begin_setup(&mut self) -> RunResult {
@@ -68,14 +67,19 @@ impl Simulation<'_> {
         }
     }
 
-    /// A program has said that the cluster is ready. A `setup` that has may go on running.
-    pub(super) fn complete_setup(&mut self, by: Role) -> RunResult {
-        self.is_set_up = true;
-        self.end_starting();
-        match self.phase {
-            Phase::Setup if by == Role::Setup => self.begin_warm_up(),
-            Phase::WarmUp if !self.plan.clients.has_history() => self.run_first_command(),
-            _ => Ok(()),
+    /// A job has called `setup_complete`, and may go on running. A node speaks for all nodes, and
+    /// any other job for itself.
+    pub(super) fn complete_setup(&mut self, job: JobId) -> RunResult {
+        match self.jobs.get_mut(&job).map(|job| &mut job.role) {
+            Some(Role::Setup) => self.begin_warm_up(),
+            Some(Role::Entrypoint { is_ready }) => {
+                *is_ready = true;
+                self.run_first_command()
+            }
+            _ => {
+                self.is_set_up = true;
+                self.go_on_if_ready()
+            }
         }
     }
 
@@ -179,6 +183,9 @@ impl Simulation<'_> {
             }
             _ if self.phase == Phase::Check => ("`check` had not ended".to_owned(), String::new()),
             (None, Some((command, lines))) => (format!("{command} had not ended"), lines),
+            (None, None) if !self.plan.clients.has_history() => {
+                self.lateness(self.late_node().expect("the run would go on"))
+            }
             (None, None) => match self.unfinished_client() {
                 Ok(found) => found,
                 Err(broken) => return broken,

@@ -81,7 +81,7 @@ fn a_fault_kills_one_program_of_a_machine() {
 /// A register whose server runs beside another program.
 fn beside_another(mistake: &str, before: &str, faults: &str) -> quorate_run::Cluster {
     cluster(&format!(
-        "length = '3s'\nrecovery_timeout = '9s'\n\
+        "length = '5s'\nrecovery_timeout = '9s'\n\
          [nodes]\ncommand = '{before} {{quorate}} @register {mistake} & sleep 999 & wait'\n\
          [clients]\ncount = 1\nmodel = 'register'\noperations = ['read', 'write']\n\
          command = '{{quorate}} @register-client {{addresses}}'\n{faults}"
@@ -95,6 +95,10 @@ fn a_server_that_ends_under_a_living_shell_is_named() {
         failure.headline().ends_with("of n0 has ended with exit code 3: fatal: tired"),
         "{failure}"
     );
+    // A crash that comes later does not hide that.
+    let crash = "[[triggered]]\nfault = 'crash'\non = 'output:late'";
+    let hidden = beside_another("ends", "(sleep 4; echo late) &", crash);
+    assert_eq!(run(&hidden, 1).unwrap().failure.unwrap().violation, "NodeEnded");
     // A shell that starts it again keeps the node alive.
     let again = beside_another("ends", "again() { \"$@\" || \"$@\"; }; again", "[faults]");
     assert_eq!(run(&again, 1).unwrap().failure, None);

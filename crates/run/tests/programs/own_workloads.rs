@@ -5,7 +5,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
 use libtest_mimic::Trial;
-use quorate_engine::campaign::Subject as _;
+use quorate_engine::Seed;
+use quorate_engine::campaign::{Schedule as _, Subject as _, shrink};
 use quorate_run::Cluster;
 use tempfile::TempDir;
 
@@ -32,6 +33,8 @@ pub(crate) fn tests() -> Vec<Trial> {
         each_kind_of_command_can_fail_a_run,
         a_template_waits_for_the_clients_command,
         a_bad_template_is_refused,
+        nodes_have_to_come_back_after_the_faults,
+        shrinking_keeps_the_commands_that_others_count_on,
     ]
 }
 
@@ -137,7 +140,8 @@ fn a_template_waits_for_the_clients_command() {
 }
 
 fn a_bad_template_is_refused() {
-    let cases: [(&[&str], _, _); 4] = [
+    let cases: [(&[&str], _, _); 5] = [
+        (&["anytime_a", "paralel_driver_a"], "", "paralel_driver_a would never run"),
         (&["README.txt"], "", "suite has no command"),
         (&["anytime_a.txt"], "", "anytime_a.txt is not executable"),
         (&["finally_a"], "", "no command runs while faults strike"),
@@ -147,4 +151,28 @@ fn a_bad_template_is_refused() {
         let error = template(names, "", more).1.unwrap_err();
         assert!(error.contains(why) && error.contains("cluster.toml:7"), "{error}");
     }
+}
+
+fn nodes_have_to_come_back_after_the_faults() {
+    let failure = |command: &str| {
+        let text = format!(
+            "length = '1s'\nsettle = '0s'\ncheck = 'test -e /tmp/up1'\n[faults]\n\
+             [actions.stop]\ncount = 1\nkills = 'main'\ndown = '40s'\n\
+             [nodes]\nready = 'up'\ncommand = '{command}; touch /tmp/up{{start}}; echo up; sleep 999'"
+        );
+        run(&cluster(&text), 1).unwrap().failure
+    };
+    assert_eq!(failure("sleep 1"), None);
+    let hung = failure("sleep {start}00").unwrap();
+    assert!(hung.headline().ends_with("n0 has printed no line that matches `up`"), "{hung}");
+}
+
+fn shrinking_keeps_the_commands_that_others_count_on() {
+    let names = ["first_a", "parallel_driver_a", "parallel_driver_b", "finally_a"];
+    let (_folder, cluster) = template(&names, "finally_a", "");
+    let cluster = cluster.unwrap();
+    let failure = run(&cluster, 1).unwrap().failure.unwrap();
+    let shrunk = shrink(&cluster.schedule(Seed(1)), &failure, cluster.limits().shrink).unwrap();
+    let commands = &shrunk.schedule.describe()[1];
+    assert!(commands.contains("first_a") && commands.matches("driver").count() == 1, "{commands}");
 }

@@ -12,6 +12,7 @@ use crate::commands::check::CheckArgs;
 use crate::commands::convert_history::ConvertArgs;
 use crate::commands::generate_history::GenerateArgs;
 use crate::commands::inspect_store::StoreArgs;
+use crate::commands::maelstrom::MaelstromArgs;
 use crate::commands::model::ModelArgs;
 use crate::commands::record::RecordArgs;
 use crate::commands::record::etcd_client::EtcdClientArgs;
@@ -63,6 +64,8 @@ pub(crate) enum Command {
     Sim(SimArgs),
     /// Run unchanged Linux programs as a cluster under seeded faults, and judge what clients see
     Run(RunArgs),
+    /// Test nodes that speak Maelstrom's protocol, with Maelstrom's flags
+    Maelstrom(MaelstromArgs),
     /// Run one schedule again, and compare the outcome
     Replay(ReplayArgs),
     /// Find the smallest schedule that still fails in the same way

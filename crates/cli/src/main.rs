@@ -33,8 +33,9 @@ use args::{Cli, Command, CompletionsArgs};
 use commands::record::etcd_client;
 use commands::serve::etcd_flags::{self, ServeCommand};
 use commands::{
-    check, convert_history, generate_history, inspect_store, model, record, replay_and_shrink,
-    restore_and_migrate, run_programs, serve, validate_trace, verify_certificate, view, wal,
+    check, convert_history, generate_history, inspect_store, maelstrom, model, record,
+    replay_and_shrink, restore_and_migrate, run_programs, serve, validate_trace,
+    verify_certificate, view, wal,
 };
 use logging::LogFormat;
 
@@ -102,6 +103,7 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
             "use the one that 'cargo build --release' builds",
         )),
         Command::Run(args) => run_programs::run(args, output),
+        Command::Maelstrom(args) => maelstrom::run(args, output),
         Command::Sim(args) => sim::run(args, output),
         Command::Replay(args) => replay_and_shrink::run(args, output),
         Command::Shrink(args) => replay_and_shrink::shrink(args, output),

@@ -20,7 +20,8 @@ use quorate_history::user_text::printable;
 
 use crate::command_placeholders::is_host_name;
 use crate::early_exit::{ASSERTION_FAILED, NAMED_BY_THEIR_WORDS};
-use crate::plan::NodePlan;
+use crate::maelstrom::{UNAVAILABLE, Workload};
+use crate::plan::{NodePlan, Protocol};
 use crate::simulation::{Options, simulate};
 use crate::test_template::{CommandKind, leave_out, success_mark};
 use crate::{Cluster, Plan, ext4_reruns};
@@ -112,7 +113,8 @@ impl Schedule for Plan {
             self.actions.iter().map(|action| (action.at, format!("at {}: {action}", action.at)));
         let mut entries: Vec<_> = faults.chain(actions).collect();
         entries.sort_by_key(|(at, _)| *at);
-        let (clients, time) = (self.clients.running.len(), self.world.fault_time);
+        let built_in = self.maelstrom.as_ref().map_or(0, |it| it.concurrency as usize);
+        let (clients, time) = (self.clients.running.len() + built_in, self.world.fault_time);
         let variables = self
             .variables
             .iter()
@@ -134,8 +136,13 @@ impl Schedule for Plan {
     /// Any change alters all that happens after it. So the end goes first, which also makes each
     /// attempt cheaper.
     fn shrink(shrinker: &mut Shrinker<Plan>) {
-        // A command may fail only because the cluster has not settled, but a history cannot.
-        if shrinker.failure.kind == FailureKind::History {
+        // A correct system would be unavailable too, in a run that is short enough.
+        if shrinker.failure.violation == UNAVAILABLE {
+            return shrinker.remove_faults();
+        }
+        // A command or a final read may fail only because the cluster has not settled.
+        let is_eventual = shrinker.best.maelstrom_workload().is_some_and(Workload::has_final_reads);
+        if shrinker.failure.kind == FailureKind::History && !is_eventual {
             shrinker.attempt_with(|plan| plan.settle = Nanos::ZERO);
         }
         cut_end(shrinker);
@@ -348,6 +355,12 @@ impl Plan {
             || self.nodes.iter().flat_map(|it| &it.name).any(|name| !is_host_name(name))
         {
             mistake("`template`, `parallel`, a pattern or the name of a node is not valid")
+        } else if let Some(Err(misfit)) = self.maelstrom.as_ref().map(|it| it.check()) {
+            mistake(&misfit.what)
+        } else if self.maelstrom.is_some() && (machines > nodes || self.clients.has_history())
+            || self.maelstrom_workload().is_some() && self.clients.protocol != Protocol::Operations
+        {
+            mistake("these clients do not fit a workload of Maelstrom")
         } else if !(1..=64).contains(&self.machines.processors)
             || !(1 << 20..1 << 33).contains(&self.machines.start_date)
         {

@@ -22,7 +22,7 @@ const CAUSE: &str = "Caused by: ";
 const FATAL_WORDS: [&str; 5] = ["panic", "error", "exception", "fatal", "assertion"];
 /// Matches the fatal-error messages of common languages. Stack frames are indented.
 static FATAL_ERROR_PATTERN: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r#"^(panic: |[\w.]*(Error|Exception)\b)|^\S.*(panicked at|\b(?i:fatal|assertion)\b|"level":"panic")"#;
+    let pattern = r#"^(panic: |[\w.]*(Error|Exception)\b)|^\S.*(panicked at|\b(?i:fatal|assertion)\b|"level":"panic"|\([\w:]*Error\)$)"#;
     Regex::new(pattern).expect("the pattern is valid")
 });
 
@@ -35,6 +35,7 @@ pub(crate) enum EarlyExit {
     AssertionFailed(String),
     CommandFailed(String),
     ForbiddenOutput(String),
+    MalformedMessage(String),
     Storm(String),
     /// The run says nothing about the system: a command is wrong, or does what is not simulated.
     CannotRun(String),
@@ -71,6 +72,12 @@ impl EarlyExit {
             EarlyExit::ForbiddenOutput(text) => {
                 (FailureKind::Invariant, FORBIDDEN_OUTPUT, "no line matches `fails_on`", text)
             }
+            EarlyExit::MalformedMessage(text) => (
+                FailureKind::Invariant,
+                "MalformedMessage",
+                "nodes keep Maelstrom's protocol",
+                text,
+            ),
             EarlyExit::Storm(text) => return Ok(Failure::of_storm(text)),
             EarlyExit::CannotRun(text) => return Err(text),
         };
@@ -195,6 +202,8 @@ mod tests {
             reason("java.io.IOException: no epoch\n\tat A.b(A.java:1)"),
             "java.io.IOException: no epoch"
         );
+        let ruby = "node.rb:7:in `main': No handler (RuntimeError)";
+        assert_eq!(reason(&format!("{ruby}\n\tfrom a.rb:1:in `<main>'")), ruby);
         assert_eq!(reason("started\nbye\n\n"), "bye");
     }
 

@@ -7,6 +7,7 @@
 //! | `cluster_file`, `plan` | the programs to run, and their faults and actions |
 //! | `project_folder` | finds a repro file's programs, and shows them at a fixed path |
 //! | `test_template` | reads Antithesis' test templates, and draws a run's commands |
+//! | `maelstrom` | the clients, services and workloads of Maelstrom's protocol, as plain data |
 //! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
 //! | `supervisor` | runs one thread at a time, and answers its system calls from the kernel |
 //! | `kernel` | processes, clocks, disks and a network, as plain data |
@@ -27,6 +28,7 @@ mod command_placeholders;
 mod early_exit;
 mod ext4_reruns;
 mod machine_settings;
+mod maelstrom;
 mod plan;
 mod project_folder;
 mod test_template;
@@ -42,7 +44,9 @@ mod trace;
 mod tracee;
 
 pub use cluster_file::Cluster;
+pub use maelstrom::{FiguresLog, RunFigures};
 pub use plan::Plan;
+pub use project_folder::way_between;
 pub use simulation::check_machine;
 
 /// The names of the system calls that the supervisor answers, for the tests that compare them with

@@ -6,7 +6,6 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use quorate_engine::nemesis::WorldPlan;
-use quorate_engine::workload::TransactionKind;
 use quorate_engine::{Nanos, NodeId, Seed, WorldTime};
 use quorate_history::{Consistency, Model};
 use serde::{Deserialize, Serialize, Serializer};
@@ -15,6 +14,7 @@ use crate::command_placeholders::Machine;
 use crate::machine_settings::{
     FileSystem, Scheduling, User, default_disk_bytes, default_memory_bytes,
 };
+use crate::maelstrom::{ClientWorkload, MaelstromPlan, Workload};
 
 /// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
 pub(crate) const KERNEL_REVISION: u32 = 2;
@@ -69,6 +69,8 @@ pub struct Plan {
     #[serde(rename = "node")]
     pub(crate) nodes: Vec<NodePlan>,
     pub(crate) clients: ClientsPlan,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) maelstrom: Option<MaelstromPlan>,
     #[serde(default, rename = "action", skip_serializing_if = "Vec::is_empty")]
     pub(crate) actions: Vec<ScheduledAction>,
     pub(crate) world: WorldPlan,
@@ -171,9 +173,9 @@ pub(crate) struct ClientsPlan {
     /// Without a model there is no history, and commands are judged by their exit codes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) model: Option<Model>,
-    /// Elle's transactions, in the place of `operations`, and the level that they have to keep.
+    /// What takes the place of `operations`, and the level that transactions have to keep.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) workload: Option<TransactionKind>,
+    pub(crate) workload: Option<ClientWorkload>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) consistency: Option<Consistency>,
     /// It is empty if the clients have none.
@@ -293,6 +295,12 @@ impl Plan {
     /// The clients' machines come after those of the nodes.
     pub(crate) fn machine(&self, node: NodeId) -> Machine {
         node.0.checked_sub(self.nodes.len() as u32).map_or(Machine::Node(node.0), Machine::Client)
+    }
+
+    /// The workload of the clients, if it is one of Maelstrom's.
+    pub(crate) fn maelstrom_workload(&self) -> Option<Workload> {
+        let of_programs = self.clients.workload.and_then(ClientWorkload::of_maelstrom);
+        self.maelstrom.as_ref().map(|it| it.workload).or(of_programs)
     }
 
     pub(crate) fn name_of(&self, node: NodeId) -> String {

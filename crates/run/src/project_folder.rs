@@ -79,12 +79,7 @@ impl Plan {
 
     /// The plan with the way to its directory from `folder`.
     pub(crate) fn relative_to(&self, folder: &Path) -> Plan {
-        let folder = resolved(folder);
-        let common = folder.iter().zip(&self.directory).take_while(|(a, b)| a == b).count();
-        let up = folder.iter().skip(common).map(|_| Component::ParentDir.as_os_str());
-        let way: PathBuf = up.chain(self.directory.iter().skip(common)).collect();
-        let directory = if way.as_os_str().is_empty() { ".".into() } else { way };
-        Plan { directory, ..self.clone() }
+        Plan { directory: way_between(folder, &self.directory), ..self.clone() }
     }
 
     /// Finds the directory of a plan that was read from `file`.
@@ -145,6 +140,16 @@ pub(crate) fn shown_search_path(path: &std::ffi::OsStr, real: &Path, shown: &Pat
         within.ok().filter(|_| moves).unwrap_or(entry).display().to_string()
     });
     Vec::from_iter(entries).join(":")
+}
+
+/// The relative path that leads from a folder to `target`.
+#[must_use]
+pub fn way_between(folder: &Path, target: &Path) -> PathBuf {
+    let (folder, target) = (resolved(folder), resolved(target));
+    let common = folder.iter().zip(&target).take_while(|(a, b)| a == b).count();
+    let up = folder.iter().skip(common).map(|_| Component::ParentDir.as_os_str());
+    let way: PathBuf = up.chain(target.iter().skip(common)).collect();
+    if way.as_os_str().is_empty() { ".".into() } else { way }
 }
 
 /// An absolute path without links, as far as it exists.

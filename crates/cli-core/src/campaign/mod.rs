@@ -122,6 +122,19 @@ pub fn run<S: Subject + 'static>(
     repeated: &str,
     output: &Output,
 ) -> Result<Exit, Error> {
+    run_and_show(names, default_seeds, find, args, repeated, &|_| Ok(()), output)
+}
+
+/// Like [`run`], and lets `show` print more about the runs before the summary.
+pub fn run_and_show<S: Subject + 'static>(
+    names: Vec<String>,
+    default_seeds: u64,
+    find: Finder<'_, S>,
+    args: &CampaignArgs,
+    repeated: &str,
+    show: &dyn Fn(&Report) -> Result<(), Error>,
+    output: &Output,
+) -> Result<Exit, Error> {
     if !args.merge.is_empty() {
         return merge::run(&args.merge, args.verbose, output);
     }
@@ -163,6 +176,7 @@ pub fn run<S: Subject + 'static>(
         output.message(format_args!("to go on: {command}"));
     }
     ran.map_err(|error| Error::of_sentence(&error))?;
+    show(&report)?;
     summary::show(&report, resume.as_deref(), args.verbose, output);
     Ok(Exit::of_campaign(&report).and(written))
 }

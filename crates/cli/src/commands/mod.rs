@@ -5,6 +5,7 @@ pub(crate) mod check;
 pub(crate) mod convert_history;
 pub(crate) mod generate_history;
 pub(crate) mod inspect_store;
+pub(crate) mod maelstrom;
 pub(crate) mod model;
 pub(crate) mod record;
 pub(crate) mod replay_and_shrink;

@@ -13,6 +13,7 @@ mod failure_reports;
 mod generate_history;
 mod inspect_store;
 mod json_logs;
+mod maelstrom;
 mod markdown_commands;
 mod model;
 mod old_data_directory;

@@ -8,6 +8,7 @@ use crate::common::{finish, quorate, run, write};
 const COMMANDS: &[&str] = &[
     "sim",
     "run",
+    "maelstrom",
     "replay",
     "shrink",
     "check",

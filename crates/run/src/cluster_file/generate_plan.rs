@@ -11,6 +11,7 @@ use super::Cluster;
 use super::groups::spare;
 use super::toml_tables::{ClusterFile, StepSpec, TriggeredKind};
 use crate::machine_settings::Scheduling;
+use crate::maelstrom::MaelstromPlan;
 use crate::plan::{ActionStep, ClientsPlan, Kill, Machines, Plan, Protocol, ScheduledAction};
 use crate::test_template::Template;
 
@@ -34,6 +35,12 @@ impl Cluster {
         let (file, draw, nemesis) = (&self.file, SeedStreams(seed), self.file.nemesis());
         let nodes = file.node_plans();
         let mut world = nemesis.draw(seed, nodes.len() as u32, file.clients.count());
+        let (count, maelstrom) = (nodes.len() as u32, file.maelstrom.as_ref());
+        world
+            .faults
+            .extend(maelstrom.iter().flat_map(|it| it.draw_faults(seed, count, world.fault_time)));
+        let maelstrom = maelstrom.map(|spec| spec.plan(count, &self.figures));
+        let settle = maelstrom.as_ref().map(MaelstromPlan::settling_time);
         world.faults.retain_mut(|planned| spare(&nodes, &mut planned.fault));
         world.faults.extend(file.faults_of_groups(seed, &nodes));
         world.faults.extend(triggered_faults(file, draw));
@@ -60,9 +67,11 @@ impl Cluster {
             setup: file.setup.clone(),
             check: file.check.clone(),
             fails_on: file.fails_on.clone(),
-            settle: file.settle.map_or(MIN_SETTLE.max(file.time_unit * 20), |settle| {
-                settle.draw(&mut draw.stream("settle", 0))
-            }),
+            settle: file
+                .settle
+                .map_or(settle.unwrap_or(MIN_SETTLE.max(file.time_unit * 20)), |settle| {
+                    settle.draw(&mut draw.stream("settle", 0))
+                }),
             variables: file.vary.iter().map(variable).collect(),
             machines: Machines {
                 processors: *file.nodes.processors.draw(&mut draw.stream("processors", 0)),
@@ -86,6 +95,7 @@ impl Cluster {
                 &mut draw.stream("clients", 0),
             ),
             actions: actions(file, &nemesis, world.fault_time, draw),
+            maelstrom,
             world,
         }
     }

@@ -14,7 +14,8 @@ use quorate_engine::document::{self, DocumentError};
 
 use self::toml_tables::ClusterFile;
 pub(crate) use self::toml_tables::output_pattern;
-use crate::project_folder::{SHOWN_FOLDER, resolved, shown_search_path};
+use crate::maelstrom::FiguresLog;
+use crate::project_folder::{SHOWN_FOLDER, resolved, shown_search_path, way_between};
 use crate::test_template::Template;
 
 /// A cluster file that has been read and checked.
@@ -28,6 +29,7 @@ pub struct Cluster {
     /// Where the commands look for programs.
     path: Option<String>,
     file: ClusterFile,
+    figures: FiguresLog,
     pub(crate) templates: Vec<Template>,
 }
 
@@ -45,19 +47,27 @@ impl Cluster {
     /// # Errors
     /// The errors in the file.
     pub fn from_text(path: &Path, text: &str) -> Result<Cluster, DocumentError> {
-        let directory = resolved(path.parent().unwrap_or(path));
+        let folder = resolved(path.parent().unwrap_or(path));
+        let directory =
+            |file: &ClusterFile| resolved(&folder.join(file.directory.as_deref().unwrap_or(".")));
         let templates = |file: &ClusterFile| {
             let folder = file.clients.templates.as_ref();
-            let read = folder.map_or(Ok(Vec::new()), |it| Template::read_all(&directory, it));
+            let read = folder.map_or(Ok(Vec::new()), |it| Template::read_all(&directory(file), it));
             read.or_else(|[what, remedy]| document::misfit("clients.templates", what, remedy))
         };
         let check = |file: &ClusterFile| file.check().and_then(|()| templates(file).map(drop));
         let file = document::read_all(&path.display().to_string(), text, check)?;
+        let (directory, file_name) = (directory(&file), path.file_name().unwrap_or_default());
+        let file_name = match &file.directory {
+            Some(_) => way_between(&directory, &folder).join(file_name),
+            None => file_name.into(),
+        };
         let search_path = std::env::var_os("PATH");
         let cluster = Cluster {
             name: path.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
             text: text.to_owned(),
-            file_name: path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
+            figures: FiguresLog::default(),
+            file_name: file_name.to_string_lossy().into_owned(),
             path: search_path.map(|it| shown_search_path(&it, &directory, SHOWN_FOLDER.as_ref())),
             templates: templates(&file).unwrap_or_default(),
             directory,
@@ -65,6 +75,12 @@ impl Cluster {
             file,
         };
         Ok(cluster.without_listing(Path::new("out")))
+    }
+
+    /// The figures of its runs so far, if its nodes are Maelstrom's.
+    #[must_use]
+    pub fn figures(&self) -> &FiguresLog {
+        &self.figures
     }
 
     /// Gives a placeholder of `[vary]` one value in all runs. Returns false if the file has no such

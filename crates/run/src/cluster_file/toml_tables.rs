@@ -8,12 +8,12 @@ use quorate_engine::nemesis::{
     WorldsSpec,
 };
 use quorate_engine::quantity::{Bytes, Choices, Within, single};
-use quorate_engine::workload::TransactionKind;
 use quorate_history::{Consistency, Model};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use crate::machine_settings::{FileSystem, Moment, User, default_disk_bytes, default_memory_bytes};
+use crate::maelstrom::{ClientWorkload, MaelstromSpec};
 use crate::plan::{NodePlan, NodeProgram, Protocol, StepNodes};
 
 /// A moment with this prefix is a line of output. A regular expression may follow after a colon.
@@ -29,6 +29,8 @@ pub(super) struct ClusterFile {
     /// A description for readers of the file.
     #[serde(default, rename = "about")]
     _about: String,
+    /// Where the commands start, from the file's folder.
+    pub(super) directory: Option<String>,
     /// How long faults strike.
     #[serde(default = "seconds::<10>", deserialize_with = "single")]
     pub(super) length: Nanos,
@@ -65,6 +67,7 @@ pub(super) struct ClusterFile {
     pub(super) node: BTreeMap<NodeNumber, NodeSpec>,
     #[serde(default = "empty_table")]
     pub(super) clients: ClientsSpec,
+    pub(super) maelstrom: Option<MaelstromSpec>,
     /// Placeholders, and the values from which each run draws one.
     #[serde(default)]
     pub(super) vary: BTreeMap<String, Vec<toml::Value>>,
@@ -169,7 +172,7 @@ pub(super) struct ClientsSpec {
     pub(super) templates: Option<String>,
     #[serde(default)]
     pub(super) share_files: bool,
-    pub(super) workload: Option<TransactionKind>,
+    pub(super) workload: Option<ClientWorkload>,
     pub(super) consistency: Option<Consistency>,
     pub(super) command: Option<String>,
     #[serde(default)]

@@ -10,6 +10,7 @@ use quorate_history::{Model, closest};
 
 use super::toml_tables::{ClusterFile, StepSpec, output_pattern};
 use crate::command_placeholders::NAMES;
+use crate::maelstrom::ClientWorkload;
 use crate::plan::Protocol;
 
 /// Each role's machines have their addresses in one block of 256.
@@ -125,18 +126,30 @@ impl ClusterFile {
 
     fn check_workload(&self) -> Checked {
         let clients = &self.clients;
-        if clients.workload.is_none() {
-            return require(
+        if let Some(maelstrom) = &self.maelstrom {
+            let what = "[maelstrom] has clients of its own";
+            require(clients.count() == 0, "clients", what, "leave [clients] out")?;
+            maelstrom.check()?;
+        }
+        if !clients.workload.is_some_and(ClientWorkload::has_transactions) {
+            require(
                 clients.consistency.is_none(),
                 "clients.consistency",
                 "only a workload of transactions has a level",
                 "add `workload = \"list-append\"` or `\"rw-register\"`",
-            );
+            )?;
         }
+        let Some(workload) = clients.workload else { return Ok(()) };
+        require(
+            workload.of_maelstrom().is_none() || clients.protocol == Protocol::Operations,
+            "clients.protocol",
+            "quorate draws the operations of this workload",
+            "leave the protocol out",
+        )?;
         require(
             clients.model.is_none_or(|model| model == Model::Kv),
             "clients.model",
-            "a workload of transactions has the model kv",
+            "a workload has the model kv",
             "write `model = \"kv\"`",
         )?;
         require(

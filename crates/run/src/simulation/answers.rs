@@ -4,8 +4,19 @@
 use quorate_history::Model;
 use serde_json::Value;
 
+use crate::maelstrom;
+use crate::plan::Plan;
+
 /// Refuses the result of a successful operation if it lacks what the checker judges.
-pub(super) fn check_result(model: Model, operation: &Value, result: &Value) -> Result<(), String> {
+pub(super) fn check_result(plan: &Plan, operation: &Value, result: &Value) -> Result<(), String> {
+    match plan.maelstrom_workload() {
+        Some(workload) => maelstrom::check_result(workload, operation, result)
+            .map_err(|why| format!("as the result of {operation}, {why}")),
+        None => check_by_model(plan.clients.model(), operation, result),
+    }
+}
+
+fn check_by_model(model: Model, operation: &Value, result: &Value) -> Result<(), String> {
     let (name, is_given): (_, fn(&Value) -> bool) = match (model, operation["f"].as_str()) {
         (Model::Register, Some("read")) | (Model::Kv, Some("get")) => ("value", |_| true),
         (Model::Register, Some("cas")) | (Model::Etcd, Some("txn")) => {
@@ -24,5 +35,5 @@ pub(super) fn check_result(model: Model, operation: &Value, result: &Value) -> R
         Some(_) => {}
     }
     let mut parts = operation["ops"].as_array().into_iter().flatten().enumerate();
-    parts.try_for_each(|(at, part)| check_result(model, part, &result["responses"][at]))
+    parts.try_for_each(|(at, part)| check_by_model(model, part, &result["responses"][at]))
 }

@@ -118,11 +118,14 @@ impl Simulation<'_> {
                 self.kernel.write_input(job, FINISH);
                 return Ok(());
             }
-            (Protocol::Operations, None) => Some(self.workload.draw(&mut client.chance)),
+            (Protocol::Operations, None) => Some(self.workload.draw(index, &mut client.chance)),
             (Protocol::Operations, Some(number)) => {
                 let is_write = number == plan.keys && plan.workload.is_none();
                 let leaves = client.misses.is_some_and(|misses| is_write || misses >= MAX_MISSES);
-                self.workload.final_operation(number, &mut client.chance).filter(|_| !leaves)
+                let is_settled = self.phase > Phase::Recovery || self.plan.settle == Nanos::ZERO;
+                self.workload
+                    .final_operation(index, number, is_settled, &mut client.chance)
+                    .filter(|_| !leaves)
             }
         };
         let Some(operation) = operation else { return self.visit_next_node(index) };
@@ -268,11 +271,11 @@ impl Simulation<'_> {
         let (field, empty) = if is_ok { ("result", json!({})) } else { ("error", json!("")) };
         let content = answer.remove(field).filter(|content| !content.is_null()).unwrap_or(empty);
         if is_ok {
-            check_result(self.plan.clients.model(), operation, &content)?;
+            check_result(self.plan, operation, &content)?;
         }
         match content.as_str() {
             Some(error) => client.last_lines.push(error),
-            None => self.workload.observe(operation, &content),
+            None => self.workload.observe(index, operation, &content),
         }
         let answer = event(json!({ "type": answer["type"], field: content }));
         let checked = self.history.check_answer(invocation.clone(), answer.clone());
@@ -301,7 +304,7 @@ impl Simulation<'_> {
                     client.open.get(&own_id).ok_or("no operation with this id is open")?;
                 if let (Some("ok"), Some(operation)) = (kind, invocation.get("op")) {
                     let result = event.get("result").unwrap_or(&Value::Null);
-                    check_result(self.plan.clients.model(), operation, result)?;
+                    check_result(self.plan, operation, result)?;
                 }
                 if kind != Some("watch") {
                     client.open.remove(&own_id);

@@ -103,7 +103,9 @@ impl Simulation<'_> {
             shown_directory: plan.shown_directory(),
             environment,
         };
-        let job = self.supervisor.spawn(&mut self.kernel, node, &program, matches!(role, Role::Client(_) | Role::Driver)).map_err(
+        let has_input = matches!(role, Role::Client(_) | Role::Driver)
+            || role == Role::Node && self.messages.is_some();
+        let job = self.supervisor.spawn(&mut self.kernel, node, &program, has_input).map_err(
             |error| {
                 EarlyExit::CannotRun(format!(
                     "cannot start a command in {}: {error}; check the permissions of the folder, and the length of the command",
@@ -134,11 +136,15 @@ impl Simulation<'_> {
         stream: OutputStream,
         line: String,
     ) -> RunResult {
+        let has_messages = self.messages.is_some() && matches!(self.program_of(id), Some((_, 0)));
         let Some(job) = self.jobs.get_mut(&id) else { return Ok(()) };
         let (node, role) = (job.node, job.role);
         match (role, stream) {
             (_, OutputStream::Assertions) => return self.handle_sdk_line(id, node, &line),
             (_, OutputStream::Output) if is_chatter(&line) => return Ok(()),
+            (_, OutputStream::Output) if has_messages => {
+                return self.handle_message_line(node, &line);
+            }
             (Role::Client(client), OutputStream::Output) => {
                 return self.handle_client_line(client, &line);
             }

@@ -146,6 +146,9 @@ impl Simulation<'_> {
     }
 
     pub(super) fn run_last_command(&mut self) -> RunResult {
+        if self.messages.is_some() {
+            return self.with_maelstrom(|maelstrom| maelstrom.begin_final_reads());
+        }
         let last = self.commands(|it| matches!(it, CommandKind::Eventually | CommandKind::Finally));
         last.first().map_or(Ok(()), |last| self.start_command(*last))?;
         self.end_round_of_drivers()

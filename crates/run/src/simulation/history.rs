@@ -2,27 +2,37 @@
 //! clients print.
 
 use quorate_engine::WorldTime;
+use quorate_engine::trace::TraceEvent;
 use quorate_history::{History, ReadError};
 use serde_json::{Map, Value, json};
 
-use crate::plan::ClientsPlan;
+use crate::maelstrom::{EdnHistory, HISTORY_FILE};
+use crate::plan::Plan;
 
 #[derive(Clone, Debug)]
 pub(super) struct HistoryLines {
     header: String,
     events: String,
     operations: u64,
+    /// Maelstrom's workloads have this in the place of the lines above.
+    edn: Option<EdnHistory>,
 }
 
 impl HistoryLines {
-    pub(super) fn new(plan: &ClientsPlan) -> HistoryLines {
+    pub(super) fn new(plan: &Plan) -> HistoryLines {
+        let (level, clients) = match &plan.maelstrom {
+            Some(maelstrom) => (maelstrom.consistency, maelstrom.concurrency.into()),
+            None => (plan.clients.consistency, (plan.world.nodes.len() - plan.nodes.len()) as u64),
+        };
+        let edn = plan.maelstrom_workload().map(|it| EdnHistory::new(it, level, clients));
+        let plan = &plan.clients;
         let mut source = json!({ "program": "quorate run" });
         if let Some(workload) = plan.workload {
             source["workload"] = json!(workload);
             source["consistency"] = json!(plan.consistency.unwrap_or_default());
         }
         let header = json!({ "format": "quorate-history", "version": 1, "model": plan.model(), "source": source });
-        HistoryLines { header: format!("{header}\n"), events: String::new(), operations: 0 }
+        HistoryLines { header: format!("{header}\n"), events: String::new(), operations: 0, edn }
     }
 
     /// The id of one more operation.
@@ -39,10 +49,16 @@ impl HistoryLines {
         id: u64,
         event: Map<String, Value>,
     ) {
-        self.events += &line(time, client, id, event);
+        match &mut self.edn {
+            Some(edn) => edn.push(time, client, id, &event),
+            None => self.events += &line(time, client, id, event),
+        }
     }
 
     pub(super) fn fault(&mut self, time: WorldTime, fault: &Value) {
+        if let Some(edn) = &mut self.edn {
+            return edn.fault(time, fault);
+        }
         self.events += &format!("{}\n", json!({ "time": time, "type": "fault", "fault": fault }));
     }
 
@@ -52,6 +68,9 @@ impl HistoryLines {
         invocation: Map<String, Value>,
         answer: Map<String, Value>,
     ) -> Result<(), String> {
+        if self.edn.is_some() {
+            return Ok(());
+        }
         let [invocation, answer] =
             [invocation, answer].map(|event| line(WorldTime::ZERO, 0, 1, event));
         match History::read([self.header.as_str(), &invocation, &answer].concat().as_bytes()) {
@@ -61,8 +80,17 @@ impl HistoryLines {
         }
     }
 
-    pub(super) fn read(&self) -> Result<History, ReadError> {
-        History::read([self.header.as_str(), &self.events].concat().as_bytes())
+    /// The operations of the trace get the ids that they have in the history.
+    pub(super) fn read(&self, trace: &mut [TraceEvent]) -> Result<History, ReadError> {
+        match &self.edn {
+            Some(edn) => edn.read(trace),
+            None => History::read([self.header.as_str(), &self.events].concat().as_bytes()),
+        }
+    }
+
+    /// The name and the contents of a file for other tools.
+    pub(super) fn into_file(self) -> Option<(String, Vec<u8>)> {
+        self.edn.map(|edn| (HISTORY_FILE.to_owned(), edn.text.into_bytes()))
     }
 }
 

@@ -9,6 +9,7 @@ mod drivers;
 mod failed_processes;
 mod faults;
 mod history;
+mod maelstrom;
 mod node_lifecycle;
 mod operator_actions;
 mod phases;
@@ -31,6 +32,7 @@ use self::command_execution::Job;
 use self::drivers::Drivers;
 use self::faults::PendingTrigger;
 use self::history::HistoryLines;
+use self::maelstrom::{MessageEvent, MessageNetwork};
 use self::node_lifecycle::Node;
 use self::operator_actions::StepId;
 use self::phases::Phase;
@@ -74,6 +76,7 @@ enum ScheduledEvent {
     Anytime,
     /// A client continues, unless a later turn has superseded the one with this number.
     Client(usize, u64),
+    Message(MessageEvent),
 }
 
 /// An error ends the run early.
@@ -99,6 +102,8 @@ struct Simulation<'a> {
     unfinished_nodes: BTreeMap<usize, usize>,
     workload: Workload,
     history: HistoryLines,
+    /// The network of nodes that speak Maelstrom's protocol.
+    messages: Option<MessageNetwork>,
     drivers: Drivers,
     /// The clients' machines on which a command has run.
     used_clients: BTreeSet<NodeId>,
@@ -213,8 +218,9 @@ impl<'a> Simulation<'a> {
             faults: BTreeMap::new(),
             waiting: Vec::new(),
             unfinished_nodes: BTreeMap::new(),
-            workload: Workload::new(&plan.clients),
-            history: HistoryLines::new(&plan.clients),
+            workload: Workload::new(plan),
+            history: HistoryLines::new(plan),
+            messages: MessageNetwork::of(plan),
             drivers: Drivers::new(plan),
             used_clients: BTreeSet::new(),
             fails_on: plan.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
@@ -240,7 +246,9 @@ impl<'a> Simulation<'a> {
             self.leave_nodes_in(folder).map_err(cannot)
         };
         let core_files = options.until.map_or(Ok(Vec::new()), |(_, folder)| leave(folder))?;
-        let history = (self.plan.clients.has_history().then(|| self.history.read()).transpose())
+        let mut trace = self.kernel.world.trace.take();
+        let has_history = self.plan.clients.has_history() || self.messages.is_some();
+        let history = (has_history.then(|| self.history.read(&mut trace)).transpose())
             .map_err(|error| format!("the clients' events are no history: {error}; let them print the events of docs/formats.md"))?;
         let (kernel, mut outcome) = (&mut self.kernel, Outcome::default());
         outcome.failure = failure.map(|failure| failure.at(kernel.now(), self.supervisor.stops()));
@@ -253,16 +261,18 @@ impl<'a> Simulation<'a> {
         outcome.took_effect = (0..self.plan.world.faults.len())
             .map(|number| kernel.world.faults.has_had_effect(number))
             .collect();
-        outcome.trace = kernel.world.trace.take();
+        outcome.trace = trace;
+        outcome.files.extend(self.history.into_file().filter(|_| options.is_traced));
         // The programs end before the checker takes its memory.
         drop((self.supervisor, self.kernel));
-        match history {
-            Some(history) => {
+        match (history, self.messages) {
+            (Some(history), Some(it)) => it.maelstrom.judge(history, self.plan.seed, &mut outcome),
+            (Some(history), None) => {
                 outcome.judge(history, if lost > 0 { WorldTime::ZERO } else { self.healed });
                 let is_below = self.answered_under_faults < self.plan.clients.floor;
                 outcome.empty = outcome.empty.or(is_below.then_some(FEW_ANSWERS));
             }
-            None => outcome.empty = (!self.has_checked).then_some(NO_CHECK),
+            (None, _) => outcome.empty = (!self.has_checked).then_some(NO_CHECK),
         }
         Ok(Run { outcome, core_files })
     }
@@ -350,6 +360,7 @@ impl<'a> Simulation<'a> {
             ScheduledEvent::Release(node, program) => self.release(node, program),
             ScheduledEvent::Abandoned(job) => self.judge_abandoned(job),
             ScheduledEvent::Driver => self.start_driver(),
+            ScheduledEvent::Message(event) => self.handle_message_event(event),
             ScheduledEvent::Anytime => self.start_anytime(),
             ScheduledEvent::Client(client, turn) => self.wake_client(client, turn),
             ScheduledEvent::Fault(_) | ScheduledEvent::Action(_) => Ok(()),

@@ -114,6 +114,9 @@ impl Simulation<'_> {
             self.kernel.world.faults.count_name(Count::Restart.name(), (start > 0).into());
             let job = self.start_job(id, Role::Node, &command, start)?;
             self.nodes[id.index()].programs[number].job = Some(job);
+            if number == 0 {
+                self.with_maelstrom(|maelstrom| maelstrom.init(id.0))?;
+            }
         }
         self.go_on_if_ready()
     }

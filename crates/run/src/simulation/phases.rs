@@ -6,6 +6,7 @@ use super::command_execution::Role;
 use super::{RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::EarlyExit;
 use crate::kernel::JobId;
+use crate::maelstrom::Maelstrom;
 
 /// A server mostly listens before it has made its files.
 const PAUSE_BEFORE_SETUP: Nanos = Nanos::from_millis(200);
@@ -110,12 +111,14 @@ impl Simulation<'_> {
             self.after(action.at.since(WorldTime::ZERO), ScheduledEvent::Action(number));
         }
         self.after(plan.world.fault_time, ScheduledEvent::EndOf(Phase::Faults));
+        self.with_maelstrom(Maelstrom::begin_operations)?;
         if plan.clients.has_history() { Ok(()) } else { self.start_drivers() }
     }
 
     fn end_faults(&mut self) -> RunResult {
         (self.phase, self.healed) = (Phase::Healed, self.kernel.now());
         self.after(self.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::Recovery));
+        self.with_maelstrom(Maelstrom::end_operations)?;
         self.heal()?;
         self.shorten_recovery();
         self.recover_after_procedures()
@@ -183,9 +186,10 @@ impl Simulation<'_> {
             }
             _ if self.phase == Phase::Check => ("`check` had not ended".to_owned(), String::new()),
             (None, Some((command, lines))) => (format!("{command} had not ended"), lines),
-            (None, None) if !self.plan.clients.has_history() => {
-                self.lateness(self.late_node().expect("the run would go on"))
-            }
+            (None, None) if !self.plan.clients.has_history() => match &self.messages {
+                Some(network) if self.phase == Phase::LastReads => network.maelstrom.missing_read(),
+                _ => self.lateness(self.late_node().expect("the run would go on")),
+            },
             (None, None) => match self.unfinished_client() {
                 Ok(found) => found,
                 Err(broken) => return broken,

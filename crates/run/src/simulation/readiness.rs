@@ -33,7 +33,7 @@ impl Simulation<'_> {
     pub(super) fn handle_listening(&mut self, job: JobId, server: &Execution) -> RunResult {
         let Some((id, number)) = self.program_of(job) else { return Ok(()) };
         let node = &mut self.nodes[id.index()];
-        node.has_listened = true;
+        node.has_listened |= self.messages.is_none();
         node.servers.insert(server.arguments.clone());
         node.programs[number].failed.retain(|failed| !failed.is_replaced_by(server));
         self.go_on_if_ready()
@@ -84,9 +84,13 @@ impl Simulation<'_> {
             _ if !node.is_running() => format!("an action has not let {name} start"),
             Some(SETUP_COMPLETE) => "no node has called `setup_complete`".to_owned(),
             Some(pattern) => format!("{name} has printed no line that matches `{pattern}`"),
-            None => {
-                format!("{name} has not listened on {} or 0.0.0.0", self.plan.machine(id).address())
-            }
+            None => match &self.messages {
+                Some(network) => network.maelstrom.missing_setup(id.0),
+                None => format!(
+                    "{name} has not listened on {} or 0.0.0.0",
+                    self.plan.machine(id).address()
+                ),
+            },
         };
         (what, job.map(|job| job.last_lines.quoted()).unwrap_or_default())
     }

@@ -1,7 +1,7 @@
 //! Draws the operations of the models `register` and `kv`.
 //!
-//! The engine draws Elle's transactions. It draws single operations in another way than this
-//! module, and a repro file holds only their seed.
+//! The engine draws Elle's transactions, and `maelstrom` its workloads. The engine draws single
+//! operations in another way than this module, and a repro file holds only their seed.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use quorate_engine::workload::Transactions;
 use quorate_history::Model;
 use serde_json::{Value, json};
 
-use crate::plan::ClientsPlan;
+use crate::maelstrom::{ClientWorkload, Generator, KeyLimits};
+use crate::plan::Plan;
 
 const MAX_TRANSACTION: u64 = 4;
 
@@ -24,22 +25,33 @@ pub(super) struct Workload {
     /// The last value written to each register, so that compare-and-set often succeeds.
     likely: BTreeMap<String, u64>,
     transactions: Option<Transactions>,
+    maelstrom: Option<Generator>,
 }
 
 impl Workload {
-    pub(super) fn new(plan: &ClientsPlan) -> Workload {
+    pub(super) fn new(plan: &Plan) -> Workload {
+        let (nodes, plan) = (plan.nodes.len(), &plan.clients);
+        let keys = KeyLimits { key_count: plan.keys, ..KeyLimits::default() };
+        let (transactions, maelstrom) = match plan.workload {
+            Some(ClientWorkload::Elle(kind)) => (Some(Transactions::new(kind, plan.keys)), None),
+            Some(ClientWorkload::Maelstrom(it)) => (None, Some(Generator::new(it, keys, nodes))),
+            None => (None, None),
+        };
         Workload {
             model: plan.model(),
             operations: plan.operations.clone(),
             keys: plan.keys,
             last_value: 0,
             likely: BTreeMap::new(),
-            transactions: plan.workload.map(|kind| Transactions::new(kind, plan.keys)),
+            transactions,
+            maelstrom,
         }
     }
 
-    pub(super) fn draw(&mut self, chance: &mut Stream) -> Value {
-        if let Some(transactions) = &mut self.transactions {
+    pub(super) fn draw(&mut self, client: usize, chance: &mut Stream) -> Value {
+        if let Some(generator) = &mut self.maelstrom {
+            return generator.draw(client, chance);
+        } else if let Some(transactions) = &mut self.transactions {
             return json!(transactions.draw(chance));
         }
         let kind = chance.pick(&self.operations).clone();
@@ -71,16 +83,31 @@ impl Workload {
     }
 
     /// Records the value that a read returned.
-    pub(super) fn observe(&mut self, operation: &Value, result: &Value) {
-        if let (Some(key), Some(value)) = (operation["key"].as_str(), result["value"].as_u64()) {
+    pub(super) fn observe(&mut self, client: usize, operation: &Value, result: &Value) {
+        if let Some(generator) = &mut self.maelstrom {
+            generator.observe(client, operation, result);
+        } else if let (Some(key), Some(value)) =
+            (operation["key"].as_str(), result["value"].as_u64())
+        {
             self.likely.insert(key.to_owned(), value);
         }
     }
 
     /// The operation with this number in a client's final round: it reads every key, and then
-    /// changes one.
-    pub(super) fn final_operation(&mut self, number: u32, chance: &mut Stream) -> Option<Value> {
-        if let Some(transactions) = &mut self.transactions {
+    /// changes one. What holds only eventually is read once the cluster `is_settled`.
+    pub(super) fn final_operation(
+        &mut self,
+        client: usize,
+        number: u32,
+        is_settled: bool,
+        chance: &mut Stream,
+    ) -> Option<Value> {
+        if let Some(generator) = &mut self.maelstrom {
+            return match is_settled {
+                true => generator.final_operation(client, number, chance),
+                false => (number == 0).then(|| generator.draw(client, chance)),
+            };
+        } else if let Some(transactions) = &mut self.transactions {
             return transactions.final_transaction(number).map(|transaction| json!(transaction));
         }
         let read = if self.model == Model::Register { "read" } else { "get" };

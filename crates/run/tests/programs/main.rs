@@ -17,6 +17,8 @@ mod ext4_reruns;
 mod groups_and_programs;
 mod isolation_levels;
 mod last_reads;
+mod maelstrom;
+mod maelstrom_node;
 mod operator_procedures;
 #[cfg(unix)]
 mod own_workloads;
@@ -44,6 +46,8 @@ fn main() {
         ["@register", mistake] => last_reads::serve(mistake),
         ["@register-client", addresses] => last_reads::client(addresses),
         ["@assert-from-threads"] => assertions::assert_from_threads(),
+        ["@maelstrom", workload, mistake] => maelstrom_node::serve(workload, mistake),
+        ["@queue-client", mistake] => maelstrom_node::queue_client(mistake),
         ["@probe", name] => syscall_probes::run(name),
         _ => {
             let forbidden = quorate_run::check_machine().err();
@@ -57,6 +61,7 @@ fn main() {
                 simulated_linux::tests(),
                 operator_procedures::tests(),
                 isolation_levels::tests(),
+                maelstrom::tests(),
                 bad_input::tests(),
                 ext4_reruns::tests(),
                 last_reads::tests(),

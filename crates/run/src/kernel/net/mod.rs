@@ -9,6 +9,7 @@ mod links;
 mod netlink;
 mod option_table;
 mod options;
+mod outside_messages;
 mod pipe;
 mod ports;
 mod queue;

@@ -1,0 +1,104 @@
+//! `quorate maelstrom test`: writes Maelstrom's flags as a cluster file, and runs its campaign.
+
+mod flags;
+mod report;
+
+use std::cell::RefCell;
+use std::path::Path;
+
+use clap::{Args, Subcommand};
+use quorate_cli_core::campaign::{self, CampaignArgs};
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::output::Output;
+use quorate_run::Cluster;
+use quorate_sim::engine::campaign::Report;
+use quorate_sim::engine::files;
+
+use self::flags::Flags;
+use self::report::Logs;
+use super::run_programs::read_cluster;
+
+const EXAMPLES: &str = "\
+Examples:
+  quorate maelstrom test -w echo --bin ./node --node-count 1 --time-limit 10
+  quorate maelstrom test -w broadcast --bin ./node --time-limit 20 --nemesis partition --seeds 100
+  quorate replay out/maelstrom-broadcast-42
+
+The exit code is 0 for a pass and 1 for any failure. In quorate's source repository,
+docs/testing/maelstrom.md has more.";
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES, disable_help_subcommand = true)]
+pub(crate) struct MaelstromArgs {
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Test a node with one of Maelstrom's workloads
+    Test(Box<TestArgs>),
+    /// Say where the pages of runs are: they need no server
+    Serve {
+        #[arg(hide = true, allow_hyphen_values = true)]
+        _ignored: Vec<String>,
+    },
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES, args_override_self = true,
+    mut_arg("seeds", |seeds| seeds
+        .visible_alias("test-count")
+        .help("How many seeds to run [default: 1; with --for, no limit]")
+        .long_help(None)),
+    mut_arg("seed", |seed| seed.help("Run this one seed, decimal or 0x…")))]
+struct TestArgs {
+    #[command(flatten)]
+    flags: Flags,
+    #[command(flatten)]
+    logs: Logs,
+    #[command(flatten, next_help_heading = "Campaign")]
+    campaign: CampaignArgs,
+}
+
+pub(crate) fn run(args: &MaelstromArgs, output: &Output) -> Result<Exit, Error> {
+    match &args.command {
+        Command::Test(args) => test(args, output),
+        Command::Serve { .. } => {
+            output.message(
+                "quorate needs no server: open the file index.html in a failure's folder below out. \
+                 A test that passes prints the command that writes its page.",
+            );
+            Ok(Exit::Success)
+        }
+    }
+}
+
+fn test(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
+    let mut names = Vec::new();
+    if let Some(bin) = &args.flags.bin {
+        args.flags.ignored().iter().for_each(|text| output.warning(text));
+        let out = &args.campaign.out;
+        let file = out.join(format!("maelstrom-{}.toml", args.flags.workload));
+        let text = args.flags.cluster_file(bin, out)?;
+        files::write(&file, text.as_bytes()).map_err(|error| {
+            let what = format!("{}: cannot write this file: {error}", file.display());
+            Error::with_remedy(what, "name another directory with --out")
+        })?;
+        names.push(file.display().to_string());
+    }
+    let found = RefCell::new(None::<(String, Cluster)>);
+    let find = |file: &str, out: &Path| {
+        let cluster = read_cluster(file.as_ref())?.without_listing(out);
+        found.replace(Some((file.to_owned(), cluster.clone())));
+        Ok(cluster)
+    };
+    let show = |campaign: &Report| match &*found.borrow() {
+        Some((file, cluster)) => report::show(campaign, file, cluster, args.logs, output),
+        None => Ok(()),
+    };
+    let exit = campaign::run_and_show(names, 1, &find, &args.campaign, "", &show, output)?;
+    // Maelstrom has one code for all failures.
+    Ok(if exit == Exit::Liveness { Exit::Violation } else { exit })
+}

@@ -1,0 +1,131 @@
+//! The figures that Maelstrom reports of a run, and its checks of availability.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use quorate_checker::SetFigures;
+use quorate_engine::campaign::{Failure, FailureKind, Outcome};
+use quorate_engine::{Count, Seed, WorldTime};
+use serde::Serialize;
+
+use super::MaelstromPlan;
+
+/// The violation of a run in which too few operations have succeeded.
+pub(crate) const UNAVAILABLE: &str = "Unavailable";
+const NEVER_SERVED: &str = "a kind of operation never succeeded, and nodes were stopped";
+/// The quantiles of [`RunFigures::stable_latencies_ms`], in percent.
+const QUANTILES: [usize; 5] = [0, 50, 95, 99, 100];
+
+/// What became of the operations of one name.
+#[derive(Clone, Debug, Default)]
+pub(super) struct OperationCounts {
+    pub(super) invoked: u64,
+    pub(super) ok: u64,
+    pub(super) failed: u64,
+    /// Whether one has failed by the rules of a register.
+    pub(super) is_served: bool,
+    pub(super) last_error: String,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct MessageCounts {
+    pub(super) clients: u64,
+    pub(super) servers: u64,
+}
+
+/// The figures of one run of Maelstrom's nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct RunFigures {
+    /// The operations that clients began.
+    pub operations: u64,
+    /// Those that succeeded.
+    pub ok: u64,
+    /// Those that certainly had no effect. The outcome of the rest is unknown.
+    pub failed: u64,
+    /// The messages from clients or to them.
+    pub client_messages: u64,
+    /// All other messages, whether they arrived or not.
+    pub server_messages: u64,
+    /// For broadcast and sets, how long an element took until each read had it: the minimum, the
+    /// median, the 95th and the 99th percentile, and the maximum.
+    pub stable_latencies_ms: Option<[u64; 5]>,
+}
+
+/// Collects the figures of a cluster's runs. Its clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct FiguresLog(Arc<Mutex<BTreeMap<Seed, RunFigures>>>);
+
+impl FiguresLog {
+    /// The figures of each seed's first run, which is the one before any shrinking.
+    pub fn by_seed(&self) -> BTreeMap<Seed, RunFigures> {
+        self.lock().clone()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Seed, RunFigures>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A plan is the same wherever its figures go.
+impl PartialEq for FiguresLog {
+    fn eq(&self, _: &FiguresLog) -> bool {
+        true
+    }
+}
+
+impl Eq for FiguresLog {}
+
+pub(super) fn conclude(
+    plan: &MaelstromPlan,
+    seed: Seed,
+    counts: &BTreeMap<String, OperationCounts>,
+    messages: MessageCounts,
+    outcome: &mut Outcome,
+) {
+    let sum = |count: fn(&OperationCounts) -> u64| counts.values().map(count).sum();
+    let latencies = outcome.history.as_ref().and_then(SetFigures::of).map(|it| it.stable_latencies);
+    let figures = RunFigures {
+        operations: sum(|it| it.invoked),
+        ok: sum(|it| it.ok),
+        failed: sum(|it| it.failed),
+        client_messages: messages.clients,
+        server_messages: messages.servers,
+        stable_latencies_ms: latencies.filter(|all| !all.is_empty()).map(|all| {
+            QUANTILES.map(|it| all[(all.len() * it / 100).min(all.len() - 1)].as_millis() as u64)
+        }),
+    };
+    let mut unserved = counts.iter().find(|(_, it)| it.ok == 0 && !it.is_served);
+    // Nodes may have been stopped for nearly all of the run.
+    let stops = [Count::Crash, Count::PowerLoss, Count::Pause];
+    if unserved.take_if(|_| stops.iter().any(|it| outcome.faults.contains_key(it.name()))).is_some()
+    {
+        outcome.empty.get_or_insert(NEVER_SERVED);
+    }
+    if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Undecided)
+        && let Some(failure) = check_availability(plan, counts, unserved, &figures)
+    {
+        outcome.failure = Some(failure.at(WorldTime::ZERO + outcome.lived, outcome.events));
+    }
+    plan.figures.lock().entry(seed).or_insert(figures);
+}
+
+fn check_availability(
+    plan: &MaelstromPlan,
+    counts: &BTreeMap<String, OperationCounts>,
+    unserved: Option<(&String, &OperationCounts)>,
+    &RunFigures { operations, ok, .. }: &RunFigures,
+) -> Option<Failure> {
+    let failure = |statement: &str, what: String, counts: &OperationCounts| {
+        let message = format!("{what}\n  An error came from {}", counts.last_error);
+        Failure::new(FailureKind::Liveness, UNAVAILABLE, statement, message)
+    };
+    if let Some((name, counts)) = unserved {
+        let what = format!("no {name} has succeeded, of {}", counts.invoked);
+        return Some(failure("each kind of operation succeeds at least once", what, counts));
+    }
+    let ppm = plan.availability_ppm.filter(|ppm| ok * 1_000_000 < operations * u64::from(*ppm))?;
+    let statement = format!("at least {} % of the operations succeed", f64::from(ppm) / 1e4);
+    let worst = counts.values().max_by_key(|counts| counts.invoked - counts.ok)?;
+    Some(failure(&statement, format!("only {ok} of {operations} operations have succeeded"), worst))
+}

@@ -1,0 +1,165 @@
+//! Messages and their addresses. A message travels as the line that its sender has printed.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Map, Value, json};
+
+use super::services::Service;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Address {
+    Node(u32),
+    Client(u32),
+    Service(Service),
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Address::Node(id) => write!(f, "n{id}"),
+            Address::Client(id) => write!(f, "c{id}"),
+            Address::Service(service) => f.write_str(service.name()),
+        }
+    }
+}
+
+/// The numbers of nodes and of clients, which decide the addresses that exist.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Addresses {
+    pub(super) nodes: u32,
+    pub(super) clients: u32,
+}
+
+impl Addresses {
+    fn named(self, name: &str) -> Option<Address> {
+        let address = match name.split_at_checked(1)? {
+            ("n", id) => Address::Node(id.parse().ok().filter(|id| *id < self.nodes)?),
+            ("c", id) => Address::Client(id.parse().ok().filter(|id| *id < self.clients)?),
+            _ => Address::Service(Service::ALL.into_iter().find(|it| it.name() == name)?),
+        };
+        Some(address).filter(|address| address.to_string() == name)
+    }
+
+    /// The address's number in a trace: nodes come first, then clients, then services.
+    pub(crate) fn number(self, address: Address) -> u32 {
+        match address {
+            Address::Node(id) => id,
+            Address::Client(id) => self.nodes + id,
+            Address::Service(service) => self.nodes + self.clients + service as u32,
+        }
+    }
+}
+
+/// The fields of a body as they were written, so that long numbers keep all their digits.
+pub(super) type Fields<'a> = BTreeMap<String, &'a RawValue>;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Message {
+    /// Who has sent it. A node that forwards a request leaves the client in `src`.
+    pub(crate) sender: Address,
+    pub(super) src: Address,
+    pub(crate) dest: Address,
+    pub(crate) line: String,
+}
+
+impl Message {
+    pub(super) fn new(src: Address, dest: Address, body: impl fmt::Display) -> Message {
+        let line = format!(r#"{{"src":"{src}","dest":"{dest}","body":{body}}}"#);
+        Message { sender: src, src, dest, line }
+    }
+
+    /// Reads a line that a node has printed. The error says what is wrong with the line.
+    pub(crate) fn parse(node: u32, line: &str, known: Addresses) -> Result<Message, String> {
+        let fields: Fields<'_> = serde_json::from_str(line).map_err(
+            |_| "it is no JSON object; print one message a line, and all else to standard error",
+        )?;
+        let is_unknown = |name: &&String| !["src", "dest", "body", "id"].contains(&name.as_str());
+        if let Some(name) = fields.keys().find(is_unknown) {
+            let name = json!(name);
+            return Err(format!("it has the field {name}; a message has only src, dest and body"));
+        }
+        let field = |name| {
+            fields.get(name).map(|raw| raw.get()).ok_or_else(|| format!("it has no \"{name}\""))
+        };
+        let address = |name| {
+            let text = field(name)?;
+            let address = serde_json::from_str::<String>(text).ok().and_then(|it| known.named(&it));
+            address.ok_or_else(|| {
+                let services = Service::ALL.map(Service::name).join(", ");
+                format!("its \"{name}\" is none of the nodes, the clients and {services}")
+            })
+        };
+        if !field("body")?.starts_with('{') {
+            return Err("its \"body\" is no object".to_owned());
+        }
+        let (src, dest) = (address("src")?, address("dest")?);
+        Ok(Message { sender: Address::Node(node), src, dest, line: line.to_owned() })
+    }
+
+    pub(super) fn is_between_servers(&self) -> bool {
+        [self.src, self.dest].iter().all(|address| !matches!(address, Address::Client(_)))
+    }
+
+    /// Faults strike only such messages.
+    pub(crate) fn is_between_nodes(&self) -> bool {
+        matches!((self.sender, self.dest), (Address::Node(_), Address::Node(_)))
+    }
+
+    pub(super) fn fields(&self) -> Fields<'_> {
+        #[derive(Deserialize)]
+        struct Envelope<'a> {
+            #[serde(borrow)]
+            body: Fields<'a>,
+        }
+        serde_json::from_str(&self.line).map(|it: Envelope<'_>| it.body).unwrap_or_default()
+    }
+
+    pub(crate) fn body(&self) -> Map<String, Value> {
+        self.fields().into_iter().map(|(name, raw)| (name, value_of(raw))).collect()
+    }
+}
+
+/// An integer beyond 64 bits becomes a text, since two of them may round to the same float.
+pub(super) fn value_of(raw: &RawValue) -> Value {
+    let is_integer = !raw.get().contains(['.', 'e', 'E']);
+    let value = serde_json::from_str::<Value>(raw.get()).ok();
+    value.filter(|it| !(it.is_f64() && is_integer)).unwrap_or_else(|| raw.get().into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str) -> Result<Message, String> {
+        Message::parse(0, line, Addresses { nodes: 2, clients: 1 })
+    }
+
+    #[test]
+    fn a_malformed_line_gets_its_reason() {
+        for (line, reason) in [
+            ("starting", "no JSON object"),
+            ("", "no JSON object"),
+            (r#"{"src":"n0","dest":"n1"}"#, "no \"body\""),
+            (r#"{"src":"n0","dest":"n1","body":[]}"#, "no object"),
+            (r#"{"src":"n0","dst":"n1","body":{}}"#, "the field \"dst\""),
+            (r#"{"src":null,"dest":"n1","body":{}}"#, "\"src\" is none"),
+            (r#"{"src":"n0","dest":"n2","body":{}}"#, "\"dest\" is none"),
+            (r#"{"src":"n0","dest":"n01","body":{}}"#, "\"dest\" is none"),
+        ] {
+            let error = parse(line).unwrap_err();
+            assert!(error.contains(reason), "{line}: {error}");
+        }
+    }
+
+    #[test]
+    fn long_integers_stay_distinct() {
+        let id = |last| {
+            let line = format!(r#"{{"src":"n0","dest":"c0","body":{{"id":1{last:030}}}}}"#);
+            parse(&line).unwrap().body()["id"].clone()
+        };
+        assert_ne!(id(1), id(2));
+    }
+}

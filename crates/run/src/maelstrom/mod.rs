@@ -1,0 +1,180 @@
+//! Maelstrom's protocol: nodes print their messages, and read those of others. This module is all
+//! that they talk to, as plain data: clients, services, and the latency between them.
+//!
+//! It starts no process and knows no fault. It asks for [`Effect`]s, and the simulation carries them
+//! out. `docs/testing/maelstrom.md` has the user's view.
+
+mod clients;
+mod edn_history;
+mod figures;
+mod generator;
+mod message;
+mod nemesis;
+mod node_setup;
+mod results;
+mod services;
+mod settings;
+mod topology;
+mod workload;
+
+use std::collections::VecDeque;
+
+use quorate_engine::campaign::Outcome;
+use quorate_engine::{Nanos, NoiseSeed, Seed, Stream, WorldTime};
+use quorate_history::History;
+use serde_json::{Map, Value};
+
+use self::clients::Clients;
+pub(crate) use self::clients::Timer;
+pub(crate) use self::edn_history::{EdnHistory, HISTORY_FILE};
+use self::figures::MessageCounts;
+pub(crate) use self::figures::UNAVAILABLE;
+pub use self::figures::{FiguresLog, RunFigures};
+pub(crate) use self::generator::{Generator, KeyLimits};
+pub(crate) use self::message::{Address, Addresses, Message};
+use self::node_setup::NodeSetup;
+pub(crate) use self::results::check_result;
+use self::services::Services;
+pub(crate) use self::settings::{MaelstromPlan, MaelstromSpec};
+pub(crate) use self::workload::{ClientWorkload, Workload};
+use crate::early_exit::quote;
+
+/// What the simulation has to do next.
+#[derive(Clone, Debug)]
+pub(crate) enum Effect {
+    Send(Message),
+    Wake(Nanos, Timer),
+    /// A client begins or ends the operation with this id.
+    Record {
+        client: u32,
+        id: u64,
+        event: Map<String, Value>,
+    },
+    /// This node has answered its first messages.
+    Ready(u32),
+    /// The clients have got their last answers.
+    Done,
+}
+
+type Effects = VecDeque<Effect>;
+
+/// All of a run but its nodes.
+#[derive(Clone, Debug)]
+pub(crate) struct Maelstrom {
+    plan: MaelstromPlan,
+    pub(crate) addresses: Addresses,
+    latencies: Stream,
+    setup: NodeSetup,
+    clients: Clients,
+    services: Services,
+    messages: MessageCounts,
+    pub(crate) effects: Effects,
+}
+
+impl Maelstrom {
+    pub(crate) fn new(plan: &MaelstromPlan, nodes: u32, seed: Seed) -> Maelstrom {
+        let stream = |purpose| Stream::new(NoiseSeed(seed.0), purpose, 0, 0);
+        Maelstrom {
+            plan: plan.clone(),
+            // One more client sets the nodes up.
+            addresses: Addresses { nodes, clients: plan.concurrency + 1 },
+            latencies: stream("maelstrom/latencies"),
+            setup: NodeSetup::new(plan, nodes),
+            clients: Clients::new(plan, nodes, stream("maelstrom/operations")),
+            services: Services::new(stream("maelstrom/services")),
+            messages: MessageCounts::default(),
+            effects: Effects::new(),
+        }
+    }
+
+    /// Sends a node's new process its first message.
+    pub(crate) fn init(&mut self, node: u32) {
+        self.effects.push_back(Effect::Send(self.setup.begin(node)));
+    }
+
+    pub(crate) fn begin_operations(&mut self) {
+        self.clients.begin(&mut self.effects);
+    }
+
+    pub(crate) fn end_operations(&mut self) {
+        self.clients.end();
+    }
+
+    pub(crate) fn begin_final_reads(&mut self) {
+        self.clients.begin_final_reads(&mut self.effects);
+    }
+
+    pub(crate) fn wake(&mut self, timer: Timer) {
+        self.clients.wake(timer, &mut self.effects);
+    }
+
+    /// Counts a message, and draws its latency. Clients have none, since it would hide anomalies.
+    pub(crate) fn send(&mut self, message: &Message) -> Nanos {
+        if message.is_between_servers() {
+            self.messages.servers += 1;
+            self.plan.draw_latency(&mut self.latencies)
+        } else {
+            self.messages.clients += 1;
+            Nanos::ZERO
+        }
+    }
+
+    /// Whether the receiver takes this message now.
+    pub(crate) fn is_awaited(&self, message: &Message) -> bool {
+        self.setup.admits(message)
+    }
+
+    /// A message has found its node down. A client learns that at once, as from a refused
+    /// connection, and so is back at work when the node is.
+    pub(crate) fn refuse(&mut self, request: &Message) {
+        if let Address::Client(id) = request.sender
+            && id < self.plan.concurrency
+        {
+            self.clients.refuse(id, &mut self.effects);
+        }
+    }
+
+    /// Hands a message to its client or service. The error describes a malformed reply.
+    pub(crate) fn receive(&mut self, message: &Message) -> Result<(), String> {
+        let effects = &mut self.effects;
+        let received = match message.dest {
+            Address::Node(_) => Ok(()),
+            Address::Service(service) => {
+                effects.push_back(Effect::Send(self.services.answer(service, message)));
+                Ok(())
+            }
+            Address::Client(id) if id == self.plan.concurrency => {
+                self.setup.receive(message, effects)
+            }
+            Address::Client(id) => self.clients.receive(id, message, effects),
+        };
+        received.map_err(|why| malformed(message.sender, &message.line, &why))
+    }
+
+    /// Reads a line of a node's standard output.
+    pub(crate) fn parse(&self, node: u32, line: &str) -> Result<Message, String> {
+        Message::parse(node, line, self.addresses)
+            .map_err(|why| malformed(Address::Node(node), line, &why))
+    }
+
+    /// Why a node is not ready.
+    pub(crate) fn missing_setup(&self, node: u32) -> String {
+        self.setup.missing(node)
+    }
+
+    /// Which client is not done, and a further line about its last error.
+    pub(crate) fn missing_read(&self) -> (String, String) {
+        self.clients.missing_read()
+    }
+
+    /// Judges a run by its history and its availability, and logs its figures.
+    pub(crate) fn judge(&self, history: History, seed: Seed, outcome: &mut Outcome) {
+        // A workload that needs answers after the faults has waited for them.
+        outcome.judge(history, WorldTime::ZERO);
+        figures::conclude(&self.plan, seed, &self.clients.counts, self.messages, outcome);
+    }
+}
+
+fn malformed(sender: Address, line: &str, why: &str) -> String {
+    format!("{sender} has printed a malformed message: {why}\n  | {}", quote(line))
+}

@@ -1,0 +1,70 @@
+//! Maelstrom's workloads by name, and the rules that judge each.
+
+use quorate_engine::workload::TransactionKind;
+use quorate_history::WorkloadKind;
+use serde::{Deserialize, Serialize};
+
+/// One of Maelstrom's workloads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Workload {
+    Echo,
+    UniqueIds,
+    Broadcast,
+    GSet,
+    GCounter,
+    PnCounter,
+    LinKv,
+    Kafka,
+    TxnListAppend,
+    TxnRwRegister,
+}
+
+impl Workload {
+    /// The rules by which the checker judges its histories.
+    pub(super) fn rules(self) -> WorkloadKind {
+        match self {
+            Workload::Echo => WorkloadKind::Echo,
+            Workload::UniqueIds => WorkloadKind::UniqueIds,
+            Workload::Broadcast => WorkloadKind::Broadcast,
+            Workload::GSet => WorkloadKind::GSet,
+            Workload::GCounter | Workload::PnCounter => WorkloadKind::PnCounter,
+            Workload::LinKv => WorkloadKind::CasRegister,
+            Workload::Kafka => WorkloadKind::Kafka,
+            Workload::TxnListAppend => WorkloadKind::ListAppend,
+            Workload::TxnRwRegister => WorkloadKind::RwRegister,
+        }
+    }
+
+    /// Whether its promises hold only eventually, so that the reads after the faults decide.
+    pub(crate) fn has_final_reads(self) -> bool {
+        use Workload::{Broadcast, GCounter, GSet, Kafka, PnCounter};
+        matches!(self, Broadcast | GSet | GCounter | PnCounter | Kafka)
+    }
+
+    pub(crate) fn has_transactions(self) -> bool {
+        matches!(self, Workload::TxnListAppend | Workload::TxnRwRegister)
+    }
+}
+
+/// The `workload` of client programs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(
+    untagged,
+    expecting = "there is no such workload; choose list-append, rw-register, broadcast, kafka, \
+                 g-set, g-counter, pn-counter or unique-ids"
+)]
+pub(crate) enum ClientWorkload {
+    Elle(TransactionKind),
+    Maelstrom(Workload),
+}
+
+impl ClientWorkload {
+    pub(crate) fn of_maelstrom(self) -> Option<Workload> {
+        if let ClientWorkload::Maelstrom(workload) = self { Some(workload) } else { None }
+    }
+
+    pub(crate) fn has_transactions(self) -> bool {
+        self.of_maelstrom().is_none_or(Workload::has_transactions)
+    }
+}

@@ -133,6 +133,10 @@ impl Schedule for Plan {
         [workload].into_iter().chain(commands).chain(entries).collect()
     }
 
+    fn with_node_names(&self, text: &str) -> String {
+        self.with_names(text)
+    }
+
     /// Any change alters all that happens after it. So the end goes first, which also makes each
     /// attempt cheaper.
     fn shrink(shrinker: &mut Shrinker<Plan>) {
@@ -183,7 +187,7 @@ impl Schedule for Plan {
     fn without_one_entry(&self) -> impl Iterator<Item = (String, Plan)> {
         (0..self.actions.len()).rev().map(|at| {
             let mut less = self.clone();
-            (less.actions.remove(at).to_string(), less)
+            (self.with_names(&less.actions.remove(at).to_string()), less)
         })
     }
 

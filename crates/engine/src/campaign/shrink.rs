@@ -243,7 +243,8 @@ impl<S: Schedule> Shrinker<S> {
 fn longest_passing<S: Schedule>(schedule: &S) -> Option<(String, Arc<S>)> {
     let without_fault = (0..schedule.faults().len()).rev().map(|at| {
         let mut less = schedule.clone();
-        (less.faults_mut().remove(at).to_string(), less)
+        let text = less.faults_mut().remove(at).to_string();
+        (less.with_node_names(&text), less)
     });
     let candidates = without_fault.chain(schedule.without_one_entry()).take(MAX_PASSING_CANDIDATES);
     candidates

@@ -126,6 +126,11 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
         self.faults().iter().map(ToString::to_string).collect()
     }
 
+    /// Replaces `n0`, `n1` and so on in a text, for a schedule whose nodes have other names.
+    fn with_node_names(&self, text: &str) -> String {
+        text.to_owned()
+    }
+
     /// Tries smaller schedules than the shrinker's best one.
     fn shrink(shrinker: &mut Shrinker<Self>) {
         shrinker.remove_faults();

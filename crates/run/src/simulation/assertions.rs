@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use super::{RunResult, Simulation};
 use crate::early_exit::{EarlyExit, quote};
 use crate::kernel::JobId;
+use crate::project_folder::SHOWN_FOLDER;
 
 /// The SDKs write to the file that this variable names.
 pub(super) const FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
@@ -63,7 +64,8 @@ fn place(location: &Value) -> String {
         |name: &str| location[name].as_str().filter(|it| ![name, ""].contains(it)).map(quote);
     let line = location["begin_line"].as_u64().filter(|line| *line > 0);
     let line = line.map(|line| format!(":{line}")).unwrap_or_default();
-    let file = text("file").map(|file| format!(", at {file}{line}"));
+    let file = text("file").map(|file| file.replace(&format!("{SHOWN_FOLDER}/"), ""));
+    let file = file.map(|file| format!(", at {file}{line}"));
     let function = text("function").map(|function| format!(", in {function}"));
     file.into_iter().chain(function).collect()
 }

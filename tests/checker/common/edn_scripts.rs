@@ -35,8 +35,8 @@ pub(crate) fn read(text: &str) -> History {
 pub(crate) fn verdict(text: &str) -> Verdict {
     let history = read(text);
     let mut converted = Vec::new();
-    history.write(&mut converted).unwrap();
-    let converted = read(str::from_utf8(&converted).unwrap());
+    history.write(&mut converted).expect("it is in memory");
+    let converted = read(str::from_utf8(&converted).expect("it is JSON"));
     let verdict = check(&history, &Options::default()).verdict;
     assert_eq!(check(&converted, &Options::default()).verdict, verdict, "{text}");
     verdict

@@ -167,7 +167,7 @@ fn exponential(mean: Nanos, chance: &mut Stream) -> Nanos {
             let part = (u128::from(fraction) * u128::from(mean.as_nanos())) >> 64;
             return whole + Nanos::from_nanos(part as u64);
         }
-        whole = whole + mean;
+        whole += mean;
     }
 }
 

@@ -123,11 +123,11 @@ fn nothing_outside_can_be_reached() {
 }
 
 fn datagrams_are_lost_repeated_and_reordered() {
-    let cluster = cluster(&format!(
-        "length = '1s'\n[nodes]\ncount = 2\ncommand = '{{quorate}} @probe receives-datagrams'\n\
-         [node.1]\ncommand = 'sleep 1; {{quorate}} @probe sends-datagrams; echo sent; sleep 1000'\nready = 'sent'\n\
-         [faults]\n[network]\nloss = '10%'\nduplicate = '10%'"
-    ));
+    let cluster = cluster(
+        "length = '1s'\n[nodes]\ncount = 2\ncommand = '{quorate} @probe receives-datagrams'\n\
+         [node.1]\ncommand = 'sleep 1; {quorate} @probe sends-datagrams; echo sent; sleep 1000'\nready = 'sent'\n\
+         [faults]\n[network]\nloss = '10%'\nduplicate = '10%'",
+    );
     let outcome = run(&cluster, 1).unwrap();
     let numbers: Vec<u8> = output(&outcome).iter().filter_map(|line| line.parse().ok()).collect();
     let distinct = numbers.iter().collect::<BTreeSet<_>>().len();
@@ -138,22 +138,22 @@ fn datagrams_are_lost_repeated_and_reordered() {
 }
 
 fn each_machine_has_its_own_files_name_and_clock() {
-    let cluster = cluster(&format!(
-        "length = '1ms'\nyear = 2040\n[nodes]\ncount = 2\nready = 'UTC'\nprepare = 'touch /tmp/t{{id}} {{data}}/d{{id}}'\n\
-         command = 'sleep 60; echo $(uname -n) $(ls /tmp | grep ^t.$) $(ls {{data}}) $(date +%F_%Z) $WORD; exec sleep 1000'\n\
-         environment.WORD = '{{word}}'\n[vary]\nword = ['hello']\n[faults]"
-    ).replace("length", "start_timeout = '2m'\nlength"));
+    let cluster = cluster(
+        "start_timeout = '2m'\nlength = '1ms'\nyear = 2040\n[nodes]\ncount = 2\nready = 'UTC'\nprepare = 'touch /tmp/t{id} {data}/d{id}'\n\
+         command = 'sleep 60; echo $(uname -n) $(ls /tmp | grep ^t.$) $(ls {data}) $(date +%F_%Z) $WORD; exec sleep 1000'\n\
+         environment.WORD = '{word}'\n[vary]\nword = ['hello']\n[faults]",
+    );
     let outcome = run(&cluster, 1).unwrap();
     let lines = BTreeSet::from_iter(output(&outcome));
     assert_eq!(lines, ["n0 t0 d0 2040-01-01_UTC hello", "n1 t1 d1 2040-01-01_UTC hello"].into());
 }
 
 fn a_fault_waits_for_a_line_of_output() {
-    let cluster = cluster(&format!(
+    let cluster = cluster(
         "length = '3s'\n[nodes]\nready = 'start'\n\
-         command = 'echo start {{start}}; sleep 1; [ {{start}} = 0 ] && seq 5 | while read n; do echo step $n; done; sleep 1000'\n\
-         [[triggered]]\nfault = 'crash'\non = 'output:^step [2-9]'\ntimes = 2"
-    ));
+         command = 'echo start {start}; sleep 1; [ {start} = 0 ] && seq 5 | while read n; do echo step $n; done; sleep 1000'\n\
+         [[triggered]]\nfault = 'crash'\non = 'output:^step [2-9]'\ntimes = 2",
+    );
     assert_eq!(
         output(&run(&cluster, 1).unwrap()),
         ["start 0", "step 1", "step 2", "step 3", "start 1"]
@@ -161,22 +161,22 @@ fn a_fault_waits_for_a_line_of_output() {
 }
 
 fn a_write_fails_only_between_sectors() {
-    let cluster = cluster(&format!(
+    let cluster = cluster(
         "length = '500ms'\n[nodes]\nready = 'up'\n\
-         command = 'echo up; while printf %777s >> {{data}}/log; do sleep 0.1; done; wc -c < {{data}}/log; sleep 1000'\n\
-         [faults.write_error]\ncount = 1"
-    ));
+         command = 'echo up; while printf %777s >> {data}/log; do sleep 0.1; done; wc -c < {data}/log; sleep 1000'\n\
+         [faults.write_error]\ncount = 1",
+    );
     let length = |seed| output(&run(&cluster, seed).unwrap()).last()?.parse::<u64>().ok();
     let torn: Vec<u64> = (0..20).filter_map(length).filter(|length| length % 777 != 0).collect();
     assert!(!torn.is_empty() && torn.iter().all(|length| length % 512 == 0), "{torn:?}");
 }
 
 fn an_action_lets_one_read_fail() {
-    let cluster = cluster(&format!(
+    let cluster = cluster(
         "length = '1s'\n[nodes]\nready = 'up'\n\
-         command = 'echo up; echo x > {{data}}/file; while sleep 0.02; do head -c 1 {{data}}/file > /dev/null; done'\n\
-         [faults]\n[actions.unreadable]\ncount = 1\nfails_read = 2"
-    ));
+         command = 'echo up; echo x > {data}/file; while sleep 0.02; do head -c 1 {data}/file > /dev/null; done'\n\
+         [faults]\n[actions.unreadable]\ncount = 1\nfails_read = 2",
+    );
     let outcome = run(&cluster, 1).unwrap();
     let lines = output(&outcome);
     assert!(
@@ -186,10 +186,10 @@ fn an_action_lets_one_read_fail() {
 }
 
 fn a_run_can_stop_and_leave_files_and_cores() {
-    let cluster = cluster(&format!(
-        "[nodes]\nready = 'up'\ncommand = 'echo up; for n in 1 2 3 4 5; do echo $n >> {{data}}/log; sleep 1; done'\n\
-         [faults]"
-    ));
+    let cluster = cluster(
+        "[nodes]\nready = 'up'\ncommand = 'echo up; for n in 1 2 3 4 5; do echo $n >> {data}/log; sleep 1; done'\n\
+         [faults]",
+    );
     let folder = tempfile::tempdir().unwrap();
     let (_, cores) =
         cluster.schedule(Seed(1)).run_until(WorldTime::from_millis(2500), folder.path()).unwrap();

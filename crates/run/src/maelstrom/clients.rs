@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use quorate_engine::{Nanos, Stream};
 use serde_json::{Map, Value, json};
 
+use super::errors::Failure;
 use super::figures::OperationCounts;
 use super::generator::{Generator, highest_offsets};
 use super::message::{Address, Message};
@@ -18,23 +19,6 @@ const REGISTER_TIMEOUT: Nanos = Nanos::from_secs(1);
 /// The pauses after a final read that has succeeded, and after one that has not.
 const FINAL_PAUSE: Nanos = Nanos::from_millis(20);
 const BACK_OFF: Nanos = Nanos::from_millis(500);
-
-const NODE_NOT_FOUND: i64 = 1;
-/// The errors after which a request has certainly had no effect.
-const DEFINITE_ERRORS: [(i64, &str); 9] = [
-    (NODE_NOT_FOUND, "node-not-found"),
-    (10, "not-supported"),
-    (11, "temporarily-unavailable"),
-    (12, "malformed-request"),
-    (14, "abort"),
-    (20, "key-does-not-exist"),
-    (21, "key-already-exists"),
-    (22, "precondition-failed"),
-    (30, "txn-conflict"),
-];
-const INDEFINITE_ERRORS: [(i64, &str); 2] = [(0, "timeout"), (13, "crash")];
-/// The errors by which a working register answers.
-const REGISTER_ERRORS: [i64; 2] = [20, 22];
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Timer {
@@ -87,11 +71,6 @@ struct Operation {
     stray: Option<String>,
 }
 
-struct Failure {
-    code: Option<i64>,
-    text: String,
-}
-
 impl Clients {
     pub(super) fn new(plan: &MaelstromPlan, nodes: u32, chance: Stream) -> Clients {
         Clients {
@@ -136,7 +115,7 @@ impl Clients {
                     open.stray.iter().map(|line| format!(", only `{line}` without in_reply_to"));
                 let text =
                     format!("no reply within {}{}", self.timeout(), String::from_iter(stray));
-                self.complete(client, Some(Failure { code: None, text }), effects);
+                self.complete(client, Some(Failure::of_timeout(text)), effects);
             }
         }
     }
@@ -237,8 +216,7 @@ impl Clients {
     }
 
     pub(super) fn refuse(&mut self, id: u32, effects: &mut Effects) {
-        let failure = Failure { code: Some(NODE_NOT_FOUND), text: "it is down".to_owned() };
-        self.complete(id, Some(failure), effects);
+        self.complete(id, Some(Failure::of_down_node()), effects);
     }
 
     fn complete(&mut self, id: u32, failure: Option<Failure>, effects: &mut Effects) {
@@ -255,16 +233,20 @@ impl Clients {
                 self.generator.observe(id as usize, &operation, &result);
                 record(id, number, "ok", "result", result)
             }
-            Some(Failure { code, text }) => {
-                let is_definite =
-                    DEFINITE_ERRORS.iter().any(|(definite, _)| code == Some(*definite));
-                let has_failed = is_definite || name(&operation) == "read";
-                counts.failed += u64::from(has_failed);
-                counts.is_served |= self.plan.workload == Workload::LinKv
-                    && code.is_some_and(|code| REGISTER_ERRORS.contains(&code));
-                client.last_error = format!("n{}: {text}", id % self.nodes);
+            Some(failure) => {
+                let is_read = name(&operation) == "read";
+                let is_of_register = self.plan.workload == Workload::LinKv;
+                counts.failed += u64::from(is_read || failure.is_definite());
+                counts.refusals += u64::from(is_of_register && failure.is_refusal());
+                client.last_error = format!("n{}: {}", id % self.nodes, failure.text);
                 counts.last_error.clone_from(&client.last_error);
-                record(id, number, if has_failed { "fail" } else { "info" }, "error", text.into())
+                // Maelstrom does not judge this answer, and so misses a register that is lost.
+                if is_of_register && is_read && failure.is_missing_key() {
+                    record(id, number, "ok", "result", json!({ "value": null }))
+                } else {
+                    let kind = if is_read || failure.is_definite() { "fail" } else { "info" };
+                    record(id, number, kind, "error", failure.text.into())
+                }
             }
         });
         match self.phase {
@@ -279,17 +261,6 @@ impl Clients {
         let (id, error) = late.map_or((0, ""), |(id, client)| (id, &client.last_error));
         let cause = if error.is_empty() { "" } else { "\n  Its last error came from " };
         (format!("the client c{id} had not got its last answers"), format!("{cause}{error}"))
-    }
-}
-
-impl Failure {
-    fn of_error(body: &Value) -> Failure {
-        let code = body["code"].as_i64();
-        let mut known = DEFINITE_ERRORS.iter().chain(&INDEFINITE_ERRORS);
-        let name =
-            known.find(|(known, _)| code == Some(*known)).map_or("unknown", |(_, name)| name);
-        let text = body["text"].as_str().map(|text| format!(": {text}")).unwrap_or_default();
-        Failure { code, text: quote(&format!("error {} ({name}){text}", body["code"])) }
     }
 }
 

@@ -13,6 +13,8 @@ use super::MaelstromPlan;
 /// The violation of a run in which too few operations have succeeded.
 pub(crate) const UNAVAILABLE: &str = "Unavailable";
 const NEVER_SERVED: &str = "a kind of operation never succeeded, and nodes were stopped";
+/// Swaps of a correct register may all fail by chance, but not more than this many.
+const MAX_REFUSALS: u64 = 200;
 /// The quantiles of [`RunFigures::stable_latencies_ms`], in percent.
 const QUANTILES: [usize; 5] = [0, 50, 95, 99, 100];
 
@@ -22,8 +24,8 @@ pub(super) struct OperationCounts {
     pub(super) invoked: u64,
     pub(super) ok: u64,
     pub(super) failed: u64,
-    /// Whether one has failed by the rules of a register.
-    pub(super) is_served: bool,
+    /// Those that have failed by the rules of a register.
+    pub(super) refusals: u64,
     pub(super) last_error: String,
 }
 
@@ -95,7 +97,8 @@ pub(super) fn conclude(
             QUANTILES.map(|it| all[(all.len() * it / 100).min(all.len() - 1)].as_millis() as u64)
         }),
     };
-    let mut unserved = counts.iter().find(|(_, it)| it.ok == 0 && !it.is_served);
+    let mut unserved =
+        counts.iter().find(|(_, it)| it.ok == 0 && !(1..=MAX_REFUSALS).contains(&it.refusals));
     // Nodes may have been stopped for nearly all of the run.
     let stops = [Count::Crash, Count::PowerLoss, Count::Pause];
     if unserved.take_if(|_| stops.iter().any(|it| outcome.faults.contains_key(it.name()))).is_some()

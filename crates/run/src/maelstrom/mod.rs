@@ -6,6 +6,7 @@
 
 mod clients;
 mod edn_history;
+mod errors;
 mod figures;
 mod generator;
 mod message;
@@ -38,6 +39,12 @@ use self::services::Services;
 pub(crate) use self::settings::{MaelstromPlan, MaelstromSpec};
 pub(crate) use self::workload::{ClientWorkload, Workload};
 use crate::early_exit::quote;
+
+/// Servers may exchange this many messages, and for each pair of them as many more as follows from
+/// the seconds and the operations so far. Flooding takes two a pair for an operation.
+const MESSAGE_BUDGET: u64 = 50_000;
+const MESSAGES_PER_SECOND: u64 = 200;
+const MESSAGES_PER_OPERATION: u64 = 10;
 
 /// What the simulation has to do next.
 #[derive(Clone, Debug)]
@@ -117,6 +124,22 @@ impl Maelstrom {
             self.messages.clients += 1;
             Nanos::ZERO
         }
+    }
+
+    /// Ends a storm long before the budget of system calls would. The error describes it.
+    pub(crate) fn check_budget(&self, now: WorldTime) -> Result<(), String> {
+        let operations: u64 = self.clients.counts.values().map(|counts| counts.invoked).sum();
+        let (messages, time) = (self.messages.servers, now.since(WorldTime::ZERO));
+        let per_pair =
+            MESSAGES_PER_SECOND * time.as_millis() / 1000 + MESSAGES_PER_OPERATION * operations;
+        // The services count as one more server.
+        if messages <= MESSAGE_BUDGET + u64::from(self.addresses.nodes + 1).pow(2) * per_pair {
+            return Ok(());
+        }
+        Err(format!(
+            "the servers have sent {messages} messages in {time}, for {operations} operations\n  \
+             A node may be passing on what it has seen before, or retrying without a pause."
+        ))
     }
 
     /// Whether the receiver takes this message now.

@@ -64,6 +64,8 @@ impl Simulation<'_> {
     pub(super) fn handle_message_line(&mut self, node: NodeId, line: &str) -> RunResult {
         let message = self.network().maelstrom.parse(node.0, line);
         self.send(message.map_err(EarlyExit::MalformedMessage)?);
+        let now = self.kernel.now();
+        self.network().maelstrom.check_budget(now).map_err(EarlyExit::Storm)?;
         self.reach(node, |waiting| waiting.is_for(Moment::Send) || waiting.is_for_line(line))
     }
 

@@ -17,7 +17,7 @@ const PARTITIONS: &str = "nemesis = ['partition']\nnemesis_interval = '1s'";
 const KILLS: &str = "nemesis = ['kill', 'pause']\nnemesis_interval = '200ms'";
 
 /// Each workload, further settings, and a mistake that it has to catch with them.
-const MISTAKES: [(&str, &str, &str); 12] = [
+const MISTAKES: [(&str, &str, &str); 13] = [
     ("echo", "", "short-buffer"),
     ("unique-ids", "", "clock"),
     ("unique-ids", KILLS, "counter-in-memory"),
@@ -27,6 +27,7 @@ const MISTAKES: [(&str, &str, &str); 12] = [
     ("pn-counter", PARTITIONS, "larger-sum"),
     ("lin-kv", "", "seq-kv"),
     ("lin-kv", "", "lww-kv"),
+    ("lin-kv", "", "lost-key"),
     ("kafka", "", "blind-write"),
     ("txn-list-append", "consistency = 'serializable'", "blind-write"),
     ("txn-rw-register", "", "blind-write"),
@@ -96,6 +97,7 @@ fn maelstrom_reports_name_the_breach_of_the_protocol() {
         ("extra-field", "MalformedMessage", "must not have the field \"node\""),
         ("unaddressed-init", "NotReady", "but no init_ok with \"in_reply_to\": 1"),
         ("unaddressed", "Unavailable", "without in_reply_to"),
+        ("storm", "EventBudget", "passing on what it has seen"),
         ("busy", "Unavailable", "error 11 (temporarily-unavailable)"),
     ] {
         let (_, failure) = first_failure(&nodes("echo", "availability = 1", mistake));

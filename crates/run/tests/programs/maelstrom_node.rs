@@ -98,6 +98,10 @@ impl Node {
         }
         reply["in_reply_to"] = body["msg_id"].clone();
         match (self.mistake.as_str(), kind) {
+            ("storm", "echo") => {
+                let line = json!({ "src": self.id, "dest": "n0", "body": {} }).to_string() + "\n";
+                print!("{}", line.repeat(60_000));
+            }
             ("chatter", "echo") => println!("echoing"),
             ("extra-field", "echo") => reply["node"] = self.id.clone().into(),
             ("unaddressed-init", "init") | ("unaddressed", "echo") => {
@@ -141,8 +145,11 @@ impl Node {
                 let (count, sum) = self.sums.entry(self.id.clone()).or_default();
                 (*count, *sum) = (*count + 1, *sum + body["delta"].as_i64().unwrap());
             }
+            ("read", "lin-kv") if self.mistake == "lost-key" => {
+                return json!({ "type": "error", "code": 20 });
+            }
             (_, "lin-kv") => {
-                let service = if self.mistake.is_empty() { "lin-kv" } else { &self.mistake };
+                let service = if self.mistake.ends_with("-kv") { &self.mistake } else { "lin-kv" };
                 return self.call(&String::from(service), body.clone());
             }
             _ => return self.transact(kind, body),

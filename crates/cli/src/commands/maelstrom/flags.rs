@@ -146,11 +146,14 @@ fn seconds(number: f64) -> Value {
     format!("{}{unit}", micros / size).into()
 }
 
+#[cfg(unix)]
+fn is_executable(metadata: &std::fs::Metadata) -> bool {
+    std::os::unix::fs::MetadataExt::mode(metadata) & 0o111 != 0
+}
+
 /// On other systems no cluster runs, and reading its file says so.
-fn is_executable(_metadata: &std::fs::Metadata) -> bool {
-    #[cfg(unix)]
-    return std::os::unix::fs::MetadataExt::mode(_metadata) & 0o111 != 0;
-    #[cfg(not(unix))]
+#[cfg(not(unix))]
+fn is_executable(_: &std::fs::Metadata) -> bool {
     true
 }
 

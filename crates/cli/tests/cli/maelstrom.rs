@@ -73,6 +73,7 @@ fn bad_flags_are_refused_with_their_remedy() {
         ("--bin missing", "missing"),
         ("--bin text", "chmod +x ./text"),
         ("--concurrency 2x", "2n for two at each node"),
+        ("–-nemesis partition", "typographic dash"),
         ("--rate NaN", "give a number from 0"),
         ("--availability 2", "or total"),
         ("-w txn-rw-register --consistency-models causal,snapshot-isolation", "once for each"),

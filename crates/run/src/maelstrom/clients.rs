@@ -111,10 +111,17 @@ impl Clients {
             Timer::Timeout { client, msg_id } => {
                 let Client { last_msg_id, open, .. } = &self.all[client as usize];
                 let Some(open) = open.as_ref().filter(|_| *last_msg_id == msg_id) else { return };
-                let stray =
-                    open.stray.iter().map(|line| format!(", only `{line}` without in_reply_to"));
-                let text =
-                    format!("no reply within {}{}", self.timeout(), String::from_iter(stray));
+                let stray = open
+                    .stray
+                    .iter()
+                    .map(|it| format!(", only `{it}` without in_reply_to {msg_id}"));
+                let other = open.requests.front().filter(|request| **request != open.operation);
+                let request = other.map(|it| format!(" to {}", name(it))).unwrap_or_default();
+                let text = format!(
+                    "no reply{request} within {}{}",
+                    self.timeout(),
+                    String::from_iter(stray)
+                );
                 self.complete(client, Some(Failure::of_timeout(text)), effects);
             }
         }
@@ -195,7 +202,10 @@ impl Clients {
         let (client, body) = (&mut self.all[id as usize], Value::from(reply.body()));
         let Some(open) = &mut client.open else { return Ok(()) };
         if body["in_reply_to"] != client.last_msg_id {
-            open.stray = (!body["in_reply_to"].is_u64()).then(|| quote(&reply.line));
+            let is_late = body["in_reply_to"]
+                .as_u64()
+                .is_some_and(|it| (1..client.last_msg_id).contains(&it));
+            open.stray = (!is_late).then(|| quote(&reply.line));
             return Ok(());
         }
         let request = open.requests.pop_front().unwrap_or_default();

@@ -16,8 +16,9 @@ const OPERATIONS_PER_REGISTER: u64 = 64;
 const REGISTER_VALUES: u64 = 5;
 /// One poll in this many turns to other keys.
 const ASSIGNMENT_INTERVAL: u64 = 8;
-/// A client's final polls end after this many in a row that brought nothing.
+/// A client's final polls of some logs end after this many in a row that brought nothing.
 const MAX_EMPTY_POLLS: u32 = 50;
+const LOGS_PER_FINAL_POLL: usize = 16;
 
 /// The keys of logs and transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -181,17 +182,26 @@ impl Generator {
         poll
     }
 
-    /// A client reads all logs from their beginnings, until it has seen their known ends.
+    /// A client reads all logs from their beginnings, until it has seen their known ends. It takes
+    /// a few at a time, since a node may need a round trip for each message.
     fn final_poll(&mut self, client: usize, answered: u32) -> Option<Value> {
         let consumer = self.consumers.entry(client).or_default();
-        if answered == 0 {
-            let offsets = self.ends.keys().map(|key| (key.clone(), 0)).collect();
+        let is_behind = consumer
+            .offsets
+            .iter()
+            .any(|(key, next)| self.ends.get(key).is_some_and(|end| next <= end));
+        let max_empty_polls = if is_behind { MAX_EMPTY_POLLS } else { 1 };
+        if answered == 0 || consumer.empty_polls >= max_empty_polls {
+            let last = consumer.offsets.keys().next_back().filter(|_| answered > 0);
+            let keys = self.ends.keys().filter(|key| last.is_none_or(|last| *key > last));
+            let offsets: Offsets =
+                keys.take(LOGS_PER_FINAL_POLL).map(|key| (key.clone(), 0)).collect();
+            if offsets.is_empty() && answered > 0 {
+                return None;
+            }
             *consumer = Consumer { offsets, empty_polls: 0 };
         }
-        let is_behind = consumer.offsets.iter().any(|(key, next)| *next <= self.ends[key]);
-        let max_empty_polls = if is_behind { MAX_EMPTY_POLLS } else { 1 };
-        (consumer.empty_polls < max_empty_polls)
-            .then(|| json!({ "f": "poll", "offsets": consumer.offsets, "final": true }))
+        Some(json!({ "f": "poll", "offsets": consumer.offsets, "final": true }))
     }
 }
 
@@ -201,4 +211,28 @@ pub(super) fn highest_offsets(result: &Value) -> Offsets {
         Some((key.clone(), pairs.as_array()?.iter().filter_map(|pair| pair[0].as_i64()).max()?))
     };
     result["msgs"].as_object().into_iter().flatten().filter_map(highest).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_engine::NoiseSeed;
+
+    use super::*;
+
+    #[test]
+    fn final_polls_read_each_log_to_its_end_and_few_at_a_time() {
+        let mut generator = Generator::new(Workload::Kafka, KeyLimits::default(), 1);
+        generator.ends = (0..40).map(|key| (key.to_string(), 1)).collect();
+        let (chance, mut read) = (&mut Stream::new(NoiseSeed(1), "test", 0, 0), 0);
+        for answered in 0.. {
+            let Some(poll) = generator.final_operation(0, answered, chance) else { break };
+            let offsets = poll["offsets"].as_object().unwrap();
+            assert!(offsets.len() <= LOGS_PER_FINAL_POLL);
+            let next = offsets.iter().filter(|(_, offset)| **offset != 2);
+            let msgs = BTreeMap::from_iter(next.map(|(key, offset)| (key, json!([[offset, 7]]))));
+            read += msgs.len();
+            generator.observe(0, &poll, &json!({ "msgs": msgs }));
+        }
+        assert_eq!(read, 80);
+    }
 }

@@ -124,9 +124,28 @@ impl Message {
 
 /// An integer beyond 64 bits becomes a text, since two of them may round to the same float.
 pub(super) fn value_of(raw: &RawValue) -> Value {
+    // The parser bounds the depth, and most values have no float to look for.
+    let whole = serde_json::from_str::<Value>(raw.get()).ok();
+    match &whole {
+        Some(value) if !has_float(value) => return whole.unwrap_or_default(),
+        None => return raw.get().into(),
+        Some(_) => {}
+    }
+    if let Ok(list) = serde_json::from_str::<Vec<&RawValue>>(raw.get()) {
+        return list.into_iter().map(value_of).collect();
+    } else if let Ok(fields) = serde_json::from_str::<Fields<'_>>(raw.get()) {
+        return fields.into_iter().map(|(name, raw)| (name, value_of(raw))).collect();
+    }
     let is_integer = !raw.get().contains(['.', 'e', 'E']);
-    let value = serde_json::from_str::<Value>(raw.get()).ok();
-    value.filter(|it| !(it.is_f64() && is_integer)).unwrap_or_else(|| raw.get().into())
+    whole.filter(|_| !is_integer).unwrap_or_else(|| raw.get().into())
+}
+
+fn has_float(value: &Value) -> bool {
+    match value {
+        Value::Array(list) => list.iter().any(has_float),
+        Value::Object(fields) => fields.values().any(has_float),
+        other => other.is_f64(),
+    }
 }
 
 #[cfg(test)]
@@ -135,6 +154,15 @@ mod tests {
 
     fn parse(line: &str) -> Result<Message, String> {
         Message::parse(0, line, Addresses { nodes: 2, clients: 1 })
+    }
+
+    #[test]
+    fn large_integers_stay_apart_at_any_depth() {
+        let value = |text: &str| value_of(serde_json::from_str(text).unwrap());
+        let [one, other] =
+            [1, 2].map(|it| value(&format!(r#"[0.5, {{"a": 10000000000000000000000{it}}}]"#)));
+        assert_ne!(one, other);
+        assert!(one[0].is_f64());
     }
 
     #[test]

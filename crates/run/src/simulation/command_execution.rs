@@ -86,6 +86,8 @@ impl Simulation<'_> {
         let mut environment: BTreeMap<_, _> =
             ENVIRONMENT.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         environment.insert("PATH".to_owned(), search_path(plan));
+        // A node that does not flush its messages would fail under Maelstrom itself.
+        environment.retain(|name, _| plan.maelstrom.is_none() || name != "PYTHONUNBUFFERED");
         environment.insert(FOLDER_VARIABLE.to_owned(), FOLDER.to_owned());
         environment.insert(FILE_VARIABLE.to_owned(), format!("{FOLDER}/{FILE_NAME}"));
         let own = match machine {

@@ -92,6 +92,8 @@ impl Simulation<'_> {
                 ),
             },
         };
+        // Maelstrom's messages are not among a node's last lines.
+        let job = job.filter(|job| self.messages.is_none() || !job.last_lines.is_empty());
         (what, job.map(|job| job.last_lines.quoted()).unwrap_or_default())
     }
 
@@ -106,6 +108,9 @@ impl Simulation<'_> {
             }
         };
         let (timeout, ended) = (self.plan.machines.start_timeout, self.failed_processes());
+        if self.messages.is_some() {
+            return EarlyExit::NotReady(format!("{what} within {timeout}{ended}{lines}"));
+        }
         EarlyExit::NotReady(format!(
             "{what} within {timeout}{ended}{lines}\n  No fault has struck yet. If all seeds fail like \
              this, correct the cluster file, or raise its `start_timeout`."

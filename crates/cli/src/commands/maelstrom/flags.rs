@@ -21,6 +21,7 @@ const WORKLOADS: [&str; 10] = [
     "txn-list-append",
     "txn-rw-register",
 ];
+const NEMESES: [&str; 3] = ["partition", "kill", "pause"];
 const DEFAULT_NODES: u32 = 5;
 const MAX_NODES: u32 = 250;
 const MAX_CLIENTS: u32 = 10_000;
@@ -82,7 +83,7 @@ pub(super) struct Flags {
     #[arg(long, value_name = "NAME", default_value = "constant", value_parser = ["constant", "uniform", "exponential"])]
     latency_dist: String,
     /// The kinds of faults; a node that was killed starts again, and gets its first messages again
-    #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = ["partition", "kill", "pause"])]
+    #[arg(long, value_name = "FAULTS", value_delimiter = ',', value_parser = NEMESES)]
     nemesis: Vec<String>,
     /// The mean time from a fault's beginning to its end, and from there to the next
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = number(0.01, SECONDS_A_DAY))]
@@ -157,6 +158,13 @@ fn is_executable(_: &std::fs::Metadata) -> bool {
     true
 }
 
+/// Whether a file is a text without a line `#!`. One with a byte-order mark gets its own error later.
+#[expect(clippy::disallowed_methods, reason = "a program is no text to decode")]
+fn lacks_interpreter(file: &Path) -> bool {
+    let is_program = std::fs::read(file).is_ok_and(|bytes| bytes.starts_with(b"\x7fELF"));
+    !is_program && files::read(file).is_ok_and(|text| !text.starts_with("#!"))
+}
+
 fn table<'a>(fields: impl IntoIterator<Item = (&'a str, Option<Value>)>) -> Table {
     fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
 }
@@ -188,9 +196,22 @@ impl Flags {
         ];
         let places = anywhere.map(|flag| (flag, "quorate"));
         let places = places.into_iter().chain(of_workload.map(|flag| (flag, &*self.workload)));
-        let mut sentences = Vec::from_iter(places.filter_map(|((name, is_given), place)| {
-            is_given.then(|| format!("--{name} has no meaning for {place}, and is ignored"))
+        let given = places.filter(|((_, is_given), _)| *is_given);
+        let mut sentences = Vec::from_iter(given.map(|((name, _), place)| {
+            format!("--{name} has no meaning for {place}, and is ignored")
         }));
+        for word in self.arguments.iter().filter(|it| NEMESES.contains(&it.as_str())) {
+            sentences.push(format!(
+                "'{word}' is an argument of the node; write faults as --nemesis a,b"
+            ));
+        }
+        let nodes = self.count_nodes().unwrap_or(DEFAULT_NODES);
+        if nodes == 1 && self.nemesis.iter().any(|it| it == "partition") {
+            sentences.push("a single node cannot be partitioned".into());
+        }
+        if self.count_clients(nodes).is_ok_and(|clients| clients < nodes) {
+            sentences.push("some nodes have no client, and are never read".into());
+        }
         if !self.nodes.is_empty() || self.nodes_file.is_some() {
             sentences
                 .push("the nodes are called n0, n1 and so on, whatever names are given".into());
@@ -233,14 +254,32 @@ impl Flags {
 
     /// As in Maelstrom, the program is a file's name, and is not looked for in `PATH`.
     fn command(&self, bin: &Path) -> Result<String, Error> {
-        let metadata = bin.metadata().map_err(|error| Error::unreadable(bin, &error))?;
         let program = shell_path(Path::new(".").join(bin).components().collect::<PathBuf>());
-        if !metadata.is_file() || !is_executable(&metadata) {
+        let refuse = |what: &str, remedy: String| {
+            Err(Error::with_remedy(format!("{} {what}", bin.display()), remedy))
+        };
+        let metadata = bin.metadata().map_err(|error| {
+            let remedy = "give the path of one executable file; it is not looked for in PATH";
+            Error::with_remedy(format!("{}: {error}", bin.display()), remedy)
+        })?;
+        if !metadata.is_file() {
+            return refuse("is not an executable file", "name the node's program".to_owned());
+        } else if !is_executable(&metadata) {
+            return refuse(
+                "is not an executable file",
+                format!("a script needs a line #! and: chmod +x {program}"),
+            );
+        } else if lacks_interpreter(bin) {
+            return refuse(
+                "names no interpreter",
+                "begin it with a line such as #!/usr/bin/env python3".to_owned(),
+            );
+        }
+        // Web pages turn the first dash of a flag into a longer one.
+        if let Some(word) = self.arguments.iter().find(|it| it.starts_with(['–', '—', '−'])) {
             return Err(Error::with_remedy(
-                format!("{} is not an executable file", bin.display()),
-                format!(
-                    "name the node's program; a script needs a line #! and: chmod +x {program}"
-                ),
+                format!("{} begins with a typographic dash", shell_word(word)),
+                "type the flag anew, with --",
             ));
         }
         let arguments = self.arguments.iter().map(shell_word);

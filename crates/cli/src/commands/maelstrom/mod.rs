@@ -25,8 +25,8 @@ Examples:
   quorate maelstrom test -w broadcast --bin ./node --time-limit 20 --nemesis partition --seeds 100
   quorate replay out/maelstrom-broadcast-42
 
-The exit code is 0 for a pass and 1 for any failure. In quorate's source repository,
-docs/testing/maelstrom.md has more.";
+The exit code is 0 for a pass, 1 for any failure, 2 for bad input, and 3 if nothing was tested.
+In quorate's source repository, docs/testing/maelstrom.md has more.";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, disable_help_subcommand = true)]

@@ -31,7 +31,8 @@ impl Network {
     pub(crate) fn listen(&mut self, id: FileId, backlog: u32, process: Ucred) -> Result<(), Errno> {
         let socket = &self[id];
         let is_free = matches!(socket.state, State::Unconnected | State::Listening)
-            && socket.stage == ConnectStage::Unconnected;
+            && socket.stage == ConnectStage::Unconnected
+            && !socket.has_connected;
         if !socket.protocol.has_connections() {
             return Err(Errno::EOPNOTSUPP);
         } else if !is_free || socket.protocol.is_unix() && !socket.is_bound() {
@@ -43,7 +44,7 @@ impl Network {
             self.ensure_port(id)?;
             self.check_port(id)?;
             let socket = &mut self.sockets[id];
-            socket.error = None;
+            (socket.error, socket.has_listened) = (None, true);
             self.ports[socket.node.index()].receivers.insert((socket.endpoint().port(), id));
         }
         let socket = &mut self[id];
@@ -123,6 +124,9 @@ impl Network {
             _ => return Err(Errno::EISCONN),
         }
         let to = address?.and_then(|it| it.internet()).ok_or(Errno::EAFNOSUPPORT)?;
+        if self[id].has_listened {
+            return Err(Errno::EINVAL);
+        }
         let (from, to, node) = self.path(world, id, to)?;
         if self[id].is_bound() && self.is_duplicate(id, from, to) {
             return Err(Errno::EADDRNOTAVAIL);
@@ -136,6 +140,7 @@ impl Network {
         socket.local = Some(Address::Internet((from.ip(), socket.endpoint().port()).into()));
         (socket.remote, socket.stage) = (Some(Address::Internet(to)), ConnectStage::Connecting);
         (socket.error, socket.flow.has_fin, socket.flow.to) = (None, false, node);
+        socket.has_connected = true;
         self.send_open(world, id);
         Err(Errno::EINPROGRESS)
     }

@@ -26,6 +26,10 @@ pub(crate) struct Socket {
     /// Whether a program has it, or can still accept it.
     pub(super) is_open: bool,
     pub(super) is_unaccepted: bool,
+    /// Linux 7.3 lets no TCP socket change between listening and connections, even after a
+    /// disconnection.
+    pub(super) has_listened: bool,
+    pub(super) has_connected: bool,
     pub(super) local: Option<Address>,
     pub(super) binding: Binding,
     pub(super) remote: Option<Address>,
@@ -201,6 +205,8 @@ impl Socket {
             stage: ConnectStage::Unconnected,
             is_open: true,
             is_unaccepted: false,
+            has_listened: false,
+            has_connected: false,
             local: None,
             binding: Binding::default(),
             remote: None,

@@ -216,6 +216,7 @@ impl Network {
         (socket.state, socket.stage) = (State::Connected, ConnectStage::Connected);
         (socket.local, socket.remote, socket.peer, socket.flow.to) =
             (remote, local, Some(id), node);
+        socket.has_connected = true;
         socket.binding = Binding { keeps_port: false, ..binding };
         self.hold_port(accepted, self[accepted].endpoint().port());
         self[id].peer = Some(accepted);

@@ -253,3 +253,13 @@ fn netlink_lists_the_addresses_of_the_machine() {
     net.consume(world, id, list.len());
     assert_eq!(net.peek(id, 4096).unwrap().bytes[4], libc::NLMSG_DONE as u8);
 }
+
+#[test]
+fn a_socket_that_was_connected_never_listens() {
+    let mut test = Test::new();
+    let (client, server) = test.connection(&[]);
+    for id in [client, server] {
+        test.net.disconnect(&mut test.world, id);
+        assert_eq!(test.net.listen(id, 1, [0; 3]), Err(Errno::EINVAL));
+    }
+}

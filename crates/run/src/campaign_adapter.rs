@@ -1,6 +1,7 @@
 //! A cluster as a subject of the engine's campaigns.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,27 +9,30 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::campaign::{
-    Expected, Failure, FailureKind, Limits, Outcome, Program, RunOptions, Schedule, ShrinkLimits,
-    Shrinker, Size, Subject, repro,
+    Coverage, Expected, Failure, FailureKind, Fork, Limits, Outcome, Program, RunOptions, Schedule,
+    ShrinkLimits, Shrinker, Size, Subject, repro,
 };
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{
-    DigestHasher, Fault, Nanos, NodeConfig, NodeId, ScheduledFault, Seed, WorldTime,
+    DigestHasher, Fault, Nanos, NodeId, ScheduledFault, Seed, WorldConfig, WorldTime,
 };
 use quorate_history::Model;
 use quorate_history::user_text::printable;
 
 use crate::command_placeholders::is_host_name;
 use crate::early_exit::{ASSERTION_FAILED, NAMED_BY_THEIR_WORDS};
-use crate::maelstrom::{UNAVAILABLE, Workload};
 use crate::plan::{NodePlan, Protocol};
-use crate::simulation::{Options, simulate};
-use crate::test_template::{CommandKind, leave_out, success_mark};
-use crate::{Cluster, Plan, ext4_reruns};
+use crate::simulation::{
+    Options, coverage_of, drop_checkpoints, simulate, simulate_from_checkpoint,
+};
+use crate::test_template::{CommandKind, success_mark};
+use crate::{Cluster, Plan, ext4_reruns, shrinking};
 
 const OUTPUT_FILE: &str = "output.log";
 /// How many words at each end of a long message distinguish its failure from others.
 const SIGNATURE_WORDS: usize = 8;
+const MAX_LISTED_STALLS: usize = 8;
+const MAX_STALL: Nanos = Nanos::from_secs(1 << 20);
 
 impl Subject for Cluster {
     type Schedule = Plan;
@@ -55,8 +59,21 @@ impl Subject for Cluster {
         let mut limits = Limits::default();
         // The watchdog and the budget of steps end a run long before.
         limits.hang_after = Duration::from_secs(3600);
-        limits.shrink = ShrinkLimits { reruns: 60, steps: 1_500_000, time: None };
+        limits.shrink = ShrinkLimits { reruns: 100, steps: 1_500_000, time: None };
         limits
+    }
+
+    /// Maelstrom's figures are those of whole runs.
+    fn is_guided(&self) -> bool {
+        !self.speaks_maelstrom()
+    }
+
+    fn fork(&self, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
+        self.fork_plan(parent, fork, seed)
+    }
+
+    fn coverage(&self, program: &str, is_reached: &dyn Fn(u64) -> bool) -> Option<Coverage> {
+        coverage_of(program.as_ref(), is_reached)
     }
 }
 
@@ -81,6 +98,11 @@ impl Schedule for Plan {
                 .push((OUTPUT_FILE.to_owned(), self.merged_output(&outcome.trace).into_bytes()));
         }
         Ok(outcome)
+    }
+
+    fn explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, String> {
+        self.check()?;
+        Ok(simulate_from_checkpoint(self, Some(common))?.outcome)
     }
 
     fn faults(&self) -> &[ScheduledFault] {
@@ -111,7 +133,20 @@ impl Schedule for Plan {
         let faults = self.world.faults.iter().map(|fault| (fault.at, fault.to_string()));
         let actions =
             self.actions.iter().map(|action| (action.at, format!("at {}: {action}", action.at)));
-        let mut entries: Vec<_> = faults.chain(actions).collect();
+        let hidden = self.stalls.len().saturating_sub(MAX_LISTED_STALLS);
+        let stalls =
+            self.stalls[hidden..].iter().map(|it| (it.from, format!("from {} on: {it}", it.from)));
+        let earlier = self.stalls[..hidden]
+            .last()
+            .map(|it| (it.from, format!("until {}: {hidden} more stalls", it.from)));
+        let lives = self
+            .branches
+            .iter()
+            .filter(|it| it.think != self.clients.think && self.clients.has_history());
+        let lives = lives
+            .map(|it| (it.at, format!("from {} on: clients pause for up to {}", it.at, it.think)));
+        let mut entries: Vec<_> =
+            faults.chain(actions).chain(earlier).chain(stalls).chain(lives).collect();
         entries.sort_by_key(|(at, _)| *at);
         let built_in = self.maelstrom.as_ref().map_or(0, |it| it.concurrency as usize);
         let (clients, time) = (self.clients.running.len() + built_in, self.world.fault_time);
@@ -137,58 +172,25 @@ impl Schedule for Plan {
         self.with_names(text)
     }
 
-    /// Any change alters all that happens after it. So the end goes first, which also makes each
-    /// attempt cheaper.
     fn shrink(shrinker: &mut Shrinker<Plan>) {
-        // A correct system would be unavailable too, in a run that is short enough.
-        if shrinker.failure.violation == UNAVAILABLE {
-            return shrinker.remove_faults();
-        }
-        // A command or a final read may fail only because the cluster has not settled.
-        let is_eventual = shrinker.best.maelstrom_workload().is_some_and(Workload::has_final_reads);
-        if shrinker.failure.kind == FailureKind::History && !is_eventual {
-            shrinker.attempt_with(|plan| plan.settle = Nanos::ZERO);
-        }
-        cut_end(shrinker);
-        shrinker.remove_faults();
-        shrinker.remove_from(|plan| &mut plan.actions);
-        for _ in 0..2 {
-            while shrinker.attempt_with(Plan::halve_lead) {}
-            cut_end(shrinker);
-            shrinker.remove_from(Plan::faults_mut);
-        }
-        // Commands of the user's own may count on each other.
-        if shrinker.best.clients.has_history() {
-            shrinker.remove_from(|plan| &mut plan.clients.running);
-        }
-        for path in shrinker.best.clients.template.clone() {
-            shrinker.attempt_with(|plan| leave_out(&mut plan.clients.template, &path));
-        }
-        shrinker.simplify(&[
-            |plan| plan.clients.parallel = plan.clients.parallel.min(1),
-            |plan| {
-                plan.world.nodes.iter_mut().for_each(|it| {
-                    *it = NodeConfig { has_disk: it.has_disk, ..NodeConfig::default() }
-                })
-            },
-            |plan| plan.scheduling.stall_ppm = 0,
-            |plan| {
-                (
-                    plan.world.network.loss_ppm,
-                    plan.world.network.tail_ppm,
-                    plan.world.network.reorder_ppm,
-                ) = (0, 0, 0)
-            },
-            |plan| plan.clients.keys = 1,
-        ]);
-        shrinker.shorten_faults();
+        shrinking::shrink(shrinker);
+        drop_checkpoints();
+    }
+
+    fn run_candidate(self: &Arc<Self>, _: &Failure) -> Result<Outcome, String> {
+        self.check()?;
+        Ok(simulate_from_checkpoint(self, None)?.outcome)
     }
 
     fn without_one_entry(&self) -> impl Iterator<Item = (String, Plan)> {
-        (0..self.actions.len()).rev().map(|at| {
+        let without_action = (0..self.actions.len()).rev().map(|at| {
             let mut less = self.clone();
             (self.with_names(&less.actions.remove(at).to_string()), less)
-        })
+        });
+        without_action.chain((0..self.stalls.len()).rev().map(|at| {
+            let mut less = self.clone();
+            (self.with_names(&less.stalls.remove(at).to_string()), less)
+        }))
     }
 
     fn try_variants(
@@ -223,41 +225,7 @@ impl Schedule for Plan {
     }
 }
 
-/// Ends the faults as early as the failure allows.
-fn cut_end(shrinker: &mut Shrinker<Plan>) {
-    let (mut too_short, mut enough) = (0_u64, shrinker.best.world.fault_time.as_millis());
-    for _ in 0..4 {
-        let middle = too_short.midpoint(enough).max(1);
-        match shrinker.attempt_with(|plan| plan.end_after(Nanos::from_millis(middle))) {
-            true => enough = middle,
-            false => too_short = middle,
-        }
-    }
-}
-
 impl Plan {
-    fn end_after(&mut self, time: Nanos) {
-        self.world.fault_time = time;
-        self.world.faults.retain(|fault| fault.at < WorldTime::ZERO + time);
-        self.actions.retain(|action| action.at < WorldTime::ZERO + time);
-    }
-
-    /// Leaves out half of the time before the first fault, if that is worth a run.
-    fn halve_lead(&mut self) {
-        let times = self
-            .world
-            .faults
-            .iter_mut()
-            .map(|fault| &mut fault.at)
-            .chain(self.actions.iter_mut().map(|it| &mut it.at));
-        let times: Vec<&mut WorldTime> = times.collect();
-        let cut = times.iter().map(|at| at.as_nanos() / 2).min().unwrap_or(0);
-        if cut > self.world.fault_time.as_nanos() / 10 {
-            times.into_iter().for_each(|at| *at = WorldTime::from_nanos(at.as_nanos() - cut));
-            self.world.fault_time = self.world.fault_time.saturating_sub(Nanos::from_nanos(cut));
-        }
-    }
-
     /// Runs up to a time of the trace, and leaves each node's data directory and a core file of
     /// each of its processes in a folder of its name below `folder`. Returns each program with its
     /// core file.
@@ -270,7 +238,8 @@ impl Plan {
         folder: &Path,
     ) -> Result<(Outcome, Vec<(PathBuf, PathBuf)>), String> {
         self.check()?;
-        let mut run = simulate(self, Options { is_traced: true, until: Some((time, folder)) })?;
+        let options = Options { is_traced: true, until: Some((time, folder.to_owned())) };
+        let mut run = simulate(&Arc::new(self.clone()), options)?;
         run.outcome
             .files
             .push((OUTPUT_FILE.to_owned(), self.merged_output(&run.outcome.trace).into_bytes()));
@@ -331,6 +300,29 @@ impl Plan {
                 || matches!(fault, Fault::SlowDisk { factor: 0, .. })
         };
         self.world.config(0).check().or_else(|error| mistake(&error.to_string()))?;
+        for branch in &self.branches {
+            let (network, disk) = (branch.network.clone(), branch.disk.clone());
+            WorldConfig { network, disk, ..self.world.config(0) }
+                .check()
+                .or_else(|error| mistake(&error.to_string()))?;
+            if branch.scheduling.slice == 0
+                || branch.operations.is_empty() != self.clients.operations.is_empty()
+            {
+                return mistake(&format!(
+                    "the branch at {} lacks its slice or its operations",
+                    branch.at
+                ));
+            }
+        }
+        let drawn = self
+            .branches
+            .iter()
+            .flat_map(|it| it.preemption)
+            .chain(self.preemption)
+            .map(|it| it.longest);
+        if drawn.chain(self.stalls.iter().map(|it| it.lasts)).any(|lasts| lasts > MAX_STALL) {
+            return mistake(&format!("a stall is longer than {MAX_STALL}"));
+        }
         if !self.directory.is_dir() {
             Err(format!(
                 "there is no folder {}, in which the commands start; name the folder of the cluster \

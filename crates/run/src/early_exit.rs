@@ -37,13 +37,16 @@ pub(crate) enum EarlyExit {
     ForbiddenOutput(String),
     MalformedMessage(String),
     Storm(String),
+    Deadlock(String),
+    /// The run passes, but has tested nothing, for this reason.
+    Void(&'static str),
     /// The run says nothing about the system: a command is wrong, or does what is not simulated.
     CannotRun(String),
 }
 
 impl EarlyExit {
     /// The error is why the plan cannot be run.
-    pub(crate) fn into_failure(self) -> Result<Failure, String> {
+    pub(crate) fn into_failure(self) -> Result<Option<Failure>, String> {
         let (kind, violation, statement, message) = match self {
             EarlyExit::NodeEnded(text) => (
                 FailureKind::Panic,
@@ -78,10 +81,14 @@ impl EarlyExit {
                 "nodes keep Maelstrom's protocol",
                 text,
             ),
-            EarlyExit::Storm(text) => return Ok(Failure::of_storm(text)),
+            EarlyExit::Deadlock(text) => {
+                (FailureKind::Liveness, "Deadlock", "a thread that waits for a lock gets it", text)
+            }
+            EarlyExit::Storm(text) => return Ok(Some(Failure::of_storm(text))),
+            EarlyExit::Void(_) => return Ok(None),
             EarlyExit::CannotRun(text) => return Err(text),
         };
-        Ok(Failure::new(kind, violation, statement, message))
+        Ok(Some(Failure::new(kind, violation, statement, message)))
     }
 }
 

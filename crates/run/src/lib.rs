@@ -12,6 +12,7 @@
 //! | `supervisor` | runs one thread at a time, and answers its system calls from the kernel |
 //! | `kernel` | processes, clocks, disks and a network, as plain data |
 //! | `tracee` | holds the real threads, by ptrace and seccomp |
+//! | `binary` | the functions, instructions and symbols of programs and libraries |
 #![allow(
     clippy::disallowed_methods,
     clippy::disallowed_types,
@@ -31,8 +32,11 @@ mod machine_settings;
 mod maelstrom;
 mod plan;
 mod project_folder;
+mod shrinking;
 mod test_template;
 
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod binary;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod kernel;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]

@@ -1,6 +1,8 @@
 //! Settings of the simulated machines that a cluster file or a plan gives.
 
-use quorate_engine::Nanos;
+use std::fmt;
+
+use quorate_engine::{Nanos, NodeId, WorldTime};
 use serde::{Deserialize, Serialize};
 
 /// The effect of a power loss on the names and lengths of files.
@@ -87,4 +89,56 @@ pub(crate) struct Scheduling {
     /// In how many of a million steps a thread loses its turn at one of its next readings of the
     /// clock.
     pub(crate) preempt_ppm: u32,
+    /// Whether the thread with the highest priority runs, and not a random one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_priorities: bool,
+}
+
+/// How a run draws its stalls at breakpoints.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Preemption {
+    #[serde(rename = "longest_stall_ns")]
+    pub(crate) longest: Nanos,
+    /// How long one sample of places lasts in a system that does little.
+    #[serde(rename = "epoch_ns")]
+    pub(crate) epoch: Nanos,
+}
+
+/// The first thread of a machine that reaches a place, from a time on, stands still there.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Stall {
+    #[serde(rename = "from_ns")]
+    pub(crate) from: WorldTime,
+    pub(crate) node: NodeId,
+    /// The name of a program or library, and the offset of an instruction in that file. The thread
+    /// stalls after it.
+    pub(crate) program: String,
+    pub(crate) offset: u32,
+    /// The thread stalls before this system call instead, if that instruction leads to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) call: Option<String>,
+    /// How often threads pass the place first.
+    pub(crate) skips: u32,
+    #[serde(rename = "lasts_ns")]
+    pub(crate) lasts: Nanos,
+    /// Whether it ends the stalls of the machine's other threads.
+    pub(crate) hands_over: bool,
+    /// The place in words, for people.
+    #[serde(default)]
+    pub(crate) place: String,
+}
+
+impl Stall {
+    /// Its name among the kinds of faults.
+    pub(crate) const KIND: &str = "stall";
+}
+
+impl fmt::Display for Stall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let call = self.call.as_ref().map(|call| format!("before {call} ")).unwrap_or_default();
+        write!(f, "a thread of {} stalls for {} {call}in {}", self.node, self.lasts, self.place)?;
+        f.write_str(if self.hands_over { ", and the others go on" } else { "" })
+    }
 }

@@ -6,13 +6,13 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use quorate_engine::nemesis::WorldPlan;
-use quorate_engine::{Nanos, NodeId, Seed, WorldTime};
+use quorate_engine::{DiskConfig, Nanos, NetworkConfig, NodeId, Seed, WorldTime};
 use quorate_history::{Consistency, Model};
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::command_placeholders::Machine;
 use crate::machine_settings::{
-    FileSystem, Scheduling, User, default_disk_bytes, default_memory_bytes,
+    FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes, default_memory_bytes,
 };
 use crate::maelstrom::{ClientWorkload, MaelstromPlan, Workload};
 
@@ -66,6 +66,9 @@ pub struct Plan {
     pub(crate) variables: BTreeMap<String, String>,
     pub(crate) machines: Machines,
     pub(crate) scheduling: Scheduling,
+    /// How stalls are drawn, beside those of the list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) preemption: Option<Preemption>,
     #[serde(rename = "node")]
     pub(crate) nodes: Vec<NodePlan>,
     pub(crate) clients: ClientsPlan,
@@ -73,7 +76,53 @@ pub struct Plan {
     pub(crate) maelstrom: Option<MaelstromPlan>,
     #[serde(default, rename = "action", skip_serializing_if = "Vec::is_empty")]
     pub(crate) actions: Vec<ScheduledAction>,
+    #[serde(default, rename = "stall", skip_serializing_if = "Vec::is_empty")]
+    pub(crate) stalls: Vec<Stall>,
+    #[serde(default, rename = "branch", skip_serializing_if = "Vec::is_empty")]
+    pub(crate) branches: Vec<Branch>,
     pub(crate) world: WorldPlan,
+}
+
+/// From a time on, a run has the draws and the settings of another seed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Branch {
+    #[serde(rename = "at_ns")]
+    pub(crate) at: WorldTime,
+    pub(crate) seed: Seed,
+    /// The faults end early after this many steps of the branch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) steps: Option<u64>,
+    #[serde(rename = "think_ns")]
+    pub(crate) think: Nanos,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) operations: Vec<String>,
+    /// The clients start again with this command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) command: Option<String>,
+    pub(crate) scheduling: Scheduling,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) preemption: Option<Preemption>,
+    pub(crate) network: NetworkConfig,
+    pub(crate) disk: DiskConfig,
+}
+
+impl Branch {
+    /// The branch with the settings of a plan.
+    pub(crate) fn of(plan: &Plan, at: WorldTime) -> Branch {
+        Branch {
+            at,
+            seed: plan.seed,
+            steps: None,
+            think: plan.clients.think,
+            operations: plan.clients.operations.clone(),
+            command: None,
+            scheduling: plan.scheduling,
+            preemption: plan.preemption,
+            network: plan.world.network.clone(),
+            disk: plan.world.disk.clone(),
+        }
+    }
 }
 
 /// TOML has no way to write a path that is not UTF-8.
@@ -290,6 +339,40 @@ impl Plan {
     /// will differ from the recorded one.
     pub fn is_of_older_kernel(&self) -> bool {
         self.kernel < KERNEL_REVISION
+    }
+
+    /// Leaves out all that comes from a time on.
+    pub(crate) fn end_after(&mut self, time: Nanos) {
+        let end = WorldTime::ZERO + time;
+        self.world.fault_time = time;
+        self.world.faults.retain(|fault| fault.at < end);
+        self.actions.retain(|action| action.at < end);
+        self.stalls.retain(|stall| stall.from < end);
+        self.branches.retain(|branch| branch.at < end);
+        self.preemption.take_if(|_| time == Nanos::ZERO);
+    }
+
+    /// The part that decides how the run goes until its faults begin.
+    pub(crate) fn start(&self) -> Plan {
+        let mut start = self.clone();
+        start.end_after(Nanos::ZERO);
+        (start.seed, start.settle, start.clients.floor) = (Seed(0), Nanos::ZERO, 0);
+        start
+    }
+
+    /// Whether two plans with the same start have the same entries before a time.
+    pub(crate) fn agrees_until(&self, other: &Plan, end: WorldTime) -> bool {
+        fn agree<T: PartialEq>(lists: [&[T]; 2], is_before: impl Fn(&T) -> bool) -> bool {
+            let [one, other] =
+                lists.map(|list| list.iter().enumerate().filter(|it| is_before(it.1)));
+            one.eq(other)
+        }
+        WorldTime::ZERO + self.world.fault_time.min(other.world.fault_time) >= end
+            && (self.preemption == other.preemption || end == WorldTime::ZERO)
+            && agree([&self.branches, &other.branches], |it| it.at < end)
+            && agree([&self.world.faults, &other.world.faults], |it| it.at < end)
+            && agree([&self.actions, &other.actions], |it| it.at < end)
+            && agree([&self.stalls, &other.stalls], |it| it.from < end)
     }
 
     /// The clients' machines come after those of the nodes.

@@ -1,20 +1,30 @@
 //! Stands in for the simulation on systems that it does not support.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use quorate_engine::WorldTime;
-use quorate_engine::campaign::Outcome;
+use quorate_engine::campaign::{Coverage, Outcome};
+use quorate_engine::{Nanos, WorldTime};
 
 use crate::Plan;
+use crate::machine_settings::Stall;
 
-pub(crate) struct Options<'a> {
+pub(crate) struct Options {
     pub(crate) is_traced: bool,
-    pub(crate) until: Option<(WorldTime, &'a Path)>,
+    pub(crate) until: Option<(WorldTime, PathBuf)>,
 }
 
 pub(crate) struct Run {
     pub(crate) outcome: Outcome,
     pub(crate) core_files: Vec<(PathBuf, PathBuf)>,
+    pub(crate) fault_time: Nanos,
+}
+
+impl Run {
+    pub(crate) fn stalls(&self) -> Vec<Stall> {
+        Vec::new()
+    }
 }
 
 fn reason() -> String {
@@ -33,6 +43,19 @@ pub fn check_machine() -> Result<(), String> {
     Err(reason())
 }
 
-pub(crate) fn simulate(_plan: &Plan, _options: Options<'_>) -> Result<Run, String> {
+pub(crate) fn simulate(_: &Arc<Plan>, _: Options) -> Result<Run, String> {
     Err(reason())
+}
+
+pub(crate) fn simulate_from_checkpoint(
+    _: &Arc<Plan>,
+    _: Option<BTreeSet<u64>>,
+) -> Result<Run, String> {
+    Err(reason())
+}
+
+pub(crate) fn drop_checkpoints() {}
+
+pub(crate) fn coverage_of(_: &Path, _: &dyn Fn(u64) -> bool) -> Option<Coverage> {
+    None
 }

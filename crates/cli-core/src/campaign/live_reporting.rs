@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use quorate_history::user_text::shell_path;
 use quorate_sim::engine::campaign::{
-    CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Schedule, ShrinkLimits,
-    Subject, investigate,
+    CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Schedule, Searches,
+    ShrinkLimits, Subject, investigate,
 };
 use quorate_sim::engine::stopwatch::{Stopwatch, process_time};
 
+use super::searches;
 use crate::build_info;
 use crate::error::Error;
 use crate::exit_codes::Exit;
@@ -32,6 +33,7 @@ pub(crate) struct Campaign<S> {
     pub(crate) options: CampaignOptions<S>,
     /// The results so far.
     pub(crate) report: Report,
+    pub(crate) searches: Searches,
     /// The output directory.
     pub(crate) out: PathBuf,
     /// The `campaign.json` with the saved progress, once it exists.
@@ -167,6 +169,8 @@ impl<'a, S: Subject> Observer<'a, S> {
         let seeds = runs.clone().fold(0, |sum: u64, runs| sum.saturating_add(runs.seeds));
         let events = runs.fold(0, |sum: u64, runs| sum.saturating_add(runs.events));
         let mut message = format!("{}, {} events", plural(seeds, "schedule"), count(events));
+        message
+            .extend(self.campaign.searches.read(searches::discoveries).map(|it| format!(", {it}")));
         if report.failed() > 0 {
             message += &format!(", {}", plural(report.failed(), "failure"));
         }
@@ -246,6 +250,7 @@ impl<'a, S: Subject> Observer<'a, S> {
         let Campaign { plan, out, .. } = self.campaign;
         let mut record = Record::new(build_info::current(), plan.clone(), report.clone());
         record.report.set_processor_time(self.processor_time());
+        record.searches = self.campaign.searches.read(Clone::clone);
         let record = record.of_subject(S::Schedule::SUBJECT);
         match &self.file {
             Some(file) => record.write(file)?,

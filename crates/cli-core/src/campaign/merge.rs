@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use quorate_history::user_text::shell_path;
 use quorate_sim::campaign::{Ended, MergeError, Merged, Overlap, Record, merge, uneven_shards};
 
-use super::summary;
+use super::{searches, summary};
 use crate::error::Error;
 use crate::exit_codes::Exit;
 use crate::output::Output;
@@ -58,7 +58,9 @@ pub(crate) fn run(paths: &[PathBuf], is_verbose: bool, output: &Output) -> Resul
         explain_missing_shards(paths, &files, &records, output);
     }
     summary::failed_runs(&report, output);
-    summary::show(&report, None, is_verbose, output);
+    let mut learnt = searches::ByScenario::new();
+    records.iter().for_each(|record| searches::add(&mut learnt, &record.searches));
+    summary::show(&report, &learnt, None, is_verbose, output);
     Ok(Exit::of_campaign(&report))
 }
 

@@ -3,6 +3,7 @@
 
 mod live_reporting;
 mod merge;
+mod searches;
 mod summary;
 mod tables;
 
@@ -18,7 +19,8 @@ use std::time::Duration;
 use clap::Args;
 use quorate_sim::Seed;
 use quorate_sim::engine::campaign::{
-    self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Shard, ShardError, Subject,
+    self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Searches, Shard,
+    ShardError, Subject,
 };
 
 use self::live_reporting::{Campaign, Observer};
@@ -135,13 +137,46 @@ pub fn run_and_show<S: Subject + 'static>(
     show: &dyn Fn(&Report) -> Result<(), Error>,
     output: &Output,
 ) -> Result<Exit, Error> {
+    let extras = Extras { repeated, show, pool: &[] };
+    run_with(names, default_seeds, find, args, extras, output)
+}
+
+/// Like [`run`], and the search begins with what the campaigns at the paths of `pool` have learnt.
+pub fn run_pooled<S: Subject + 'static>(
+    names: Vec<String>,
+    default_seeds: u64,
+    find: Finder<'_, S>,
+    args: &CampaignArgs,
+    repeated: &str,
+    pool: &[PathBuf],
+    output: &Output,
+) -> Result<Exit, Error> {
+    run_with(names, default_seeds, find, args, Extras { repeated, show: &|_| Ok(()), pool }, output)
+}
+
+#[derive(Clone, Copy)]
+struct Extras<'a> {
+    repeated: &'a str,
+    show: &'a dyn Fn(&Report) -> Result<(), Error>,
+    pool: &'a [PathBuf],
+}
+
+fn run_with<S: Subject + 'static>(
+    names: Vec<String>,
+    default_seeds: u64,
+    find: Finder<'_, S>,
+    args: &CampaignArgs,
+    Extras { repeated, show, pool }: Extras<'_>,
+    output: &Output,
+) -> Result<Exit, Error> {
     if !args.merge.is_empty() {
         return merge::run(&args.merge, args.verbose, output);
     }
-    let campaign = match &args.resume {
+    let mut campaign = match &args.resume {
         Some(path) => resume(path, find, args)?,
         None => begin(names, default_seeds, find, args)?,
     };
+    campaign.searches = searches::pooled(&campaign.searches, &campaign.report, pool)?;
     Record::try_directory(&campaign.out).map_err(|error| {
         let what = format!("{}: cannot write to this directory: {error}", campaign.out.display());
         Error::with_remedy(what, "name another directory with --out")
@@ -165,7 +200,8 @@ pub fn run_and_show<S: Subject + 'static>(
     let mut report = campaign.report.clone();
     observer.begin(&report);
     let on_run = &mut |report: &mut _, failed| observer.on_run(report, failed);
-    let ran = campaign::try_resume(&mut report, &campaign.options, interrupt.flag(), on_run);
+    let Campaign { searches, options, .. } = &campaign;
+    let ran = campaign::try_search(&mut report, searches, options, interrupt.flag(), on_run);
     if let (Err(error), 0) = (&ran, report.total().seeds) {
         return Err(Error::of_sentence(error));
     }
@@ -177,7 +213,8 @@ pub fn run_and_show<S: Subject + 'static>(
     }
     ran.map_err(|error| Error::of_sentence(&error))?;
     show(&report)?;
-    summary::show(&report, resume.as_deref(), args.verbose, output);
+    searches
+        .read(|searches| summary::show(&report, searches, resume.as_deref(), args.verbose, output));
     Ok(Exit::of_campaign(&report).and(written))
 }
 
@@ -205,6 +242,7 @@ fn begin<S: Subject>(
         options(&plan, find, from, args.shard.unwrap_or(Shard::WHOLE), args.jobs, &args.out)?;
     Ok(Campaign {
         report: Report::new(&options),
+        searches: Searches::default(),
         plan,
         options,
         out: args.out.clone(),
@@ -227,7 +265,7 @@ fn resume<S: Subject>(
         let what = format!("{name}: the campaign was started by 'quorate {}'", record.subject());
         return Err(Error::with_remedy(what, "resume it with that command"));
     }
-    let Record { program: theirs, mut plan, report, .. } = record;
+    let Record { program: theirs, mut plan, report, searches, .. } = record;
     if theirs != build_info::current() {
         let what = format!(
             "{name}: the campaign was started by quorate at commit {theirs}, this is {}",
@@ -252,8 +290,8 @@ fn resume<S: Subject>(
         let what = format!("{scenario}: the scenario has changed since {name} was written");
         return Err(Error::with_remedy(what, "restore the file, or begin a new campaign"));
     }
-    let shrink_time = args.shrink_for;
-    Ok(Campaign { plan, options, report, out, file: Some(file), saves_at_start: true, shrink_time })
+    let (shrink_time, searches, file) = (args.shrink_for, searches.into(), Some(file));
+    Ok(Campaign { plan, options, report, searches, out, file, saves_at_start: true, shrink_time })
 }
 
 fn options<S: Subject>(

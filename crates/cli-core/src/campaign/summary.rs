@@ -3,12 +3,13 @@
 
 use std::fmt::Write;
 
-use quorate_history::user_text::shell_path;
+use quorate_history::user_text::{printable, shell_path};
 use quorate_judge::text::wrapped;
 use quorate_sim::campaign::{Ended, Finding, Report, Shard, Shortcoming, Tally};
-use quorate_sim::engine::campaign::{ANSWERED, NO_CHECK, STAYED_DOWN};
+use quorate_sim::engine::campaign::{ANSWERED, CHECKPOINT_DIFFERED, NO_CHECK, STAYED_DOWN};
 use quorate_sim::engine::trace::excerpt;
 
+use super::searches::{self, ByScenario};
 use super::tables;
 use crate::exit_codes::shortcomings;
 use crate::flag_value_parsers::{RoundedNanos, count, plural};
@@ -36,19 +37,36 @@ pub(crate) fn failed_runs(report: &Report, output: &Output) {
 }
 
 /// Prints the summary at the end of a campaign. `resume` is the command that continues it.
-pub(crate) fn show(report: &Report, resume: Option<&str>, is_verbose: bool, output: &Output) {
+pub(crate) fn show(
+    report: &Report,
+    searches: &ByScenario,
+    resume: Option<&str>,
+    is_verbose: bool,
+    output: &Output,
+) {
     if output.is_json() {
-        return output.json(&report.to_json());
+        let mut line = report.to_json();
+        if !searches.is_empty() {
+            line["search"] = searches::to_json(searches);
+        }
+        return output.json(&line);
     }
     let paint = output.paint();
     let tables = if is_verbose { tables::format(report, paint) } else { String::new() };
-    output.data(tables + &format(report, resume, is_verbose, paint));
+    output.data(tables + &format(report, searches, resume, is_verbose, paint));
 }
 
-fn format(report: &Report, resume: Option<&str>, is_verbose: bool, paint: Paint) -> String {
+fn format(
+    report: &Report,
+    searches: &ByScenario,
+    resume: Option<&str>,
+    is_verbose: bool,
+    paint: Paint,
+) -> String {
     let mut summary =
         Summary { report, total: report.total(), is_verbose, paint, lines: Vec::new() };
     summary.add_runs();
+    summary.add_search(searches);
     summary.add_missing();
     summary.add_failures();
     summary.add_next_steps(resume);
@@ -96,6 +114,19 @@ impl Summary<'_> {
         let mut lines = wrapped(&work, WIDTH - LABEL_WIDTH);
         lines.push(time);
         self.add("ran", Paint::bold, lines);
+    }
+
+    fn add_search(&mut self, searches: &ByScenario) {
+        let texts = [searches::coverage(searches), searches::discoveries(searches)];
+        let lines = texts.iter().flatten().flat_map(|text| self.abridged(&printable(text), 1));
+        self.add("covered", Paint::bold, lines.filter(|_| self.total.seeds > 1).collect());
+        if let Some(runs) = self.total.runs_with.get(CHECKPOINT_DIFFERED) {
+            let text = format!(
+                "{} went otherwise from a checkpoint, and counted as from the start",
+                plural(*runs, "run")
+            );
+            self.add("warning", Paint::yellow, vec![text]);
+        }
     }
 
     /// Adds the required marks that no run has reached, and why the campaign tested too little.

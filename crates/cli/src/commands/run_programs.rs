@@ -1,6 +1,6 @@
 //! `quorate run`: campaigns of unchanged programs.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_cli_core::campaign::{self, CampaignArgs};
@@ -43,6 +43,10 @@ pub(crate) struct RunArgs {
     /// Give a placeholder of the table 'vary' this value in all runs; give it again with --resume
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting, conflicts_with = "merge")]
     set: Vec<(String, String)>,
+    /// Let the search begin with what the campaign in DIR has learnt, such as another shard; may be
+    /// given several times
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["merge", "seed"])]
+    pool: Vec<PathBuf>,
     #[command(flatten)]
     campaign: CampaignArgs,
 }
@@ -81,7 +85,8 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     };
     let words = args.set.iter().map(|(name, value)| shell_word(format!("{name}={value}")));
     let repeated = words.fold(String::new(), |text, word| text + " --set " + &word);
-    campaign::run(args.clusters.clone(), DEFAULT_SEEDS, &find, &args.campaign, &repeated, output)
+    let RunArgs { clusters, campaign, pool, .. } = args;
+    campaign::run_pooled(clusters.clone(), DEFAULT_SEEDS, &find, campaign, &repeated, pool, output)
 }
 
 /// Whether a file is a cluster file rather than a scenario.

@@ -4,13 +4,16 @@
 //! began the campaign counts the [`Outcome`]s in the order of the seeds, so a report does not
 //! depend on the number of threads. A [`Report`] holds a campaign's whole state: a campaign can be
 //! [resumed](resume) from its [`Record`], and several reports can be [merged](merge()).
+//! For a [guided](Subject::is_guided) subject, a [`Search`] chooses the runs.
 //! [`investigate`] shrinks a failure and writes its folder. [`until_failure`] is the shortcut for
 //! tests.
 
 mod blame;
+mod corpus;
 mod failure;
 mod failure_files;
 mod failure_report;
+mod features;
 mod merge;
 mod nondeterminism;
 mod outcome;
@@ -18,11 +21,13 @@ mod report;
 pub mod repro;
 mod resume_file;
 mod run_tally;
+mod search;
 mod seed_queue;
 mod shard;
 mod shrink;
 mod signature;
 mod subject_traits;
+mod task;
 mod workers;
 
 use std::io::{self, Write as _};
@@ -34,25 +39,28 @@ use std::{process, thread};
 
 use quorate_history::user_text::printable;
 
-use crate::stopwatch::{CpuStopwatch, Stopwatch};
-use crate::{NoiseSeed, Seed, Stream};
+use crate::Seed;
+use crate::stopwatch::Stopwatch;
 
 pub use failure::{Failure, FailureKind};
 pub use failure_files::{Artifacts, investigate, write};
 pub use failure_report::{Failed, FailureReport, Found, Happening, Size};
+pub use features::{Coverage, Feature, FeatureKind, Fork, MAX_VALUES, Moment};
 pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use outcome::{
-    ANSWERED, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, RunOptions, STAYED_DOWN, UNDECIDED,
-    owned_names,
+    ANSWERED, CHECKPOINT_DIFFERED, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, RunOptions,
+    STAYED_DOWN, UNDECIDED, owned_names,
 };
 pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};
 pub use repro::{Expected, Program};
 pub use resume_file::{Plan, Record, RecordError};
 pub use run_tally::Tally;
+pub use search::{Search, Searches};
 use seed_queue::{Order, Queue, Task};
 pub use shard::{Shard, ShardError};
 pub use shrink::{ShrinkLimits, Shrinker, Shrunk, shrink};
 pub use subject_traits::{Limits, Schedule, Subject};
+use task::{Counted, run_task, schedule_of};
 use workers::{Spawn, Workers};
 
 /// [`until_failure`] prints its progress each time this many seconds have passed.
@@ -167,14 +175,31 @@ pub fn resume<S: Subject + 'static>(
 ///
 /// # Errors
 /// The seed that could not be run, and [why](Schedule::run). The report has the runs before it.
-#[expect(clippy::disallowed_methods, reason = "only the campaign starts threads")]
 pub fn try_resume<S: Subject + 'static>(
     report: &mut Report,
     options: &CampaignOptions<S>,
     stop: &AtomicBool,
     observer: Observer<'_, S::Schedule>,
 ) -> Result<(), String> {
-    run_batches(report, options, stop, observer, &|work| drop(thread::spawn(work))).map(drop)
+    try_search(report, &Searches::default(), options, stop, observer)
+}
+
+/// Like [`try_resume`], with what earlier searches have learnt. The campaign adds to that.
+///
+/// # Errors
+/// Like [`try_resume`].
+#[expect(clippy::disallowed_methods, reason = "only the campaign starts threads")]
+pub fn try_search<S: Subject + 'static>(
+    report: &mut Report,
+    searches: &Searches,
+    options: &CampaignOptions<S>,
+    stop: &AtomicBool,
+    observer: Observer<'_, S::Schedule>,
+) -> Result<(), String> {
+    let spawn = |work| drop(thread::spawn(work));
+    let ran = run_batches(report, searches, options, stop, observer, &spawn);
+    options.batches.iter().for_each(|batch| searches.end(&*batch.scenario));
+    ran.map(drop)
 }
 
 /// Runs seeds on all processors until one fails, and begins none after `within`. A hanging run ends
@@ -212,7 +237,8 @@ pub fn until_failure<S: Subject>(
     };
     thread::scope(|scope| {
         let (stop, spawn) = (AtomicBool::new(false), |work| drop(scope.spawn(work)));
-        let ended = run_batches(&mut report, &options, &stop, &mut observer, &spawn);
+        let ended =
+            run_batches(&mut report, &Searches::default(), &options, &stop, &mut observer, &spawn);
         if !ended.unwrap_or_else(|error| panic!("{error}")) {
             for finding @ Finding { scenario, seed, violation, .. } in &report.failures {
                 let failure = finding.failure();
@@ -229,6 +255,7 @@ pub fn until_failure<S: Subject>(
 /// Returns whether all runs that were begun have ended.
 fn run_batches<'a, S: Subject + 'a>(
     report: &mut Report,
+    searches: &Searches,
     options: &CampaignOptions<S>,
     stop: &AtomicBool,
     observer: Observer<'_, S::Schedule>,
@@ -249,11 +276,15 @@ fn run_batches<'a, S: Subject + 'a>(
     let is_complete = |report: &Report| options.queue(report).left() == Some(0);
     let (is_time, is_stopped) =
         (move || !wall.is_over(time_limit), || stop.load(Ordering::Relaxed));
+    let seed_of = |index| options.shard.seed(options.from, index);
+    for (subject, scenario) in subjects.iter().zip(&report.scenarios) {
+        searches.begin(&**subject, scenario.runs.seeds, seed_of);
+    }
     report.ended = Ended::Stopped;
     let mut hangs = false;
     while !is_full(report) && !hangs && !is_complete(report) && is_time() && !is_stopped() {
-        let shared = subjects.clone();
-        let run = move |task: Task| (task, run_task(&*shared[task.batch], task.seed));
+        let shared = (subjects.clone(), searches.clone());
+        let run = move |task: Task| (task, run_task(&*shared.0[task.batch], &shared.1, task));
         let mut workers = Workers::start(options.queue(report), options.jobs, spawn, is_time, run);
         // Runs after the last failure that counts are left out: their number depends on the
         // threads.
@@ -262,7 +293,7 @@ fn run_batches<'a, S: Subject + 'a>(
             && let Some((task, result)) = workers.next(stop, &hang_after)
         {
             let subject = &subjects[task.batch];
-            let (tally, failure) = match result {
+            let Counted { tally, failure, observed } = match result {
                 Ok(run) => run,
                 Err(error) => {
                     workers.finish(&hang_after);
@@ -271,10 +302,12 @@ fn run_batches<'a, S: Subject + 'a>(
             };
             hangs = failure.as_ref().is_some_and(Failure::is_hang);
             report.count(task, &tally);
+            let lineage = searches.count(&**subject, observed, seed_of);
+            let schedule = || Arc::new(schedule_of(&**subject, lineage.as_ref(), task.seed));
             let failed =
                 failure.map(|it| match report.note(task, &it, S::Schedule::signature(&it)) {
                     Some(index) => Failed::Again(index),
-                    None => Failed::Anew(Found::new(Arc::new(subject.schedule(task.seed)), it)),
+                    None => Failed::Anew(Found::new(schedule(), it)),
                 });
             report.wall_ns = took();
             report.note_pace();
@@ -305,21 +338,6 @@ fn run_batches<'a, S: Subject + 'a>(
         Ended::TimeLimit
     };
     Ok(!hangs)
-}
-
-fn run_task(subject: &impl Subject, seed: Seed) -> Result<(Tally, Option<Failure>), String> {
-    let cpu = CpuStopwatch::start();
-    let schedule = Arc::new(subject.schedule(seed));
-    let outcome = schedule.run(RunOptions::default())?;
-    // The choice depends on the seed, so that shards make no difference, and on the name, so that
-    // the seeds differ from subject to subject.
-    let mut stream =
-        Stream::new(NoiseSeed(seed.0), &format!("campaign/twice/{}", subject.name()), 0, 0);
-    let one_in = subject.limits().twice_in;
-    let twice = outcome.failure.is_some() || one_in > 0 && stream.below(one_in) == 0;
-    let differs = if twice { nondeterminism::compare(&schedule, &outcome)? } else { None };
-    let failure = differs.or_else(|| outcome.failure.clone());
-    Ok((Tally::of(outcome, twice, failure.is_some(), cpu.elapsed()), failure))
 }
 
 #[cfg(test)]

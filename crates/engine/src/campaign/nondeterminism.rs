@@ -18,15 +18,11 @@ const SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// A report quotes at most this many characters of an event's field.
 const MAX_QUOTED_CHARS: usize = 200;
 
-/// Runs a schedule again; a difference is a failure.
-pub(super) fn compare<S: Schedule>(
-    schedule: &Arc<S>,
-    first: &Outcome,
-) -> Result<Option<Failure>, String> {
-    let second = schedule.run(RunOptions::default())?;
-    let [one, other] = [first, &second]
+/// Whether two runs of a schedule were the same.
+pub(super) fn are_equal(one: &Outcome, other: &Outcome) -> bool {
+    let [one, other] = [one, other]
         .map(|run| (run.trace_hash, &run.failure, run.history.as_ref().map(|it| it.events())));
-    Ok((one != other).then(|| explain(schedule, [one.1.as_ref(), other.1.as_ref()])))
+    one == other
 }
 
 /// The failure of a schedule whose runs differed, and ended with these failures.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_history::{EventKind, History, OperationId, Step};
 
-use super::Failure;
+use super::{Failure, Feature};
 use crate::trace::TraceEvent;
 use crate::{Nanos, System, TraceHash, World, WorldTime};
 
@@ -18,6 +18,9 @@ pub const NO_ANSWER: &str = "no operation was answered after the faults ended";
 pub const NO_CHECK: &str = "nothing was checked";
 /// The entry of [`Outcome::faults`] that counts the nodes which were down at the end of a run.
 pub const STAYED_DOWN: &str = "stayed_down";
+/// The entry of [`Outcome::faults`] for a run that went otherwise from a checkpoint than from the
+/// start.
+pub const CHECKPOINT_DIFFERED: &str = "checkpoint_differed";
 /// [`Outcome::empty`] of a run whose history the checker could not decide.
 pub const UNDECIDED: &str = "the history stayed undecided";
 
@@ -59,6 +62,12 @@ pub struct Outcome {
     pub took_effect: Vec<bool>,
     /// Further files for the folder of a traced run: the path within it, and the contents.
     pub files: Vec<(String, Vec<u8>)>,
+    /// What an [exploring](super::Schedule::explore) run did since its last fork, each thing once.
+    pub features: Vec<Feature>,
+    /// The programs whose code is among the features, for [`Subject::coverage`](super::Subject).
+    pub programs: Vec<String>,
+    /// Whether the run began at a checkpoint.
+    pub is_from_checkpoint: bool,
 }
 
 impl Outcome {

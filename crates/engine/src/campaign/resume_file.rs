@@ -3,6 +3,7 @@
 //! This module owns the format of these files and their names. Each campaign has a file of its own;
 //! the first in a directory is `campaign.json`, the next `campaign-2.json`.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::repro::{default_subject, is_default_subject};
-use super::{Program, Report};
+use super::{Program, Report, Search};
 use crate::files;
 
 /// The value of the field `format`.
@@ -32,6 +33,9 @@ pub struct Record {
     pub plan: Plan,
     /// The results of the campaign.
     pub report: Report,
+    /// What the searches of its guided scenarios have learnt, by their names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub searches: BTreeMap<String, Search>,
 }
 
 /// The plan of a campaign, besides the settings that its report holds.
@@ -112,6 +116,7 @@ impl Record {
             program,
             plan,
             report,
+            searches: BTreeMap::new(),
         }
     }
 

@@ -10,6 +10,8 @@ pub(super) struct Task {
     pub(super) number: u64,
     /// The index of the task's batch.
     pub(super) batch: usize,
+    /// The number of the batch's runs before this one, earlier campaigns included.
+    pub(super) index: u64,
     pub(super) seed: Seed,
 }
 
@@ -71,8 +73,8 @@ impl Queue {
             Order::OneByOne => unfinished.next(),
             Order::InTurns => unfinished.min_by_key(|(_, turn)| turn.done),
         }?;
-        let task =
-            Task { number: self.handed_out, batch, seed: self.shard.seed(self.from, turn.done) };
+        let (index, seed) = (turn.done, self.shard.seed(self.from, turn.done));
+        let task = Task { number: self.handed_out, batch, index, seed };
         self.handed_out += 1;
         turn.done += 1;
         Some(task)

@@ -1,6 +1,7 @@
 //! The traits that a system implements to be tested by a campaign.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::RangeInclusive;
 use std::path::Path;
@@ -10,7 +11,8 @@ use std::time::Duration;
 use quorate_history::user_text::shell_path;
 
 use super::{
-    Expected, Failure, Happening, Outcome, Program, RunOptions, ShrinkLimits, Shrinker, Size,
+    Coverage, Expected, Failure, Fork, Happening, Outcome, Program, RunOptions, ShrinkLimits,
+    Shrinker, Size,
 };
 use crate::trace::TraceEvent;
 use crate::{ScheduledFault, Seed};
@@ -44,6 +46,23 @@ pub trait Subject: Send + Sync {
     /// The factor for [`Limits::hang_after`], for a seed with an unusually long schedule.
     fn hang_factor(&self, _seed: Seed) -> u32 {
         1
+    }
+
+    /// Whether a [search](super::Search) chooses its runs. Their outcomes then need
+    /// [features](Outcome::features), and the subject has to [fork](Subject::fork).
+    fn is_guided(&self) -> bool {
+        false
+    }
+
+    /// A schedule that repeats `parent` up to the fork's moment, and then has a future that `seed`
+    /// draws. `None` if a blind run of this seed needs another start than the parent's.
+    fn fork(&self, _parent: &Self::Schedule, _fork: &Fork, _seed: Seed) -> Option<Self::Schedule> {
+        None
+    }
+
+    /// The coverage of one of [`Outcome::programs`], by the ids of the features that runs had.
+    fn coverage(&self, _program: &str, _is_reached: &dyn Fn(u64) -> bool) -> Option<Coverage> {
+        None
     }
 }
 
@@ -93,6 +112,15 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// Why the schedule cannot be run, as `problem; remedy`. An error ends the campaign. A slow
     /// run also ends with an error once its [`Cancellation`](crate::Cancellation) is due.
     fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String>;
+
+    /// Like [`Schedule::run`] for a search: it may begin at a checkpoint, and it collects
+    /// [features](Outcome::features). It need not report those with the `common` ids.
+    ///
+    /// # Errors
+    /// Like [`Schedule::run`].
+    fn explore(self: &Arc<Self>, _common: BTreeSet<u64>) -> Result<Outcome, String> {
+        self.run(RunOptions::default())
+    }
 
     /// The schedule's faults.
     fn faults(&self) -> &[ScheduledFault];

@@ -14,7 +14,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use super::search::Observed;
 use super::seed_queue::{Queue, Task};
+use super::task::Counted;
 use super::{Failure, Tally};
 use crate::Cancellation;
 use crate::stopwatch::Stopwatch;
@@ -26,7 +28,7 @@ const MAX_WAITING_RESULTS: usize = 10_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A run that is to be counted, or the reason why it could not be run.
-type TaskResult = (Task, Result<(Tally, Option<Failure>), String>);
+type TaskResult = (Task, Result<Counted, String>);
 /// The time after which a run hangs, given how long it has taken so far.
 type HangAfter<'a> = &'a dyn Fn(Task, Duration) -> Duration;
 /// Starts a thread, which may borrow for `'a`.
@@ -111,7 +113,8 @@ impl Workers {
             // interval. Threads that share a processor get only a part of its time.
             waited += poll.elapsed().min(POLL_INTERVAL) / self.sharing;
         }
-        Some((task, Ok((Tally::of_hang(waited), Some(Failure::of_hang(hang_after(task, waited)))))))
+        let (tally, failure) = (Tally::of_hang(waited), Failure::of_hang(hang_after(task, waited)));
+        Some((task, Ok(Counted { tally, failure: Some(failure), observed: Observed::default() })))
     }
 
     /// Waits for the runs that were begun and do not count, so that they can clean up after
@@ -119,6 +122,6 @@ impl Workers {
     pub(super) fn finish(mut self, hang_after: HangAfter<'_>) -> bool {
         let stop = AtomicBool::new(true);
         let mut runs = std::iter::from_fn(|| self.next(&stop, hang_after));
-        !runs.any(|run| matches!(run, (_, Ok((_, Some(failure)))) if failure.is_hang()))
+        !runs.any(|run| matches!(run, (_, Ok(Counted { failure: Some(failure), .. })) if failure.is_hang()))
     }
 }

@@ -9,8 +9,8 @@ use quorate_history::Model;
 
 use super::Cluster;
 use super::groups::spare;
-use super::toml_tables::{ClusterFile, StepSpec, TriggeredKind};
-use crate::machine_settings::Scheduling;
+use super::toml_tables::{ClientsSpec, ClusterFile, StepSpec, TriggeredKind};
+use crate::machine_settings::{Preemption, Scheduling, Stall};
 use crate::maelstrom::MaelstromPlan;
 use crate::plan::{ActionStep, ClientsPlan, Kill, Machines, Plan, Protocol, ScheduledAction};
 use crate::test_template::Template;
@@ -87,6 +87,9 @@ impl Cluster {
                 recovery_timeout: file.recovery_timeout,
             },
             scheduling: scheduling(file, &mut draw.stream("scheduling", 0)),
+            preemption: preemption(file, world.fault_time, &mut draw.stream("preemption", 0)),
+            stalls: Vec::new(),
+            branches: Vec::new(),
             nodes,
             clients: clients(
                 file,
@@ -129,6 +132,36 @@ fn scheduling(file: &ClusterFile, stream: &mut Stream) -> Scheduling {
         longest_stall: Nanos::from_nanos(file.time_unit.as_nanos() / 25),
         slack: Nanos::from_nanos(file.time_unit.as_nanos() / 100),
         preempt_ppm: *stream.pick(&[0, 10_000, 100_000]),
+        has_priorities: file.maelstrom.is_none() && stream.below(3) == 0,
+    }
+}
+
+fn preemption(file: &ClusterFile, fault_time: Nanos, stream: &mut Stream) -> Option<Preemption> {
+    let is_left_out = |kind: &str| file.leave_out.iter().any(|name| name == kind);
+    // A system that cannot bear a pause cannot bear a stall of that length either.
+    let longest = if is_left_out("pause") {
+        file.time_unit.as_nanos() / 25
+    } else {
+        file.time_unit.as_nanos() * 2
+    };
+    let longest = Nanos::from_nanos(longest.min(fault_time.as_nanos() / 8));
+    // Maelstrom's figures and bounds count on nodes that never stand still.
+    let is_on = !is_left_out(Stall::KIND) && file.maelstrom.is_none() && stream.below(3) != 0;
+    is_on.then_some(Preemption { longest, epoch: file.time_unit * 2 })
+}
+
+impl ClientsSpec {
+    /// The command of quorate's own client of etcd, if the file has no other.
+    pub(super) fn built_in_command(&self, think: Nanos) -> Option<String> {
+        let endpoints = self.endpoints.as_deref().unwrap_or(DEFAULT_ENDPOINTS);
+        let (think, timeout) = (think.as_nanos() / 1000, self.timeout.as_millis());
+        let (count, options) = (self.count(), self.options.as_deref().unwrap_or_default());
+        let command = format!(
+            "exec {{quorate}} etcd-client --endpoints {endpoints} --seed {{seed}} --number {{id}} --clients {count} \
+             --start {{start}} --think {think}us --timeout {timeout}ms {options}"
+        );
+        (self.command.is_none() && self.model == Some(Model::Etcd))
+            .then(|| command.trim_end().to_owned())
     }
 }
 
@@ -140,16 +173,7 @@ fn clients(
 ) -> ClientsPlan {
     let spec = &file.clients;
     let (keys, think) = (spec.keys.draw(stream), spec.think().draw_magnitude(stream));
-    let built_in = || {
-        let endpoints = spec.endpoints.as_deref().unwrap_or(DEFAULT_ENDPOINTS);
-        let (think, timeout) = (think.as_nanos() / 1000, spec.timeout.as_millis());
-        let (count, options) = (spec.count(), spec.options.as_deref().unwrap_or_default());
-        let command = format!(
-            "exec {{quorate}} etcd-client --endpoints {endpoints} --seed {{seed}} --number {{id}} --clients {count} \
-             --start {{start}} --think {think}us --timeout {timeout}ms {options}"
-        );
-        command.trim_end().to_owned()
-    };
+    let built_in = spec.built_in_command(think);
     let (known, usual) = spec.known_operations();
     let kinds = spec
         .operations
@@ -161,18 +185,17 @@ fn clients(
     let template = (!templates.is_empty()).then(|| stream.pick(templates).draw(stream));
     // One answer a second, or fewer if the clients pause for longer.
     let floor = fault_time.as_nanos() / (think * 4).max(Nanos::from_secs(1)).as_nanos();
-    let is_built_in = spec.command.is_none() && spec.model == Some(Model::Etcd);
     ClientsPlan {
         model: spec.model,
         workload: spec.workload,
         consistency: spec.consistency,
-        command: if is_built_in { built_in() } else { spec.command.clone().unwrap_or_default() },
         parallel: template.as_ref().map_or(0, |_| 1 + stream.below(MAX_PARALLEL_DRIVERS) as u32),
         template: template.unwrap_or_default(),
         share_files: spec.share_files,
         warm_up: spec.timeout * 5,
         floor: file.floors.operations.unwrap_or(floor as u32),
-        protocol: if is_built_in { Protocol::Events } else { spec.protocol },
+        protocol: if built_in.is_some() { Protocol::Events } else { spec.protocol },
+        command: built_in.or(spec.command.clone()).unwrap_or_default(),
         environment: spec.environment.clone(),
         running: (0..spec.count()).collect(),
         operations,

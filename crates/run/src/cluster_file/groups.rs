@@ -5,6 +5,7 @@ use quorate_engine::nemesis::{FaultKind, FaultsSpec, Nemesis};
 use quorate_engine::{Fault, NodeId, NoiseSeed, ScheduledFault, Seed, Stream};
 
 use super::toml_tables::{ClusterFile, GroupSpec, KILL, NodeNumber, RESET, RESTART};
+use crate::machine_settings::Stall;
 use crate::plan::NodePlan;
 
 /// These strike between groups too, so they are the cluster's and not a group's.
@@ -26,7 +27,7 @@ impl ClusterFile {
     /// The names that `leave_out` may have.
     pub(super) fn fault_names(&self) -> Vec<&'static str> {
         let usual = Nemesis::swarm(self.time_unit, self.length).faults.kinds();
-        usual.into_iter().map(FaultKind::name).chain([RESET, RESTART, KILL]).collect()
+        usual.into_iter().map(FaultKind::name).chain([RESET, RESTART, KILL, Stall::KIND]).collect()
     }
 
     pub(super) fn node_plans(&self) -> Vec<NodePlan> {

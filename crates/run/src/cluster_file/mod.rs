@@ -1,6 +1,7 @@
 //! The cluster file: which programs run, and what may happen to them. `docs/testing/any-program.md`
 //! describes it.
 
+mod fork_plan;
 mod generate_plan;
 mod groups;
 mod toml_tables;
@@ -75,6 +76,10 @@ impl Cluster {
             file,
         };
         Ok(cluster.without_listing(Path::new("out")))
+    }
+
+    pub(crate) fn speaks_maelstrom(&self) -> bool {
+        self.file.maelstrom.is_some()
     }
 
     /// The figures of its runs so far, if its nodes are Maelstrom's.

@@ -71,6 +71,7 @@ impl Config {
                 longest_stall: zero,
                 slack: zero,
                 preempt_ppm: 0,
+                has_priorities: false,
             },
             user: User::default(),
             processors: 2,

@@ -12,6 +12,7 @@ pub(crate) mod descriptors;
 pub(crate) mod epoll;
 mod fault_effects;
 mod faults;
+pub(crate) mod features;
 pub(crate) mod fs;
 pub(crate) mod futexes;
 pub(crate) mod ids;
@@ -30,8 +31,9 @@ pub(crate) mod world;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::sync::Arc;
 
-use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
 pub(crate) use self::config::{Config, MachineConfig};
 use self::descriptors::Descriptors;
@@ -47,7 +49,7 @@ use self::scheduler::{Scheduler, WaitKey};
 use self::signals::Signals;
 use self::timers::{Effect, Timers};
 use self::world::{Event, World};
-use crate::machine_settings::FileSystem;
+use crate::machine_settings::{FileSystem, Scheduling, Stall};
 
 /// All machines of a run.
 #[derive(Clone, Debug)]
@@ -140,7 +142,12 @@ impl Kernel {
             let process = &self.processes[self.processes[thread].process];
             process.is_stopped || self.world.machines[process.node.index()].is_paused
         };
-        self.running = self.scheduler.choose(self.world.config.scheduling.slice, is_paused);
+        self.running = match self.world.config.scheduling {
+            Scheduling { has_priorities: true, slice, .. } => {
+                self.scheduler.choose_by_priority(slice, is_paused)
+            }
+            Scheduling { slice, .. } => self.scheduler.choose(slice, is_paused),
+        };
         self.running
     }
 
@@ -149,6 +156,23 @@ impl Kernel {
         if self.scheduler.stalls(&mut self.world, thread) {
             self.scheduler
                 .set_busy(thread, &self.processes[self.processes[thread].process].threads);
+        }
+    }
+
+    /// Lets a thread stand still where it is. Not even a signal ends that.
+    pub(crate) fn stall(&mut self, thread: ThreadId, stall: &Stall) {
+        self.scheduler.stall(&mut self.world, thread, stall.lasts, stall.hands_over);
+        self.scheduler.set_busy(thread, &self.processes[self.processes[thread].process].threads);
+        self.world.faults.count_name(Stall::KIND, 1);
+    }
+
+    /// From now on threads, disks and programs draw from another seed, and with other settings.
+    pub(crate) fn branch(&mut self, seed: NoiseSeed, change: impl FnOnce(&mut Config)) {
+        change(Arc::make_mut(&mut self.world.config));
+        self.scheduler.chance = Stream::new(seed, "scheduler", 0, 0);
+        for node in 0..self.world.machines.len() {
+            *self.world.random(NodeId(node as u32)) = Stream::new(seed, "random", node as u64, 0);
+            self.storage[node].disk.chance = Stream::new(seed, "disk", node as u64, 0);
         }
     }
 

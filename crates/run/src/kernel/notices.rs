@@ -7,7 +7,7 @@ use nix::libc;
 use nix::sys::signal::Signal;
 use quorate_engine::{NodeId, WorldTime};
 
-use super::ids::JobId;
+use super::ids::{JobId, ThreadId};
 use crate::machine_settings::Moment;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,8 +38,12 @@ pub(crate) enum Notice {
         node: NodeId,
         moment: Moment,
     },
+    /// These threads wait for each other's locks.
+    Deadlock(Vec<ThreadId>),
     /// The run cannot go on.
     Refused(Refusal),
+    /// A thread spins, perhaps for one that is stalled. That cannot be simulated, and shows nothing.
+    Starved,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

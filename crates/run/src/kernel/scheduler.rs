@@ -24,6 +24,8 @@ const MAX_IDLE_PAUSE: Nanos = Nanos::from_millis(1);
 const FIRST_SPIN_PAUSE: Nanos = Nanos::from_micros(500);
 /// A thread may spin this often in a row, which takes half a simulated minute.
 const MAX_SPINS: u32 = 16;
+/// With priorities, a thread loses its rank once in this many slices. So none starves the others.
+const SLICES_PER_PRIORITY: u64 = 4;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Scheduler {
@@ -34,6 +36,8 @@ pub(crate) struct Scheduler {
     /// The thread whose turn it is, and how many steps it has left.
     current: Option<(ThreadId, u32)>,
     waiters: BTreeMap<WaitKey, Vec<ThreadId>>,
+    /// No thread has a lower priority.
+    lowest_priority: i64,
     pub(crate) chance: Stream,
 }
 
@@ -59,6 +63,11 @@ struct Task {
     /// Set while the thread is stopped at an unanswered system call.
     call: Option<Progress>,
     is_waiting: bool,
+    /// When its last wait began.
+    since: WorldTime,
+    is_stalled: bool,
+    /// It is drawn when the thread first competes.
+    priority: Option<i64>,
     /// Counts the thread's waits, so that the deadline of an earlier one wakes nobody.
     wait: u64,
     keys: Vec<WaitKey>,
@@ -79,6 +88,7 @@ impl Scheduler {
             paused: Vec::new(),
             current: None,
             waiters: BTreeMap::new(),
+            lowest_priority: 0,
             chance: Stream::new(seed, "scheduler", 0, 0),
         }
     }
@@ -110,7 +120,77 @@ impl Scheduler {
     }
 
     pub(crate) fn end_turn(&mut self) {
-        self.current = None;
+        self.current.take().into_iter().for_each(|(id, _)| self.demote(id));
+    }
+
+    fn demote(&mut self, id: ThreadId) {
+        self.lowest_priority -= 1;
+        self.tasks[id].priority = Some(self.lowest_priority);
+    }
+
+    /// The thread with the highest priority, as in PCT (Burckhardt and others, 2010). The points at
+    /// which a thread gets the lowest are its stalls, its yields, and a few random steps.
+    pub(super) fn choose_by_priority(
+        &mut self,
+        slice: u32,
+        is_paused: impl Fn(ThreadId) -> bool,
+    ) -> Option<ThreadId> {
+        self.paused.extend(self.runnable.extract_if(.., |id| is_paused(*id)));
+        let ranks = 2 * self.tasks.len() as u64;
+        let priority = |id: &ThreadId| {
+            let draw = || self.lowest_priority + self.chance.below(ranks) as i64;
+            *self.tasks[*id].priority.get_or_insert_with(draw)
+        };
+        let id = self.runnable.iter().copied().max_by_key(priority)?;
+        self.current = Some((id, 0));
+        if self.chance.below(SLICES_PER_PRIORITY * u64::from(slice)) == 0 {
+            self.demote(id);
+        }
+        Some(id)
+    }
+
+    /// A stall that hands over ends those of the machine's other threads, so that threads take turns
+    /// from one breakpoint to the next.
+    pub(super) fn stall(
+        &mut self,
+        world: &mut World,
+        id: ThreadId,
+        lasts: Nanos,
+        hands_over: bool,
+    ) {
+        let node = self.tasks[id].node;
+        for other in self.tasks.ids(|task| hands_over && task.is_stalled && task.node == node) {
+            self.end_wait(other, self.tasks[other].wait);
+        }
+        self.sleep(world, id, Some(world.now + lasts));
+        self.tasks[id].is_stalled = true;
+        self.demote(id);
+    }
+
+    pub(crate) fn has_stalled_thread(&self) -> bool {
+        self.tasks.values().any(|task| task.is_stalled)
+    }
+
+    /// Since when a thread waits in a call that has no deadline.
+    pub(crate) fn waits_without_deadline(&self, id: ThreadId) -> Option<WorldTime> {
+        let task = &self.tasks[id];
+        (!task.keys.is_empty() && task.call.as_ref()?.deadline.is_none()).then_some(task.since)
+    }
+
+    /// Follows shared memory to its copies, by Linux's numbers of the inodes.
+    pub(crate) fn rename_shared_memory(&mut self, inodes: &BTreeMap<u64, u64>) {
+        let renamed = |key| match key {
+            WaitKey::SharedFutex(old, at) => {
+                WaitKey::SharedFutex(*inodes.get(&old).unwrap_or(&old), at)
+            }
+            other => other,
+        };
+        self.tasks
+            .values_mut()
+            .flat_map(|task| &mut task.keys)
+            .for_each(|key| *key = renamed(*key));
+        let waiters = std::mem::take(&mut self.waiters).into_iter();
+        self.waiters = waiters.map(|(key, threads)| (renamed(key), threads)).collect();
     }
 
     /// The thread that takes the next step. One takes up to `slice` in a row.
@@ -235,7 +315,7 @@ impl Scheduler {
     fn sleep(&mut self, world: &mut World, id: ThreadId, until: Option<WorldTime>) {
         self.deschedule(id);
         let task = &mut self.tasks[id];
-        (task.is_waiting, task.wait) = (true, task.wait + 1);
+        (task.is_waiting, task.wait, task.since) = (true, task.wait + 1, world.now);
         if let Some(until) = until {
             world.events.push(until, Event::Wake(id, task.wait));
         }
@@ -257,16 +337,17 @@ impl Scheduler {
         self.tasks.ids(is_meant).into_iter().for_each(|thread| self.wake(thread));
     }
 
-    /// Makes a thread runnable if it waits.
+    /// Makes a thread runnable if it waits, and is not stalled.
     pub(super) fn wake(&mut self, id: ThreadId) {
-        if self.stop_waiting(id) {
+        if !self.tasks[id].is_stalled && self.stop_waiting(id) {
             self.runnable.push(id);
         }
     }
 
     /// Handles the event of a wait's deadline.
     pub(super) fn end_wait(&mut self, id: ThreadId, wait: u64) {
-        if self.tasks.get(&id).is_some_and(|task| task.wait == wait) {
+        if let Some(task) = self.tasks.get_mut(&id).filter(|task| task.wait == wait) {
+            task.is_stalled = false;
             self.wake(id);
         }
     }

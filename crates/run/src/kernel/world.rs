@@ -1,9 +1,10 @@
 //! What all parts of the kernel share: the time, the future's events, the faults, and the record of
 //! the run.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use quorate_engine::campaign::Feature;
 use quorate_engine::{EventQueue, NodeId, Stream, TraceHash, WorldTime};
 
 use super::clocks::{ClockKind, Clocks};
@@ -19,16 +20,30 @@ use crate::trace::Trace;
 pub(crate) struct World {
     pub(crate) config: Arc<Config>,
     pub(crate) now: WorldTime,
+    /// How often a thread has stopped, mostly for a system call.
+    pub(crate) steps: u64,
     pub(super) events: EventQueue<Event>,
     pub(super) machines: Vec<Machine>,
     pub(crate) faults: Faults,
     pub(crate) notices: VecDeque<Notice>,
     pub(crate) printed: Printed,
     pub(crate) trace: Trace,
+    pub(crate) features: Features,
     /// The hash of all system calls so far, and of the bytes that they wrote.
     pub(crate) hash: TraceHash,
     /// The last number that a job, file, timer or address space has got.
     last_id: u32,
+}
+
+/// What the run has done that the search may find rare.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Features {
+    pub(crate) is_on: bool,
+    /// When the faults began, while they last.
+    pub(crate) faults_began: Option<WorldTime>,
+    /// The ids of those that were found.
+    pub(crate) seen: BTreeSet<u64>,
+    pub(crate) found: Vec<Feature>,
 }
 
 #[derive(Clone, Debug)]
@@ -79,6 +94,8 @@ impl World {
         };
         World {
             now: WorldTime::ZERO,
+            steps: 0,
+            features: Features::default(),
             events: EventQueue::new(),
             machines: (0..config.machines.len()).map(machine).collect(),
             faults: Faults::default(),

@@ -1,6 +1,7 @@
 //! The messages of Antithesis' SDKs: assertions, the end of the setup, and events.
 
 use quorate_engine::NodeId;
+use quorate_engine::campaign::FeatureKind;
 use quorate_engine::trace::Kind;
 use quorate_history::user_text::printable;
 use serde_json::{Map, Value, json};
@@ -8,6 +9,7 @@ use serde_json::{Map, Value, json};
 use super::{RunResult, Simulation};
 use crate::early_exit::{EarlyExit, quote};
 use crate::kernel::JobId;
+use crate::kernel::features::{magnitude, name_of};
 use crate::project_folder::SHOWN_FOLDER;
 
 /// The SDKs write to the file that this variable names.
@@ -90,6 +92,7 @@ impl Simulation<'_> {
                         self.note_step(node, "says that the setup is complete".to_owned());
                         self.complete_setup(job)?;
                     }
+                    "antithesis_guidance" => self.note_guidance(&fields),
                     _ if key == "assert_type" || fields.get("assert_type").is_some() => {
                         return Err(refuse(
                             "an assertion has to be the value of \"antithesis_assert\"",
@@ -101,6 +104,21 @@ impl Simulation<'_> {
             }
         }
         Ok(())
+    }
+
+    /// An SDK says how near a comparison is to holding, or which parts of a condition hold.
+    fn note_guidance(&mut self, fields: &Value) {
+        let data = &fields["guidance_data"];
+        let state = match (data["left"].as_f64(), data["right"].as_f64()) {
+            _ if fields["hit"] == false => return,
+            (Some(left), Some(right)) => {
+                let size = |number: f64| (number < 0.0, magnitude(number.abs() as u64));
+                name_of((size(left), size(left - right)))
+            }
+            _ => name_of(data.to_string()),
+        };
+        let name = name_of((fields["id"].as_str().or(fields["message"].as_str()), state));
+        self.kernel.world.note_feature(FeatureKind::Assertions, name, 0);
     }
 
     fn judge(&mut self, node: NodeId, assertion: Assertion, fields: &Value) -> RunResult {
@@ -125,6 +143,9 @@ impl Simulation<'_> {
         // That something was reached shows nothing to be right.
         self.has_checked |= is_satisfied && fields["assert_type"] == "always"
             || !is_required && fields["assert_type"] == "reachability";
+        if is_satisfied {
+            self.kernel.world.note_with_faults(FeatureKind::Assertions, name_of(&message));
+        }
         if is_required {
             let count = self.marks.entry(message.clone()).or_default();
             *count += u64::from(is_satisfied);

@@ -12,7 +12,7 @@ use super::command_execution::Role;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::{EarlyExit, LastLines, QUOTED_CHARACTERS};
 use crate::kernel::{ExitStatus, JobId};
-use crate::plan::{Plan, Protocol};
+use crate::plan::{Branch, Plan, Protocol};
 
 /// The minimum pause after an error, and before a client that has ended starts again.
 const BACK_OFF: Nanos = Nanos::from_millis(100);
@@ -24,7 +24,7 @@ pub(super) const FINISH: &[u8] = b"finish\n";
 
 type Event = Map<String, Value>;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Client {
     node: NodeId,
     job: Option<JobId>,
@@ -81,6 +81,35 @@ impl Simulation<'_> {
         self.after(time, ScheduledEvent::Client(index, self.clients[index].turn));
     }
 
+    /// Gives the clients the operations and the pauses of a branch.
+    pub(super) fn branch_clients(&mut self, branch: &Branch) {
+        self.end_long_pauses();
+        (self.think, self.workload.operations) = (branch.think, branch.operations.clone());
+        for index in 0..self.clients.len() {
+            let client = &mut self.clients[index];
+            client.chance = Stream::new(NoiseSeed(branch.seed.0), "operations", index as u64, 0);
+            if let Some(job) = client.job.take_if(|_| branch.command.is_some()) {
+                self.kernel.kill_job(job);
+                self.jobs.remove(&job);
+                self.give_up(index, "the client starts again with other operations");
+                self.wake_after(index, Nanos::ZERO);
+            }
+        }
+        branch.command.iter().for_each(|command| self.client_command.clone_from(command));
+    }
+
+    /// Wakes the clients that pause, if a branch has made that last longer.
+    pub(super) fn end_long_pauses(&mut self) {
+        let may_pause = self.think > self.plan.clients.think
+            && self.plan.clients.protocol == Protocol::Operations;
+        for index in 0..self.clients.len() {
+            if may_pause && self.clients[index].open.is_empty() {
+                self.wake_after(index, Nanos::ZERO);
+            }
+        }
+        self.think = self.plan.clients.think;
+    }
+
     pub(super) fn wake_client(&mut self, index: usize, turn: u64) -> RunResult {
         let client = &mut self.clients[index];
         if client.turn != turn {
@@ -104,7 +133,7 @@ impl Simulation<'_> {
             None => {
                 client.starts += 1;
                 let (node, start) = (client.node, client.starts - 1);
-                self.start_job(node, Role::Client(index), &plan.command, start)?
+                self.start_job(node, Role::Client(index), &self.client_command.clone(), start)?
             }
         };
         let client = &mut self.clients[index];
@@ -282,8 +311,7 @@ impl Simulation<'_> {
         checked.map_err(|problem| format!("that does not answer {operation}: {problem}"))?;
         client.final_round.iter_mut().for_each(|answered| *answered += u32::from(is_ok));
         client.misses = client.misses.map(|it| if is_ok && it < MAX_MISSES { 0 } else { it + 1 });
-        let think =
-            if client.final_round.is_some() { Nanos::ZERO } else { self.plan.clients.think };
+        let think = if client.final_round.is_some() { Nanos::ZERO } else { self.think };
         let (node, pause) = (client.node, client.chance.between(Nanos::ZERO, think));
         self.record(node, number, id, answer);
         self.wake_after(index, if is_ok { pause } else { pause + BACK_OFF });

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use quorate_engine::NodeId;
+use quorate_engine::campaign::FeatureKind;
 use quorate_engine::trace::{Kind, Output};
 
 use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, is_chatter};
@@ -31,7 +32,7 @@ const ENVIRONMENT: [(&str, &str); 6] = [
     ("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000"),
 ];
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Job {
     pub(super) node: NodeId,
     pub(super) role: Role,
@@ -153,6 +154,7 @@ impl Simulation<'_> {
             _ => {}
         }
         job.last_lines.push(&line);
+        self.kernel.world.note_text(FeatureKind::Output, &line);
         let output = if stream == OutputStream::Output { Output::Stdout } else { Output::Stderr };
         self.kernel.world.trace.step(self.kernel.now(), node, Kind::Run, |step| {
             step.output.push(output(line.clone()))

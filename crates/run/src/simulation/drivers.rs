@@ -2,7 +2,7 @@
 //! has to end with the exit code 0.
 
 use quorate_engine::trace::Kind;
-use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
+use quorate_engine::{Nanos, NodeId, NoiseSeed, Seed, Stream};
 use quorate_history::user_text::shell_word;
 
 use super::clients::FINISH;
@@ -15,7 +15,7 @@ use crate::test_template::{CommandKind, success_mark};
 
 const PREPARING: Role = Role::Entrypoint { is_ready: false };
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Drivers {
     chance: Stream,
     /// The serial driver that waits for the other drivers to end.
@@ -28,6 +28,10 @@ impl Drivers {
     pub(super) fn new(plan: &Plan) -> Drivers {
         let chance = Stream::new(NoiseSeed(plan.workload_seed.0), "drivers", 0, 0);
         Drivers { chance, next_serial: None, has_begun: false }
+    }
+
+    pub(super) fn branch(&mut self, seed: Seed) {
+        self.chance = Stream::new(NoiseSeed(seed.0), "drivers", 0, 0);
     }
 }
 

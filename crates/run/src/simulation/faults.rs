@@ -10,7 +10,7 @@ use crate::cluster_file::output_pattern;
 use crate::machine_settings::Moment;
 
 /// A fault that waits for a moment.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct PendingTrigger {
     number: usize,
     moment: String,

@@ -13,7 +13,7 @@ use crate::plan::Plan;
 pub(super) struct HistoryLines {
     header: String,
     events: String,
-    operations: u64,
+    pub(super) operations: u64,
     /// Maelstrom's workloads have this in the place of the lines above.
     edn: Option<EdnHistory>,
 }
@@ -33,6 +33,11 @@ impl HistoryLines {
         }
         let header = json!({ "format": "quorate-history", "version": 1, "model": plan.model(), "source": source });
         HistoryLines { header: format!("{header}\n"), events: String::new(), operations: 0, edn }
+    }
+
+    /// About how much memory it takes.
+    pub(super) fn bytes(&self) -> u64 {
+        self.edn.as_ref().map_or(self.events.len(), |edn| edn.text.len()) as u64
     }
 
     /// The id of one more operation.

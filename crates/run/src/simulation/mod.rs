@@ -3,6 +3,7 @@
 
 mod answers;
 mod assertions;
+mod checkpoints;
 mod clients;
 mod command_execution;
 mod drivers;
@@ -14,19 +15,21 @@ mod node_lifecycle;
 mod operator_actions;
 mod phases;
 mod readiness;
+mod threads;
+mod timeline;
 mod workload;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::sync::Arc;
 
-use quorate_engine::campaign::{NO_CHECK, Outcome, STAYED_DOWN, owned_names};
-use quorate_engine::stopwatch::{self, CpuStopwatch};
+use quorate_engine::campaign::{Coverage, NO_CHECK, Outcome, STAYED_DOWN, owned_names};
 use quorate_engine::trace::Kind;
-use quorate_engine::{Cancellation, EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
+use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
 use regex_lite::Regex;
 
+use self::checkpoints::Checkpoints;
 use self::clients::Client;
 use self::command_execution::Job;
 use self::drivers::Drivers;
@@ -36,30 +39,35 @@ use self::maelstrom::{MessageEvent, MessageNetwork};
 use self::node_lifecycle::Node;
 use self::operator_actions::StepId;
 use self::phases::Phase;
+pub(crate) use self::threads::drop_checkpoints;
+use self::threads::{on_own_thread, with_checkpoints};
+use self::timeline::Planned;
 use self::workload::Workload;
+use crate::binary::Binary;
 use crate::early_exit::EarlyExit;
 use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
+use crate::machine_settings::Stall;
 use crate::plan::Plan;
 use crate::project_folder::Mount;
-use crate::supervisor::Supervisor;
+use crate::supervisor::{Supervisor, block_name};
 
 /// A run may have this many steps, and as many more for each second in which faults strike.
 const STEP_BUDGET: u64 = 5_000_000;
 const STEPS_PER_SECOND: u64 = 250_000;
 /// Why a run that misses its floor is empty.
 const FEW_ANSWERS: &str = "too few operations were answered while faults struck";
-/// How often the budget is checked.
-const BUDGET_INTERVAL: Nanos = Nanos::from_millis(100);
+/// Why a run is empty in which a thread has spun for a stalled one.
+const STARVED: &str = "a thread spun without end while another one was stalled";
+/// After this many quiet steps a run may take a checkpoint.
+const PAUSE_STEPS: u64 = 200;
 
 /// A scheduled event.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum ScheduledEvent {
     /// This phase ends, or should have.
     EndOf(Phase),
     /// All nodes have been ready for a moment.
     Setup,
-    /// The plan's fault with this number begins, or begins to wait.
-    Fault(usize),
     FaultOver(usize),
     Action(usize),
     /// A step of an action tries again to begin at a node, or to run its command there.
@@ -82,17 +90,30 @@ enum ScheduledEvent {
 /// An error ends the run early.
 type RunResult = Result<(), EarlyExit>;
 
-struct Simulation<'a> {
-    plan: &'a Plan,
+/// Is called where a run can be saved, with the plan's time if other runs are likely to begin there.
+type Pause<'a> = &'a mut dyn FnMut(&mut Simulation<'_>, Option<WorldTime>);
+
+type Simulation<'a> = State<&'a Plan, Supervisor>;
+
+/// All of a run. A checkpoint has it without the plan, and with a saved supervisor.
+struct State<P, S> {
+    plan: P,
+    supervisor: S,
     quorate: String,
     kernel: Kernel,
-    supervisor: Supervisor,
     agenda: EventQueue<ScheduledEvent>,
+    timeline: EventQueue<Planned>,
     phase: Phase,
-    /// When the faults have ended.
+    /// When the faults have begun, and when they have ended.
+    began: WorldTime,
     healed: WorldTime,
+    /// The step at which they end early.
+    last_step: u64,
     nodes: Vec<Node>,
     clients: Vec<Client>,
+    /// The longest pause of a client, and its command, which branches change.
+    think: Nanos,
+    client_command: String,
     jobs: BTreeMap<JobId, Job>,
     /// The plan's faults as they strike, once their nodes are known.
     faults: BTreeMap<usize, quorate_engine::ScheduledFault>,
@@ -102,7 +123,7 @@ struct Simulation<'a> {
     unfinished_nodes: BTreeMap<usize, usize>,
     workload: Workload,
     history: HistoryLines,
-    /// The network of nodes that speak Maelstrom's protocol.
+    /// The network of nodes that speak Maelstrom's protocol. Such runs have no checkpoints.
     messages: Option<MessageNetwork>,
     drivers: Drivers,
     /// The clients' machines on which a command has run.
@@ -114,14 +135,55 @@ struct Simulation<'a> {
     has_checked: bool,
     answered_under_faults: u32,
     marks: BTreeMap<String, u64>,
+    /// In a run that explores, the features that it need not report, until it begins to collect.
+    common: Option<Arc<BTreeSet<u64>>>,
+    /// The plan's time of the run's last checkpoint.
+    saved_until: Option<WorldTime>,
+}
+
+impl<P, S> State<P, S> {
+    fn copy_with<Q, T>(&self, plan: Q, supervisor: T) -> State<Q, T> {
+        State {
+            plan,
+            supervisor,
+            quorate: self.quorate.clone(),
+            kernel: self.kernel.clone(),
+            agenda: self.agenda.clone(),
+            timeline: EventQueue::new(),
+            phase: self.phase,
+            began: self.began,
+            healed: self.healed,
+            last_step: self.last_step,
+            nodes: self.nodes.clone(),
+            clients: self.clients.clone(),
+            think: self.think,
+            client_command: self.client_command.clone(),
+            jobs: self.jobs.clone(),
+            faults: self.faults.clone(),
+            waiting: self.waiting.clone(),
+            unfinished_nodes: self.unfinished_nodes.clone(),
+            workload: self.workload.clone(),
+            history: self.history.clone(),
+            messages: None,
+            drivers: self.drivers.clone(),
+            used_clients: self.used_clients.clone(),
+            fails_on: self.fails_on.clone(),
+            is_set_up: self.is_set_up,
+            has_checked: self.has_checked,
+            answered_under_faults: self.answered_under_faults,
+            marks: self.marks.clone(),
+            common: None,
+            saved_until: None,
+        }
+    }
 }
 
 /// How a plan is run.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Options<'a> {
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Options {
     pub(crate) is_traced: bool,
     /// The run stops at this time, and leaves each node's directory and core files in this folder.
-    pub(crate) until: Option<(WorldTime, &'a Path)>,
+    pub(crate) until: Option<(WorldTime, PathBuf)>,
 }
 
 #[derive(Debug)]
@@ -129,14 +191,86 @@ pub(crate) struct Run {
     pub(crate) outcome: Outcome,
     /// Each program with its core file.
     pub(crate) core_files: Vec<(PathBuf, PathBuf)>,
+    /// How long the faults have lasted.
+    pub(crate) fault_time: Nanos,
+    stalled: Vec<(Stall, Arc<Binary>)>,
 }
 
-/// Runs a plan. No process is left when it returns. The error says why the plan cannot be run.
-pub(crate) fn simulate(plan: &Plan, options: Options<'_>) -> Result<Run, String> {
-    let cancellation = Cancellation::current();
-    let run = || Simulation::new(plan, options).map_err(cannot_trace)?.run(options);
-    crate::tracee::adopt_orphans();
-    on_own_thread(|| cancellation.scope(run))
+impl Run {
+    /// The list of stalls that gives the same run.
+    pub(crate) fn stalls(&self) -> Vec<Stall> {
+        let named = |(stall, binary): &(Stall, Arc<Binary>)| Stall {
+            place: binary.describe(stall.offset),
+            ..stall.clone()
+        };
+        self.stalled.iter().map(named).collect()
+    }
+}
+
+/// Runs a plan from its start. No process is left when it returns. The error says why the plan
+/// cannot be run.
+pub(crate) fn simulate(plan: &Arc<Plan>, options: Options) -> Result<Run, String> {
+    let plan = Arc::clone(plan);
+    let run = move || {
+        Simulation::new(&plan, &options).map_err(cannot_trace)?.run(&options, &mut |_, _| {})
+    };
+    on_own_thread(run).map_err(cannot_trace)?
+}
+
+/// The same run, from the nearest of this thread's checkpoints. It leaves new ones. With the
+/// `common` features it collects the others, from its last branch on.
+pub(crate) fn simulate_from_checkpoint(
+    plan: &Arc<Plan>,
+    common: Option<BTreeSet<u64>>,
+) -> Result<Run, String> {
+    if plan.maelstrom.is_some() {
+        return simulate(plan, Options::default());
+    }
+    let plan = Arc::clone(plan);
+    let run = move |checkpoints: &mut Checkpoints| {
+        let latest = match (&common, plan.branches.last()) {
+            (None, _) => Some(WorldTime::from_nanos(u64::MAX)),
+            (Some(_), last) => last.map(|branch| branch.at),
+        };
+        let options = Options::default();
+        let restored = checkpoints.restore(&plan, latest);
+        let is_from_checkpoint = restored.is_some();
+        let mut run =
+            restored.map_or_else(|| Simulation::new(&plan, &options), Ok).map_err(cannot_trace)?;
+        run.common = common.map(Arc::new);
+        if plan.branches.is_empty() {
+            run.collect_features();
+        }
+        let mut run = run.run(&options, &mut |run, wanted| {
+            if wanted.is_some() || checkpoints.is_due() {
+                let until = wanted.unwrap_or(run.plan_time() + Nanos::from_nanos(1));
+                checkpoints.save(run, &plan, until);
+            }
+        })?;
+        run.outcome.is_from_checkpoint = is_from_checkpoint;
+        Ok(run)
+    };
+    with_checkpoints(run).map_err(cannot_trace)?
+}
+
+/// The functions of a program that no run has entered.
+pub(crate) fn coverage_of(program: &Path, is_reached: &dyn Fn(u64) -> bool) -> Option<Coverage> {
+    let binary = Binary::at(program)?;
+    let (mut count, mut unreached) = (0, BTreeSet::new());
+    for function in
+        binary.own_functions().filter(|it| binary.blocks().binary_search(&it.offset).is_ok())
+    {
+        count += 1;
+        if !binary
+            .blocks_of(function)
+            .iter()
+            .any(|block| is_reached(block_name(&binary, *block) << 8))
+        {
+            unreached.insert((binary.name_of(function), function.offset));
+        }
+    }
+    let unreached = unreached.into_iter().map(|(name, _)| name).collect();
+    (count > 0).then(|| Coverage::new(binary.name.clone(), count, unreached))
 }
 
 /// Checks that this machine can run plans.
@@ -144,22 +278,7 @@ pub(crate) fn simulate(plan: &Plan, options: Options<'_>) -> Result<Run, String>
 /// # Errors
 /// Why it cannot, and after `; ` what to do.
 pub fn check_machine() -> Result<(), String> {
-    on_own_thread(|| crate::tracee::try_tracing().map_err(cannot_trace))
-}
-
-/// A tracer waits for all children of its thread, and keeps that thread on one processor.
-fn on_own_thread<T: Send>(work: impl FnOnce() -> Result<T, String> + Send) -> Result<T, String> {
-    let timed = || {
-        let watch = CpuStopwatch::start();
-        (work(), watch.elapsed())
-    };
-    std::thread::scope(|scope| {
-        let thread = std::thread::Builder::new().name("supervisor".to_owned());
-        let thread = thread.spawn_scoped(scope, timed).map_err(cannot_trace)?;
-        let (result, time) = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        stopwatch::charge(time);
-        result
-    })
+    on_own_thread(crate::tracee::try_tracing).and_then(|tried| tried).map_err(cannot_trace)
 }
 
 fn cannot_trace(error: io::Error) -> String {
@@ -170,7 +289,7 @@ fn cannot_trace(error: io::Error) -> String {
 }
 
 impl<'a> Simulation<'a> {
-    fn new(plan: &'a Plan, options: Options<'_>) -> io::Result<Simulation<'a>> {
+    fn new(plan: &'a Plan, options: &Options) -> io::Result<Simulation<'a>> {
         let quorate = std::env::current_exe()?;
         let machine = |(clock, node): (&quorate_engine::NodeConfig, u32)| {
             let (name, address) =
@@ -205,12 +324,16 @@ impl<'a> Simulation<'a> {
             plan,
             quorate: plan.shown_program(&quorate).display().to_string(),
             kernel: Kernel::new(config),
-            supervisor: Supervisor::new(
-                Duration::from_nanos(plan.machines.spin_limit.as_nanos()),
-                plan.machines.memory_bytes,
-            )?,
+            supervisor: Supervisor::of(plan)?,
             agenda: EventQueue::new(),
+            timeline: EventQueue::new(),
             phase: Phase::Starting,
+            began: WorldTime::ZERO,
+            last_step: u64::MAX,
+            think: plan.clients.think,
+            client_command: plan.clients.command.clone(),
+            common: None,
+            saved_until: None,
             healed: WorldTime::ZERO,
             nodes: plan.nodes.iter().map(Node::new).collect(),
             clients: Vec::from_iter(with_history.map(|id| Client::new(plan, *id))),
@@ -231,28 +354,45 @@ impl<'a> Simulation<'a> {
         })
     }
 
-    fn run(mut self, options: Options<'_>) -> Result<Run, String> {
-        let until = options.until.map_or(WorldTime::from_nanos(u64::MAX), |(time, _)| time);
-        let ended = self.go_until(until);
+    fn run(mut self, options: &Options, pause: Pause<'_>) -> Result<Run, String> {
+        let until =
+            options.until.as_ref().map_or(WorldTime::from_nanos(u64::MAX), |(time, _)| *time);
+        let ended = self.go_until(until, pause);
         // Whatever the end of a cancelled run looks like, it says nothing about the programs.
         if self.supervisor.is_cancelled() {
             return Err("the run was cancelled; run it again".to_owned());
         }
-        let failure = ended.err().map(EarlyExit::into_failure).transpose()?;
+        let void = if let Err(EarlyExit::Void(why)) = ended { Some(why) } else { None };
+        let failure = ended.err().map_or(Ok(None), EarlyExit::into_failure)?;
         let mut leave = |folder: &Path| {
             let cannot = |error| {
                 format!("cannot write below {}: {error}; name another folder", folder.display())
             };
             self.leave_nodes_in(folder).map_err(cannot)
         };
-        let core_files = options.until.map_or(Ok(Vec::new()), |(_, folder)| leave(folder))?;
+        let core_files =
+            options.until.as_ref().map_or(Ok(Vec::new()), |(_, folder)| leave(folder))?;
         let mut trace = self.kernel.world.trace.take();
         let has_history = self.plan.clients.has_history() || self.messages.is_some();
         let history = (has_history.then(|| self.history.read(&mut trace)).transpose())
             .map_err(|error| format!("the clients' events are no history: {error}; let them print the events of docs/formats.md"))?;
-        let (kernel, mut outcome) = (&mut self.kernel, Outcome::default());
-        outcome.failure = failure.map(|failure| failure.at(kernel.now(), self.supervisor.stops()));
-        (outcome.trace_hash, outcome.events) = (kernel.world.hash, self.supervisor.stops());
+        let mut outcome = Outcome::default();
+        (outcome.features, outcome.empty) = (self.take_features(), void);
+        let (kernel, breakpoints) = (&mut self.kernel, self.supervisor.breakpoints());
+        outcome.programs.extend(breakpoints.coverage.take().into_iter().flat_map(|it| it.programs));
+        let mut stalled = std::mem::take(&mut breakpoints.stalled);
+        stalled
+            .iter_mut()
+            .for_each(|(it, _)| it.from = WorldTime::ZERO + it.from.since(self.began));
+        // A run that fails amid its faults has to get to that step before they end.
+        let end = if self.phase > Phase::Faults {
+            self.healed
+        } else {
+            kernel.now() + Nanos::from_millis(1)
+        };
+        let fault_time = end.since(self.began);
+        outcome.failure = failure.map(|failure| failure.at(kernel.now(), kernel.world.steps));
+        (outcome.trace_hash, outcome.events) = (kernel.world.hash, kernel.world.steps);
         outcome.lived = kernel.now().since(WorldTime::ZERO);
         let lost = self.nodes.iter().filter(|node| node.is_lost).count() as u64;
         kernel.world.faults.count_name(STAYED_DOWN, lost);
@@ -272,41 +412,66 @@ impl<'a> Simulation<'a> {
                 let is_below = self.answered_under_faults < self.plan.clients.floor;
                 outcome.empty = outcome.empty.or(is_below.then_some(FEW_ANSWERS));
             }
-            (None, _) => outcome.empty = (!self.has_checked).then_some(NO_CHECK),
+            (None, _) => outcome.empty = void.or((!self.has_checked).then_some(NO_CHECK)),
         }
-        Ok(Run { outcome, core_files })
+        Ok(Run { outcome, core_files, fault_time, stalled })
     }
 
-    fn go_until(&mut self, until: WorldTime) -> RunResult {
+    fn go_until(&mut self, until: WorldTime, pause: Pause<'_>) -> RunResult {
         let time = self.plan.world.fault_time.saturating_add(self.plan.settle);
-        let budget = STEP_BUDGET + STEPS_PER_SECOND * time.as_millis() / 1000;
-        self.after(self.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
-        self.node_ids().try_for_each(|node| self.start_node(node))?;
+        let budget =
+            STEP_BUDGET.saturating_add(STEPS_PER_SECOND.saturating_mul(time.as_millis()) / 1000);
+        if self.phase == Phase::Starting {
+            self.after(self.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
+            self.node_ids().try_for_each(|node| self.start_node(node))?;
+        }
         while self.phase != Phase::Over
             && self.kernel.now() < until
             && !self.supervisor.is_cancelled()
         {
-            let limit = self
-                .agenda
-                .next_time()
-                .unwrap_or(until)
-                .min(until)
-                .min(self.kernel.now() + BUDGET_INTERVAL);
-            match self.supervisor.run_until(&mut self.kernel, limit) {
-                Some(notice) => self.handle_notice(notice)?,
-                None => self
-                    .agenda
-                    .pop_until(self.kernel.now())
-                    .map_or(Ok(()), |(_, due)| self.handle_due(due))?,
-            }
-            if self.supervisor.stops() > budget {
+            let [own, planned] =
+                [self.agenda.next_time(), self.timeline.next_time()].map(|it| it.unwrap_or(until));
+            let steps = budget.min(self.last_step).min(self.kernel.world.steps + PAUSE_STEPS);
+            if let Some(notice) =
+                self.supervisor.run_until(&mut self.kernel, own.min(planned).min(until), steps)
+            {
+                self.handle_notice(notice)?;
+            } else if let Some((at, entry)) = self.timeline.pop_until(self.kernel.now().min(own)) {
+                if let Planned::Begin | Planned::Branch(_) = entry {
+                    self.offer_checkpoint(entry, WorldTime::ZERO + at.since(self.began), pause);
+                }
+                self.handle_planned(entry)?;
+            } else if let Some((_, due)) = self.agenda.pop_until(self.kernel.now()) {
+                self.handle_due(due)?;
+            } else if self.kernel.world.steps >= budget {
                 let text = format!(
                     "the programs have made more than {budget} system calls, and the run is not over"
                 );
                 return Err(EarlyExit::Storm(text));
+            } else if self.kernel.world.steps >= self.last_step {
+                self.end_faults()?;
+            } else {
+                if self.phase == Phase::Faults {
+                    pause(self, None);
+                }
+                continue;
             }
+            self.note_life();
         }
         Ok(())
+    }
+
+    /// Other runs are likely to begin before the first entry of a time.
+    fn offer_checkpoint(&mut self, entry: Planned, at: WorldTime, pause: Pause<'_>) {
+        let is_first = match entry {
+            Planned::Branch(number) => {
+                at > WorldTime::ZERO && self.plan.branches[..number].iter().all(|it| it.at != at)
+            }
+            _ => true,
+        };
+        if is_first {
+            pause(self, Some(at));
+        }
     }
 
     fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
@@ -334,7 +499,14 @@ impl<'a> Simulation<'a> {
                 self.handle_failed_process(job, program, status);
                 Ok(())
             }
-            Notice::Listening { job, program } => self.handle_listening(job, &program),
+            Notice::Listening { job, program } => {
+                self.supervisor.breakpoints().note_server(&program.name);
+                self.handle_listening(job, &program)
+            }
+            Notice::Deadlock(threads) => {
+                Err(self.deadlock(&threads, "wait for each other's locks"))
+            }
+            Notice::Starved => Err(EarlyExit::Void(STARVED)),
             Notice::Moment { node, moment } => self.reach(node, |waiting| waiting.is_for(moment)),
             Notice::Refused(refusal) => Err(EarlyExit::CannotRun(format!(
                 "on {}, {refusal}",
@@ -347,9 +519,6 @@ impl<'a> Simulation<'a> {
         match due {
             ScheduledEvent::EndOf(phase) => self.handle_end_of(phase),
             ScheduledEvent::Setup => self.begin_setup(),
-            ScheduledEvent::Fault(number) if self.phase == Phase::Faults => {
-                self.begin_or_wait(number)
-            }
             ScheduledEvent::FaultOver(number) => self.end_fault(number),
             ScheduledEvent::Action(number) if self.phase == Phase::Faults => {
                 self.begin_action(number)
@@ -363,7 +532,7 @@ impl<'a> Simulation<'a> {
             ScheduledEvent::Message(event) => self.handle_message_event(event),
             ScheduledEvent::Anytime => self.start_anytime(),
             ScheduledEvent::Client(client, turn) => self.wake_client(client, turn),
-            ScheduledEvent::Fault(_) | ScheduledEvent::Action(_) => Ok(()),
+            ScheduledEvent::Action(_) => Ok(()),
         }
     }
 

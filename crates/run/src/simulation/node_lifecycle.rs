@@ -17,7 +17,7 @@ use crate::plan::{Kill, NodePlan, NodeProgram};
 /// How long a service manager waits before it starts a node again whose disk has failed.
 const RESTART_DELAY: Nanos = Nanos::from_millis(500);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Node {
     pub(super) programs: Vec<RunningProgram>,
     prepare: Option<String>,
@@ -34,7 +34,7 @@ pub(super) struct Node {
     pub(super) step: Option<StepId>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct RunningProgram {
     pub(super) name: String,
     pub(super) command: String,

@@ -1,11 +1,12 @@
 //! The phases of a run, and how each leads to the next.
 
-use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_engine::{EventQueue, Nanos, NodeId, WorldTime};
 
 use super::command_execution::Role;
 use super::{RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::EarlyExit;
 use crate::kernel::JobId;
+use crate::kernel::ids::ThreadId;
 use crate::maelstrom::Maelstrom;
 
 /// A server mostly listens before it has made its files.
@@ -42,7 +43,6 @@ impl Simulation<'_> {
             (Phase::Starting, Phase::Starting | Phase::Setup) => Err(self.not_ready()),
             (Phase::Starting, Phase::WarmUp) if !has_history => Err(self.not_ready()),
             (Phase::WarmUp, Phase::WarmUp) => self.begin_faults(),
-            (Phase::Faults, Phase::Faults) => self.end_faults(),
             (Phase::Settling, Phase::Settling) => self.begin_last_reads(),
             _ if is_overdue && self.has_lost_node() => {
                 self.phase = Phase::Over;
@@ -104,19 +104,19 @@ impl Simulation<'_> {
         self.phase = Phase::Faults;
         self.note(|| "nodes and clients are ready: the times of faults count from here".to_owned());
         let plan = self.plan;
-        for (number, fault) in plan.world.faults.iter().enumerate() {
-            self.after(fault.at.since(WorldTime::ZERO), ScheduledEvent::Fault(number));
-        }
-        for (number, action) in plan.actions.iter().enumerate() {
-            self.after(action.at.since(WorldTime::ZERO), ScheduledEvent::Action(number));
-        }
-        self.after(plan.world.fault_time, ScheduledEvent::EndOf(Phase::Faults));
+        (self.began, self.kernel.world.features.faults_began) =
+            (self.kernel.now(), Some(self.kernel.now()));
+        self.plan_from(WorldTime::ZERO);
         self.with_maelstrom(Maelstrom::begin_operations)?;
         if plan.clients.has_history() { Ok(()) } else { self.start_drivers() }
     }
 
-    fn end_faults(&mut self) -> RunResult {
+    pub(super) fn end_faults(&mut self) -> RunResult {
         (self.phase, self.healed) = (Phase::Healed, self.kernel.now());
+        (self.timeline, self.last_step) = (EventQueue::new(), u64::MAX);
+        self.kernel.world.features.faults_began = None;
+        self.supervisor.breakpoints().stalls.end();
+        self.end_long_pauses();
         self.after(self.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::Recovery));
         self.with_maelstrom(Maelstrom::end_operations)?;
         self.heal()?;
@@ -175,9 +175,24 @@ impl Simulation<'_> {
         self.start_job(NodeId(0), Role::Check, command, 0).map(drop)
     }
 
+    /// `what` is the rest of a sentence about the threads.
+    pub(super) fn deadlock(&self, threads: &[ThreadId], what: &str) -> EarlyExit {
+        let process = &self.kernel.processes[self.kernel.processes[threads[0]].process];
+        let (count, name, node) = (threads.len(), &process.name, self.plan.name_of(process.node));
+        EarlyExit::Deadlock(format!(
+            "{count} threads of `{name}` on {node} {what}{}",
+            self.supervisor.stacks(threads)
+        ))
+    }
+
     fn no_recovery(&self) -> EarlyExit {
+        let half = self.plan.machines.recovery_timeout.as_nanos() / 2;
+        let since = WorldTime::from_nanos(self.kernel.now().as_nanos().saturating_sub(half));
         if let Err(ended) = self.require_servers() {
             return ended;
+        } else if let Some(threads) = self.supervisor.long_waits(&self.kernel, since) {
+            return self
+                .deadlock(&threads, "wait for locks that nobody releases, and the run cannot end");
         }
         let (what, lines) = match (self.procedure_under_way(), self.unfinished_driver()) {
             (Some(action), _) => {

@@ -15,10 +15,10 @@ use crate::plan::Plan;
 
 const MAX_TRANSACTION: u64 = 4;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Workload {
     model: Model,
-    operations: Vec<String>,
+    pub(super) operations: Vec<String>,
     keys: u32,
     /// Every value is written once, so that a read tells which write it saw.
     last_value: u64,

@@ -7,29 +7,38 @@
 mod abi;
 mod answer;
 mod arguments;
+mod breakpoints;
 mod buffers;
 mod call;
 mod calls;
+mod checkpoint;
+mod deadlocks;
 mod futex_words;
 mod processor;
 mod signal_delivery;
+mod stalls;
 mod tracees;
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_engine::trace::Kind;
 use quorate_engine::{NodeId, WorldTime};
 
 use self::answer::{NoResult, OnSignal};
+pub(crate) use self::breakpoints::{Breakpoints, Coverage, block_name};
 use self::call::Call;
 pub(crate) use self::calls::SIMULATED_CALLS;
+pub(crate) use self::checkpoint::SavedSupervisor;
 use self::tracees::Tracees;
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice};
+use crate::machine_settings::Stall;
+use crate::plan::Plan;
 use crate::tracee::{MAX_CLOCK_READS, Program, Stop, Stuck, core_dump, launch};
 
 /// It must stay on the thread that made it, and that thread must have no other children.
@@ -37,19 +46,31 @@ use crate::tracee::{MAX_CLOCK_READS, Program, Stop, Stuck, core_dump, launch};
 pub(crate) struct Supervisor {
     tracees: Tracees,
     spin_limit: Duration,
-    stops: u64,
 }
 
 impl Supervisor {
-    /// A thread that computes for `spin_limit` without a system call ends the run, and so does a
-    /// machine whose processes use more than `memory_bytes`.
-    pub(crate) fn new(spin_limit: Duration, memory_bytes: u64) -> io::Result<Supervisor> {
-        Ok(Supervisor { tracees: Tracees::new(spin_limit, memory_bytes)?, spin_limit, stops: 0 })
+    /// A thread that computes for the plan's `spin_limit` without a system call ends the run, and so
+    /// does a machine whose processes use more than its memory.
+    pub(crate) fn of(plan: &Plan) -> io::Result<Supervisor> {
+        let spin_limit = Duration::from_nanos(plan.machines.spin_limit.as_nanos());
+        Ok(Supervisor {
+            tracees: Tracees::new(spin_limit, plan.machines.memory_bytes)?,
+            spin_limit,
+        })
     }
 
-    /// How often a thread has stopped, mostly for a system call.
-    pub(crate) fn stops(&self) -> u64 {
-        self.stops
+    pub(crate) fn breakpoints(&mut self) -> &mut Breakpoints {
+        &mut self.tracees.breakpoints
+    }
+
+    /// Threads of one process that have waited for different locks since a time.
+    pub(crate) fn long_waits(&self, kernel: &Kernel, since: WorldTime) -> Option<Vec<ThreadId>> {
+        self.tracees.long_waits(kernel, since)
+    }
+
+    /// The stacks of threads, as further lines for a message.
+    pub(crate) fn stacks(&self, threads: &[ThreadId]) -> String {
+        self.tracees.stacks(threads)
     }
 
     /// Whether the run's result is no longer wanted.
@@ -73,15 +94,21 @@ impl Supervisor {
         Ok(kernel.processes[process].job)
     }
 
-    /// Runs until there is a notice, or else until `limit`. After a notice no thread has run yet.
-    pub(crate) fn run_until(&mut self, kernel: &mut Kernel, limit: WorldTime) -> Option<Notice> {
+    /// Runs until there is a notice, or else until a time or a number of steps. After a notice no
+    /// thread has run yet. The limits do not change what the threads do.
+    pub(crate) fn run_until(
+        &mut self,
+        kernel: &mut Kernel,
+        limit: WorldTime,
+        steps: u64,
+    ) -> Option<Notice> {
         loop {
             self.tracees.kill_ended(kernel);
             if let Some(notice) = kernel.world.notices.pop_front() {
                 return Some(notice);
             } else if kernel.handle_due_event() {
                 continue;
-            } else if kernel.now() >= limit || self.is_cancelled() {
+            } else if kernel.now() >= limit || kernel.world.steps >= steps || self.is_cancelled() {
                 return None;
             }
             let Some(thread) = kernel.choose_thread() else {
@@ -107,10 +134,13 @@ impl Supervisor {
         let [monotonic, real_time] =
             [ClockKind::Monotonic, ClockKind::RealTime].map(|kind| world.read_clock(node, kind));
         self.tracees.pages.set_clocks(monotonic, real_time, readings);
-        let signal = self.tracees[id].fault_signal.take();
+        let (stop, stall) = self.tracees.take_turn(kernel, id);
         let (tracee, tracer) = self.tracees.get(id);
-        let stop = tracee.resume(tracer, signal, &mut |count| chance.below(count));
-        (world.now, self.stops) = (world.now + STEP_TIME, self.stops + 1);
+        if tracer.stuck() == Some(Stuck::Spinning) && kernel.scheduler.has_stalled_thread() {
+            return kernel.world.notices.push_back(Notice::Starved);
+        }
+        let world = &mut kernel.world;
+        (world.now, world.steps) = (world.now + STEP_TIME, world.steps + 1);
         kernel.processes[id].used += STEP_TIME;
         let registers = &tracee.registers;
         for word in [id.0.into(), registers.orig_rax, registers.rip, registers.rsp] {
@@ -126,6 +156,18 @@ impl Supervisor {
         } else if !kernel.scheduler.pause_spinning(&mut kernel.world, id) {
             let action = "spins on memory that no other thread changes".to_owned();
             kernel.refuse(process, action, "look for a deadlock or an endless loop");
+        }
+        if let Some((stall, binary)) = stall {
+            kernel.stall(id, &stall);
+            if kernel.world.trace.is_on() {
+                let note =
+                    Stall { place: binary.describe(stall.offset), ..stall.clone() }.to_string();
+                kernel
+                    .world
+                    .trace
+                    .step(kernel.now(), node, Kind::Run, |it| it.notes.push(note.into()));
+            }
+            self.tracees.breakpoints.stalled.push((stall, binary));
         }
         match stop {
             Stop::Signal(signal) => {
@@ -159,6 +201,10 @@ impl Supervisor {
             Err(NoResult::Blocked { keys, on_signal }) => {
                 if !signal_delivery::interrupt_call(kernel, &mut self.tracees, id, on_signal) {
                     kernel.block(id, keys, on_signal == OnSignal::Ignore);
+                    kernel
+                        .world
+                        .notices
+                        .extend(self.tracees.circle_of(kernel, id).map(Notice::Deadlock));
                 }
                 return;
             }

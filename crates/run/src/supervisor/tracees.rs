@@ -5,23 +5,32 @@ use std::fs::File;
 use std::io;
 use std::ops::{Index, IndexMut};
 use std::path::PathBuf;
+use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
+use nix::libc;
 use nix::sys::signal::Signal;
 use quorate_engine::NodeId;
 
+use super::breakpoints::{Breakpoints, Trap};
 use super::futex_words::release_robust_futexes;
+use crate::binary::Binary;
 use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, IdMap, ProcessId, ThreadId};
 use crate::kernel::signals::SignalSet;
-use crate::tracee::{SharedPages, Tracee, Tracer};
+use crate::machine_settings::Stall;
+use crate::tracee::{SharedPages, Stop, Tracee, Tracer};
 
 #[derive(Debug)]
 pub(super) struct Tracees {
     threads: IdMap<ThreadId, RealThread>,
     /// The memory of System V's segments, by machine and id.
-    pub(super) segments: BTreeMap<(NodeId, i32), File>,
-    pub(super) pages: SharedPages,
+    pub(super) segments: BTreeMap<(NodeId, i32), Arc<File>>,
+    /// The files that stand in for anonymous shared memory since a checkpoint.
+    pub(super) restored_memory: Vec<Arc<File>>,
+    pub(super) pages: Rc<SharedPages>,
+    pub(super) breakpoints: Breakpoints,
     pub(super) tracer: Tracer,
 }
 
@@ -53,8 +62,9 @@ impl RealThread {
 
 impl Tracees {
     pub(super) fn new(spin_limit: Duration, memory_bytes: u64) -> io::Result<Tracees> {
-        let (pages, tracer) = (SharedPages::new()?, Tracer::new(spin_limit, memory_bytes)?);
-        Ok(Tracees { threads: IdMap::default(), segments: BTreeMap::new(), pages, tracer })
+        let (pages, tracer) = (SharedPages::new()?.into(), Tracer::new(spin_limit, memory_bytes)?);
+        let (threads, segments, restored_memory, breakpoints) = Default::default();
+        Ok(Tracees { threads, segments, restored_memory, pages, breakpoints, tracer })
     }
 
     pub(super) fn add(&mut self, id: ThreadId, tracee: Tracee, scratch: u64) {
@@ -67,6 +77,37 @@ impl Tracees {
 
     pub(super) fn get(&mut self, id: ThreadId) -> (&mut Tracee, &mut Tracer) {
         (&mut self.threads[id].tracee, &mut self.tracer)
+    }
+
+    /// Lets a thread run past the breakpoints at which it does not stall.
+    pub(super) fn take_turn(
+        &mut self,
+        kernel: &mut Kernel,
+        id: ThreadId,
+    ) -> (Stop, Option<(Stall, Arc<Binary>)>) {
+        let (process, thread) = (kernel.processes[id].process, &mut self.threads[id]);
+        let (tracee, mut signal) = (&mut thread.tracee, thread.fault_signal.take());
+        self.breakpoints.prepare(kernel, process, tracee);
+        // Linux finds one thread at once, and looks at all parked processes otherwise.
+        tracee.is_leader =
+            id == process.first_thread() && kernel.processes[process].threads.len() > 1;
+        loop {
+            let choose = &mut |count| kernel.scheduler.chance.below(count);
+            let trap = match tracee.resume(&mut self.tracer, signal.take(), choose) {
+                Stop::Call => {
+                    return (Stop::Call, self.breakpoints.stall_at_call(kernel, process, tracee));
+                }
+                Stop::Signal(libc::SIGTRAP) => {
+                    self.breakpoints.handle_trap(kernel, process, tracee, &mut self.tracer)
+                }
+                stop => Trap::Other(stop),
+            };
+            match trap {
+                Trap::Passed => {}
+                Trap::Stalls(stall, binary) => return (Stop::Interrupted, Some((stall, binary))),
+                Trap::Other(stop) => return (stop, None),
+            }
+        }
     }
 
     /// Kills the processes that have ended in the kernel.

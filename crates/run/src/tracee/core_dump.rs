@@ -9,14 +9,13 @@ use std::path::{Path, PathBuf};
 
 use nix::libc;
 
+use super::shared_memory::PAGE_IS_USED;
 use super::{Mapping, Tracee};
 use crate::PAGE_BYTES;
 
 const HEADER_BYTES: u64 = 64;
 const SEGMENT_HEADER_BYTES: u64 = 56;
 const NT_FILE: u32 = 0x4649_4c45;
-/// In `/proc/PID/pagemap`, a page is in memory or swapped out.
-const PAGE_IS_USED: u64 = 3 << 62;
 
 /// Writes the process of these threads, each with its id in the simulation. Returns the path of its
 /// program.
@@ -55,7 +54,7 @@ pub(crate) fn write(threads: &[(u32, &Tracee)], path: &Path) -> io::Result<PathB
     }
     core.write_all_at(&[headers, notes].concat(), 0)?;
     core.set_len(at)?;
-    std::fs::read_link(of_process("exe"))
+    first.program()
 }
 
 /// Whether the debugger finds a mapping's contents in a file.

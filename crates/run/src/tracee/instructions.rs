@@ -10,16 +10,15 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use gimli::{BaseAddresses, CieOrFde, EhFrame, LittleEndian, UnwindSection as _};
 use iced_x86::{Decoder, DecoderOptions, Mnemonic};
 use memchr::memmem;
-use nix::sys::ptrace;
 use object::read::elf::ElfFile64;
 use object::{Object as _, ObjectSection as _, SectionKind};
 
 use super::Tracee;
+use super::breakpoints::INT3;
+use crate::binary::unwound_functions;
 
-const INT3: u8 = 0xcc;
 /// No instruction begins with one of these, so no breakpoint of a program's own is taken for ours.
 const CPUID: u8 = 0x06;
 const RANDOM: u8 = 0x07;
@@ -70,18 +69,7 @@ impl Tracee {
     pub(crate) fn replace_instructions(&self, file: &Path, offset: u64, addresses: Range<u64>) {
         for (at, bytes) in breakpoints(file).iter().filter(|(at, _)| *at >= offset) {
             let start = addresses.start.saturating_add(at - offset);
-            // Only ptrace can write to memory that is protected, and only whole words.
-            for (address, byte) in (start..addresses.end).zip(bytes) {
-                let (word, shift) = ((address & !7) as ptrace::AddressType, address % 8 * 8);
-                let change = |old| {
-                    ptrace::write(
-                        self.tid,
-                        word,
-                        old & !(0xff << shift) | i64::from(*byte) << shift,
-                    )
-                };
-                let _ = ptrace::read(self.tid, word).and_then(change);
-            }
+            (start..addresses.end).zip(bytes).for_each(|(at, byte)| self.write_code(at, *byte));
         }
     }
 
@@ -120,7 +108,8 @@ fn breakpoints(path: &Path) -> Breakpoints {
 /// candidate's function is decoded from its start.
 fn find(file: &[u8]) -> Option<Vec<(u64, Vec<u8>)>> {
     let elf: ElfFile64<'_> = ElfFile64::parse(file).ok()?;
-    let (functions, is_go) = (functions(&elf), elf.section_by_name(".go.buildinfo").is_some());
+    let (functions, is_go) =
+        (unwound_functions(&elf), elf.section_by_name(".go.buildinfo").is_some());
     let mut found = Vec::new();
     for section in elf.sections().filter(|section| section.kind() == SectionKind::Text) {
         let (code, base, (offset, _)) =
@@ -164,21 +153,4 @@ fn breakpoint(instruction: &iced_x86::Instruction) -> Option<Vec<u8>> {
         kind,
         (register as u8 - first as u8) | size << 4 | (instruction.len() as u8 - 3) << 6,
     ])
-}
-
-/// The end of each function that the table for unwinding has, by its start.
-fn functions(elf: &ElfFile64<'_>) -> BTreeMap<u64, u64> {
-    let mut functions = BTreeMap::new();
-    let Some(section) = elf.section_by_name(".eh_frame") else { return functions };
-    let table = EhFrame::new(section.data().unwrap_or_default(), LittleEndian);
-    let bases = BaseAddresses::default().set_eh_frame(section.address());
-    let mut entries = table.entries(&bases);
-    while let Ok(Some(entry)) = entries.next() {
-        if let CieOrFde::Fde(entry) = entry
-            && let Ok(function) = entry.parse(EhFrame::cie_from_offset)
-        {
-            functions.insert(function.initial_address(), function.end_address());
-        }
-    }
-    functions
 }

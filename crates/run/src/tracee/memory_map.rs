@@ -1,11 +1,16 @@
 //! Reads what a process has mapped.
 
 use std::ffi::OsStr;
+use std::io;
 use std::ops::Range;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
 
 use super::Tracee;
+
+/// How Linux names anonymous memory that is shared. A file in memory with this name stands in for it
+/// after a checkpoint.
+pub(super) const ANONYMOUS_NAME: &str = "/dev/zero";
 
 #[derive(Debug)]
 pub(crate) struct Mapping {
@@ -21,7 +26,35 @@ pub(crate) struct Mapping {
     pub(crate) path: PathBuf,
 }
 
+impl Mapping {
+    pub(super) fn is_anonymous_and_shared(&self) -> bool {
+        self.path.as_os_str().as_bytes().starts_with(ANONYMOUS_NAME.as_bytes())
+    }
+}
+
 impl Tracee {
+    /// The path of its program.
+    pub(crate) fn program(&self) -> io::Result<PathBuf> {
+        std::fs::read_link(format!("/proc/{}/exe", self.tid))
+    }
+
+    /// The mappings with their `VmFlags`, and the bytes that only the process has. This is slow.
+    pub(super) fn mappings_with_flags(&self) -> io::Result<(Vec<(Mapping, String)>, u64)> {
+        let (mut mappings, mut bytes) = (Vec::new(), 0);
+        for line in std::fs::read(format!("/proc/{}/smaps", self.tid))?.split(|byte| *byte == b'\n')
+        {
+            let field = |name: &[u8]| str::from_utf8(line.strip_prefix(name)?).ok();
+            if let (Some(flags), Some((_, own))) = (field(b"VmFlags:"), mappings.last_mut()) {
+                *own = flags.to_owned();
+            } else if let Some(size) = field(b"Anonymous:") {
+                bytes += size.trim_end_matches("kB").trim().parse::<u64>().unwrap_or(0) << 10;
+            } else if line.first().is_some_and(|byte| !byte.is_ascii_uppercase()) {
+                mappings.extend(parse(line).map(|mapping| (mapping, String::new())));
+            }
+        }
+        Ok((mappings, bytes))
+    }
+
     pub(crate) fn mappings(&self) -> Vec<Mapping> {
         let text = std::fs::read(format!("/proc/{}/maps", self.tid)).unwrap_or_default();
         text.split(|byte| *byte == b'\n').filter_map(parse).collect()
@@ -41,6 +74,12 @@ fn parse(line: &[u8]) -> Option<Mapping> {
         is_shared: modes.ends_with('s'),
         offset: hexadecimal(offset)?,
         inode: next()?.parse().ok()?,
-        path: OsStr::from_bytes(fields.next().unwrap_or_default().trim_ascii_start()).into(),
+        path: path(fields.next().unwrap_or_default().trim_ascii_start()),
     })
+}
+
+fn path(name: &[u8]) -> PathBuf {
+    let anonymous =
+        name.strip_prefix(b"/memfd:").filter(|it| it.starts_with(ANONYMOUS_NAME.as_bytes()));
+    OsStr::from_bytes(anonymous.unwrap_or(name)).into()
 }

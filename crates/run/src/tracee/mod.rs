@@ -4,11 +4,14 @@
 //! This module knows nothing of the simulation. A thread runs only within [`Tracee::resume`] and
 //! [`Tracee::execute`], so at most one runs at a time.
 
+mod breakpoints;
 pub(crate) mod core_dump;
+mod fork;
 mod instructions;
 mod launch;
 mod memory;
 mod memory_map;
+mod shared_memory;
 mod spin_loops;
 mod tracer;
 mod vdso;
@@ -20,10 +23,12 @@ use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use syscalls::Sysno;
 
+pub(crate) use self::fork::SavedProcess;
 pub(crate) use self::instructions::{Destination, Replaced};
 pub(crate) use self::launch::{Program, launch, try_tracing};
 pub(crate) use self::memory::Memory;
 pub(crate) use self::memory_map::Mapping;
+pub(crate) use self::shared_memory::MemoryCopies;
 pub(crate) use self::tracer::{Stop, Tracer, adopt_orphans};
 pub(crate) use self::vdso::{MAX_CLOCK_READS, SCRATCH_BYTES, SharedPages};
 pub(crate) use self::watchdog::Stuck;
@@ -34,7 +39,7 @@ const SYSCALL_BYTES: u64 = 2;
 const NO_CALL: u64 = u64::MAX;
 
 /// A thread that is stopped.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Tracee {
     pub(crate) tid: Pid,
     /// The registers with which the thread goes on.
@@ -48,8 +53,8 @@ pub(crate) struct Tracee {
     number: u64,
     /// The address of an instruction `syscall` in its memory.
     syscall_at: u64,
-    /// Whether it is its process's first thread.
-    is_leader: bool,
+    /// Whether it is its process's first thread, and others may end with it.
+    pub(crate) is_leader: bool,
 }
 
 impl Tracee {

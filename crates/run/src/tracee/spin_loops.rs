@@ -6,8 +6,7 @@
 //! how often it has. The tracer follows it instruction by instruction, and stops it in a state that
 //! the seed chooses.
 
-use nix::libc::{self, user_regs_struct};
-use nix::sys::ptrace;
+use nix::libc::user_regs_struct;
 
 use super::{Stop, Tracee, Tracer};
 
@@ -29,7 +28,7 @@ impl Tracee {
         // longest rounds.
         while states.len() < 2 * MAX_LOOP_LENGTH {
             match self.step(tracer) {
-                Ok(state) => states.push(state),
+                Ok(()) => states.push(state(&self.registers)),
                 Err(stop) => return Some(stop),
             }
             if states.len() == MAX_LOOP_LENGTH + 1 && !states[1..].contains(&states[0]) {
@@ -41,17 +40,6 @@ impl Tracee {
         let wanted = first + choose(length as u64) as usize;
         let steps = (wanted + length - (states.len() - 1) % length) % length;
         Some((0..steps).find_map(|_| self.step(tracer).err()).unwrap_or(Stop::Spinning))
-    }
-
-    /// Carries out one instruction, unless the thread stops for another reason.
-    fn step(&mut self, tracer: &mut Tracer) -> Result<LoopState, Stop> {
-        loop {
-            match self.run_to_stop(tracer, |tid| ptrace::step(tid, None)) {
-                Stop::Signal(libc::SIGTRAP) => return Ok(state(&self.registers)),
-                Stop::Signal(libc::SIGSTOP) => {}
-                stop => return Err(stop),
-            }
-        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The thread that traces: it waits for the stops of its tracees, and leaves none of them behind.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Mutex, PoisonError};
@@ -38,7 +39,28 @@ pub(crate) enum Stop {
 /// For each processor, the number of this program's tracers that use it.
 static TRACERS: Mutex<BTreeMap<usize, usize>> = Mutex::new(BTreeMap::new());
 
-/// Traces the threads that the calling thread starts. That thread must have no other children.
+thread_local! {
+    /// The ids of this thread's [`Parked`] processes that are not reaped yet.
+    static PARKED: RefCell<BTreeSet<Pid>> = const { RefCell::new(BTreeSet::new()) };
+}
+
+/// A stopped process that outlives the tracer which has made it. It ends when this is dropped.
+#[derive(Debug)]
+pub(super) struct Parked(Pid);
+
+impl Drop for Parked {
+    fn drop(&mut self) {
+        if PARKED.with_borrow_mut(|parked| parked.remove(&self.0)) {
+            let _ = kill(self.0, Signal::SIGKILL);
+            let options = WaitOptions::from_bits_retain(libc::__WALL as u32);
+            let process = rustix::process::Pid::from_raw(self.0.as_raw());
+            let _ = rustix::io::retry_on_intr(|| waitpid(process, options));
+        }
+    }
+}
+
+/// Traces the threads that the calling thread starts. That thread must have no other children but
+/// parked ones.
 #[derive(Debug)]
 pub(crate) struct Tracer {
     /// The ids of the threads that are not reaped yet. Only these are ever sent a signal.
@@ -48,7 +70,8 @@ pub(crate) struct Tracer {
     /// Processes that have ended, and that Linux keeps for a parent which never really waits.
     zombies: Vec<Pid>,
     pub(super) watchdog: Watchdog,
-    processor: Option<usize>,
+    /// The processor that it keeps to, and those that its thread had before.
+    processor: Option<(usize, CpuSet)>,
 }
 
 impl Tracer {
@@ -77,6 +100,29 @@ impl Tracer {
 
     pub(super) fn adopt(&mut self, tid: Pid) {
         self.alive.insert(tid);
+    }
+
+    pub(super) fn park(&mut self, process: Pid) -> Parked {
+        if self.alive.remove(&process) {
+            PARKED.with_borrow_mut(|parked| parked.insert(process));
+        }
+        Parked(process)
+    }
+
+    /// Lets a parked process make calls. Its children get this tracer's processor.
+    pub(super) fn with_parked<T>(
+        &mut self,
+        parked: &Parked,
+        work: impl FnOnce(&mut Tracer) -> io::Result<T>,
+    ) -> io::Result<T> {
+        if !PARKED.with_borrow(|all| all.contains(&parked.0)) {
+            return Err(io::ErrorKind::NotFound.into());
+        }
+        sched_setaffinity(parked.0, &sched_getaffinity(Pid::from_raw(0))?)?;
+        self.alive.insert(parked.0);
+        let result = work(self);
+        self.alive.remove(&parked.0);
+        result
     }
 
     /// Waits for a thread's next stop. Other threads may end meanwhile, and Linux reports the end
@@ -125,6 +171,7 @@ impl Tracer {
         let (tid, status) = (Pid::from_raw(tid.as_raw_nonzero().get()), status.as_raw());
         if !libc::WIFSTOPPED(status) {
             self.alive.remove(&tid);
+            PARKED.with_borrow_mut(|parked| parked.remove(&tid));
             self.zombies.extend(kill(tid, None).is_ok().then_some(tid));
             return Some((tid, Stop::Gone(status)));
         }
@@ -173,7 +220,10 @@ impl Drop for Tracer {
             let _ = waitpid(Some(zombie), WaitOptions::NOHANG);
         }
         let mut tracers = TRACERS.lock().unwrap_or_else(PoisonError::into_inner);
-        self.processor.and_then(|processor| tracers.get_mut(&processor).map(|count| *count -= 1));
+        if let Some((processor, before)) = self.processor {
+            tracers.entry(processor).and_modify(|count| *count -= 1);
+            let _ = sched_setaffinity(Pid::from_raw(0), &before);
+        }
     }
 }
 
@@ -196,7 +246,7 @@ fn is_first_of_its_process(thread: Pid) -> bool {
 
 /// Keeps the calling thread and its children on one processor. They take turns anyway, and a turn
 /// costs several times as much if it wakes another processor.
-fn keep_to_one_processor() -> Option<usize> {
+fn keep_to_one_processor() -> Option<(usize, CpuSet)> {
     let allowed = sched_getaffinity(Pid::from_raw(0)).ok()?;
     let current = sched_getcpu().ok();
     let mut tracers = TRACERS.lock().unwrap_or_else(PoisonError::into_inner);
@@ -209,5 +259,5 @@ fn keep_to_one_processor() -> Option<usize> {
     only.set(chosen).ok()?;
     sched_setaffinity(Pid::from_raw(0), &only).ok()?;
     *tracers.entry(chosen).or_default() += 1;
-    Some(chosen)
+    Some((chosen, allowed))
 }

@@ -23,14 +23,14 @@ use nix::sys::ptrace;
 use rustix::fs::{MemfdFlags, memfd_create};
 use syscalls::Sysno;
 
-use super::{Memory, Tracee, Tracer};
+use super::{Mapping, Memory, Tracee, Tracer};
 
 /// The maximum number of readings between two stops. A stop takes longer than they add, on the
 /// slowest clock too.
 pub(crate) const MAX_CLOCK_READS: u64 = 400;
 
 const CLOCK_OFFSET: u64 = 4096;
-const SCRATCH_OFFSET: u64 = 8192;
+pub(super) const SCRATCH_OFFSET: u64 = 8192;
 pub(crate) const SCRATCH_BYTES: usize = 64 << 10;
 const SIZE: u64 = SCRATCH_OFFSET + SCRATCH_BYTES as u64;
 /// The vDSO has at least these bytes, among them its symbols and a `syscall`.
@@ -46,9 +46,13 @@ const FUNCTIONS: [(&str, u64); 5] = [
 ];
 /// Where the code has an instruction `syscall`.
 const SYSCALL_OFFSET: u64 = 0x4e;
+/// Where it saves the vector registers at `r10`, or restores them, and then calls `sigaltstack`.
+pub(super) const SAVE_OFFSET: u64 = 0xa9;
+pub(super) const RESTORE_OFFSET: u64 = 0xbb;
+const NAME: &str = "quorate";
 
 #[rustfmt::skip]
-const CODE: [u8; 0xa9] = [
+const CODE: [u8; 0xcd] = [
     // clock_gettime(clock, time)
     0x83, 0xff, 0x07,                          // cmp  edi, 7
     0x77, 0x44,                                // ja   call
@@ -95,6 +99,14 @@ const CODE: [u8; 0xa9] = [
     // getrandom: the caller then makes the system call
     0x48, 0xc7, 0xc0, 0xda, 0xff, 0xff, 0xff,  // mov  rax, -ENOSYS
     0xc3,                                      // ret
+    // save
+    0xb8, 0xe7, 0x00, 0x00, 0x00, 0x31, 0xd2,  // edx:eax = the parts from x87 to AVX-512
+    0x49, 0x0f, 0xae, 0x22,                    // xsave64 [r10]
+    0xb8, 0x83, 0x00, 0x00, 0x00, 0x0f, 0x05,  // mov  eax, SYS_sigaltstack; syscall
+    // restore
+    0xb8, 0xe7, 0x00, 0x00, 0x00, 0x31, 0xd2,
+    0x49, 0x0f, 0xae, 0x2a,                    // xrstor64 [r10]
+    0xb8, 0x83, 0x00, 0x00, 0x00, 0x0f, 0x05,
 ];
 
 /// The pages that the tracer shares with all processes of a run.
@@ -103,10 +115,15 @@ pub(crate) struct SharedPages(File);
 
 impl SharedPages {
     pub(crate) fn new() -> io::Result<SharedPages> {
-        let file = File::from(memfd_create("quorate", MemfdFlags::CLOEXEC)?);
+        let file = File::from(memfd_create(NAME, MemfdFlags::CLOEXEC)?);
         file.set_len(SIZE)?;
         file.write_all_at(&CODE, 0)?;
         Ok(SharedPages(file))
+    }
+
+    pub(crate) fn is_mapped_by(mapping: &Mapping) -> bool {
+        let name = mapping.path.to_str().and_then(|path| path.strip_prefix("/memfd:"));
+        name.and_then(|name| name.strip_prefix(NAME)) == Some(" (deleted)")
     }
 
     /// The path by which a tracee opens a file that the tracer has open, with the zero at its end.

@@ -7,12 +7,13 @@ use std::path::Path;
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_history::user_text::shell_path;
 use quorate_sim::campaign::{Finding, Record, Tally};
+use quorate_sim::engine::campaign::Search;
 
 const STYLE: &str = ":root{color-scheme:light dark}body{font:14px/1.5 system-ui,sans-serif;max-width:70rem;margin:1rem auto;\
     padding:0 1rem}table{border-collapse:collapse;margin:.3rem 0 1rem}td,th{padding:.1rem .8rem .1rem 0;text-align:left}\
     table{display:block;overflow-x:auto}td.n{text-align:right;font-variant-numeric:tabular-nums}.bar{background:#0072b2;height:.7rem;min-width:1px}\
     article{border-left:4px solid #d55e00;padding-left:.8rem;margin:.8rem 0}.never{color:#d55e00}h2{margin-top:1.6rem}\
-    code{white-space:pre-wrap}";
+    code,pre{white-space:pre-wrap;overflow-wrap:anywhere}details details,details pre{margin:0 0 0 1rem}";
 
 /// Renders the page. Links to failures are relative to `from`, the page's directory.
 pub(super) fn page(record: &Record, from: &Path) -> String {
@@ -57,6 +58,12 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
     }
     if all_reached {
         text += "<p>Every situation that the scenarios ask for was reached.</p>";
+    }
+    record.searches.values().for_each(|search| unreached_functions(&mut text, search));
+    for scenario in &report.scenarios {
+        if let Some(search) = record.searches.get(&scenario.name) {
+            discoveries(&mut text, &scenario.name, scenario.runs.seeds, search);
+        }
     }
     text += "<h2>Reached</h2><p>Bars grow by the same length each time a number is ten times as large.</p>";
     bars(&mut text, &total.reached);
@@ -127,6 +134,73 @@ fn faults(text: &mut String, total: &Tally, failed: u64) {
     *text += "</table>";
 }
 
+/// Lists the functions that no run has entered, by the package or module that their names begin with.
+fn unreached_functions(text: &mut String, search: &Search) {
+    for coverage in search.coverage() {
+        let (missed, all) =
+            (count(coverage.unreached.len() as u64), plural(coverage.functions, "function"));
+        let _ = write!(
+            text,
+            "<details><summary>{missed} of {all} of {}</summary>",
+            escaped(&coverage.program)
+        );
+        for names in coverage.unreached.chunk_by(|one, next| module_of(one) == module_of(next)) {
+            let list = escaped(&names.join("\n"));
+            let _ = match module_of(&names[0]) {
+                "" => write!(text, "<pre>{list}</pre>"),
+                module => write!(
+                    text,
+                    "<details><summary>{} ({})</summary><pre>{list}</pre></details>",
+                    escaped(module),
+                    names.len()
+                ),
+            };
+        }
+        *text += "</details>";
+    }
+}
+
+fn module_of(function: &str) -> &str {
+    let package = function.split(['(', '[', '<', ' ']).next().unwrap_or_default();
+    let last_folder = package.rfind('/').unwrap_or(0);
+    package[last_folder..].find(['.', ':']).map_or("", |end| &package[..last_folder + end])
+}
+
+/// Draws the number of known features over the runs.
+fn discoveries(text: &mut String, scenario: &str, runs: u64, search: &Search) {
+    let samples =
+        search.discovered().iter().map(|(runs, features)| (*runs as f64, *features as f64));
+    let Some((_, last)) = samples.clone().next_back() else { return };
+    let _ = write!(
+        text,
+        "<h2>Coverage of {}</h2><p>{} (code, lines of output, states of files and assertions) over {}. \
+         The last {} found none. While the line rises, more runs will test more.</p>",
+        escaped(scenario),
+        plural(search.features(), "feature"),
+        plural(runs, "run"),
+        count(search.runs_since_discovery()),
+    );
+    let points = [(0.0, 0.0)].into_iter().chain(samples).chain([(runs as f64, last)]);
+    line_chart(text, "Features over runs", &Vec::from_iter(points));
+}
+
+/// Draws a line, with zero at the lower left.
+fn line_chart(text: &mut String, label: &str, points: &[(f64, f64)]) {
+    let largest =
+        |of: fn(&(f64, f64)) -> f64| points.iter().map(of).fold(f64::MIN_POSITIVE, f64::max);
+    let (width, height) = (largest(|point| point.0), largest(|point| point.1));
+    let _ = write!(
+        text,
+        "<svg viewBox=\"0 0 600 80\" width=\"100%\" height=\"80\" preserveAspectRatio=\"none\" role=img \
+         aria-label=\"{label}\"><polyline fill=none stroke=#0072b2 stroke-width=2 \
+         vector-effect=non-scaling-stroke points=\""
+    );
+    for (x, y) in points {
+        let _ = write!(text, "{:.1},{:.1} ", 600.0 * x / width, 78.0 - 76.0 * y / height);
+    }
+    *text += "\"/></svg>";
+}
+
 /// Draws the schedules per second over the campaign's time.
 fn pace(text: &mut String, pace: &[(u64, u64)]) {
     let begun = std::iter::once(&(0, 0)).chain(pace);
@@ -145,22 +219,11 @@ fn pace(text: &mut String, pace: &[(u64, u64)]) {
     };
     let _ = write!(
         text,
-        "<h2>Speed</h2><p>Schedules a second of real time, over {}; {:.1} at most.</p>\
-         <svg viewBox=\"0 0 600 80\" width=\"100%\" height=\"80\" preserveAspectRatio=\"none\" role=img \
-         aria-label=\"Schedules a second\"><polyline fill=none stroke=#0072b2 stroke-width=2 \
-         vector-effect=non-scaling-stroke points=\"",
+        "<h2>Speed</h2><p>Schedules a second of real time, over {}; {:.1} at most.</p>",
         RoundedNanos((ends * 1e9) as u64),
         fastest.1,
     );
-    for (at, speed) in speeds {
-        let _ = write!(
-            text,
-            "{:.1},{:.1} ",
-            600.0 * at / ends,
-            78.0 - 76.0 * speed / fastest.1.max(f64::MIN_POSITIVE)
-        );
-    }
-    *text += "\"/></svg>";
+    line_chart(text, "Schedules a second", &speeds);
 }
 
 /// Draws a bar chart, largest count first. The scale is logarithmic, since small counts matter as

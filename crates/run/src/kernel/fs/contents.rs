@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::sync::Arc;
 
 use rustix::fs::{FallocateFlags, MemfdFlags, SeekFrom, fallocate, memfd_create, seek};
 
@@ -16,7 +17,8 @@ use crate::PAGE_BYTES;
 const COMPARED_PAGES: u64 = 32;
 const IN_MEMORY: &str = "the copy of a mapped file is in memory";
 
-#[derive(Debug, Default)]
+/// A clone shares the copy, until that is replaced.
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Contents {
     /// The pages that were written. They are zero beyond the file's end.
     pub(super) cache: Pages,
@@ -27,27 +29,9 @@ pub(crate) struct Contents {
     pub(super) stored: Stored,
     /// The pages in which stores through a mapping were found, until somebody takes them.
     pub(super) found_stores: Vec<u64>,
-    copy: Option<File>,
+    pub(super) copy: Option<Arc<File>>,
     /// Whether programs may have changed the copy.
     pub(super) is_mapped_for_writing: bool,
-}
-
-/// No program has mapped a clone, so that has no copy.
-impl Clone for Contents {
-    fn clone(&self) -> Contents {
-        let mut clone = Contents {
-            cache: self.cache.clone(),
-            len: self.len,
-            blocks: self.blocks.clone(),
-            stored: self.stored.clone(),
-            found_stores: self.found_stores.clone(),
-            ..Contents::default()
-        };
-        if let Some(copy) = self.changed_copy() {
-            clone.take_stores(copy, &WHOLE_FILE, u64::MAX);
-        }
-        clone
-    }
 }
 
 impl Contents {
@@ -59,8 +43,12 @@ impl Contents {
 
     /// The bytes alone, for a file that is on no disk.
     pub(crate) fn snapshot(&self) -> Contents {
-        let Contents { cache, len, blocks, .. } = self.clone();
-        Contents { cache, len, blocks, ..Contents::default() }
+        let (cache, blocks) = (self.cache.clone(), self.blocks.clone());
+        let mut snapshot = Contents { cache, len: self.len, blocks, ..Contents::default() };
+        if let Some(copy) = self.changed_copy() {
+            snapshot.take_stores(copy, &WHOLE_FILE, u64::MAX);
+        }
+        Contents { found_stores: Vec::new(), ..snapshot }
     }
 
     pub(super) fn len(&self) -> u64 {
@@ -137,7 +125,7 @@ impl Contents {
         if self.copy.is_none() {
             let copy = memfd_create(name, MemfdFlags::CLOEXEC)?.into();
             self.export(&copy)?;
-            self.copy = Some(copy);
+            self.copy = Some(Arc::new(copy));
         }
         self.is_mapped_for_writing |= is_for_writing;
         Ok(self.copy.as_ref().expect("it was just made"))
@@ -173,7 +161,7 @@ impl Contents {
     }
 
     fn changed_copy(&self) -> Option<&File> {
-        self.copy.as_ref().filter(|_| self.is_mapped_for_writing)
+        self.copy.as_deref().filter(|_| self.is_mapped_for_writing)
     }
 
     fn take_stores(&mut self, copy: &File, bytes: &Range<u64>, max_blocks: u64) -> bool {

@@ -22,7 +22,7 @@ const MAX_SHUTDOWN_TIME: Nanos = Nanos::from_millis(30_000);
 #[derive(Clone, Debug)]
 pub(crate) struct Disk {
     node: NodeId,
-    pub(super) chance: Stream,
+    pub(in crate::kernel) chance: Stream,
     /// When a fault last made an operation fail, and the changes since [`SHUTDOWN_TIME`] after it.
     failure: Option<(WorldTime, u32)>,
     /// The open files whose next sync reports that an earlier one has failed.

@@ -91,6 +91,9 @@ impl Storage {
             self.mark_dirty(id, pages.clone());
             self.journal_write(id, world.now, appended);
             self.charge(id, blocks, pages.end - pages.start);
+            if world.features.is_on && self.tree[id].is_on_disk {
+                world.note_write(&self.tree.last_path_of(id), offset, &bytes[..len as usize]);
+            }
         }
         let operation = |path| DiskOperation::write(path, offset, len);
         self.note_operation(world, id, Moment::Write, operation, end.err()).map(|()| len)

@@ -1,10 +1,13 @@
 //! The files of all machines.
 
+use std::fs::File;
 use std::ops::{Index, IndexMut};
+use std::sync::Arc;
 
 use quorate_engine::NodeId;
 
 use super::Storage;
+use crate::PAGE_BYTES;
 use crate::kernel::config::Config;
 
 /// Its index is that of a machine. The machines beyond the last storage share that one.
@@ -15,6 +18,17 @@ impl Storages {
     pub(in crate::kernel) fn new(config: &Config) -> Storages {
         let nodes = (0..=config.last_storage as u32).map(NodeId);
         Storages(nodes.map(|node| Storage::new(node, config)).collect())
+    }
+
+    /// The files in Linux's memory that programs map.
+    pub(crate) fn mapped_copies(&mut self) -> impl Iterator<Item = &mut Arc<File>> {
+        self.0.iter_mut().flat_map(|it| it.tree.all_contents()).filter_map(|it| it.copy.as_mut())
+    }
+
+    /// About how much memory the files take.
+    pub(crate) fn bytes(&mut self) -> u64 {
+        let contents = self.0.iter_mut().flat_map(|storage| storage.tree.all_contents());
+        contents.map(|contents| contents.cache.len() as u64 * PAGE_BYTES).sum()
     }
 
     pub(in crate::kernel) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Storage> {

@@ -131,6 +131,13 @@ impl Tree {
         id
     }
 
+    pub(super) fn all_contents(&mut self) -> impl Iterator<Item = &mut Contents> {
+        self.inodes.values_mut().filter_map(|inode| match &mut inode.kind {
+            InodeKind::File(contents) => Some(contents),
+            _ => None,
+        })
+    }
+
     pub(super) fn inodes(&self) -> &BTreeMap<InodeId, Inode> {
         &self.inodes
     }

@@ -117,7 +117,7 @@ pub(super) fn shmget(call: &mut Call<'_>, key: i32, len: u64, flags: i32) -> Ans
     let memory = memfd_create(format!("{NAME_PREFIX}{id}"), MemfdFlags::CLOEXEC);
     let memory = File::from(memory.map_err(std::io::Error::from)?);
     memory.set_len(len.next_multiple_of(PAGE_BYTES))?;
-    call.tracees.segments.insert((call.node, id), memory);
+    call.tracees.segments.insert((call.node, id), memory.into());
     Ok(id as u64)
 }
 

@@ -35,7 +35,11 @@ pub(super) fn map(
 ) -> Answer {
     let map = |call: &mut Call<'_>, flags: MapFlags, fd: u64, offset: u64| {
         let (protection, flags) = (protection.bits() as u64, flags.bits() as u32);
-        call.execute(Sysno::mmap, &[address, len, protection, flags.into(), fd, offset])
+        let start =
+            call.execute(Sysno::mmap, &[address, len, protection, flags.into(), fd, offset])?;
+        let space = call.caller().address_space;
+        call.tracees.breakpoints.note_mapping(space, start..start + len);
+        Answer::Ok(start)
     };
     require(offset.is_multiple_of(PAGE_BYTES), Errno::EINVAL)?;
     let is_shared = flags.contains(MapFlags::MAP_SHARED);

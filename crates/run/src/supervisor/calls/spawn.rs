@@ -86,8 +86,11 @@ pub(super) fn clone(
     } else {
         let process = call.kernel.fork(call.process, has(libc::CLONE_VM));
         call.kernel.processes[process].suspends_parent = has(libc::CLONE_VFORK);
+        let [old, new] = [call.process, process].map(|it| call.kernel.processes[it].address_space);
+        call.tracees.breakpoints.fork(old, new);
         process.first_thread()
     };
+    call.tracees[call.process.first_thread()].tracee.is_leader = true;
     let (child_memory, scratch) = (tracee.memory(), call.tracees[call.thread].scratch);
     call.tracees.add(child, tracee, scratch);
     if has(libc::CLONE_PARENT_SETTID) {

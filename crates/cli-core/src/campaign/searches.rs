@@ -1,0 +1,84 @@
+//! The searches of a campaign: pools them with those of others, and says what they have covered.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use quorate_sim::engine::campaign::{Coverage, Record, Report, Search, Searches};
+use serde_json::{Value, json};
+
+use crate::error::Error;
+use crate::flag_value_parsers::{count, plural};
+
+/// The searches by the names of their scenarios.
+pub(super) type ByScenario = BTreeMap<String, Search>;
+
+/// A summary names this many programs, those with the most functions reached.
+const MAX_PROGRAMS: usize = 2;
+
+/// Adds what the campaigns at some paths have learnt about the report's scenarios.
+pub(super) fn pooled(
+    own: &Searches,
+    report: &Report,
+    paths: &[PathBuf],
+) -> Result<Searches, Error> {
+    let mut all = own.read(Clone::clone);
+    for path in paths {
+        let file = Record::find(path)?;
+        let mut record = Record::read(&file)?;
+        let is_the_same = |name: &String| {
+            let [own, theirs] =
+                [report, &record.report].map(|it| it.scenarios.iter().find(|it| it.name == *name));
+            own.zip(theirs).is_some_and(|(own, theirs)| own.digest == theirs.digest)
+        };
+        record.searches.retain(|name, _| is_the_same(name));
+        if record.searches.is_empty() {
+            let what =
+                format!("{}: this campaign has searched none of these clusters", file.display());
+            return Err(Error::with_remedy(
+                what,
+                "name one that had the same cluster file and --set",
+            ));
+        }
+        add(&mut all, &record.searches);
+    }
+    Ok(all.into())
+}
+
+pub(super) fn add(all: &mut ByScenario, other: &ByScenario) {
+    other.iter().for_each(|(name, search)| all.entry(name.clone()).or_default().pool(search));
+}
+
+/// What is still being discovered; `None` without a search.
+pub(super) fn discoveries(searches: &ByScenario) -> Option<String> {
+    let features = Some(searches.values().map(Search::features).sum()).filter(|sum| *sum > 0)?;
+    let discovering = searches.values().filter(|search| !search.discovered().is_empty());
+    let last = match discovering.map(Search::runs_since_discovery).min() {
+        None => String::new(),
+        Some(0) => ", new ones in the last run".to_owned(),
+        Some(runs) => format!(", none new in the last {}", plural(runs, "run")),
+    };
+    Some(format!("{}{last}", plural(features, "feature")))
+}
+
+/// The share of the functions that runs have entered.
+pub(super) fn coverage(searches: &ByScenario) -> Option<String> {
+    let mut programs = Vec::from_iter(searches.values().flat_map(Search::coverage));
+    programs.sort_by_key(|it| std::cmp::Reverse(it.reached()));
+    let text = |it: &&Coverage| {
+        format!("{} of {} of {}", count(it.reached()), plural(it.functions, "function"), it.program)
+    };
+    let texts = Vec::from_iter(programs.iter().take(MAX_PROGRAMS).map(text));
+    (!texts.is_empty()).then(|| texts.join(", "))
+}
+
+pub(super) fn to_json(searches: &ByScenario) -> Value {
+    let program = |it: &Coverage| json!({ "program": it.program, "functions": it.functions, "reached": it.reached() });
+    let of_search = |search: &Search| {
+        json!({
+            "features": search.features(),
+            "runs_since_discovery": search.runs_since_discovery(),
+            "coverage": Vec::from_iter(search.coverage().iter().map(program)),
+        })
+    };
+    searches.iter().map(|(name, search)| (name.clone(), of_search(search))).collect()
+}

@@ -1,0 +1,267 @@
+//! The guided search: runs go back to the moments at which rare [features](Feature) appeared, and
+//! draw another future from there.
+//!
+//! A run is planned from the results of the runs that lie a fixed distance before it, whichever
+//! have ended meanwhile. So the runs do not depend on the number of threads.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::corpus::{Corpus, Lineage};
+use super::features::{Coverage, Feature, FeatureKind, Fork, Moment};
+use super::seed_queue::Task;
+use super::{Outcome, Subject};
+use crate::{Cancellation, NoiseSeed, Seed, Stream};
+
+/// This many runs can be under way at first, and twice the root of their number later. More would
+/// delay each step of a bug that lies deep.
+const MIN_RUNS_AHEAD: u64 = 4;
+/// Starts of the system get one in this many steps.
+const START_SHARE: u64 = 40;
+/// What a run costs beside its steps, in steps.
+const RUN_OVERHEAD: u64 = 500;
+const MAX_SAMPLES: usize = 256;
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// A kind's parts of the steps. Those of [`FeatureKind::Start`] go to blind runs.
+fn share(kind: FeatureKind) -> u64 {
+    match kind {
+        FeatureKind::Start => 4,
+        FeatureKind::Code | FeatureKind::Output | FeatureKind::Files | FeatureKind::Assertions => 2,
+        FeatureKind::Work | FeatureKind::Age => 1,
+    }
+}
+
+/// The state of one scenario's search, as plain data that can be saved and pooled.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Search {
+    /// The number of runs that were counted.
+    runs: u64,
+    /// The runs that come after those.
+    planned: VecDeque<Lineage>,
+    corpus: Corpus,
+    /// The seeds whose system has started, and when it had.
+    starts: Vec<(Seed, Moment)>,
+    /// The runs that each kind has had, and their steps.
+    spent: BTreeMap<FeatureKind, (u64, u64)>,
+    /// The number of runs, and of the features that were known after them.
+    discovered: Vec<(u64, u64)>,
+    programs: BTreeSet<String>,
+    coverage: Vec<Coverage>,
+}
+
+/// What the search needs of a run's outcome.
+#[derive(Debug, Default)]
+pub(super) struct Observed {
+    features: Vec<Feature>,
+    programs: Vec<String>,
+    steps: u64,
+}
+
+impl Observed {
+    /// No run goes back into one that has failed, since it would mostly fail in the same way.
+    pub(super) fn take(outcome: &mut Outcome, has_failed: bool) -> Observed {
+        let mut features = std::mem::take(&mut outcome.features);
+        if has_failed || outcome.empty.is_some() {
+            features.iter_mut().for_each(|feature| feature.moment = None);
+        }
+        Observed {
+            features,
+            programs: std::mem::take(&mut outcome.programs),
+            steps: outcome.events,
+        }
+    }
+}
+
+impl Search {
+    /// The number of different features that the runs have had.
+    #[must_use]
+    pub fn features(&self) -> u64 {
+        self.corpus.len()
+    }
+
+    /// Samples of the number of runs, and of the features that were known after them. The last is
+    /// that of the last run with a new feature.
+    #[must_use]
+    pub fn discovered(&self) -> &[(u64, u64)] {
+        &self.discovered
+    }
+
+    /// How many runs have had no new feature since the last one that had.
+    #[must_use]
+    pub fn runs_since_discovery(&self) -> u64 {
+        self.runs.saturating_sub(self.discovered.last().map_or(0, |(runs, _)| *runs))
+    }
+
+    /// What [`Subject::coverage`] said when the campaign last ended.
+    #[must_use]
+    pub fn coverage(&self) -> &[Coverage] {
+        &self.coverage
+    }
+
+    /// Adds what another search of the same scenario has learnt.
+    pub fn pool(&mut self, other: &Search) {
+        self.corpus.pool(&other.corpus, self.runs);
+        self.programs.extend(other.programs.iter().cloned());
+        for theirs in &other.coverage {
+            match self.coverage.iter_mut().find(|own| own.program == theirs.program) {
+                Some(own) => {
+                    let unreached = BTreeSet::from_iter(&theirs.unreached);
+                    own.unreached.retain(|name| unreached.contains(name));
+                }
+                None => self.coverage.push(theirs.clone()),
+            }
+        }
+    }
+
+    fn count(&mut self, lineage: &Lineage, Observed { mut features, programs, steps }: Observed) {
+        let start =
+            features.iter().find(|it| it.kind == FeatureKind::Start).and_then(|it| it.moment);
+        self.starts.extend(start.filter(|_| lineage.forks.is_empty()).map(|it| (lineage.root, it)));
+        features.retain(|feature| feature.kind != FeatureKind::Start);
+        for feature in &features {
+            self.spent.entry(feature.kind).or_default();
+        }
+        let inherited = lineage.forks.last().map_or(0, |(fork, _)| fork.moment.step);
+        let (runs, sum) = self.spent.entry(kind_of(lineage)).or_default();
+        *runs = runs.saturating_add(1);
+        *sum = sum.saturating_add(steps.saturating_sub(inherited) + RUN_OVERHEAD);
+        self.programs.extend(programs);
+        self.runs += 1;
+        if self.corpus.learn(self.runs, lineage, &features) {
+            if self.discovered.len() == MAX_SAMPLES {
+                self.discovered = self.discovered.iter().copied().step_by(2).collect();
+            }
+            self.discovered.push((self.runs, self.corpus.len()));
+        }
+    }
+
+    /// Plans as many runs as may be under way. `seed_of` has the seed of each number.
+    fn plan_ahead(&mut self, subject: &impl Subject, seed_of: impl Fn(u64) -> Seed) {
+        while (self.planned.len() as u64) < MIN_RUNS_AHEAD.max(2 * self.runs.isqrt()) {
+            let seed = seed_of(self.runs + self.planned.len() as u64);
+            let next = self.plan(subject, seed).unwrap_or(Lineage::of(seed));
+            self.planned.push_back(next);
+        }
+    }
+
+    /// `None` if the seed is to start the system itself.
+    fn plan(&mut self, subject: &impl Subject, seed: Seed) -> Option<Lineage> {
+        let spent = self.spent.values().fold(0, |sum: u64, (_, steps)| sum.saturating_add(*steps));
+        let (kind, chance) =
+            (self.neediest_kind()?, &mut Stream::new(NoiseSeed(seed.0), "search", 0, 0));
+        if let Some((lineage, moment)) = self.corpus.choose(kind, chance) {
+            return Some(lineage.forked(Fork { kind, moment, spent }, seed));
+        } else if kind == FeatureKind::Start && self.needs_start(spent) {
+            return None;
+        }
+        // The latest start is the likeliest to have a checkpoint.
+        let fork = |(root, moment): &(Seed, Moment)| {
+            Lineage::of(*root).forked(Fork { kind, moment: *moment, spent }, seed)
+        };
+        self.starts.iter().rev().map(fork).find(|lineage| lineage.schedule(subject).is_some())
+    }
+
+    /// The kind that is furthest behind its share. Planned runs count as average ones.
+    fn neediest_kind(&self) -> Option<FeatureKind> {
+        let mean = |(runs, steps): &(u64, u64)| steps.checked_div(*runs);
+        let usual = self.spent.get(&FeatureKind::Start).and_then(mean)?;
+        let load = |(kind, spent): &(&FeatureKind, &(u64, u64))| {
+            let planned = self.planned.iter().filter(|it| kind_of(it) == **kind).count() as u64;
+            planned.saturating_mul(mean(spent).unwrap_or(usual)).saturating_add(spent.1)
+                / share(**kind)
+        };
+        self.spent.iter().min_by_key(load).map(|(kind, _)| *kind)
+    }
+
+    /// Whether there were too few starts. Some of a run's settings differ only between them.
+    fn needs_start(&self, spent: u64) -> bool {
+        let planned = self.planned.iter().filter(|it| it.forks.is_empty()).count();
+        let count = (self.starts.len() + planned) as u64;
+        let steps =
+            self.starts.last().map_or(0, |(_, moment)| moment.step.saturating_add(RUN_OVERHEAD));
+        count <= self.runs.max(1).ilog2().into()
+            || count.saturating_mul(steps) < spent / START_SHARE
+    }
+}
+
+fn kind_of(lineage: &Lineage) -> FeatureKind {
+    lineage.forks.last().map_or(FeatureKind::Start, |(fork, _)| fork.kind)
+}
+
+/// The searches of a campaign by the names of their scenarios, which its threads share. Clones are
+/// handles of the same ones.
+#[derive(Clone, Debug, Default)]
+pub struct Searches(Arc<(Mutex<BTreeMap<String, Search>>, Condvar)>);
+
+impl From<BTreeMap<String, Search>> for Searches {
+    fn from(searches: BTreeMap<String, Search>) -> Searches {
+        Searches(Arc::new((Mutex::new(searches), Condvar::new())))
+    }
+}
+
+impl Searches {
+    /// Looks at the searches. The campaign's threads wait meanwhile.
+    pub fn read<T>(&self, look: impl FnOnce(&BTreeMap<String, Search>) -> T) -> T {
+        look(&self.lock())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Search>> {
+        self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Plans the first runs of a subject that has had `runs` already.
+    pub(super) fn begin(&self, subject: &impl Subject, runs: u64, seed_of: impl Fn(u64) -> Seed) {
+        if subject.is_guided() {
+            let mut all = self.lock();
+            let search = all.entry(subject.name().to_owned()).or_default();
+            if std::mem::replace(&mut search.runs, runs) != runs {
+                search.planned.clear();
+            }
+            search.plan_ahead(subject, seed_of);
+        }
+    }
+
+    /// Waits until a task is planned. Returns its lineage and the features that it need not report,
+    /// or `None` if the wait is cancelled.
+    pub(super) fn wait_for(&self, name: &str, task: Task) -> Option<(Lineage, BTreeSet<u64>)> {
+        let mut all = self.lock();
+        while !Cancellation::current().is_due() {
+            let search = all.get(name)?;
+            if let Some(lineage) = search.planned.get(task.index.checked_sub(search.runs)? as usize)
+            {
+                return Some((lineage.clone(), search.corpus.common.clone()));
+            }
+            all =
+                self.0.1.wait_timeout(all, POLL_INTERVAL).unwrap_or_else(PoisonError::into_inner).0;
+        }
+        None
+    }
+
+    /// Counts the next run of a subject, plans further ones, and returns the lineage of the run.
+    pub(super) fn count(
+        &self,
+        subject: &impl Subject,
+        observed: Observed,
+        seed_of: impl Fn(u64) -> Seed,
+    ) -> Option<Lineage> {
+        let mut all = self.lock();
+        let search = all.get_mut(subject.name()).filter(|_| subject.is_guided())?;
+        let lineage = search.planned.pop_front()?;
+        search.count(&lineage, observed);
+        search.plan_ahead(subject, seed_of);
+        self.0.1.notify_all();
+        Some(lineage)
+    }
+
+    pub(super) fn end(&self, subject: &impl Subject) {
+        if let Some(Search { programs, corpus, coverage, .. }) = self.lock().get_mut(subject.name())
+        {
+            let of_program = |program: &String| subject.coverage(program, &|id| corpus.has(id));
+            *coverage = programs.iter().filter_map(of_program).collect();
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! One run of a campaign, with its repetition.
+
+use std::sync::Arc;
+
+use super::corpus::Lineage;
+use super::search::{Observed, Searches};
+use super::seed_queue::Task;
+use super::{CHECKPOINT_DIFFERED, Failure, RunOptions, Schedule, Subject, Tally, nondeterminism};
+use crate::stopwatch::CpuStopwatch;
+use crate::{NoiseSeed, Seed, Stream};
+
+/// What a campaign counts of a run.
+#[derive(Debug)]
+pub(super) struct Counted {
+    pub(super) tally: Tally,
+    pub(super) failure: Option<Failure>,
+    pub(super) observed: Observed,
+}
+
+pub(super) fn schedule_of<S: Subject>(
+    subject: &S,
+    lineage: Option<&Lineage>,
+    seed: Seed,
+) -> S::Schedule {
+    lineage.and_then(|it| it.schedule(subject)).unwrap_or_else(|| subject.schedule(seed))
+}
+
+pub(super) fn run_task(
+    subject: &impl Subject,
+    searches: &Searches,
+    task: Task,
+) -> Result<Counted, String> {
+    let planned = subject.is_guided().then(|| searches.wait_for(subject.name(), task));
+    let planned = planned.map(|it| it.ok_or("the run was cancelled; run it again")).transpose()?;
+    let cpu = CpuStopwatch::start();
+    let schedule = Arc::new(schedule_of(subject, planned.as_ref().map(|it| &it.0), task.seed));
+    let mut outcome = match planned {
+        Some((_, common)) => schedule.explore(common)?,
+        None => schedule.run(RunOptions::default())?,
+    };
+    // The choice depends on the seed, so that shards make no difference, and on the name, so that
+    // the seeds differ from subject to subject.
+    let purpose = format!("campaign/twice/{}", subject.name());
+    let (mut stream, one_in) =
+        (Stream::new(NoiseSeed(task.seed.0), &purpose, 0, 0), subject.limits().twice_in);
+    let twice = outcome.failure.is_some() || one_in > 0 && stream.below(one_in) == 0;
+    let mut differs = None;
+    if twice {
+        let mut second = schedule.run(RunOptions::default())?;
+        // A checkpoint is only a shortcut, so the run from the start is the one that counts.
+        if outcome.is_from_checkpoint && !nondeterminism::are_equal(&outcome, &second) {
+            outcome = std::mem::replace(&mut second, schedule.run(RunOptions::default())?);
+            outcome.faults.insert(CHECKPOINT_DIFFERED.to_owned(), 1);
+        }
+        let ends = [outcome.failure.as_ref(), second.failure.as_ref()];
+        differs = (!nondeterminism::are_equal(&outcome, &second))
+            .then(|| nondeterminism::explain(&schedule, ends));
+    }
+    let failure = differs.or_else(|| outcome.failure.clone());
+    let observed = Observed::take(&mut outcome, failure.is_some());
+    let tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
+    Ok(Counted { tally, failure, observed })
+}

@@ -1,0 +1,106 @@
+//! Decodes a function, to find the places for breakpoints. A breakpoint amid data or within an
+//! instruction would change the program, so a function gets none if there is any doubt.
+
+use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
+
+/// How an instruction may reach memory that other threads have too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Access {
+    Plain,
+    Atomic,
+    /// The callee may take a lock, or make a system call.
+    Call,
+}
+
+/// The function's instructions, and where its jumps lead within it. `start` is its offset.
+fn decode(code: &[u8], start: u32) -> Option<(Vec<Instruction>, Vec<u64>)> {
+    let range = u64::from(start)..u64::from(start) + code.len() as u64;
+    let all = Vec::from_iter(Decoder::with_ip(64, code, range.start, DecoderOptions::NONE));
+    let jumps = all.iter().filter(|it| it.op0_kind() == OpKind::NearBranch64);
+    let targets =
+        Vec::from_iter(jumps.map(Instruction::near_branch64).filter(|it| range.contains(it)));
+    let is_data = |it: &Instruction| {
+        let read = it.is_ip_rel_memory_operand().then(|| it.ip_rel_memory_address());
+        it.is_invalid() || read.is_some_and(|at| at != range.start && range.contains(&at))
+    };
+    let is_instruction = |at: &u64| all.binary_search_by_key(at, Instruction::ip).is_ok();
+    (!all.iter().any(is_data) && targets.iter().all(is_instruction)).then_some((all, targets))
+}
+
+/// The supervisor has other uses for some instructions.
+fn is_free(instruction: &Instruction) -> bool {
+    use Mnemonic::{Cpuid, Int3, Rdpid, Rdrand, Rdseed, Syscall};
+    !matches!(instruction.mnemonic(), Cpuid | Int3 | Rdpid | Rdrand | Rdseed | Syscall)
+}
+
+pub(super) fn can_take_breakpoint(code: &[u8]) -> bool {
+    is_free(&Decoder::new(64, code, DecoderOptions::NONE).decode())
+}
+
+pub(super) fn blocks(code: &[u8], start: u32) -> Vec<u32> {
+    let (all, mut targets) = decode(code, start).unwrap_or_default();
+    targets.sort_unstable();
+    let (mut blocks, mut begins) = (Vec::new(), true);
+    for instruction in &all {
+        let mnemonic = instruction.mnemonic();
+        begins |= targets.binary_search(&instruction.ip()).is_ok();
+        // A table of jumps leads to the first instruction after the padding.
+        if is_free(instruction) && mnemonic != Mnemonic::Nop && std::mem::take(&mut begins) {
+            blocks.push(instruction.ip() as u32);
+        }
+        begins |= matches!(mnemonic, Mnemonic::Ret | Mnemonic::Jmp)
+            || instruction.op0_kind() == OpKind::NearBranch64 && mnemonic != Mnemonic::Call;
+    }
+    blocks
+}
+
+pub(super) fn accesses(code: &[u8], start: u32) -> Vec<(u32, Access)> {
+    let (all, _) = decode(code, start).unwrap_or_default();
+    all.iter().filter_map(|it| Some((it.ip() as u32, access(it)?))).collect()
+}
+
+fn access(instruction: &Instruction) -> Option<Access> {
+    let is_of_thread = match instruction.memory_base() {
+        Register::RBP => (instruction.memory_displacement64() as i64) < 0,
+        base => base == Register::RSP || instruction.segment_prefix() == Register::FS,
+    };
+    match instruction.mnemonic() {
+        Mnemonic::Call => Some(Access::Call),
+        Mnemonic::Lea | Mnemonic::Nop | Mnemonic::Jmp => None,
+        _ if is_of_thread || !instruction.op_kinds().any(|kind| kind == OpKind::Memory) => None,
+        Mnemonic::Xchg => Some(Access::Atomic),
+        _ if instruction.has_lock_prefix() => Some(Access::Atomic),
+        _ => Some(Access::Plain),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[rustfmt::skip]
+    const CODE: [u8; 23] = [
+        0x8b, 0x44, 0x24, 0x08,       //  0: mov  eax, [rsp + 8]
+        0x8b, 0x07,                   //  4: mov  eax, [rdi]
+        0x74, 0x05,                   //  6: je   13
+        0xf0, 0xff, 0x07,             //  8: lock inc [rdi]
+        0xc3, 0x90,                   // 11: ret; nop
+        0x0f, 0x05,                   // 13: syscall
+        0xe8, 0x00, 0x01, 0x00, 0x00, // 15: call
+        0xff, 0xc0, 0xc3,             // 20: inc  eax; ret
+    ];
+
+    #[test]
+    fn blocks_begin_at_jumps_and_accesses_leave_out_the_stack() {
+        assert_eq!(blocks(&CODE, 100), [100, 108, 115]);
+        let expected = [(104, Access::Plain), (108, Access::Atomic), (115, Access::Call)];
+        assert_eq!(accesses(&CODE, 100), expected);
+    }
+
+    #[test]
+    fn a_function_that_jumps_into_an_instruction_gets_no_breakpoint() {
+        let mut code = CODE;
+        code[7] = 0x01;
+        assert_eq!((blocks(&code, 0), accesses(&code, 0)), (vec![], vec![]));
+    }
+}

@@ -1,0 +1,129 @@
+//! Draws another future for a moment of a run.
+
+use quorate_engine::campaign::{FeatureKind, Fork};
+use quorate_engine::{Nanos, NoiseSeed, ScheduledFault, Seed, Stream, WorldTime};
+
+use super::Cluster;
+use crate::maelstrom::Workload;
+use crate::plan::{Branch, Plan};
+
+/// A long life goes on for one part in this many of the campaign's steps so far, within bounds.
+const LIFE_SHARE: u64 = 6;
+const LIFE_STEPS: [u64; 2] = [5_000, 400_000];
+/// A failure has to be replayed from the start.
+const MAX_LIFE_STEPS: u64 = 1_500_000;
+const MAX_LIFE: Nanos = Nanos::from_secs(30 * 24 * 3600);
+const LONGEST_IDLE: Nanos = Nanos::from_secs(4 * 24 * 3600);
+/// Busy clients use their steps up long before this time.
+const LONGEST_BUSY: Nanos = Nanos::from_secs(600);
+const BUSY_THINK: Nanos = Nanos::from_micros(100);
+const MAX_REPEATED_FAULTS: u64 = 3;
+
+impl Cluster {
+    /// The parent's plan until the fork, and then a future from the plan of `seed`.
+    pub(crate) fn fork_plan(&self, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
+        let (mut future, at) = (self.plan(seed), WorldTime::ZERO + fork.moment.at);
+        let chance = &mut Stream::new(NoiseSeed(seed.0), "cluster/fork", 0, 0);
+        let mut plan = parent.clone();
+        plan.end_after(fork.moment.at);
+        let mut branch = Branch::of(&future, at);
+        let may_go_on = fork.moment.step < MAX_LIFE_STEPS && fork.moment.at < MAX_LIFE;
+        match fork.kind {
+            FeatureKind::Start if !self.starts_alike(parent, &future) => return None,
+            FeatureKind::Start => {
+                branch.command = self.own_client(future.clients.think, &future);
+                // Clients that draw their own operations may keep the pauses of their start.
+                future.clients.floor = future.clients.floor.min(parent.clients.floor);
+            }
+            kind @ (FeatureKind::Work | FeatureKind::Age) if may_go_on && chance.below(2) == 0 => {
+                let is_busy = kind == FeatureKind::Work;
+                let idle = Nanos::from_secs((LONGEST_IDLE.as_millis() / 1000) >> chance.below(10));
+                future.end_after(Nanos::ZERO);
+                future.world.fault_time = if is_busy { LONGEST_BUSY } else { idle };
+                future.clients.floor = 0;
+                branch.think =
+                    if is_busy { BUSY_THINK } else { Nanos::from_nanos(idle.as_nanos() / 8) };
+                branch.command = self.own_client(BUSY_THINK, &future).filter(|_| is_busy);
+                branch.steps = Some((fork.spent / LIFE_SHARE).clamp(LIFE_STEPS[0], LIFE_STEPS[1]));
+                branch.preemption = None;
+            }
+            _ => self.shorten(&mut future, &plan, chance),
+        }
+        // A command of the user's may not be meant to run more often than the file says.
+        for mut action in future.actions {
+            let count = plan.actions.iter().filter(|it| it.name == action.name).count();
+            if self
+                .file
+                .actions
+                .get(&action.name)
+                .is_none_or(|spec| count < spec.count.most as usize)
+            {
+                action.at = at + action.at.since(WorldTime::ZERO);
+                plan.actions.push(action);
+            }
+        }
+        let later = |fault: ScheduledFault| ScheduledFault {
+            at: at + fault.at.since(WorldTime::ZERO),
+            ..fault
+        };
+        plan.world.faults.extend(future.world.faults.into_iter().map(later));
+        plan.world.fault_time = fork.moment.at + future.world.fault_time;
+        plan.branches.push(branch);
+        (plan.seed, plan.settle, plan.clients.floor) = (seed, future.settle, future.clients.floor);
+        Some(plan)
+    }
+
+    /// Whether two plans differ in nothing at their start that the file asks to vary.
+    fn starts_alike(&self, one: &Plan, other: &Plan) -> bool {
+        let [one, other] = [one, other].map(|it| {
+            let seed = self.text.contains("{seed}").then_some(it.workload_seed);
+            (&it.variables, &it.clients.template, it.clients.parallel, it.machines.processors, seed)
+        });
+        one == other
+    }
+
+    /// Makes a future short, with its first fault near its beginning: a rare state is soon over.
+    fn shorten(&self, future: &mut Plan, past: &Plan, chance: &mut Stream) {
+        let (unit, whole) = (self.file.time_unit, future.world.fault_time);
+        let soon = |chance: &mut Stream| {
+            let limit = Nanos::from_nanos((unit * 4).as_nanos() >> chance.below(4));
+            chance.between(Nanos::ZERO, limit)
+        };
+        let length =
+            Nanos::from_nanos(whole.as_nanos() >> chance.below(4)).max(whole.min(unit * 4));
+        let faults = &mut future.world.faults;
+        if chance.below(3) == 0 && !past.world.faults.is_empty() {
+            // What has led to this state may lead on from it.
+            let count = 1 + chance.below(MAX_REPEATED_FAULTS) as usize;
+            let last = &past.world.faults[past.world.faults.len().saturating_sub(count)..];
+            let mut at = WorldTime::ZERO;
+            faults.clear();
+            for fault in last.iter().cycle().take(count + 2) {
+                at = at + soon(chance);
+                faults.push(ScheduledFault { at, ..fault.clone() });
+            }
+        } else if !faults.is_empty() {
+            faults.drain(..chance.below(faults.len() as u64 / 2 + 1) as usize);
+            let (first, begin) = (faults[0].at, WorldTime::ZERO + soon(chance));
+            faults.iter_mut().for_each(|fault| fault.at = begin + fault.at.since(first));
+        }
+        future.end_after(length);
+        // One fault may last through all of such a future. The blind runs show if clients starve.
+        future.clients.floor = 0;
+        // A command or a final read may fail only because the cluster has not settled.
+        let is_eventual = future.maelstrom_workload().is_some_and(Workload::has_final_reads);
+        if future.clients.has_history()
+            && future.check.is_none()
+            && !is_eventual
+            && chance.below(4) != 0
+        {
+            future.settle = Nanos::ZERO;
+        }
+    }
+
+    /// The command with which the built-in client starts again, since it draws its own operations.
+    fn own_client(&self, think: Nanos, future: &Plan) -> Option<String> {
+        let seed = future.workload_seed.0.to_string();
+        self.file.clients.built_in_command(think).map(|command| command.replace("{seed}", &seed))
+    }
+}

@@ -1,0 +1,142 @@
+//! The checkpoints of one thread's runs, within a budget of memory.
+//!
+//! They are only a shortcut: a run from one is the run from the start. So real time may decide
+//! which are taken and kept, and one that cannot be taken or restored is simply missing.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
+
+use quorate_engine::WorldTime;
+
+use super::{Simulation, State};
+use crate::Plan;
+use crate::supervisor::{SavedSupervisor, Supervisor};
+
+/// All checkpoints together take at most one part in this many of the machine's memory.
+const MEMORY_SHARE: u64 = 4;
+/// Each is a child of the tracer, and slows some of its waits down.
+const MAX_PROCESSES: usize = 200;
+/// Beside those that it is asked for, a run takes one after this many times the last one's cost.
+const INTERVAL_FACTOR: u32 = 40;
+const MIN_INTERVAL: Duration = Duration::from_millis(100);
+
+static MEMORY_BYTES: LazyLock<u64> = LazyLock::new(|| {
+    let read = |path| std::fs::read_to_string(path).unwrap_or_default();
+    let machine =
+        read("/proc/meminfo").split_whitespace().nth(1).and_then(|it| it.parse::<u64>().ok());
+    let container = read("/sys/fs/cgroup/memory.max").trim().parse().ok();
+    [machine.map(|it| it << 10), container].into_iter().flatten().min().unwrap_or(0)
+});
+/// The number of threads that have checkpoints.
+static OWNERS: AtomicU64 = AtomicU64::new(0);
+
+pub(super) struct Checkpoints {
+    all: Vec<Checkpoint>,
+    /// The worth of the last one that was dropped. New ones begin above it, so old ones age.
+    floor: Duration,
+    /// When the present run has begun or taken its last one, and what that has cost.
+    last: (Instant, Duration),
+}
+
+struct Checkpoint {
+    /// The run has had the entries of this plan before this time, and no others.
+    plan: Arc<Plan>,
+    until: WorldTime,
+    state: State<(), SavedSupervisor>,
+    bytes: u64,
+    /// The real time from the checkpoint before, which each use saves.
+    saves: Duration,
+    worth: Duration,
+}
+
+impl Checkpoints {
+    pub(super) fn new() -> Checkpoints {
+        OWNERS.fetch_add(1, Relaxed);
+        // Each mapped file of each checkpoint takes a descriptor.
+        let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
+        let raised = rustix::process::Rlimit { current: limit.maximum, ..limit };
+        let _ = rustix::process::setrlimit(rustix::process::Resource::Nofile, raised);
+        Checkpoints {
+            all: Vec::new(),
+            floor: Duration::ZERO,
+            last: (Instant::now(), Duration::ZERO),
+        }
+    }
+
+    /// The run of a plan from its latest checkpoint that is not after `latest`, if that is a time.
+    pub(super) fn restore<'a>(
+        &mut self,
+        plan: &'a Plan,
+        latest: Option<WorldTime>,
+    ) -> Option<Simulation<'a>> {
+        self.last.0 = Instant::now();
+        let start = plan.start();
+        let fits = |it: &Checkpoint| {
+            Some(it.until) <= latest
+                && it.plan.agrees_until(plan, it.until)
+                && it.plan.start() == start
+        };
+        self.all.sort_by_key(|it| std::cmp::Reverse(it.until));
+        let position = self.all.iter().position(fits)?;
+        let checkpoint = &mut self.all[position];
+        let restored = Supervisor::of(plan).and_then(|supervisor| {
+            let mut run = checkpoint.state.copy_with(plan, supervisor);
+            run.supervisor.restore(&mut checkpoint.state.supervisor, &mut run.kernel)?;
+            run.plan_from(checkpoint.until);
+            run.saved_until = Some(checkpoint.until);
+            Ok(run)
+        });
+        checkpoint.worth = checkpoint.worth.max(self.floor) + checkpoint.saves;
+        restored.inspect_err(|_| drop(self.all.remove(position))).ok()
+    }
+
+    pub(super) fn is_due(&self) -> bool {
+        self.last.0.elapsed() > MIN_INTERVAL.max(self.last.1 * INTERVAL_FACTOR)
+    }
+
+    /// Saves a run that has had its plan's entries before `until`.
+    pub(super) fn save(&mut self, run: &mut Simulation<'_>, plan: &Arc<Plan>, until: WorldTime) {
+        let (saves, began) = (self.last.0.elapsed(), Instant::now());
+        if run.saved_until.replace(until) == Some(until) {
+            return;
+        }
+        let features = std::mem::take(&mut run.kernel.world.features);
+        let mut state = run.copy_with((), ());
+        state.kernel.world.features.faults_began = features.faults_began;
+        run.kernel.world.features = features;
+        if let Ok(supervisor) = run.supervisor.save(&mut state.kernel) {
+            let bytes = supervisor.bytes + state.kernel.storage.bytes() + state.history.bytes();
+            let (state, plan) = (state.copy_with((), supervisor), Arc::clone(plan));
+            self.all.push(Checkpoint {
+                plan,
+                until,
+                state,
+                bytes,
+                saves,
+                worth: self.floor + saves,
+            });
+            self.keep_to_budget();
+        }
+        self.last = (Instant::now(), began.elapsed());
+    }
+
+    /// Drops those that save the least, as the cache GreedyDual does.
+    fn keep_to_budget(&mut self) {
+        let budget = *MEMORY_BYTES / MEMORY_SHARE / OWNERS.load(Relaxed).max(1);
+        self.all.sort_by_key(|it| std::cmp::Reverse(it.worth));
+        while (self.all.iter().map(|it| it.bytes).sum::<u64>() > budget
+            || self.all.iter().map(|it| it.state.supervisor.processes()).sum::<usize>()
+                > MAX_PROCESSES)
+            && let Some(dropped) = self.all.pop()
+        {
+            self.floor = self.floor.max(dropped.worth);
+        }
+    }
+}
+
+impl Drop for Checkpoints {
+    fn drop(&mut self) {
+        OWNERS.fetch_sub(1, Relaxed);
+    }
+}

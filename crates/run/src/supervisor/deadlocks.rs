@@ -1,0 +1,90 @@
+//! Finds threads that wait for each other's locks, and describes their stacks.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use quorate_engine::WorldTime;
+use syscalls::Sysno;
+
+use super::tracees::Tracees;
+use crate::binary::{Binary, Frame};
+use crate::kernel::Kernel;
+use crate::kernel::ids::ThreadId;
+use crate::tracee::Tracee;
+
+/// The word of a lock for which threads wait, in the libraries of C, Rust and Go.
+const CONTENDED: u32 = 2;
+/// Where glibc's mutex has the id of its owner.
+const OWNER_OFFSET: u64 = 8;
+const MAX_FRAMES: usize = 12;
+const MAX_STACKS: usize = 6;
+
+impl Tracees {
+    /// The address of the lock for which a thread waits without a timeout, and since when.
+    fn awaited_lock(&self, kernel: &Kernel, id: ThreadId) -> Option<(u64, WorldTime)> {
+        let (number, [address, _, value, ..]) = self[id].tracee.call();
+        let is_lock = number == Sysno::futex.id() as u64 && value as u32 == CONTENDED;
+        is_lock.then(|| Some((address, kernel.scheduler.waits_without_deadline(id)?)))?
+    }
+
+    /// The threads that wait in a circle, if this one has just closed it. Only glibc says who has a
+    /// lock.
+    pub(super) fn circle_of(&self, kernel: &Kernel, id: ThreadId) -> Option<Vec<ThreadId>> {
+        let mut circle = vec![id];
+        loop {
+            let last = circle[circle.len() - 1];
+            let (lock, _) = self.awaited_lock(kernel, last)?;
+            let [owner] = self[last].tracee.memory().read_words(lock + OWNER_OFFSET).ok()?;
+            let owner = ThreadId(owner as u32);
+            kernel
+                .processes
+                .thread(owner)
+                .filter(|it| it.process == kernel.processes[id].process)?;
+            // A thread that waits for itself may use its lock as a semaphore.
+            if circle.contains(&owner) {
+                return (owner == id && circle.len() > 1).then_some(circle);
+            }
+            circle.push(owner);
+        }
+    }
+
+    /// One thread for each lock, in a process in which several locks are awaited since a time.
+    pub(super) fn long_waits(&self, kernel: &Kernel, since: WorldTime) -> Option<Vec<ThreadId>> {
+        kernel.processes.all().find_map(|(_, process)| {
+            let mut locks = BTreeSet::new();
+            let is_first = |id: &ThreadId| {
+                self.awaited_lock(kernel, *id)
+                    .is_some_and(|(lock, began)| began <= since && locks.insert(lock))
+            };
+            Some(Vec::from_iter(process.threads.iter().copied().filter(is_first)))
+                .filter(|it| it.len() > 1)
+        })
+    }
+
+    /// Further lines for a message.
+    pub(super) fn stacks(&self, threads: &[ThreadId]) -> String {
+        let mut text = String::new();
+        for id in threads.iter().take(MAX_STACKS) {
+            let _ = write!(text, "\n  Thread {} waits in:", id.0);
+            stack(&self[*id].tracee).iter().for_each(|frame| text.extend(["\n    ", frame]));
+        }
+        text
+    }
+}
+
+fn stack(tracee: &Tracee) -> Vec<String> {
+    let (mappings, registers, mut names) = (tracee.mappings(), &tracee.registers, Vec::new());
+    let read = |address| tracee.memory().read_words(address).ok().map(|[word]| word);
+    let mut next = Some(Frame { rip: registers.rip, rsp: registers.rsp, rbp: registers.rbp });
+    while let Some(frame) = next.filter(|_| names.len() < MAX_FRAMES)
+        // A return address lies after its call.
+        && let address = frame.rip.wrapping_sub(1)
+        && let Some(code) = mappings.iter().find(|it| it.is_executable && it.addresses.contains(&address))
+        && let Some(binary) = Binary::at(&code.path)
+    {
+        let offset = (address - code.addresses.start + code.offset) as u32;
+        names.push(binary.describe(offset));
+        next = binary.caller(offset, frame, read);
+    }
+    names
+}

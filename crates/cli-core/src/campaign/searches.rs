@@ -62,7 +62,8 @@ pub(super) fn discoveries(searches: &ByScenario) -> Option<String> {
 
 /// The share of the functions that runs have entered.
 pub(super) fn coverage(searches: &ByScenario) -> Option<String> {
-    let mut programs = Vec::from_iter(searches.values().flat_map(Search::coverage));
+    let mut programs =
+        Vec::from_iter(searches.values().flat_map(Search::coverage).filter(|it| it.reached() > 0));
     programs.sort_by_key(|it| std::cmp::Reverse(it.reached()));
     let text = |it: &&Coverage| {
         format!("{} of {} of {}", count(it.reached()), plural(it.functions, "function"), it.program)

@@ -86,13 +86,27 @@ struct KeptMoment {
 }
 
 impl KeptMoment {
+    /// In how many runs its rarest feature has appeared.
+    fn runs(&self, rare: &BTreeMap<u64, Rarity>) -> u64 {
+        self.features
+            .iter()
+            .filter_map(|id| rare.get(id))
+            .map(|it| it.runs)
+            .min()
+            .unwrap_or(u64::MAX)
+    }
+
     /// A step that succeeds in one of twenty forks needs many of them, so they lower the weight
     /// more slowly than finding the feature elsewhere does.
     fn weight(&self, rare: &BTreeMap<u64, Rarity>) -> u64 {
-        let runs = self.features.iter().filter_map(|id| rare.get(id)).map(|it| it.runs).min();
-        let cost =
-            |runs: u64| runs.saturating_mul(runs).saturating_mul(self.forks.saturating_add(1));
-        runs.map_or(0, |runs| (1 << 32) / cost(runs).max(1) + 1)
+        let cost = self.runs(rare).saturating_pow(2).saturating_mul(self.forks.saturating_add(1));
+        // The longest life is the one to make longer.
+        let length = if self.kind == FeatureKind::Work {
+            (self.moment.step >> 10).clamp(1, 1 << 12).pow(2)
+        } else {
+            1
+        };
+        ((1 << 24) / cost.max(1) + 1) * length
     }
 }
 
@@ -169,12 +183,12 @@ impl Corpus {
         }
     }
 
-    /// Draws a moment of a kind to go back to.
+    /// Draws a moment of a kind to go back to. Returns also in how many runs its rarest feature was.
     pub(super) fn choose(
         &mut self,
         kind: FeatureKind,
         chance: &mut Stream,
-    ) -> Option<(&Lineage, Moment)> {
+    ) -> Option<(&Lineage, Moment, u64)> {
         let (mut total, mut chosen) = (0, None);
         for KeptRun { lineage, moments } in &mut self.kept {
             for moment in moments.iter_mut().filter(|moment| moment.kind == kind) {
@@ -187,7 +201,7 @@ impl Corpus {
         }
         let (lineage, kept) = chosen?;
         kept.forks = kept.forks.saturating_add(1);
-        Some((lineage, kept.moment))
+        Some((lineage, kept.moment, kept.runs(&self.rare)))
     }
 
     /// Adds what another campaign has learnt. Doing so twice changes nothing more.

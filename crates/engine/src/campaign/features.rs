@@ -67,8 +67,9 @@ pub struct Fork {
     pub kind: FeatureKind,
     /// The run repeats the earlier one until then.
     pub moment: Moment,
-    /// The steps of the campaign so far, to which a subject can scale a long run.
-    pub spent: u64,
+    /// If set, the run is to lengthen its life by up to this many steps: busy for
+    /// [work](FeatureKind::Work), and idle for [age](FeatureKind::Age).
+    pub life: Option<u64>,
 }
 
 /// How much of a program's code a campaign has executed.

@@ -341,4 +341,6 @@ fn run_batches<'a, S: Subject + 'a>(
 }
 
 #[cfg(test)]
+mod search_tests;
+#[cfg(test)]
 mod tests;

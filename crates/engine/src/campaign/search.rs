@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::corpus::{Corpus, Lineage};
 use super::features::{Coverage, Feature, FeatureKind, Fork, Moment};
 use super::seed_queue::Task;
-use super::{Outcome, Subject};
+use super::{NO_CHECK, Outcome, Subject};
 use crate::{Cancellation, NoiseSeed, Seed, Stream};
 
 /// This many runs can be under way at first, and twice the root of their number later. More would
@@ -23,15 +23,21 @@ const MIN_RUNS_AHEAD: u64 = 4;
 const START_SHARE: u64 = 40;
 /// What a run costs beside its steps, in steps.
 const RUN_OVERHEAD: u64 = 500;
+/// A step that a run inherits costs one in this many, since some runs are repeated from the start.
+const INHERITED_SHARE: u64 = 16;
+const MAX_PRICE: u64 = 8;
+/// A life grows by one part in this many of the steps so far, so a short campaign has short ones.
+const LIFE_SHARE: u64 = 4;
+const MAX_LIFE_STEPS: u64 = 400_000;
 const MAX_SAMPLES: usize = 256;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A kind's parts of the steps. Those of [`FeatureKind::Start`] go to blind runs.
 fn share(kind: FeatureKind) -> u64 {
     match kind {
-        FeatureKind::Start => 4,
-        FeatureKind::Code | FeatureKind::Output | FeatureKind::Files | FeatureKind::Assertions => 2,
-        FeatureKind::Work | FeatureKind::Age => 1,
+        FeatureKind::Start => 3,
+        FeatureKind::Age => 1,
+        _ => 2,
     }
 }
 
@@ -41,16 +47,37 @@ pub struct Search {
     /// The number of runs that were counted.
     runs: u64,
     /// The runs that come after those.
-    planned: VecDeque<Lineage>,
+    planned: VecDeque<Planned>,
     corpus: Corpus,
     /// The seeds whose system has started, and when it had.
     starts: Vec<(Seed, Moment)>,
-    /// The runs that each kind has had, and their steps.
-    spent: BTreeMap<FeatureKind, (u64, u64)>,
+    accounts: BTreeMap<FeatureKind, Account>,
     /// The number of runs, and of the features that were known after them.
     discovered: Vec<(u64, u64)>,
     programs: BTreeSet<String>,
     coverage: Vec<Coverage>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Planned {
+    lineage: Lineage,
+    /// How often its steps are charged to its kind. So a kind without rare features leaves most of
+    /// its share to the others.
+    price: u64,
+}
+
+impl Planned {
+    fn kind(&self) -> FeatureKind {
+        self.lineage.forks.last().map_or(FeatureKind::Start, |(fork, _)| fork.kind)
+    }
+}
+
+/// What the runs of one kind have cost.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Account {
+    runs: u64,
+    steps: u64,
+    charged: u64,
 }
 
 /// What the search needs of a run's outcome.
@@ -65,7 +92,7 @@ impl Observed {
     /// No run goes back into one that has failed, since it would mostly fail in the same way.
     pub(super) fn take(outcome: &mut Outcome, has_failed: bool) -> Observed {
         let mut features = std::mem::take(&mut outcome.features);
-        if has_failed || outcome.empty.is_some() {
+        if has_failed || outcome.empty.is_some_and(|why| why != NO_CHECK) {
             features.iter_mut().for_each(|feature| feature.moment = None);
         }
         Observed {
@@ -117,18 +144,22 @@ impl Search {
         }
     }
 
-    fn count(&mut self, lineage: &Lineage, Observed { mut features, programs, steps }: Observed) {
+    fn count(&mut self, planned: &Planned, Observed { mut features, programs, steps }: Observed) {
+        let lineage = &planned.lineage;
         let start =
             features.iter().find(|it| it.kind == FeatureKind::Start).and_then(|it| it.moment);
         self.starts.extend(start.filter(|_| lineage.forks.is_empty()).map(|it| (lineage.root, it)));
         features.retain(|feature| feature.kind != FeatureKind::Start);
         for feature in &features {
-            self.spent.entry(feature.kind).or_default();
+            self.accounts.entry(feature.kind).or_default();
         }
         let inherited = lineage.forks.last().map_or(0, |(fork, _)| fork.moment.step);
-        let (runs, sum) = self.spent.entry(kind_of(lineage)).or_default();
-        *runs = runs.saturating_add(1);
-        *sum = sum.saturating_add(steps.saturating_sub(inherited) + RUN_OVERHEAD);
+        let cost = steps.saturating_sub(inherited) + inherited / INHERITED_SHARE + RUN_OVERHEAD;
+        let Account { runs, steps, charged } = self.accounts.entry(planned.kind()).or_default();
+        for (sum, more) in [(runs, 1), (steps, cost), (charged, cost.saturating_mul(planned.price))]
+        {
+            *sum = sum.saturating_add(more);
+        }
         self.programs.extend(programs);
         self.runs += 1;
         if self.corpus.learn(self.runs, lineage, &features) {
@@ -143,53 +174,67 @@ impl Search {
     fn plan_ahead(&mut self, subject: &impl Subject, seed_of: impl Fn(u64) -> Seed) {
         while (self.planned.len() as u64) < MIN_RUNS_AHEAD.max(2 * self.runs.isqrt()) {
             let seed = seed_of(self.runs + self.planned.len() as u64);
-            let next = self.plan(subject, seed).unwrap_or(Lineage::of(seed));
+            let next = self
+                .plan(subject, seed)
+                .unwrap_or(Planned { lineage: Lineage::of(seed), price: 1 });
             self.planned.push_back(next);
         }
     }
 
     /// `None` if the seed is to start the system itself.
-    fn plan(&mut self, subject: &impl Subject, seed: Seed) -> Option<Lineage> {
-        let spent = self.spent.values().fold(0, |sum: u64, (_, steps)| sum.saturating_add(*steps));
+    fn plan(&mut self, subject: &impl Subject, seed: Seed) -> Option<Planned> {
+        let spent = self.accounts.values().fold(0, |sum: u64, it| sum.saturating_add(it.steps));
         let (kind, chance) =
             (self.neediest_kind()?, &mut Stream::new(NoiseSeed(seed.0), "search", 0, 0));
-        if let Some((lineage, moment)) = self.corpus.choose(kind, chance) {
-            return Some(lineage.forked(Fork { kind, moment, spent }, seed));
+        let is_of_life = matches!(kind, FeatureKind::Work | FeatureKind::Age);
+        let life =
+            (is_of_life && chance.below(3) == 0).then(|| (spent / LIFE_SHARE).min(MAX_LIFE_STEPS));
+        let price = |runs: u64| {
+            if kind == FeatureKind::Start || is_of_life {
+                1
+            } else {
+                runs.div_ceil(2).min(MAX_PRICE)
+            }
+        };
+        if let Some((lineage, moment, runs)) = self.corpus.choose(kind, chance) {
+            let lineage = lineage.forked(Fork { kind, moment, life }, seed);
+            return Some(Planned { lineage, price: price(runs) });
         } else if kind == FeatureKind::Start && self.needs_start(spent) {
             return None;
         }
         // The latest start is the likeliest to have a checkpoint.
         let fork = |(root, moment): &(Seed, Moment)| {
-            Lineage::of(*root).forked(Fork { kind, moment: *moment, spent }, seed)
+            Lineage::of(*root).forked(Fork { kind, moment: *moment, life }, seed)
         };
-        self.starts.iter().rev().map(fork).find(|lineage| lineage.schedule(subject).is_some())
+        let lineage =
+            self.starts.iter().rev().map(fork).find(|it| it.schedule(subject).is_some())?;
+        Some(Planned { lineage, price: price(u64::MAX) })
     }
 
     /// The kind that is furthest behind its share. Planned runs count as average ones.
     fn neediest_kind(&self) -> Option<FeatureKind> {
-        let mean = |(runs, steps): &(u64, u64)| steps.checked_div(*runs);
-        let usual = self.spent.get(&FeatureKind::Start).and_then(mean)?;
-        let load = |(kind, spent): &(&FeatureKind, &(u64, u64))| {
-            let planned = self.planned.iter().filter(|it| kind_of(it) == **kind).count() as u64;
-            planned.saturating_mul(mean(spent).unwrap_or(usual)).saturating_add(spent.1)
-                / share(**kind)
+        let mean = |account: &Account| account.steps.checked_div(account.runs);
+        let usual = self.accounts.get(&FeatureKind::Start).and_then(mean)?;
+        let load = |(kind, account): &(&FeatureKind, &Account)| {
+            let cost = |planned: &Planned| {
+                let life = planned.lineage.forks.last().and_then(|(fork, _)| fork.life);
+                life.or(mean(account)).unwrap_or(usual).saturating_mul(planned.price)
+            };
+            let planned = self.planned.iter().filter(|it| it.kind() == **kind).map(cost);
+            planned.fold(account.charged, u64::saturating_add) / share(**kind)
         };
-        self.spent.iter().min_by_key(load).map(|(kind, _)| *kind)
+        self.accounts.iter().min_by_key(load).map(|(kind, _)| *kind)
     }
 
     /// Whether there were too few starts. Some of a run's settings differ only between them.
     fn needs_start(&self, spent: u64) -> bool {
-        let planned = self.planned.iter().filter(|it| it.forks.is_empty()).count();
+        let planned = self.planned.iter().filter(|it| it.lineage.forks.is_empty()).count();
         let count = (self.starts.len() + planned) as u64;
         let steps =
             self.starts.last().map_or(0, |(_, moment)| moment.step.saturating_add(RUN_OVERHEAD));
         count <= self.runs.max(1).ilog2().into()
             || count.saturating_mul(steps) < spent / START_SHARE
     }
-}
-
-fn kind_of(lineage: &Lineage) -> FeatureKind {
-    lineage.forks.last().map_or(FeatureKind::Start, |(fork, _)| fork.kind)
 }
 
 /// The searches of a campaign by the names of their scenarios, which its threads share. Clones are
@@ -231,7 +276,8 @@ impl Searches {
         let mut all = self.lock();
         while !Cancellation::current().is_due() {
             let search = all.get(name)?;
-            if let Some(lineage) = search.planned.get(task.index.checked_sub(search.runs)? as usize)
+            if let Some(Planned { lineage, .. }) =
+                search.planned.get(task.index.checked_sub(search.runs)? as usize)
             {
                 return Some((lineage.clone(), search.corpus.common.clone()));
             }
@@ -250,11 +296,11 @@ impl Searches {
     ) -> Option<Lineage> {
         let mut all = self.lock();
         let search = all.get_mut(subject.name()).filter(|_| subject.is_guided())?;
-        let lineage = search.planned.pop_front()?;
-        search.count(&lineage, observed);
+        let planned = search.planned.pop_front()?;
+        search.count(&planned, observed);
         search.plan_ahead(subject, seed_of);
         self.0.1.notify_all();
-        Some(lineage)
+        Some(planned.lineage)
     }
 
     pub(super) fn end(&self, subject: &impl Subject) {

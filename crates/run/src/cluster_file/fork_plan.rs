@@ -7,9 +7,6 @@ use super::Cluster;
 use crate::maelstrom::Workload;
 use crate::plan::{Branch, Plan};
 
-/// A long life goes on for one part in this many of the campaign's steps so far, within bounds.
-const LIFE_SHARE: u64 = 6;
-const LIFE_STEPS: [u64; 2] = [5_000, 400_000];
 /// A failure has to be replayed from the start.
 const MAX_LIFE_STEPS: u64 = 1_500_000;
 const MAX_LIFE: Nanos = Nanos::from_secs(30 * 24 * 3600);
@@ -35,7 +32,7 @@ impl Cluster {
                 // Clients that draw their own operations may keep the pauses of their start.
                 future.clients.floor = future.clients.floor.min(parent.clients.floor);
             }
-            kind @ (FeatureKind::Work | FeatureKind::Age) if may_go_on && chance.below(2) == 0 => {
+            kind if fork.life.is_some() && may_go_on => {
                 let is_busy = kind == FeatureKind::Work;
                 let idle = Nanos::from_secs((LONGEST_IDLE.as_millis() / 1000) >> chance.below(10));
                 future.end_after(Nanos::ZERO);
@@ -44,10 +41,20 @@ impl Cluster {
                 branch.think =
                     if is_busy { BUSY_THINK } else { Nanos::from_nanos(idle.as_nanos() / 8) };
                 branch.command = self.own_client(BUSY_THINK, &future).filter(|_| is_busy);
-                branch.steps = Some((fork.spent / LIFE_SHARE).clamp(LIFE_STEPS[0], LIFE_STEPS[1]));
-                branch.preemption = None;
+                branch.steps = fork.life;
+                branch.preemption.take_if(|_| !is_busy || chance.below(2) == 0);
             }
             _ => self.shorten(&mut future, &plan, chance),
+        }
+        // Heartbeats make settling cost as much as the rest of a run, so only some forks do it.
+        // But a command or a final read may fail only because the cluster has not settled.
+        let is_eventual = future.maelstrom_workload().is_some_and(Workload::has_final_reads);
+        if future.clients.has_history()
+            && future.check.is_none()
+            && !is_eventual
+            && chance.below(4) != 0
+        {
+            future.settle = Nanos::ZERO;
         }
         // A command of the user's may not be meant to run more often than the file says.
         for mut action in future.actions {
@@ -86,11 +93,11 @@ impl Cluster {
     fn shorten(&self, future: &mut Plan, past: &Plan, chance: &mut Stream) {
         let (unit, whole) = (self.file.time_unit, future.world.fault_time);
         let soon = |chance: &mut Stream| {
-            let limit = Nanos::from_nanos((unit * 4).as_nanos() >> chance.below(4));
+            let limit = Nanos::from_nanos((unit * 4).as_nanos() >> chance.pick(&[0, 0, 1, 2, 8]));
             chance.between(Nanos::ZERO, limit)
         };
         let length =
-            Nanos::from_nanos(whole.as_nanos() >> chance.below(4)).max(whole.min(unit * 4));
+            Nanos::from_nanos(whole.as_nanos() >> (1 + chance.below(4))).max(whole.min(unit * 4));
         let faults = &mut future.world.faults;
         if chance.below(3) == 0 && !past.world.faults.is_empty() {
             // What has led to this state may lead on from it.
@@ -110,15 +117,6 @@ impl Cluster {
         future.end_after(length);
         // One fault may last through all of such a future. The blind runs show if clients starve.
         future.clients.floor = 0;
-        // A command or a final read may fail only because the cluster has not settled.
-        let is_eventual = future.maelstrom_workload().is_some_and(Workload::has_final_reads);
-        if future.clients.has_history()
-            && future.check.is_none()
-            && !is_eventual
-            && chance.below(4) != 0
-        {
-            future.settle = Nanos::ZERO;
-        }
     }
 
     /// The command with which the built-in client starts again, since it draws its own operations.

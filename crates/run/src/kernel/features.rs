@@ -11,10 +11,11 @@ use super::world::World;
 /// The shape of a line is that of its first words, and its first numbers are values.
 const SHAPE_WORDS: usize = 16;
 const SHAPE_NUMBERS: usize = 4;
-/// The bytes at a file's start, and at the start of any other write, are values. There a program
+/// The words at a file's start, and at the start of any other write, are values. There a program
 /// mostly has its state, and the types of its records.
 const HEADER_BYTES: u64 = 256;
 const RECORD_BYTES: usize = 16;
+const WORD_BYTES: usize = 4;
 /// Features that lie closer together share a moment.
 const MOMENT_NANOS: u64 = 100_000;
 
@@ -24,9 +25,9 @@ pub(crate) fn name_of(value: impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// Two classes for each power of two.
+/// Three classes for each power of two.
 pub(crate) fn magnitude(number: u64) -> u32 {
-    u128::from(number).pow(2).checked_ilog2().map_or(0, |it| it + 1)
+    u128::from(number).saturating_pow(3).checked_ilog2().map_or(0, |it| it + 1)
 }
 
 /// A text without its numbers and ids.
@@ -90,14 +91,16 @@ impl World {
 
     pub(in crate::kernel) fn note_write(&mut self, path: &Path, offset: u64, bytes: &[u8]) {
         let file = shape_of(&path.to_string_lossy());
-        let size = magnitude(offset + bytes.len() as u64) / 4;
+        let size = magnitude(offset + bytes.len() as u64) / 6;
         self.note_feature(FeatureKind::Files, name_of((file, "size", size)), 0);
         let (first, count) = match HEADER_BYTES.checked_sub(offset) {
             Some(left @ 1..) => (offset, left as usize),
             _ => (HEADER_BYTES, RECORD_BYTES),
         };
-        for (position, byte) in (first..).zip(bytes.iter().take(count)) {
-            self.note_feature(FeatureKind::Files, name_of((file, position)), *byte);
+        // The upper bytes of a counter would each look like a state.
+        let bytes = &bytes[..count.min(bytes.len())];
+        for (position, word) in (first..).step_by(WORD_BYTES).zip(bytes.chunks(WORD_BYTES)) {
+            self.note_feature(FeatureKind::Files, name_of((file, position)), name_of(word) as u8);
         }
     }
 }

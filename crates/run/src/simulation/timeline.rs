@@ -139,8 +139,9 @@ impl Simulation<'_> {
     pub(super) fn note_life(&mut self) {
         if self.kernel.world.features.is_on && self.phase == Phase::Faults {
             let seconds = self.plan_time().as_nanos() / 1_000_000_000;
-            let life = [(FeatureKind::Work, self.history.operations), (FeatureKind::Age, seconds)];
-            for (kind, amount) in life.into_iter().filter(|(_, amount)| *amount > 0) {
+            let work =
+                (!self.clients.is_empty()).then_some((FeatureKind::Work, self.history.operations));
+            for (kind, amount) in work.into_iter().chain([(FeatureKind::Age, seconds)]) {
                 self.kernel.world.note_feature(kind, name_of((kind as u8, magnitude(amount))), 0);
             }
         }

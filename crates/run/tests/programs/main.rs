@@ -25,6 +25,7 @@ mod own_workloads;
 mod planted_mistakes;
 mod processes_and_processor;
 mod sample_store;
+mod search;
 mod simulated_linux;
 mod syscall_probes;
 
@@ -65,6 +66,7 @@ fn main() {
                 bad_input::tests(),
                 ext4_reruns::tests(),
                 last_reads::tests(),
+                search::tests(),
                 assertions::tests(),
                 #[cfg(unix)]
                 own_workloads::tests(),

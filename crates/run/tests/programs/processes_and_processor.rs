@@ -1,6 +1,7 @@
 //! What processes see of each other and of the processor, and the limits of a run. The probes are
 //! built by the C compiler that Rust links with.
 
+use std::path::Path;
 use std::process::Command;
 
 use libtest_mimic::Trial;
@@ -17,16 +18,24 @@ pub(crate) fn tests() -> Vec<Trial> {
     ]
 }
 
+/// Builds a C program of this folder into another one, and returns its path.
+pub(crate) fn compile(name: &str, folder: &Path) -> String {
+    let program = folder.join(name).display().to_string();
+    let source = format!("{}/tests/programs/{name}.c", env!("CARGO_MANIFEST_DIR"));
+    let lints =
+        std::env::var_os("CI").map(|_| ["-Wall", "-Wextra", "-Werror"]).into_iter().flatten();
+    let built = Command::new("cc")
+        .args(["-O1", "-g", "-pthread", "-o", &program, &source])
+        .args(lints)
+        .status();
+    assert!(built.unwrap().success());
+    program
+}
+
 /// The folder, and the path of the program in it.
 fn build_probes() -> (TempDir, String) {
     let folder = tempfile::tempdir().unwrap();
-    let program = folder.path().join("probes").display().to_string();
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs/probes.c");
-    let lints =
-        std::env::var_os("CI").map(|_| ["-Wall", "-Wextra", "-Werror"]).into_iter().flatten();
-    let built =
-        Command::new("cc").args(["-O1", "-pthread", "-o", &program, source]).args(lints).status();
-    assert!(built.unwrap().success());
+    let program = compile("probes", folder.path());
     (folder, program)
 }
 

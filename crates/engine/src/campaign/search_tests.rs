@@ -1,0 +1,186 @@
+//! Searches in a subject that is only a chain of rare steps.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use super::*;
+use crate::{Nanos, NoiseSeed, ScheduledFault, Stream};
+
+const STEPS: u64 = 6;
+
+/// Each step leads one level down with a chance of a tenth, and back to the top otherwise.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
+struct Chain {
+    depth: u8,
+    is_blind: bool,
+    /// Its exploring runs say that they began at a checkpoint, and go wrong.
+    has_bad_checkpoints: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+struct Walk {
+    chain: Chain,
+    seed: Seed,
+    draws: Vec<u8>,
+    /// How many of them are a parent's.
+    inherited: usize,
+    faults: Vec<ScheduledFault>,
+}
+
+impl Subject for Chain {
+    type Schedule = Walk;
+
+    fn name(&self) -> &str {
+        "chain"
+    }
+
+    fn schedule(&self, seed: Seed) -> Walk {
+        let mut chance = Stream::new(NoiseSeed(seed.0), "walk", 0, 0);
+        let draws = (0..STEPS).map(|_| chance.below(250) as u8).collect();
+        Walk { chain: *self, seed, draws, inherited: 0, faults: Vec::new() }
+    }
+
+    fn is_guided(&self) -> bool {
+        !self.is_blind
+    }
+
+    fn fork(&self, parent: &Walk, fork: &Fork, seed: Seed) -> Option<Walk> {
+        let (future, inherited) = (self.schedule(seed), fork.moment.step as usize);
+        Some(Walk {
+            draws: [&parent.draws[..inherited], &future.draws].concat(),
+            inherited,
+            ..future
+        })
+    }
+}
+
+impl Schedule for Walk {
+    const SUBJECT: &'static str = "chain";
+
+    fn origin(&self) -> (&str, Seed) {
+        ("chain", self.seed)
+    }
+
+    fn run(self: &Arc<Self>, _: RunOptions) -> Result<Outcome, String> {
+        let moment = |step| Some(Moment { at: Nanos::from_nanos(step), step });
+        let (mut outcome, mut level) = (Outcome::default(), 0);
+        outcome.features.push(Feature::new(FeatureKind::Start, 0, 0, moment(0)));
+        for (draw, step) in self.draws.iter().zip(1..) {
+            level = if *draw < 25 { level + 1 } else { 0 };
+            outcome.trace_hash.mix((*draw).into());
+            outcome.events = step;
+            // The level stands among names whose values mean nothing.
+            let values = [(0, level), (1, *draw), (2, draw.wrapping_mul(7))];
+            for (name, value) in values.into_iter().filter(|_| step as usize > self.inherited) {
+                let feature = Feature::new(FeatureKind::Files, name, value, moment(step));
+                if outcome.features[1..].iter().all(|known| known.id != feature.id) {
+                    outcome.features.push(feature);
+                }
+            }
+            if level == self.chain.depth {
+                outcome.failure = Some(Failure::of_invariant("the end of the chain".to_owned()));
+                break;
+            }
+        }
+        Ok(outcome)
+    }
+
+    fn explore(self: &Arc<Self>, _: BTreeSet<u64>) -> Result<Outcome, String> {
+        let mut outcome = self.run(RunOptions::default())?;
+        if self.chain.has_bad_checkpoints {
+            outcome.is_from_checkpoint = true;
+            outcome.failure = Some(Failure::of_invariant("a wrong checkpoint".to_owned()));
+        }
+        Ok(outcome)
+    }
+
+    fn faults(&self) -> &[ScheduledFault] {
+        &self.faults
+    }
+
+    fn faults_mut(&mut self) -> &mut Vec<ScheduledFault> {
+        &mut self.faults
+    }
+
+    fn to_text(&self, expected: &Expected) -> String {
+        repro::to_text(self, expected)
+    }
+}
+
+const DEEP: Chain = Chain { depth: 7, is_blind: false, has_bad_checkpoints: false };
+
+fn options(chain: Chain, from: u64, seeds: u64, jobs: usize) -> CampaignOptions<Chain> {
+    CampaignOptions {
+        batches: vec![Batch { scenario: Arc::new(chain), seeds }],
+        from: Seed(from),
+        shard: Shard::WHOLE,
+        jobs: jobs.try_into().unwrap(),
+        time_limit: None,
+        max_failures: NonZeroUsize::MIN,
+    }
+}
+
+/// Returns what the campaign has learnt, as it is read from a file, and its failing schedule.
+fn search(
+    report: &mut Report,
+    learnt: BTreeMap<String, Search>,
+    options: &CampaignOptions<Chain>,
+) -> (BTreeMap<String, Search>, Option<Walk>) {
+    let (searches, mut found) = (Searches::from(learnt), None);
+    let mut observer = |_: &mut Report, failed| {
+        if let Some(Failed::<Walk>::Anew(anew)) = failed {
+            found = Some((*anew.schedule).clone());
+        }
+    };
+    try_search(report, &searches, options, &AtomicBool::new(false), &mut observer).unwrap();
+    (serde_json::from_str(&searches.read(serde_json::to_string).unwrap()).unwrap(), found)
+}
+
+fn search_anew(options: &CampaignOptions<Chain>) -> (BTreeMap<String, Search>, Option<Walk>) {
+    search(&mut Report::new(options), BTreeMap::new(), options)
+}
+
+#[test]
+fn guidance_finds_what_lies_too_deep_for_blind_runs() {
+    for from in [1, 10_000, 20_000] {
+        let walk = search_anew(&options(DEEP, from, 3_000, 2)).1.expect("it is found");
+        assert!(Arc::new(walk).run(RunOptions::default()).unwrap().failure.is_some());
+    }
+    let blind = Chain { depth: 6, is_blind: true, ..DEEP };
+    assert_eq!(search_anew(&options(blind, 1, 3_000, 2)), (BTreeMap::new(), None));
+}
+
+#[test]
+fn a_search_is_the_same_at_any_number_of_jobs_and_across_a_resumption() {
+    let whole = search_anew(&options(DEEP, 1, 3_000, 1));
+    assert_eq!(search_anew(&options(DEEP, 1, 3_000, 7)), whole);
+    let first_part = options(DEEP, 1, 41, 3);
+    let mut report = Report::new(&first_part);
+    let (learnt, found) = search(&mut report, BTreeMap::new(), &first_part);
+    assert_eq!(found, None);
+    assert_eq!(search(&mut report, learnt, &options(DEEP, 1, 3_000, 2)), whole);
+}
+
+#[test]
+fn a_pooled_search_goes_on_from_the_depth_of_the_other() {
+    let (theirs, _) = search_anew(&options(DEEP, 1, 3_000, 2));
+    let mut own = Search::default();
+    own.pool(&theirs["chain"]);
+    let once = own.clone();
+    own.pool(&theirs["chain"]);
+    assert_eq!(own, once);
+    let short = options(DEEP, 50_000, 120, 2);
+    assert_eq!(search_anew(&short).1, None);
+    assert!(
+        search(&mut Report::new(&short), [("chain".to_owned(), own)].into(), &short).1.is_some()
+    );
+}
+
+#[test]
+fn a_failure_that_only_a_checkpoint_has_is_not_reported() {
+    let options = options(Chain { has_bad_checkpoints: true, ..DEEP }, 1, 9, 2);
+    let mut report = Report::new(&options);
+    assert_eq!(search(&mut report, BTreeMap::new(), &options).1, None);
+    assert_eq!(report.total().faults[CHECKPOINT_DIFFERED], 9);
+}

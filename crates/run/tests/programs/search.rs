@@ -1,0 +1,161 @@
+//! Stalls, checkpoints and guidance find what blind runs miss, and change no run.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, LazyLock};
+
+use libtest_mimic::Trial;
+use quorate_engine::Seed;
+use quorate_engine::campaign::{
+    Batch, CHECKPOINT_DIFFERED, CampaignOptions, Failed, Failure, Found, Program, Report,
+    RunOptions, Schedule as _, Search, Searches, Shard, Subject as _, repro, shrink, try_search,
+};
+use quorate_run::{Cluster, Plan};
+
+use crate::processes_and_processor::compile;
+use crate::{cluster, run, tests};
+
+const SOURCE: &str = include_str!("search.c");
+const CRASHES: &str = "[faults.crash]\ncount = 2\ndown = '1ms'";
+
+/// A static is never dropped, so the program lies in the build's folder.
+static PROGRAM: LazyLock<String> =
+    LazyLock::new(|| compile("search", env!("CARGO_TARGET_TMPDIR").as_ref()));
+
+pub(crate) fn tests() -> Vec<Trial> {
+    tests![
+        a_race_shrinks_to_a_stall_at_its_line_and_replays_from_its_file,
+        a_deadlock_is_reported_with_its_stacks,
+        the_twins_with_proper_locks_pass,
+        a_run_from_a_checkpoint_is_the_run_from_the_start,
+        the_states_of_a_file_guide_to_a_deep_bug_at_any_number_of_jobs,
+        an_idle_life_lasts_for_hours,
+        a_busy_life_has_many_operations,
+    ]
+}
+
+fn node(arguments: &str, more: &str) -> Cluster {
+    cluster(&format!(
+        "length = '500ms'\ntime_unit = '50ms'\nsettle = '0s'\nfails_on = 'never'\n\
+         [nodes]\ncommand = 'exec {} {arguments}'\nready = 'ready'\n{more}",
+        *PROGRAM
+    ))
+}
+
+fn search(
+    cluster: &Cluster,
+    seeds: u64,
+    jobs: usize,
+) -> (Option<Found<Plan>>, Report, BTreeMap<String, Search>) {
+    let options = CampaignOptions {
+        batches: vec![Batch { scenario: Arc::new(cluster.clone()), seeds }],
+        from: Seed(1),
+        shard: Shard::WHOLE,
+        jobs: jobs.try_into().unwrap(),
+        time_limit: None,
+        max_failures: NonZeroUsize::MIN,
+    };
+    let (mut report, searches, mut found) = (Report::new(&options), Searches::default(), None);
+    let mut observer = |_: &mut Report, failed| {
+        if let Some(Failed::Anew(anew)) = failed {
+            found = Some(anew);
+        }
+    };
+    try_search(&mut report, &searches, &options, &AtomicBool::new(false), &mut observer).unwrap();
+    assert!(!report.total().faults.contains_key(CHECKPOINT_DIFFERED));
+    (found, report, searches.read(Clone::clone))
+}
+
+fn find(cluster: &Cluster, seeds: u64, words: &str) -> Found<Plan> {
+    let found = search(cluster, seeds, 2).0.expect("a run fails");
+    assert!(found.failure.message.contains(words), "{}", found.failure);
+    found
+}
+
+/// The place of the line with a comment.
+fn line_of(function: &str, comment: &str) -> String {
+    format!(
+        "{function} (search.c:{})",
+        1 + SOURCE.lines().position(|line| line.contains(comment)).unwrap()
+    )
+}
+
+fn a_race_shrinks_to_a_stall_at_its_line_and_replays_from_its_file() {
+    let cluster = node("sell", "[faults]");
+    let found = find(&cluster, 300, "sold twice");
+    let shrunk = shrink(&*found.schedule, &found.failure, cluster.limits().shrink).unwrap();
+    let stalls =
+        Vec::from_iter(shrunk.schedule.describe().into_iter().filter(|it| it.contains("stalls")));
+    assert!(
+        stalls.len() <= 2 && stalls.iter().any(|it| it.contains(&line_of("sell", "the race */"))),
+        "{stalls:?}"
+    );
+
+    let expected =
+        repro::Expected::new(Some(&shrunk.failure), shrunk.outcome.trace_hash, &Program::default());
+    let (read, _) =
+        repro::parse::<Plan>("repro.toml", &shrunk.schedule.to_text(&expected)).unwrap();
+    let replayed = Arc::new(read).run(RunOptions::default()).unwrap();
+    assert_eq!(
+        (replayed.failure, replayed.trace_hash),
+        (Some(shrunk.failure), shrunk.outcome.trace_hash)
+    );
+}
+
+fn a_deadlock_is_reported_with_its_stacks() {
+    let Found { failure, .. } =
+        find(&node("transfer", "[faults]"), 300, "2 threads of `search` on n0 wait for each other");
+    assert_eq!(failure.violation, "Deadlock");
+    assert_eq!(
+        failure.message.matches(&line_of("transfer", "the deadlock */")).count(),
+        2,
+        "{failure}"
+    );
+}
+
+fn the_twins_with_proper_locks_pass() {
+    for (name, unreached) in [("sell", "transfer"), ("transfer", "sell")] {
+        let (found, report, searches) = search(&node(&format!("{name} fixed"), "[faults]"), 20, 2);
+        assert!(found.is_none() && report.total().faults["stall"] > 0, "{found:?}");
+        let [coverage] = searches["test"].coverage() else { panic!("{searches:?}") };
+        assert!(
+            coverage.unreached.iter().any(|it| it == unreached)
+                && !coverage.unreached.iter().any(|it| it == name)
+        );
+    }
+}
+
+fn a_run_from_a_checkpoint_is_the_run_from_the_start() {
+    let (cluster, any) = (node("keep-state", "[faults]"), Failure::of_invariant(String::new()));
+    for seed in 1..=2 {
+        let (plan, whole) = (Arc::new(cluster.schedule(Seed(seed))), run(&cluster, seed).unwrap());
+        assert_eq!(whole.failure, None);
+        let runs = [(); 3].map(|()| plan.run_candidate(&any).unwrap());
+        let expected =
+            [false, true, true].map(|is_from_checkpoint| (is_from_checkpoint, whole.trace_hash));
+        assert_eq!(runs.map(|run| (run.is_from_checkpoint, run.trace_hash)), expected);
+    }
+}
+
+/// One blind run in several thousand has enough starts that each lead down.
+fn the_states_of_a_file_guide_to_a_deep_bug_at_any_number_of_jobs() {
+    let [one, other] = [1, 3].map(|jobs| search(&node("descend", CRASHES), 600, jobs));
+    assert_eq!(one.2, other.2);
+    let [one, other] = [one, other].map(|(found, ..)| found.expect("a run fails"));
+    assert!(one.failure.message.contains("the bottom is reached"), "{}", one.failure);
+    assert_eq!(one.schedule, other.schedule);
+}
+
+fn an_idle_life_lasts_for_hours() {
+    find(&node("expire", "[faults]"), 300, "has expired");
+}
+
+fn a_busy_life_has_many_operations() {
+    let clients = format!(
+        "[faults]\n[clients]\ncount = 1\nkeys = 1\nmodel = 'register'\noperations = ['read', 'write']\ncommand = 'exec {} forget'",
+        *PROGRAM
+    );
+    let (found, ..) = search(&node("wait", &clients), 300, 2);
+    assert_eq!(found.expect("a run fails").failure.violation, "linearizability");
+}

@@ -133,20 +133,7 @@ impl Schedule for Plan {
         let faults = self.world.faults.iter().map(|fault| (fault.at, fault.to_string()));
         let actions =
             self.actions.iter().map(|action| (action.at, format!("at {}: {action}", action.at)));
-        let hidden = self.stalls.len().saturating_sub(MAX_LISTED_STALLS);
-        let stalls =
-            self.stalls[hidden..].iter().map(|it| (it.from, format!("from {} on: {it}", it.from)));
-        let earlier = self.stalls[..hidden]
-            .last()
-            .map(|it| (it.from, format!("until {}: {hidden} more stalls", it.from)));
-        let lives = self
-            .branches
-            .iter()
-            .filter(|it| it.think != self.clients.think && self.clients.has_history());
-        let lives = lives
-            .map(|it| (it.at, format!("from {} on: clients pause for up to {}", it.at, it.think)));
-        let mut entries: Vec<_> =
-            faults.chain(actions).chain(earlier).chain(stalls).chain(lives).collect();
+        let mut entries: Vec<_> = faults.chain(actions).chain(self.stalls_and_lives()).collect();
         entries.sort_by_key(|(at, _)| *at);
         let built_in = self.maelstrom.as_ref().map_or(0, |it| it.concurrency as usize);
         let (clients, time) = (self.clients.running.len() + built_in, self.world.fault_time);
@@ -226,6 +213,27 @@ impl Schedule for Plan {
 }
 
 impl Plan {
+    /// The last stalls and the unusual paces of clients in words, each with its time.
+    fn stalls_and_lives(&self) -> Vec<(WorldTime, String)> {
+        let (earlier, last) =
+            self.stalls.split_at(self.stalls.len().saturating_sub(MAX_LISTED_STALLS));
+        let mut entries = Vec::from_iter(last.iter().map(|it| (it.from, it.to_string())));
+        entries
+            .extend(earlier.first().map(|it| (it.from, format!("{} more stalls", earlier.len()))));
+        let later = self.branches.iter().map(|it| it.preemption.map(|_| it.at));
+        let drawn = self.preemption.map(|_| WorldTime::ZERO).or(later.flatten().next());
+        entries
+            .extend(drawn.map(|at| (at, "threads stall at places that the seed draws".to_owned())));
+        let usual = Nanos::from_nanos(self.clients.think.as_nanos() / 20)
+            ..self.clients.think.saturating_add(Nanos::from_secs(10));
+        let lives = self
+            .branches
+            .iter()
+            .filter(|it| !usual.contains(&it.think) && self.clients.has_history());
+        entries.extend(lives.map(|it| (it.at, format!("clients pause for up to {}", it.think))));
+        entries.into_iter().map(|(at, text)| (at, format!("from {at} on: {text}"))).collect()
+    }
+
     /// Runs up to a time of the trace, and leaves each node's data directory and a core file of
     /// each of its processes in a folder of its name below `folder`. Returns each program with its
     /// core file.

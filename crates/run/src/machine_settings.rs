@@ -133,12 +133,17 @@ pub(crate) struct Stall {
 impl Stall {
     /// Its name among the kinds of faults.
     pub(crate) const KIND: &str = "stall";
+
+    /// The rest of a sentence about the thread.
+    pub(crate) fn action(&self, place: &str) -> String {
+        let when = self.call.as_ref().map_or("in".to_owned(), |call| format!("before {call} in"));
+        let others = if self.hands_over { ", and ends the stalls of others" } else { "" };
+        format!("stalls for {} {when} {place}{others}", self.lasts)
+    }
 }
 
 impl fmt::Display for Stall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let call = self.call.as_ref().map(|call| format!("before {call} ")).unwrap_or_default();
-        write!(f, "a thread of {} stalls for {} {call}in {}", self.node, self.lasts, self.place)?;
-        f.write_str(if self.hands_over { ", and the others go on" } else { "" })
+        write!(f, "a thread of {} {}", self.node, self.action(&self.place))
     }
 }

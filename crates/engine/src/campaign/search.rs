@@ -29,6 +29,8 @@ const MAX_PRICE: u64 = 8;
 /// A life grows by one part in this many of the steps so far, so a short campaign has short ones.
 const LIFE_SHARE: u64 = 4;
 const MAX_LIFE_STEPS: u64 = 400_000;
+/// A blind run looks for a start that suits it among this many.
+const MAX_STARTS: usize = 16;
 const MAX_SAMPLES: usize = 256;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -206,8 +208,13 @@ impl Search {
         let fork = |(root, moment): &(Seed, Moment)| {
             Lineage::of(*root).forked(Fork { kind, moment: *moment, life }, seed)
         };
-        let lineage =
-            self.starts.iter().rev().map(fork).find(|it| it.schedule(subject).is_some())?;
+        let lineage = self
+            .starts
+            .iter()
+            .rev()
+            .take(MAX_STARTS)
+            .map(fork)
+            .find(|it| it.schedule(subject).is_some())?;
         Some(Planned { lineage, price: price(u64::MAX) })
     }
 

@@ -19,6 +19,9 @@ const MAX_REPEATED_FAULTS: u64 = 3;
 impl Cluster {
     /// The parent's plan until the fork, and then a future from the plan of `seed`.
     pub(crate) fn fork_plan(&self, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
+        if fork.moment.at > MAX_LIFE * 2 {
+            return None;
+        }
         let (mut future, at) = (self.plan(seed), WorldTime::ZERO + fork.moment.at);
         let chance = &mut Stream::new(NoiseSeed(seed.0), "cluster/fork", 0, 0);
         let mut plan = parent.clone();

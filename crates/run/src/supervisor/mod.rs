@@ -37,7 +37,6 @@ use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice};
-use crate::machine_settings::Stall;
 use crate::plan::Plan;
 use crate::tracee::{MAX_CLOCK_READS, Program, Stop, Stuck, core_dump, launch};
 
@@ -161,7 +160,7 @@ impl Supervisor {
             kernel.stall(id, &stall);
             if kernel.world.trace.is_on() {
                 let note =
-                    Stall { place: binary.describe(stall.offset), ..stall.clone() }.to_string();
+                    format!("thread {} {}", id.0, stall.action(&binary.describe(stall.offset)));
                 kernel
                     .world
                     .trace

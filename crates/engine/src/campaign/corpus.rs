@@ -14,6 +14,7 @@ const COMMON_RUNS: u64 = 32;
 const MIN_COMMON_RUNS: u64 = 3;
 /// Each fork makes a schedule longer, and slower to replay.
 const MAX_FORKS: usize = 64;
+const MAX_DEPTH_BONUS: u64 = 7;
 const MAX_KEPT_RUNS: usize = 2_000;
 
 /// The recipe of a schedule: a seed, and the forks that have led on from its run. It is all that a
@@ -41,6 +42,11 @@ impl Lineage {
         })
     }
 
+    /// The number of its guided forks.
+    fn depth(&self) -> u64 {
+        self.forks.iter().filter(|(fork, _)| fork.kind != FeatureKind::Start).count() as u64
+    }
+
     fn seeds(&self) -> impl Iterator<Item = Seed> {
         std::iter::once(self.root).chain(self.forks.iter().map(|(_, seed)| *seed))
     }
@@ -66,8 +72,21 @@ struct Rarity {
     since: u64,
     /// How many runs have had it without inheriting it from the kept one.
     runs: u64,
+    /// How many of those were guided.
+    guided: u64,
     /// The seed of the run that is kept for it, and the time.
     kept: Option<(Seed, Nanos)>,
+}
+
+impl Rarity {
+    fn new(since: u64) -> Rarity {
+        Rarity { since, runs: 0, guided: 0, kept: None }
+    }
+
+    /// Guided runs begin near rare features, so they say less of how rare one is.
+    fn weighted_runs(&self) -> u64 {
+        self.runs.saturating_sub(self.guided) + self.guided.div_ceil(4)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,7 +110,7 @@ impl KeptMoment {
         self.features
             .iter()
             .filter_map(|id| rare.get(id))
-            .map(|it| it.runs)
+            .map(Rarity::weighted_runs)
             .min()
             .unwrap_or(u64::MAX)
     }
@@ -102,7 +121,7 @@ impl KeptMoment {
         let cost = self.runs(rare).saturating_pow(2).saturating_mul(self.forks.saturating_add(1));
         // The longest life is the one to make longer.
         let length = if self.kind == FeatureKind::Work {
-            (self.moment.step >> 10).clamp(1, 1 << 12).pow(2)
+            (self.moment.step >> 10).clamp(1, 1 << 11).pow(2)
         } else {
             1
         };
@@ -130,13 +149,13 @@ impl Corpus {
             {
                 continue;
             }
-            let rarity =
-                self.rare.entry(id).or_insert(Rarity { since: number, runs: 0, kept: None });
+            let rarity = self.rare.entry(id).or_insert(Rarity::new(number));
             if rarity.kept.is_some_and(|kept| lineage.repeats(kept)) {
                 continue;
             }
             is_new |= rarity.runs == 0;
             rarity.runs = rarity.runs.saturating_add(1);
+            rarity.guided = rarity.guided.saturating_add((lineage.depth() > 0).into());
             let usual = MIN_COMMON_RUNS + number.saturating_sub(rarity.since) / 4;
             if rarity.runs > usual.min(COMMON_RUNS) {
                 self.rare.remove(&id);
@@ -191,9 +210,11 @@ impl Corpus {
     ) -> Option<(&Lineage, Moment, u64)> {
         let (mut total, mut chosen) = (0, None);
         for KeptRun { lineage, moments } in &mut self.kept {
+            // What took several forks to reach is harder to reach again than its count says.
+            let bonus = (1 + lineage.depth().min(MAX_DEPTH_BONUS)).pow(2);
             for moment in moments.iter_mut().filter(|moment| moment.kind == kind) {
-                let weight = moment.weight(&self.rare);
-                total += weight;
+                let weight = moment.weight(&self.rare) * bonus;
+                total = weight.saturating_add(total);
                 if weight > 0 && chance.below(total) < weight {
                     chosen = Some((&*lineage, moment));
                 }
@@ -210,8 +231,8 @@ impl Corpus {
         self.noisy.extend(&other.noisy);
         let mut adopted = BTreeSet::new();
         for (id, theirs) in &other.rare {
-            let own = self.rare.entry(*id).or_insert(Rarity { since: number, runs: 0, kept: None });
-            own.runs = own.runs.max(theirs.runs);
+            let own = self.rare.entry(*id).or_insert(Rarity::new(number));
+            (own.runs, own.guided) = (own.runs, own.guided).max((theirs.runs, theirs.guided));
             if own.kept.is_none() {
                 own.kept = theirs.kept;
                 adopted.insert(*id);

@@ -58,7 +58,7 @@ const STEPS_PER_SECOND: u64 = 250_000;
 const FEW_ANSWERS: &str = "too few operations were answered while faults struck";
 /// Why a run is empty in which a thread has spun for a stalled one.
 const STARVED: &str = "a thread spun without end while another one was stalled";
-/// After this many quiet steps a run may take a checkpoint.
+/// Each time after this many steps a run may take a checkpoint.
 const PAUSE_STEPS: u64 = 200;
 
 /// A scheduled event.
@@ -425,13 +425,14 @@ impl<'a> Simulation<'a> {
             self.after(self.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
             self.node_ids().try_for_each(|node| self.start_node(node))?;
         }
+        let mut next_pause = 0;
         while self.phase != Phase::Over
             && self.kernel.now() < until
             && !self.supervisor.is_cancelled()
         {
             let [own, planned] =
                 [self.agenda.next_time(), self.timeline.next_time()].map(|it| it.unwrap_or(until));
-            let steps = budget.min(self.last_step).min(self.kernel.world.steps + PAUSE_STEPS);
+            let steps = budget.min(self.last_step).min(next_pause);
             if let Some(notice) =
                 self.supervisor.run_until(&mut self.kernel, own.min(planned).min(until), steps)
             {
@@ -454,6 +455,7 @@ impl<'a> Simulation<'a> {
                 if self.phase == Phase::Faults {
                     pause(self, None);
                 }
+                next_pause = self.kernel.world.steps + PAUSE_STEPS;
                 continue;
             }
             self.note_life();

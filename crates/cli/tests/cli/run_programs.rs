@@ -206,3 +206,38 @@ fn a_placeholder_can_be_set_for_a_campaign() {
     let said = run_in(&folder, &format!("{campaign} words=farewell")).expect_code(2).stderr;
     assert!(said.contains("no placeholder 'words'"), "{said}");
 }
+
+/// Each start prints how many came before it, so that longer lives have new lines.
+const RESTARTS: &str = r#"
+length = "200ms"
+time_unit = "10ms"
+settle = "0s"
+fails_on = "never"
+[nodes]
+command = "echo up after {start} starts; exec sleep 9999999"
+ready = "up"
+[faults.crash]
+count = 2
+down = "1ms"
+"#;
+
+#[test]
+fn a_search_is_resumed_pooled_and_shown() {
+    let Some(folder) = folder_with(RESTARTS) else { return };
+    let features = |args: &str| {
+        let run = run_in(&folder, &format!("run {args} --format json")).expect_code(0);
+        let summary = run.json_lines().pop().expect("a summary");
+        summary["search"]["cluster"]["features"].as_u64().expect("a number")
+    };
+    let learnt = features("cluster.toml --from 1 --seeds 24 --out long");
+    assert!(features("cluster.toml --from 100 --seeds 2 --out alone") < learnt);
+    assert!(features("cluster.toml --from 100 --seeds 2 --out pooled --pool long") >= learnt);
+    assert_eq!(features("--resume long"), learnt);
+    assert_eq!(features("--merge long pooled"), features("--resume pooled"));
+
+    run_in(&folder, "view long/campaign.json --out page.html").expect_code(0);
+    assert!(text(&folder.path().join("page.html")).contains(&format!("{learnt} features")));
+    write(folder.path(), "cluster.toml", &RESTARTS.replace("200ms", "300ms"));
+    let refusal = run_in(&folder, "run cluster.toml --pool long").expect_code(2).stderr;
+    assert!(refusal.contains("none of these clusters"), "{refusal}");
+}

@@ -15,6 +15,7 @@ const MIN_COMMON_RUNS: u64 = 3;
 /// Each fork makes a schedule longer, and slower to replay.
 const MAX_FORKS: usize = 64;
 const MAX_DEPTH_BONUS: u64 = 7;
+const LED_ON_DIVISOR: u64 = 4;
 const MAX_KEPT_RUNS: usize = 2_000;
 
 /// The recipe of a schedule: a seed, and the forks that have led on from its run. It is all that a
@@ -102,6 +103,8 @@ struct KeptMoment {
     features: Vec<u64>,
     /// How many runs have gone back to it.
     forks: u64,
+    /// Whether one of them was kept.
+    has_led_on: bool,
 }
 
 impl KeptMoment {
@@ -119,6 +122,7 @@ impl KeptMoment {
     /// more slowly than finding the feature elsewhere does.
     fn weight(&self, rare: &BTreeMap<u64, Rarity>) -> u64 {
         let cost = self.runs(rare).saturating_pow(2).saturating_mul(self.forks.saturating_add(1));
+        let cost = cost.saturating_mul(if self.has_led_on { LED_ON_DIVISOR } else { 1 });
         // The longest life is the one to make longer.
         let length = if self.kind == FeatureKind::Work {
             (self.moment.step >> 10).clamp(1, 1 << 11).pow(2)
@@ -157,21 +161,41 @@ impl Corpus {
             rarity.runs = rarity.runs.saturating_add(1);
             rarity.guided = rarity.guided.saturating_add((lineage.depth() > 0).into());
             let usual = MIN_COMMON_RUNS + number.saturating_sub(rarity.since) / 4;
-            if rarity.runs > usual.min(COMMON_RUNS) {
+            if rarity.runs > usual.min(COMMON_RUNS) || moment.is_some_and(|it| it.at == Nanos::ZERO)
+            {
                 self.rare.remove(&id);
                 self.common.insert(id);
             } else if let (None, Some(moment), ..MAX_FORKS) =
                 (rarity.kept, moment, lineage.forks.len())
             {
                 rarity.kept = Some((seed, moment.at));
-                let new = KeptMoment { kind, moment, features: Vec::new(), forks: 0 };
+                let new =
+                    KeptMoment { kind, moment, features: Vec::new(), forks: 0, has_led_on: false };
                 moments.entry((kind, moment.at)).or_insert(new).features.push(id);
             }
+        }
+        if moments.keys().any(|(kind, _)| !kind.is_of_life()) {
+            self.pass_on(lineage);
         }
         let moments = moments.into_values().collect();
         self.kept.push(KeptRun { lineage: lineage.clone(), moments });
         self.prune();
         is_new
+    }
+
+    /// A fork has led to something rare, so the search should go on from there, and less from the
+    /// moment of that fork.
+    fn pass_on(&mut self, lineage: &Lineage) {
+        let Some(((last, _), earlier)) = lineage.forks.split_last() else { return };
+        let parents = self
+            .kept
+            .iter_mut()
+            .filter(|it| it.lineage.root == lineage.root && it.lineage.forks == earlier);
+        for kept in
+            parents.flat_map(|it| &mut it.moments).filter(|it| it.moment.at == last.moment.at)
+        {
+            kept.has_led_on = true;
+        }
     }
 
     /// Forgets a name that has no space for another value.
@@ -181,7 +205,7 @@ impl Corpus {
         let is_noisy = rare.len() + self.common.range(ids).count() >= MAX_VALUES;
         if is_noisy {
             self.noisy.insert(name);
-            rare.iter().for_each(|id| drop(self.rare.remove(id)));
+            rare.iter().for_each(|id| _ = self.rare.remove(id));
         }
         is_noisy
     }
@@ -207,7 +231,7 @@ impl Corpus {
         &mut self,
         kind: FeatureKind,
         chance: &mut Stream,
-    ) -> Option<(&Lineage, Moment, u64)> {
+    ) -> Option<(&Lineage, Fork, u64)> {
         let (mut total, mut chosen) = (0, None);
         for KeptRun { lineage, moments } in &mut self.kept {
             // What took several forks to reach is harder to reach again than its count says.
@@ -222,7 +246,8 @@ impl Corpus {
         }
         let (lineage, kept) = chosen?;
         kept.forks = kept.forks.saturating_add(1);
-        Some((lineage, kept.moment, kept.runs(&self.rare)))
+        let fork = Fork { kind, moment: kept.moment, attempt: kept.forks, life: None };
+        Some((lineage, fork, kept.runs(&self.rare)))
     }
 
     /// Adds what another campaign has learnt. Doing so twice changes nothing more.

@@ -29,6 +29,13 @@ pub enum FeatureKind {
     Age,
 }
 
+impl FeatureKind {
+    /// Whether a run gets such features just by going on.
+    pub(super) fn is_of_life(self) -> bool {
+        matches!(self, FeatureKind::Work | FeatureKind::Age)
+    }
+}
+
 /// Something that a run has done, and that other runs may not do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -37,7 +44,8 @@ pub struct Feature {
     pub kind: FeatureKind,
     /// Its name in the upper 56 bits, and below them one of the name's [values](MAX_VALUES).
     pub id: u64,
-    /// When the run first had it; `None` if no other future can begin there.
+    /// When the run first had it; `None` if no other future can begin there. A feature at time zero
+    /// is part of the start, and common at once.
     pub moment: Option<Moment>,
 }
 
@@ -67,6 +75,8 @@ pub struct Fork {
     pub kind: FeatureKind,
     /// The run repeats the earlier one until then.
     pub moment: Moment,
+    /// It grows by one with each fork at this moment, so that a subject can spread them evenly.
+    pub attempt: u64,
     /// If set, the run is to lengthen its life by up to this many steps: busy for
     /// [work](FeatureKind::Work), and idle for [age](FeatureKind::Age).
     pub life: Option<u64>,

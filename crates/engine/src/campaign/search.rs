@@ -26,8 +26,11 @@ const RUN_OVERHEAD: u64 = 500;
 /// A step that a run inherits costs one in this many, since some runs are repeated from the start.
 const INHERITED_SHARE: u64 = 16;
 const MAX_PRICE: u64 = 8;
+/// At first all features look rare, so guided runs cost more for a few times this many runs.
+const LEARNING_RUNS: u64 = 16;
 /// A life grows by one part in this many of the steps so far, so a short campaign has short ones.
-const LIFE_SHARE: u64 = 4;
+const BUSY_SHARE: u64 = 6;
+const IDLE_SHARE: u64 = 16;
 const MAX_LIFE_STEPS: u64 = 400_000;
 /// A blind run looks for a start that suits it among this many.
 const MAX_STARTS: usize = 16;
@@ -188,25 +191,26 @@ impl Search {
         let spent = self.accounts.values().fold(0, |sum: u64, it| sum.saturating_add(it.steps));
         let (kind, chance) =
             (self.neediest_kind()?, &mut Stream::new(NoiseSeed(seed.0), "search", 0, 0));
-        let is_of_life = matches!(kind, FeatureKind::Work | FeatureKind::Age);
-        let life =
-            (is_of_life && chance.below(3) == 0).then(|| (spent / LIFE_SHARE).min(MAX_LIFE_STEPS));
-        let price = |runs: u64| {
-            if kind == FeatureKind::Start || is_of_life {
-                1
-            } else {
-                runs.div_ceil(2).min(MAX_PRICE)
-            }
+        let life = match kind {
+            FeatureKind::Work => Some(spent / BUSY_SHARE),
+            FeatureKind::Age => Some(spent / IDLE_SHARE),
+            _ => None,
         };
-        if let Some((lineage, moment, runs)) = self.corpus.choose(kind, chance) {
-            let lineage = lineage.forked(Fork { kind, moment, life }, seed);
+        let life = life.filter(|_| chance.below(3) == 0).map(|steps| steps.min(MAX_LIFE_STEPS));
+        let price = |runs: u64| {
+            let stale = if kind.is_of_life() { 1 } else { runs.div_ceil(2).min(MAX_PRICE) };
+            let early = 1 + 4 * LEARNING_RUNS / (LEARNING_RUNS + self.runs);
+            if kind == FeatureKind::Start { 1 } else { stale * early }
+        };
+        if let Some((lineage, fork, runs)) = self.corpus.choose(kind, chance) {
+            let lineage = lineage.forked(Fork { life, ..fork }, seed);
             return Some(Planned { lineage, price: price(runs) });
         } else if kind == FeatureKind::Start && self.needs_start(spent) {
             return None;
         }
         // The latest start is the likeliest to have a checkpoint.
         let fork = |(root, moment): &(Seed, Moment)| {
-            Lineage::of(*root).forked(Fork { kind, moment: *moment, life }, seed)
+            Lineage::of(*root).forked(Fork { kind, moment: *moment, attempt: seed.0, life }, seed)
         };
         let lineage = self
             .starts

@@ -15,6 +15,8 @@ const LONGEST_IDLE: Nanos = Nanos::from_secs(4 * 24 * 3600);
 const LONGEST_BUSY: Nanos = Nanos::from_secs(600);
 const BUSY_THINK: Nanos = Nanos::from_micros(100);
 const MAX_REPEATED_FAULTS: u64 = 3;
+/// As a part of 2^64. Its multiples fill an interval evenly.
+const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 
 impl Cluster {
     /// The parent's plan until the fork, and then a future from the plan of `seed`.
@@ -45,9 +47,16 @@ impl Cluster {
                     if is_busy { BUSY_THINK } else { Nanos::from_nanos(idle.as_nanos() / 8) };
                 branch.command = self.own_client(BUSY_THINK, &future).filter(|_| is_busy);
                 branch.steps = fork.life;
+                // Only changes add to a system's state.
+                let changes = future
+                    .clients
+                    .operations
+                    .iter()
+                    .filter(|it| !["read", "get"].contains(&it.as_str()));
+                branch.operations.extend(changes.clone().chain(changes).cloned());
                 branch.preemption.take_if(|_| !is_busy || chance.below(2) == 0);
             }
-            _ => self.shorten(&mut future, &plan, chance),
+            _ => self.shorten(&mut future, &plan, fork, chance),
         }
         // Heartbeats make settling cost as much as the rest of a run, so only some forks do it.
         // But a command or a final read may fail only because the cluster has not settled.
@@ -93,12 +102,16 @@ impl Cluster {
     }
 
     /// Makes a future short, with its first fault near its beginning: a rare state is soon over.
-    fn shorten(&self, future: &mut Plan, past: &Plan, chance: &mut Stream) {
+    fn shorten(&self, future: &mut Plan, past: &Plan, fork: &Fork, chance: &mut Stream) {
         let (unit, whole) = (self.file.time_unit, future.world.fault_time);
-        let soon = |chance: &mut Stream| {
-            let limit = Nanos::from_nanos((unit * 4).as_nanos() >> chance.pick(&[0, 0, 1, 2, 8]));
-            chance.between(Nanos::ZERO, limit)
-        };
+        // Random times would leave gaps between the forks of a moment, and try others twice.
+        let part = fork
+            .attempt
+            .wrapping_add(fork.moment.step << fork.kind as u8)
+            .wrapping_mul(GOLDEN_RATIO);
+        let spread = (u128::from(part) * u128::from((unit * 4).as_nanos())) >> 64;
+        let shift = if chance.below(5) == 0 { chance.below(16) } else { 0 };
+        let begin = WorldTime::from_nanos(spread as u64 >> shift);
         let length =
             Nanos::from_nanos(whole.as_nanos() >> (1 + chance.below(4))).max(whole.min(unit * 4));
         let faults = &mut future.world.faults;
@@ -106,15 +119,15 @@ impl Cluster {
             // What has led to this state may lead on from it.
             let count = 1 + chance.below(MAX_REPEATED_FAULTS) as usize;
             let last = &past.world.faults[past.world.faults.len().saturating_sub(count)..];
-            let mut at = WorldTime::ZERO;
+            let mut at = begin;
             faults.clear();
             for fault in last.iter().cycle().take(count + 2) {
-                at = at + soon(chance);
                 faults.push(ScheduledFault { at, ..fault.clone() });
+                at = at + chance.between(Nanos::ZERO, unit * 4);
             }
         } else if !faults.is_empty() {
             faults.drain(..chance.below(faults.len() as u64 / 2 + 1) as usize);
-            let (first, begin) = (faults[0].at, WorldTime::ZERO + soon(chance));
+            let first = faults[0].at;
             faults.iter_mut().for_each(|fault| fault.at = begin + fault.at.since(first));
         }
         future.end_after(length);

@@ -52,9 +52,8 @@ impl World {
         }
         // A fork at this moment has to come after the step that is under way.
         let after = |began| (self.now.since(began).as_nanos() / MOMENT_NANOS + 1) * MOMENT_NANOS;
-        feature.moment = features
-            .faults_began
-            .map(|it| Moment { at: Nanos::from_nanos(after(it)), step: self.steps });
+        let at = Nanos::from_nanos(features.faults_began.map_or(0, after));
+        feature.moment = (!features.is_healed).then_some(Moment { at, step: self.steps });
         features.seen.insert(feature.id);
         features.found.push(feature);
     }

@@ -39,8 +39,9 @@ pub(crate) struct World {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Features {
     pub(crate) is_on: bool,
-    /// When the faults began, while they last.
+    /// When the faults began, and whether they are over.
     pub(crate) faults_began: Option<WorldTime>,
+    pub(crate) is_healed: bool,
     /// The ids of those that were found.
     pub(crate) seen: BTreeSet<u64>,
     pub(crate) found: Vec<Feature>,

@@ -114,7 +114,7 @@ impl Simulation<'_> {
     pub(super) fn end_faults(&mut self) -> RunResult {
         (self.phase, self.healed) = (Phase::Healed, self.kernel.now());
         (self.timeline, self.last_step) = (EventQueue::new(), u64::MAX);
-        self.kernel.world.features.faults_began = None;
+        self.kernel.world.features.is_healed = true;
         self.supervisor.breakpoints().stalls.end();
         self.end_long_pauses();
         self.after(self.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::Recovery));

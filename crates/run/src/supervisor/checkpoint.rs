@@ -14,11 +14,13 @@ use crate::kernel::Kernel;
 use crate::kernel::ids::ThreadId;
 use crate::tracee::{MemoryCopies, SavedProcess, SharedPages};
 
+/// A thread, and its addresses of scratch memory and of robust futexes.
+type SavedThread = (ThreadId, u64, u64);
+
 /// It must stay on the thread that made it.
 #[derive(Debug)]
 pub(crate) struct SavedSupervisor {
-    /// Each process with its threads, and their addresses of scratch memory and of robust futexes.
-    processes: Vec<(SavedProcess, Vec<(ThreadId, u64, u64)>)>,
+    processes: Vec<(SavedProcess, Vec<SavedThread>)>,
     segments: BTreeMap<(NodeId, i32), Arc<File>>,
     pages: Rc<SharedPages>,
     breakpoints: Breakpoints,

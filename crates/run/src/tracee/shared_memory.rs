@@ -1,5 +1,6 @@
 //! Copies the memory that `fork` would leave shared between a run and its checkpoint.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
@@ -48,27 +49,30 @@ fn name_in(path: &Path) -> Option<&str> {
     name.strip_prefix("/memfd:").or(Some(name).filter(|name| *name == ANONYMOUS_NAME))
 }
 
+/// A file in memory with the same name, contents and holes.
+fn copy_of(file: &File) -> io::Result<File> {
+    let path = std::fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()))?;
+    let copy = File::from(memfd_create(name_in(&path).unwrap_or_default(), MemfdFlags::CLOEXEC)?);
+    copy.set_len(file.metadata()?.len())?;
+    let mut end = 0;
+    while let Ok(start) = seek(file, SeekFrom::Data(end)) {
+        end = seek(file, SeekFrom::Hole(start))?;
+        for at in (start..end).step_by(CHUNK_BYTES as usize) {
+            let mut bytes = vec![0; CHUNK_BYTES.min(end - at) as usize];
+            file.read_exact_at(&mut bytes, at)?;
+            copy.write_all_at(&bytes, at)?;
+        }
+    }
+    Ok(copy)
+}
+
 impl MemoryCopies {
     /// Replaces a file by its copy.
     pub(crate) fn replace(&mut self, file: &mut Arc<File>) -> io::Result<()> {
-        let metadata = file.metadata()?;
-        if !self.files.contains_key(&metadata.ino()) {
-            let path = std::fs::read_link(format!("/proc/self/fd/{}", file.as_raw_fd()))?;
-            let copy =
-                File::from(memfd_create(name_in(&path).unwrap_or_default(), MemfdFlags::CLOEXEC)?);
-            copy.set_len(metadata.len())?;
-            let mut at = 0;
-            while let Ok(start) = seek(&**file, SeekFrom::Data(at)) {
-                at = seek(&**file, SeekFrom::Hole(start))?;
-                for start in (start..at).step_by(CHUNK_BYTES as usize) {
-                    let mut bytes = vec![0; CHUNK_BYTES.min(at - start) as usize];
-                    file.read_exact_at(&mut bytes, start)?;
-                    copy.write_all_at(&bytes, start)?;
-                }
-            }
-            self.files.insert(metadata.ino(), copy.into());
-        }
-        *file = Arc::clone(&self.files[&metadata.ino()]);
+        *file = Arc::clone(match self.files.entry(file.metadata()?.ino()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(copy_of(file)?.into()),
+        });
         Ok(())
     }
 
@@ -85,9 +89,8 @@ impl MemoryCopies {
     /// Copies memory of which the supervisor has no file, through a process that has mapped it.
     fn fill(&mut self, name: &str, mapping: &Mapping, process: &Tracee) -> io::Result<()> {
         let Range { start, end } = mapping.addresses;
-        if !self.files.contains_key(&mapping.inode) {
-            self.files
-                .insert(mapping.inode, File::from(memfd_create(name, MemfdFlags::CLOEXEC)?).into());
+        if let Entry::Vacant(new) = self.files.entry(mapping.inode) {
+            new.insert(File::from(memfd_create(name, MemfdFlags::CLOEXEC)?).into());
             self.filled.insert(mapping.inode, BTreeSet::new());
         }
         if !self

@@ -35,7 +35,7 @@ def hunt(program: str, case: str, first_seed: int, budget: int) -> float | None:
         # Older releases do not wait for the programs, whose time only their summary has.
         seconds = max(children_seconds() - before, reported_seconds(ended.stdout))
     if ended.returncode not in (FAILURE_FOUND, *NOTHING_FOUND):
-        sys.exit(f"{shlex.join(command)}\n{ended.stderr}")
+        sys.exit(f"exit code {ended.returncode} of {shlex.join(command)}\n{ended.stderr}")
     return min(seconds, budget) if ended.returncode == FAILURE_FOUND else None
 
 

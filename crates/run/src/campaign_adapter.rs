@@ -31,7 +31,7 @@ use crate::{Cluster, Plan, ext4_reruns, shrinking};
 const OUTPUT_FILE: &str = "output.log";
 /// How many words at each end of a long message distinguish its failure from others.
 const SIGNATURE_WORDS: usize = 8;
-const MAX_LISTED_STALLS: usize = 8;
+const MAX_LISTED_STALLS: usize = 12;
 const MAX_STALL: Nanos = Nanos::from_secs(1 << 20);
 
 impl Subject for Cluster {
@@ -59,7 +59,7 @@ impl Subject for Cluster {
         let mut limits = Limits::default();
         // The watchdog and the budget of steps end a run long before.
         limits.hang_after = Duration::from_secs(3600);
-        limits.shrink = ShrinkLimits { reruns: 100, steps: 1_500_000, time: None };
+        limits.shrink = ShrinkLimits { reruns: 150, steps: 1_500_000, time: None };
         limits
     }
 
@@ -218,8 +218,11 @@ impl Plan {
         let (earlier, last) =
             self.stalls.split_at(self.stalls.len().saturating_sub(MAX_LISTED_STALLS));
         let mut entries = Vec::from_iter(last.iter().map(|it| (it.from, it.to_string())));
-        entries
-            .extend(earlier.first().map(|it| (it.from, format!("{} more stalls", earlier.len()))));
+        entries.extend(
+            earlier.first().map(|it| {
+                (it.from, format!("{} stalls, which the repro file lists", earlier.len()))
+            }),
+        );
         let later = self.branches.iter().map(|it| it.preemption.map(|_| it.at));
         let drawn = self.preemption.map(|_| WorldTime::ZERO).or(later.flatten().next());
         entries
@@ -313,14 +316,20 @@ impl Plan {
             WorldConfig { network, disk, ..self.world.config(0) }
                 .check()
                 .or_else(|error| mistake(&error.to_string()))?;
+            let is_known = |kind| self.clients.operations.contains(kind);
+            let operations = &branch.operations;
             if branch.scheduling.slice == 0
-                || branch.operations.is_empty() != self.clients.operations.is_empty()
+                || operations.is_empty() != self.clients.operations.is_empty()
+                || !operations.iter().all(is_known)
             {
                 return mistake(&format!(
-                    "the branch at {} lacks its slice or its operations",
+                    "the branch at {} needs a slice, and operations that the clients have",
                     branch.at
                 ));
             }
+        }
+        if let Some(stall) = self.stalls.iter().find(|stall| stall.node.index() >= machines) {
+            return mistake(&format!("the stall '{stall}' does not fit the nodes"));
         }
         let drawn = self
             .branches

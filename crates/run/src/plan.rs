@@ -341,6 +341,12 @@ impl Plan {
         self.kernel < KERNEL_REVISION
     }
 
+    /// Whether threads stall at instructions, which another build of a program has elsewhere.
+    pub fn has_stalls(&self) -> bool {
+        let is_drawn = self.branches.iter().any(|it| it.preemption.is_some());
+        is_drawn || self.preemption.is_some() || !self.stalls.is_empty()
+    }
+
     /// Leaves out all that comes from a time on.
     pub(crate) fn end_after(&mut self, time: Nanos) {
         let end = WorldTime::ZERO + time;

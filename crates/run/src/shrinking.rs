@@ -1,15 +1,18 @@
 //! The smaller plans that the shrinker tries.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_engine::campaign::{FailureKind, Schedule as _, Shrinker};
-use quorate_engine::{Nanos, NodeConfig, WorldTime};
+use quorate_engine::{Nanos, NodeConfig, WorldTime, minimize};
 
 use crate::Plan;
+use crate::machine_settings::Stall;
 use crate::maelstrom::{UNAVAILABLE, Workload};
 use crate::simulation::simulate_from_checkpoint;
 use crate::test_template::leave_out;
 
+const MAX_FUNCTION_ATTEMPTS: u32 = 24;
 /// The stalls that matter are mostly the last ones.
 const LAST_STALLS: [usize; 6] = [1, 2, 4, 8, 16, 48];
 
@@ -31,6 +34,7 @@ pub(crate) fn shrink(shrinker: &mut Shrinker<Plan>) {
     shrinker.remove_faults();
     shrinker.remove_from(|plan| &mut plan.actions);
     shrinker.remove_from(|plan| &mut plan.stalls);
+    shrinker.attempt_with(|plan| plan.stalls.iter_mut().for_each(|it| it.hands_over = false));
     shrinker.remove_from(|plan| &mut plan.branches);
     for _ in 0..2 {
         while shrinker.attempt_with(Plan::halve_lead) {}
@@ -64,6 +68,7 @@ pub(crate) fn shrink(shrinker: &mut Shrinker<Plan>) {
         },
         |plan| plan.clients.keys = 1,
     ]);
+    shrinker.remove_from(|plan| &mut plan.stalls);
     shrinker.shorten_faults();
 }
 
@@ -88,6 +93,14 @@ fn keep_last_stalls(shrinker: &mut Shrinker<Plan>) {
     if shrinker.attempt_with(|plan| plan.stalls.clear()) {
         return;
     }
+    // The stalls in one function mostly matter together, or not at all.
+    let function = |stall: &Stall| stall.place.split(" (").next().unwrap_or_default().to_owned();
+    let functions = Vec::from_iter(BTreeSet::from_iter(shrinker.best.stalls.iter().map(function)));
+    let mut attempts = 0..MAX_FUNCTION_ATTEMPTS;
+    minimize(&functions, |kept| {
+        attempts.next().is_some()
+            && shrinker.attempt_with(|plan| plan.stalls.retain(|it| kept.contains(&function(it))))
+    });
     let longest = shrinker.best.stalls.iter().map(|stall| stall.lasts).max().unwrap_or_default();
     for count in LAST_STALLS {
         let Some(first @ 1..) = shrinker.best.stalls.len().checked_sub(count) else { return };

@@ -177,6 +177,10 @@ fn run_with<S: Subject + 'static>(
         None => begin(names, default_seeds, find, args)?,
     };
     campaign.searches = searches::pooled(&campaign.searches, &campaign.report, pool)?;
+    if let Some(known) = campaign.searches.read(searches::discoveries).filter(|_| !pool.is_empty())
+    {
+        output.message(format_args!("the search begins with {known}"));
+    }
     Record::try_directory(&campaign.out).map_err(|error| {
         let what = format!("{}: cannot write to this directory: {error}", campaign.out.display());
         Error::with_remedy(what, "name another directory with --out")

@@ -23,7 +23,10 @@ pub(super) fn pooled(
 ) -> Result<Searches, Error> {
     let mut all = own.read(Clone::clone);
     for path in paths {
-        let file = Record::find(path)?;
+        let file = Record::find(path).map_err(|_| {
+            let what = format!("{}: there is no campaign to pool", path.display());
+            Error::with_remedy(what, "name the --out directory of an earlier 'quorate run'")
+        })?;
         let mut record = Record::read(&file)?;
         let is_the_same = |name: &String| {
             let [own, theirs] =
@@ -55,6 +58,7 @@ pub(super) fn discoveries(searches: &ByScenario) -> Option<String> {
     let last = match discovering.map(Search::runs_since_discovery).min() {
         None => String::new(),
         Some(0) => ", new ones in the last run".to_owned(),
+        Some(1) => ", none new in the last run".to_owned(),
         Some(runs) => format!(", none new in the last {}", plural(runs, "run")),
     };
     Some(format!("{}{last}", plural(features, "feature")))

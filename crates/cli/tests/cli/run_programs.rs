@@ -207,23 +207,21 @@ fn a_placeholder_can_be_set_for_a_campaign() {
     assert!(said.contains("no placeholder 'words'"), "{said}");
 }
 
-/// Each start prints how many came before it, so that longer lives have new lines.
-const RESTARTS: &str = r#"
+/// Each seed prints one of twelve lines.
+const MODES: &str = r#"
 length = "200ms"
 time_unit = "10ms"
 settle = "0s"
 fails_on = "never"
 [nodes]
-command = "echo up after {start} starts; exec sleep 9999999"
+command = "echo up in mode $(({seed} % 12)) now; exec sleep 9999999"
 ready = "up"
-[faults.crash]
-count = 2
-down = "1ms"
+[faults]
 "#;
 
 #[test]
 fn a_search_is_resumed_pooled_and_shown() {
-    let Some(folder) = folder_with(RESTARTS) else { return };
+    let Some(folder) = folder_with(MODES) else { return };
     let features = |args: &str| {
         let run = run_in(&folder, &format!("run {args} --format json")).expect_code(0);
         let summary = run.json_lines().pop().expect("a summary");
@@ -237,7 +235,7 @@ fn a_search_is_resumed_pooled_and_shown() {
 
     run_in(&folder, "view long/campaign.json --out page.html").expect_code(0);
     assert!(text(&folder.path().join("page.html")).contains(&format!("{learnt} features")));
-    write(folder.path(), "cluster.toml", &RESTARTS.replace("200ms", "300ms"));
+    write(folder.path(), "cluster.toml", &MODES.replace("200ms", "300ms"));
     let refusal = run_in(&folder, "run cluster.toml --pool long").expect_code(2).stderr;
     assert!(refusal.contains("none of these clusters"), "{refusal}");
 }

@@ -81,7 +81,8 @@ impl GoTable {
         })
     }
 
-    /// The file and the line of an address.
+    /// The file and the line of an address. For code that is inlined from another file, it is the
+    /// function's last own line before.
     pub(super) fn line<'a>(&self, bytes: &'a [u8], address: u64) -> Option<(&'a str, u32)> {
         const FILES: usize = 4;
         const LINES: usize = 5;
@@ -90,13 +91,11 @@ impl GoTable {
         let index = (0..self.count).find(|it| self.address(bytes, it + 1) > Some(address))?;
         let within = address.checked_sub(self.address(bytes, index)?)?;
         let value =
-            |field| value_at(bytes.get(tables + self.field(bytes, index, field)?..)?, within);
-        let file = number(
-            bytes,
-            units + 4 * (self.field(bytes, index, UNIT)? + value(FILES)? as usize),
-            4,
-        )?;
-        Some((text(bytes, files + file)?, value(LINES)?))
+            |field, at| value_at(bytes.get(tables + self.field(bytes, index, field)?..)?, at);
+        let own = value(FILES, 0)?;
+        let at = (0..=within).rev().find(|at| value(FILES, *at) == Some(own))?;
+        let file = number(bytes, units + 4 * (self.field(bytes, index, UNIT)? + own as usize), 4)?;
+        Some((text(bytes, files + file)?, value(LINES, at)?))
     }
 }
 

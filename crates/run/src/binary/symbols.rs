@@ -41,6 +41,10 @@ impl Binary {
         }
     }
 
+    pub(crate) fn has_symbol(&self, offset: u32) -> bool {
+        self.function_at(offset).is_some_and(|function| !function.symbol.is_empty())
+    }
+
     /// A place as `function (file:line)`, as far as the binary has those.
     pub(crate) fn describe(&self, offset: u32) -> String {
         let load = || {
@@ -134,7 +138,10 @@ fn line_in(
         };
         let function = frame.function.and_then(|name| Some(name.demangle().ok()?.into_owned()));
         let found = (function, short_line(file, line));
-        if !["/rustc/", "/rust/deps/", "/usr/include/"].iter().any(|it| file.starts_with(it)) {
+        if !["/rustc/", "/rust/deps/", "/rustlib/", "/usr/include/"]
+            .iter()
+            .any(|it| file.contains(it))
+        {
             return Some(found);
         }
         innermost.get_or_insert(found);

@@ -55,6 +55,7 @@ impl Kernel {
         while let Some(number) = self.world.faults.newest() {
             self.end_fault(number);
         }
+        self.scheduler.end_stalls(|_| true);
         self.storage.iter_mut().for_each(|storage| storage.disk.heal());
         self.with_network(|net, world| net.retransmit_now(world));
     }

@@ -159,12 +159,17 @@ impl Scheduler {
         hands_over: bool,
     ) {
         let node = self.tasks[id].node;
-        for other in self.tasks.ids(|task| hands_over && task.is_stalled && task.node == node) {
-            self.end_wait(other, self.tasks[other].wait);
-        }
+        self.end_stalls(|other| hands_over && other == node);
         self.sleep(world, id, Some(world.now + lasts));
         self.tasks[id].is_stalled = true;
         self.demote(id);
+    }
+
+    /// Lets the stalled threads of some machines go on.
+    pub(super) fn end_stalls(&mut self, is_meant: impl Fn(NodeId) -> bool) {
+        for id in self.tasks.ids(|task| task.is_stalled && is_meant(task.node)) {
+            self.end_wait(id, self.tasks[id].wait);
+        }
     }
 
     pub(crate) fn has_stalled_thread(&self) -> bool {
@@ -419,6 +424,29 @@ mod tests {
         assert_eq!(scheduler.choose(1, |_| false), None);
         scheduler.reconsider_paused(NodeId(0));
         assert_eq!(scheduler.choose(1, |_| false), Some(THREAD));
+    }
+
+    #[test]
+    fn only_its_end_wakes_a_stalled_thread() {
+        let (mut scheduler, mut world) = started();
+        scheduler.stall(&mut world, THREAD, Nanos::from_secs(9), false);
+        scheduler.wake(THREAD);
+        scheduler.end_stalls(|node| node == NodeId(1));
+        assert_eq!(scheduler.choose(1, |_| false), None);
+        scheduler.end_stalls(|_| true);
+        assert_eq!(scheduler.choose(1, |_| false), Some(THREAD));
+    }
+
+    #[test]
+    fn the_highest_priority_runs_until_it_stalls_and_starves_nobody() {
+        let (mut scheduler, mut world) = started();
+        scheduler.add(ThreadId(2), NodeId(0));
+        let first = scheduler.choose_by_priority(u32::MAX, |_| false).unwrap();
+        assert!((0..50).all(|_| scheduler.choose_by_priority(u32::MAX, |_| false) == Some(first)));
+        scheduler.stall(&mut world, first, Nanos::ZERO, false);
+        scheduler.end_stalls(|_| true);
+        assert!((0..50).all(|_| scheduler.choose_by_priority(u32::MAX, |_| false) != Some(first)));
+        assert!((0..50).any(|_| scheduler.choose_by_priority(1, |_| false) == Some(first)));
     }
 
     #[test]

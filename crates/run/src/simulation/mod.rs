@@ -506,7 +506,7 @@ impl<'a> Simulation<'a> {
                 self.handle_listening(job, &program)
             }
             Notice::Deadlock(threads) => {
-                Err(self.deadlock(&threads, "wait for each other's locks"))
+                Err(EarlyExit::Deadlock(self.deadlock(&threads, "wait for each other's locks")))
             }
             Notice::Starved => Err(EarlyExit::Void(STARVED)),
             Notice::Moment { node, moment } => self.reach(node, |waiting| waiting.is_for(moment)),

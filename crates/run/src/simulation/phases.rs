@@ -176,23 +176,16 @@ impl Simulation<'_> {
     }
 
     /// `what` is the rest of a sentence about the threads.
-    pub(super) fn deadlock(&self, threads: &[ThreadId], what: &str) -> EarlyExit {
+    pub(super) fn deadlock(&self, threads: &[ThreadId], what: &str) -> String {
         let process = &self.kernel.processes[self.kernel.processes[threads[0]].process];
         let (count, name, node) = (threads.len(), &process.name, self.plan.name_of(process.node));
-        EarlyExit::Deadlock(format!(
-            "{count} threads of `{name}` on {node} {what}{}",
-            self.supervisor.stacks(threads)
-        ))
+        let stacks = self.supervisor.stacks(&self.kernel, threads);
+        format!("{count} threads of `{name}` on {node} {what}{stacks}")
     }
 
     fn no_recovery(&self) -> EarlyExit {
-        let half = self.plan.machines.recovery_timeout.as_nanos() / 2;
-        let since = WorldTime::from_nanos(self.kernel.now().as_nanos().saturating_sub(half));
         if let Err(ended) = self.require_servers() {
             return ended;
-        } else if let Some(threads) = self.supervisor.long_waits(&self.kernel, since) {
-            return self
-                .deadlock(&threads, "wait for locks that nobody releases, and the run cannot end");
         }
         let (what, lines) = match (self.procedure_under_way(), self.unfinished_driver()) {
             (Some(action), _) => {
@@ -213,7 +206,15 @@ impl Simulation<'_> {
         let (timeout, ended) = (self.plan.machines.recovery_timeout, self.failed_processes());
         let is_late = self.phase > Phase::Recovery && self.plan.settle > Nanos::ZERO;
         let since = if is_late { "the cluster had settled" } else { "the faults had ended" };
-        EarlyExit::NoRecovery(format!("{timeout} after {since}, {what}{ended}{lines}"))
+        let text = format!("{timeout} after {since}, {what}{ended}{lines}");
+        let halfway = self.kernel.now().as_nanos().saturating_sub(timeout.as_nanos() / 2);
+        match self.supervisor.long_waits(&self.kernel, WorldTime::from_nanos(halfway)) {
+            Some(threads) => {
+                let threads = self.deadlock(&threads, "wait for locks that nobody releases");
+                EarlyExit::Deadlock(format!("{threads}\n  {text}"))
+            }
+            None => EarlyExit::NoRecovery(text),
+        }
     }
 
     /// The other nodes may depend on a lost one, so the run does not wait long for them.

@@ -95,12 +95,10 @@ impl Simulation<'_> {
                 .is_some_and(|it| it.is_spared(Stall::KIND) || it.is_spared("pause"))
         };
         let nodes = (0..self.tested_machines()).map(NodeId).filter(|id| !is_spared(id)).collect();
-        self.supervisor.breakpoints().stalls.draw(
-            settings,
-            NoiseSeed(seed.0),
-            nodes,
-            self.kernel.now(),
-        );
+        // The clients get going before the first stall, but a rare moment may need one at once.
+        let is_first = self.plan_time() < WorldTime::from_millis(1);
+        let quiet = (self.kernel.now(), if is_first { self.kernel.world.steps } else { 0 });
+        self.supervisor.breakpoints().stalls.draw(settings, NoiseSeed(seed.0), nodes, quiet);
     }
 
     fn begin_branch(&mut self, number: usize) {

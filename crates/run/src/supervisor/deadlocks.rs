@@ -16,7 +16,7 @@ use crate::tracee::Tracee;
 const CONTENDED: u32 = 2;
 /// Where glibc's mutex has the id of its owner.
 const OWNER_OFFSET: u64 = 8;
-const MAX_FRAMES: usize = 12;
+const MAX_FRAMES: usize = 16;
 const MAX_STACKS: usize = 6;
 
 impl Tracees {
@@ -27,19 +27,19 @@ impl Tracees {
         is_lock.then(|| Some((address, kernel.scheduler.waits_without_deadline(id)?)))?
     }
 
-    /// The threads that wait in a circle, if this one has just closed it. Only glibc says who has a
-    /// lock.
+    /// The thread that has the lock for which another one waits. Only glibc says that.
+    fn owner(&self, kernel: &Kernel, waiter: ThreadId) -> Option<ThreadId> {
+        let (lock, _) = self.awaited_lock(kernel, waiter)?;
+        let [owner] = self[waiter].tracee.memory().read_words(lock + OWNER_OFFSET).ok()?;
+        let process = kernel.processes.thread(ThreadId(owner as u32))?.process;
+        (process == kernel.processes[waiter].process).then_some(ThreadId(owner as u32))
+    }
+
+    /// The threads that wait in a circle, if this one has just closed it.
     pub(super) fn circle_of(&self, kernel: &Kernel, id: ThreadId) -> Option<Vec<ThreadId>> {
         let mut circle = vec![id];
         loop {
-            let last = circle[circle.len() - 1];
-            let (lock, _) = self.awaited_lock(kernel, last)?;
-            let [owner] = self[last].tracee.memory().read_words(lock + OWNER_OFFSET).ok()?;
-            let owner = ThreadId(owner as u32);
-            kernel
-                .processes
-                .thread(owner)
-                .filter(|it| it.process == kernel.processes[id].process)?;
+            let owner = self.owner(kernel, circle[circle.len() - 1])?;
             // A thread that waits for itself may use its lock as a semaphore.
             if circle.contains(&owner) {
                 return (owner == id && circle.len() > 1).then_some(circle);
@@ -62,10 +62,11 @@ impl Tracees {
     }
 
     /// Further lines for a message.
-    pub(super) fn stacks(&self, threads: &[ThreadId]) -> String {
+    pub(super) fn stacks(&self, kernel: &Kernel, threads: &[ThreadId]) -> String {
         let mut text = String::new();
         for id in threads.iter().take(MAX_STACKS) {
-            let _ = write!(text, "\n  Thread {} waits in:", id.0);
+            let owner = self.owner(kernel, *id).map(|it| format!(" for a lock of thread {}", it.0));
+            let _ = write!(text, "\n  Thread {} waits{}, in:", id.0, owner.unwrap_or_default());
             stack(&self[*id].tracee).iter().for_each(|frame| text.extend(["\n    ", frame]));
         }
         text
@@ -75,15 +76,18 @@ impl Tracees {
 fn stack(tracee: &Tracee) -> Vec<String> {
     let (mappings, registers, mut names) = (tracee.mappings(), &tracee.registers, Vec::new());
     let read = |address| tracee.memory().read_words(address).ok().map(|[word]| word);
+    let mut frames = 0..MAX_FRAMES;
     let mut next = Some(Frame { rip: registers.rip, rsp: registers.rsp, rbp: registers.rbp });
-    while let Some(frame) = next.filter(|_| names.len() < MAX_FRAMES)
+    while let Some(frame) = next.filter(|_| frames.next().is_some())
         // A return address lies after its call.
         && let address = frame.rip.wrapping_sub(1)
         && let Some(code) = mappings.iter().find(|it| it.is_executable && it.addresses.contains(&address))
         && let Some(binary) = Binary::at(&code.path)
     {
         let offset = (address - code.addresses.start + code.offset) as u32;
-        names.push(binary.describe(offset));
+        if !binary.is_runtime() || binary.has_symbol(offset) {
+            names.push(binary.describe(offset));
+        }
         next = binary.caller(offset, frame, read);
     }
     names

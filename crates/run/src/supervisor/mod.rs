@@ -32,11 +32,14 @@ use self::call::Call;
 pub(crate) use self::calls::SIMULATED_CALLS;
 pub(crate) use self::checkpoint::SavedSupervisor;
 use self::tracees::Tracees;
+use crate::binary::Binary;
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
+use crate::kernel::world::World;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice};
+use crate::machine_settings::Stall;
 use crate::plan::Plan;
 use crate::tracee::{MAX_CLOCK_READS, Program, Stop, Stuck, core_dump, launch};
 
@@ -68,8 +71,8 @@ impl Supervisor {
     }
 
     /// The stacks of threads, as further lines for a message.
-    pub(crate) fn stacks(&self, threads: &[ThreadId]) -> String {
-        self.tracees.stacks(threads)
+    pub(crate) fn stacks(&self, kernel: &Kernel, threads: &[ThreadId]) -> String {
+        self.tracees.stacks(kernel, threads)
     }
 
     /// Whether the run's result is no longer wanted.
@@ -158,14 +161,7 @@ impl Supervisor {
         }
         if let Some((stall, binary)) = stall {
             kernel.stall(id, &stall);
-            if kernel.world.trace.is_on() {
-                let note =
-                    format!("thread {} {}", id.0, stall.action(&binary.describe(stall.offset)));
-                kernel
-                    .world
-                    .trace
-                    .step(kernel.now(), node, Kind::Run, |it| it.notes.push(note.into()));
-            }
+            record_stall(&mut kernel.world, id, &stall, &binary);
             self.tracees.breakpoints.stalled.push((stall, binary));
         }
         match stop {
@@ -230,6 +226,21 @@ impl Supervisor {
         };
         processes.map(write).collect()
     }
+}
+
+/// The few stalls of a list are faults, which a report shows. The many that are drawn are notes.
+fn record_stall(world: &mut World, id: ThreadId, stall: &Stall, binary: &Binary) {
+    if !world.trace.is_on() {
+        return;
+    }
+    let (action, node) = (stall.action(&binary.describe(stall.offset)), stall.node);
+    if stall.place.is_empty() {
+        let note = format!("thread {} {action}", id.0);
+        return world.trace.step(world.now, node, Kind::Run, |step| step.notes.push(note.into()));
+    }
+    let text = format!("thread {} of {} {action}", id.0, world.config.machines[node.index()].name);
+    let fault = serde_json::json!({ "kind": Stall::KIND, "node": node });
+    world.trace.event(world.now, || Kind::Fault { fault, text });
 }
 
 fn refuse_stuck(kernel: &mut Kernel, process: ProcessId, stuck: Stuck, spin_limit: Duration) {

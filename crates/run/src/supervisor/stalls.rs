@@ -15,9 +15,13 @@ use crate::machine_settings::{Preemption, Stall};
 /// An epoch has this many steps, and fewer in a system that is mostly idle.
 const EPOCH_STEPS: u64 = 1000;
 const MIN_EPOCH_STEPS: u64 = 250;
+/// The first one, which has no places, has these.
+const QUIET_STEPS: u64 = 100;
 /// A hit costs about as much as a step.
 const EPOCH_HITS: u32 = 300;
 const PLACE_HITS: u32 = 32;
+/// One sample must not use up the time for all.
+const EPOCH_STALLS: u32 = 24;
 const MAX_FUNCTION_PLACES: u64 = 24;
 /// Threads stall for at most one part in this many of the time, so that the system gets work done.
 const TIME_SHARE: u64 = 3;
@@ -67,6 +71,7 @@ struct Epoch {
     /// Its first time and step.
     began: (WorldTime, u64),
     hits_left: u32,
+    stalls: u32,
     /// One hit in this many stalls, for up to `limit`.
     one_in: u64,
     limit: Nanos,
@@ -86,13 +91,14 @@ struct Hits {
 }
 
 impl Stalls {
-    /// From now on stalls are drawn in this way, or not at all.
+    /// From now on stalls are drawn in this way, or not at all. The epoch that began at this
+    /// time and step has none.
     pub(crate) fn draw(
         &mut self,
         settings: Option<Preemption>,
         seed: NoiseSeed,
         nodes: BTreeSet<NodeId>,
-        now: WorldTime,
+        (now, steps): (WorldTime, u64),
     ) {
         let sampler = |settings: Preemption| Sampler {
             settings,
@@ -100,7 +106,7 @@ impl Stalls {
             credit: 2 * settings.longest.as_nanos() as i64,
             counted_until: now,
             stalled_until: now,
-            epoch: Epoch::default(),
+            epoch: Epoch { began: (now, steps), ..Epoch::default() },
         };
         (self.sampler, self.nodes) = (settings.map(sampler), nodes);
         self.generation += 1;
@@ -137,8 +143,11 @@ impl Stalls {
         sampler.credit += (now.since(last).as_nanos() / TIME_SHARE) as i64 - stalled as i64;
         sampler.credit = sampler.credit.min(4 * longest as i64);
         let (began, first_step) = sampler.epoch.began;
-        let length =
-            if now.since(began) < sampler.settings.epoch { EPOCH_STEPS } else { MIN_EPOCH_STEPS };
+        let length = match sampler.epoch.one_in {
+            0 => QUIET_STEPS,
+            _ if now.since(began) < sampler.settings.epoch => EPOCH_STEPS,
+            _ => MIN_EPOCH_STEPS,
+        };
         if sampler.credit <= 0 {
             sampler.epoch.hits_left = 0;
         } else if steps - first_step >= length {
@@ -231,6 +240,10 @@ impl Sampler {
         if self.chance.below(epoch.one_in) != 0 {
             return Verdict::Pass;
         }
+        epoch.stalls += 1;
+        if epoch.stalls == EPOCH_STALLS {
+            epoch.hits_left = 0;
+        }
         // Some stalls only let the other threads take a step.
         let limit = epoch.limit.as_nanos()
             >> if self.chance.below(4) == 0 { self.chance.below(16) } else { 0 };
@@ -257,7 +270,7 @@ impl Sampler {
 /// ranges over orders of magnitude: nobody knows how many of them will run.
 fn sample(seed: u64, binary: &Binary) -> Vec<u32> {
     let chance = &mut Stream::new(NoiseSeed(seed), "places", binary.id.into(), 0);
-    if binary.is_runtime() && chance.below(8) != 0 {
+    if binary.name.starts_with("ld-") || binary.is_runtime() && chance.below(8) != 0 {
         return Vec::new();
     }
     let counts = [(true, 2 << chance.below(9)), (false, chance.below(2) << chance.below(9))];

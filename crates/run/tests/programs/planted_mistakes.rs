@@ -47,8 +47,10 @@ const CALM: &str =
     "[network]\nloss = '0%'\ntails = '0%'\n[disk]\ntails = '0%'\n[clocks]\noffset = '0ms'\n";
 
 fn store(mistake: &str, faults: &str) -> Cluster {
+    // A stall would show some mistakes as well as the fault that is meant to.
+    let stalls = if mistake == "none" { "" } else { "leave_out = ['stall']" };
     cluster(&format!(
-        "length = '1s'\ntime_unit = '100ms'\n\
+        "length = '1s'\ntime_unit = '100ms'\n{stalls}\n\
          [nodes]\ncount = 2\ncommand = '{{quorate}} @store {{id}} {mistake}'\n\
          [clients]\nmodel = 'register'\ncommand = '{{quorate}} @client'\noperations = ['read', 'write']\n\
          think = '40ms'\nkeys = 2\n{faults}"

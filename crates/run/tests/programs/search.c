@@ -2,6 +2,7 @@
  * Usage: search NAME [fixed] */
 #define _GNU_SOURCE
 #include <fcntl.h>
+#include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <signal.h>
@@ -161,6 +162,8 @@ int main(int count, char **arguments) {
     if (!strcmp(name, "descend")) descend();
     if (!strcmp(name, "expire")) expire();
     if (!strcmp(name, "wait")) dprintf(1, "ready\n"), pause();
+    if (!strcmp(name, "poll"))
+        while (poll(&(struct pollfd){0, POLLIN, 0}, 1, 100) == 0) {}
     if (!strcmp(name, "forget")) forget();
     if (!strcmp(name, "keep-state")) keep_state(arguments[0]);
 }

@@ -28,6 +28,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         a_race_shrinks_to_a_stall_at_its_line_and_replays_from_its_file,
         a_deadlock_is_reported_with_its_stacks,
         the_twins_with_proper_locks_pass,
+        stalls_end_with_the_faults,
         a_run_from_a_checkpoint_is_the_run_from_the_start,
         the_states_of_a_file_guide_to_a_deep_bug_at_any_number_of_jobs,
         an_idle_life_lasts_for_hours,
@@ -124,6 +125,17 @@ fn the_twins_with_proper_locks_pass() {
                 && !coverage.unreached.iter().any(|it| it == name)
         );
     }
+}
+
+/// Stalls of seconds would outlast the time for the recovery.
+fn stalls_end_with_the_faults() {
+    let cluster = cluster(&format!(
+        "length = '80s'\ntime_unit = '10s'\nsettle = '0s'\nrecovery_timeout = '10ms'\n[faults]\n\
+         [clients]\ncount = 1\ncommand = 'exec {0} poll'\n[nodes]\ncommand = 'exec {0} wait'\nready = 'ready'",
+        *PROGRAM
+    ));
+    let (found, report, _) = search(&cluster, 40, 2);
+    assert!(found.is_none() && report.total().faults["stall"] > 0, "{found:?}");
 }
 
 fn a_run_from_a_checkpoint_is_the_run_from_the_start() {

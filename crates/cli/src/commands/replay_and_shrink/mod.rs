@@ -179,6 +179,7 @@ fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error>
     };
     let directory = args.project.apply(S::plan(&mut schedule), output)?;
     let is_of_older_kernel = S::plan(&mut schedule).is_some_and(|plan| plan.is_of_older_kernel());
+    let has_stalls = S::plan(&mut schedule).is_some_and(|plan| plan.has_stalls());
     let schedule = Arc::new(schedule);
     let expected = match expected {
         Some(expected) => expected,
@@ -214,6 +215,12 @@ fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error>
         output.message(
             "an older quorate has recorded this run, and its simulated kernel has been corrected since; \
              if the failure is gone, look for it again with 'quorate run'",
+        );
+    }
+    if has_stalls && !comparison.same_trace && outcome.failure.is_none() {
+        output.message(
+            "this run stalls threads at instructions of the build that it was found in, so its pass \
+             with another proves nothing; look for the failure again with 'quorate run'",
         );
     }
     if args.seed.is_some() && !output.is_json() {

@@ -141,7 +141,7 @@ fn unreached_functions(text: &mut String, search: &Search) {
             (count(coverage.unreached.len() as u64), plural(coverage.functions, "function"));
         let _ = write!(
             text,
-            "<details><summary>{missed} of {all} of {}</summary>",
+            "<details><summary>{}: no run has entered {missed} of its {all}</summary>",
             escaped(&coverage.program)
         );
         for names in coverage.unreached.chunk_by(|one, next| module_of(one) == module_of(next)) {
@@ -174,11 +174,11 @@ fn discoveries(text: &mut String, scenario: &str, runs: u64, search: &Search) {
     let _ = write!(
         text,
         "<h2>Coverage of {}</h2><p>{} (code, lines of output, states of files and assertions) over {}. \
-         The last {} found none. While the line rises, more runs will test more.</p>",
+         The last new one came in run {}. While the line rises, more runs will test more.</p>",
         escaped(scenario),
         plural(search.features(), "feature"),
         plural(runs, "run"),
-        count(search.runs_since_discovery()),
+        count(runs.saturating_sub(search.runs_since_discovery())),
     );
     let points = [(0.0, 0.0)].into_iter().chain(samples).chain([(runs as f64, last)]);
     line_chart(text, "Features over runs", &Vec::from_iter(points));

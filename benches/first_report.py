@@ -56,7 +56,7 @@ def main() -> None:
         seeds = range(1, 1000 * args.campaigns, 1000)
         rounds = [[hunt(program, case, seed, args.budget) for program in args.programs] for seed in seeds]
         medians, cells = [], []
-        for times in zip(*rounds):
+        for times in zip(*rounds, strict=True):
             medians.append(statistics.median(args.budget if time is None else time for time in times))
             cells.append(f"{medians[-1]:6.1f} s, {times.count(None)} missed")
         ratios.append(medians[0] / medians[1])

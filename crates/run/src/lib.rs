@@ -34,6 +34,7 @@ mod plan;
 mod project_folder;
 mod shrinking;
 mod test_template;
+mod validate_plan;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod binary;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
-use quorate_engine::WorldTime;
+use quorate_engine::{EventQueue, WorldTime};
 
 use super::{Simulation, State};
 use crate::Plan;
@@ -131,6 +131,43 @@ impl Checkpoints {
             && let Some(dropped) = self.all.pop()
         {
             self.floor = self.floor.max(dropped.worth);
+        }
+    }
+}
+
+impl<P, S> State<P, S> {
+    fn copy_with<Q, T>(&self, plan: Q, supervisor: T) -> State<Q, T> {
+        State {
+            plan,
+            supervisor,
+            quorate: self.quorate.clone(),
+            kernel: self.kernel.clone(),
+            agenda: self.agenda.clone(),
+            timeline: EventQueue::new(),
+            phase: self.phase,
+            began: self.began,
+            healed: self.healed,
+            last_step: self.last_step,
+            nodes: self.nodes.clone(),
+            clients: self.clients.clone(),
+            think: self.think,
+            client_command: self.client_command.clone(),
+            jobs: self.jobs.clone(),
+            faults: self.faults.clone(),
+            waiting: self.waiting.clone(),
+            unfinished_nodes: self.unfinished_nodes.clone(),
+            workload: self.workload.clone(),
+            history: self.history.clone(),
+            messages: None,
+            drivers: self.drivers.clone(),
+            used_clients: self.used_clients.clone(),
+            fails_on: self.fails_on.clone(),
+            is_set_up: self.is_set_up,
+            has_checked: self.has_checked,
+            answered_under_faults: self.answered_under_faults,
+            marks: self.marks.clone(),
+            common: None,
+            saved_until: None,
         }
     }
 }

@@ -10,6 +10,7 @@ mod drivers;
 mod failed_processes;
 mod faults;
 mod history;
+mod launch;
 mod maelstrom;
 mod node_lifecycle;
 mod operator_actions;
@@ -24,23 +25,23 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use quorate_engine::campaign::{Coverage, NO_CHECK, Outcome, STAYED_DOWN, owned_names};
+use quorate_engine::campaign::{NO_CHECK, Outcome, STAYED_DOWN, owned_names};
 use quorate_engine::trace::Kind;
 use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
 use regex_lite::Regex;
 
-use self::checkpoints::Checkpoints;
 use self::clients::Client;
 use self::command_execution::Job;
 use self::drivers::Drivers;
 use self::faults::PendingTrigger;
 use self::history::HistoryLines;
+pub use self::launch::check_machine;
+pub(crate) use self::launch::{simulate, simulate_from_checkpoint};
 use self::maelstrom::{MessageEvent, MessageNetwork};
 use self::node_lifecycle::Node;
 use self::operator_actions::StepId;
 use self::phases::Phase;
 pub(crate) use self::threads::drop_checkpoints;
-use self::threads::{on_own_thread, with_checkpoints};
 use self::timeline::Planned;
 use self::workload::Workload;
 use crate::binary::Binary;
@@ -49,7 +50,8 @@ use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
 use crate::machine_settings::Stall;
 use crate::plan::Plan;
 use crate::project_folder::Mount;
-use crate::supervisor::{Supervisor, block_name};
+use crate::supervisor::Supervisor;
+pub(crate) use crate::supervisor::coverage_of;
 
 /// A run may have this many steps, and as many more for each second in which faults strike.
 const STEP_BUDGET: u64 = 5_000_000;
@@ -141,43 +143,6 @@ struct State<P, S> {
     saved_until: Option<WorldTime>,
 }
 
-impl<P, S> State<P, S> {
-    fn copy_with<Q, T>(&self, plan: Q, supervisor: T) -> State<Q, T> {
-        State {
-            plan,
-            supervisor,
-            quorate: self.quorate.clone(),
-            kernel: self.kernel.clone(),
-            agenda: self.agenda.clone(),
-            timeline: EventQueue::new(),
-            phase: self.phase,
-            began: self.began,
-            healed: self.healed,
-            last_step: self.last_step,
-            nodes: self.nodes.clone(),
-            clients: self.clients.clone(),
-            think: self.think,
-            client_command: self.client_command.clone(),
-            jobs: self.jobs.clone(),
-            faults: self.faults.clone(),
-            waiting: self.waiting.clone(),
-            unfinished_nodes: self.unfinished_nodes.clone(),
-            workload: self.workload.clone(),
-            history: self.history.clone(),
-            messages: None,
-            drivers: self.drivers.clone(),
-            used_clients: self.used_clients.clone(),
-            fails_on: self.fails_on.clone(),
-            is_set_up: self.is_set_up,
-            has_checked: self.has_checked,
-            answered_under_faults: self.answered_under_faults,
-            marks: self.marks.clone(),
-            common: None,
-            saved_until: None,
-        }
-    }
-}
-
 /// How a plan is run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Options {
@@ -205,87 +170,6 @@ impl Run {
         };
         self.stalled.iter().map(named).collect()
     }
-}
-
-/// Runs a plan from its start. No process is left when it returns. The error says why the plan
-/// cannot be run.
-pub(crate) fn simulate(plan: &Arc<Plan>, options: Options) -> Result<Run, String> {
-    let plan = Arc::clone(plan);
-    let run = move || {
-        Simulation::new(&plan, &options).map_err(cannot_trace)?.run(&options, &mut |_, _| {})
-    };
-    on_own_thread(run).map_err(cannot_trace)?
-}
-
-/// The same run, from the nearest of this thread's checkpoints. It leaves new ones. With the
-/// `common` features it collects the others, from its last branch on.
-pub(crate) fn simulate_from_checkpoint(
-    plan: &Arc<Plan>,
-    common: Option<BTreeSet<u64>>,
-) -> Result<Run, String> {
-    if plan.maelstrom.is_some() {
-        return simulate(plan, Options::default());
-    }
-    let plan = Arc::clone(plan);
-    let run = move |checkpoints: &mut Checkpoints| {
-        let latest = match (&common, plan.branches.last()) {
-            (None, _) => Some(WorldTime::from_nanos(u64::MAX)),
-            (Some(_), last) => last.map(|branch| branch.at),
-        };
-        let options = Options::default();
-        let restored = checkpoints.restore(&plan, latest);
-        let is_from_checkpoint = restored.is_some();
-        let mut run =
-            restored.map_or_else(|| Simulation::new(&plan, &options), Ok).map_err(cannot_trace)?;
-        run.common = common.map(Arc::new);
-        if plan.branches.is_empty() {
-            run.collect_features();
-        }
-        let mut run = run.run(&options, &mut |run, wanted| {
-            if wanted.is_some() || checkpoints.is_due() {
-                let until = wanted.unwrap_or(run.plan_time() + Nanos::from_nanos(1));
-                checkpoints.save(run, &plan, until);
-            }
-        })?;
-        run.outcome.is_from_checkpoint = is_from_checkpoint;
-        Ok(run)
-    };
-    with_checkpoints(run).map_err(cannot_trace)?
-}
-
-/// The functions of a program that no run has entered.
-pub(crate) fn coverage_of(program: &Path, is_reached: &dyn Fn(u64) -> bool) -> Option<Coverage> {
-    let binary = Binary::at(program)?;
-    let (mut count, mut unreached) = (0, BTreeSet::new());
-    for function in
-        binary.own_functions().filter(|it| binary.blocks().binary_search(&it.offset).is_ok())
-    {
-        count += 1;
-        if !binary
-            .blocks_of(function)
-            .iter()
-            .any(|block| is_reached(block_name(&binary, *block) << 8))
-        {
-            unreached.insert((binary.name_of(function), function.offset));
-        }
-    }
-    let unreached = unreached.into_iter().map(|(name, _)| name).collect();
-    (count > 0).then(|| Coverage::new(binary.name.clone(), count, unreached))
-}
-
-/// Checks that this machine can run plans.
-///
-/// # Errors
-/// Why it cannot, and after `; ` what to do.
-pub fn check_machine() -> Result<(), String> {
-    on_own_thread(crate::tracee::try_tracing).and_then(|tried| tried).map_err(cannot_trace)
-}
-
-fn cannot_trace(error: io::Error) -> String {
-    format!(
-        "this machine does not let quorate trace its own child processes ({error}); allow ptrace, seccomp and \
-         personality, in Docker with --security-opt seccomp=unconfined, and set kernel.yama.ptrace_scope to 0 or 1"
-    )
 }
 
 impl<'a> Simulation<'a> {

@@ -7,7 +7,7 @@ use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, Seed, WorldTime};
 use super::{Phase, RunResult, Simulation};
 use crate::kernel::features::{magnitude, name_of};
 use crate::machine_settings::{Preemption, Stall};
-use crate::supervisor::Coverage;
+use crate::supervisor::CodeWatch;
 
 /// The entries of the plan, by their numbers. Those of one time come in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,7 +125,7 @@ impl Simulation<'_> {
         if let Some(common) = self.common.take() {
             self.kernel.world.features.is_on = true;
             let machines = NodeId(self.tested_machines());
-            self.supervisor.breakpoints().watch(Some(Coverage {
+            self.supervisor.breakpoints().watch(Some(CodeWatch {
                 common,
                 machines,
                 programs: Default::default(),

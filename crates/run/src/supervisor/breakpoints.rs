@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use quorate_engine::NodeId;
 use quorate_engine::campaign::FeatureKind;
 use syscalls::Sysno;
 
+use super::coverage::{CodeWatch, block_name};
 use super::stalls::{Place, Stalls, Verdict};
 use crate::binary::Binary;
 use crate::kernel::Kernel;
@@ -32,21 +32,10 @@ pub(crate) struct Breakpoints {
     pub(crate) stalls: Stalls,
     /// The stalls so far, with the binaries in which they were.
     pub(crate) stalled: Vec<(Stall, Arc<Binary>)>,
-    pub(crate) coverage: Option<Coverage>,
+    pub(crate) coverage: Option<CodeWatch>,
     /// The names of the programs that have listened.
     servers: BTreeSet<String>,
     spaces: BTreeMap<AddressSpace, Space>,
-}
-
-/// Which code a run watches.
-#[derive(Clone, Debug)]
-pub(crate) struct Coverage {
-    /// The ids of the features that need no breakpoint.
-    pub(crate) common: Arc<BTreeSet<u64>>,
-    /// The machines below this one are watched.
-    pub(crate) machines: NodeId,
-    /// The paths of the binaries that it has watched.
-    pub(crate) programs: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -79,11 +68,6 @@ pub(super) enum Trap {
     Other(Stop),
 }
 
-/// The name of the feature of a basic block. Those of one binary lie together.
-pub(crate) fn block_name(binary: &Binary, offset: u32) -> u64 {
-    u64::from(binary.id) << 32 | u64::from(offset)
-}
-
 impl Code {
     fn offset_of(&self, address: u64) -> Option<u32> {
         self.addresses
@@ -105,7 +89,7 @@ impl Space {
 
 impl Breakpoints {
     /// Begins to watch the code of all processes, or ends that.
-    pub(crate) fn watch(&mut self, coverage: Option<Coverage>) {
+    pub(crate) fn watch(&mut self, coverage: Option<CodeWatch>) {
         self.coverage = coverage;
         self.spaces
             .values_mut()
@@ -256,24 +240,5 @@ impl Breakpoints {
             Verdict::Stall(stall) => Some((stall, Arc::clone(binary))),
             Verdict::Unwanted | Verdict::Pass => None,
         }
-    }
-}
-
-impl Coverage {
-    fn unknown_blocks(&self, binary: &Binary, kernel: &Kernel) -> Vec<u32> {
-        let ids = block_name(binary, 0) << 8..=block_name(binary, u32::MAX) << 8;
-        let mut known = Vec::from_iter(
-            self.common
-                .range(ids.clone())
-                .chain(kernel.world.features.seen.range(ids))
-                .map(|id| (id >> 8) as u32),
-        );
-        known.sort();
-        let mut known = known.into_iter().peekable();
-        let is_unknown = |offset: &u32| {
-            while known.next_if(|it| it < offset).is_some() {}
-            known.peek() != Some(offset)
-        };
-        binary.blocks().iter().copied().filter(is_unknown).collect()
     }
 }

@@ -1,0 +1,73 @@
+//! The ways to run a plan: from its start, or from a checkpoint.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+
+use quorate_engine::{Nanos, WorldTime};
+
+use super::checkpoints::Checkpoints;
+use super::threads::{on_own_thread, with_checkpoints};
+use super::{Options, Run, Simulation};
+use crate::plan::Plan;
+
+/// Runs a plan from its start. No process is left when it returns. The error says why the plan
+/// cannot be run.
+pub(crate) fn simulate(plan: &Arc<Plan>, options: Options) -> Result<Run, String> {
+    let plan = Arc::clone(plan);
+    let run = move || {
+        Simulation::new(&plan, &options).map_err(cannot_trace)?.run(&options, &mut |_, _| {})
+    };
+    on_own_thread(run).map_err(cannot_trace)?
+}
+
+/// The same run, from the nearest of this thread's checkpoints. It leaves new ones. With the
+/// `common` features it collects the others, from its last branch on.
+pub(crate) fn simulate_from_checkpoint(
+    plan: &Arc<Plan>,
+    common: Option<BTreeSet<u64>>,
+) -> Result<Run, String> {
+    if plan.maelstrom.is_some() {
+        return simulate(plan, Options::default());
+    }
+    let plan = Arc::clone(plan);
+    let run = move |checkpoints: &mut Checkpoints| {
+        let latest = match (&common, plan.branches.last()) {
+            (None, _) => Some(WorldTime::from_nanos(u64::MAX)),
+            (Some(_), last) => last.map(|branch| branch.at),
+        };
+        let options = Options::default();
+        let restored = checkpoints.restore(&plan, latest);
+        let is_from_checkpoint = restored.is_some();
+        let mut run =
+            restored.map_or_else(|| Simulation::new(&plan, &options), Ok).map_err(cannot_trace)?;
+        run.common = common.map(Arc::new);
+        if plan.branches.is_empty() {
+            run.collect_features();
+        }
+        let mut run = run.run(&options, &mut |run, wanted| {
+            if wanted.is_some() || checkpoints.is_due() {
+                let until = wanted.unwrap_or(run.plan_time() + Nanos::from_nanos(1));
+                checkpoints.save(run, &plan, until);
+            }
+        })?;
+        run.outcome.is_from_checkpoint = is_from_checkpoint;
+        Ok(run)
+    };
+    with_checkpoints(run).map_err(cannot_trace)?
+}
+
+/// Checks that this machine can run plans.
+///
+/// # Errors
+/// Why it cannot, and after `; ` what to do.
+pub fn check_machine() -> Result<(), String> {
+    on_own_thread(crate::tracee::try_tracing).and_then(|tried| tried).map_err(cannot_trace)
+}
+
+fn cannot_trace(error: io::Error) -> String {
+    format!(
+        "this machine does not let quorate trace its own child processes ({error}); allow ptrace, seccomp and \
+         personality, in Docker with --security-opt seccomp=unconfined, and set kernel.yama.ptrace_scope to 0 or 1"
+    )
+}

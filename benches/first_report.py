@@ -15,7 +15,8 @@ import subprocess
 import sys
 import tempfile
 
-FAILURE_FOUND = 1
+# A wrong answer, or no recovery.
+FAILURE_FOUND = (1, 4)
 # Without a failure, or with too little tested.
 NOTHING_FOUND = (0, 3)
 
@@ -34,9 +35,9 @@ def hunt(program: str, case: str, first_seed: int, budget: int) -> float | None:
         ended = subprocess.run(command, capture_output=True, text=True, check=False)
         # Older releases do not wait for the programs, whose time only their summary has.
         seconds = max(children_seconds() - before, reported_seconds(ended.stdout))
-    if ended.returncode not in (FAILURE_FOUND, *NOTHING_FOUND):
+    if ended.returncode not in FAILURE_FOUND + NOTHING_FOUND:
         sys.exit(f"exit code {ended.returncode} of {shlex.join(command)}\n{ended.stderr}")
-    return min(seconds, budget) if ended.returncode == FAILURE_FOUND else None
+    return min(seconds, budget) if ended.returncode in FAILURE_FOUND else None
 
 
 def reported_seconds(output: str) -> float:

@@ -29,32 +29,19 @@ impl Cluster {
         let mut plan = parent.clone();
         plan.end_after(fork.moment.at);
         let mut branch = Branch::of(&future, at);
+        let last_start = plan.branches.iter().rfind(|it| it.command.is_some());
+        if fork.kind == FeatureKind::Start || last_start.is_some_and(|it| it.steps.is_some()) {
+            branch.command = self.own_client(future.clients.think, &future);
+        }
         let may_go_on = fork.moment.step < MAX_LIFE_STEPS && fork.moment.at < MAX_LIFE;
         match fork.kind {
             FeatureKind::Start if !self.starts_alike(parent, &future) => return None,
+            // Clients that draw their own operations may keep the pauses of their start.
             FeatureKind::Start => {
-                branch.command = self.own_client(future.clients.think, &future);
-                // Clients that draw their own operations may keep the pauses of their start.
-                future.clients.floor = future.clients.floor.min(parent.clients.floor);
+                future.clients.floor = future.clients.floor.min(parent.clients.floor)
             }
-            kind if fork.life.is_some() && may_go_on => {
-                let is_busy = kind == FeatureKind::Work;
-                let idle = Nanos::from_secs((LONGEST_IDLE.as_millis() / 1000) >> chance.below(10));
-                future.end_after(Nanos::ZERO);
-                future.world.fault_time = if is_busy { LONGEST_BUSY } else { idle };
-                future.clients.floor = 0;
-                branch.think =
-                    if is_busy { BUSY_THINK } else { Nanos::from_nanos(idle.as_nanos() / 8) };
-                branch.command = self.own_client(BUSY_THINK, &future).filter(|_| is_busy);
-                branch.steps = fork.life;
-                // Only changes add to a system's state.
-                let changes = future
-                    .clients
-                    .operations
-                    .iter()
-                    .filter(|it| !["read", "get"].contains(&it.as_str()));
-                branch.operations.extend(changes.clone().chain(changes).cloned());
-                branch.preemption.take_if(|_| !is_busy || chance.below(2) == 0);
+            _ if fork.life.is_some() && may_go_on => {
+                self.lengthen(&mut future, &mut branch, fork, chance)
             }
             _ => self.shorten(&mut future, &plan, fork, chance),
         }
@@ -64,7 +51,7 @@ impl Cluster {
         if future.clients.has_history()
             && future.check.is_none()
             && !is_eventual
-            && chance.below(4) != 0
+            && chance.below(if fork.kind == FeatureKind::Start { 2 } else { 4 }) != 0
         {
             future.settle = Nanos::ZERO;
         }
@@ -99,6 +86,25 @@ impl Cluster {
             (&it.variables, &it.clients.template, it.clients.parallel, it.machines.processors, seed)
         });
         one == other
+    }
+
+    /// Makes a future without faults, in which the clients are busy or idle.
+    fn lengthen(&self, future: &mut Plan, branch: &mut Branch, fork: &Fork, chance: &mut Stream) {
+        future.end_after(Nanos::ZERO);
+        (future.clients.floor, branch.steps) = (0, fork.life);
+        if fork.kind == FeatureKind::Work {
+            (future.world.fault_time, branch.think) = (LONGEST_BUSY, BUSY_THINK);
+            branch.command = self.own_client(BUSY_THINK, future);
+            branch.preemption.take_if(|_| chance.below(2) == 0);
+            // Only changes add to a system's state.
+            let is_change = |kind: &&String| !["read", "get"].contains(&kind.as_str());
+            let changes = future.clients.operations.iter().filter(is_change);
+            branch.operations.extend(changes.clone().chain(changes).cloned());
+        } else {
+            let seconds = (LONGEST_IDLE.as_millis() / 1000) >> chance.below(10);
+            future.world.fault_time = Nanos::from_secs(seconds);
+            (branch.think, branch.preemption) = (Nanos::from_secs(seconds / 8), None);
+        }
     }
 
     /// Makes a future short, with its first fault near its beginning: a rare state is soon over.

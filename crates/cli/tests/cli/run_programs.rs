@@ -233,7 +233,7 @@ fn a_search_is_resumed_pooled_and_shown() {
     assert_eq!(features("--resume long"), learnt);
     assert_eq!(features("--merge long pooled"), features("--resume pooled"));
 
-    run_in(&folder, "view long/campaign.json --out page.html").expect_code(0);
+    run_in(&folder, "view long --out page.html").expect_code(0);
     assert!(text(&folder.path().join("page.html")).contains(&format!("{learnt} features")));
     write(folder.path(), "cluster.toml", &MODES.replace("200ms", "300ms"));
     let refusal = run_in(&folder, "run cluster.toml --pool long").expect_code(2).stderr;

@@ -136,14 +136,14 @@ fn paths_follow_links_and_end_at_files_and_loops() {
 }
 
 #[test]
-fn a_clone_has_what_programs_wrote_through_a_mapping() {
+fn a_snapshot_has_what_programs_wrote_through_a_mapping() {
     use std::os::unix::fs::FileExt as _;
 
     let mut contents = Contents::of(b"before");
     contents.copy_for_mapping("test", true).unwrap().write_all_at(b"mapped", 0).unwrap();
-    let clone = contents.clone();
+    let snapshot = contents.snapshot();
     contents.write(0, b"later!");
-    assert_eq!(clone.read(0, 9), b"mapped");
+    assert_eq!(snapshot.read(0, 9), b"mapped");
 }
 
 #[test]

@@ -136,12 +136,12 @@ fn faults(text: &mut String, total: &Tally, failed: u64) {
 
 /// Lists the functions that no run has entered, by the package or module that their names begin with.
 fn unreached_functions(text: &mut String, search: &Search) {
-    for coverage in search.coverage() {
+    for coverage in search.coverage().iter().filter(|it| !it.unreached.is_empty()) {
         let (missed, all) =
             (count(coverage.unreached.len() as u64), plural(coverage.functions, "function"));
         let _ = write!(
             text,
-            "<details><summary>{}: no run has entered {missed} of its {all}</summary>",
+            "<details><summary>{}: {missed} of {all} never entered</summary>",
             escaped(&coverage.program)
         );
         for names in coverage.unreached.chunk_by(|one, next| module_of(one) == module_of(next)) {
@@ -174,7 +174,8 @@ fn discoveries(text: &mut String, scenario: &str, runs: u64, search: &Search) {
     let _ = write!(
         text,
         "<h2>Coverage of {}</h2><p>{} (code, lines of output, states of files and assertions) over {}. \
-         The last new one came in run {}. While the line rises, more runs will test more.</p>",
+         The last new one came in run {}. While the line rises, more runs will test more. \
+         It falls where numbers have turned out to be counters.</p>",
         escaped(scenario),
         plural(search.features(), "feature"),
         plural(runs, "run"),

@@ -170,11 +170,13 @@ fn a_pooled_search_goes_on_from_the_depth_of_the_other() {
     let once = own.clone();
     own.pool(&theirs["chain"]);
     assert_eq!(own, once);
-    let short = options(DEEP, 50_000, 120, 2);
-    assert_eq!(search_anew(&short).1, None);
-    assert!(
-        search(&mut Report::new(&short), [("chain".to_owned(), own)].into(), &short).1.is_some()
-    );
+    // A lucky campaign gets there alone, so the test counts many.
+    let finds = |learnt: BTreeMap<String, Search>| {
+        let campaigns = (50..70).map(|thousands| options(DEEP, thousands * 1_000, 120, 2));
+        campaigns.filter_map(|it| search(&mut Report::new(&it), learnt.clone(), &it).1).count()
+    };
+    let (alone, pooled) = (finds(BTreeMap::new()), finds([("chain".to_owned(), own)].into()));
+    assert!(pooled >= alone + 8, "{alone} of 20 campaigns alone, and {pooled} pooled");
 }
 
 #[test]

@@ -155,10 +155,13 @@ impl Schedule for Plan {
 
     fn shrink(shrinker: &mut Shrinker<Plan>) {
         shrinking::shrink(shrinker);
+    }
+
+    fn drop_checkpoints() {
         drop_checkpoints();
     }
 
-    fn run_candidate(self: &Arc<Self>, _: &Failure) -> Result<Outcome, String> {
+    fn rerun(self: &Arc<Self>) -> Result<Outcome, String> {
         self.check()?;
         Ok(simulate_from_checkpoint(self, None)?.outcome)
     }

@@ -43,7 +43,9 @@ pub(crate) fn shrink(shrinker: &mut Shrinker<Plan>) {
     }
     // Commands of the user's own may count on each other.
     if shrinker.best.clients.has_history() {
-        shrinker.remove_from(|plan| &mut plan.clients.running);
+        // Each attempt boots the cluster, and changes the whole run, whichever clients it leaves.
+        let _ = (1..shrinker.best.clients.running.len())
+            .any(|count| shrinker.attempt_with(|plan| plan.clients.running.truncate(count)));
     }
     for path in shrinker.best.clients.template.clone() {
         shrinker.attempt_with(|plan| leave_out(&mut plan.clients.template, &path));

@@ -49,6 +49,12 @@ impl Plan {
         if let Some(stall) = self.stalls.iter().find(|stall| stall.node.index() >= machines) {
             return mistake(&format!("the stall '{stall}' does not fit the nodes"));
         }
+        #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+        for call in self.stalls.iter().flat_map(|stall| &stall.call) {
+            if call.parse::<syscalls::Sysno>().is_err() {
+                return mistake(&format!("a stall names '{call}', which is no system call"));
+            }
+        }
         let drawn = self
             .branches
             .iter()

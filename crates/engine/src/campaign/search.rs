@@ -14,13 +14,14 @@ use super::corpus::{Corpus, Lineage};
 use super::features::{Coverage, Feature, FeatureKind, Fork, Moment};
 use super::seed_queue::Task;
 use super::{NO_CHECK, Outcome, Subject};
-use crate::{Cancellation, NoiseSeed, Seed, Stream};
+use crate::{Cancellation, Nanos, NoiseSeed, Seed, Stream};
 
 /// This many runs can be under way at first, and twice the root of their number later. More would
 /// delay each step of a bug that lies deep.
 const MIN_RUNS_AHEAD: u64 = 4;
-/// Starts of the system get one in this many steps.
-const START_SHARE: u64 = 40;
+/// Starts of the system get one in this many steps, and so many beside: a quick one comes often.
+const START_SHARE: u64 = 64;
+const START_STEPS: u64 = 4_000;
 /// What a run costs beside its steps, in steps.
 const RUN_OVERHEAD: u64 = 500;
 /// A step that a run inherits costs one in this many, since some runs are repeated from the start.
@@ -155,10 +156,13 @@ impl Search {
             features.iter().find(|it| it.kind == FeatureKind::Start).and_then(|it| it.moment);
         self.starts.extend(start.filter(|_| lineage.forks.is_empty()).map(|it| (lineage.root, it)));
         features.retain(|feature| feature.kind != FeatureKind::Start);
+        let start = self.starts.iter().rfind(|(root, _)| *root == lineage.root);
         for feature in &features {
             self.accounts.entry(feature.kind).or_default();
         }
-        let inherited = lineage.forks.last().map_or(0, |(fork, _)| fork.moment.step);
+        let inherited = lineage.forks.last().map_or(0, |(fork, _)| {
+            fork.moment.step.max(start.map_or(0, |(_, moment)| moment.step))
+        });
         let cost = steps.saturating_sub(inherited) + inherited / INHERITED_SHARE + RUN_OVERHEAD;
         let Account { runs, steps, charged } = self.accounts.entry(planned.kind()).or_default();
         for (sum, more) in [(runs, 1), (steps, cost), (charged, cost.saturating_mul(planned.price))]
@@ -189,8 +193,16 @@ impl Search {
     /// `None` if the seed is to start the system itself.
     fn plan(&mut self, subject: &impl Subject, seed: Seed) -> Option<Planned> {
         let spent = self.accounts.values().fold(0, |sum: u64, it| sum.saturating_add(it.steps));
-        let (kind, chance) =
-            (self.neediest_kind()?, &mut Stream::new(NoiseSeed(seed.0), "search", 0, 0));
+        let Some(kind) = self.neediest_kind() else {
+            // Nothing is known yet, not even what a start costs, so all share the first.
+            let moment = Moment { at: Nanos::ZERO, step: 0 };
+            let roots = self.planned.iter().filter(|it| it.lineage.forks.is_empty());
+            let fork = Fork { kind: FeatureKind::Start, moment, attempt: seed.0, life: None };
+            let mut forks = roots.map(|it| it.lineage.forked(fork, seed));
+            let lineage = forks.find(|it| it.schedule(subject).is_some())?;
+            return Some(Planned { lineage, price: 1 });
+        };
+        let chance = &mut Stream::new(NoiseSeed(seed.0), "search", 0, 0);
         let life = match kind {
             FeatureKind::Work => Some(spent / BUSY_SHARE),
             FeatureKind::Age => Some(spent / IDLE_SHARE),
@@ -243,8 +255,7 @@ impl Search {
         let count = (self.starts.len() + planned) as u64;
         let steps =
             self.starts.last().map_or(0, |(_, moment)| moment.step.saturating_add(RUN_OVERHEAD));
-        count <= self.runs.max(1).ilog2().into()
-            || count.saturating_mul(steps) < spent / START_SHARE
+        count.saturating_mul(steps) < START_STEPS + spent / START_SHARE
     }
 }
 

@@ -91,13 +91,16 @@ pub fn shrink<S: Schedule>(
     let mut original_hash = None;
     let mut passing = None;
     end.scope(|| {
-        if repeats && shrinker.attempt_by(schedule.clone(), |it, _| it.run(RunOptions::default())) {
+        // The traced run repeats the failure too, so a single attempt would add nothing.
+        let may_shrink = repeats && limits.reruns > 1;
+        if may_shrink && shrinker.attempt_by(schedule.clone(), |it, _| it.rerun()) {
             original_hash = shrinker.outcome.as_ref().map(|outcome| outcome.trace_hash);
             if !shrinker.is_over() {
                 S::shrink(&mut shrinker);
                 passing = longest_passing(&shrinker.best);
             }
         }
+        S::drop_checkpoints();
     });
     let Shrinker { best, mut failure, outcome: untraced, reruns, .. } = shrinker;
     let is_original = best == *schedule;
@@ -250,7 +253,7 @@ fn longest_passing<S: Schedule>(schedule: &S) -> Option<(String, Arc<S>)> {
     candidates
         .take_while(|_| !Cancellation::current().is_due())
         .map(|(without, less)| (without, Arc::new(less)))
-        .find(|(_, less)| less.run(RunOptions::default()).is_ok_and(|run| run.failure.is_none()))
+        .find(|(_, less)| less.rerun().is_ok_and(|run| run.failure.is_none()))
 }
 
 /// Divides a fault's duration, down to a millisecond.

@@ -165,13 +165,24 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
         shrinker.shorten_faults();
     }
 
+    /// Like [`Schedule::run`] for the shrinker: it may begin at a checkpoint, and leave new ones.
+    ///
+    /// # Errors
+    /// Like [`Schedule::run`].
+    fn rerun(self: &Arc<Self>) -> Result<Outcome, String> {
+        self.run(RunOptions::default())
+    }
+
+    /// Frees the checkpoints that this thread's runs have left.
+    fn drop_checkpoints() {}
+
     /// Runs a candidate of the shrinker. The run may stop once it can no longer fail like
     /// `failure`.
     ///
     /// # Errors
     /// Like [`Schedule::run`].
     fn run_candidate(self: &Arc<Self>, _failure: &Failure) -> Result<Outcome, String> {
-        self.run(RunOptions::default())
+        self.rerun()
     }
 
     /// Copies that each lack one entry other than a fault, with that entry in words; the last

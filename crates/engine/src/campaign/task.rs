@@ -9,6 +9,9 @@ use super::{CHECKPOINT_DIFFERED, Failure, RunOptions, Schedule, Subject, Tally, 
 use crate::stopwatch::CpuStopwatch;
 use crate::{NoiseSeed, Seed, Stream};
 
+/// One repetition of a pass in this many begins at the very start, and so checks the checkpoints.
+const FROM_START_IN: u64 = 5;
+
 /// What a campaign counts of a run.
 #[derive(Debug)]
 pub(super) struct Counted {
@@ -34,10 +37,11 @@ pub(super) fn run_task(
     let planned = planned.map(|it| it.ok_or("the run was cancelled; run it again")).transpose()?;
     let cpu = CpuStopwatch::start();
     let schedule = Arc::new(schedule_of(subject, planned.as_ref().map(|it| &it.0), task.seed));
-    let mut outcome = match planned {
-        Some((_, common)) => schedule.explore(common)?,
-        None => schedule.run(RunOptions::default())?,
+    let run = || match &planned {
+        Some((_, common)) => schedule.explore(common.clone()),
+        None => schedule.run(RunOptions::default()),
     };
+    let mut outcome = run()?;
     // The choice depends on the seed, so that shards make no difference, and on the name, so that
     // the seeds differ from subject to subject.
     let purpose = format!("campaign/twice/{}", subject.name());
@@ -46,10 +50,15 @@ pub(super) fn run_task(
     let twice = outcome.failure.is_some() || one_in > 0 && stream.below(one_in) == 0;
     let mut differs = None;
     if twice {
-        let mut second = schedule.run(RunOptions::default())?;
-        // A checkpoint is only a shortcut, so the run from the start is the one that counts.
-        if outcome.is_from_checkpoint && !nondeterminism::are_equal(&outcome, &second) {
-            outcome = std::mem::replace(&mut second, schedule.run(RunOptions::default())?);
+        let from_start = || schedule.run(RunOptions::default());
+        let is_from_start = outcome.failure.is_some() || stream.below(FROM_START_IN) == 0;
+        let mut second = if is_from_start { from_start()? } else { run()? };
+        // A checkpoint is only a shortcut, so the runs from the start are those that count.
+        if (outcome.is_from_checkpoint || second.is_from_checkpoint)
+            && !nondeterminism::are_equal(&outcome, &second)
+        {
+            outcome = if second.is_from_checkpoint { from_start()? } else { second };
+            second = from_start()?;
             outcome.faults.insert(CHECKPOINT_DIFFERED.to_owned(), 1);
         }
         let ends = [outcome.failure.as_ref(), second.failure.as_ref()];

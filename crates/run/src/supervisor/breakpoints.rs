@@ -12,7 +12,7 @@ use quorate_engine::campaign::FeatureKind;
 use syscalls::Sysno;
 
 use super::coverage::{CodeWatch, block_name};
-use super::stalls::{Place, Stalls, Verdict};
+use super::stalls::{CodeLocation, Stalls, Verdict};
 use crate::binary::Binary;
 use crate::kernel::Kernel;
 use crate::kernel::features::name_of;
@@ -196,7 +196,9 @@ impl Breakpoints {
             kernel.world.note_feature(FeatureKind::Code, block_name(binary, offset), 0);
         }
         let verdict = match can_race && self.stalls.are_possible(node) {
-            true => self.stalls.judge(node, Place { binary, offset, call: None }, kernel.now()),
+            true => {
+                self.stalls.judge(node, CodeLocation { binary, offset, call: None }, kernel.now())
+            }
             false => Verdict::Unwanted,
         };
         if let Verdict::Unwanted = verdict {
@@ -234,7 +236,7 @@ impl Breakpoints {
             *own.clone().find(|it| it.0.is_program).or(own.next()).or(site.last())?;
         match self.stalls.judge(
             process.node,
-            Place { binary, offset, call: Some((name, hash)) },
+            CodeLocation { binary, offset, call: Some((name, hash)) },
             kernel.now(),
         ) {
             Verdict::Stall(stall) => Some((stall, Arc::clone(binary))),

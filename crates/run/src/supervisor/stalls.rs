@@ -28,7 +28,7 @@ const TIME_SHARE: u64 = 3;
 
 /// Where a thread is: at an instruction, or at a system call that it makes from there.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place<'a> {
+pub(super) struct CodeLocation<'a> {
     pub(super) binary: &'a Binary,
     pub(super) offset: u32,
     /// The name of the call, and a hash of its return addresses.
@@ -190,7 +190,12 @@ impl Stalls {
     }
 
     /// Judges a hit in the turn that began at `now`.
-    pub(super) fn judge(&mut self, node: NodeId, place: Place<'_>, now: WorldTime) -> Verdict {
+    pub(super) fn judge(
+        &mut self,
+        node: NodeId,
+        place: CodeLocation<'_>,
+        now: WorldTime,
+    ) -> Verdict {
         let is_due = |it: &Stall| {
             (it.node, it.offset, it.call.as_deref())
                 == (node, place.offset, place.call.map(|it| it.0))
@@ -209,8 +214,8 @@ impl Stalls {
 }
 
 impl Sampler {
-    fn judge(&mut self, node: NodeId, place: Place<'_>, now: WorldTime) -> Verdict {
-        let (epoch, Place { binary, offset, call }) = (&mut self.epoch, place);
+    fn judge(&mut self, node: NodeId, place: CodeLocation<'_>, now: WorldTime) -> Verdict {
+        let (epoch, CodeLocation { binary, offset, call }) = (&mut self.epoch, place);
         let is_in_sample = match call {
             Some(site) => {
                 epoch.sites_one_in.is_some_and(|it| name_of((epoch.seed, site)).is_multiple_of(it))

@@ -34,8 +34,8 @@ use std::sync::Arc;
 
 use libtest_mimic::{Arguments, Trial};
 use quorate_engine::Seed;
-use quorate_engine::campaign::{Outcome, RunOptions, Schedule as _, Subject as _};
-use quorate_run::Cluster;
+use quorate_engine::campaign::{Outcome, RunOptions, Schedule as _, Shrunk, Subject as _, repro};
+use quorate_run::{Cluster, Plan};
 
 fn main() {
     let arguments: &[String] = Vec::leak(std::env::args().collect());
@@ -104,6 +104,15 @@ fn cluster(text: &str) -> Cluster {
 
 fn run(cluster: &Cluster, seed: u64) -> Result<Outcome, String> {
     Arc::new(cluster.schedule(Seed(seed))).run(RunOptions { trace: true })
+}
+
+fn assert_replays_from_its_file(shrunk: &Shrunk<Plan>) {
+    let (failure, hash) = (Some(&shrunk.failure), shrunk.outcome.trace_hash);
+    let expected = repro::Expected::new(failure, hash, &repro::Program::default());
+    let text = shrunk.schedule.to_text(&expected);
+    let (read, _) = repro::parse::<Plan>("repro.toml", &text).unwrap();
+    let replayed = Arc::new(read).run(RunOptions::default()).unwrap();
+    assert_eq!((replayed.failure.as_ref(), replayed.trace_hash), (failure, hash));
 }
 
 /// What the programs of a run have printed.

@@ -6,12 +6,10 @@ use std::sync::Arc;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{
-    FailureKind, RunOptions, Schedule as _, Subject as _, repro, shrink,
-};
+use quorate_engine::campaign::{FailureKind, RunOptions, Schedule as _, Subject as _, shrink};
 use quorate_run::{Cluster, Plan};
 
-use crate::{cluster, run, test, tests};
+use crate::{assert_replays_from_its_file, cluster, run, test, tests};
 
 /// Which seeds fail depends on how this program was compiled, and some faults show their mistake in
 /// only one seed of twenty.
@@ -110,17 +108,5 @@ fn a_failure_shrinks_and_replays_from_its_file() {
     let kinds: Vec<_> =
         shrunk.schedule.faults().iter().map(|planned| planned.fault.kind()).collect();
     assert!(kinds.contains(&"crash") && kinds.len() <= 3, "{kinds:?}");
-
-    let expected = repro::Expected::new(
-        Some(&shrunk.failure),
-        shrunk.outcome.trace_hash,
-        &repro::Program::default(),
-    );
-    let (read, _) =
-        repro::parse::<Plan>("repro.toml", &shrunk.schedule.to_text(&expected)).unwrap();
-    let replayed = Arc::new(read).run(RunOptions::default()).unwrap();
-    assert_eq!(
-        (replayed.failure, replayed.trace_hash),
-        (Some(shrunk.failure), shrunk.outcome.trace_hash)
-    );
+    assert_replays_from_its_file(&shrunk);
 }

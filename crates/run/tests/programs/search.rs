@@ -8,13 +8,13 @@ use std::sync::{Arc, LazyLock};
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::{
-    Batch, CHECKPOINT_DIFFERED, CampaignOptions, Failed, Failure, Found, Program, Report,
-    RunOptions, Schedule as _, Search, Searches, Shard, Subject as _, repro, shrink, try_search,
+    Batch, CHECKPOINT_DIFFERED, CampaignOptions, Failed, Found, Report, RunOptions, Schedule as _,
+    Search, Searches, Shard, Subject as _, shrink, try_search,
 };
 use quorate_run::{Cluster, Plan};
 
 use crate::processes_and_processor::compile;
-use crate::{cluster, run, tests};
+use crate::{assert_replays_from_its_file, cluster, run, tests};
 
 const SOURCE: &str = include_str!("search.c");
 const CRASHES: &str = "[faults.crash]\ncount = 2\ndown = '1ms'";
@@ -92,16 +92,7 @@ fn a_race_shrinks_to_a_stall_at_its_line_and_replays_from_its_file() {
         stalls.len() <= 2 && stalls.iter().any(|it| it.contains(&line_of("sell", "the race */"))),
         "{stalls:?}"
     );
-
-    let expected =
-        repro::Expected::new(Some(&shrunk.failure), shrunk.outcome.trace_hash, &Program::default());
-    let (read, _) =
-        repro::parse::<Plan>("repro.toml", &shrunk.schedule.to_text(&expected)).unwrap();
-    let replayed = Arc::new(read).run(RunOptions::default()).unwrap();
-    assert_eq!(
-        (replayed.failure, replayed.trace_hash),
-        (Some(shrunk.failure), shrunk.outcome.trace_hash)
-    );
+    assert_replays_from_its_file(&shrunk);
 }
 
 fn a_deadlock_is_reported_with_its_stacks() {
@@ -139,11 +130,11 @@ fn stalls_end_with_the_faults() {
 }
 
 fn a_run_from_a_checkpoint_is_the_run_from_the_start() {
-    let (cluster, any) = (node("keep-state", "[faults]"), Failure::of_invariant(String::new()));
+    let cluster = node("keep-state", "[faults]");
     for seed in 1..=2 {
         let (plan, whole) = (Arc::new(cluster.schedule(Seed(seed))), run(&cluster, seed).unwrap());
         assert_eq!(whole.failure, None);
-        let runs = [(); 3].map(|()| plan.run_candidate(&any).unwrap());
+        let runs = [(); 3].map(|()| plan.rerun().unwrap());
         let expected =
             [false, true, true].map(|is_from_checkpoint| (is_from_checkpoint, whole.trace_hash));
         assert_eq!(runs.map(|run| (run.is_from_checkpoint, run.trace_hash)), expected);

@@ -159,19 +159,7 @@ impl Member {
         member.outputs.push_back(Output::SetTimer(Timer::Upkeep));
         member.carry_out_effects(LogIndex::ZERO, &[], None);
         member.requests.reads.push(Read::CatchUp);
-        let view = member.core.consensus.raft.view();
-        // A leader that removes itself leads until that is committed, and its lease rests on this
-        // member's waiting.
-        let may_back_lease = member.core.config.raft.lease_reads
-            && view
-                .membership
-                .since(view.commit)
-                .any(|it| it.voters.iter().chain(&it.outgoing).any(|id| *id != view.id));
-        if view.configuration.voters == [view.id]
-            && view.configuration.outgoing.is_empty()
-            && !may_back_lease
-        {
-            // A single voter need not wait for an election timeout.
+        if member.core.consensus.raft.may_stand_at_start() {
             member.step(Event::Timer(TimerKind::Election));
             member.step(Event::Timer(TimerKind::Jitter));
         }

@@ -27,6 +27,20 @@ use crate::raft::{Raft, RoleState};
 use crate::votes::Votes;
 
 impl Raft {
+    /// Whether the driver may let [`TimerKind::Election`] and [`TimerKind::Jitter`] pass at once
+    /// after a start. A single voter need not wait for others. But a leader that removes itself
+    /// leads until that is committed, and its lease rests on the waiting of the voter that stays.
+    #[must_use]
+    pub fn may_stand_at_start(&self) -> bool {
+        let is_alone = |it: &Configuration| {
+            it.voters.iter().chain(&it.outgoing).all(|voter| *voter == self.id)
+        };
+        let current = self.configuration();
+        current.voters == [self.id]
+            && current.outgoing.is_empty()
+            && (!self.options.lease_reads || self.membership.since(self.commit).all(is_alone))
+    }
+
     /// An election timeout has passed since this member heard a leader, began an election, or
     /// checked its quorum as a leader.
     pub(crate) fn handle_election_timeout(&mut self) {

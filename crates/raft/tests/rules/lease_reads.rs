@@ -1,7 +1,10 @@
 //! Reads under a lease, and the loyalty of followers on which leases rest (dissertation 6.4).
 
 use super::harness::{ELECTION, Group, N1, N2, N3, from, is_heartbeat, to};
-use quorate_raft::{Body, Event, LogIndex, Message, Options, ReadId, Round, Term, TimerKind};
+use quorate_raft::{
+    Body, Change, Event, LogIndex, MembershipChange, Message, Options, ReadId, Round, Term,
+    TimerKind, Transition,
+};
 
 fn leases() -> Options {
     Options { lease_reads: true, ..Options::default() }
@@ -59,6 +62,23 @@ fn a_round_of_an_earlier_term_gives_no_lease() {
     let of = |term| Round { term: Term(term), number: 1 };
     assert_eq!(read_with(&mut group, of(1)), None);
     assert_eq!(read_with(&mut group, of(3)), Some(LogIndex(3)));
+}
+
+#[test]
+fn the_last_voter_waits_after_a_start_while_a_leaving_leader_may_hold_a_lease() {
+    for options in [leases(), Options::default()] {
+        let mut group = Group::founded_with_leader(2, 0, options);
+        assert!(!group.raft(N2).may_stand_at_start());
+        let changes = vec![Change::Remove(N1)];
+        group.change(N1, MembershipChange { changes, transition: Transition::Auto });
+        group.deliver_where(to(N2));
+        group.persist(N2);
+        group.crash(N2, 0);
+        group.restart(N2);
+        assert_eq!(group.view(N2).configuration.voters, [N2]);
+        assert_eq!(group.raft(N2).may_stand_at_start(), !options.lease_reads);
+    }
+    assert!(Group::with_options(1, leases()).raft(N1).may_stand_at_start());
 }
 
 /// Member 3 stands, since it has not heard its leader for an election timeout. Member 2 has heard

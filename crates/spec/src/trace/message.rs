@@ -76,3 +76,45 @@ pub enum Body {
     /// Anything else.
     Other,
 }
+
+/// The fields of a message that its [`Body`] lacks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Detail {
+    /// The body is all.
+    #[default]
+    None,
+    /// The sender asks for pre-votes, and its log has this end.
+    PreVote(End),
+    /// The answer to a request for a pre-vote.
+    PreVoteReply {
+        /// The term in which the receiver would stand.
+        campaign: u64,
+        /// Whether it would get the vote.
+        granted: bool,
+    },
+    /// Of a [`Body::RequestVote`]: the leader has asked the sender to stand.
+    Transfer,
+    /// The leader asks the receiver to stand.
+    TimeoutNow,
+    /// The sender lacks the entry before those of an append.
+    Rejected {
+        /// That entry's index.
+        previous: u64,
+        /// The sender's last entry that may be the leader's.
+        hint: End,
+    },
+    /// The sender's disk has lost entries.
+    Lost {
+        /// The sender's commit index.
+        committed: u64,
+    },
+    /// Of a [`Body::Heartbeat`]: the number of its round.
+    Round(u64),
+    /// The sender has followed the receiver since this round began.
+    Confirms(u64),
+    /// The sender asks for a read index, under this id.
+    Asks(u64),
+    /// Of a [`Body::ReadIndex`]: the id of the request.
+    Answers(u64),
+}

@@ -10,6 +10,7 @@
 //! state that none of its messages depended on. The specification does not cover disks that lose
 //! durable data: a server with such a disk may start in any state that could be true.
 
+mod exchange;
 mod message;
 mod server;
 
@@ -19,7 +20,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-pub use message::{Body, End, Message};
+pub use message::{Body, Detail, End, Message};
 pub use server::{Group, Role, ServerState, Voters};
 
 use server::Server;
@@ -93,6 +94,22 @@ impl Run {
         after: Option<(&ServerState, &dyn Group)>,
         sent: &[(ServerId, Message)],
     ) -> Result<(), Divergence> {
+        self.step_in_detail(id, event, after, sent, None)
+    }
+
+    /// Like [`Run::step`]. With `details`, those of the message that arrived and of each that was
+    /// sent, it also checks each field of the messages. All steps of a run need them, or none.
+    ///
+    /// # Errors
+    /// Like [`Run::step`].
+    pub fn step_in_detail(
+        &mut self,
+        id: ServerId,
+        event: &Event,
+        after: Option<(&ServerState, &dyn Group)>,
+        sent: &[(ServerId, Message)],
+        details: Option<(Detail, &[Detail])>,
+    ) -> Result<(), Divergence> {
         if self.servers.len() <= id as usize {
             self.servers.resize_with(id as usize + 1, || None);
         }
@@ -114,7 +131,7 @@ impl Run {
                 if is_quiet && server.as_ref().is_some_and(|server| server.state == *after) {
                     return Ok(());
                 }
-                return self.check_event(id, event, after, group, sent);
+                return self.check_event(id, event, (after, group), sent, details);
             }
         }
         Ok(())
@@ -124,12 +141,13 @@ impl Run {
         &mut self,
         id: ServerId,
         event: &Event,
-        after: &ServerState,
-        group: &dyn Group,
+        (after, group): (&ServerState, &dyn Group),
         sent: &[(ServerId, Message)],
+        details: Option<(Detail, &[Detail])>,
     ) -> Result<(), Divergence> {
         let starts = matches!(event, Event::Start);
         let before = self.servers[id as usize].take().filter(|server| server.runs || starts);
+        let mut decision = Ok(());
         let (mut server, result) = match before {
             None => (Box::new(Server::first_seen(after, &self.committed)), Ok(())),
             Some(before) if starts => {
@@ -137,6 +155,13 @@ impl Run {
                 (Box::new(server), if self.damaged.contains(&id) { Ok(()) } else { result })
             }
             Some(mut server) => {
+                if let Some((detail, _)) = details {
+                    let received = match event {
+                        Event::Receive { from, message } => Some((*from, message, detail)),
+                        _ => None,
+                    };
+                    decision = server.expect(id, received, after, group);
+                }
                 let result = server.step(id, event, after, group, &self.committed);
                 (server, result)
             }
@@ -144,6 +169,13 @@ impl Run {
         let result = result.and_then(|()| self.record(id, &mut server));
         let result = result.and_then(|()| {
             sent.iter().try_for_each(|(to, message)| self.check_sent(id, &server, *to, message))
+        });
+        let may_have_lost = self.damaged.contains(&id);
+        let mut fields = sent.iter().zip(details.map_or(&[][..], |it| it.1));
+        let result = result.and(decision).and_then(|()| {
+            fields.try_for_each(|((to, message), detail)| {
+                server.check_fields(id, (*to, message, *detail), may_have_lost)
+            })
         });
         server.promise(sent);
         self.servers[id as usize] = Some(server);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::exchange::Exchange;
 use super::message::{Body, End, Message};
 use super::{Divergence, Event, ServerId, diverges};
 
@@ -94,6 +95,9 @@ pub(super) struct Server {
     /// The state that its messages have promised: a term, the vote in it, and the end of its
     /// entries.
     promised: (u64, Option<ServerId>, End),
+    /// The last acknowledged index that its disk had lost at its start, and its term then.
+    loss: (u64, u64),
+    pub(super) exchange: Exchange,
 }
 
 /// The entry at an index, if there is one; index 0 stands before all.
@@ -145,6 +149,8 @@ impl Server {
             accepted: BTreeMap::new(),
             offered: BTreeSet::new(),
             replacing: 0,
+            loss: (0, 0),
+            exchange: Exchange::default(),
         }
     }
 
@@ -176,13 +182,30 @@ impl Server {
             Ok(())
         };
         let fresh = Server::first_seen(after, committed);
+        let loss = if kept.is_none() { (end.index, after.term) } else { (0, 0) };
         let log = kept.or_else(|| logs.chain(&self.older_logs).find(may_be_kept));
         let log = log.map_or(fresh.log, |log| log[..after.end.index as usize].to_vec());
         let mut older_logs = self.older_logs;
         older_logs.extend(self.former_logs);
         older_logs.push(self.log);
-        let Server { accepted, promised, .. } = self;
-        (Server { log, accepted, older_logs, promised, ..fresh }, result)
+        // After a loss, older entries may stand where it has acknowledged the leader's.
+        let accepted = if loss.0 == 0 { self.accepted } else { BTreeMap::new() };
+        (Server { log, accepted, older_logs, promised: self.promised, loss, ..fresh }, result)
+    }
+
+    /// The last lost entry that a quorum may count on. A leader of a later term has all that are
+    /// committed.
+    pub(super) fn lost(&self) -> Option<u64> {
+        let (index, term) = self.loss;
+        (self.state.commit < index && self.end().term <= term).then_some(index)
+    }
+
+    pub(super) fn matched(&self, follower: ServerId) -> u64 {
+        self.matched.get(&follower).copied().unwrap_or(0)
+    }
+
+    pub(super) fn has_announced(&self, term: u64) -> bool {
+        self.promised.0 >= term
     }
 
     /// Checks one event of a running server.
@@ -263,7 +286,7 @@ impl Server {
         diverges(did, allowed)
     }
 
-    fn end(&self) -> End {
+    pub(super) fn end(&self) -> End {
         end_of(&self.log)
     }
 

@@ -315,6 +315,10 @@ pub enum FaultError {
 }
 
 impl Fault {
+    /// With this in place of a kind of messages, a [`Fault::Intercept`] holds back the completion
+    /// of the disks' batches.
+    pub const DISK_BATCH: &str = "disk-batch";
+
     /// The name of the fault's kind, as in schedule files.
     pub fn kind(&self) -> &'static str {
         match self {

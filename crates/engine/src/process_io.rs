@@ -162,6 +162,21 @@ impl<'a, M: Clone> Io<'a, M> {
         self.state.moment(self.node, moment);
     }
 
+    /// How much longer this node is under a [`Fault::Intercept`](crate::Fault::Intercept) that
+    /// `moment` has triggered. A test may aim other inputs at the node meanwhile, or hold back
+    /// inputs that are no messages.
+    pub fn intercepted_after(&mut self, moment: &str) -> Option<Nanos> {
+        self.state.intercepted_for(self.node, |_, trigger| trigger == Some(moment))
+    }
+
+    /// Lets another node's timer fire now, if it is armed. So a test can make a client act at a
+    /// moment of a server.
+    pub fn fire_timer_of(&mut self, node: NodeId, timer: TimerId) {
+        if self.state.processes[node.index()].timers.is_armed(timer) {
+            self.state.set_timer(node, timer, Nanos::ZERO);
+        }
+    }
+
     /// Whether a trace is recorded. Nothing but the trace may depend on it.
     pub fn is_traced(&self) -> bool {
         self.state.recorder.is_some()

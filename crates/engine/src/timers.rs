@@ -79,6 +79,10 @@ impl Timers {
         slot.queue(timer, clock, now)
     }
 
+    pub(crate) fn is_armed(&self, timer: TimerId) -> bool {
+        self.slots.get(timer.0 as usize).is_some_and(|slot| slot.deadline.is_some())
+    }
+
     /// Disarms a timer.
     pub(crate) fn cancel(&mut self, timer: TimerId) {
         if let Some(slot) = self.slots.get_mut(timer.0 as usize) {

@@ -285,6 +285,10 @@ impl<S: System> World<S> {
                     *held = Some(epoch);
                     return Ok(());
                 }
+                if is_current && let Some(until) = self.state.batch_held_until(node) {
+                    self.state.queue.push(until, Event::Disk { node, epoch });
+                    return Ok(());
+                }
                 let may_misdirect = is_current && !self.state.without_effect.is_empty();
                 let misdirected = if may_misdirect { self.misdirect_write(node) } else { None };
                 let completion = self.state.disk(node).complete(epoch);

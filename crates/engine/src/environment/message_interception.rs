@@ -1,21 +1,29 @@
 //! Faults that lose or hold back the messages of one kind.
 //!
 //! A message is intercepted when it arrives. One that was held back arrives once more when its
-//! fault is over or its link is healed, and then meets the faults of that time.
+//! fault is over or its link is healed, and then meets the faults of that time. So does a disk's
+//! batch, under the kind [`Fault::DISK_BATCH`].
 
 use super::{Envelope, Event, WorldState};
 use crate::fault::Fault;
 use crate::fault_and_event_counters::Count;
+use crate::ids::NodeId;
+use crate::time::{Nanos, WorldTime};
+
+/// A batch that is held back is tried again after this time, so that healing frees it soon.
+const BATCH_RETRY: Nanos = Nanos::from_millis(10);
 
 /// An active [`Fault::Intercept`], and the messages that it holds, oldest first.
 pub(crate) struct Intercept<M> {
     fault: u32,
+    ends: WorldTime,
     held: Vec<Envelope<M>>,
 }
 
 impl<M: Clone> WorldState<M> {
-    pub(crate) fn begin_intercept(&mut self, fault: u32) {
-        self.intercepts.push(Intercept { fault, held: Vec::new() });
+    pub(crate) fn begin_intercept(&mut self, fault: u32, lasts: Nanos) {
+        let ends = self.now.saturating_add(lasts);
+        self.intercepts.push(Intercept { fault, ends, held: Vec::new() });
     }
 
     pub(crate) fn end_intercept(&mut self, fault: u32) {
@@ -39,6 +47,33 @@ impl<M: Clone> WorldState<M> {
         };
         let index = self.intercepts.iter().position(applies)?;
         (!self.link(envelope.from, envelope.to).healed).then_some(index)
+    }
+
+    /// The time left of the first intercept at a node for whose kind and moment `is_meant` holds.
+    /// That intercept has then had an effect.
+    pub(crate) fn intercepted_for(
+        &mut self,
+        node: NodeId,
+        is_meant: impl Fn(&str, Option<&str>) -> bool,
+    ) -> Option<Nanos> {
+        let applies = |intercept: &&Intercept<M>| {
+            let scheduled = &self.faults[intercept.fault as usize].scheduled;
+            let Fault::Intercept { messages, to, .. } = &scheduled.fault else { return false };
+            to.contains(&node)
+                && is_meant(messages, scheduled.on.as_ref().map(|it| &*it.moment))
+                && !self.processes[node.index()].healed
+        };
+        let &Intercept { fault, ends, .. } = self.intercepts.iter().find(applies)?;
+        if !self.faults[fault as usize].took_effect {
+            self.count_effect(fault);
+        }
+        Some(ends.since(self.now))
+    }
+
+    /// When a disk whose batch is held back tries again.
+    pub(crate) fn batch_held_until(&mut self, node: NodeId) -> Option<WorldTime> {
+        let left = self.intercepted_for(node, |kind, _| kind == Fault::DISK_BATCH)?;
+        (left > Nanos::ZERO).then(|| self.now + left.min(BATCH_RETRY))
     }
 
     /// Hands a message to the intercept at this index.

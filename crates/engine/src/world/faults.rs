@@ -105,7 +105,7 @@ impl<S: System> World<S> {
                     self.state.count_effect(index);
                 }
             }
-            Fault::Intercept { .. } => self.state.begin_intercept(index),
+            Fault::Intercept { lasts, .. } => self.state.begin_intercept(index, *lasts),
             disk if disk.disk().is_some() && disk.duration().is_none() => {
                 self.begin_disk_fault(index, disk)?;
             }

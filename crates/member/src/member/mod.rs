@@ -12,6 +12,7 @@ mod on_snapshot_durable;
 mod peers;
 mod raft_effects;
 mod requests;
+mod transient_states;
 
 use std::collections::VecDeque;
 

@@ -102,6 +102,10 @@ const COMPARISON_RETRIES: u64 = 60;
 const SLOWNESS_FACTOR: u64 = 4;
 
 impl Hashes {
+    pub(crate) fn is_at_work(&self) -> bool {
+        !self.jobs.is_empty()
+    }
+
     /// Begins a hash for a client.
     pub(crate) fn hash_for_client(
         &mut self,

@@ -81,6 +81,14 @@ impl Snapshots {
         self.incoming.is_some() || self.being_installed.is_some()
     }
 
+    pub(crate) fn is_fetching(&self) -> bool {
+        self.incoming.is_some()
+    }
+
+    pub(crate) fn is_writing(&self) -> bool {
+        self.being_written.is_some() || self.being_installed.is_some()
+    }
+
     /// Takes a snapshot if enough was applied since the last one.
     pub(crate) fn take_if_due(&mut self, core: &mut Core, actions: &mut Actions) {
         let (raft, journal) = (&core.consensus.raft, &core.consensus.journal);

@@ -1,7 +1,7 @@
 //! Development tasks, `cargo run --release -p xtask -- …`.
 //!
 //! `dist` builds the packages that people install, and `pgo` the program for long campaigns. `differential`
-//! and `ext4` compare the simulated kernel and disk with real ones. The others plant mistakes in a copy of the code:
+//! and `ext4` compare the simulated kernel and disk with real ones. `reach` lists the branches that few runs take. The others plant mistakes in a copy of the code:
 //! - `canaries` requires that campaigns of seeds report each known mistake;
 //! - `causes` counts the reports that name the step which a known mistake changes;
 //! - `models` requires that searches of the models find the mistakes that the models can express;
@@ -14,6 +14,7 @@
     reason = "a task reads and writes files, starts cargo, and prints to a terminal"
 )]
 
+mod branch_probes;
 mod canary_patch;
 mod canary_results_table;
 mod cargo_build;
@@ -28,6 +29,7 @@ mod model_detection_times;
 mod mutants;
 mod pgo;
 mod plant_canaries;
+mod reach;
 mod resource_limits;
 mod source_tree_copy;
 
@@ -67,6 +69,8 @@ enum Task {
     Independent(hunt_independent_mistakes::Options),
     /// Changes the core's code by rule, and lists the changes that no campaign reports
     Mutants(mutants::Options),
+    /// Lists the branches of raft, wal, mvcc and member that less than one run in 200 takes
+    Reach(reach::Options),
     /// Compares the simulated kernel with this Linux, by random sequences of system calls
     Differential(differential::Options),
     /// Builds the packages: a static binary, an archive, and a Debian package
@@ -178,6 +182,7 @@ fn main() -> ExitCode {
         Task::Models { record } => models(record),
         Task::Independent(options) => hunt_independent_mistakes::run(&options),
         Task::Mutants(options) => mutants::run(&options),
+        Task::Reach(options) => reach::run(&options),
         Task::Differential(options) => differential::run(&options),
         Task::Dist(options) => dist::run(&options),
         Task::Pgo(options) => pgo::run(&options),
@@ -302,7 +307,11 @@ impl Program {
 
     /// Builds it after one more change of the planted files.
     fn build_with(root: &Path, edit: Edit) -> Result<Program, Error> {
-        let (work, tree) = Program::plant(root, edit)?;
+        Program::build_from(root, Program::plant(root, edit)?)
+    }
+
+    fn build_from(root: &Path, files: source_tree_copy::Files) -> Result<Program, Error> {
+        let (work, tree) = Program::write(root, files)?;
         let status = cargo_build::in_copy(root, &work, &cargo_build::PROGRAM).status();
         if !status.map_err(Error::io("start cargo in", &tree))?.success() {
             return Err(Error::Build(": see cargo's messages above".to_owned()));
@@ -312,23 +321,28 @@ impl Program {
 
     /// Builds it as the program for long campaigns is built.
     fn build_for_campaigns(root: &Path) -> Result<Program, Error> {
-        let (work, tree) = Program::plant(root, |_| Ok(()))?;
+        let (work, tree) = Program::write(root, Program::plant(root, |_| Ok(()))?)?;
         let binary = pgo::build(&tree, &work.join("pgo"), pgo::CPU)?;
         Ok(Program { binary, tree, out: work.join("out") })
     }
 
-    /// Writes a copy of the code with all mistakes. Returns the folder to work in, and the copy's.
-    fn plant(root: &Path, edit: Edit) -> Result<(PathBuf, PathBuf), Error> {
-        let work = root.join("target").join("canaries");
-        let tree = work.join("tree");
+    /// The code with all mistakes.
+    fn plant(root: &Path, edit: Edit) -> Result<source_tree_copy::Files, Error> {
         let mut files = source_tree_copy::tracked(root)?;
         let canaries = canary_patch::load_all(root)?;
         canary_patch::refuse_repeats(&canaries, &files)?;
         plant_canaries::plant(&mut files, &canaries)?;
         edit(&mut files)?;
+        println!("builds quorate with {} mistakes in it", canaries.len());
+        Ok(files)
+    }
+
+    /// Writes a copy of the code. Returns the folder to work in, and the copy's.
+    fn write(root: &Path, mut files: source_tree_copy::Files) -> Result<(PathBuf, PathBuf), Error> {
+        let work = root.join("target").join("canaries");
+        let tree = work.join("tree");
         source_tree_copy::rename_versions(&mut files, "canaries");
         source_tree_copy::write(&tree, &files)?;
-        println!("builds quorate with {} mistakes in it", canaries.len());
         Ok((work, tree))
     }
 

@@ -8,7 +8,7 @@ mod report;
 mod run_campaigns;
 mod run_tests;
 mod runtime_switches;
-mod selection;
+pub(crate) mod selection;
 
 #[cfg(test)]
 mod tests;

@@ -17,6 +17,7 @@ pub use crate::engine::campaign::{
     uneven_shards,
 };
 use crate::engine::trace::TraceEvent;
+pub use crate::nodes::held_states::{PAIR_PREFIX, pairs};
 use crate::scenario::Scenario;
 use crate::schedule::{self, ClusterPlan, LimitsPlan, Schedule, SnapshotPlan};
 use crate::sent_requests::SentRequests;

@@ -137,7 +137,8 @@ fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, Str
     schedule.check()?;
     let members = schedule.cluster.member_nodes() as usize;
     let asked = schedule.clients.iter().flat_map(|client| &client.operations);
-    if let Some(operation) = asked.into_iter().find(|operation| operation.member.index() >= members)
+    if let Some(operation) =
+        asked.filter(|it| !it.is_aimed()).find(|it| it.member.index() >= members)
     {
         return Err(format!("operation '{operation}' names a member that does not exist"));
     }
@@ -196,6 +197,7 @@ fn into_outcome(
     for (mark, count) in world.system().shadow().exceptions.marks() {
         *marks.entry(mark).or_default() += count;
     }
+    marks.extend(world.system().pairs.marks());
     let (history, invariants);
     let mut outcome = Outcome {
         failure,

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use quorate_history::user_text::{printable, shell_path};
 use quorate_judge::text::wrapped;
-use quorate_sim::campaign::{Ended, Finding, Report, Shard, Shortcoming, Tally};
+use quorate_sim::campaign::{Ended, Finding, Report, Shard, Shortcoming, Tally, pairs};
 use quorate_sim::engine::campaign::{ANSWERED, CHECKPOINT_DIFFERED, NO_CHECK, STAYED_DOWN};
 use quorate_sim::engine::trace::excerpt;
 
@@ -117,7 +117,16 @@ impl Summary<'_> {
     }
 
     fn add_search(&mut self, searches: &ByScenario) {
-        let texts = [searches::coverage(searches), searches::discoveries(searches)];
+        let (all, seen) = pairs(&self.total.reached)
+            .fold((0, 0), |(all, seen), (.., runs)| (all + 1, seen + runs.min(1)));
+        let met = (seen > 0).then(|| {
+            format!(
+                "{} of {} pairs of a member's transient state and a kind of input",
+                count(seen),
+                count(all)
+            )
+        });
+        let texts = [searches::coverage(searches), searches::discoveries(searches), met];
         let lines = texts.iter().flatten().flat_map(|text| self.abridged(&printable(text), 1));
         self.add("covered", Paint::bold, lines.filter(|_| self.total.seeds > 1).collect());
         if let Some(runs) = self.total.runs_with.get(CHECKPOINT_DIFFERED) {

@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use quorate_sim::campaign::{Finding, Report, ScenarioReport, Tally};
+use quorate_judge::text::wrapped;
+use quorate_sim::campaign::{Finding, PAIR_PREFIX, Report, ScenarioReport, Tally, pairs};
 
 use crate::flag_value_parsers::{count, plural};
 use crate::output::Paint;
+
+const INPUTS_WIDTH: usize = 75;
 
 /// The scenarios, faults, marks and exceptions, and the campaign's speed.
 pub(super) fn format(report: &Report, paint: Paint) -> String {
@@ -19,11 +22,13 @@ pub(super) fn format(report: &Report, paint: Paint) -> String {
     for (mark, count) in counts(&total.reached) {
         match mark.strip_prefix("exception:") {
             Some(name) => exceptions.push((name.to_owned(), count)),
+            None if mark.starts_with(PAIR_PREFIX) => {}
             None => marks.push((mark, count)),
         }
     }
     section(&mut text, &paint.bold("Marks reached"), &marks);
     section(&mut text, &paint.bold("Exceptions that checks made"), &exceptions);
+    unseen_pairs(&mut text, &total, paint);
     speed(&mut text, report, &total);
     text
 }
@@ -99,6 +104,24 @@ fn section(text: &mut String, title: &str, entries: &[(String, String)]) {
         let right = entries.get(half + index).map_or(String::new(), cell);
         let line = format!("  {left}      {right}");
         let _ = writeln!(text, "{}", line.trim_end());
+    }
+}
+
+/// Writes, for each transient state of a member, the kinds of inputs that have never met it.
+fn unseen_pairs(text: &mut String, total: &Tally, paint: Paint) {
+    let mut unseen: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (state, input, _) in pairs(&total.reached).filter(|(.., runs)| *runs == 0) {
+        unseen.entry(state).or_default().push(input);
+    }
+    if pairs(&total.reached).any(|(.., runs)| runs > 0) {
+        let _ = writeln!(text, "\n{}", paint.bold("Inputs that never met a member in a state"));
+        for (state, inputs) in unseen {
+            let lines = wrapped(&inputs.join(", "), INPUTS_WIDTH);
+            for (line, label) in lines.iter().zip([state].into_iter().chain(std::iter::repeat("")))
+            {
+                let _ = writeln!(text, "  {label:<23}{line}");
+            }
+        }
     }
 }
 

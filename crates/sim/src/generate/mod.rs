@@ -4,6 +4,7 @@
 //! draws whether it needs them or not. So a new field in a scenario, or one more fault of one kind,
 //! leaves all other entries of the schedule as they were. This module runs nothing.
 
+mod holds;
 mod random_cluster_settings;
 mod unusual_keys_and_leases;
 
@@ -91,13 +92,14 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
         faults,
         cluster,
     };
+    let holders = leases::draw(spec, draw, &churn, clients..everybody, &schedule);
+    schedule.clients.extend(holders);
+    holds::draw(spec, draw, &mut schedule);
     // If old messages may stay in flight for long, a returning member keeps its disk.
     if schedule.longest_message().is_none_or(|longest| longest > MAX_DRAIN_TIME) {
         let replaces = |action: &OperatorAction| matches!(action, OperatorAction::ReplaceDisk(_));
         schedule.operator.operations.retain(|planned| !replaces(&planned.action));
     }
-    let holders = leases::draw(spec, draw, &churn, clients..everybody, &schedule);
-    schedule.clients.extend(holders);
     schedule.lockers = locks::draw(spec, draw, &schedule);
     auth::draw(spec, draw, nodes, &mut schedule);
     kv::add_any_requests(spec, draw, &mut schedule.clients);

@@ -75,7 +75,6 @@ invariants! { |schedule, members|
         committed_append_only, monotonic_term_and_vote, monotonic_log, commit_current_term
         => Judge::new(members);
     candidate_term_not_in_log => candidate_term_not_in_log::check;
-    candidate_up_to_date => candidate_up_to_date::check;
     monotonic_match_index => monotonic_match_index::MonotonicMatch::new(members);
     committed_is_durable => committed_is_durable::check;
     configuration_from_log => configuration_from_log::ConfigurationFromLog::new(members);
@@ -97,7 +96,7 @@ invariants! { |schedule, members|
     lease_exclusion => lease_exclusion::LeaseExclusion::default();
     reference_model, no_early_expiry, watch_prefix => reference_model::AsDocumented::new(schedule);
     place_kept => place_kept::PlaceKept;
-    removal_keeps_quorum, read_index_confirmed => removal_keeps_quorum::KeepsQuorum::new(members);
+    removal_keeps_quorum, read_index_confirmed => removal_keeps_quorum::KeepsQuorum::new(schedule);
     removed_if_committed => removed_if_committed::RemovedIfCommitted;
     follows_specification => follows_specification::Specification::default();
     bounded_step_work => bounded_step_work::BoundedSteps::new(schedule);

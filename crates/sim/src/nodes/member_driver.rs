@@ -8,11 +8,11 @@ use std::sync::Arc;
 use quorate_member::{
     Alarm, AlarmKind, BatchId, Error, HaltReason, Input as MemberInput, LeaseRequest,
     LeaseResponse, Member, Output, PeerMessage, RecoveryError, Request, RequestToken, Response,
-    ResponseBody, StreamRequest, StreamResponse, Time, Timer,
+    ResponseBody, StreamRequest, StreamResponse, Ticket, Time, Timer,
 };
 use quorate_mvcc::{LeaseId, OpenError, Revision, StreamId, Ttl, WatchResponse};
 use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId as RaftId, Role, Term};
-use quorate_spec::trace::{self, ServerId};
+use quorate_spec::trace::{self, Detail, ServerId};
 use quorate_vfs::{DiskError, DiskPath};
 use quorate_wal::WalError;
 use serde_json::{Value, json};
@@ -20,7 +20,6 @@ use serde_json::{Value, json};
 use super::coverage_marks::Milestones;
 use super::fault_triggers;
 use super::message::{Io, Message, mark_if};
-use super::read_index_messages::Confirmation;
 use super::watch_streams::Streams;
 use super::{member_settings, raft_to_spec_messages};
 use crate::engine::{Input, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
@@ -47,6 +46,8 @@ pub(crate) struct MemberNode {
     /// The request that this step began with.
     opened: Option<RequestToken>,
     milestones: Milestones,
+    /// The member's [transient states](Member::transient_states) after the last step.
+    pub(crate) states: u32,
     pub(crate) monitor: Monitor,
     election_timeout: Nanos,
     heartbeat: Nanos,
@@ -104,8 +105,12 @@ pub(crate) struct Activity {
     pub(crate) sent: Vec<(ServerId, trace::Message)>,
     /// Those of `sent` that carry entries.
     pub(crate) sent_appends: Vec<SentAppend>,
-    /// The ReadIndex messages and heartbeats received and sent, in order, with term and peer.
-    pub(crate) confirmations: Vec<(Term, usize, Confirmation)>,
+    /// The other fields of `received`, and of each of `sent`.
+    pub(crate) details: (Detail, Vec<Detail>),
+    /// The forwarded change or transfer with which the step began.
+    pub(crate) asked: Option<(RaftId, Term, Ticket)>,
+    /// The messages sent about clients' requests, which followers pass on to their leader.
+    pub(crate) forwarded: Vec<PeerMessage>,
     /// The requests sent to other members, with their ids.
     pub(crate) peer_requests: Vec<(MessageKind, u64)>,
     /// The highest term in `sent`.
@@ -209,7 +214,10 @@ impl Activity {
         self.sent.clear();
         self.sent_appends.clear();
         self.peer_requests.clear();
-        self.confirmations.clear();
+        self.details.0 = Detail::None;
+        self.details.1.clear();
+        self.forwarded.clear();
+        self.asked = None;
         self.repaired_log = false;
         self.sent_term = Term(0);
         self.granted.clear();
@@ -280,6 +288,7 @@ impl MemberNode {
         mark_if(io, marks);
         let mut booted = MemberNode {
             milestones: Milestones::of(&member),
+            states: 0,
             monitor: Monitor::new(settings, now),
             member,
             activity: Activity {
@@ -312,6 +321,12 @@ impl MemberNode {
         quota.is_some_and(|quota| self.member.store().taken_bytes() > quota)
     }
 
+    /// The requests that the member has not answered, or has answered in its last step.
+    pub(crate) fn requests(&self) -> impl Iterator<Item = &Request> + Clone {
+        let answered = self.activity.replies.iter().map(|reply| &reply.call);
+        self.pending.values().rev().map(|it| &it.call).chain(answered).map(|call| &call.request)
+    }
+
     pub(crate) fn clear_activity(&mut self) {
         self.activity.clear();
     }
@@ -329,11 +344,13 @@ impl MemberNode {
         let input = match input {
             Input::Message { message: Message::Peer(message), .. } => {
                 if let PeerMessage::Raft { message, .. } = &message {
-                    self.activity.received = Some(raft_to_spec_messages::to_arrival(message));
-                    if let Some(received) = Confirmation::received(&message.body) {
-                        let from = to_node(message.from).index();
-                        self.activity.confirmations.push((message.term, from, received));
-                    }
+                    let from = to_node(message.from).0;
+                    let (message, detail) = raft_to_spec_messages::to_trace(message);
+                    self.activity.received = Some(trace::Event::Receive { from, message });
+                    self.activity.details.0 = detail;
+                }
+                if let PeerMessage::Ask { from, term: term @ Term(1..), ticket, .. } = message {
+                    self.activity.asked = Some((from, term, ticket));
                 }
                 MemberInput::Peer(message)
             }
@@ -527,13 +544,16 @@ impl MemberNode {
 
     /// Records an outgoing Raft message in the activity.
     fn note_message(&mut self, message: &PeerMessage) {
-        let PeerMessage::Raft { message, .. } = message else { return };
+        let message = match message {
+            PeerMessage::Raft { message, .. } => message,
+            PeerMessage::Store { .. } => return,
+            other => return self.activity.forwarded.push(other.clone()),
+        };
         let (activity, to) = (&mut self.activity, to_node(message.to));
-        activity.sent.push((to.0, raft_to_spec_messages::to_trace(message)));
+        let (sent, detail) = raft_to_spec_messages::to_trace(message);
+        activity.sent.push((to.0, sent));
+        activity.details.1.push(detail);
         activity.sent_term = activity.sent_term.max(message.term);
-        if let Some(sent) = Confirmation::sent(&message.body) {
-            activity.confirmations.push((message.term, to.index(), sent));
-        }
         match &message.body {
             Body::Append { entries, .. } if !entries.is_empty() => {
                 activity.sent_appends.push(SentAppend {

@@ -10,11 +10,11 @@ mod client_session;
 mod coverage_marks;
 mod disk_layout;
 mod fault_triggers;
+pub(crate) mod held_states;
 mod member_driver;
 pub(crate) mod member_settings;
 mod message;
 mod raft_to_spec_messages;
-mod read_index_messages;
 mod request_translation;
 pub(crate) mod step_descriptions;
 mod watch_streams;
@@ -61,7 +61,6 @@ pub(crate) use member_driver::{
 pub(crate) use member_settings::{MAX_REQUEST_BYTES, store_segment_bytes};
 pub use message::Message;
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
-pub(crate) use read_index_messages::Confirmation;
 pub(crate) use request_translation::{to_watch, to_watch_event};
 pub use watch_streams::{Connection, Frame};
 pub(crate) use watcher::WatcherNode;
@@ -107,6 +106,8 @@ pub(crate) struct ClientContext<'a> {
     pub(crate) alarm_is_active: &'a mut bool,
     /// The keys of lockers that died while they held their lock.
     pub(crate) left_behind: &'a mut BTreeSet<Bytes>,
+    /// The member whose state is [held open](held_states).
+    pub(crate) held: Option<NodeId>,
 }
 
 /// The engine's [`View`], for code that does not know the run's [`System`].

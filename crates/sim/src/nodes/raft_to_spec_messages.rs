@@ -1,42 +1,51 @@
 //! Converts Raft messages to the specification's.
 
-use quorate_raft::{AppendOutcome, Body, Message};
-use quorate_spec::trace::{self, End};
+use quorate_raft::{AppendOutcome, Body, LogIndex, Message, Term};
+use quorate_spec::trace::{self, Body as Spec, Detail, End};
 
-use super::to_node;
-
-pub(crate) fn to_arrival(message: &Message) -> trace::Event {
-    trace::Event::Receive { from: to_node(message.from).0, message: to_trace(message) }
-}
-
-pub(crate) fn to_trace(message: &Message) -> trace::Message {
-    let body = match &message.body {
-        Body::RequestVote { last_index, last_term, .. } => {
-            trace::Body::RequestVote { end: End { term: last_term.0, index: last_index.0 } }
+pub(crate) fn to_trace(message: &Message) -> (trace::Message, Detail) {
+    let end = |term: Term, index: LogIndex| End { term: term.0, index: index.0 };
+    let (only, other) = (|body| (body, Detail::None), |detail| (Spec::Other, detail));
+    let (body, detail) = match message.body {
+        Body::PreVote { last_index, last_term, .. } => {
+            other(Detail::PreVote(end(last_term, last_index)))
         }
-        Body::RequestVoteReply { granted } => trace::Body::Vote { granted: *granted },
-        Body::Append { previous_index, previous_term, entries, commit, .. } => {
-            trace::Body::Append {
-                previous: End { term: previous_term.0, index: previous_index.0 },
-                terms: entries.iter().map(|entry| entry.term.0).collect(),
+        Body::PreVoteReply { campaign: Term(campaign), granted } => {
+            other(Detail::PreVoteReply { campaign, granted })
+        }
+        Body::RequestVote { last_index, last_term, transfer } => {
+            let detail = if transfer { Detail::Transfer } else { Detail::None };
+            (Spec::RequestVote { end: end(last_term, last_index) }, detail)
+        }
+        Body::RequestVoteReply { granted } => only(Spec::Vote { granted }),
+        Body::Append { previous_index, previous_term, ref entries, commit, .. } => {
+            let terms = entries.iter().map(|entry| entry.term.0).collect();
+            only(Spec::Append {
+                previous: end(previous_term, previous_index),
+                terms,
                 commit: commit.0,
-            }
+            })
         }
-        Body::AppendReply(AppendOutcome::Accepted { matched }) => {
-            trace::Body::Accepted { matched: matched.0 }
+        Body::AppendReply(outcome) => match outcome {
+            AppendOutcome::Accepted { matched } => only(Spec::Accepted { matched: matched.0 }),
+            AppendOutcome::Rejected {
+                previous_index: LogIndex(previous),
+                hint_index,
+                hint_term,
+            } => other(Detail::Rejected { previous, hint: end(hint_term, hint_index) }),
+            AppendOutcome::Lost { committed, .. } => other(Detail::Lost { committed: committed.0 }),
+        },
+        Body::Snapshot(ref it) => only(Spec::Snapshot { end: end(it.term, it.index) }),
+        Body::Commit { commit } => only(Spec::Commit { commit: commit.0 }),
+        Body::Heartbeat { commit, round } => {
+            (Spec::Heartbeat { commit: commit.0 }, Detail::Round(round))
         }
-        Body::Snapshot(snapshot) => {
-            trace::Body::Snapshot { end: End { term: snapshot.term.0, index: snapshot.index.0 } }
+        Body::HeartbeatReply { round } => other(Detail::Confirms(round)),
+        Body::TimeoutNow => other(Detail::TimeoutNow),
+        Body::ReadIndex { id } => other(Detail::Asks(id.0)),
+        Body::ReadIndexReply { id, index } => {
+            (Spec::ReadIndex { index: index.0 }, Detail::Answers(id.0))
         }
-        Body::Commit { commit } => trace::Body::Commit { commit: commit.0 },
-        Body::Heartbeat { commit, .. } => trace::Body::Heartbeat { commit: commit.0 },
-        Body::ReadIndexReply { index, .. } => trace::Body::ReadIndex { index: index.0 },
-        Body::PreVote { .. }
-        | Body::PreVoteReply { .. }
-        | Body::AppendReply(_)
-        | Body::HeartbeatReply { .. }
-        | Body::TimeoutNow
-        | Body::ReadIndex { .. } => trace::Body::Other,
     };
-    trace::Message { term: message.term.0, body }
+    (trace::Message { term: message.term.0, body }, detail)
 }

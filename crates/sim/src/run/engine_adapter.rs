@@ -22,6 +22,7 @@ use crate::engine::{
     WorldTime,
 };
 use crate::invariants::{Event, Invariants, Observation, ShadowCluster};
+use crate::nodes::held_states::Pairs;
 use crate::nodes::step_descriptions::{self, MemberState};
 use crate::nodes::{
     ClientContext, ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message,
@@ -33,6 +34,8 @@ use crate::schedule::{PlannedChange, Schedule};
 
 /// The client id under which the history lists automatic compactions.
 const AUTO_COMPACTION_CLIENT: u64 = 1_000_000;
+/// The share of ordinary clients whose pause ends when a state is held open.
+const WOKEN_SHARE: u32 = 300_000;
 
 pub(crate) struct Cluster {
     phase: Phase,
@@ -67,6 +70,11 @@ pub(crate) struct Cluster {
     pub(super) altered: Option<NodeId>,
     /// The history that was recorded before that phase.
     history: Option<History>,
+    /// The member whose state is held open, and until when at most.
+    held: Option<(NodeId, WorldTime)>,
+    /// Each member's transient states after its last step.
+    states: Vec<u32>,
+    pub(super) pairs: Pairs,
 }
 
 impl Cluster {
@@ -95,6 +103,9 @@ impl Cluster {
             rewound: None,
             altered: None,
             history: None,
+            held: None,
+            states: vec![0; members],
+            pairs: Pairs::new(),
             schedule,
         }
     }
@@ -214,7 +225,33 @@ impl Cluster {
     fn client_context(&mut self) -> ClientContext<'_> {
         let Cluster { recorder, counts, alarm_is_active, left_behind, .. } = self;
         let (phase, members) = (self.phase, &self.reachable);
-        ClientContext { phase, recorder, counts, members, alarm_is_active, left_behind }
+        let held = self.held.map(|(node, _)| node);
+        ClientContext { phase, recorder, counts, members, alarm_is_active, left_behind, held }
+    }
+
+    /// Aims the clients at a member while one of its states is held open.
+    fn aim(&mut self, member: &mut MemberNode, io: &mut Io<'_, Message>) {
+        let (node, now) = (io.node(), WorldTime::from_nanos(io.recorded_at().0));
+        match member.note_states(io) {
+            Some(left) if self.held.is_none() => {
+                self.held = Some((node, now + left));
+                let clients = self.schedule.clients.iter().zip(self.members() as u32..);
+                for (plan, client) in clients {
+                    if plan.is_aimed() || io.stream("aim").chance(WOKEN_SHARE) {
+                        io.fire_timer_of(NodeId(client), ClientNode::NEXT);
+                    }
+                }
+                let watchers = (self.first_watcher() as u32..).take(self.schedule.watchers.len());
+                let watchers = watchers.map(|it| (NodeId(it), WatcherNode::LEAVE));
+                for (node, timer) in watchers.chain(self.operator().zip(Some(OperatorNode::NEXT))) {
+                    if io.stream("aim").chance(WOKEN_SHARE) {
+                        io.fire_timer_of(node, timer);
+                    }
+                }
+            }
+            None => drop(self.held.take_if(|(held, _)| *held == node)),
+            Some(_) => {}
+        }
     }
 
     /// Whether a member gets a message that the network has delivered to its node.
@@ -276,7 +313,8 @@ impl System for Cluster {
             let founds = node.0 < self.schedule.cluster.members && !self.replaced[node.index()];
             let booted = MemberNode::boot(&self.schedule, founds, io);
             return match booted {
-                Ok(member) => {
+                Ok(mut member) => {
+                    self.aim(&mut member, io);
                     io.note(|| step_descriptions::of_start(&member.member).into());
                     Ok(ClusterNode::Member(Box::new(member)))
                 }
@@ -312,17 +350,26 @@ impl System for Cluster {
         if self.altered == Some(io.node()) {
             corruption_phase::alter(&mut input);
         }
+        self.held
+            .take_if(|(_, until)| self.phase.is_healed() || until.as_nanos() < io.recorded_at().0);
         match node {
             ClusterNode::Member(member) => {
-                if let Input::Message { from, message } = &input
-                    && !self.reaches(&member.member, *from, message)
-                {
+                if let Input::Message { from, message } = &input {
+                    if !self.reaches(&member.member, *from, message) {
+                        return member.clear_activity();
+                    }
+                    self.pairs.note_message(member.states, message);
+                } else if member.puts_off(&input, io) {
                     member.clear_activity();
-                    return;
+                    return self.aim(member, io);
+                }
+                if self.held.is_some_and(|(held, _)| held == io.node()) {
+                    member.control_compactions(io);
                 }
                 let acknowledged = self.invariants.shadow.acknowledged;
                 let before = io.is_traced().then(|| MemberState::of(&member.member));
                 member.handle(input, acknowledged, io);
+                self.aim(member, io);
                 if let Some(before) = before {
                     step_descriptions::note_step(&before, member, io);
                 }
@@ -340,6 +387,7 @@ impl System for Cluster {
                     may_change_to: &|next| shadow.has_sound_quorum(next, None),
                     stays_down: &stays_down,
                     recorder: &mut self.recorder,
+                    held: self.held.map(|(node, _)| node),
                 };
                 operator.handle(input, &mut context, io);
                 if operator.pending_id() != before {
@@ -356,6 +404,11 @@ impl System for Cluster {
         if step.cause == Cause::Replaced {
             self.replaced[step.node.index()] = true;
             self.refusals.remove(&step.node);
+        }
+        if let Some(states) = self.states.get_mut(step.node.index()) {
+            self.pairs.note_cause(*states, step.cause);
+            *states =
+                view.node(step.node).and_then(ClusterNode::as_member).map_or(0, |it| it.states);
         }
         if let Some(ClusterNode::Member(node)) = view.node(step.node) {
             self.note_committed(node);

@@ -64,6 +64,7 @@ pub(crate) struct Spec {
     pub(crate) faults: FaultsSpec,
     /// The share of the faults that wait for a moment.
     pub(crate) triggers: Option<TriggersSpec>,
+    pub(crate) holds: Option<HoldsSpec>,
     /// Each run draws a subset of the tables and fault kinds, and scales the number of faults.
     pub(crate) swarm: Option<SwarmSpec>,
     /// Some runs draw a random world: sizes, durations and speeds.
@@ -192,6 +193,15 @@ impl<'de> Deserialize<'de> for Reachable {
         };
         Err(serde::de::Error::custom(format!("there is no mark or count '{name}'; {hint}")))
     }
+}
+
+/// `[holds]`
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct HoldsSpec {
+    /// The share of runs in which transient states of members are held open.
+    #[serde(deserialize_with = "single")]
+    pub(crate) share: Ppm,
 }
 
 /// `[cluster]`

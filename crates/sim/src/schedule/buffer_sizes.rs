@@ -3,7 +3,7 @@
 
 use quorate_member::Config;
 
-use super::{FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule};
+use super::{FORMAT_WITHOUT_HOLDS, FORMAT_WITHOUT_STEPS, LimitsPlan, Schedule};
 use crate::engine::quantity::Within;
 use crate::engine::{Nanos, NodeId, NoiseSeed, Stream};
 
@@ -20,6 +20,15 @@ impl Schedule {
 
     /// Draws each size independently over orders of magnitude, so that any buffer may fill first.
     pub(crate) fn tune(&self, node: NodeId, config: &mut Config) {
+        self.draw_sizes(node, config);
+        // A run's few keys would always be in memory, where rot cannot reach them.
+        let may_be_cold = self.format > FORMAT_WITHOUT_HOLDS && self.damages_disks();
+        if may_be_cold && self.tuning_stream(3, node).chance(DRAWN_SHARE) {
+            (config.store.cache_bytes, config.store.flush_bytes) = (0, 64);
+        }
+    }
+
+    fn draw_sizes(&self, node: NodeId, config: &mut Config) {
         if !self.is_tuned() {
             return;
         }

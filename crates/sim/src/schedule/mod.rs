@@ -33,8 +33,9 @@ use serde::{Deserialize, Serialize};
 use crate::Seed;
 use crate::engine::{
     DiskConfig, DriftPpm, Fault, Nanos, NetworkConfig, NodeId, ScheduledFault, SignedNanos,
-    Trigger, WorldTime,
+    WorldTime,
 };
+use crate::nodes::held_states::{HELD, ending_input};
 
 pub use auth::{AuthAction, Keys, Permits, ROOT};
 use cluster_config::MAX_DRIFT_PPM;
@@ -54,8 +55,10 @@ pub(crate) use work_per_step::{FORMAT_WITHOUT_STEPS, StepsPlan};
 ///
 /// Format 2 added spares, the operator, snapshots, limits and leases. In format 3 the seed also
 /// draws a limit for the members' steps, and the sizes of each member's buffers and queues. In
-/// format 4 it also draws a disk that hangs.
-pub const FORMAT: u32 = 4;
+/// format 4 it also draws a disk that hangs. Format 5 has holds, limited steps in more runs, and
+/// stores without a cache.
+pub const FORMAT: u32 = 5;
+const FORMAT_WITHOUT_HOLDS: u32 = 4;
 /// The oldest format that is still read.
 pub const OLDEST_FORMAT: u32 = 1;
 
@@ -115,14 +118,26 @@ pub(crate) fn is_name(name: &str) -> bool {
     !name.is_empty() && !name.starts_with('.') && !name.contains(strays)
 }
 
+const STATES: &[&str] = quorate_member::Member::TRANSIENT_STATES;
+
+/// The kind of input that ends the transient state for which a fault waits, if it waits for one.
+fn held_input(fault: &ScheduledFault) -> Option<&'static str> {
+    fault.on.as_ref().map(|it| &*it.moment).filter(|it| STATES.contains(it)).map(ending_input)
+}
+
 /// Checks that a fault's moment and its kind of messages exist.
 fn check_names(fault: &ScheduledFault) -> Result<(), String> {
-    let problem = match (&fault.on, &fault.fault) {
-        (Some(Trigger { moment, .. }), _) if Moment::parse(moment).is_none() => {
-            let names = Moment::ALL.map(Moment::name).join(", ");
+    let moment = fault.on.as_ref().map(|trigger| &*trigger.moment);
+    let moments =
+        || (Moment::ALL.map(Moment::name).into_iter().chain([HELD])).chain(STATES.iter().copied());
+    let problem = match (moment, &fault.fault) {
+        (Some(moment), _) if moments().all(|known| known != moment) => {
+            let names = Vec::from_iter(moments()).join(", ");
             format!("there is no moment '{moment}'; faults may wait for {names}")
         }
-        (_, Fault::Intercept { messages, .. }) if MessageKind::parse(messages).is_none() => {
+        (_, Fault::Intercept { messages, .. })
+            if MessageKind::parse(messages).is_none() && held_input(fault) != Some(messages) =>
+        {
             let names = MessageKind::ALL.map(MessageKind::name).join(", ");
             format!("there are no messages '{messages}'; name one of {names}")
         }
@@ -237,8 +252,15 @@ impl Schedule {
             .fold(Nanos::ZERO, Nanos::saturating_add);
         let mut replays = network.replay_ppm > 0;
         let mut slow_links: BTreeMap<(NodeId, NodeId), Nanos> = BTreeMap::new();
-        for ScheduledFault { fault, .. } in &self.faults {
+        let mut holds: BTreeMap<&str, Nanos> = BTreeMap::new();
+        for scheduled @ ScheduledFault { fault, .. } in &self.faults {
             match fault {
+                // A message meets only the holds of its own kind.
+                Fault::Intercept { messages, lasts, .. } if held_input(scheduled).is_some() => {
+                    let sum = holds.entry(messages).or_default();
+                    *sum =
+                        MessageKind::parse(messages).map_or(*sum, |_| sum.saturating_add(*lasts));
+                }
                 Fault::Noise { noise, .. } => {
                     replays |= noise.replay_ppm > 0;
                     longest = longest.saturating_add(noise.delay);
@@ -253,8 +275,10 @@ impl Schedule {
                 _ => {}
             }
         }
-        let slowest = slow_links.values().max().copied().unwrap_or(Nanos::ZERO);
-        let longest = longest.saturating_add(slowest).saturating_add(self.longest_pause());
+        let delays =
+            [slow_links.into_values().max(), holds.into_values().max()].into_iter().flatten();
+        let longest =
+            delays.fold(longest, Nanos::saturating_add).saturating_add(self.longest_pause());
         (!replays).then_some(longest)
     }
 

@@ -86,7 +86,7 @@ pub(super) fn without_last_member(schedule: &Schedule) -> Option<Schedule> {
     smaller.phases.at_rest.retain_mut(|fault| remove_node(fault, gone));
     // Clients, watchers and lockers that asked this node ask another one.
     let asked = smaller.clients.iter_mut().flat_map(|client| &mut client.operations);
-    (asked.map(|operation| &mut operation.member))
+    (asked.filter(|operation| !operation.is_aimed()).map(|operation| &mut operation.member))
         .chain(smaller.watchers.iter_mut().map(|watcher| &mut watcher.member))
         .chain(smaller.lockers.iter_mut().map(|locker| &mut locker.member))
         .for_each(|member| member.0 %= left);

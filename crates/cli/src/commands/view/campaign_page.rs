@@ -230,7 +230,8 @@ fn pace(text: &mut String, pace: &[(u64, u64)]) {
 /// Draws a bar chart, largest count first. The scale is logarithmic, since small counts matter as
 /// much as large ones.
 fn bars(text: &mut String, counts: &std::collections::BTreeMap<String, u64>) {
-    let mut sorted: Vec<_> = counts.iter().collect();
+    let is_pair = |name: &str| name.starts_with(quorate_sim::campaign::PAIR_PREFIX);
+    let mut sorted: Vec<_> = counts.iter().filter(|(name, _)| !is_pair(name)).collect();
     sorted.sort_by_key(|(_, number)| std::cmp::Reverse(**number));
     *text += "<table>";
     for (name, number) in sorted {

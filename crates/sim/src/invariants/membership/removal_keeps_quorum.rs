@@ -9,6 +9,7 @@ use crate::invariants::reads::read_index_confirmed::ReadsConfirmed;
 use crate::invariants::shadow_logs::Change;
 use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
 use crate::nodes::to_node;
+use crate::schedule::Schedule;
 
 pub(crate) const NAME: &str = "KeepsQuorum";
 pub(crate) const STATEMENT: &str = "a leader removes no live voter without which it has no quorum";
@@ -17,8 +18,11 @@ pub(crate) const STATEMENT: &str = "a leader removes no live voter without which
 pub(crate) struct KeepsQuorum(ReadsConfirmed);
 
 impl KeepsQuorum {
-    pub(crate) fn new(members: usize) -> KeepsQuorum {
-        KeepsQuorum(ReadsConfirmed::new(members))
+    pub(crate) fn new(Schedule { cluster, .. }: &Schedule) -> KeepsQuorum {
+        // A follower's clock may be fast, and the leader's slow.
+        let drift = cluster.lease.as_ref().map_or(1_000_000, |it| u64::from(it.clock_drift_ppm));
+        let lease = cluster.election_timeout.as_nanos() * (1_000_000 - drift) / (1_000_000 + drift);
+        KeepsQuorum(ReadsConfirmed::new(cluster.member_nodes() as usize, lease))
     }
 }
 
@@ -26,14 +30,14 @@ impl Invariant for KeepsQuorum {
     #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let (KeepsQuorum(reads), change) = (self, step.change);
-        let is_idle = change.leads_on() && change.activity.confirmations.is_empty();
-        if is_idle || !is_leader(change.after.role) {
+        if !is_leader(change.after.role) {
             return Ok(());
         }
-        let groups = [change.group_before, change.group].map(|id| run.shadow.groups.get(id).group);
+        let group = |id| &run.shadow.groups.get(id).group;
+        let groups = [group(change.group_before), group(change.group)];
         if change.group != change.group_before {
             let heard = step.node.monitor.heard().map(|peer| to_node(peer).index()).collect();
-            check(change, groups, reads.live(change.member), heard)?;
+            check(change, groups.map(Group::clone), reads.live(change.member), heard)?;
         }
         reads.check(change, groups)
     }

@@ -25,7 +25,8 @@ impl Invariant for Specification {
         let event = if step.change.booted { &trace::Event::Start } else { received };
         let group: &dyn Group = &groups.get(step.change.decided_by(groups)).group;
         let after = (&shown(&step.node.member), group);
-        self.0.step(run.step.node.0, event, Some(after), &activity.sent).map_err(violation)
+        let (id, details) = (run.step.node.0, Some((activity.details.0, &activity.details.1[..])));
+        self.0.step_in_detail(id, event, Some(after), &activity.sent, details).map_err(violation)
     }
 
     fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {

@@ -1,7 +1,6 @@
 //! Invariants of elections and log replication.
 
 pub(super) mod candidate_term_not_in_log;
-pub(super) mod candidate_up_to_date;
 pub(super) mod committed_is_durable;
 pub(super) mod follows_specification;
 pub(super) mod generic_safety;

@@ -124,7 +124,7 @@ impl MemberRecord {
     }
 
     /// Whether a member makes such a request without a client. Other invariants judge when it may.
-    fn may_propose(&self, request: &Request) -> bool {
+    pub(super) fn may_propose(&self, request: &Request) -> bool {
         let own = &self.config.attributes;
         match request {
             Request::Compact(_) => self.config.retention.is_some(),

@@ -7,12 +7,14 @@
 //! | file | what it judges |
 //! | --- | --- |
 //! | `log_entries` | Each entry is a request that a client sent, or one that members make themselves. |
+//! | `forwarded_requests` | Each request that a follower passes on is one that a client waits for. |
 //! | `response_checks` | Each field of each response, and the reason of each refusal. |
 //! | `membership_changes` | The answers to membership changes and leadership transfers. |
 //! | `state_comparison` | The state of each member. |
 //! | `token_lifetimes` | How long a member honours a token. |
 //! | `watch_permissions` | The permissions of open watches. |
 
+mod forwarded_requests;
 mod log_entries;
 mod membership_changes;
 mod response_checks;
@@ -24,8 +26,9 @@ mod watch_permissions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_member::{Config, Request};
+use quorate_member::{Config, Request, Ticket};
 use quorate_mvcc::{Revision, StreamId, WatchId};
+use quorate_raft::Term;
 
 use super::fault_model::unnoticed_jumps;
 use super::no_early_expiry::NoEarlyExpiry;
@@ -65,6 +68,8 @@ struct MemberRecord {
     proposed: Vec<Request>,
     /// The entries of its clients that it has not applied yet.
     logged: Vec<ClientEntry>,
+    /// The forwarded changes and transfers that have reached it.
+    asked: Vec<(quorate_raft::NodeId, Term, Ticket)>,
     tokens: TokenLifetimes,
     /// The auth token of each watch stream.
     streams: BTreeMap<StreamId, String>,
@@ -105,6 +110,7 @@ impl AsDocumented {
             config: member_settings::config(schedule, NodeId(node), false, 0),
             proposed: Vec::new(),
             logged: Vec::new(),
+            asked: Vec::new(),
             tokens: TokenLifetimes::new(schedule.cluster.token_ttl().as_nanos()),
             streams: BTreeMap::new(),
             watches: BTreeSet::new(),
@@ -137,6 +143,8 @@ impl AsDocumented {
             self.members[change.member].tokens.follow(&self.model, change);
         }
         let record = &mut self.members[change.member];
+        activity.forwarded.iter().try_for_each(|it| record.check_forwarded(it, node))?;
+        record.check_copy(change)?;
         record.tokens.note_uses(activity);
         // Damage may have interrupted a write, and a later write would hide the half-done change.
         let found = member.health().found;

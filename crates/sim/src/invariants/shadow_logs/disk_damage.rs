@@ -25,6 +25,8 @@ pub(crate) struct Damage {
     scrubbed_after: Option<u64>,
     /// The member has detected damage to its store. It forgets that in a crash.
     is_known: bool,
+    /// How often a peer's store had replaced the member's after its last step.
+    fetched: u64,
 }
 
 impl Damage {
@@ -63,6 +65,12 @@ impl ShadowCluster {
     ) -> Checked {
         let replica = &mut self.members[member];
         let Some(damage) = &mut replica.damage else { return Ok(()) };
+        // The damage may lie in the files of a snapshot, which no scrub reads before they are the store.
+        let fetched = node.member.health().fetched;
+        let is_replaced = std::mem::replace(&mut damage.fetched, fetched) < fetched;
+        if is_replaced || damage.needs_scrub && node.member.is_receiving_snapshot() {
+            (damage.needs_scrub, damage.scrubbed_after) = (true, None);
+        }
         if damage.needs_scrub {
             // The current scrub may already have passed the damaged bytes.
             let rounds = node.member.health().scrubs;

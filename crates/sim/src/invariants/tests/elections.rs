@@ -3,38 +3,7 @@
 use quorate_raft::{LogIndex, Role, Term};
 
 use super::*;
-use crate::invariants::raft::{
-    candidate_term_not_in_log, candidate_up_to_date, message_term_is_durable,
-};
-
-#[test]
-fn more_up_to_date_reports_a_vote_for_a_candidate_that_lacks_a_committed_entry() {
-    let mut shadow = shadow(&[&[1, 1], &[1], &[1, 1, 1]]);
-    for candidate in [1, 2] {
-        shadow.members[candidate].state.role = Role::Candidate;
-        shadow.members[candidate].state.term = Term(2);
-    }
-    let votes = |candidate| {
-        let mut made = FakeStep::committing(&shadow, 0, 2);
-        made.after.term = Term(2);
-        made.after.vote = Some(raft_id(candidate));
-        made
-    };
-    assert_eq!(candidate_up_to_date::check(&votes(2).change(), &shadow), Ok(()));
-    let lacking = candidate_up_to_date::check(&votes(1).change(), &shadow);
-    assert_reports(lacking, candidate_up_to_date::NAME, "for n1, which lacks entry 2");
-    let mut uncommitted = votes(1);
-    uncommitted.after.commit = LogIndex(1);
-    assert_eq!(candidate_up_to_date::check(&uncommitted.change(), &shadow), Ok(()));
-    let late = votes(1);
-    let mut moved_on = super::shadow(&[&[1, 1], &[1], &[1, 1, 1]]);
-    moved_on.members[1].state.term = Term(3);
-    assert_eq!(
-        candidate_up_to_date::check(&late.change(), &moved_on),
-        Ok(()),
-        "it stands in another term by now, and its log may be another"
-    );
-}
+use crate::invariants::raft::{candidate_term_not_in_log, message_term_is_durable};
 
 #[test]
 fn message_term_reports_a_message_or_answer_whose_term_is_not_durable() {

@@ -1,12 +1,12 @@
 //! What a leader may do by the answers that it has heard.
 
-use quorate_raft::{ReadId, Role, Term};
+use quorate_raft::Role;
+use quorate_spec::trace::{Body, Detail, Event, Message};
 
 use super::{FakeStep, assert_reports, shadow, voters};
 use crate::consensus::quorum::{Group, Members};
 use crate::invariants::membership::removal_keeps_quorum;
 use crate::invariants::reads::read_index_confirmed::{self, ReadsConfirmed};
-use crate::nodes::Confirmation::{Heartbeat, HeartbeatReply, ReadIndex, ReadIndexReply};
 
 fn leader() -> FakeStep {
     let mut made = FakeStep::into_role(&shadow(&[&[2], &[2], &[2]]), 0, Role::Leader, 2);
@@ -17,16 +17,26 @@ fn leader() -> FakeStep {
 #[test]
 fn only_answers_to_later_heartbeats_of_this_term_confirm_a_read() {
     let check = |term, round| {
-        let mut made = leader();
-        made.activity.confirmations = vec![
-            (Term(2), 2, Heartbeat(1)),
-            (Term(2), 1, ReadIndex(ReadId(7))),
-            (Term(2), 2, Heartbeat(2)),
-            (Term(2), 1, ReadIndex(ReadId(7))),
-            (Term(term), 2, HeartbeatReply(round)),
-            (Term(2), 1, ReadIndexReply(ReadId(7))),
+        let (mut reads, heartbeat) = (ReadsConfirmed::new(3, 0), Body::Heartbeat { commit: 0 });
+        let steps = [
+            (2, 2, heartbeat.clone(), Detail::Round(1)),
+            (2, 1, Body::Other, Detail::Asks(7)),
+            (2, 2, heartbeat, Detail::Round(2)),
+            (2, 1, Body::Other, Detail::Asks(7)),
+            (term, 2, Body::Other, Detail::Confirms(round)),
+            (2, 1, Body::ReadIndex { index: 0 }, Detail::Answers(7)),
         ];
-        ReadsConfirmed::new(3).check(&made.change(), [Group::of(&made.configuration); 2])
+        steps.into_iter().try_for_each(|(term, from, body, detail)| {
+            let (mut made, message) = (leader(), Message { term, body });
+            if message.body == Body::Other {
+                made.activity.received = Some(Event::Receive { from, message });
+                made.activity.details.0 = detail;
+            } else {
+                (made.activity.sent, made.activity.details.1) =
+                    (vec![(from, message)], vec![detail]);
+            }
+            reads.check(&made.change(), [&Group::of(&made.configuration); 2])
+        })
     };
     assert_eq!(check(2, 2), Ok(()));
     assert_reports(check(2, 1), read_index_confirmed::NAME, "only [n0] have confirmed");

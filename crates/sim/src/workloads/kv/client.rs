@@ -20,13 +20,13 @@ use crate::nodes::client_session::{ClientSession, Reply};
 use crate::nodes::login::is_login;
 use crate::nodes::message::{Io, Message};
 use crate::nodes::request_translation::{AnyRequest, to_request};
-use crate::nodes::{ClientContext, QUIET_POLL_INTERVAL};
+use crate::nodes::{ClientContext, QUIET_POLL_INTERVAL, to_raft_id};
 use crate::run_phase::Phase;
 use crate::schedule::{
     Action, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
 };
 
-const NEXT: TimerId = TimerId(0);
+const NEXT: TimerId = ClientNode::NEXT;
 const TIMEOUT: TimerId = TimerId(1);
 
 /// How often a refused operation is repeated before the client goes on with its plan.
@@ -44,6 +44,8 @@ const PROBE_BACKOFF: Nanos = Nanos::from_millis(400);
 const ALARM_POLL_INTERVAL: Nanos = Nanos::from_millis(1_000);
 /// The distance between the values of a prober's attempts; it exceeds the number of probers.
 const PROBE_VALUES: u32 = 1_000;
+/// Of the requests of any kind during a hold, one in this many makes the held member the leader.
+const MOVED_LEADER_ONE_IN: u32 = 13;
 /// The TTL of a prober's lease, in seconds.
 const PROBE_TTL: u32 = 5;
 
@@ -188,6 +190,9 @@ impl Knowledge {
 }
 
 impl ClientNode {
+    /// The timer that ends a pause between two operations.
+    pub(crate) const NEXT: TimerId = TimerId(0);
+
     /// The client of this index: first the schedule's, then a prober for each member and
     /// spare.
     pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> ClientNode {
@@ -278,6 +283,17 @@ impl ClientNode {
 
     fn invoke(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let Some(planned) = self.planned().map(|planned| planned.member) else { return };
+        let planned = match run.held {
+            Some(held) if planned == PlannedOperation::HELD => held,
+            None if planned == PlannedOperation::HELD => {
+                // The next hold fires the timer early.
+                let left =
+                    self.schedule.phases.heal_at.saturating_sub(io.now().since(LocalTime::EPOCH));
+                return (left > Nanos::ZERO).then(|| io.set_timer(NEXT, left)).unwrap_or_default();
+            }
+            Some(held) if io.stream("aim").below(2) == 0 => held,
+            _ => planned,
+        };
         let is_prober = matches!(self.plan, Plan::Probe(..));
         // A prober's member may never answer its reads, and others rely on it to clear alarms.
         let recovery =
@@ -296,7 +312,7 @@ impl ClientNode {
             run.counts.invoked += 1;
             return self.session.begin(member, login, None, run.recorder, io);
         }
-        if !ends_alarm && self.send_unrecorded(io) {
+        if !ends_alarm && self.send_unrecorded(planned, run.held, io) {
             return self.proceed(Attempt::Answered, run, io);
         }
         self.is_recovering = ends_alarm;
@@ -318,16 +334,19 @@ impl ClientNode {
     }
 
     /// Sends the planned request without waiting for an answer, if only the model judges it.
-    fn send_unrecorded(&mut self, io: &mut Io<'_>) -> bool {
+    fn send_unrecorded(&mut self, member: NodeId, held: Option<NodeId>, io: &mut Io<'_>) -> bool {
         let Some(planned) = self.planned().filter(|_| self.forced_reads == 0) else { return false };
         let Action::Anything(key, Key::ANY, value, number) = planned.action else { return false };
         let mut any = AnyRequest::new(key, value.bytes(), number, &self.knowledge);
         if any.is_recorded {
             return false;
         }
-        let (request, credential) = any.draw(self.session.login.token.as_deref());
+        let (mut request, credential) = any.draw(self.session.login.token.as_deref());
+        if let Some(held) = held.filter(|_| number % MOVED_LEADER_ONE_IN == 0) {
+            request = Request::TransferLeadership(to_raft_id(held));
+        }
         let (id, request) = (self.session.next, Box::new(request));
-        io.send(planned.member, Message::Request { id, credential, request });
+        io.send(member, Message::Request { id, credential, request });
         self.session.next += 1;
         true
     }

@@ -5,8 +5,10 @@ use crate::etcd_model::validation::MAX_OPERATIONS;
 use crate::generate::membership::Churn;
 use crate::generate::{Draw, whole_micros};
 use crate::nodes::MAX_REQUEST_BYTES;
-use crate::scenario::{ActionKind, Spec};
-use crate::schedule::{Action, ClientPlan, Keeps, Key, PlannedOperation, Value};
+use crate::scenario::{ActionKind, Spec, Within};
+use crate::schedule::{
+    Action, ClientPlan, Keeps, Key, Lease, LeaseAction, PlannedOperation, Value,
+};
 
 /// Each client has its own block of values, so a value is unique and identifies its writer.
 const VALUES_PER_CLIENT: u32 = 10_000;
@@ -24,6 +26,16 @@ const NON_MEMBER_ONE_IN: u64 = 12;
 /// The shares of plain reads that become requests of any kind: one is drawn for each run. Those
 /// requests fill the log, which must stay idle in other runs.
 const ANY_REQUEST_SHARES: [u32; 3] = [0, 150_000, 400_000];
+/// The length of an aimed client's plan, and its pauses.
+const AIMED_OPERATIONS: usize = 90;
+const AIMED_THINK: Within<Nanos> = Within::new(Nanos::from_micros(500), Nanos::from_millis(60));
+/// Aimed clients share a few ids of leases, so that their requests meet.
+const FIRST_SHARED_LEASE: u32 = 999_000;
+const SHARED_LEASES: u64 = 2;
+/// With more keys than other clients have, long work takes more steps, and records grow old.
+const AIMED_KEYS: Within<u32> = Within::new(4, 64);
+/// `anything` stands for many kinds.
+const ANYTHING_WEIGHT: u64 = 8;
 
 pub(super) fn draw(
     spec: &Spec,
@@ -35,6 +47,50 @@ pub(super) fn draw(
     let keys = spec.workload.keys.draw(&mut draw.stream("keys", 0, 0));
     let targets = Targets { churn, nodes };
     (0..clients).map(|client| plan(spec, draw, targets, client, keys)).collect()
+}
+
+/// Draws a client that works while states are held open. It sends all of the scenario's kinds of
+/// requests about equally often, and compacts up to the present.
+pub(super) fn aimed(
+    spec: &Spec,
+    draw: Draw,
+    (nodes, has_leases): (u32, bool),
+    client: u32,
+) -> ClientPlan {
+    let keys = spec.workload.keys.draw(&mut draw.stream("keys", 0, 0));
+    let keys = keys.max(AIMED_KEYS.draw_magnitude(&mut draw.stream("aimed-keys", 0, 0)));
+    let weight = |(kind, weight, _)| match kind {
+        ActionKind::PutTooLarge | ActionKind::TxnTooLong => (kind, 0),
+        ActionKind::Put | ActionKind::DeleteRange => (kind, u64::from(weight > 0) * 3),
+        ActionKind::Anything => (kind, u64::from(weight > 0) * ANYTHING_WEIGHT),
+        _ => (kind, u64::from(weight > 0 || kind == ActionKind::Get)),
+    };
+    let weights = Vec::from_iter(spec.workload.weights.all().into_iter().map(weight));
+    let stream = &mut draw.stream("aimed", u64::from(client), 0);
+    let operation = |position| {
+        let value = Value { number: value(client, position), zeros: zeros(stream) };
+        let action = match action(&weights, keys, value, stream) {
+            _ if has_leases && stream.below(3) == 0 => {
+                let lease = Lease(FIRST_SHARED_LEASE + stream.below(SHARED_LEASES) as u32);
+                Action::Lease(match stream.below(8) {
+                    0 | 1 => LeaseAction::Grant(lease, 1 + stream.below(3) as u32),
+                    2 | 3 => LeaseAction::Put(Key(stream.below(keys.into()) as u32), value, lease),
+                    4 | 5 => LeaseAction::KeepAlive(lease),
+                    6 => LeaseAction::Keys(lease),
+                    _ => LeaseAction::Revoke(lease),
+                })
+            }
+            Action::Compact(kept) => Action::Compact(kept % 4),
+            Action::Anything(key, _, value, number) if stream.below(4) > 0 => {
+                Action::Anything(key, Key::ANY, value, number)
+            }
+            action => action,
+        };
+        let other = NodeId(stream.below(u64::from(nodes)) as u32);
+        let member = if stream.below(4) > 0 { PlannedOperation::HELD } else { other };
+        PlannedOperation { think: whole_micros(AIMED_THINK.draw_magnitude(stream)), member, action }
+    };
+    ClientPlan { user: None, operations: (0..AIMED_OPERATIONS).map(operation).collect() }
 }
 
 /// Turns some reads into any request from any user, in scenarios that use `anything`.

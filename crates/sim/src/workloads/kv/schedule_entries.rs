@@ -123,6 +123,23 @@ named_enum! {
     }
 }
 
+impl ClientPlan {
+    /// Whether the client works only while a member's state is held open.
+    pub(crate) fn is_aimed(&self) -> bool {
+        self.operations.iter().any(PlannedOperation::is_aimed)
+    }
+}
+
+impl PlannedOperation {
+    /// In place of a member, written `held`: the client waits until a member's state is held open,
+    /// and asks that member.
+    pub const HELD: NodeId = NodeId(u32::MAX);
+
+    pub(crate) fn is_aimed(&self) -> bool {
+        self.member == PlannedOperation::HELD
+    }
+}
+
 impl Action {
     /// An action that reads the same keys and changes nothing.
     #[must_use]
@@ -279,7 +296,8 @@ action_syntax! {
 
 impl fmt::Display for PlannedOperation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}us {} {}", self.think.as_nanos() / 1_000, self.member, self.action)
+        let member = if self.is_aimed() { "held".to_owned() } else { self.member.to_string() };
+        write!(f, "{}us {member} {}", self.think.as_nanos() / 1_000, self.action)
     }
 }
 
@@ -297,7 +315,8 @@ impl FromStr for PlannedOperation {
             .and_then(number::<u32>)
             .ok_or_else(|| error("its first word is a time like 1500us"))?;
         let member =
-            NodeId::parse(member).ok_or_else(|| error("its second word is a member like n2"))?;
+            NodeId::parse(member).or((*member == "held").then_some(PlannedOperation::HELD));
+        let member = member.ok_or_else(|| error("its second word is a member like n2"))?;
         let action = parse_action(&words[2..]).ok_or_else(|| {
             error(
                 "the action is unknown, or its arguments are not keys (k1), values (v1; \

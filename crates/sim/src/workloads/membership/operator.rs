@@ -26,7 +26,7 @@ use crate::nodes::message::{Io, Message};
 use crate::nodes::{to_node, to_raft_id, world_time};
 use crate::schedule::{MemberChange, OperatorAction, PlannedChange, ROOT, Schedule};
 
-const NEXT: TimerId = TimerId(0);
+const NEXT: TimerId = OperatorNode::NEXT;
 const TIMEOUT: TimerId = TimerId(1);
 
 /// How long the operator waits before it retries.
@@ -77,6 +77,8 @@ pub(crate) struct OperatorContext<'a> {
     /// Whether a member stays down, at least for now.
     pub(crate) stays_down: &'a dyn Fn(NodeId) -> bool,
     pub(crate) recorder: &'a mut Recorder,
+    /// The member whose state is held open.
+    pub(crate) held: Option<NodeId>,
 }
 
 /// The next step for the present operation.
@@ -95,6 +97,9 @@ struct ExpectedChange {
 }
 
 impl OperatorNode {
+    /// The timer at which the operator goes on.
+    pub(crate) const NEXT: TimerId = TimerId(0);
+
     pub(crate) fn boot(schedule: &Arc<Schedule>, io: &mut Io<'_>) -> OperatorNode {
         io.set_timer(NEXT, Nanos::ZERO);
         OperatorNode {
@@ -181,8 +186,11 @@ impl OperatorNode {
         loop {
             let Some(planned) = self.present().cloned() else { return };
             let begins = LocalTime::EPOCH + planned.not_before;
-            if begins > io.now() {
-                return io.set_timer(NEXT, begins.since(io.now()));
+            if begins > io.now() && self.attempts == 0 {
+                match run.held.filter(|_| io.stream("aim").below(2) == 0) {
+                    Some(held) => self.target = held,
+                    None => return io.set_timer(NEXT, begins.since(io.now())),
+                }
             }
             if self.has_happened(run.committed) {
                 self.finish(run, io);

@@ -23,7 +23,7 @@ use crate::schedule::{PlannedWatch, Schedule, WatchStart, WatcherPlan};
 const CONNECT: TimerId = TimerId(0);
 const CHECK_CONNECTION: TimerId = TimerId(1);
 const READ: TimerId = TimerId(2);
-const LEAVE: TimerId = TimerId(3);
+const LEAVE: TimerId = WatcherNode::LEAVE;
 const TIMEOUT: TimerId = TimerId(4);
 
 /// How long a watcher waits before it tries another member.
@@ -116,6 +116,9 @@ impl WatchState {
 }
 
 impl WatcherNode {
+    /// The timer at which the watcher goes on at another member.
+    pub(crate) const LEAVE: TimerId = TimerId(3);
+
     pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> WatcherNode {
         let plan = &schedule.watchers[index];
         let requests_progress = requests_progress(plan, index);
@@ -208,7 +211,8 @@ impl WatcherNode {
     fn connect(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let (first, credit, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
         let next = run.members[(first + self.connections) as usize % run.members.len()];
-        let member = self.session.login.next_member(next, run.phase.is_healed());
+        let member =
+            self.session.login.next_member(run.held.unwrap_or(next), run.phase.is_healed());
         self.connections += 1;
         self.connection = Some(OpenStream {
             stream: ClientStream::open(member, self.connections),

@@ -44,7 +44,8 @@ fn watch(keys: u32, stream: &mut Stream) -> PlannedWatch {
     let first = Key(stream.below(u64::from(keys)) as u32);
     let apart = 1 + stream.below(u64::from(keys) - 1) as u32;
     let other = Key((first.0 + apart) % keys);
-    let keys = match stream.below(4) {
+    let keys = match stream.below(5) {
+        4 => WatchedKeys::Range(first, first),
         0 => WatchedKeys::One(first),
         // The store compares bytes: k10 comes before k2.
         1 if first.to_string() < other.to_string() => WatchedKeys::Range(first, other),

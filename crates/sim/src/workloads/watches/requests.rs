@@ -11,6 +11,7 @@ use crate::schedule::WatchedKeys;
 pub(crate) fn key_range(keys: WatchedKeys) -> (Bytes, Bytes) {
     match keys {
         WatchedKeys::One(key) => (key.bytes(), Bytes::new()),
+        WatchedKeys::Range(from, to) if from == to => (from.bytes(), Bytes::from_static(&[0])),
         WatchedKeys::Range(from, to) => (from.bytes(), to.bytes()),
         WatchedKeys::All => (Bytes::from_static(FIRST_KEY), Bytes::from_static(END_KEY)),
     }

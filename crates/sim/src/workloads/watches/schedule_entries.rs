@@ -64,7 +64,7 @@ pub struct PlannedWatch {
 pub enum WatchedKeys {
     /// One key.
     One(Key),
-    /// The half-open range between the keys.
+    /// The half-open range between the keys; all keys from the first on if the two are equal.
     Range(Key, Key),
     /// All keys of the workload.
     All,

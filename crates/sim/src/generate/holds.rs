@@ -1,0 +1,117 @@
+//! Draws the [holds](crate::nodes::held_states) of a run, and the requests and faults that are
+//! aimed at them.
+
+use quorate_member::Member;
+
+use super::{Draw, kv};
+use crate::engine::{Fault, FileKind, Nanos, NodeId, ScheduledFault, Stream, Trigger, WorldTime};
+use crate::nodes::held_states::{HELD, WORK, ending_input};
+use crate::scenario::{Spec, Within};
+use crate::schedule::Schedule;
+
+/// A run has up to so many holds for each state. Most states come only in some runs.
+const MAX_HOLDS: u64 = 2;
+/// These come in every run, and would otherwise take up most of the held time.
+const COMMON_STATES: [&str; 7] = [
+    "log-writing",
+    "read-unconfirmed",
+    "write-forwarded",
+    "pre-candidate",
+    "candidate",
+    "first-start",
+    "catching-up",
+];
+const COMMON_STATE_SHARE: u32 = 250_000;
+/// Any member may do this work when a request meets it, so some runs slow it down at all members
+/// for as long as faults strike.
+const SLOWED_STATES: [&str; 4] = ["long-write", "long-read", "snapshot-loading", "watch-behind"];
+const SLOWED_SHARE: u32 = 600_000;
+/// The share of the holds of messages that lose them, so that the member has to ask again.
+const LOSING_SHARE: u32 = 300_000;
+/// A hold lasts for so many tenths of an election timeout.
+const HOLD_TENTHS: Within<u32> = Within::new(2, 40);
+const AIMED_CLIENTS: u32 = 3;
+const MAX_AIMED_FAULTS: u64 = 4;
+/// The steps of held members that an aimed fault lets pass.
+const AIMED_FAULT_STEPS: Within<u32> = Within::new(1, 60);
+/// Where stores rot, a held member's does so in bursts of so many faults.
+const ROT_BURST: Within<u32> = Within::new(3, 12);
+const MAX_ROT_BURSTS: u64 = 3;
+/// A member waits for four election timeouts before it gives a repair up.
+const REPAIR_FACTOR: u64 = 4;
+
+pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &mut Schedule) {
+    let stream = &mut draw.stream("holds", 0, 0);
+    if !spec.holds.as_ref().is_some_and(|holds| stream.chance(holds.share.0)) {
+        return;
+    }
+    let (nodes, span) = (schedule.cluster.member_nodes(), schedule.phases.heal_at.as_nanos());
+    // A fault that waits from the beginning also finds a state that comes only once.
+    let waiting = |moment: &str, times, fault, stream: &mut Stream| {
+        let at = WorldTime::from_nanos(stream.below(span + 1).saturating_sub(span / 4));
+        ScheduledFault { at, on: Some(Trigger { moment: moment.to_owned(), times }), fault }
+    };
+    // The bounds on clocks and on the delays of links are sums for each node, so those stay put.
+    let may_be_aimed = |fault: &&Fault| {
+        let is_summed = matches!(
+            fault,
+            Fault::ClockJump { .. } | Fault::ClockDrift { .. } | Fault::SlowLink { .. }
+        );
+        !is_summed && fault.nodes().first().is_some_and(|node| node.0 < nodes)
+    };
+    let faults = schedule.faults.iter().map(|it| &it.fault);
+    let faults = Vec::from_iter(faults.filter(may_be_aimed).cloned());
+    for _ in 0..stream.below(MAX_AIMED_FAULTS + 1).min(faults.len() as u64) {
+        let (fault, times) =
+            (stream.pick(&faults).clone(), AIMED_FAULT_STEPS.draw_magnitude(stream));
+        schedule.faults.push(waiting(HELD, times, fault, stream));
+    }
+    // Single flips mostly hit bytes that nobody reads before the scrubber has had them repaired.
+    let rots = |fault: &&Fault| matches!(fault, Fault::BitRot { files: FileKind::Store, .. });
+    if let Some(rot) = faults.iter().find(rots) {
+        for _ in 0..=stream.below(MAX_ROT_BURSTS) {
+            let burst =
+                waiting(HELD, AIMED_FAULT_STEPS.draw_magnitude(stream), rot.clone(), stream);
+            schedule.faults.extend(vec![burst; ROT_BURST.draw(stream) as usize]);
+        }
+    }
+    for (state, number) in Member::TRANSIENT_STATES.iter().zip(0..) {
+        let stream = &mut draw.stream("holds", 1, number);
+        let count = match COMMON_STATES.contains(state) {
+            true => u64::from(stream.chance(COMMON_STATE_SHARE)),
+            false if *state == "store-damaged" => MAX_HOLDS,
+            false => stream.below(MAX_HOLDS + 1),
+        };
+        if SLOWED_STATES.contains(state) && stream.chance(SLOWED_SHARE) {
+            let (to, lasts) = ((0..nodes).map(NodeId).collect(), schedule.phases.heal_at);
+            let slow = Fault::Intercept { messages: WORK.to_owned(), to, holds: true, lasts };
+            schedule
+                .faults
+                .push(ScheduledFault { at: WorldTime::ZERO, ..waiting(state, 1, slow, stream) });
+            continue;
+        }
+        for _ in 0..count {
+            let (hold, times) = (hold(state, schedule, stream), stream.below(4).max(1) as u32);
+            schedule.faults.push(waiting(state, times, hold, stream));
+        }
+    }
+    schedule.faults.sort_by_key(|fault| fault.at);
+    let first = schedule.clients.len() as u32;
+    let has_leases =
+        spec.holders.is_some() && schedule.drift_bound().is_some() && stream.below(3) > 0;
+    schedule.clients.extend(
+        (first..first + AIMED_CLIENTS).map(|it| kv::aimed(spec, draw, (nodes, has_leases), it)),
+    );
+}
+
+fn hold(state: &str, Schedule { cluster, .. }: &Schedule, stream: &mut Stream) -> Fault {
+    let messages = ending_input(state).to_owned();
+    let factor = if state == "store-damaged" { REPAIR_FACTOR } else { 1 };
+    let tenth = Nanos::from_nanos(cluster.election_timeout.as_nanos() / 10) * factor;
+    let lasts = tenth * u64::from(HOLD_TENTHS.draw_magnitude(stream));
+    // These states end by a message to another member.
+    let is_sent = matches!(state, "transferring" | "over-quota");
+    let to = (0..if is_sent { cluster.member_nodes() } else { 1 }).map(NodeId).collect();
+    let is_lost = ![WORK, Fault::DISK_BATCH].contains(&&*messages) && stream.chance(LOSING_SHARE);
+    Fault::Intercept { messages, to, holds: !is_lost, lasts }
+}

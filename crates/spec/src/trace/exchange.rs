@@ -24,11 +24,14 @@ pub(super) struct Exchange {
     pre_votes: BTreeSet<(u64, ServerId)>,
     /// Its log's end when it last stood, and whether a leader had asked it to.
     candidacy: (End, bool),
+    /// Its log's ends before it sent a message of its term. Until then messages wait for the disk.
+    early_ends: BTreeSet<End>,
     /// Its commit index and its log's length before the event.
     before: (u64, u64),
     /// As a leader: its last round before the event, and its last round so far.
     rounds: (u64, u64),
-    /// As a leader: the entries that each follower needs no more. `None` once it has lost some.
+    /// As a leader: each follower's latest acknowledgement; `None` once it has lost entries. The
+    /// highest would be wrong, since a leader forgets that of a follower that leaves and returns.
     acknowledged: BTreeMap<ServerId, Option<u64>>,
 }
 
@@ -77,11 +80,14 @@ impl Server {
         after: &ServerState,
         group: &dyn Group,
     ) -> Result<(), Divergence> {
+        let early_end = (!self.has_announced(self.state.term)).then(|| self.end());
         let exchange = &mut self.exchange;
+        exchange.early_ends.extend(early_end);
         exchange.before = (self.state.commit, self.log.len() as u64);
         if after.term != self.state.term {
             exchange.rounds.1 = 0;
             exchange.acknowledged.clear();
+            exchange.early_ends.clear();
         }
         exchange.rounds.0 = exchange.rounds.1;
         if let Some(received) = received {
@@ -144,14 +150,14 @@ impl Server {
     pub(super) fn check_fields(
         &mut self,
         id: ServerId,
-        (to, message @ Message { term, body }, detail): Sent<'_>,
+        (to, Message { term, body }, detail): Sent<'_>,
         may_have_lost: bool,
     ) -> Result<(), Divergence> {
         let allowed = match Reply::of(body, detail) {
             Some(reply) => self.check_reply(to, *term, reply, may_have_lost),
             // The message has waited for the disk, and the state has moved on.
             None if *term < self.state.term => Ok(()),
-            None => self.check_request(to, message, detail),
+            None => self.check_request(to, body, detail),
         };
         allowed.or_else(|allowed| {
             let fields = match (body, detail) {
@@ -195,12 +201,7 @@ impl Server {
     }
 
     /// The error says what is allowed.
-    fn check_request(
-        &mut self,
-        to: ServerId,
-        Message { term, body }: &Message,
-        detail: Detail,
-    ) -> Result<(), String> {
+    fn check_request(&mut self, to: ServerId, body: &Body, detail: Detail) -> Result<(), String> {
         let require =
             |holds: bool, allowed: &dyn Fn() -> String| holds.then_some(()).ok_or_else(allowed);
         let (own, own_end, matched) = (self.state.commit, self.end(), self.matched(to));
@@ -220,11 +221,9 @@ impl Server {
                     format!("its log's end {}, {how} a transfer", candidacy.0)
                 })
             }
-            // Only the first messages of a term wait for the disk.
             (_, Detail::PreVote(end)) => {
-                require(end == own_end || !self.has_announced(*term), &|| {
-                    format!("its log's end {own_end}")
-                })
+                let is_own = end == own_end || self.exchange.early_ends.contains(&end);
+                require(is_own, &|| format!("its log's end {own_end}"))
             }
             (Body::Append { previous, commit, .. }, _) => {
                 let known = self.exchange.acknowledged.get(&to).copied().flatten().unwrap_or(0);
@@ -263,7 +262,7 @@ impl Exchange {
             _ if is_stale => {}
             (Body::Accepted { matched }, _) => {
                 let known = self.acknowledged.entry(from).or_insert(Some(0));
-                *known = known.map(|known| known.max(*matched));
+                *known = known.and(Some(*matched));
             }
             // The follower may have left, and have come back with an empty disk.
             (_, Detail::Rejected { .. }) => {

@@ -186,3 +186,94 @@ fn damage_may_bring_a_truncated_log_back() {
     step(&mut run, 1, &heartbeat, &ServerState { end: end(2, 2), ..new }, &[])
         .expect("it keeps that");
 }
+
+type Said = (u64, Body, Detail);
+
+/// A step of n0 or n1 in detail, whose messages come from the other and go to it.
+fn exchange(
+    run: &mut Run,
+    id: ServerId,
+    got: Option<Said>,
+    after: &ServerState,
+    sent: Option<Said>,
+) -> Result<(), Divergence> {
+    let group = Voters { voters: vec![0, 1, 2], outgoing: Vec::new() };
+    let (event, detail) = got.map_or((Event::Other, Detail::None), |(term, body, detail)| {
+        (receive(1 - id, term, body), detail)
+    });
+    let (sent, details): (Vec<_>, Vec<_>) = sent
+        .into_iter()
+        .map(|(term, body, detail)| ((1 - id, message(term, body)), detail))
+        .unzip();
+    run.step_in_detail(id, &event, Some((after, &group)), &sent, Some((detail, &details)))
+}
+
+#[test]
+fn a_reply_has_the_fields_that_its_request_calls_for() {
+    let heartbeat = |term| (term, Body::Heartbeat { commit: 0 }, Detail::Round(7));
+    let append =
+        |previous| (2, Body::Append { previous, terms: Vec::new(), commit: 1 }, Detail::None);
+    let (other, accepted) =
+        (|detail| (Body::Other, detail), |matched| (Body::Accepted { matched }, Detail::None));
+    let rejected = |hint| other(Detail::Rejected { previous: 2, hint });
+    let pre_vote = |granted| other(Detail::PreVoteReply { campaign: 3, granted });
+    for (request, right, wrong) in [
+        (heartbeat(2), other(Detail::Confirms(7)), other(Detail::Confirms(8))),
+        (heartbeat(1), other(Detail::Confirms(0)), other(Detail::Confirms(7))),
+        (append(end(1, 1)), accepted(1), accepted(0)),
+        (append(end(2, 2)), rejected(end(1, 1)), rejected(end(0, 0))),
+        (append(end(2, 2)), rejected(end(1, 1)), other(Detail::Lost { committed: 1 })),
+        ((2, Body::Other, Detail::PreVote(end(0, 0))), pre_vote(false), pre_vote(true)),
+    ] {
+        let reply = |(body, detail)| {
+            let after = follower(2, Some(0), end(1, 1), 1);
+            exchange(&mut led(), 1, Some(request.clone()), &after, Some((2, body, detail)))
+        };
+        assert_eq!(reply(right), Ok(()));
+        assert!(
+            reply(wrong).unwrap_err().allowed.contains("a reply that a request"),
+            "{request:?}"
+        );
+    }
+}
+
+#[test]
+fn a_leader_claims_no_more_than_its_follower_has_acknowledged() {
+    for (body, detail) in
+        [(Body::Commit { commit: 1 }, Detail::None), (Body::Other, Detail::TimeoutNow)]
+    {
+        let (sent, accepted) =
+            (Some((2, body, detail)), (2, Body::Accepted { matched: 2 }, Detail::None));
+        assert!(exchange(&mut led(), 0, None, &leader(1), sent.clone()).is_err());
+        assert_eq!(exchange(&mut led(), 0, Some(accepted), &leader(2), sent), Ok(()));
+    }
+}
+
+#[test]
+fn a_server_stands_after_pre_votes_or_a_handover_and_says_which() {
+    let candidate = ServerState { role: Role::Candidate, ..follower(3, Some(1), end(1, 1), 1) };
+    let stands = |got, detail| {
+        let asks = (3, Body::RequestVote { end: end(1, 1) }, detail);
+        exchange(&mut led(), 1, Some((2, Body::Other, got)), &candidate, Some(asks)).is_ok()
+    };
+    let pre_vote = |granted| Detail::PreVoteReply { campaign: 3, granted };
+    assert!(stands(pre_vote(true), Detail::None) && stands(Detail::TimeoutNow, Detail::Transfer));
+    assert!(!stands(pre_vote(false), Detail::None) && !stands(pre_vote(true), Detail::Transfer));
+}
+
+#[test]
+fn a_server_that_has_lost_acknowledged_entries_does_not_vote() {
+    for (kept, may_vote) in [(end(2, 2), true), (end(1, 1), false)] {
+        let mut run = led();
+        let (append, accepted) = (entries(&[2], 1), Body::Accepted { matched: 2 });
+        let [append, accepted] = [append, accepted].map(|body| Some((2, body, Detail::None)));
+        exchange(&mut run, 1, append, &follower(2, Some(0), end(2, 2), 1), accepted).unwrap();
+        run.step(1, &Event::Damage, None, &[]).unwrap();
+        step(&mut run, 1, &Event::Start, &follower(2, Some(0), kept, 1), &[]).unwrap();
+        let asks = (3, Body::RequestVote { end: end(2, 2) }, Detail::None);
+        assert_eq!(
+            exchange(&mut run, 1, Some(asks), &follower(3, Some(0), kept, 1), None).is_ok(),
+            may_vote
+        );
+    }
+}

@@ -2,6 +2,7 @@
 
 mod disk_faults;
 mod fault_triggers;
+mod holds;
 mod leases;
 mod membership_changes;
 

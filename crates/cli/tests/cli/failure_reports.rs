@@ -67,10 +67,10 @@ fn signal_after(command: &mut Command, words: &str, signal: &str) -> Run {
 
 fn failing_seed(cluster: &str) -> Option<String> {
     let folder = folder_with(cluster)?;
-    let search = "run cluster.toml --from 1 --max-failures 1 --no-shrink --format json";
-    Some(
-        run_in(&folder, search).expect_code(1).json_lines()[0]["seed"].to_string().replace('"', ""),
-    )
+    let fails = |seed: &u64| {
+        run_in(&folder, &format!("run cluster.toml --seed {seed} --no-shrink")).code == 1
+    };
+    Some((1..100).find(fails).expect("a seed fails").to_string())
 }
 
 /// A run that passes gets to a check which only a cancellation ends.

@@ -77,7 +77,7 @@ fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
 }
 
 #[test]
-fn shards_of_our_own_server_merge_into_the_whole_campaign() {
+fn shards_of_our_own_server_merge_into_the_sum_of_their_runs() {
     let cluster = "length = '500ms'\nsettle = '500ms'\n[nodes]\nready = '^ready'\n\
         command = '{quorate} serve --data-dir {data} --listen-client-urls http://{address}:2379 \
         --advertise-client-urls http://{address}:2379'\n[clients]\nmodel = 'etcd'\ncount = 2\n\
@@ -86,13 +86,12 @@ fn shards_of_our_own_server_merge_into_the_whole_campaign() {
     let summary = |args: &str| {
         let run = run_in(&folder, &format!("run {args} --format json")).expect_code(0);
         let summary = run.json_lines().pop().expect("a summary");
-        [summary["seeds"].clone(), summary["events"].clone(), summary["operations"].clone()]
+        ["seeds", "events", "operations"].map(|name| summary[name].as_u64().expect("a count"))
     };
-    let whole = summary("cluster.toml --from 1 --seeds 2 --jobs 2 --out whole");
-    assert!(whole.iter().all(|count| !count.is_null()), "{whole:?}");
-    summary("cluster.toml --from 1 --seeds 2 --shard 1/2 --out a");
-    summary("cluster.toml --from 1 --seeds 2 --shard 2/2 --out b");
-    assert_eq!(summary("--merge a b"), whole);
+    let one = summary("cluster.toml --from 1 --seeds 2 --shard 1/2 --out a");
+    let other = summary("cluster.toml --from 1 --seeds 2 --shard 2/2 --out b");
+    assert_eq!(other, summary("cluster.toml --seed 2"));
+    assert_eq!(summary("--merge a b"), [0, 1, 2].map(|at| one[at] + other[at]));
 }
 
 /// Each run declares two marks, and reaches the one that `{seed}` chooses. None reaches the third.

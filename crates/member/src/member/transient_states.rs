@@ -53,7 +53,7 @@ states! { |it, view, leads|
     "read-unconfirmed": view.pending_reads > 0,
     "write-forwarded": !leads && it.proposals() > 0,
     "lease-query-forwarded": it.leases.waiting() > 0,
-    "lease-ending": leads && it.has_uncommitted(REVOKE_TAG),
+    "lease-revoking": leads && it.has_uncommitted(REVOKE_TAG),
     "lease-checkpointing": leads && it.has_uncommitted(CHECKPOINT_TAG),
     "first-start": view.log.last_index() <= LogIndex(1),
     "catching-up": !it.is_caught_up(),

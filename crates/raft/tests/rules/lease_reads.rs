@@ -67,7 +67,7 @@ fn a_round_of_an_earlier_term_gives_no_lease() {
 #[test]
 fn the_last_voter_waits_after_a_start_while_a_leaving_leader_may_hold_a_lease() {
     for options in [leases(), Options::default()] {
-        let mut group = Group::founded_with_leader(2, 0, options);
+        let mut group = Group::founded_with_leader(2, 0, options.clone());
         assert!(!group.raft(N2).may_stand_at_start());
         let changes = vec![Change::Remove(N1)];
         group.change(N1, MembershipChange { changes, transition: Transition::Auto });

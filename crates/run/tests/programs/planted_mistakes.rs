@@ -7,7 +7,7 @@ use std::sync::Arc;
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::{FailureKind, RunOptions, Schedule as _, Subject as _, shrink};
-use quorate_run::{Cluster, Plan};
+use quorate_run::Cluster;
 
 use crate::{assert_replays_from_its_file, cluster, run, test, tests};
 

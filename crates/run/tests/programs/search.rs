@@ -8,8 +8,8 @@ use std::sync::{Arc, LazyLock};
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::{
-    Batch, CHECKPOINT_DIFFERED, CampaignOptions, Failed, Found, Report, RunOptions, Schedule as _,
-    Search, Searches, Shard, Subject as _, shrink, try_search,
+    Batch, CHECKPOINT_DIFFERED, CampaignOptions, Failed, Found, Report, Schedule as _, Search,
+    Searches, Shard, Subject as _, shrink, try_search,
 };
 use quorate_run::{Cluster, Plan};
 

@@ -1,13 +1,11 @@
-//! Draws the [holds](crate::nodes::held_states) of a run, and the requests and faults that are
+//! Draws the [holds](crate::schedule::holds) of a run, and the requests and faults that are
 //! aimed at them.
-
-use quorate_member::Member;
 
 use super::{Draw, kv};
 use crate::engine::{Fault, FileKind, Nanos, NodeId, ScheduledFault, Stream, Trigger, WorldTime};
-use crate::nodes::held_states::{HELD, WORK, ending_input};
 use crate::scenario::{Spec, Within};
 use crate::schedule::Schedule;
+use crate::schedule::holds::{HELD, STATES, WORK, ending_input};
 
 /// A run has up to so many holds for each state. Most states come only in some runs.
 const MAX_HOLDS: u64 = 2;
@@ -23,13 +21,15 @@ const COMMON_STATES: [&str; 7] = [
 ];
 const COMMON_STATE_SHARE: u32 = 250_000;
 /// Any member may do this work when a request meets it, so some runs slow it down at all members
-/// for as long as faults strike.
+/// for half of the time of faults.
 const SLOWED_STATES: [&str; 4] = ["long-write", "long-read", "snapshot-loading", "watch-behind"];
 const SLOWED_SHARE: u32 = 600_000;
 /// The share of the holds of messages that lose them, so that the member has to ask again.
 const LOSING_SHARE: u32 = 300_000;
 /// A hold lasts for so many tenths of an election timeout.
 const HOLD_TENTHS: Within<u32> = Within::new(2, 40);
+/// It takes at most one part in this many of the time of faults, so that clients do not starve.
+const MAX_HOLD_SHARE: u64 = 8;
 const AIMED_CLIENTS: u32 = 3;
 const MAX_AIMED_FAULTS: u64 = 4;
 /// The steps of held members that an aimed fault lets pass.
@@ -46,11 +46,50 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &mut Schedule) {
         return;
     }
     let (nodes, span) = (schedule.cluster.member_nodes(), schedule.phases.heal_at.as_nanos());
-    // A fault that waits from the beginning also finds a state that comes only once.
-    let waiting = |moment: &str, times, fault, stream: &mut Stream| {
-        let at = WorldTime::from_nanos(stream.below(span + 1).saturating_sub(span / 4));
-        ScheduledFault { at, on: Some(Trigger { moment: moment.to_owned(), times }), fault }
-    };
+    aim_faults(schedule, stream);
+    for (state, number) in STATES.iter().zip(0..) {
+        let stream = &mut draw.stream("holds", 1, number);
+        let count = match COMMON_STATES.contains(state) {
+            true => u64::from(stream.chance(COMMON_STATE_SHARE)),
+            false if *state == "store-damaged" => MAX_HOLDS,
+            false => stream.below(MAX_HOLDS + 1),
+        };
+        if SLOWED_STATES.contains(state) && stream.chance(SLOWED_SHARE) {
+            let (to, lasts) = ((0..nodes).map(NodeId).collect(), Nanos::from_nanos(span / 2));
+            let slow = Fault::Intercept { messages: WORK.to_owned(), to, holds: true, lasts };
+            schedule.faults.push(waiting(state, 1, slow, span, stream));
+            continue;
+        }
+        for _ in 0..count {
+            let (hold, times) = (hold(state, schedule, stream), stream.below(4).max(1) as u32);
+            schedule.faults.push(waiting(state, times, hold, span, stream));
+        }
+    }
+    schedule.faults.sort_by_key(|fault| fault.at);
+    let first = schedule.clients.len() as u32;
+    let has_leases =
+        spec.holders.is_some() && schedule.drift_bound().is_some() && stream.below(3) > 0;
+    schedule.clients.extend(
+        (first..first + AIMED_CLIENTS).map(|it| kv::aimed(spec, draw, (nodes, has_leases), it)),
+    );
+}
+
+fn hold(state: &str, Schedule { cluster, phases, .. }: &Schedule, stream: &mut Stream) -> Fault {
+    let messages = ending_input(state).to_owned();
+    let factor = if state == "store-damaged" { REPAIR_FACTOR } else { 1 };
+    let lasts =
+        cluster.election_timeout.as_nanos() / 10 * u64::from(HOLD_TENTHS.draw_magnitude(stream));
+    let lasts = Nanos::from_nanos(lasts.min(phases.heal_at.as_nanos() / MAX_HOLD_SHARE)) * factor;
+    // These states end by a message to another member.
+    let is_sent = matches!(state, "transferring" | "over-quota");
+    let to = (0..if is_sent { cluster.member_nodes() } else { 1 }).map(NodeId).collect();
+    let is_lost = ![WORK, Fault::DISK_BATCH].contains(&&*messages) && stream.chance(LOSING_SHARE);
+    Fault::Intercept { messages, to, holds: !is_lost, lasts }
+}
+
+/// Adds copies of the run's faults that strike a held member.
+fn aim_faults(schedule: &mut Schedule, stream: &mut Stream) {
+    let (nodes, span) = (schedule.cluster.member_nodes(), schedule.phases.heal_at.as_nanos());
     // The bounds on clocks and on the delays of links are sums for each node, so those stay put.
     let may_be_aimed = |fault: &&Fault| {
         let is_summed = matches!(
@@ -64,54 +103,28 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &mut Schedule) {
     for _ in 0..stream.below(MAX_AIMED_FAULTS + 1).min(faults.len() as u64) {
         let (fault, times) =
             (stream.pick(&faults).clone(), AIMED_FAULT_STEPS.draw_magnitude(stream));
-        schedule.faults.push(waiting(HELD, times, fault, stream));
+        schedule.faults.push(waiting(HELD, times, fault, span, stream));
     }
     // Single flips mostly hit bytes that nobody reads before the scrubber has had them repaired.
     let rots = |fault: &&Fault| matches!(fault, Fault::BitRot { files: FileKind::Store, .. });
     if let Some(rot) = faults.iter().find(rots) {
         for _ in 0..=stream.below(MAX_ROT_BURSTS) {
             let burst =
-                waiting(HELD, AIMED_FAULT_STEPS.draw_magnitude(stream), rot.clone(), stream);
+                waiting(HELD, AIMED_FAULT_STEPS.draw_magnitude(stream), rot.clone(), span, stream);
             schedule.faults.extend(vec![burst; ROT_BURST.draw(stream) as usize]);
         }
     }
-    for (state, number) in Member::TRANSIENT_STATES.iter().zip(0..) {
-        let stream = &mut draw.stream("holds", 1, number);
-        let count = match COMMON_STATES.contains(state) {
-            true => u64::from(stream.chance(COMMON_STATE_SHARE)),
-            false if *state == "store-damaged" => MAX_HOLDS,
-            false => stream.below(MAX_HOLDS + 1),
-        };
-        if SLOWED_STATES.contains(state) && stream.chance(SLOWED_SHARE) {
-            let (to, lasts) = ((0..nodes).map(NodeId).collect(), schedule.phases.heal_at);
-            let slow = Fault::Intercept { messages: WORK.to_owned(), to, holds: true, lasts };
-            schedule
-                .faults
-                .push(ScheduledFault { at: WorldTime::ZERO, ..waiting(state, 1, slow, stream) });
-            continue;
-        }
-        for _ in 0..count {
-            let (hold, times) = (hold(state, schedule, stream), stream.below(4).max(1) as u32);
-            schedule.faults.push(waiting(state, times, hold, stream));
-        }
-    }
-    schedule.faults.sort_by_key(|fault| fault.at);
-    let first = schedule.clients.len() as u32;
-    let has_leases =
-        spec.holders.is_some() && schedule.drift_bound().is_some() && stream.below(3) > 0;
-    schedule.clients.extend(
-        (first..first + AIMED_CLIENTS).map(|it| kv::aimed(spec, draw, (nodes, has_leases), it)),
-    );
 }
 
-fn hold(state: &str, Schedule { cluster, .. }: &Schedule, stream: &mut Stream) -> Fault {
-    let messages = ending_input(state).to_owned();
-    let factor = if state == "store-damaged" { REPAIR_FACTOR } else { 1 };
-    let tenth = Nanos::from_nanos(cluster.election_timeout.as_nanos() / 10) * factor;
-    let lasts = tenth * u64::from(HOLD_TENTHS.draw_magnitude(stream));
-    // These states end by a message to another member.
-    let is_sent = matches!(state, "transferring" | "over-quota");
-    let to = (0..if is_sent { cluster.member_nodes() } else { 1 }).map(NodeId).collect();
-    let is_lost = ![WORK, Fault::DISK_BATCH].contains(&&*messages) && stream.chance(LOSING_SHARE);
-    Fault::Intercept { messages, to, holds: !is_lost, lasts }
+/// A fault that waits for a moment, from a time within `span` on. Some wait from the beginning, and
+/// so also find a state that comes only once.
+fn waiting(
+    moment: &str,
+    times: u32,
+    fault: Fault,
+    span: u64,
+    stream: &mut Stream,
+) -> ScheduledFault {
+    let at = WorldTime::from_nanos(stream.below(span + 1).saturating_sub(span / 4));
+    ScheduledFault { at, on: Some(Trigger { moment: moment.to_owned(), times }), fault }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::engine::{Fault, ScheduledFault, WorldTime};
+use crate::schedule::Moment;
 use crate::schedule::{Action, ClientPlan, Key, ROOT, Value};
 
 fn scenario(text: &str) -> Scenario {
@@ -73,7 +74,7 @@ fn clients_have_operations_until_the_tail_ends() {
             // The administrator is done at some time. Holders of leases do nothing if the clocks
             // cannot be trusted.
             let is_root = |client: &&ClientPlan| client.user.as_deref() == Some(ROOT);
-            let is_idle = |client: &&ClientPlan| client.operations.is_empty();
+            let is_idle = |client: &&ClientPlan| client.operations.is_empty() || client.is_aimed();
             let busy =
                 schedule.clients.iter().filter(|client| !is_root(client) && !is_idle(client));
             let fewest = scenario.spec().cluster.clients.least.min(2) as usize;
@@ -112,7 +113,7 @@ fn every_action_kind_of_fault_and_shape_of_partition_is_drawn() {
     }
     // Clients have twenty-six kinds of actions, and an administrator has twelve.
     assert_eq!(actions.len(), 38, "{actions:?}");
-    assert_eq!(kinds.len(), 10, "{kinds:?}");
+    assert_eq!(kinds.len(), 11, "{kinds:?}");
     let disks = Scenario::find("disk-faults").expect("it is shipped");
     let kinds: BTreeSet<&str> = (0..60)
         .flat_map(|seed| generate(&disks, Seed(seed)).faults)
@@ -364,7 +365,10 @@ fn bit_rot_at_the_end_of_a_log_strikes_while_its_member_is_down() {
 fn some_runs_repeat_the_same_faults_at_one_member() {
     let swarm = Scenario::find("swarm").unwrap();
     let is_serial = |seed: &u64| {
-        let faults = generate(&swarm, Seed(*seed)).faults;
+        let mut faults = generate(&swarm, Seed(*seed)).faults;
+        faults.retain(|it| {
+            it.on.as_ref().is_none_or(|on| Moment::ALL.iter().any(|it| it.name() == on.moment))
+        });
         // The very same fault strikes the same member again.
         let again = |(at, one): (usize, &ScheduledFault)| {
             let others = faults[at + 1..].iter();

@@ -1,9 +1,8 @@
 //! Holds a member's [transient states](Member::TRANSIENT_STATES) open, and notes which inputs have
 //! met them.
 //!
-//! A state is a moment for which faults can wait. A *hold* is a [`Fault::Intercept`] that waits for
-//! a state, and holds back the input that would end it. Meanwhile clients aim their requests at the
-//! member, and each of its steps is the moment [`HELD`].
+//! Each state is a moment for which [holds](crate::schedule::holds) and other faults can wait.
+//! During a hold, clients aim their requests at the member, and its steps are the moment [`HELD`].
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -13,42 +12,16 @@ use quorate_member::{Member, Timer};
 use super::message::{Io, Message};
 use super::{MemberNode, from_timer_id};
 use crate::engine::quantity::Within;
-use crate::engine::{Cause, Fault, Input, Nanos};
+use crate::engine::{Cause, Input, Nanos};
 use crate::etcd_model::Kind;
 use crate::schedule::MessageKind;
+use crate::schedule::holds::{HELD, WORK, ending_input};
 
-/// The moment of each step of a member whose state is held open.
-pub(crate) const HELD: &str = "state-held";
-/// The kind of input that is a step of long work.
-pub(crate) const WORK: &str = "work-step";
 /// A held step of long work waits for so many of these pauses on average.
 const PAUSES_PER_STEP: u64 = 2;
-const PAUSE: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_millis(120));
+const PAUSE: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_millis(60));
 /// The beginning of the marks that name a state and an input.
 pub const PAIR_PREFIX: &str = "during:";
-
-/// The kind of input that ends a state.
-pub(crate) fn ending_input(state: &str) -> &'static str {
-    let message = match state {
-        "snapshot-writing" | "log-writing" | "vote-writing" => return Fault::DISK_BATCH,
-        "snapshot-sending" => MessageKind::Fetch,
-        "snapshot-fetching" => MessageKind::Chunk,
-        "pre-candidate" => MessageKind::PreVoteReply,
-        "candidate" => MessageKind::Vote,
-        "new-leader" | "change-uncommitted" | "joint" => MessageKind::AppendReply,
-        "lease-ending" | "lease-checkpointing" => MessageKind::AppendReply,
-        "transferring" => MessageKind::TimeoutNow,
-        "read-unconfirmed" => MessageKind::HeartbeatReply,
-        "write-forwarded" | "log-damaged" => MessageKind::Append,
-        "lease-query-forwarded" => MessageKind::LeaseAnswer,
-        "first-start" => MessageKind::Ask,
-        "catching-up" => MessageKind::ReadIndexReply,
-        "store-damaged" => MessageKind::Record,
-        "over-quota" => MessageKind::Propose,
-        _ => return WORK,
-    };
-    message.name()
-}
 
 fn names(mut states: u32) -> impl Iterator<Item = &'static str> {
     std::iter::from_fn(move || {

@@ -8,6 +8,7 @@
 mod buffer_sizes;
 mod cluster_config;
 mod fault_trigger;
+pub(crate) mod holds;
 mod hung_disk;
 mod message_kind;
 mod syntax;
@@ -35,12 +36,12 @@ use crate::engine::{
     DiskConfig, DriftPpm, Fault, Nanos, NetworkConfig, NodeId, ScheduledFault, SignedNanos,
     WorldTime,
 };
-use crate::nodes::held_states::{HELD, ending_input};
 
 pub use auth::{AuthAction, Keys, Permits, ROOT};
 use cluster_config::MAX_DRIFT_PPM;
 pub use cluster_config::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
 pub use fault_trigger::Moment;
+use holds::{HELD, STATES, held_input};
 pub(crate) use hung_disk::FORMAT_WITHOUT_HUNG_DISKS;
 pub use kv::{Action, ClientPlan, Keeps, Key, OperationError, PlannedOperation, Value};
 pub use leases::{Lease, LeaseAction};
@@ -116,13 +117,6 @@ pub struct Schedule {
 pub(crate) fn is_name(name: &str) -> bool {
     let strays = |letter: char| letter.is_control() || matches!(letter, '/' | '\\');
     !name.is_empty() && !name.starts_with('.') && !name.contains(strays)
-}
-
-const STATES: &[&str] = quorate_member::Member::TRANSIENT_STATES;
-
-/// The kind of input that ends the transient state for which a fault waits, if it waits for one.
-fn held_input(fault: &ScheduledFault) -> Option<&'static str> {
-    fault.on.as_ref().map(|it| &*it.moment).filter(|it| STATES.contains(it)).map(ending_input)
 }
 
 /// Checks that a fault's moment and its kind of messages exist.

@@ -1,14 +1,11 @@
 //! Invariant 20: While a leader's read lease is valid by its own clock, no other member leads in a
 //! later term, provided that clock drift is within the configured bound (dissertation 6.4.1).
 
-use std::sync::Arc;
-
 use quorate_raft::{Role, Term};
 
-use crate::etcd_model::Route;
 use crate::invariants::shadow_logs::Change;
 use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure, is_leader};
-use crate::nodes::{Activity, to_time};
+use crate::nodes::to_time;
 
 pub(crate) const NAME: &str = "LeaseExclusion";
 pub(crate) const STATEMENT: &str = "while a lease is valid, nobody leads in a later term";
@@ -25,8 +22,7 @@ impl Invariant for LeaseExclusion {
         self.check(step.change, run.shadow.members.len(), |member| {
             let node = run.shadow.members[member].node;
             let member = &run.cluster.member(node)?.member;
-            let holds = member.holds_lease(to_time(run.cluster.local_time(node)))
-                || node == run.step.node && reads_at_once(step.change.activity);
+            let holds = member.holds_lease(to_time(run.cluster.local_time(node)));
             holds.then(|| member.view().term)
         })
     }
@@ -59,15 +55,6 @@ impl LeaseExclusion {
             _ => Ok(()),
         }
     }
-}
-
-/// Whether the step served a linearizable read on arrival. That uses a lease, whatever the member
-/// says.
-fn reads_at_once(activity: &Activity) -> bool {
-    let read = activity.call.as_ref().filter(|call| call.route == Route::Linearizable);
-    read.is_some_and(|call| {
-        activity.replies.iter().any(|it| Arc::ptr_eq(call, &it.call) && it.result.is_ok())
-    })
 }
 
 fn violated(holder: usize, lease: Option<Term>, later: Term, leader: usize) -> String {

@@ -289,7 +289,10 @@ impl ClientNode {
                 // The next hold fires the timer early.
                 let left =
                     self.schedule.phases.heal_at.saturating_sub(io.now().since(LocalTime::EPOCH));
-                return (left > Nanos::ZERO).then(|| io.set_timer(NEXT, left)).unwrap_or_default();
+                if left > Nanos::ZERO {
+                    io.set_timer(NEXT, left);
+                }
+                return;
             }
             Some(held) if io.stream("aim").below(2) == 0 => held,
             _ => planned,

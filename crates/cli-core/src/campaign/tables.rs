@@ -114,7 +114,11 @@ fn unseen_pairs(text: &mut String, total: &Tally, paint: Paint) {
         unseen.entry(state).or_default().push(input);
     }
     if pairs(&total.reached).any(|(.., runs)| runs > 0) {
-        let _ = writeln!(text, "\n{}", paint.bold("Inputs that never met a member in a state"));
+        let _ = writeln!(
+            text,
+            "\n{}",
+            paint.bold("Inputs that never met a member in a state; some cannot")
+        );
         for (state, inputs) in unseen {
             let lines = wrapped(&inputs.join(", "), INPUTS_WIDTH);
             for (line, label) in lines.iter().zip([state].into_iter().chain(std::iter::repeat("")))

@@ -407,6 +407,7 @@ impl System for Cluster {
         }
         if let Some(states) = self.states.get_mut(step.node.index()) {
             self.pairs.note_cause(*states, step.cause);
+            self.held.take_if(|(held, _)| *held == step.node && view.node(*held).is_none());
             *states =
                 view.node(step.node).and_then(ClusterNode::as_member).map_or(0, |it| it.states);
         }

@@ -133,7 +133,9 @@ fn check_names(fault: &ScheduledFault) -> Result<(), String> {
             if MessageKind::parse(messages).is_none() && held_input(fault) != Some(messages) =>
         {
             let names = MessageKind::ALL.map(MessageKind::name).join(", ");
-            format!("there are no messages '{messages}'; name one of {names}")
+            let ending = held_input(fault).map(|it| format!("{it}, which ends that state, or "));
+            let ending = ending.unwrap_or_default();
+            format!("there are no messages '{messages}'; name {ending}one of {names}")
         }
         _ => return Ok(()),
     };

@@ -1,6 +1,6 @@
 //! ReadsConfirmed: a leader serves a read, or sends a follower a read index, only when a quorum has
-//! answered heartbeats that were sent after the request arrived, or within a lease before that
-//! (dissertation 6.4).
+//! answered heartbeats that were sent after the request arrived (dissertation 6.4). For its own
+//! reads, heartbeats within a lease before that count too.
 //!
 //! A read that older heartbeats confirm is stale only if another leader has just committed, which
 //! is rare. This check also reports the reads that are correct only by luck.

@@ -316,7 +316,8 @@ impl FromStr for PlannedOperation {
             .ok_or_else(|| error("its first word is a time like 1500us"))?;
         let member =
             NodeId::parse(member).or((*member == "held").then_some(PlannedOperation::HELD));
-        let member = member.ok_or_else(|| error("its second word is a member like n2"))?;
+        let member =
+            member.ok_or_else(|| error("its second word is a member like n2, or 'held'"))?;
         let action = parse_action(&words[2..]).ok_or_else(|| {
             error(
                 "the action is unknown, or its arguments are not keys (k1), values (v1; \

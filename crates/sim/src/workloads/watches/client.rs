@@ -211,8 +211,8 @@ impl WatcherNode {
     fn connect(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
         let (first, credit, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
         let next = run.members[(first + self.connections) as usize % run.members.len()];
-        let member =
-            self.session.login.next_member(run.held.unwrap_or(next), run.phase.is_healed());
+        let next = run.held.filter(|_| self.connections.is_multiple_of(2)).unwrap_or(next);
+        let member = self.session.login.next_member(next, run.phase.is_healed());
         self.connections += 1;
         self.connection = Some(OpenStream {
             stream: ClientStream::open(member, self.connections),

@@ -179,7 +179,10 @@ impl Server {
     ) -> Result<(), String> {
         let Exchange { due, snapshots, .. } = &mut self.exchange;
         let is_for = |it: &(ServerId, u64, Reply)| (it.0, it.1) == (to, term);
-        if let Some(position) = due.iter().rposition(|it| is_for(it) && reply.fulfils(it.2)) {
+        // A refusal must not use up the note of a grant while there is a note of its own.
+        let exact = due.iter().rposition(|it| is_for(it) && reply == it.2);
+        let fulfilled = || due.iter().rposition(|it| is_for(it) && reply.fulfils(it.2));
+        if let Some(position) = exact.or_else(fulfilled) {
             due.remove(position);
             return Ok(());
         }

@@ -20,7 +20,7 @@ pub(crate) mod segment;
 mod writing;
 
 use std::cell::RefCell;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use quorate_vfs::{Disk, DiskOp, DiskPath};
@@ -75,6 +75,9 @@ pub(crate) struct RevisionLog {
     next_id: SegmentId,
     /// All files in the directory, including unneeded ones and those queued for creation.
     pub(crate) files: BTreeSet<DiskPath>,
+    /// The size of the files of each segment that is no longer in use. A manifest knows too little,
+    /// since its last segment has gone on growing.
+    pub(crate) obsolete: BTreeMap<SegmentId, u64>,
     /// Records that are not on the disk yet, oldest first: those in the batch in flight, then those
     /// encoded in the queue, then those not encoded yet.
     recent: VecDeque<UnwrittenRecord>,
@@ -114,6 +117,7 @@ impl RevisionLog {
             order: Vec::new(),
             next_id: first,
             files: BTreeSet::new(),
+            obsolete: BTreeMap::new(),
             recent: VecDeque::new(),
             encoded: 0,
             submitted: 0,
@@ -325,7 +329,7 @@ impl RevisionLog {
     /// The size of each segment's files, including pending writes.
     pub(crate) fn sizes(&self) -> impl Iterator<Item = (SegmentId, u64)> {
         let segments = self.slots.iter().flatten();
-        segments.map(|segment| (segment.info.id, u64::from(segment.end) + segment.info.keys.len))
+        segments.map(|segment| (segment.info.id, segment.file_bytes()))
     }
 
     /// The slot of a segment, if it is in use.
@@ -395,7 +399,8 @@ impl RevisionLog {
     /// Frees the slot of a segment to which nothing points any more.
     pub(crate) fn vacate(&mut self, slot: Slot) {
         assert!(!self.order.contains(&slot), "a segment of the log keeps its slot");
-        assert!(self.slots[slot.0 as usize].take().is_some(), "a slot is vacated once");
+        let segment = self.slots[slot.0 as usize].take().expect("a slot is vacated once");
+        self.obsolete.insert(segment.info.id, segment.file_bytes());
     }
 
     /// Appends a segment of a manifest to the restored ones.

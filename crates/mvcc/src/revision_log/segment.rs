@@ -205,6 +205,11 @@ impl Segment {
         Segment { end, written: end, has_files: true, info, ..Segment::empty(info.id) }
     }
 
+    /// The size of its files, including pending writes.
+    pub(crate) fn file_bytes(&self) -> u64 {
+        u64::from(self.end) + self.info.keys.len
+    }
+
     /// The file of its data, in the directory of its store.
     pub(crate) fn data_file(&self, dir: &DiskPath) -> &DiskPath {
         self.data_file.get_or_init(|| self.info.id.data_file(dir))

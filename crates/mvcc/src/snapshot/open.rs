@@ -17,6 +17,7 @@ use crate::revision_log::keys_file::check_keys;
 use crate::revision_log::segment::{SegmentId, SegmentInfo};
 use crate::revision_log::{RevisionLog, Storage, rebuild_keys};
 use crate::snapshot::load_keys_files::Loader;
+use crate::snapshot::retention::measure_obsolete;
 
 /// How often loading a replacement restarts: a read can fail although the file is intact.
 const MAX_RESTARTS: u32 = 3;
@@ -83,7 +84,7 @@ pub(crate) fn open(
     let storage = Storage { dir: dir.clone(), options };
     let mut opened = Opened::default();
     let empty = empty_at(disk, storage, manifest, SegmentId::default())?;
-    let keyspace = match manifest {
+    let mut keyspace = match manifest {
         Some(manifest) => {
             let mut opener = Opener { disk, dir, manifest, opened: &mut opened };
             opener.run(empty)?
@@ -91,6 +92,7 @@ pub(crate) fn open(
         None => empty,
     };
     disk.sync_dir(dir)?;
+    measure_obsolete(keyspace.log_mut(), disk)?;
     Ok((keyspace, opened))
 }
 

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_vfs::DiskOp;
+use quorate_vfs::{Disk, DiskError, DiskOp};
 
 use crate::manifest::Manifest;
 use crate::revision_log::RevisionLog;
@@ -22,6 +22,7 @@ pub(crate) fn retain(log: &mut RevisionLog, manifests: &[&Manifest], arriving: O
     let named = manifests.iter().flat_map(|manifest| &manifest.segments).map(|info| info.id);
     let shared = arriving.into_iter().flat_map(Incoming::shared);
     let kept: BTreeSet<SegmentId> = named.chain(shared).chain(log.ids()).collect();
+    log.obsolete.retain(|id, _| kept.contains(id));
     let Some(storage) = &log.storage else { return };
     let dir = storage.dir.clone();
     let mut operations = Vec::new();
@@ -44,16 +45,24 @@ pub(crate) fn note_arrival(log: &mut RevisionLog, finished: &[DiskOp]) {
     log.files.extend(renames.map(|rename| rename.path().clone()));
 }
 
+/// Notes the sizes of the segments that a store finds at its start, and does not use.
+pub(crate) fn measure_obsolete(log: &mut RevisionLog, disk: &dyn Disk) -> Result<(), DiskError> {
+    let own = BTreeSet::from_iter(log.ids());
+    for file in &log.files {
+        if let Some(id) = SegmentId::of_file(file.name()).filter(|id| !own.contains(id)) {
+            *log.obsolete.entry(id).or_default() += disk.len(file)?;
+        }
+    }
+    Ok(())
+}
+
 /// Whether the manifests keep enough obsolete files to justify a new snapshot.
 pub(crate) fn is_crowded_by(log: &RevisionLog, manifests: &[&Manifest]) -> bool {
     let Some(storage) = &log.storage else { return false };
     let own: BTreeMap<SegmentId, u64> = log.sizes().collect();
     let named = manifests.iter().flat_map(|manifest| &manifest.segments);
-    let others = named.filter(|info| !own.contains_key(&info.id));
-    // Several manifests may name a segment, with different lengths.
-    let others: BTreeMap<_, _> =
-        others.map(|info| (info.id, info.data.len + info.keys.len)).collect();
-    let obsolete: u64 = others.values().sum();
+    let others = BTreeSet::from_iter(named.map(|info| info.id).filter(|id| !own.contains_key(id)));
+    let obsolete: u64 = others.iter().filter_map(|id| log.obsolete.get(id)).sum();
     let minimum = u64::from(storage.options.segment_bytes) / MIN_OBSOLETE_DIVISOR;
     obsolete > minimum && obsolete * 3 >= own.values().sum()
 }

@@ -15,7 +15,7 @@ impl Snapshots {
     pub(crate) fn free_space(&mut self, core: &mut Core) {
         let incoming = self.incoming.as_ref().and_then(|incoming| incoming.segments());
         core.state.store.retain(&self.manifests(), incoming);
-        if self.being_written.is_some() || self.being_installed.is_some() {
+        if self.is_writing() {
             return;
         }
         let kept = self.kept_manifests();

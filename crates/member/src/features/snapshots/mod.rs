@@ -78,7 +78,7 @@ impl Snapshots {
     }
 
     pub(crate) fn is_receiving(&self) -> bool {
-        self.incoming.is_some() || self.being_installed.is_some()
+        self.is_fetching() || self.being_installed.is_some()
     }
 
     pub(crate) fn is_fetching(&self) -> bool {
@@ -95,7 +95,7 @@ impl Snapshots {
         // After a fallback to an older snapshot, the store first has to reach the damaged one's
         // index.
         let is_behind = core.state.applied < journal.newest_logged_snapshot();
-        if self.being_written.is_some() || self.being_installed.is_some() || is_behind {
+        if self.is_writing() || is_behind {
             return;
         }
         if core.state.store.is_in_long_write() {

@@ -14,6 +14,7 @@ use crate::commands::generate_history::GenerateArgs;
 use crate::commands::inspect_store::StoreArgs;
 use crate::commands::maelstrom::MaelstromArgs;
 use crate::commands::model::ModelArgs;
+use crate::commands::pack::PackArgs;
 use crate::commands::record::RecordArgs;
 use crate::commands::record::etcd_client::EtcdClientArgs;
 use crate::commands::replay_and_shrink::{ReplayArgs, ShrinkArgs};
@@ -70,6 +71,8 @@ pub(crate) enum Command {
     Replay(ReplayArgs),
     /// Find the smallest schedule that still fails in the same way
     Shrink(ShrinkArgs),
+    /// Put a failure of 'run' into one archive, with all programs and libraries that it needs
+    Pack(PackArgs),
     /// Check recorded histories: could a correct store have given these answers?
     Check(CheckArgs),
     /// Run clients against a running etcd or quorate cluster, and check what they saw

@@ -107,6 +107,7 @@ fn run(command: &Command, output: &Output) -> Result<Exit, Error> {
         Command::Sim(args) => sim::run(args, output),
         Command::Replay(args) => replay_and_shrink::run(args, output),
         Command::Shrink(args) => replay_and_shrink::shrink(args, output),
+        Command::Pack(args) => commands::pack::run(args, output),
         Command::Check(args) => check::run(args, output),
         Command::Record(args) => record::run(args, output),
         Command::View(args) => view::run(args, output),

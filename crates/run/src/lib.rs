@@ -6,12 +6,14 @@
 //! | --- | --- |
 //! | `cluster_file`, `plan` | the programs to run, and their faults and actions |
 //! | `project_folder` | finds a repro file's programs, and shows them at a fixed path |
+//! | `host_files`, `archive` | the host's files as a run sees them, and their copies for another machine |
 //! | `test_template` | reads Antithesis' test templates, and draws a run's commands |
 //! | `maelstrom` | the clients, services and workloads of Maelstrom's protocol, as plain data |
 //! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
 //! | `supervisor` | runs one thread at a time, and answers its system calls from the kernel |
 //! | `kernel` | processes, clocks, disks and a network, as plain data |
 //! | `tracee` | holds the real threads, by ptrace and seccomp |
+//! | `debugger` | serves gdb, and moves a run forward and back |
 //! | `binary` | the functions, instructions and symbols of programs and libraries |
 #![allow(
     clippy::disallowed_methods,
@@ -23,11 +25,13 @@
     allow(dead_code, unused_imports)
 )]
 
+pub mod archive;
 mod campaign_adapter;
 mod cluster_file;
 mod command_placeholders;
 mod early_exit;
 mod ext4_reruns;
+mod host_files;
 mod machine_settings;
 mod maelstrom;
 mod plan;
@@ -39,6 +43,8 @@ mod validate_plan;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod binary;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod debugger;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod kernel;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
 mod simulation;
@@ -49,10 +55,14 @@ mod trace;
 mod tracee;
 
 pub use cluster_file::Cluster;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+pub use debugger::debug;
 pub use maelstrom::{FiguresLog, RunFigures};
 pub use plan::Plan;
 pub use project_folder::way_between;
 pub use simulation::check_machine;
+#[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
+pub use simulation::debug;
 
 /// The names of the system calls that the supervisor answers, for the tests that compare them with
 /// Linux.

@@ -11,6 +11,7 @@ use quorate_history::{Consistency, Model};
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::command_placeholders::Machine;
+use crate::host_files::HostFiles;
 use crate::machine_settings::{
     FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes, default_memory_bytes,
 };
@@ -42,6 +43,8 @@ pub struct Plan {
     /// Whether the plan was read from a repro file.
     #[serde(skip)]
     pub(crate) is_replay: bool,
+    #[serde(skip)]
+    pub(crate) host: HostFiles,
     /// The commands' `PATH`. Defaults to the supervisor's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) path: Option<String>,

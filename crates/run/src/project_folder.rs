@@ -2,6 +2,8 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use serde::{Deserialize, Serialize};
+
 use crate::{Plan, TEMPORARY_FOLDERS};
 
 /// Where programs see the folder, so that no run depends on its real path. Each parent up to
@@ -11,10 +13,24 @@ pub(crate) const SHOWN_FOLDER: &str = "/quorate/host/_/_/_/_/_/_";
 const SHOWN_BINARIES: &str = "/quorate/bin";
 
 /// A folder of the host, and the path at which programs see it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Mount {
     pub(crate) shown: PathBuf,
     pub(crate) real: PathBuf,
+}
+
+/// Which of the host's files programs see, and where.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct HostView {
+    /// The value of `{quorate}`.
+    pub(crate) quorate: PathBuf,
+    /// The folder in which commands start, unless files of others lie in it too.
+    pub(crate) project: Option<Mount>,
+    pub(crate) mounts: Vec<Mount>,
+    /// Entries of the host's temporary folders that programs see beside their own.
+    pub(crate) host_entries: Vec<PathBuf>,
+    /// Folders that no listing shows, since they change between a run and its replay.
+    pub(crate) unlisted: Vec<PathBuf>,
 }
 
 impl Plan {
@@ -49,8 +65,29 @@ impl Plan {
         }
     }
 
+    /// The commands' `PATH`.
+    pub(crate) fn search_path(&self) -> String {
+        let own = || std::env::var("PATH").ok();
+        self.path.clone().or_else(own).unwrap_or_else(|| "/usr/local/bin:/usr/bin:/bin".to_owned())
+    }
+
+    pub(crate) fn host_view(&self) -> std::io::Result<HostView> {
+        if let Some(host) = self.host.copied() {
+            return Ok(host.view.clone());
+        }
+        let quorate = std::env::current_exe()?;
+        let project = Mount { shown: self.shown_directory(), real: self.directory.clone() };
+        Ok(HostView {
+            project: Some(project).filter(|project| !is_shared(&project.real)),
+            mounts: self.mounts(&quorate),
+            host_entries: host_entries(self, &quorate),
+            unlisted: self.unlisted.iter().map(|name| self.directory.join(name)).collect(),
+            quorate: self.shown_program(&quorate),
+        })
+    }
+
     /// The value of `{quorate}` for the program at this real path.
-    pub(crate) fn shown_program(&self, real: &Path) -> PathBuf {
+    fn shown_program(&self, real: &Path) -> PathBuf {
         match real.file_name().filter(|_| !self.is_legacy()) {
             Some(name) => Path::new(SHOWN_BINARIES).join(name),
             None => real.to_owned(),
@@ -58,7 +95,7 @@ impl Plan {
     }
 
     /// The folders that programs see at paths of their own, if `quorate` runs them.
-    pub(crate) fn mounts(&self, quorate: &Path) -> Vec<Mount> {
+    fn mounts(&self, quorate: &Path) -> Vec<Mount> {
         let with_parents = |shown: &Path, is_needed: fn(&Path) -> bool| {
             let real = self.directory.ancestors().chain(std::iter::repeat(Path::new("/")));
             let parents = shown.ancestors().skip(1).take_while(|parent| is_needed(parent));
@@ -122,6 +159,33 @@ impl Plan {
         self.set_directory(&found);
         self
     }
+}
+
+/// The entries of the host's temporary folders that a plan names. Its programs may lie there.
+fn host_entries(plan: &Plan, quorate: &Path) -> Vec<PathBuf> {
+    let text =
+        format!("{} {}", plan.search_path(), serde_json::to_string(plan).unwrap_or_default());
+    let words = text
+        .split(|character: char| character.is_whitespace() || "\"'\\:=,;<>()".contains(character));
+    let entry = |path: &Path| {
+        let folder = TEMPORARY_FOLDERS.into_iter().find(|folder| path.starts_with(folder))?;
+        Some(Path::new(folder).join(path.strip_prefix(folder).ok()?.iter().next()?))
+    };
+    // A path that does not exist is one that a program is to create.
+    let paths = words
+        .map(Path::new)
+        .chain([&plan.directory, quorate])
+        .chain(plan.origin.iter().flat_map(|origin| origin.ancestors()))
+        .filter(|path| path.exists());
+    let mut entries: Vec<PathBuf> = paths.filter_map(entry).collect();
+    if TEMPORARY_FOLDERS.iter().any(|folder| plan.shown_directory() == Path::new(folder)) {
+        entries.extend(
+            plan.directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()),
+        );
+    }
+    entries.sort();
+    entries.dedup();
+    entries
 }
 
 /// Whether a folder holds much that is not the project's, and would not move with it.

@@ -59,3 +59,16 @@ pub(crate) fn drop_checkpoints() {}
 pub(crate) fn coverage_of(_: &Path, _: &dyn Fn(u64) -> bool) -> Option<Coverage> {
     None
 }
+
+/// Serves gdb.
+///
+/// # Errors
+/// Always, on this system.
+pub fn debug(
+    _: &Plan,
+    _: Option<WorldTime>,
+    _: Option<&str>,
+    _: impl FnOnce(WorldTime, &[String]) -> Result<std::os::unix::net::UnixStream, String>,
+) -> Result<Option<Outcome>, String> {
+    Err(reason())
+}

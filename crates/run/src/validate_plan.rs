@@ -64,7 +64,7 @@ impl Plan {
         if drawn.chain(self.stalls.iter().map(|it| it.lasts)).any(|lasts| lasts > MAX_STALL) {
             return mistake(&format!("a stall is longer than {MAX_STALL}"));
         }
-        if !self.directory.is_dir() {
+        if !self.host.locate(self.directory.clone()).is_dir() {
             Err(format!(
                 "there is no folder {}, in which the commands start; name the folder of the cluster \
                  file with --directory",

@@ -7,6 +7,7 @@ pub(crate) mod generate_history;
 pub(crate) mod inspect_store;
 pub(crate) mod maelstrom;
 pub(crate) mod model;
+pub(crate) mod pack;
 pub(crate) mod record;
 pub(crate) mod replay_and_shrink;
 pub(crate) mod restore_and_migrate;

@@ -11,6 +11,7 @@ const COMMANDS: &[&str] = &[
     "maelstrom",
     "replay",
     "shrink",
+    "pack",
     "check",
     "record",
     "view",

@@ -1,12 +1,12 @@
 //! The configuration of the simulated kernel.
 
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
 
 use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NoiseSeed};
 
+use crate::host_files::HostFiles;
 use crate::machine_settings::{FileSystem, Scheduling, User};
-use crate::project_folder::Mount;
+use crate::project_folder::HostView;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
@@ -28,13 +28,8 @@ pub(crate) struct Config {
     pub(crate) processors: u32,
     /// What a perfect clock shows at the start, in seconds since 1970.
     pub(crate) start_date: u64,
-    /// Entries of the host's temporary folders that programs see beside their own.
-    pub(crate) host_entries: Vec<PathBuf>,
-    /// The folder in which commands start.
-    pub(crate) project: Mount,
-    pub(crate) mounts: Vec<Mount>,
-    /// Folders that no listing shows, since they change between a run and its replay.
-    pub(crate) unlisted: Vec<PathBuf>,
+    pub(crate) view: HostView,
+    pub(crate) host: HostFiles,
     pub(crate) is_traced: bool,
 }
 
@@ -76,10 +71,8 @@ impl Config {
             user: User::default(),
             processors: 2,
             start_date: 1_700_000_000,
-            host_entries: Vec::new(),
-            project: Mount { shown: "/project".into(), real: "/project".into() },
-            mounts: Vec::new(),
-            unlisted: Vec::new(),
+            view: HostView::default(),
+            host: HostFiles::Own,
             is_traced: false,
         }
     }

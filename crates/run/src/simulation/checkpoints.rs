@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
-use quorate_engine::{EventQueue, WorldTime};
+use quorate_engine::WorldTime;
 
 use super::{Simulation, State};
 use crate::Plan;
@@ -79,11 +79,34 @@ impl Checkpoints {
         };
         self.all.sort_by_key(|it| std::cmp::Reverse(it.until));
         let position = self.all.iter().position(fits)?;
+        let until = self.all[position].until;
+        let mut run = self.resume(position, plan)?;
+        run.plan_from(until);
+        Some(run)
+    }
+
+    /// The run from the latest checkpoint up to a step. All checkpoints have to be of this plan.
+    pub(super) fn restore_at_step<'a>(
+        &mut self,
+        plan: &'a Plan,
+        step: u64,
+    ) -> Option<Simulation<'a>> {
+        self.last.0 = Instant::now();
+        let last = self.last_step_up_to(step);
+        self.resume(self.all.iter().position(|it| it.state.kernel.world.steps == last)?, plan)
+    }
+
+    /// The step of that checkpoint, or 0.
+    pub(super) fn last_step_up_to(&self, step: u64) -> u64 {
+        let steps = self.all.iter().map(|it| it.state.kernel.world.steps);
+        steps.filter(|it| *it <= step).max().unwrap_or(0)
+    }
+
+    fn resume<'a>(&mut self, position: usize, plan: &'a Plan) -> Option<Simulation<'a>> {
         let checkpoint = &mut self.all[position];
         let restored = Supervisor::of(plan).and_then(|supervisor| {
             let mut run = checkpoint.state.copy_with(plan, supervisor);
             run.supervisor.restore(&mut checkpoint.state.supervisor, &mut run.kernel)?;
-            run.plan_from(checkpoint.until);
             run.saved_until = Some(checkpoint.until);
             Ok(run)
         });
@@ -93,6 +116,17 @@ impl Checkpoints {
 
     pub(super) fn is_due(&self) -> bool {
         self.last.0.elapsed() > MIN_INTERVAL.max(self.last.1 * INTERVAL_FACTOR)
+    }
+
+    /// Saves a run if that is due, or if it is about to be needed.
+    pub(super) fn offer(&mut self, run: &mut Simulation<'_>, plan: &Arc<Plan>, is_needed: bool) {
+        if is_needed {
+            // It must not be the first to go.
+            self.floor = self.all.iter().map(|it| it.worth).fold(self.floor, Duration::max);
+        }
+        if is_needed || self.is_due() {
+            self.save(run, plan, run.plan_time());
+        }
     }
 
     /// Saves a run that has had its plan's entries before `until`.
@@ -143,7 +177,7 @@ impl<P, S> State<P, S> {
             quorate: self.quorate.clone(),
             kernel: self.kernel.clone(),
             agenda: self.agenda.clone(),
-            timeline: EventQueue::new(),
+            timeline: self.timeline.clone(),
             phase: self.phase,
             began: self.began,
             healed: self.healed,

@@ -1,7 +1,7 @@
 //! Starts the plan's commands, and passes on what they print and how they end.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use quorate_engine::NodeId;
 use quorate_engine::campaign::FeatureKind;
@@ -9,11 +9,9 @@ use quorate_engine::trace::{Kind, Output};
 
 use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, is_chatter};
 use super::{Phase, RunResult, Simulation};
-use crate::TEMPORARY_FOLDERS;
 use crate::command_placeholders::{Machine, Values};
 use crate::early_exit::{EarlyExit, LastLines, quote};
 use crate::kernel::{ExitStatus, JobId, OutputStream};
-use crate::plan::Plan;
 use crate::tracee::Program;
 
 /// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
@@ -86,7 +84,7 @@ impl Simulation<'_> {
         };
         let mut environment: BTreeMap<_, _> =
             ENVIRONMENT.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        environment.insert("PATH".to_owned(), search_path(plan));
+        environment.insert("PATH".to_owned(), plan.search_path());
         // A node that does not flush its messages would fail under Maelstrom itself.
         environment.retain(|name, _| plan.maelstrom.is_none() || name != "PYTHONUNBUFFERED");
         environment.insert(FOLDER_VARIABLE.to_owned(), FOLDER.to_owned());
@@ -210,35 +208,4 @@ impl Simulation<'_> {
             Role::Action => self.handle_end_of_step(job.node, Some(status)),
         }
     }
-}
-
-fn search_path(plan: &Plan) -> String {
-    let own = || std::env::var("PATH").ok();
-    plan.path.clone().or_else(own).unwrap_or_else(|| "/usr/local/bin:/usr/bin:/bin".to_owned())
-}
-
-/// The entries of the host's temporary folders that a plan names. Its programs may lie there.
-pub(super) fn host_entries(plan: &Plan, quorate: &Path) -> Vec<PathBuf> {
-    let text = format!("{} {}", search_path(plan), serde_json::to_string(plan).unwrap_or_default());
-    let words = text
-        .split(|character: char| character.is_whitespace() || "\"'\\:=,;<>()".contains(character));
-    let entry = |path: &Path| {
-        let folder = TEMPORARY_FOLDERS.into_iter().find(|folder| path.starts_with(folder))?;
-        Some(Path::new(folder).join(path.strip_prefix(folder).ok()?.iter().next()?))
-    };
-    // A path that does not exist is one that a program is to create.
-    let paths = words
-        .map(Path::new)
-        .chain([&plan.directory, quorate])
-        .chain(plan.origin.iter().flat_map(|origin| origin.ancestors()))
-        .filter(|path| path.exists());
-    let mut entries: Vec<PathBuf> = paths.filter_map(entry).collect();
-    if TEMPORARY_FOLDERS.iter().any(|folder| plan.shown_directory() == Path::new(folder)) {
-        entries.extend(
-            plan.directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()),
-        );
-    }
-    entries.sort();
-    entries.dedup();
-    entries
 }

@@ -2,14 +2,16 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use quorate_engine::{Nanos, WorldTime};
 
 use super::checkpoints::Checkpoints;
 use super::threads::{on_own_thread, with_checkpoints};
-use super::{Options, Run, Simulation};
+use super::{Options, PAUSE_STEPS, Phase, Run, Simulation};
 use crate::plan::Plan;
+use crate::supervisor::probe::{Link, Probe, Reply, Request};
 
 /// Runs a plan from its start. No process is left when it returns. The error says why the plan
 /// cannot be run.
@@ -46,7 +48,7 @@ pub(crate) fn simulate_from_checkpoint(
             run.collect_features();
         }
         let mut run = run.run(&options, &mut |run, wanted| {
-            if wanted.is_some() || checkpoints.is_due() {
+            if wanted.is_some() || run.phase == Phase::Faults && checkpoints.is_due() {
                 let until = wanted.unwrap_or(run.plan_time() + Nanos::from_nanos(1));
                 checkpoints.save(run, &plan, until);
             }
@@ -55,6 +57,36 @@ pub(crate) fn simulate_from_checkpoint(
         Ok(run)
     };
     with_checkpoints(run).map_err(cannot_trace)?
+}
+
+/// Runs a plan as far and as often as a debugger asks, until that has gone. The calling thread must
+/// have no other children.
+pub(crate) fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
+    let (link, options) = (Rc::new(link), Options::default());
+    let (mut checkpoints, mut wanted) = (Checkpoints::new(), 0);
+    loop {
+        let restored = checkpoints.restore_at_step(plan, wanted);
+        let run =
+            restored.map_or_else(|| Simulation::new(plan, &options), Ok).map_err(cannot_trace);
+        let result = run.and_then(|mut run| {
+            run.supervisor.probe = Some(Probe::new(Rc::clone(&link)));
+            run.run(&options, &mut |run, _| {
+                // Whoever goes back to a step is likely to go back a little further.
+                let steps = run.kernel.world.steps;
+                let is_near =
+                    link.heading_for.get().is_some_and(|it| it <= steps + 2 * PAUSE_STEPS);
+                if checkpoints.last_step_up_to(steps) + PAUSE_STEPS <= steps {
+                    checkpoints.offer(run, plan, is_near);
+                }
+            })
+        });
+        let next = link.restart.take().map(Request::Restart).or_else(|| {
+            link.replies.send(Reply::Ended(Box::new(result.map(|run| run.outcome)))).ok()?;
+            link.requests.recv().ok()
+        });
+        let Some(Request::Restart(step)) = next else { return };
+        wanted = step;
+    }
 }
 
 /// Checks that this machine can run plans.

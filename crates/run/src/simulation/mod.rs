@@ -36,12 +36,12 @@ use self::drivers::Drivers;
 use self::faults::PendingTrigger;
 use self::history::HistoryLines;
 pub use self::launch::check_machine;
-pub(crate) use self::launch::{simulate, simulate_from_checkpoint};
+pub(crate) use self::launch::{simulate, simulate_for_debugger, simulate_from_checkpoint};
 use self::maelstrom::{MessageEvent, MessageNetwork};
 use self::node_lifecycle::Node;
 use self::operator_actions::StepId;
 use self::phases::Phase;
-pub(crate) use self::threads::drop_checkpoints;
+pub(crate) use self::threads::{drop_checkpoints, on_own_thread};
 use self::timeline::Planned;
 use self::workload::Workload;
 use crate::binary::Binary;
@@ -49,7 +49,6 @@ use crate::early_exit::EarlyExit;
 use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
 use crate::machine_settings::Stall;
 use crate::plan::Plan;
-use crate::project_folder::Mount;
 use crate::supervisor::Supervisor;
 pub(crate) use crate::supervisor::coverage_of;
 
@@ -174,7 +173,8 @@ impl Run {
 
 impl<'a> Simulation<'a> {
     fn new(plan: &'a Plan, options: &Options) -> io::Result<Simulation<'a>> {
-        let quorate = std::env::current_exe()?;
+        let view = plan.host_view()?;
+        let quorate = view.quorate.display().to_string();
         let machine = |(clock, node): (&quorate_engine::NodeConfig, u32)| {
             let (name, address) =
                 (plan.name_of(NodeId(node)), plan.machine(NodeId(node)).address());
@@ -197,16 +197,14 @@ impl<'a> Simulation<'a> {
             scheduling: plan.scheduling,
             processors: plan.machines.processors,
             start_date: plan.machines.start_date,
-            host_entries: command_execution::host_entries(plan, &quorate),
-            project: Mount { shown: plan.shown_directory(), real: plan.directory.clone() },
-            mounts: plan.mounts(&quorate),
-            unlisted: plan.unlisted.iter().map(|name| plan.directory.join(name)).collect(),
+            view,
+            host: plan.host.clone(),
             is_traced: options.is_traced,
         };
         let with_history = plan.clients.running.iter().filter(|_| plan.clients.has_history());
         Ok(Simulation {
             plan,
-            quorate: plan.shown_program(&quorate).display().to_string(),
+            quorate,
             kernel: Kernel::new(config),
             supervisor: Supervisor::of(plan)?,
             agenda: EventQueue::new(),
@@ -305,7 +303,7 @@ impl<'a> Simulation<'a> {
         let time = self.plan.world.fault_time.saturating_add(self.plan.settle);
         let budget =
             STEP_BUDGET.saturating_add(STEPS_PER_SECOND.saturating_mul(time.as_millis()) / 1000);
-        if self.phase == Phase::Starting {
+        if self.phase == Phase::Starting && self.kernel.world.steps == 0 {
             self.after(self.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
             self.node_ids().try_for_each(|node| self.start_node(node))?;
         }
@@ -336,9 +334,7 @@ impl<'a> Simulation<'a> {
             } else if self.kernel.world.steps >= self.last_step {
                 self.end_faults()?;
             } else {
-                if self.phase == Phase::Faults {
-                    pause(self, None);
-                }
+                pause(self, None);
                 next_pause = self.kernel.world.steps + PAUSE_STEPS;
                 continue;
             }

@@ -62,7 +62,7 @@ impl Drop for Runner {
     }
 }
 
-pub(super) fn on_own_thread<T: Send + 'static>(
+pub(crate) fn on_own_thread<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
     Ok(Runner::start()?.run(|_| work()))

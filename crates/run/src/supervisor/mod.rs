@@ -15,6 +15,7 @@ mod checkpoint;
 mod coverage;
 mod deadlocks;
 mod futex_words;
+pub(crate) mod probe;
 mod processor;
 mod signal_delivery;
 mod stalls;
@@ -33,6 +34,7 @@ use self::call::Call;
 pub(crate) use self::calls::SIMULATED_CALLS;
 pub(crate) use self::checkpoint::SavedSupervisor;
 pub(crate) use self::coverage::{CodeWatch, coverage_of};
+use self::probe::Probe;
 use self::tracees::Tracees;
 use crate::binary::Binary;
 use crate::kernel::clocks::ClockKind;
@@ -43,13 +45,14 @@ use crate::kernel::world::World;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice};
 use crate::machine_settings::Stall;
 use crate::plan::Plan;
-use crate::tracee::{MAX_CLOCK_READS, Program, Stop, Stuck, core_dump, launch};
+use crate::tracee::{MAX_CLOCK_READS, Program, SHELL, Stop, Stuck, core_dump, launch};
 
 /// It must stay on the thread that made it, and that thread must have no other children.
 #[derive(Debug)]
 pub(crate) struct Supervisor {
     tracees: Tracees,
     spin_limit: Duration,
+    pub(crate) probe: Option<Probe>,
 }
 
 impl Supervisor {
@@ -60,6 +63,7 @@ impl Supervisor {
         Ok(Supervisor {
             tracees: Tracees::new(spin_limit, plan.machines.memory_bytes)?,
             spin_limit,
+            probe: None,
         })
     }
 
@@ -79,7 +83,7 @@ impl Supervisor {
 
     /// Whether the run's result is no longer wanted.
     pub(crate) fn is_cancelled(&self) -> bool {
-        self.tracees.tracer.is_cancelled()
+        self.tracees.tracer.is_cancelled() || self.probe.as_ref().is_some_and(|it| it.is_abandoned)
     }
 
     /// Starts a command on a machine. Without `has_input` it reads `/dev/null`.
@@ -91,10 +95,18 @@ impl Supervisor {
         has_input: bool,
     ) -> io::Result<JobId> {
         self.tracees.kill_ended(kernel);
-        let tracee = launch(&mut self.tracees.tracer, program)?;
+        let host = &kernel.mounts.host;
+        let shell = host.stand_in(&host.locate(SHELL.into()), SHELL.as_bytes())?;
+        let directory = host.locate(program.directory.clone());
+        let tracee = launch(&mut self.tracees.tracer, program, shell.as_ref())?;
         let process = kernel.start_job(node, program.shown_directory.clone(), has_input);
         self.tracees.add(process.first_thread(), tracee, 0);
         self.tracees.prepare_program(kernel, process)?;
+        if let Some(shell) = &shell {
+            self.tracees[process.first_thread()].tracee.replace_stand_in(shell)?;
+            let mut call = Call::new(kernel, &mut self.tracees, process.first_thread());
+            calls::chdir_in_linux(&mut call, &directory).map_err(|_| io::ErrorKind::NotFound)?;
+        }
         Ok(kernel.processes[process].job)
     }
 
@@ -108,6 +120,9 @@ impl Supervisor {
     ) -> Option<Notice> {
         loop {
             self.tracees.kill_ended(kernel);
+            if let Some(probe) = &mut self.probe {
+                probe.between_turns(kernel, &self.tracees);
+            }
             if let Some(notice) = kernel.world.notices.pop_front() {
                 return Some(notice);
             } else if kernel.handle_due_event() {
@@ -138,7 +153,7 @@ impl Supervisor {
         let [monotonic, real_time] =
             [ClockKind::Monotonic, ClockKind::RealTime].map(|kind| world.read_clock(node, kind));
         self.tracees.pages.set_clocks(monotonic, real_time, readings);
-        let (stop, stall) = self.tracees.take_turn(kernel, id);
+        let (stop, stall) = self.tracees.take_turn(kernel, id, self.probe.as_mut());
         let (tracee, tracer) = self.tracees.get(id);
         if tracer.stuck() == Some(Stuck::Spinning) && kernel.scheduler.has_stalled_thread() {
             return kernel.world.notices.push_back(Notice::Starved);

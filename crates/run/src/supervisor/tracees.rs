@@ -15,6 +15,7 @@ use quorate_engine::NodeId;
 
 use super::breakpoints::{Breakpoints, Trap};
 use super::futex_words::release_robust_futexes;
+use super::probe::Probe;
 use crate::binary::Binary;
 use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, IdMap, ProcessId, ThreadId};
@@ -84,6 +85,7 @@ impl Tracees {
         &mut self,
         kernel: &mut Kernel,
         id: ThreadId,
+        mut probe: Option<&mut Probe>,
     ) -> (Stop, Option<(Stall, Arc<Binary>)>) {
         let (process, thread) = (kernel.processes[id].process, &mut self.threads[id]);
         let (tracee, mut signal) = (&mut thread.tracee, thread.fault_signal.take());
@@ -92,8 +94,15 @@ impl Tracees {
         tracee.is_leader =
             id == process.first_thread() && kernel.processes[process].threads.len() > 1;
         loop {
-            let choose = &mut |count| kernel.scheduler.chance.below(count);
-            let trap = match tracee.resume(&mut self.tracer, signal.take(), choose) {
+            let stop = match &mut probe {
+                Some(probe) => probe.resume(kernel, self, id, signal.take()),
+                None => {
+                    let choose = &mut |count| kernel.scheduler.chance.below(count);
+                    self.threads[id].tracee.resume(&mut self.tracer, signal.take(), choose)
+                }
+            };
+            let tracee = &mut self.threads[id].tracee;
+            let trap = match stop {
                 Stop::Call => {
                     return (Stop::Call, self.breakpoints.stall_at_call(kernel, process, tracee));
                 }

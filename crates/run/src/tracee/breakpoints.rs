@@ -10,7 +10,7 @@ use nix::sys::ptrace;
 use super::{Stop, Tracee, Tracer};
 use crate::PAGE_BYTES;
 
-pub(super) const INT3: u8 = 0xcc;
+pub(crate) const INT3: u8 = 0xcc;
 
 impl Tracee {
     /// Its memory as a file, through which the tracer can write to protected pages too.

@@ -1,11 +1,13 @@
 //! Starts a program under ptrace and a seccomp filter.
 //!
 //! A child that prepares itself between `fork` and `exec` would take unsafe code. So the child is a
-//! shell that waits for a line. The tracer attaches to it, makes it carry out the preparing calls,
-//! and ends its wait.
+//! shell that waits for a line. The tracer attaches to it, and makes it carry out the preparing
+//! calls and the `execve`.
 
 use std::collections::BTreeMap;
+use std::ffi::CString;
 use std::io;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -22,7 +24,10 @@ use syscalls::Sysno;
 
 use super::vdso::{auxiliary_entry, auxiliary_value};
 use super::{Stop, Tracee, Tracer};
+use crate::archive::{MAX_OPEN_FILES, STACK_BYTES};
+use crate::host_files::StandIn;
 
+pub(crate) const SHELL: &str = "/bin/sh";
 /// Calls that concern only the caller's own memory, never wait, and have the same result each time.
 const UNTRACED_CALLS: [Sysno; 7] = [
     Sysno::brk,
@@ -33,9 +38,6 @@ const UNTRACED_CALLS: [Sysno; 7] = [
     Sysno::arch_prctl,
     Sysno::membarrier,
 ];
-/// The size of the stack decides where Linux maps everything else.
-const STACK_BYTES: u64 = 8 << 20;
-const MAX_OPEN_FILES: u64 = 16_384;
 /// The shell's stack is free this far below its pointer.
 const SCRATCH_BELOW_STACK: u64 = 4096;
 /// An interpreter may be a script itself, and each puts up to two arguments before the script's path.
@@ -51,34 +53,68 @@ pub(crate) struct Program {
     pub(crate) environment: BTreeMap<String, String>,
 }
 
-/// Returns the program's first thread, stopped within the `execve` of its shell.
-pub(crate) fn launch(tracer: &mut Tracer, program: &Program) -> io::Result<Tracee> {
-    let mut shell = Command::new("/bin/sh")
-        .args(["-c", r#"read -r line; PWD=$1; [ "$line" = go ] && exec /bin/sh -c "$0""#])
-        .arg(&program.command)
-        .arg(&program.shown_directory)
+/// Returns the program's first thread, stopped within the `execve` of its shell. With a stand-in
+/// for the shell it is in that one's folder.
+pub(crate) fn launch(
+    tracer: &mut Tracer,
+    program: &Program,
+    shell: Option<&StandIn>,
+) -> io::Result<Tracee> {
+    let waiting = Command::new(SHELL)
+        .args(["-c", "read -r line"])
         .env_clear()
-        .envs(&program.environment)
-        .current_dir(&program.directory)
+        .current_dir(shell.map_or(&program.directory, |it| &it.folder))
         // ^C at the terminal is for the campaign alone.
         .process_group(0)
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()?;
-    let tid = Pid::from_raw(shell.id() as i32);
+    let tid = Pid::from_raw(waiting.id() as i32);
     tracer.adopt(tid);
     let mut tracee = attach(tracer, tid)?;
     prepare(&mut tracee, tracer)?;
-    tracee.repeat_call();
-    io::Write::write_all(&mut shell.stdin.take().expect("it was piped"), b"go\n")?;
-    loop {
-        match tracee.resume(tracer, None, &mut |_| 0) {
-            Stop::Exec(_) => return Ok(tracee),
-            Stop::Gone(_) => return Err(io::Error::other("/bin/sh has ended at its start")),
-            _ => {}
-        }
+    let path = shell.map_or(SHELL.as_bytes(), |it| &it.path);
+    let arguments = write_arguments(&mut tracee, tracer, path, program)?;
+    match tracee.begin(tracer, Sysno::execve, &arguments) {
+        Stop::Exec(_) => Ok(tracee),
+        stop => Err(io::Error::from_raw_os_error(-tracee.result(stop) as i32)),
     }
+}
+
+/// Returns the three arguments of the `execve`.
+fn write_arguments(
+    tracee: &mut Tracee,
+    tracer: &mut Tracer,
+    path: &[u8],
+    program: &Program,
+) -> io::Result<[u64; 3]> {
+    let variables = program.environment.iter().filter(|(name, _)| *name != "PWD");
+    let variables = variables.map(|(name, value)| format!("{name}={value}").into_bytes());
+    let lists = [
+        vec![path.to_owned()],
+        [SHELL, "-c", &program.command].map(Vec::from).into(),
+        variables
+            .chain([[b"PWD=", program.shown_directory.as_os_str().as_bytes()].concat()])
+            .collect(),
+    ];
+    let count = lists.iter().map(|list| list.len() as u64 + 1).sum::<u64>();
+    let len = 8 * count + lists.iter().flatten().map(|text| text.len() as u64 + 1).sum::<u64>();
+    let (protection, flags) =
+        (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
+    let mapping = [0, len, protection as u64, flags as u64, u64::MAX, 0];
+    let start = tracee.execute(tracer, Sysno::mmap, &mapping) as u64;
+    let (mut pointers, mut texts, mut starts) = (Vec::new(), Vec::new(), Vec::new());
+    for list in lists {
+        starts.push(start.wrapping_add(8 * pointers.len() as u64));
+        for text in list {
+            pointers.push(start.wrapping_add(8 * count + texts.len() as u64));
+            texts.extend(CString::new(text)?.into_bytes_with_nul());
+        }
+        pointers.push(0);
+    }
+    tracee.memory().write(start, &[bytemuck::cast_slice(&pointers), &texts[..]].concat())?;
+    Ok([pointers[0], starts[1], starts[2]])
 }
 
 impl Tracee {
@@ -91,11 +127,17 @@ impl Tracee {
         self.memory().write(first, bytemuck::bytes_of(&entries))
     }
 
-    /// Overwrites the path by which a program was just executed with another of the same length.
-    /// A script's interpreter has it among its arguments too.
-    pub(crate) fn replace_program_path(&self, old: &[u8], new: &[u8]) -> nix::Result<()> {
+    /// Overwrites the stand-in by which a program was just executed with the path that it stands
+    /// for. A script's interpreter has it among its arguments too.
+    pub(crate) fn replace_stand_in(&self, stand_in: &StandIn) -> nix::Result<()> {
+        let (old, new) = (&stand_in.path[..], &stand_in.shown);
         let memory = self.memory();
         let stack = self.registers.rsp;
+        if let Some((from_entry, name)) = &stand_in.loader {
+            let start = auxiliary_value(memory, stack, libc::AT_ENTRY)?.wrapping_add(*from_entry);
+            let changed = name.iter().zip(0..2);
+            changed.for_each(|(byte, at)| self.write_code(start.wrapping_add(at), *byte));
+        }
         let [count] = memory.read_words(stack)?;
         let mut addresses = vec![auxiliary_value(memory, stack, libc::AT_EXECFN)?];
         for number in 1..=count.min(MAX_INTERPRETER_ARGUMENTS) {
@@ -115,7 +157,7 @@ pub(crate) fn try_tracing() -> io::Result<()> {
         environment: BTreeMap::new(),
     };
     let mut tracer = Tracer::new(std::time::Duration::MAX, u64::MAX)?;
-    let mut tracee = launch(&mut tracer, &program)?;
+    let mut tracee = launch(&mut tracer, &program, None)?;
     Ok(super::SharedPages::new()?.install(&mut tracee, &mut tracer, [0; 16]).map(drop)?)
 }
 
@@ -170,6 +212,7 @@ fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
     {
         execute(Sysno::rt_sigaction, &[signal as u64, scratch, 0, 8])?;
     }
+    execute(Sysno::rt_sigprocmask, &[libc::SIG_SETMASK as u64, scratch, 0, 8])?;
     // Older kernels lack this call, and quorate itself leaves nothing open.
     let _ = execute(Sysno::close_range, &[3, u32::MAX.into(), 0]);
     execute(Sysno::personality, &[libc::ADDR_NO_RANDOMIZE as u64])?;

@@ -1,7 +1,9 @@
 //! `quorate replay` runs one schedule again, and `quorate shrink` minimizes it. The engine carries
 //! out and judges the runs.
 
+mod archive;
 mod project_args;
+mod serve_gdb;
 mod stop_for_debugger;
 
 use std::io;
@@ -22,8 +24,10 @@ use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
 use quorate_history::user_text::shell_path;
+use quorate_run::archive::is_archive;
 use quorate_run::{Cluster, Plan};
 use quorate_sim::Seed;
+use quorate_sim::engine::WorldTime;
 use quorate_sim::engine::campaign::repro::{self, Head};
 use quorate_sim::engine::campaign::{
     self, Expected, Found, Outcome, RunOptions, Schedule, ShrinkLimits, investigate,
@@ -33,7 +37,8 @@ use quorate_sim::scenario::Scenario;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use self::project_args::ProjectArgs;
+pub(super) use self::archive::refuse_archive;
+pub(super) use self::project_args::ProjectArgs;
 use crate::commands::model::counterexample::CounterexampleFile;
 use crate::commands::run_programs::{is_cluster_file, read_cluster};
 
@@ -41,12 +46,14 @@ const REPLAY_EXAMPLES: &str = "\
 Examples:
   quorate replay out/swarm-42/repro.toml
   quorate replay swarm --seed 42
-  quorate replay swarm --seed 42 --out run     its history, and a line for each step";
+  quorate replay swarm --seed 42 --out run     its history, and a line for each step
+  quorate replay cluster-42.tar.gz             an archive of 'quorate pack'; it runs its programs
+  quorate replay out/cluster-42 --until 1.5s --gdb n1";
 
 #[derive(Debug, Args)]
 #[command(after_help = REPLAY_EXAMPLES)]
 pub(crate) struct ReplayArgs {
-    /// A repro file, a model's counterexample, or with --seed a scenario or a cluster file
+    /// A repro file, an archive, a model's counterexample, or with --seed a scenario or a cluster file
     #[arg(value_name = "REPRO|SCENARIO")]
     pub(crate) what: PathBuf,
     /// The seed of the scenario, decimal or 0x…
@@ -59,6 +66,10 @@ pub(crate) struct ReplayArgs {
     /// a core file of each process in --out [default there: out/stopped]
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(crate) until: Option<Duration>,
+    /// Serve gdb instead, at --until or at the end, for a NODE's busiest program, a NODE/PROGRAM or a
+    /// process's id [default: the first node]. gdb can go on, and go back
+    #[arg(long, value_name = "PROCESS", conflicts_with = "out")]
+    pub(crate) gdb: Option<Option<String>>,
     #[command(flatten)]
     project: ProjectArgs,
 }
@@ -129,19 +140,21 @@ macro_rules! with_subject {
     };
 }
 
-fn subject_of(name: &Path) -> String {
+pub(super) fn subject_of(name: &Path) -> String {
     let other = || if is_cluster_file(name) { "run" } else { "sim" }.to_owned();
     Head::read(&repro_file(name)).map_or_else(other, |head| head.subject)
 }
 
 /// Resolves a run's folder to its `repro.toml`; other paths stay as they are.
-fn repro_file(name: &Path) -> PathBuf {
+pub(super) fn repro_file(name: &Path) -> PathBuf {
     Some(name.join("repro.toml")).filter(|file| file.is_file()).unwrap_or(name.into())
 }
 
 /// Runs a schedule again, and reports whether the outcome is the same.
 pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
-    if args.seed.is_none()
+    if is_archive(&args.what) {
+        return replay_programs(args, output);
+    } else if args.seed.is_none()
         && let Some(trail) = CounterexampleFile::read(&args.what)?
     {
         if let Some(out) = &args.out {
@@ -151,17 +164,60 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         }
         return trail.replay(&args.what.to_string_lossy(), output);
     }
-    match args.until {
-        None => with_subject!(&args.what, replay(args, output)),
-        Some(time) if subject_of(&args.what) == "run" => stop_for_debugger::run(args, time, output),
-        Some(_) => Err(Error::with_remedy(
-            format!("{} is not a run of 'quorate run', which --until needs", args.what.display()),
+    if args.until.is_none() && args.gdb.is_none() {
+        with_subject!(&args.what, replay(args, output))
+    } else if subject_of(&args.what) == "run" {
+        replay_programs(args, output)
+    } else {
+        let flag = if args.gdb.is_some() { "--gdb" } else { "--until" };
+        Err(Error::with_remedy(
+            format!("{} is not a run of 'quorate run', which {flag} needs", args.what.display()),
             "step through a run of the simulator with 'quorate view --serve'",
-        )),
+        ))
     }
 }
 
+/// The ways to replay that only runs of `quorate run` have.
+fn replay_programs(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
+    let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
+    let time = args.until.map(nanos).map(WorldTime::from_nanos);
+    let stops_for_files = time.filter(|_| args.gdb.is_none());
+    let folder =
+        stops_for_files.map(|_| stop_for_debugger::folder(args.out.as_deref())).transpose()?;
+    // Core files are of no use without their programs.
+    let unpacked = is_archive(&args.what).then(|| archive::open(args, folder.as_deref(), output));
+    let (unpacked, _files) = unpacked.transpose()?.unzip();
+    let loaded = match unpacked {
+        Some(it) => Loaded { schedule: it.plan, expected: Some(it.expected), directory: None },
+        None => load::<Cluster>(args, output)?,
+    };
+    let interrupt = Interrupt::listen()?;
+    interrupt.cancelling(|| match (&args.gdb, stops_for_files.zip(folder)) {
+        (Some(process), _) => {
+            match serve_gdb::run(&loaded.schedule, time, process.as_deref(), &interrupt, output)? {
+                Some(outcome) => compare::<Cluster>(args, loaded, Some(outcome), output),
+                None => Ok(Exit::Success),
+            }
+        }
+        (None, Some((time, folder))) => {
+            stop_for_debugger::run(&loaded.schedule, time, &folder, output)
+        }
+        (None, None) => compare::<Cluster>(args, loaded, None, output),
+    })
+}
+
 fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
+    compare::<S>(args, load::<S>(args, output)?, None, output)
+}
+
+struct Loaded<S> {
+    schedule: S,
+    expected: Option<Expected>,
+    /// The folder of its programs.
+    directory: Option<PathBuf>,
+}
+
+fn load<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Loaded<S::Schedule>, Error> {
     let path = &args.what;
     let word = shell_path(path);
     let (mut schedule, expected) = match args.seed {
@@ -178,6 +234,17 @@ fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error>
         },
     };
     let directory = args.project.apply(S::plan(&mut schedule), output)?;
+    Ok(Loaded { schedule, expected, directory })
+}
+
+/// Runs the schedule, unless there is an outcome already, and reports on it.
+fn compare<S: Subject>(
+    args: &ReplayArgs,
+    Loaded { mut schedule, expected, directory }: Loaded<S::Schedule>,
+    outcome: Option<Outcome>,
+    output: &Output,
+) -> Result<Exit, Error> {
+    let (path, word) = (&args.what, shell_path(&args.what));
     let is_of_older_kernel = S::plan(&mut schedule).is_some_and(|plan| plan.is_of_older_kernel());
     let has_stalls = S::plan(&mut schedule).is_some_and(|plan| plan.has_stalls());
     let schedule = Arc::new(schedule);
@@ -189,7 +256,7 @@ fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error>
             Expected::new(first.failure.as_ref(), first.trace_hash, &build_info::current())
         }
     };
-    let outcome = run_schedule(&schedule, path, args.out.is_some())?;
+    let outcome = outcome.map_or_else(|| run_schedule(&schedule, path, args.out.is_some()), Ok)?;
     if let Some(out) = &args.out {
         campaign::write(out, &*schedule, &outcome, &build_info::current())
             .map_err(|error| cannot_write(out, &error))?;
@@ -313,6 +380,7 @@ fn format_text(comparison: &Comparison<'_>, paint: Paint) -> String {
 /// Finds a smaller schedule that fails in the same way, and writes its files.
 pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
     let name = args.repro.display();
+    refuse_archive(&args.repro)?;
     if CounterexampleFile::read(&args.repro)?.is_some() {
         let what = format!("{name} is a model's counterexample, not a schedule of the simulator");
         return Err(Error::with_remedy(what, "it is already minimal"));

@@ -9,7 +9,7 @@ use quorate_cli_core::output::Output;
 use quorate_run::Plan;
 
 #[derive(Debug, Args)]
-pub(super) struct ProjectArgs {
+pub(crate) struct ProjectArgs {
     /// Start the commands of a run of 'quorate run' in this folder [default: that of the cluster
     /// file, as found from the repro file]
     #[arg(long, value_name = "DIR")]
@@ -20,17 +20,21 @@ pub(super) struct ProjectArgs {
 }
 
 impl ProjectArgs {
+    pub(super) fn is_given(&self) -> bool {
+        self.directory.is_some() || self.path.is_some()
+    }
+
     /// Changes the plan, if the run has one, and returns the folder of its programs. A message
     /// names that folder unless it is the working directory.
-    pub(super) fn apply(
+    pub(crate) fn apply(
         &self,
         plan: Option<&mut Plan>,
         output: &Output,
     ) -> Result<Option<PathBuf>, Error> {
         let Some(plan) = plan else {
-            return match (&self.directory, &self.path) {
-                (None, None) => Ok(None),
-                _ => Err(Error::with_remedy(
+            return match self.is_given() {
+                false => Ok(None),
+                true => Err(Error::with_remedy(
                     "only a run of 'quorate run' has programs to find",
                     "leave out --directory and --path",
                 )),

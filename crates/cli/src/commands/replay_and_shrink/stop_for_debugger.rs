@@ -1,7 +1,6 @@
 //! `quorate replay --until`: stops a run of `quorate run` for a look with a debugger.
 
-use std::path::PathBuf;
-use std::time::Duration;
+use std::path::{Path, PathBuf};
 
 use quorate_cli_core::build_info;
 use quorate_cli_core::error::Error;
@@ -10,29 +9,30 @@ use quorate_cli_core::output::Output;
 use quorate_history::user_text::shell_path;
 use quorate_run::Plan;
 use quorate_sim::engine::WorldTime;
-use quorate_sim::engine::campaign::{self as engine, Subject as _, repro};
+use quorate_sim::engine::campaign::{self as engine};
 use serde_json::json;
 
-use super::{ReplayArgs, repro_file};
-use crate::commands::run_programs::read_cluster;
-
-/// Stops a run at `time`, and writes each node's files and core dumps.
-pub(super) fn run(args: &ReplayArgs, time: Duration, output: &Output) -> Result<Exit, Error> {
-    let mut plan = match args.seed {
-        Some(seed) => read_cluster(&args.what)?.schedule(seed),
-        None => repro::read::<Plan>(&repro_file(&args.what))?.0,
-    };
-    args.project.apply(Some(&mut plan), output)?;
-    let folder = args.out.clone().unwrap_or_else(|| PathBuf::from("out/stopped"));
+/// The folder for the nodes' files, if no other run has used it.
+pub(super) fn folder(out: Option<&Path>) -> Result<PathBuf, Error> {
+    let folder = out.unwrap_or("out/stopped".as_ref());
     if folder.join("n0").exists() {
         let what = format!("{} has the nodes of another run", folder.display());
         return Err(Error::with_remedy(what, "remove it, or name another folder with --out"));
     }
-    let time = WorldTime::from_nanos(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
+    Ok(folder.to_owned())
+}
+
+/// Stops a run at `time`, and writes each node's files and core dumps.
+pub(super) fn run(
+    plan: &Plan,
+    time: WorldTime,
+    folder: &Path,
+    output: &Output,
+) -> Result<Exit, Error> {
     let (outcome, cores) =
-        plan.run_until(time, &folder).map_err(|reason| Error::of_sentence(&reason))?;
-    engine::write(&folder, &plan, &outcome, &build_info::current())
-        .map_err(|error| Error::unwritable(&folder, &error))?;
+        plan.run_until(time, folder).map_err(|reason| Error::of_sentence(&reason))?;
+    engine::write(folder, plan, &outcome, &build_info::current())
+        .map_err(|error| Error::unwritable(folder, &error))?;
     let stopped = WorldTime::ZERO + outcome.lived;
     if output.is_json() {
         let cores: Vec<_> = cores

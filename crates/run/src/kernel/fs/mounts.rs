@@ -7,10 +7,9 @@ use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 
+use crate::host_files::{HostFiles, MAX_LINKS};
 use crate::kernel::config::Config;
-use crate::project_folder::{Mount, is_shared};
-
-pub(super) const MAX_LINKS: u32 = 40;
+use crate::project_folder::HostView;
 
 #[derive(Clone, Debug)]
 pub(crate) struct HostPath {
@@ -24,36 +23,32 @@ pub(crate) struct HostPath {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Mounts {
-    all: Vec<Mount>,
-    /// Entries of the host's temporary folders that programs see beside their own.
-    host_entries: Vec<PathBuf>,
-    /// The folder of the cluster file, unless files of others lie in it too.
-    project: Option<Mount>,
-    /// The path by which programs last opened each file of a mount, by its real path.
+    pub(crate) view: HostView,
+    pub(crate) host: HostFiles,
+    /// The path by which programs last opened each file of a mount, by its original path.
     opened: BTreeMap<PathBuf, PathBuf>,
 }
 
 impl Mounts {
     pub(crate) fn new(config: &Config) -> Mounts {
-        let project = Some(config.project.clone()).filter(|project| !is_shared(&project.real));
-        let host_entries = config.host_entries.clone();
-        Mounts { all: config.mounts.clone(), host_entries, project, opened: BTreeMap::new() }
+        Mounts { view: config.view.clone(), host: config.host.clone(), opened: BTreeMap::new() }
     }
 
     /// Whether a path lies in a mount.
     fn covers(&self, shown: &Path) -> bool {
-        self.all.iter().any(|mount| shown.starts_with(&mount.shown))
+        self.view.mounts.iter().any(|mount| shown.starts_with(&mount.shown))
     }
 
     /// Whether programs see a file of the host at this path, although it lies in a simulated folder.
     pub(super) fn shows_host_at(&self, path: &Path) -> bool {
-        self.covers(path) || self.host_entries.iter().any(|entry| path.starts_with(entry))
+        self.covers(path) || self.view.host_entries.iter().any(|entry| path.starts_with(entry))
     }
 
     /// Whether a file of the host lies in the project, or in a temporary folder that is shown.
     pub(crate) fn is_of_project(&self, real: &Path) -> bool {
-        let project = self.project.iter().map(|project| &project.real);
-        project.chain(&self.host_entries).any(|folder| real.starts_with(folder))
+        let (real, view) = (self.host.original(real), &self.view);
+        let project = view.project.iter().map(|project| &project.real);
+        project.chain(&view.host_entries).any(|folder| real.starts_with(folder))
     }
 
     /// `in_linux` is the file that Linux would find by the program's own arguments.
@@ -64,6 +59,10 @@ impl Mounts {
 
     /// The host's path for an absolute one of a program.
     pub(crate) fn real(&self, shown: &Path) -> PathBuf {
+        self.host.locate(self.original(shown))
+    }
+
+    fn original(&self, shown: &Path) -> PathBuf {
         if !self.covers(shown) && !shown.components().any(|it| it == Component::ParentDir) {
             return shown.to_owned();
         }
@@ -76,7 +75,7 @@ impl Mounts {
                 continue;
             }
             plain.push(component);
-            if let Some(mount) = self.all.iter().find(|mount| mount.shown == plain) {
+            if let Some(mount) = self.view.mounts.iter().find(|mount| mount.shown == plain) {
                 real.clone_from(&mount.real);
             }
         }
@@ -89,8 +88,9 @@ impl Mounts {
 
     /// What programs see in the place of a path that Linux reports.
     pub(crate) fn shown(&self, real: &Path) -> PathBuf {
+        let real = self.host.original(real);
         let in_project = || {
-            let project = self.project.as_ref()?;
+            let project = self.view.project.as_ref()?;
             Some(project.shown.iter().chain(real.strip_prefix(&project.real).ok()?).collect())
         };
         self.opened.get(real).cloned().or_else(in_project).unwrap_or_else(|| real.to_owned())
@@ -100,7 +100,11 @@ impl Mounts {
     pub(crate) fn canonical(&self, host: &HostPath) -> io::Result<PathBuf> {
         let real = host.path.canonicalize()?;
         let shown = self.without_links(&host.shown, MAX_LINKS);
-        Ok(if self.real(&shown) == real { shown } else { self.shown(&real) })
+        Ok(if self.original(&shown) == self.host.original(&real) {
+            shown
+        } else {
+            self.shown(&real)
+        })
     }
 
     fn without_links(&self, shown: &Path, links_left: u32) -> PathBuf {
@@ -124,7 +128,7 @@ impl Mounts {
         if self.covers(&host.shown)
             && let Ok(shown) = self.canonical(host)
         {
-            self.opened.insert(self.real(&shown), shown);
+            self.opened.insert(self.original(&shown), shown);
         }
     }
 }

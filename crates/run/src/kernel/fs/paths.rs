@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 
 use super::inode::{InodeId, InodeKind};
-use super::mounts::{MAX_LINKS, Mounts};
+use super::mounts::Mounts;
 use super::permissions::{Actor, EXECUTE};
 use super::tree::Tree;
+use crate::host_files::MAX_LINKS;
 
 const MAX_NAME_BYTES: usize = 255;
 

@@ -1,7 +1,5 @@
 //! The calls that ask for permissions, and change modes, owners and times.
 
-use std::os::unix::fs::MetadataExt as _;
-
 use nix::errno::Errno;
 use nix::fcntl::AtFlags;
 use nix::libc;
@@ -25,13 +23,13 @@ pub(super) fn access(call: &mut Call<'_>, at: At, wanted: u32) -> Answer {
     match resolve_with(call, at, Lookup::new(actor.clone(), at.follow()))? {
         Target::Host(host) if at.follow() == Follow::No && host.path.is_symlink() => {}
         Target::Host(host) => {
-            let access = rustix::fs::Access::from_bits_truncate(wanted);
-            rustix::fs::access(&host.path, access).map_err(std::io::Error::from)?;
+            let files = &call.kernel.mounts.host;
+            files.access(&host.path, rustix::fs::Access::from_bits_truncate(wanted))?;
             if wanted & WRITE != 0 {
                 // The answer is the same if root has started quorate.
-                let real = host.path.metadata()?;
-                let owner = shown_owner(call, &host.path, real.uid());
-                require(actor.rights(real.mode(), (owner, owner)) & WRITE != 0, Errno::EACCES)?;
+                let real = files.attributes(&host.path, true)?;
+                let owner = shown_owner(call, &host.path, real.owner);
+                require(actor.rights(real.mode, (owner, owner)) & WRITE != 0, Errno::EACCES)?;
             }
         }
         Target::Entry(entry) => actor.check(&call.tree()[entry.inode()?], wanted)?,

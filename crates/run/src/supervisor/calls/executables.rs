@@ -13,20 +13,20 @@ use rustix::fs::{Access, MemfdFlags};
 use super::paths::{At, resolve, resolve_path};
 use super::scripts;
 use super::target::Target;
+use crate::host_files::{self, FIRST_LINE_BYTES, MAX_NESTED_SCRIPTS, StandIn, interpreter_line};
 use crate::kernel::fs::{EXECUTE, Entry, Follow, HostPath, InodeId};
 use crate::supervisor::answer::{Answer, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
 use crate::tracee::SCRATCH_BYTES;
 
-/// Linux follows this many interpreters that are scripts themselves.
-const MAX_NESTED_SCRIPTS: usize = 5;
 /// New arguments lie in the scratch memory, after the space for a path.
 const ARGUMENTS_OFFSET: usize = 3 * libc::PATH_MAX as usize;
 
 #[derive(Debug)]
 pub(super) struct Executable {
     pub(super) program: Program,
+    pub(super) stand_in: Option<StandIn>,
     /// The address of the list of its arguments.
     pub(super) arguments: u64,
     /// The last part of the path that the caller has named.
@@ -70,8 +70,17 @@ pub(super) fn find(call: &mut Call<'_>, at: At, arguments: u64) -> Answer<Execut
                 continue;
             }
         };
+        let stand_in = match &program {
+            Program::Host(host) => stand_in(call, host, at)?,
+            Program::Copied(_, copy) => call.kernel.mounts.host.stand_in_for_copy(copy)?,
+        };
+        if let Some(script) = stand_in.as_ref().filter(|it| !it.arguments.is_empty()) {
+            let own = script.arguments.iter().chain([&script.shown]);
+            first = own.chain(first.iter().skip(1)).cloned().collect();
+        }
         return Ok(Executable {
             program,
+            stand_in,
             arguments: replace_first(call, arguments, &first)?,
             name,
         });
@@ -84,8 +93,9 @@ fn head_of(call: &mut Call<'_>, target: &Target, follow: Follow) -> Answer<Vec<u
     let (path, head) = match target {
         Target::Host(host) => {
             require(follow == Follow::Yes || !host.path.is_symlink(), Errno::ELOOP)?;
-            rustix::fs::access(&host.path, Access::EXEC_OK).map_err(std::io::Error::from)?;
-            (&host.path, scripts::head_of(&host.path, scripts::FIRST_LINE_BYTES))
+            call.kernel.mounts.host.access(&host.path, Access::EXEC_OK)?;
+            call.kernel.mounts.host.note(&host.path, host_files::Use::Read);
+            (&host.path, host_files::head_of(&host.path, FIRST_LINE_BYTES))
         }
         Target::Entry(entry) => {
             let id = entry.inode()?;
@@ -97,19 +107,22 @@ fn head_of(call: &mut Call<'_>, target: &Target, follow: Follow) -> Answer<Vec<u
             let is_busy = is_being_written && !inode.is_removed();
             let contents = inode.contents().ok_or(Errno::EACCES)?;
             require(!is_busy, Errno::ETXTBSY)?;
-            (&entry.path, contents.read(0, scripts::FIRST_LINE_BYTES as usize))
+            (&entry.path, contents.read(0, FIRST_LINE_BYTES as usize))
         }
         Target::Open(_) => return fail(Errno::EACCES),
     };
     scripts::check_interpreter_line(path, &head).map(|()| head)
 }
 
-/// The interpreter that a script names and perhaps one argument, or else nothing.
-fn interpreter_line(head: &[u8]) -> Vec<Vec<u8>> {
-    let line = head.strip_prefix(b"#!").unwrap_or_default();
-    let line = line.split(|byte| matches!(byte, b'\n' | 0)).next().unwrap_or_default();
-    let words = line.trim_ascii().splitn(2, |byte| matches!(byte, b' ' | b'\t'));
-    words.map(|word| word.trim_ascii().to_vec()).filter(|word| !word.is_empty()).collect()
+/// The stand-in for a program of the host, unless Linux can be given the caller's own path.
+fn stand_in(call: &Call<'_>, host: &HostPath, at: At) -> Answer<Option<StandIn>> {
+    let shown = match host.is_as_given {
+        true => at.text(call)?,
+        false => host.shown.as_os_str().as_bytes().to_owned(),
+    };
+    let is_moved = !host.is_as_given && host.path != host.shown && host.path.is_file();
+    let in_mount = || Some(StandIn::new(host.path.parent().filter(|_| is_moved)?.into(), &shown));
+    Ok(call.kernel.mounts.host.stand_in(&host.path, &shown)?.or_else(in_mount))
 }
 
 /// The path by which an interpreter is to open the script.

@@ -3,15 +3,15 @@
 use std::ffi::OsString;
 use std::fs::DirEntry;
 use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use nix::errno::Errno;
 use nix::libc;
 
 use super::{files, pseudo_files};
+use crate::host_files::Use;
 use crate::kernel::clocks::ClockKind;
-use crate::kernel::fs::{InodeId, InodeKind, Tree};
+use crate::kernel::fs::{InodeId, InodeKind, Mounts, Tree};
 use crate::supervisor::answer::{Answer, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
@@ -68,16 +68,20 @@ fn entries_of(call: &Call<'_>, directory: InodeId) -> Answer<Vec<DirectoryEntry>
 }
 
 fn entries_on_host(call: &Call<'_>, shown: &Path) -> Answer<Vec<DirectoryEntry>> {
+    let Mounts { host, view, .. } = &call.kernel.mounts;
     let path = call.kernel.mounts.real(shown).canonicalize()?;
+    host.note(&path, Use::Listed);
     let describe = |entry: DirEntry| {
-        let metadata = entry.metadata().ok()?;
-        let number = if path.starts_with("/proc") { 1 } else { metadata.ino() };
-        Some((entry.file_name(), number, metadata.mode()))
+        let attributes = host.attributes(&entry.path(), false).ok()?;
+        let number = if path.starts_with("/proc") { 1 } else { attributes.inode };
+        Some((entry.file_name(), number, attributes.mode))
     };
     // A repro file has the names as text.
     let is_listed = |entry: &DirEntry| {
-        let mut unlisted = call.kernel.world.config.unlisted.iter();
-        unlisted.all(|it| it.to_string_lossy() != entry.path().to_string_lossy())
+        let path = entry.path();
+        view.unlisted
+            .iter()
+            .all(|it| it.to_string_lossy() != host.original(&path).to_string_lossy())
     };
     Ok(path.read_dir()?.flatten().filter(is_listed).filter_map(describe).collect())
 }

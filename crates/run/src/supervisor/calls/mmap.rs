@@ -16,6 +16,10 @@ use crate::supervisor::arguments::Fd;
 use crate::supervisor::call::Call;
 use crate::tracee::{Mapping, SharedPages};
 
+const HUGE_PAGE_BYTES: u64 = 2 << 20;
+const PLACING_FLAGS: MapFlags =
+    MapFlags::MAP_FIXED.union(MapFlags::MAP_FIXED_NOREPLACE).union(MapFlags::MAP_32BIT);
+
 /// A part of one of the caller's mappings.
 struct Part {
     /// Where it lies in its file.
@@ -33,6 +37,18 @@ pub(super) fn map(
     fd: Fd,
     offset: u64,
 ) -> Answer {
+    let is_of_host = call.file_or_place(fd).is_err();
+    // Some file systems align a large mapping. An archive may have been unpacked on another one.
+    if is_of_host && address == 0 && len >= HUGE_PAGE_BYTES && !flags.intersects(PLACING_FLAGS) {
+        let anonymous = (MapFlags::MAP_PRIVATE | MapFlags::MAP_ANONYMOUS).bits() as u64;
+        let start = call.execute(Sysno::mmap, &[0, len, 0, anonymous, u64::MAX, 0])?;
+        let mapped =
+            self::map(call, start, len, protection, flags | MapFlags::MAP_FIXED, fd, offset);
+        if mapped.is_err() {
+            call.execute(Sysno::munmap, &[start, len])?;
+        }
+        return mapped;
+    }
     let map = |call: &mut Call<'_>, flags: MapFlags, fd: u64, offset: u64| {
         let (protection, flags) = (protection.bits() as u64, flags.bits() as u32);
         let start =
@@ -44,10 +60,14 @@ pub(super) fn map(
     require(offset.is_multiple_of(PAGE_BYTES), Errno::EINVAL)?;
     let is_shared = flags.contains(MapFlags::MAP_SHARED);
     // The host's libraries may have instructions that tell of the real processor.
-    if protection.contains(ProtFlags::PROT_EXEC) && !is_shared && call.file_or_place(fd).is_err() {
+    if protection.contains(ProtFlags::PROT_EXEC) && !is_shared && is_of_host {
         let (start, library) = (map(call, flags, fd.into(), offset)?, call.host_link(fd));
         call.tracees[call.thread].tracee.replace_instructions(&library, offset, start..start + len);
         return Ok(start);
+    } else if is_of_host && len >= HUGE_PAGE_BYTES {
+        let (protection, flags) = (protection.bits() as u64, flags.bits() as u32);
+        return call
+            .execute(Sysno::mmap, &[address, len, protection, flags.into(), fd.into(), offset]);
     }
     let (id, inode) = syncs::usable(call, fd)?;
     let file = &call.kernel.descriptors[id];

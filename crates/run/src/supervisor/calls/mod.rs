@@ -47,5 +47,6 @@ mod timers;
 mod transfer;
 mod users;
 
+pub(super) use self::spawn::chdir_in_linux;
 pub(crate) use self::table::SIMULATED_CALLS;
 pub(super) use self::table::dispatch;

@@ -1,12 +1,11 @@
 //! Opening files.
 
-use std::fs::FileType;
-use std::os::unix::fs::FileTypeExt as _;
 use std::path::Path;
 
 use nix::errno::Errno;
 use nix::fcntl::{AtFlags, OFlag};
 use nix::libc;
+use rustix::fs::FileType;
 use syscalls::Sysno;
 
 use super::paths::{At, host_argument, resolve_with};
@@ -131,23 +130,26 @@ fn open_inode(call: &mut Call<'_>, inode: InodeId, flags: OFlag) -> Answer {
 }
 
 fn open_on_host(call: &mut Call<'_>, host: &HostPath, given: At, flags: OFlag) -> Answer {
-    let kind = host.path.metadata().map(|metadata| metadata.file_type());
+    let kind = call.kernel.mounts.host.attributes(&host.path, true).map(|it| it.kind());
     let is_in_a_folder = || host.path.parent().is_some_and(Path::is_dir);
     let creates = flags.contains(OFlag::O_CREAT);
-    if kind.as_ref().is_ok_and(FileType::is_file) && !flags.intersects(OFlag::O_ACCMODE) {
+    if matches!(kind, Ok(FileType::RegularFile)) && !flags.intersects(OFlag::O_ACCMODE) {
+        if !flags.contains(OFlag::O_PATH) {
+            call.kernel.mounts.host.open(&host.path)?;
+        }
         scripts::check_shell_script(call, &host.path, given)?;
         call.kernel.mounts.note_opened(host);
     }
     match kind {
         Ok(_) if flags.contains(OFlag::O_CREAT | OFlag::O_EXCL) => fail(Errno::EEXIST),
-        Ok(kind) if kind.is_dir() => {
+        Ok(FileType::Directory) => {
             require(!flags.intersects(WRITES) && !creates, Errno::EISDIR)?;
             require(!(flags.contains(OFlag::O_NOFOLLOW) && host.path.is_symlink()), Errno::ELOOP)?;
             let kind = InodeKind::HostDirectory(host.shown.clone());
             let inode = call.tree().add_pseudo(kind, host.shown.components().collect());
             open_inode(call, inode, flags)
         }
-        Ok(kind) if kind.is_fifo() || kind.is_char_device() || kind.is_block_device() => {
+        Ok(FileType::Fifo | FileType::CharacterDevice | FileType::BlockDevice) => {
             unsupported(format!("the host's device or pipe {}", host.path.display()))
         }
         // A thread names another one in this way.

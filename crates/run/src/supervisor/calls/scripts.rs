@@ -1,20 +1,17 @@
 //! Refuses scripts that were saved for Windows. Linux and the shell take a carriage return for a
 //! letter, so such a script is "not found", or silently passes on other arguments.
 
-use std::fs::File;
-use std::io::Read as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use super::paths::At;
+use crate::host_files::head_of;
 use crate::supervisor::answer::{Answer, NoResult};
 use crate::supervisor::call::Call;
 
 const SHELLS: [&str; 7] = ["sh", "ash", "bash", "dash", "ksh", "mksh", "zsh"];
 /// The endings of the files that shells include.
 const INCLUDED_ENDINGS: [&str; 3] = [".sh", ".bash", ".env"];
-/// Linux reads this much of a line that names an interpreter.
-pub(super) const FIRST_LINE_BYTES: u64 = 256;
 const CHECKED_SCRIPT_BYTES: u64 = 1 << 20;
 
 /// Checks the line that names the interpreter, if this executable has one.
@@ -42,15 +39,6 @@ pub(super) fn check_shell_script(call: &Call<'_>, path: &Path, given: At) -> Ans
         true => check_form(path, &head_of(path, CHECKED_SCRIPT_BYTES)),
         false => Ok(()),
     }
-}
-
-pub(super) fn head_of(path: &Path, len: u64) -> Vec<u8> {
-    let mut head = Vec::new();
-    // The call itself reports a file that cannot be read. Opening a pipe would block.
-    if path.is_file() {
-        let _ = File::open(path).and_then(|file| file.take(len).read_to_end(&mut head));
-    }
-    head
 }
 
 fn check_form(path: &Path, text: &[u8]) -> Answer<()> {

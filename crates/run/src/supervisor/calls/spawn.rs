@@ -1,7 +1,6 @@
 //! New threads, new processes and new programs.
 
 use std::fs::File;
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use nix::errno::Errno;
@@ -14,7 +13,7 @@ use super::executables::{self, Executable, Program};
 use super::paths::{At, host_argument};
 use super::{descriptors, pidfd};
 use crate::kernel::Execution;
-use crate::kernel::fs::{Directory, HostPath};
+use crate::kernel::fs::Directory;
 use crate::kernel::ids::ProcessId;
 use crate::kernel::scheduler::WaitKey;
 use crate::supervisor::answer::{
@@ -121,39 +120,29 @@ fn wait_in_vfork(call: &mut Call<'_>) -> Answer {
 
 /// Linux alone reads the lists at the two addresses.
 pub(super) fn execve(call: &mut Call<'_>, at: At, arguments: u64, environment: u64) -> Answer {
-    let Executable { program, arguments, name } = executables::find(call, at, arguments)?;
-    match program {
-        Program::Host(host) => execute_on_host(call, &host, at, [arguments, environment], name)?,
-        Program::Copied(inode, copy) => {
-            execute_copy(call, &copy, [arguments, environment], name)?;
-            call.kernel.set_program(call.process, Some(inode));
-        }
+    let Executable { program, stand_in, arguments, name } = executables::find(call, at, arguments)?;
+    if let Some(stand_in) = &stand_in {
+        chdir_in_linux(call, &stand_in.folder)?;
     }
-    Err(NoResult::Handled)
-}
-
-fn execute_on_host(
-    call: &mut Call<'_>,
-    host: &HostPath,
-    at: At,
-    [arguments, environment]: [u64; 2],
-    name: String,
-) -> Answer<()> {
-    call.kernel.mounts.note_opened(host);
-    let stand_in = enter_folder_of(call, host)?;
-    let path = match &stand_in {
-        Some(stand_in) => call.write_scratch(&[stand_in, &[0][..]].concat())?,
-        None => host_argument(call, host, at)?,
+    let result = match program {
+        Program::Host(host) => {
+            call.kernel.mounts.note_opened(&host);
+            let path = match &stand_in {
+                Some(stand_in) => call.write_scratch(&[&stand_in.path[..], &[0]].concat())?,
+                None => host_argument(call, &host, at)?,
+            };
+            load_program(call, Sysno::execve, &[path, arguments, environment], name)
+        }
+        Program::Copied(inode, copy) => execute_copy(call, &copy, [arguments, environment], name)
+            .map(|()| call.kernel.set_program(call.process, Some(inode))),
     };
-    let result = load_program(call, Sysno::execve, &[path, arguments, environment], name);
-    if let Some(stand_in) = stand_in {
+    if let Some(stand_in) = &stand_in {
         if result.is_ok() {
-            let shown = host.shown.as_os_str().as_bytes();
-            call.tracees[call.thread].tracee.replace_program_path(&stand_in, shown)?;
+            call.tracees[call.thread].tracee.replace_stand_in(stand_in)?;
         }
         restore_directory(call)?;
     }
-    result
+    result.and(Err(NoResult::Handled))
 }
 
 /// The copy is executed by a descriptor, since its path has the real id of the supervisor.
@@ -202,20 +191,6 @@ fn go_on_as_first_thread(call: &mut Call<'_>, name: String) {
     call.caller().execution = Execution { name, arguments, began: call.kernel.now() }.into();
 }
 
-/// Linux copies a program's path onto its stack, where a real path would move every address. So
-/// the caller enters the folder of a program in a mount, and executes a stand-in such as
-/// `.////name`, which is as long as the shown path and is overwritten by it.
-fn enter_folder_of(call: &mut Call<'_>, host: &HostPath) -> Answer<Option<Vec<u8>>> {
-    let is_needed = !host.is_as_given && host.path != host.shown && host.path.is_file();
-    let (true, Some(folder), Some(name)) = (is_needed, host.path.parent(), host.path.file_name())
-    else {
-        return Ok(None);
-    };
-    chdir_in_linux(call, folder)?;
-    let slashes = vec![b'/'; host.shown.as_os_str().len() - name.len() - 1];
-    Ok(Some([b".", &slashes[..], name.as_bytes()].concat()))
-}
-
 fn restore_directory(call: &mut Call<'_>) -> Answer {
     match &call.kernel.processes[call.process].directory {
         Directory::Host(path) => chdir_in_linux(call, &call.kernel.mounts.real(path)),
@@ -223,6 +198,6 @@ fn restore_directory(call: &mut Call<'_>) -> Answer {
     }
 }
 
-fn chdir_in_linux(call: &mut Call<'_>, real: &Path) -> Answer {
+pub(in crate::supervisor) fn chdir_in_linux(call: &mut Call<'_>, real: &Path) -> Answer {
     call.execute(Sysno::chdir, &[call.write_scratch_path(real)?])
 }

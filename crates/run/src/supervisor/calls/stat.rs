@@ -1,6 +1,5 @@
 //! The attributes of files: `stat` and its relatives.
 
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use bytemuck::{Pod, Zeroable};
@@ -136,21 +135,20 @@ fn status(call: &mut Call<'_>, at: At) -> Answer<(Stat, Timespec)> {
             }
         }
         Target::Host(host) => {
-            let real = match at.follow() {
-                // The file may have no name any more.
-                _ if is_descriptor_of_host(call, at)? => call.host_link(at.directory).metadata()?,
-                Follow::Yes => host.path.metadata()?,
-                _ => host.path.symlink_metadata()?,
-            };
-            let (device, number, mode) = (real.dev(), real.ino(), real.mode());
-            let user = shown_owner(call, &host.path, real.uid());
+            // The file of a descriptor may have no name any more.
+            let link = is_descriptor_of_host(call, at)?.then(|| call.host_link(at.directory));
+            let follows = link.is_some() || at.follow() == Follow::Yes;
+            let real =
+                call.kernel.mounts.host.attributes(link.as_ref().unwrap_or(&host.path), follows)?;
+            let user = shown_owner(call, &host.path, real.owner);
+            let (device, number, mode) = (real.device, real.inode, real.mode);
             let stat = Stat { device, number, mode, user, group: user, ..own };
-            let times = [Time([real.mtime() as u64, real.mtime_nsec() as u64]); 3];
+            let times = [Time(real.modified.map(|it| it as u64)); 3];
             match () {
                 () if host.path.starts_with("/proc") => Stat { number: 1, ..stat },
                 // A directory's size and times change with every file that the user puts there.
-                () if real.is_dir() => Stat { len: BLOCK_BYTES, ..stat },
-                () => Stat { len: real.len(), times, ..stat },
+                () if real.is_directory() => Stat { len: BLOCK_BYTES, ..stat },
+                () => Stat { len: real.len, times, ..stat },
             }
         }
     };
@@ -168,7 +166,7 @@ fn is_descriptor_of_host(call: &Call<'_>, at: At) -> Answer<bool> {
 /// The files of the user who runs quorate belong to the simulated one. If that is root, those of
 /// the system do not.
 pub(super) fn shown_owner(call: &Call<'_>, real: &Path, owner: u32) -> u32 {
-    let is_own = owner == rustix::process::getuid().as_raw();
+    let is_own = owner == call.kernel.mounts.host.user();
     match owner {
         ROOT if !(is_own && call.kernel.mounts.is_of_project(real)) => ROOT,
         _ if is_own => Credentials::of(call.kernel.world.config.user).user.real,

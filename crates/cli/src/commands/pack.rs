@@ -1,0 +1,104 @@
+//! `quorate pack`: writes a failure of `quorate run` into one archive that replays elsewhere.
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use quorate_cli_core::build_info;
+use quorate_cli_core::error::Error;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::flag_value_parsers::plural;
+use quorate_cli_core::interrupt::Interrupt;
+use quorate_cli_core::output::Output;
+use quorate_history::user_text::shell_path;
+use quorate_run::Plan;
+use quorate_run::archive::{Packed, pack};
+use quorate_sim::engine::campaign::repro;
+use serde_json::json;
+
+use super::replay_and_shrink::{ProjectArgs, refuse_archive, repro_file, subject_of};
+
+const EXAMPLES: &str = "\
+Examples:
+  quorate pack out/cluster-42                  writes out/cluster-42.tar.gz
+  quorate replay out/cluster-42.tar.gz         on any other machine";
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub(crate) struct PackArgs {
+    /// The folder of a failure of 'quorate run', or a repro file
+    #[arg(value_name = "FOLDER|REPRO")]
+    what: PathBuf,
+    /// The archive to write [default: the same name, with .tar.gz]
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+    #[command(flatten)]
+    project: ProjectArgs,
+}
+
+pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
+    let file = repro_file(&args.what);
+    refuse_archive(&file)?;
+    if repro::Head::read(&file).is_some() && subject_of(&file) != "run" {
+        let what = format!("{} is not a run of 'quorate run', and has no programs", file.display());
+        return Err(Error::with_remedy(what, "send that file itself"));
+    }
+    let (mut plan, expected) = repro::read::<Plan>(&file)?;
+    args.project.apply(Some(&mut plan), output)?;
+    let archive = args.out.clone().unwrap_or_else(|| default_name(&args.what));
+    if archive.symlink_metadata().is_ok() {
+        let what = format!("{} exists", archive.display());
+        return Err(Error::with_remedy(what, "remove it, or name another file with --out"));
+    }
+    let work = || pack(&plan, expected.violation.as_deref(), &build_info::current(), &archive);
+    let packed = Interrupt::listen()?.cancelling(work).map_err(|it| Error::of_sentence(&it))?;
+    let bytes = archive.metadata().map_err(|error| Error::unreadable(&archive, &error))?.len();
+    if packed.outcome.trace_hash.to_string() != expected.trace_hash {
+        output.warning("the run ends as it did, but by another trace; the archive has the new one");
+    }
+    if !output.is_json() {
+        output.data(describe(&packed, &archive, bytes));
+        return Ok(Exit::Success);
+    }
+    let files =
+        packed.files.iter().map(|(it, len)| json!({ "path": it.to_string_lossy(), "bytes": len }));
+    output.json(&json!({
+        "archive": archive.to_string_lossy(),
+        "bytes": bytes,
+        "trace_hash": packed.outcome.trace_hash.to_string(),
+        "files": Vec::from_iter(files),
+        "listed": Vec::from_iter(packed.listed.iter().map(|it| it.to_string_lossy())),
+        "names": packed.names,
+    }));
+    Ok(Exit::Success)
+}
+
+fn default_name(what: &Path) -> PathBuf {
+    let named =
+        what.file_name().map_or_else(|| what.join("repro"), |name| what.with_file_name(name));
+    let mut name = if what.is_dir() { named } else { named.with_extension("") }.into_os_string();
+    name.push(".tar.gz");
+    name.into()
+}
+
+fn describe(packed: &Packed, archive: &Path, bytes: u64) -> String {
+    let mut text = String::new();
+    for (path, len) in &packed.files {
+        let _ = writeln!(text, "{len:>11}  {}", shell_path(path));
+    }
+    for folder in &packed.listed {
+        let _ = writeln!(text, "{:>11}  {}", "names in", shell_path(folder));
+    }
+    let (files, archive) = (plural(packed.files.len() as u64, "file"), shell_path(archive));
+    format!(
+        "{text}\n\
+         packed   the {files} above, the repro file with its commands and their environment,\n         \
+         and {} of files and folders without their contents\n\
+         archive  {archive}, {:.1} MiB; look for secrets in the list before you send it\n\
+         trace    {}, which the archive has repeated\n\
+         replay   quorate replay {archive}",
+        plural(packed.names as u64, "name"),
+        bytes as f64 / f64::from(1 << 20),
+        packed.outcome.trace_hash,
+    )
+}

@@ -1,0 +1,54 @@
+//! Unpacks the archive that `quorate replay` is given.
+
+use std::path::Path;
+
+use quorate_cli_core::error::Error;
+use quorate_cli_core::output::Output;
+use quorate_run::archive::{Unpacked, is_archive, unpack};
+use tempfile::TempDir;
+
+use super::ReplayArgs;
+
+/// The folder is removed when it is dropped, unless it lies in `kept_in`.
+pub(super) fn open(
+    args: &ReplayArgs,
+    kept_in: Option<&Path>,
+    output: &Output,
+) -> Result<(Unpacked, TempDir), Error> {
+    let name = args.what.display();
+    if args.seed.is_some() || args.project.is_given() {
+        let what = format!("{name} is an archive, and has its own schedule and programs");
+        return Err(Error::with_remedy(what, "leave out --seed, --directory and --path"));
+    }
+    let parent = kept_in.map_or_else(std::env::temp_dir, Path::to_owned);
+    let create = |()| {
+        tempfile::Builder::new()
+            .prefix("archive-")
+            .disable_cleanup(kept_in.is_some())
+            .tempdir_in(&parent)
+    };
+    let folder = kept_in.map_or(Ok(()), std::fs::create_dir_all).and_then(create);
+    let folder = folder.map_err(|error| Error::unwritable(&parent, &error))?;
+    let unpacked = unpack(&args.what, folder.path()).map_err(|it| Error::of_sentence(&it))?;
+    output.warning(format_args!(
+        "{name} holds programs, which run now with your rights; trust it as you would its sender"
+    ));
+    for it in &unpacked.differences {
+        output.warning(format_args!(
+            "this machine differs in its {}, which may change the run: {} here, {} there",
+            it.name, it.here, it.packed
+        ));
+    }
+    Ok((unpacked, folder))
+}
+
+/// For the commands that take only a repro file.
+pub(crate) fn refuse_archive(path: &Path) -> Result<(), Error> {
+    match is_archive(path) {
+        false => Ok(()),
+        true => Err(Error::with_remedy(
+            format!("{} is an archive, which only 'quorate replay' takes", path.display()),
+            "name the failure's folder, on the machine that has packed it",
+        )),
+    }
+}

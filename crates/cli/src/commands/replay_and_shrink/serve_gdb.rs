@@ -1,0 +1,70 @@
+//! `quorate replay --gdb`: stops a run of `quorate run`, and waits for gdb.
+#![expect(clippy::disallowed_methods, reason = "it waits for a connection")]
+
+use std::io::{self, ErrorKind};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::time::Duration;
+
+use quorate_cli_core::error::Error;
+use quorate_cli_core::interrupt::Interrupt;
+use quorate_cli_core::output::Output;
+use quorate_history::user_text::{printable, shell_word};
+use quorate_run::Plan;
+use quorate_sim::engine::WorldTime;
+use quorate_sim::engine::campaign::Outcome;
+use serde_json::json;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const MAX_LISTED_PROGRAMS: usize = 12;
+
+/// Returns the run's outcome if gdb lets it go on.
+pub(super) fn run(
+    plan: &Plan,
+    time: Option<WorldTime>,
+    process: Option<&str>,
+    interrupt: &Interrupt,
+    output: &Output,
+) -> Result<Option<Outcome>, Error> {
+    let connect = |time: WorldTime, processes: &[String]| -> io::Result<UnixStream> {
+        // Whoever connects can read the user's files, so the socket lies in a private folder.
+        let folder = tempfile::Builder::new()
+            .prefix("quorate-")
+            .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700))
+            .tempdir()?;
+        let socket = folder.path().join("gdb");
+        let listener = UnixListener::bind(&socket)?;
+        announce(time, processes, &socket.to_string_lossy(), output);
+        listener.set_nonblocking(true)?;
+        loop {
+            match listener.accept() {
+                Err(_) if interrupt.is_raised() => return Err(ErrorKind::Interrupted.into()),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                    std::thread::sleep(POLL_INTERVAL)
+                }
+                accepted => return Ok(accepted?.0),
+            }
+        }
+    };
+    let result = quorate_run::debug(plan, time, process, |time, processes| {
+        connect(time, processes)
+            .map_err(|error| format!("cannot wait for gdb: {error}; check TMPDIR"))
+    });
+    result
+        .or_else(|reason| interrupt.is_raised().then_some(None).ok_or(Error::of_sentence(&reason)))
+}
+
+fn announce(time: WorldTime, processes: &[String], socket: &str, output: &Output) {
+    let Some((chosen, others)) = processes.split_first() else { return };
+    if output.is_json() {
+        return output.json(
+            &json!({ "virtual_ns": time, "process": chosen, "others": others, "socket": socket }),
+        );
+    }
+    output.data(format_args!("stopped  {} at {time}", printable(chosen)));
+    if !others.is_empty() {
+        let more = if others.len() > MAX_LISTED_PROGRAMS { ", …" } else { "" };
+        let others = others[..others.len().min(MAX_LISTED_PROGRAMS)].join(", ");
+        output.data(format_args!("others   {}{more}; name one after --gdb", printable(&others)));
+    }
+    output.data(format_args!("connect  gdb -ex {}", shell_word(format!("target remote {socket}"))));
+}

@@ -1,0 +1,136 @@
+//! Tests `quorate replay --gdb` with the real gdb.
+#![expect(clippy::disallowed_methods, reason = "the tests start gdb and a compiler")]
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::common::{finish, quorate, write};
+use crate::prerequisites::has_tools;
+use crate::run_programs::{folder_with, run_in};
+
+/// Two threads count, ten times in a second each, and the process crashes at 40.
+const SERVER: &str = r#"
+#include <pthread.h>
+#include <stdio.h>
+#include <unistd.h>
+int count, *nowhere;
+pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+void add(int before, double share) {
+    count = before + 1;
+    if (count == 40) *nowhere = share;
+}
+void *work(void *unused) {
+    for (;;) {
+        pthread_mutex_lock(&lock);
+        add(count, 0.25);
+        pthread_mutex_unlock(&lock);
+        usleep(100000);
+    }
+}
+int main(void) {
+    pthread_t thread;
+    puts("up");
+    fflush(stdout);
+    pthread_create(&thread, 0, work, 0);
+    work(0);
+}
+"#;
+const CLUSTER: &str = "length = '9s'\n[faults]\n[nodes]\nready = 'up'\ncommand = './server'";
+
+fn project() -> Option<TempDir> {
+    let folder = folder_with(CLUSTER).filter(|_| has_tools(&["cc", "gdb"]))?;
+    write(folder.path(), "server.c", SERVER);
+    let compile = ["-g", "-pthread", "server.c", "-o", "server"];
+    finish(Command::new("cc").current_dir(&folder).args(compile), "").expect_code(0);
+    run_in(&folder, "replay cluster.toml --seed 1 --out failure").expect_code(1);
+    Some(folder)
+}
+
+/// Returns what gdb prints, and quorate's lines of JSON.
+fn debug(folder: &TempDir, args: &str, commands: &[&str]) -> (String, Vec<Value>) {
+    let mut replay = quorate();
+    replay.current_dir(folder).args(["replay", "--format", "json"]).args(args.split(' '));
+    let mut replay = replay.stdout(Stdio::piped()).spawn().expect("it starts");
+    let lines = BufReader::new(replay.stdout.take().expect("it is piped")).lines();
+    let mut lines = lines.map(|line| serde_json::from_str(&line.expect("a line")).expect("JSON"));
+    let stop: Value = lines.next().expect("it stops");
+    let connect = format!("target remote {}", stop["socket"].as_str().expect("a path"));
+    let mut gdb = Command::new("gdb");
+    gdb.env_remove("DEBUGINFOD_URLS").args(["-nx", "-batch", "-ex", &connect]);
+    let said = finish(gdb.args(commands.iter().flat_map(|command| ["-ex", command])), "");
+    let lines = [stop].into_iter().chain(lines).collect();
+    replay.wait().expect("it ends");
+    (said.stdout + &said.stderr, lines)
+}
+
+/// The values that gdb has printed.
+fn values(said: &str) -> Vec<&str> {
+    said.lines().filter_map(|line| Some(line.rsplit_once('$')?.1.split_once(" = ")?.1)).collect()
+}
+
+#[test]
+fn gdb_goes_forward_and_back_and_the_run_stays_the_same() {
+    let Some(folder) = project() else { return };
+    let commands = [
+        "thread apply all backtrace",
+        "break add if before == 30",
+        "continue",
+        "print count",
+        "print $xmm0.v2_double[0]",
+        "next",
+        "print count",
+        "reverse-next",
+        "print count",
+        "set var count = 7",
+        "condition 1 before < 30",
+        "reverse-continue",
+        "print before",
+        "reverse-continue",
+        "print before",
+        "continue",
+        "print before",
+        "delete",
+        // The thread sleeps on the way, and the other one takes turns.
+        "set $start = $pc",
+        "stepi 200",
+        "print $pc == $start",
+        "reverse-stepi 200",
+        "print $pc == $start",
+        "print count",
+        "continue",
+        "print count",
+        "break main",
+        "reverse-continue",
+        "print count",
+        "monitor time",
+    ];
+    let (said, lines) = debug(&folder, "failure --until 1s --gdb", &commands);
+    assert_eq!(
+        values(&said),
+        ["30", "0.25", "31", "30", "29", "28", "29", "0", "1", "29", "40", "0"],
+        "{said}"
+    );
+    assert!(said.matches(" in work (").count() >= 2 && said.contains("Thread 2"), "{said}");
+    assert!(said.contains("Cannot access memory") && said.contains("SIGSEGV"), "{said}");
+    assert_eq!(lines[0]["process"], "n0/server");
+    assert_eq!(lines[1]["same_trace"], true, "{}", lines[1]);
+}
+
+#[test]
+fn without_a_time_gdb_finds_an_archive_at_its_crash_and_goes_back_to_its_start() {
+    let Some(folder) = project() else { return };
+    run_in(&folder, "pack failure").expect_code(0);
+    std::fs::remove_file(folder.path().join("server")).expect("it is there");
+    let commands = ["backtrace", "print count", "reverse-continue", "print 'server.c'::count"];
+    let (said, lines) = debug(&folder, "failure.tar.gz --gdb n0/server", &commands);
+    assert!(said.contains("add (before=39"), "{said}");
+    assert_eq!(values(&said), ["40", "0"], "{said}");
+    assert!(said.contains("No more reverse-execution history"), "{said}");
+    assert_eq!(lines[1]["same_trace"], true, "{}", lines[1]);
+
+    let said = run_in(&folder, "replay failure.tar.gz --gdb n7").expect_code(2).stderr;
+    assert!(said.contains("n0/server"), "{said}");
+}

@@ -1,0 +1,156 @@
+//! Runs a plan, and writes it into an archive with the files that it has used.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufWriter, Read, Write as _};
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use quorate_engine::campaign::{Expected, Outcome, Program, RunOptions, Schedule as _};
+
+use super::machine::Machine;
+use super::manifest::{Entry, FORMAT, Manifest};
+use super::{CONTENTS, MANIFEST, REPRO, unpack};
+use crate::Plan;
+use crate::host_files::{Attributes, HostFiles, MAX_LINKS, Use};
+
+/// What an archive holds.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Packed {
+    /// The run, which the archive has repeated.
+    pub outcome: Outcome,
+    /// The files whose contents it has, with their sizes.
+    pub files: Vec<(PathBuf, u64)>,
+    /// The folders of which it has all names.
+    pub listed: Vec<PathBuf>,
+    /// How many other files, folders and links it has, by name and attributes alone.
+    pub names: usize,
+}
+
+/// Writes the archive `to`, once it has seen it replay. `violation` is how the plan has to fail.
+///
+/// # Errors
+/// Why the plan cannot be run or packed, and after `; ` what to do.
+pub fn pack(
+    plan: &Plan,
+    violation: Option<&str>,
+    program: &Program,
+    to: &Path,
+) -> Result<Packed, String> {
+    let cannot =
+        |error: io::Error| format!("cannot write {}: {error}; name another file", to.display());
+    let (host, path) = (HostFiles::Recorded(Arc::default()), Some(plan.search_path()));
+    let plan = Arc::new(Plan { host, path, ..plan.clone() });
+    let outcome = plan.run(RunOptions::default())?;
+    let expected = Expected::new(outcome.failure.as_ref(), outcome.trace_hash, program);
+    if expected.violation.as_deref() != violation {
+        let [is, was] = [expected.violation.as_deref(), violation].map(|it| it.unwrap_or("a pass"));
+        return Err(format!(
+            "the run gives {is} here, and it was {was}; pack it where 'quorate replay' repeats it"
+        ));
+    }
+    let (entries, listed) = entries(plan.host.take_uses());
+    let manifest = Manifest {
+        format: FORMAT,
+        machine: Machine::this(),
+        user: plan.host.user(),
+        directory: plan.directory.clone(),
+        view: plan.host_view().map_err(cannot)?,
+        files: entries.into_values().collect(),
+    };
+    // The file gets its name only when it is known to be good, and only its owner can read it.
+    let folder = to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let file = tempfile::NamedTempFile::new_in(folder).map_err(cannot)?;
+    write(file.as_file(), &manifest, &plan.to_text(&expected)).map_err(cannot)?;
+    let trial = tempfile::tempdir().map_err(cannot)?;
+    let again = Arc::new(unpack(file.path(), trial.path())?.plan).run(RunOptions::default())?;
+    if again.trace_hash != outcome.trace_hash {
+        return Err(format!(
+            "the archive gives the trace {}, and not {}; check that 'quorate replay' repeats the \
+             run, and that none of its files changes meanwhile",
+            again.trace_hash, outcome.trace_hash
+        ));
+    }
+    file.persist(to).map_err(|failed| cannot(failed.error))?;
+    let with_contents = manifest.files.iter().filter(|it| it.has_contents);
+    let files = Vec::from_iter(with_contents.map(|it| (it.path.path(), it.attributes.len)));
+    Ok(Packed { outcome, names: manifest.files.len() - files.len(), files, listed })
+}
+
+/// All that lies on the way to the paths that were used, and the folders that were listed.
+fn entries(uses: BTreeMap<PathBuf, Use>) -> (BTreeMap<PathBuf, Entry>, Vec<PathBuf>) {
+    let (mut entries, mut listed) = (BTreeMap::new(), Vec::new());
+    for (path, how) in uses {
+        let Some(path) = walk(&path, &mut entries, MAX_LINKS) else { continue };
+        match (how, entries.get_mut(&path)) {
+            (Use::Read, Some(entry)) if path.is_file() => {
+                entry.has_contents = File::open(&path).is_ok();
+            }
+            (Use::Listed, _) => {
+                for child in path.read_dir().into_iter().flatten().flatten() {
+                    add(&child.path(), &mut entries);
+                }
+                listed.push(path);
+            }
+            _ => {}
+        }
+    }
+    listed.sort();
+    listed.dedup();
+    (entries, listed)
+}
+
+/// Follows a path as Linux does, and adds each name that it meets. Returns where the path ends.
+fn walk(path: &Path, entries: &mut BTreeMap<PathBuf, Entry>, links_left: u32) -> Option<PathBuf> {
+    let (mut at, mut components) = (PathBuf::new(), path.components());
+    while let Some(component) = components.next() {
+        match component {
+            Component::ParentDir => _ = at.pop(),
+            name => at.push(name),
+        }
+        // The replay has processes of its own.
+        if at.parent() == Some(Path::new("/proc")) {
+            return None;
+        }
+        if let Some(target) = add(&at, entries)?.link.clone() {
+            at.set_file_name(target.path());
+            return walk(&at.join(components.as_path()), entries, links_left.checked_sub(1)?);
+        }
+    }
+    Some(at)
+}
+
+fn add<'a>(path: &Path, entries: &'a mut BTreeMap<PathBuf, Entry>) -> Option<&'a Entry> {
+    if !entries.contains_key(path) {
+        let entry = Entry {
+            attributes: Attributes::with_rights(path).ok()?,
+            path: path.to_owned().into(),
+            link: path.read_link().ok().map(Into::into),
+            has_contents: false,
+        };
+        entries.insert(path.to_owned(), entry);
+    }
+    entries.get(path)
+}
+
+fn write(file: &File, manifest: &Manifest, repro: &str) -> io::Result<()> {
+    let mut tar = tar::Builder::new(GzEncoder::new(BufWriter::new(file), Compression::new(3)));
+    let mut append = |name: &Path, len: u64, contents: &mut dyn Read| {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(len);
+        header.set_mode(0o644);
+        tar.append_data(&mut header, name, contents.take(len))
+    };
+    for (name, text) in [(MANIFEST, &*serde_json::to_string(manifest)?), (REPRO, repro)] {
+        append(name.as_ref(), text.len() as u64, &mut text.as_bytes())?;
+    }
+    for entry in manifest.files.iter().filter(|entry| entry.has_contents) {
+        let path = entry.path.path();
+        let name = Path::new(CONTENTS).join(path.strip_prefix("/").unwrap_or(&path));
+        append(&name, entry.attributes.len, &mut File::open(&path)?)?;
+    }
+    tar.into_inner()?.finish()?.flush()
+}

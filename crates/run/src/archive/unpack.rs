@@ -1,0 +1,125 @@
+//! Unpacks an archive into a folder, and gives the plan that runs on those files.
+//!
+//! An archive comes from somebody else. So its names never reach the file system as they are: each
+//! file is created anew, in a folder that was created before.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufReader, Read};
+use std::os::unix::fs::{OpenOptionsExt as _, symlink};
+use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
+
+use flate2::read::GzDecoder;
+use quorate_engine::campaign::{Expected, repro};
+use serde::Deserialize;
+
+use super::machine::{Difference, Machine};
+use super::manifest::{FORMAT, Manifest};
+use super::{CONTENTS, MANIFEST, REPRO};
+use crate::Plan;
+use crate::host_files::{CopiedHost, HostFiles};
+
+const MAX_TEXT_BYTES: u64 = 256 << 20;
+
+/// An archive that is ready to run.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Unpacked {
+    /// It sees no file of this machine, and runs one at a time.
+    pub plan: Plan,
+    /// Its outcome when it was packed.
+    pub expected: Expected,
+    /// What may give another outcome here.
+    pub differences: Vec<Difference>,
+}
+
+/// `folder` has to be empty, and to stay for as long as the plan runs.
+///
+/// # Errors
+/// Why the archive cannot be unpacked, and after `; ` what to do.
+pub fn unpack(archive: &Path, folder: &Path) -> Result<Unpacked, String> {
+    let name = archive.display();
+    let failed = |error: io::Error| {
+        let remedy = match error.kind() {
+            io::ErrorKind::Unsupported => "replay it with the quorate that has packed it",
+            _ if error.raw_os_error().is_some() => "check its permissions, and the space in TMPDIR",
+            _ => "ask for another copy of what 'quorate pack' wrote",
+        };
+        format!("cannot unpack {name}: {error}; {remedy}")
+    };
+    let (manifest, text, host) = extract(archive, folder).map_err(failed)?;
+    let (plan, expected) =
+        repro::parse::<Plan>(&format!("{name}/{REPRO}"), &text).map_err(|it| it.to_string())?;
+    let host = HostFiles::Copied(Arc::new(host));
+    let differences = Machine::this().differences_from(&manifest.machine);
+    Ok(Unpacked {
+        plan: Plan { host, directory: manifest.directory, ..plan },
+        expected,
+        differences,
+    })
+}
+
+fn extract(archive: &Path, folder: &Path) -> io::Result<(Manifest, String, CopiedHost)> {
+    let mut tar = tar::Archive::new(GzDecoder::new(BufReader::new(File::open(archive)?)));
+    let mut members = tar.entries()?;
+    let mut next = |name: &Path| match members.next().transpose()? {
+        Some(member) if member.path()? == name => Ok(member),
+        _ => Err(io::Error::other(format!("it lacks {}", name.display()))),
+    };
+    let mut text_of = |name: &str| io::read_to_string(next(name.as_ref())?.take(MAX_TEXT_BYTES));
+    let (manifest, repro) = (parse(&text_of(MANIFEST)?)?, text_of(REPRO)?);
+    let mut host = CopiedHost {
+        folder: folder.canonicalize()?,
+        user: manifest.user,
+        view: manifest.view.clone(),
+        files: BTreeMap::new(),
+    };
+    for entry in &manifest.files {
+        let path = entry.path.path();
+        let is_plain = path.is_absolute() && path.components().all(|it| it != Component::ParentDir);
+        let is_folder = |it: &Path| host.files.get(it).is_some_and(|(it, _)| it.is_directory());
+        let is_directory = entry.attributes.is_directory();
+        if !is_plain
+            || !path.parent().map_or(is_directory, is_folder)
+            || is_directory && entry.link.is_some()
+            || host.files.contains_key(&path)
+        {
+            return Err(io::Error::other(format!("{} lies in no folder", path.display())));
+        }
+        let (copy, path) = (host.locate(&path), PathBuf::from_iter(&path));
+        match entry.link.as_ref().map(|it| it.path()) {
+            Some(target) if target.is_absolute() => symlink(host.within_root(&target), copy)?,
+            Some(target) => symlink(target, copy)?,
+            None if is_directory => std::fs::create_dir(copy)?,
+            None => {
+                let mut file =
+                    File::options().write(true).create_new(true).mode(0o700).open(copy)?;
+                if entry.has_contents {
+                    let name = PathBuf::from_iter(
+                        [CONTENTS.as_ref()].into_iter().chain(path.iter().skip(1)),
+                    );
+                    io::copy(&mut next(&name)?, &mut file)?;
+                }
+            }
+        }
+        host.files.insert(path, (entry.attributes, entry.has_contents));
+    }
+    // The checksum comes at the very end.
+    io::copy(&mut tar.into_inner(), &mut io::sink())?;
+    Ok((manifest, repro, host))
+}
+
+fn parse(text: &str) -> io::Result<Manifest> {
+    #[derive(Deserialize)]
+    struct Head {
+        format: u32,
+    }
+    match serde_json::from_str::<Head>(text)?.format {
+        FORMAT => Ok(serde_json::from_str(text)?),
+        other => {
+            let what = format!("it has format {other}, and this program reads {FORMAT}");
+            Err(io::Error::new(io::ErrorKind::Unsupported, what))
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Moves a thread for a debugger, without a trace that its program could notice.
+
+use std::collections::BTreeSet;
+
+use iced_x86::{Decoder, DecoderOptions};
+use nix::libc;
+use nix::sys::signal::Signal;
+use syscalls::Sysno;
+
+use super::breakpoints::INT3;
+use super::{Stop, Tracee, Tracer};
+
+const MAX_INSTRUCTION_BYTES: usize = 15;
+
+impl Tracee {
+    /// Takes the thread out of its system call, so that its next step is an instruction.
+    pub(crate) fn leave_call(&mut self, tracer: &mut Tracer) {
+        self.complete_call(tracer);
+        if self.is_before_call {
+            self.execute(tracer, Sysno::getpid, &[]);
+        }
+    }
+
+    /// Like [`Tracee::resume`], but succeeds when the thread arrives at one of these addresses. The
+    /// breakpoints are there only meanwhile, so no child and no checkpoint inherits them.
+    pub(crate) fn resume_until(
+        &mut self,
+        tracer: &mut Tracer,
+        addresses: &BTreeSet<u64>,
+        signal: Option<Signal>,
+        choose: &mut dyn FnMut(u64) -> u64,
+    ) -> Result<(), Stop> {
+        let memory = self.memory();
+        let byte_at = |address: u64| Some(memory.read(address, 1).ok()?[0]);
+        let hidden = Vec::from_iter(addresses.iter().filter_map(|at| Some((*at, byte_at(*at)?))));
+        hidden.iter().for_each(|(at, _)| self.write_code(*at, INT3));
+        let stop = self.resume(tracer, signal, choose);
+        // A compiler in the program may have put other code there.
+        let left = hidden.iter().filter(|(at, _)| byte_at(*at) == Some(INT3));
+        left.for_each(|(at, byte)| self.write_code(*at, *byte));
+        if stop != Stop::Signal(libc::SIGTRAP) || !addresses.contains(&self.breakpoint_address()) {
+            return Err(stop);
+        }
+        self.registers_mut().rip -= 1;
+        Ok(())
+    }
+
+    /// Carries out one instruction with all its repetitions, or enters the handler of a signal.
+    pub(crate) fn step_instruction(
+        &mut self,
+        tracer: &mut Tracer,
+        signal: Option<Signal>,
+    ) -> Result<(), Stop> {
+        tracer.watchdog.restart();
+        if let Some(signal) = signal {
+            let stop = self.enter_handler(tracer, signal);
+            return if stop == Stop::Signal(libc::SIGTRAP) { Ok(()) } else { Err(stop) };
+        }
+        let at = self.registers.rip;
+        self.step(tracer)?;
+        if self.registers.rip != at {
+            return Ok(());
+        }
+        let code =
+            (1..=MAX_INSTRUCTION_BYTES).rev().find_map(|len| self.memory().read(at, len).ok());
+        let code = code.unwrap_or_default();
+        let instruction = Decoder::with_ip(64, &code, at, DecoderOptions::NONE).decode();
+        match instruction.has_rep_prefix() || instruction.has_repne_prefix() {
+            true => self.resume_until(tracer, &[instruction.next_ip()].into(), None, &mut |_| 0),
+            false => Ok(()),
+        }
+    }
+
+    /// The registers of the x87 and of SSE, in the order and the sizes of gdb's protocol.
+    #[cfg(target_env = "gnu")]
+    pub(crate) fn vector_registers(&self) -> Option<Vec<u8>> {
+        use nix::sys::ptrace::{getregset, regset::NT_PRFPREG};
+
+        let all = getregset::<NT_PRFPREG>(self.tid).ok()?;
+        let stack =
+            bytemuck::cast_slice::<u32, u8>(&all.st_space).chunks(16).flat_map(|it| &it[..10]);
+        // The processor keeps one bit for each tag, and gdb wants 3 for an empty register.
+        let tags = (0..8).filter(|at| all.ftw >> at & 1 == 0).map(|at| 3 << (2 * at)).sum();
+        let (rip, rdp) = (all.rip, all.rdp);
+        let control =
+            [all.cwd.into(), all.swd.into(), tags, rip >> 32, rip, rdp >> 32, rdp, all.fop.into()];
+        let words =
+            control.map(|it: u64| it as u32).into_iter().chain(all.xmm_space).chain([all.mxcsr]);
+        Some(stack.copied().chain(words.flat_map(u32::to_le_bytes)).collect())
+    }
+
+    /// With this C library, `nix` has no safe way to read them.
+    #[cfg(not(target_env = "gnu"))]
+    pub(crate) fn vector_registers(&self) -> Option<Vec<u8>> {
+        None
+    }
+}

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_member::{
-    Alarm, AlarmKind, BatchId, Error, HaltReason, Input as MemberInput, LeaseRequest,
-    LeaseResponse, Member, Output, PeerMessage, RecoveryError, Request, RequestToken, Response,
-    ResponseBody, StreamRequest, StreamResponse, Ticket, Time, Timer,
+    Alarm, AlarmKind, BatchId, Error, HaltReason, Input as MemberInput, LeaseResponse, Member,
+    Output, PeerMessage, RecoveryError, Request, RequestToken, Response, ResponseBody,
+    StreamRequest, StreamResponse, Ticket, Time, Timer,
 };
-use quorate_mvcc::{LeaseId, OpenError, Revision, StreamId, Ttl, WatchResponse};
-use quorate_raft::{AppendOutcome, Body, LogIndex, NodeId as RaftId, Role, Term};
+use quorate_mvcc::{OpenError, Revision, StreamId, WatchResponse};
+use quorate_raft::{Body, LogIndex, NodeId as RaftId, Role, Term};
 use quorate_spec::trace::{self, Detail, ServerId};
 use quorate_vfs::{DiskError, DiskPath};
 use quorate_wal::WalError;
@@ -22,9 +22,11 @@ use super::fault_triggers;
 use super::message::{Io, Message, mark_if};
 use super::watch_streams::Streams;
 use super::{member_settings, raft_to_spec_messages};
-use crate::engine::{Input, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId};
+use crate::engine::{
+    Input, LocalTime, Nanos, NoStart, NodeId, NoiseSeed, Stream, TimerId, WorldTime,
+};
 use crate::etcd_model::{Kind, Route};
-use crate::schedule::{MessageKind, Schedule, StepsPlan};
+use crate::schedule::{Schedule, StepsPlan};
 use crate::time_bounds::{Monitor, Settings};
 
 /// How often a member maintains its store.
@@ -43,20 +45,14 @@ pub(crate) struct MemberNode {
     pending: BTreeMap<RequestToken, PendingRequest>,
     streams: Streams,
     next_token: u64,
-    /// The request that this step began with.
-    opened: Option<RequestToken>,
     milestones: Milestones,
     /// The member's [transient states](Member::transient_states) after the last step.
     pub(crate) states: u32,
     pub(crate) monitor: Monitor,
-    election_timeout: Nanos,
-    heartbeat: Nanos,
-    housekeeping: Nanos,
-    quota: Option<u64>,
+    schedule: Arc<Schedule>,
     steps: Option<StepsPlan>,
     /// The extra delay of background work until `heal_at`.
     background_delay: Nanos,
-    heal_at: Nanos,
     /// Whether the member has refused a write as full, and its own alarm has not been active since.
     is_short_of_space: bool,
     /// Whether any member's alarm NOSPACE was active after the last step.
@@ -75,15 +71,6 @@ struct PendingRequest {
     call: Arc<Call>,
     /// The revision and the applied entry at which the member began to read in steps.
     scan: Option<(Revision, LogIndex)>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RequestKind {
-    Write,
-    LinearizableRead,
-    SerializableRead,
-    /// A response on a watch stream.
-    Watch,
 }
 
 /// A member's inputs and outputs in one step.
@@ -111,28 +98,12 @@ pub(crate) struct Activity {
     pub(crate) asked: Option<(RaftId, Term, Ticket)>,
     /// The messages sent about clients' requests, which followers pass on to their leader.
     pub(crate) forwarded: Vec<PeerMessage>,
-    /// The requests sent to other members, with their ids.
-    pub(crate) peer_requests: Vec<(MessageKind, u64)>,
-    /// The highest term in `sent`.
-    pub(crate) sent_term: Term,
-    /// The votes granted: term and candidate.
-    pub(crate) granted: Vec<(Term, NodeId)>,
-    /// The appends acknowledged: term and match index.
-    pub(crate) accepted: Vec<(Term, LogIndex)>,
     /// The successful answers to clients.
     pub(crate) answers: Vec<Answer>,
     /// The revisions of the reads that began in this step and end in a later one.
     pub(crate) scans_begun: Vec<Revision>,
     /// All answers to clients.
     pub(crate) replies: Vec<Reply>,
-    /// The lease request with which the step began.
-    pub(crate) lease_request: Option<(RequestToken, LeaseRequest)>,
-    /// The revision of the compaction request with which the step began.
-    pub(crate) compact_request: Option<Revision>,
-    /// Whether the step began with a delete that has `prev_kv` set.
-    pub(crate) wants_deleted_keys: bool,
-    /// The lease renewals that the member confirmed.
-    pub(crate) renewed: Vec<(RequestToken, LeaseId, Ttl)>,
     pub(crate) watch_responses: Vec<(StreamId, WatchResponse)>,
     pub(crate) watch_requests: Vec<(StreamId, StreamRequest)>,
     /// The batch submitted to the disk.
@@ -162,7 +133,7 @@ pub(crate) struct SentAppend {
 /// A successful answer to a client.
 #[derive(Debug)]
 pub(crate) struct Answer {
-    pub(crate) kind: RequestKind,
+    pub(crate) is_linearizable_read: bool,
     pub(crate) term: Term,
     pub(crate) revision: i64,
     /// The last index that the member had applied when it answered.
@@ -185,6 +156,7 @@ pub(crate) struct Call {
     pub(crate) applied: LogIndex,
     /// The member's clock, in nanoseconds.
     pub(crate) time: u64,
+    pub(crate) world_time: WorldTime,
     /// The length of the member's queues.
     pub(crate) waiting: usize,
     /// Whether the member's store exceeded the quota.
@@ -201,34 +173,30 @@ pub(crate) struct Reply {
 }
 
 impl Activity {
-    fn advance_clock(&mut self, reading: Time) {
-        self.now += reading.0.saturating_sub(self.reading);
-        self.reading = reading.0;
+    /// The request with which the step began.
+    pub(crate) fn request(&self) -> Option<&Request> {
+        self.call.as_ref().map(|call| &call.request)
     }
 
-    fn clear(&mut self) {
+    pub(crate) fn began_with(&self, call: &Arc<Call>) -> bool {
+        self.call.as_ref().is_some_and(|arrived| Arc::ptr_eq(arrived, call))
+    }
+
+    pub(crate) fn clear(&mut self) {
         self.work = 0;
         self.timer = None;
         self.call = None;
         self.received = None;
         self.sent.clear();
         self.sent_appends.clear();
-        self.peer_requests.clear();
         self.details.0 = Detail::None;
         self.details.1.clear();
         self.forwarded.clear();
         self.asked = None;
         self.repaired_log = false;
-        self.sent_term = Term(0);
-        self.granted.clear();
-        self.accepted.clear();
         self.answers.clear();
         self.scans_begun.clear();
         self.replies.clear();
-        self.lease_request = None;
-        self.compact_request = None;
-        self.wants_deleted_keys = false;
-        self.renewed.clear();
         self.watch_responses.clear();
         self.watch_requests.clear();
         self.submitted = None;
@@ -253,7 +221,7 @@ impl MemberNode {
     /// # Errors
     /// Why the member does not start, and whether it makes sense to try again.
     pub(crate) fn boot(
-        schedule: &Schedule,
+        schedule: &Arc<Schedule>,
         founds: bool,
         io: &mut Io<'_>,
     ) -> Result<MemberNode, (NoStart, String)> {
@@ -299,14 +267,9 @@ impl MemberNode {
             pending: BTreeMap::new(),
             streams: Streams::default(),
             next_token: 0,
-            opened: None,
-            election_timeout: plan.election_timeout,
-            heartbeat: plan.heartbeat,
-            housekeeping: Nanos::from_nanos(plan.read_retry.as_nanos() / 2),
-            quota: plan.quota,
+            schedule: Arc::clone(schedule),
             steps: schedule.steps(),
             background_delay: schedule.background_delay(node),
-            heal_at: schedule.phases.heal_at,
             is_short_of_space: false,
             is_alarmed: false,
         };
@@ -317,18 +280,17 @@ impl MemberNode {
     /// Whether the member is full and refuses writes, but has not raised NOSPACE. In etcd it raises
     /// that alarm, which stops writes everywhere.
     pub(crate) fn is_full_without_alarm(&self) -> bool {
-        let quota = self.quota.filter(|_| self.is_short_of_space);
-        quota.is_some_and(|quota| self.member.store().taken_bytes() > quota)
+        self.is_short_of_space && self.is_full()
+    }
+
+    fn is_full(&self) -> bool {
+        self.schedule.cluster.quota.is_some_and(|quota| self.member.store().taken_bytes() > quota)
     }
 
     /// The requests that the member has not answered, or has answered in its last step.
     pub(crate) fn requests(&self) -> impl Iterator<Item = &Request> + Clone {
         let answered = self.activity.replies.iter().map(|reply| &reply.call);
         self.pending.values().rev().map(|it| &it.call).chain(answered).map(|call| &call.request)
-    }
-
-    pub(crate) fn clear_activity(&mut self) {
-        self.activity.clear();
     }
 
     pub(crate) fn handle(
@@ -339,8 +301,8 @@ impl MemberNode {
     ) {
         self.activity.clear();
         let now = to_time(io.now());
-        self.activity.advance_clock(now);
-        self.opened = None;
+        self.activity.now += now.0.saturating_sub(self.activity.reading);
+        self.activity.reading = now.0;
         let input = match input {
             Input::Message { message: Message::Peer(message), .. } => {
                 if let PeerMessage::Raft { message, .. } = &message {
@@ -355,8 +317,11 @@ impl MemberNode {
                 MemberInput::Peer(message)
             }
             Input::Message { from, message: Message::Request { id, credential, request } } => {
-                let token =
-                    self.accept_request(from, id, &request, credential.clone(), acknowledged);
+                let token = RequestToken(self.next_token);
+                self.next_token += 1;
+                let call = self.call(&request, credential.clone(), acknowledged, io);
+                self.activity.call = Some(Arc::clone(&call));
+                self.pending.insert(token, PendingRequest { client: from, id, call, scan: None });
                 MemberInput::Request { token, credential, request: *request }
             }
             Input::Message { from, message: Message::Stream { connection, number, frame } } => {
@@ -384,7 +349,7 @@ impl MemberNode {
             let alarm = Alarm { member: self.member.view().id, kind: AlarmKind::NoSpace };
             self.is_short_of_space = !self.member.cluster_state().alarms().is_active(alarm);
         }
-        self.is_alarmed = has_alarm(&self.member);
+        self.is_alarmed = self.schedule.cluster.quota.is_some() && has_alarm(&self.member);
         self.milestones.note(&self.member, io);
     }
 
@@ -413,33 +378,21 @@ impl MemberNode {
 
     /// The extra delay of background work. Like any fault, it ends at `heal_at` in world time.
     fn delay(&self, io: &Io<'_>) -> Nanos {
-        self.background_delay
-            .min(self.heal_at.saturating_sub(Nanos::from_nanos(io.recorded_at().0)))
+        let now = Nanos::from_nanos(io.recorded_at().0);
+        self.background_delay.min(self.schedule.phases.heal_at.saturating_sub(now))
     }
 
-    fn accept_request(
+    fn call(
         &mut self,
-        client: NodeId,
-        id: u32,
         request: &Request,
         credential: Option<String>,
         acknowledged: LogIndex,
-    ) -> RequestToken {
-        let token = RequestToken(self.next_token);
-        self.next_token += 1;
-        self.opened = Some(token);
-        if let Request::Lease(lease) = &request {
-            self.activity.lease_request = Some((token, lease.clone()));
-        }
-        if let Request::Compact(compact) = &request {
-            self.activity.compact_request = Some(compact.revision);
-        }
-        self.activity.wants_deleted_keys =
-            matches!(request, Request::DeleteRange(delete) if delete.prev_kv);
+        io: &Io<'_>,
+    ) -> Arc<Call> {
         let credential = credential.filter(|_| !super::login::is_login(request));
         // Only a credential that a server vouches for can be looked up without renewing it.
         let vouched = credential.as_deref().filter(|it| it.starts_with('\0'));
-        let call = Arc::new(Call {
+        Arc::new(Call {
             authorized: [false, true].map(|root| self.member.authorize(Some(vouched?), root)),
             request: request.clone(),
             route: Route::of(request),
@@ -447,12 +400,10 @@ impl MemberNode {
             acknowledged,
             applied: self.member.applied(),
             time: self.activity.now,
+            world_time: WorldTime::from_nanos(io.recorded_at().0),
             waiting: self.member.waiting(),
-            is_full: self.quota.is_some_and(|quota| self.member.store().taken_bytes() > quota),
-        });
-        self.activity.call = Some(Arc::clone(&call));
-        self.pending.insert(token, PendingRequest { client, id, call, scan: None });
-        token
+            is_full: self.is_full(),
+        })
     }
 
     fn handle_outputs(&mut self, io: &mut Io<'_>) {
@@ -465,12 +416,7 @@ impl MemberNode {
             match output {
                 Output::Send(message) => {
                     self.note_message(&message);
-                    let to = to_node(message.to());
-                    let message = Message::Peer(message);
-                    if let Some(id) = message.request_id() {
-                        self.activity.peer_requests.push((message.kind(), id));
-                    }
-                    io.send(to, message);
+                    io.send(to_node(message.to()), Message::Peer(message));
                 }
                 Output::Reply { token, result } => {
                     let pending =
@@ -479,9 +425,7 @@ impl MemberNode {
                     let is_own = !self.is_alarmed && !has_alarm(&self.member);
                     self.is_short_of_space |= is_own && matches!(result, Err(Error::NoSpace));
                     if let Ok(response) = &result {
-                        self.note_renewal(token, response, io);
-                        let at_once = self.opened == Some(token);
-                        self.note_answer(&pending, response, at_once, io);
+                        self.note_answer(&pending, response, io);
                     }
                     let PendingRequest { client, id, call, .. } = pending;
                     self.activity.replies.push(Reply { call, result: result.clone() });
@@ -494,13 +438,14 @@ impl MemberNode {
                     self.streams.respond(stream, result, io);
                 }
                 Output::SetTimer(timer) => {
+                    let plan = &self.schedule.cluster;
                     let after = match timer {
-                        Timer::Election => self.election_timeout,
-                        Timer::Jitter => io
-                            .stream("election-jitter")
-                            .between(Nanos::from_nanos(0), self.election_timeout),
-                        Timer::Heartbeat => self.heartbeat,
-                        Timer::Housekeeping => self.housekeeping,
+                        Timer::Election => plan.election_timeout,
+                        Timer::Jitter => {
+                            io.stream("election-jitter").between(Nanos::ZERO, plan.election_timeout)
+                        }
+                        Timer::Heartbeat => plan.heartbeat,
+                        Timer::Housekeeping => Nanos::from_nanos(plan.read_retry.as_nanos() / 2),
                         Timer::Upkeep => MAINTENANCE_INTERVAL,
                         Timer::Compaction => self.pause(io),
                         Timer::Watches => WATCH_PAUSE + self.delay(io),
@@ -553,58 +498,36 @@ impl MemberNode {
         let (sent, detail) = raft_to_spec_messages::to_trace(message);
         activity.sent.push((to.0, sent));
         activity.details.1.push(detail);
-        activity.sent_term = activity.sent_term.max(message.term);
-        match &message.body {
-            Body::Append { entries, .. } if !entries.is_empty() => {
-                activity.sent_appends.push(SentAppend {
-                    to: to.index(),
-                    entries: entries.len(),
-                    bytes: entries.iter().map(|entry| u64::from(entry.size)).sum(),
-                });
-            }
-            Body::RequestVote { .. } => {
-                activity.granted.push((message.term, to_node(message.from)));
-            }
-            Body::RequestVoteReply { granted: true } => {
-                activity.granted.push((message.term, to));
-            }
-            Body::AppendReply(AppendOutcome::Accepted { matched }) => {
-                activity.accepted.push((message.term, *matched));
-            }
-            _ => {}
+        if let Body::Append { entries, .. } = &message.body
+            && !entries.is_empty()
+        {
+            let bytes = entries.iter().map(|entry| u64::from(entry.size)).sum();
+            activity.sent_appends.push(SentAppend {
+                to: to.index(),
+                entries: entries.len(),
+                bytes,
+            });
         }
     }
 
-    fn note_renewal(&mut self, token: RequestToken, response: &Response, io: &mut Io<'_>) {
-        if let ResponseBody::Lease(LeaseResponse::KeptAlive { id, ttl, .. }) = response.body {
-            self.activity.renewed.push((token, id, ttl));
-            let leads = self.member.view().role == Role::Leader;
+    fn note_answer(&mut self, pending: &PendingRequest, response: &Response, io: &mut Io<'_>) {
+        let view = self.member.view();
+        if let ResponseBody::Lease(LeaseResponse::KeptAlive { .. }) = response.body {
+            let leads = view.role == Role::Leader;
             io.mark(if leads { "lease-renewed" } else { "lease-renewed-at-follower" });
         }
-    }
-
-    /// `at_once`: the member answers in the step in which the request arrived.
-    fn note_answer(
-        &mut self,
-        pending: &PendingRequest,
-        response: &Response,
-        at_once: bool,
-        io: &mut Io<'_>,
-    ) {
         // A transfer's answer says nothing about the store, and a hash has its starting revision.
         if matches!(Kind::of(&pending.call.request), Kind::MoveLeader | Kind::Hash) {
             return;
         }
-        let (kind, mark) = match pending.call.route {
-            Route::Log | Route::Consensus => (RequestKind::Write, "write-acknowledged"),
-            Route::Linearizable | Route::Lessor => {
-                (RequestKind::LinearizableRead, "linearizable-read")
-            }
-            Route::Serializable => (RequestKind::SerializableRead, "serializable-read"),
+        let (is_linearizable_read, mark) = match pending.call.route {
+            Route::Log | Route::Consensus => (false, "write-acknowledged"),
+            Route::Linearizable | Route::Lessor => (true, "linearizable-read"),
+            Route::Serializable => (false, "serializable-read"),
         };
         io.mark(mark);
-        if kind == RequestKind::LinearizableRead {
-            let view = self.member.view();
+        if is_linearizable_read {
+            let at_once = self.activity.began_with(&pending.call);
             if view.leader != Some(view.id) {
                 io.mark("linearizable-read-at-follower");
             } else if at_once && view.configuration.voters.len() > 1 {
@@ -623,7 +546,7 @@ impl MemberNode {
             }
         }
         self.activity.answers.push(Answer {
-            kind,
+            is_linearizable_read,
             term: response.term,
             revision: response.body.revision().0,
             applied: scan.map_or(self.member.applied(), |(_, applied)| applied),
@@ -635,7 +558,7 @@ impl MemberNode {
     fn note_watch_response(&mut self, stream: StreamId, reply: &StreamResponse) {
         let applied = self.member.applied();
         self.activity.answers.push(Answer {
-            kind: RequestKind::Watch,
+            is_linearizable_read: false,
             term: reply.term,
             revision: reply.response.revision.0,
             applied,

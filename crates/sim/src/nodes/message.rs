@@ -2,7 +2,7 @@
 
 use std::hash::{Hash, Hasher};
 
-use quorate_member::{Error, LeaseMessage, PeerMessage, Request, Response, StoreMessage};
+use quorate_member::{Error, PeerMessage, Request, Response, StoreMessage};
 use quorate_raft::{AppendOutcome, Body};
 use serde_json::{Value, json};
 
@@ -48,61 +48,10 @@ pub enum Message {
 impl Message {
     pub(crate) fn kind(&self) -> MessageKind {
         match self {
-            Message::Peer(PeerMessage::Raft { message, .. }) => match message.body {
-                Body::PreVote { .. } => MessageKind::PreVote,
-                Body::PreVoteReply { .. } => MessageKind::PreVoteReply,
-                Body::RequestVote { .. } => MessageKind::RequestVote,
-                Body::Append { .. } => MessageKind::Append,
-                Body::Commit { .. } => MessageKind::Commit,
-                Body::Heartbeat { .. } => MessageKind::Heartbeat,
-                Body::HeartbeatReply { .. } => MessageKind::HeartbeatReply,
-                Body::ReadIndex { .. } => MessageKind::ReadIndex,
-                Body::ReadIndexReply { .. } => MessageKind::ReadIndexReply,
-                Body::RequestVoteReply { .. } => MessageKind::Vote,
-                Body::AppendReply(_) => MessageKind::AppendReply,
-                Body::Snapshot(_) => MessageKind::Snapshot,
-                Body::TimeoutNow => MessageKind::TimeoutNow,
-            },
-            Message::Peer(PeerMessage::Store { message, .. }) => match message {
-                StoreMessage::Fetch { .. } => MessageKind::Fetch,
-                StoreMessage::Chunk { .. } => MessageKind::Chunk,
-                StoreMessage::WantRecord { .. } => MessageKind::WantRecord,
-                StoreMessage::Record { .. } => MessageKind::Record,
-                StoreMessage::WantSnapshot { .. } => MessageKind::WantSnapshot,
-                StoreMessage::Offer { .. } => MessageKind::Offer,
-                StoreMessage::WantHash { .. } => MessageKind::WantHash,
-                StoreMessage::Hash { .. } => MessageKind::Hash,
-            },
-            Message::Peer(PeerMessage::Lease { message, .. }) => match message {
-                LeaseMessage::Ask { .. } => MessageKind::LeaseQuestion,
-                LeaseMessage::Tell { .. } => MessageKind::LeaseAnswer,
-            },
-            Message::Peer(PeerMessage::Propose { .. }) => MessageKind::Propose,
-            Message::Peer(PeerMessage::Ask { .. }) => MessageKind::Ask,
-            Message::Peer(PeerMessage::Refuse { .. }) => MessageKind::Refuse,
+            Message::Peer(message) => MessageKind::of(message),
             Message::Request { .. } => MessageKind::Request,
             Message::Reply { .. } => MessageKind::Reply,
             Message::Stream { .. } => MessageKind::Frame,
-        }
-    }
-
-    /// The id that matches the answer to this message, if it is a request to another member.
-    pub(super) fn request_id(&self) -> Option<u64> {
-        let Message::Peer(message) = self else { return None };
-        match message {
-            PeerMessage::Raft { message, .. } => match message.body {
-                Body::ReadIndex { id } => Some(id.0),
-                _ => None,
-            },
-            PeerMessage::Lease { question, message: LeaseMessage::Ask { .. }, .. } => {
-                Some(*question)
-            }
-            // An empty proposal asks for any entry, and gets no answer.
-            PeerMessage::Propose { ticket, payload, .. }
-            | PeerMessage::Ask { ticket, payload, .. } => {
-                (!payload.is_empty()).then_some(ticket.number)
-            }
-            _ => None,
         }
     }
 

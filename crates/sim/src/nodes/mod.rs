@@ -43,7 +43,7 @@ use quorate_mvcc::Reader;
 use quorate_vfs::MemDisk;
 use serde_json::Value;
 
-use crate::engine::{Cause, LocalTime, Nanos, NodeId, Step, System, View};
+use crate::engine::{LocalTime, Nanos, NodeId, System, View};
 use crate::run_phase::Phase;
 
 pub use client::ClientCounts;
@@ -55,8 +55,7 @@ pub(crate) use locker::{LockerNode, LostKey};
 #[cfg(test)]
 pub(crate) use member_driver::Answer;
 pub(crate) use member_driver::{
-    Activity, Call, MemberNode, Reply, RequestKind, SentAppend, from_timer_id, to_node, to_raft_id,
-    to_time,
+    Activity, Call, MemberNode, Reply, SentAppend, from_timer_id, to_node, to_raft_id, to_time,
 };
 pub(crate) use member_settings::{MAX_REQUEST_BYTES, store_segment_bytes};
 pub use message::Message;
@@ -154,8 +153,4 @@ impl dyn ClusterView + '_ {
 /// Converts a client's time to world time. Clients have perfect clocks.
 pub(crate) fn world_time(now: LocalTime) -> quorate_history::Time {
     quorate_history::Time(now.since(LocalTime::EPOCH).as_nanos())
-}
-
-pub(crate) fn is_boot(step: &Step) -> bool {
-    matches!(step.cause, Cause::Boot { .. })
 }

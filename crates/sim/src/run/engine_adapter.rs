@@ -356,11 +356,11 @@ impl System for Cluster {
             ClusterNode::Member(member) => {
                 if let Input::Message { from, message } = &input {
                     if !self.reaches(&member.member, *from, message) {
-                        return member.clear_activity();
+                        return member.activity.clear();
                     }
                     self.pairs.note_message(member.states, message);
                 } else if member.puts_off(&input, io) {
-                    member.clear_activity();
+                    member.activity.clear();
                     return self.aim(member, io);
                 }
                 if self.held.is_some_and(|(held, _)| held == io.node()) {

@@ -1,5 +1,8 @@
 //! The kinds of messages that faults may intercept.
 
+use quorate_member::{LeaseMessage, PeerMessage, StoreMessage};
+use quorate_raft::Body;
+
 use super::syntax::named_enum;
 
 named_enum! {
@@ -35,5 +38,44 @@ named_enum! {
         Request => "request",
         Reply => "reply",
         Frame => "frame",
+    }
+}
+
+impl MessageKind {
+    pub(crate) fn of(message: &PeerMessage) -> MessageKind {
+        match message {
+            PeerMessage::Raft { message, .. } => match message.body {
+                Body::PreVote { .. } => MessageKind::PreVote,
+                Body::PreVoteReply { .. } => MessageKind::PreVoteReply,
+                Body::RequestVote { .. } => MessageKind::RequestVote,
+                Body::Append { .. } => MessageKind::Append,
+                Body::Commit { .. } => MessageKind::Commit,
+                Body::Heartbeat { .. } => MessageKind::Heartbeat,
+                Body::HeartbeatReply { .. } => MessageKind::HeartbeatReply,
+                Body::ReadIndex { .. } => MessageKind::ReadIndex,
+                Body::ReadIndexReply { .. } => MessageKind::ReadIndexReply,
+                Body::RequestVoteReply { .. } => MessageKind::Vote,
+                Body::AppendReply(_) => MessageKind::AppendReply,
+                Body::Snapshot(_) => MessageKind::Snapshot,
+                Body::TimeoutNow => MessageKind::TimeoutNow,
+            },
+            PeerMessage::Store { message, .. } => match message {
+                StoreMessage::Fetch { .. } => MessageKind::Fetch,
+                StoreMessage::Chunk { .. } => MessageKind::Chunk,
+                StoreMessage::WantRecord { .. } => MessageKind::WantRecord,
+                StoreMessage::Record { .. } => MessageKind::Record,
+                StoreMessage::WantSnapshot { .. } => MessageKind::WantSnapshot,
+                StoreMessage::Offer { .. } => MessageKind::Offer,
+                StoreMessage::WantHash { .. } => MessageKind::WantHash,
+                StoreMessage::Hash { .. } => MessageKind::Hash,
+            },
+            PeerMessage::Lease { message, .. } => match message {
+                LeaseMessage::Ask { .. } => MessageKind::LeaseQuestion,
+                LeaseMessage::Tell { .. } => MessageKind::LeaseAnswer,
+            },
+            PeerMessage::Propose { .. } => MessageKind::Propose,
+            PeerMessage::Ask { .. } => MessageKind::Ask,
+            PeerMessage::Refuse { .. } => MessageKind::Refuse,
+        }
     }
 }

@@ -1,16 +1,46 @@
 //! Runs the invariants that hold for [any Raft](crate::consensus) on quorate's members.
 
-use crate::consensus::{Judge, log_matching, monotonic_term_and_vote};
-use crate::invariants::shadow_logs::{Change, GroupInForce, ShadowCluster};
+use quorate_raft::Term;
+use quorate_spec::trace::Body;
+
+use crate::consensus::{self, Ballot, Judge, log_matching, monotonic_term_and_vote};
+use crate::engine::NodeId;
+use crate::invariants::shadow_logs::{Change, GroupInForce, ShadowCluster, State, ballot};
 use crate::invariants::{Checked, Context, Event, Invariant, ensure};
+use crate::nodes::to_node;
 
 impl Invariant for Judge {
     #[inline]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
-        if change.is_quiet() {
+        let replica = &shadow.members[change.member];
+        let mut granted = Vec::new();
+        for (to, message) in &change.activity.sent {
+            match message.body {
+                Body::RequestVote { .. } => granted.push((Term(message.term), replica.node)),
+                Body::Vote { granted: true } => granted.push((Term(message.term), NodeId(*to))),
+                _ => {}
+            }
+        }
+        // Most steps change no protocol state and send no vote.
+        if change.before == change.after && change.first_changed.is_none() && granted.is_empty() {
             return Ok(());
         }
-        self.check(&change.of_consensus(shadow), &shadow.committed)
+        let generic = |State { term, vote, role, commit, applied, .. }| {
+            let ballot = Ballot { term, vote: vote.map(to_node) };
+            consensus::State { ballot, role, commit, applied }
+        };
+        let change = consensus::Change {
+            node: replica.node,
+            before: generic(change.before),
+            after: generic(change.after),
+            last_before: change.before.last_index,
+            log: &replica.log,
+            first_changed: change.first_changed,
+            booted: change.booted,
+            granted: &granted,
+            durable: Some(ballot(replica.durable_hard)),
+        };
+        self.check(&change, &shadow.committed)
     }
 
     fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {

@@ -9,8 +9,8 @@ pub(crate) const STATEMENT: &str = "the term of a message or an answer is on its
 
 pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let durable = shadow.members[change.member].durable_hard.term;
-    let sent = change.activity.sent_term;
-    ensure(sent <= durable, NAME, || {
+    let sent = change.activity.sent.iter().map(|(_, message)| message.term).max().unwrap_or(0);
+    ensure(sent <= durable.0, NAME, || {
         format!("n{} sent a message of term {sent}, but {durable} is on its disk", change.member)
     })?;
     let answered =

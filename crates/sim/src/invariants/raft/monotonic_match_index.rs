@@ -3,6 +3,7 @@
 //! that it acknowledges are on its disk.
 
 use quorate_raft::{LogIndex, Role, Term};
+use quorate_spec::trace::{Body, Message};
 
 use crate::check_exceptions::Exception;
 use crate::consensus::slot_at;
@@ -100,13 +101,14 @@ fn is_on_disk(disk: &ShadowMember, log: &ShadowMember, index: LogIndex) -> bool 
 
 fn check_acknowledgements(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let replica = &shadow.members[change.member];
-    for (term, matched) in &change.activity.accepted {
+    for (_, Message { term, body }) in &change.activity.sent {
+        let Body::Accepted { matched } = *body else { continue };
         // An acknowledgement of an older term waited for its write, and the log has changed since.
         // Like any late message, it is true of the time when it was made.
-        if *term < change.after.term {
+        if *term < change.after.term.0 {
             continue;
         }
-        ensure(is_on_disk(replica, replica, *matched), NAME, || {
+        ensure(is_on_disk(replica, replica, LogIndex(matched)), NAME, || {
             format!(
                 "n{} acknowledged entries up to {matched} in term {term}, which are not on its disk",
                 change.member

@@ -6,6 +6,9 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use quorate_member::{LeaseMessage, PeerMessage};
+use quorate_spec::trace::Detail;
+
 use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, Invariant, ensure};
 use crate::schedule::MessageKind;
@@ -33,17 +36,35 @@ impl Invariant for FreshIds {
                 used.earlier.extend(used.now.take());
             }
         }
-        for &(kind, id) in &change.activity.peer_requests {
-            let UsedIds { earlier, now } = self.0.entry((member, kind)).or_default();
-            ensure(!earlier.iter().any(|ids| ids.contains(&id)), NAME, || {
-                format!(
-                    "n{member} sends a {} with the number {id}, as it did before a restart",
-                    kind.name()
-                )
-            })?;
-            let (first, last) = now.take().map_or((id, id), RangeInclusive::into_inner);
-            *now = Some(first.min(id)..=last.max(id));
+        for detail in &change.activity.details.1 {
+            if let Detail::Asks(id) = *detail {
+                self.note(member, MessageKind::ReadIndex, id)?;
+            }
         }
+        change.activity.forwarded.iter().try_for_each(|message| match message {
+            PeerMessage::Lease { question, message: LeaseMessage::Ask { .. }, .. } => {
+                self.note(member, MessageKind::LeaseQuestion, *question)
+            }
+            // An empty proposal asks for any entry, and gets no answer.
+            PeerMessage::Propose { ticket, payload, .. }
+            | PeerMessage::Ask { ticket, payload, .. }
+                if !payload.is_empty() =>
+            {
+                self.note(member, MessageKind::of(message), ticket.number)
+            }
+            _ => Ok(()),
+        })
+    }
+}
+
+impl FreshIds {
+    fn note(&mut self, member: usize, kind: MessageKind, id: u64) -> Checked {
+        let UsedIds { earlier, now } = self.0.entry((member, kind)).or_default();
+        ensure(!earlier.iter().any(|ids| ids.contains(&id)), NAME, || {
+            format!("n{member} sends a {kind} with the number {id}, as it did before a restart")
+        })?;
+        let (first, last) = now.take().map_or((id, id), RangeInclusive::into_inner);
+        *now = Some(first.min(id)..=last.max(id));
         Ok(())
     }
 }

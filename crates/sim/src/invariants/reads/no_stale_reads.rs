@@ -2,17 +2,13 @@
 
 use crate::invariants::shadow_logs::{Change, ShadowCluster};
 use crate::invariants::{Checked, ensure};
-use crate::nodes::RequestKind;
 
 pub(crate) const NAME: &str = "ReadSafety";
 pub(crate) const STATEMENT: &str =
     "a linearizable read sees all that was acknowledged before it began";
 
 pub(crate) fn check(change: &Change<'_>, _: &ShadowCluster) -> Checked {
-    for answer in &change.activity.answers {
-        if answer.kind != RequestKind::LinearizableRead {
-            continue;
-        }
+    for answer in change.activity.answers.iter().filter(|it| it.is_linearizable_read) {
         ensure(answer.applied >= answer.acknowledged, NAME, || {
             format!(
                 "n{} answered a linearizable read from entry {}, though entry {} had been \

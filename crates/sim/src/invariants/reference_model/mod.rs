@@ -83,7 +83,7 @@ impl Invariant for AsDocumented {
     #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         self.judge(step, run).map_err(|wrong| violation(run.step.node, &wrong))?;
-        self.no_early_expiry.check(run.step.time, run.member(), step.change.activity)?;
+        self.no_early_expiry.check(run.step.time, &step.change.activity.replies)?;
         self.watch_prefix.check(step, &self.model)
     }
 

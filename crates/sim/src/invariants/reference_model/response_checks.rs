@@ -44,14 +44,13 @@ impl<'a> Responder<'a> {
         reply: &Reply,
         shadow: &'a ShadowCluster,
     ) -> Responder<'a> {
-        let arrived = change.activity.call.as_ref();
         Responder {
             member: change.member,
             applied: change.after.applied,
             now: change.activity.now,
             leader: member.view().leader,
             groups: [change.group_before, change.group],
-            at_once: arrived.is_some_and(|call| std::sync::Arc::ptr_eq(call, &reply.call)),
+            at_once: change.activity.began_with(&reply.call),
             shadow,
         }
     }

@@ -19,8 +19,8 @@ use quorate_vfs::MemDisk;
 
 use crate::check_exceptions::Exceptions;
 use crate::consensus::quorum::{Group, Members};
-use crate::consensus::{self, Ballot, Entry, GroupId, Slot, common_prefix, slot_at};
-use crate::engine::{DigestHasher, NodeId, Step};
+use crate::consensus::{Ballot, Entry, GroupId, Slot, common_prefix, slot_at};
+use crate::engine::{Cause, DigestHasher, NodeId, Step};
 use crate::invariants::membership::configuration_from_log;
 use crate::invariants::raft::snapshot_consistent;
 use crate::invariants::{Checked, Violation};
@@ -191,13 +191,6 @@ impl State {
             fetched: member.health().fetched,
         }
     }
-
-    /// The part of this state that every Raft has.
-    fn of_consensus(&self) -> consensus::State {
-        let State { term, vote, role, commit, applied, .. } = *self;
-        let ballot = Ballot { term, vote: vote.map(to_node) };
-        consensus::State { ballot, role, commit, applied }
-    }
 }
 
 /// The term and the vote of a hard state.
@@ -229,28 +222,6 @@ impl Change<'_> {
             && self.before.term == self.after.term
             && self.group_before == self.group
             && !self.booted
-    }
-
-    /// The part of this change that every Raft has.
-    pub(crate) fn of_consensus<'a>(&'a self, shadow: &'a ShadowCluster) -> consensus::Change<'a> {
-        let replica = &shadow.members[self.member];
-        consensus::Change {
-            node: replica.node,
-            before: self.before.of_consensus(),
-            after: self.after.of_consensus(),
-            last_before: self.before.last_index,
-            log: &replica.log,
-            first_changed: self.first_changed,
-            booted: self.booted,
-            granted: &self.activity.granted,
-            durable: Some(ballot(replica.durable_hard)),
-        }
-    }
-
-    /// Whether the step changed no protocol state and sent no vote. Most steps are quiet.
-    pub(crate) fn is_quiet(&self) -> bool {
-        let has_voted = !self.activity.granted.is_empty();
-        self.before == self.after && self.first_changed.is_none() && !has_voted
     }
 
     pub(crate) fn commit_advanced(&self) -> bool {
@@ -567,7 +538,7 @@ impl ShadowCluster {
     ) -> Result<Change<'a>, Violation> {
         let member = step.node.index();
         let view = node.member.view();
-        let booted = crate::nodes::is_boot(step);
+        let booted = matches!(step.cause, Cause::Boot { .. });
         let (before, group_before) = (self.members[member].state, self.members[member].group());
         let after = State::of(&node.member);
         let first_changed =

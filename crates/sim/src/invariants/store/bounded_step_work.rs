@@ -4,7 +4,7 @@
 //! exceed it by a record. The exceptions are those that `docs/limits.md` names.
 
 use prost::Message as _;
-use quorate_member::{EntryKind, Member, Timer};
+use quorate_member::{EntryKind, Member, Request, Timer};
 use quorate_proto::etcdserverpb::request_op::Request as Operation;
 use quorate_proto::etcdserverpb::{InternalRaftRequest, TxnRequest};
 use quorate_raft::LogIndex;
@@ -59,7 +59,9 @@ impl Invariant for BoundedSteps {
             )
         };
         self.judge(run.member(), activity.work, activity.timer, || {
-            let operations = last().filter(|_| !catches_up && !activity.wants_deleted_keys);
+            let lists_keys =
+                matches!(activity.request(), Some(Request::DeleteRange(it)) if it.prev_kv);
+            let operations = last().filter(|_| !catches_up && !lists_keys);
             run.shadow.exceptions.allow(Exception::IndivisibleWork, operations != Some(0));
             operations
         })

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_member::Request;
 use quorate_mvcc::Revision;
 
 use crate::engine::{Nanos, WorldTime};
@@ -40,7 +41,9 @@ impl KeepsHistory {
     }
 
     pub(crate) fn check(&mut self, now: WorldTime, change: &Change<'_>) -> Checked {
-        self.requested.extend(change.activity.compact_request);
+        if let Some(Request::Compact(compact)) = change.activity.request() {
+            self.requested.insert(compact.revision);
+        }
         let newest = change.store.revision.0 as usize;
         if newest >= self.created_at.len() {
             self.created_at.resize(newest + 1, now);

@@ -57,8 +57,8 @@ fn monotonic_match_reports_a_follower_that_acknowledges_entries_that_are_not_dur
     let mut shadow = shadow(&[&[2, 2], &[], &[]]);
     shadow.members[0].durable.pop();
     let accepts = |term, matched| {
-        let mut made = FakeStep::idle(&shadow, 0);
-        made.activity.accepted.push((Term(term), LogIndex(matched)));
+        let made =
+            FakeStep::idle(&shadow, 0).sending(1, term, Body::Accepted { matched }, Detail::None);
         MonotonicMatch::new(3).check(&made.change(), &shadow)
     };
     assert_eq!(accepts(2, 1), Ok(()));
@@ -113,7 +113,7 @@ fn acknowledged_is_durable_reports_an_answer_from_an_entry_that_no_majority_has_
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1]]);
     let answers = |shadow: &ShadowCluster, applied| {
         let mut made = FakeStep::idle(shadow, 0);
-        made.activity.answers.push(answer(RequestKind::Write, 1, 5, applied));
+        made.activity.answers.push(answer(1, 5, applied));
         acknowledged_is_durable::check(&made.change(), shadow)
     };
     assert_eq!(answers(&shadow, 2), Ok(()));

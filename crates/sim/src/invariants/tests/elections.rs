@@ -8,20 +8,18 @@ use crate::invariants::raft::{candidate_term_not_in_log, message_term_is_durable
 #[test]
 fn message_term_reports_a_message_or_answer_whose_term_is_not_durable() {
     let shadow = shadow(&[&[2], &[2], &[2]]);
-    let mut sends = FakeStep::idle(&shadow, 0);
-    sends.activity.sent_term = Term(2);
-    assert_eq!(message_term_is_durable::check(&sends.change(), &shadow), Ok(()));
-    sends.activity.sent_term = Term(3);
-    let sent = message_term_is_durable::check(&sends.change(), &shadow);
+    let sends = |term| FakeStep::idle(&shadow, 0).sending(1, term, Body::Other, Detail::None);
+    assert_eq!(message_term_is_durable::check(&sends(2).change(), &shadow), Ok(()));
+    let sent = message_term_is_durable::check(&sends(3).change(), &shadow);
     assert_reports(
         sent,
         message_term_is_durable::NAME,
         "a message of term 3, but 2 is on its disk",
     );
     let mut answers = FakeStep::idle(&shadow, 0);
-    answers.activity.answers.push(answer(RequestKind::Write, 2, 5, 1));
+    answers.activity.answers.push(answer(2, 5, 1));
     assert_eq!(message_term_is_durable::check(&answers.change(), &shadow), Ok(()));
-    answers.activity.answers.push(answer(RequestKind::SerializableRead, 3, 5, 1));
+    answers.activity.answers.push(answer(3, 5, 1));
     let told = message_term_is_durable::check(&answers.change(), &shadow);
     assert_reports(told, message_term_is_durable::NAME, "told a client of term 3");
 }

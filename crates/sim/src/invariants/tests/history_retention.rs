@@ -1,5 +1,7 @@
 //! Which history members may compact by themselves.
 
+use quorate_mvcc::CompactRequest;
+
 use super::*;
 use crate::engine::{Nanos, WorldTime};
 use crate::invariants::store::history_retention::KeepsHistory;
@@ -13,7 +15,8 @@ fn only_old_history_is_compacted_unasked() {
             let mut made = FakeStep::idle(&shadow, 0);
             made.store.revision = Revision(revision);
             made.store.compacted = Revision(compacted);
-            made.activity.compact_request = asked.map(Revision);
+            let compact = |at| Request::Compact(CompactRequest { revision: Revision(at) });
+            made.activity.call = asked.map(|at| call(compact(at)).into());
             invariant.check(WorldTime::from_millis(at_ms), &made.change())
         };
         step(100, 4, 0, asked).and_then(|()| step(200, 9, 0, None)).expect("nothing is compacted");

@@ -14,19 +14,21 @@ mod responses_and_stores;
 mod snapshots;
 mod sole_member_fixture;
 
-use quorate_member::ClusterState;
+use quorate_member::{ClusterState, Request};
 use quorate_mvcc::Revision;
 use quorate_raft::{
     Configuration, HardState, LogIndex, NodeId as RaftId, Progress, Role, Snapshot, Term,
 };
+use quorate_spec::trace::{Body, Detail, Message};
 
 pub(super) use self::sole_member_fixture::lone_member;
 use super::shadow_logs::{Change, FOUNDING_INDEX, Recovered, ShadowCluster, State, StoreState};
 use super::{Invariant, Violation, statement};
 use crate::consensus::quorum::Group;
 use crate::consensus::{GroupId, Slot};
-use crate::engine::NodeId;
-use crate::nodes::{Activity, Answer, RequestKind, to_raft_id};
+use crate::engine::{NodeId, WorldTime};
+use crate::etcd_model::Route;
+use crate::nodes::{Activity, Answer, Call, to_raft_id};
 
 /// The group that all members of [`shadow`] found with the first entries of their logs.
 const FOUNDERS: GroupId = GroupId(1);
@@ -137,6 +139,12 @@ impl FakeStep {
         made
     }
 
+    fn sending(mut self, to: u32, term: u64, body: Body, detail: Detail) -> FakeStep {
+        self.activity.sent.push((to, Message { term, body }));
+        self.activity.details.1.push(detail);
+        self
+    }
+
     fn change(&self) -> Change<'_> {
         Change {
             member: self.member,
@@ -172,15 +180,30 @@ fn raft_id(member: u32) -> RaftId {
 }
 
 /// An answer to a client, with what the member had applied.
-fn answer(kind: RequestKind, term: u64, revision: i64, applied: u64) -> Answer {
-    let acknowledged = LogIndex::ZERO;
+fn answer(term: u64, revision: i64, applied: u64) -> Answer {
     Answer {
-        kind,
+        is_linearizable_read: false,
         term: Term(term),
         revision,
         applied: LogIndex(applied),
-        acknowledged,
+        acknowledged: LogIndex::ZERO,
         ends_scan: false,
+    }
+}
+
+/// A request that arrives at a member which has applied nothing.
+pub(super) fn call(request: Request) -> Call {
+    Call {
+        route: Route::of(&request),
+        request,
+        credential: None,
+        acknowledged: LogIndex::ZERO,
+        applied: LogIndex::ZERO,
+        time: 0,
+        world_time: WorldTime::ZERO,
+        waiting: 0,
+        is_full: false,
+        authorized: [None; 2],
     }
 }
 

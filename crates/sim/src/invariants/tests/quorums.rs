@@ -27,13 +27,13 @@ fn only_answers_to_later_heartbeats_of_this_term_confirm_a_read() {
             (2, 1, Body::ReadIndex { index: 0 }, Detail::Answers(7)),
         ];
         steps.into_iter().try_for_each(|(term, from, body, detail)| {
-            let (mut made, message) = (leader(), Message { term, body });
-            if message.body == Body::Other {
-                made.activity.received = Some(Event::Receive { from, message });
+            let mut made = leader();
+            if body == Body::Other {
+                made.activity.received =
+                    Some(Event::Receive { from, message: Message { term, body } });
                 made.activity.details.0 = detail;
             } else {
-                (made.activity.sent, made.activity.details.1) =
-                    (vec![(from, message)], vec![detail]);
+                made = made.sending(from, term, body, detail);
             }
             reads.check(&made.change(), [&Group::of(&made.configuration); 2])
         })

@@ -14,21 +14,20 @@ use crate::invariants::reads::no_stale_reads;
 use crate::invariants::store::revision_monotonic::{self, RevisionMonotonic};
 use crate::invariants::store::stores_agree::{self, StoresAgree};
 use crate::scenario::Scenario;
-use crate::schedule::MessageKind;
 use crate::{Seed, generate};
 
 #[test]
 fn read_safety_reports_a_linearizable_read_that_misses_an_acknowledged_write() {
     let shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
-    let reads = |kind, applied, acknowledged| {
+    let reads = |is_linearizable_read, applied, acknowledged| {
         let mut made = FakeStep::idle(&shadow, 0);
-        let answered = answer(kind, 1, 5, applied);
-        made.activity.answers.push(Answer { acknowledged: LogIndex(acknowledged), ..answered });
+        let (acknowledged, answered) = (LogIndex(acknowledged), answer(1, 5, applied));
+        made.activity.answers.push(Answer { is_linearizable_read, acknowledged, ..answered });
         no_stale_reads::check(&made.change(), &shadow)
     };
-    assert_eq!(reads(RequestKind::LinearizableRead, 2, 2), Ok(()));
-    assert_eq!(reads(RequestKind::SerializableRead, 1, 2), Ok(()), "that one may be stale");
-    let stale = reads(RequestKind::LinearizableRead, 1, 2);
+    assert_eq!(reads(true, 2, 2), Ok(()));
+    assert_eq!(reads(false, 1, 2), Ok(()), "a serializable read may be stale");
+    let stale = reads(true, 1, 2);
     assert_reports(stale, no_stale_reads::NAME, "from entry 1, though entry 2");
 }
 
@@ -77,7 +76,7 @@ fn revision_monotonic_reports_answers_that_go_back_even_over_a_restart() {
     let mut answers = |member, term, revision, booted| {
         let mut made = FakeStep::idle(&shadow, member);
         made.booted = booted;
-        let told = answer(RequestKind::SerializableRead, term, revision, 1);
+        let told = answer(term, revision, 1);
         made.activity.answers.push(told);
         invariant.check(&made.change(), &shadow)
     };
@@ -128,7 +127,7 @@ fn the_shadow_records_the_commits_and_answers_of_a_step() {
     invariants.shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
     let mut made = FakeStep::committing(&invariants.shadow, 0, 2);
     made.after.term = Term(1);
-    made.activity.answers.push(answer(RequestKind::Write, 1, 3, 2));
+    made.activity.answers.push(answer(1, 3, 2));
     assert_eq!(invariants.all.get_mut().check(&made.change(), &invariants.shadow), Ok(()));
     invariants.shadow.record_committed(&made.change());
     assert_eq!(
@@ -141,9 +140,8 @@ fn the_shadow_records_the_commits_and_answers_of_a_step() {
 fn fresh_ids_reports_a_number_of_an_earlier_life_of_the_same_member() {
     let (shadow, mut ids) = (shadow(&[&[1], &[1]]), FreshIds::default());
     let mut ask = |member, booted, id| {
-        let mut made = FakeStep { booted, ..FakeStep::idle(&shadow, member) };
-        made.activity.peer_requests.push((MessageKind::ReadIndex, id));
-        ids.check(&made.change(), &shadow)
+        let made = FakeStep::idle(&shadow, member).sending(1, 1, Body::Other, Detail::Asks(id));
+        ids.check(&FakeStep { booted, ..made }.change(), &shadow)
     };
     for (member, booted, id) in
         [(0, true, 5), (0, false, 6), (1, true, 5), (0, false, 6), (0, true, 4)]

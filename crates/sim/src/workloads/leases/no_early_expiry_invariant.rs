@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use quorate_member::{LeaseRequest, RequestToken};
+use quorate_member::{LeaseRequest, LeaseResponse, ResponseBody};
 use quorate_mvcc::LeaseId;
 
 use crate::engine::{Nanos, WorldTime};
 use crate::invariants::{Checked, ensure};
-use crate::nodes::Activity;
+use crate::nodes::Reply;
 
 pub(super) const NAME: &str = "NoEarlyExpiry";
 pub(super) const STATEMENT: &str =
@@ -24,8 +24,6 @@ pub(crate) struct NoEarlyExpiry {
     /// member proposed each by itself.
     pub(super) entries: Vec<(LeaseRequest, bool)>,
     leases: BTreeMap<LeaseId, Lifetime>,
-    /// When each open renewal arrived, by member and request.
-    renewals: BTreeMap<(usize, RequestToken), WorldTime>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -39,10 +37,7 @@ impl NoEarlyExpiry {
         NoEarlyExpiry { allowance, ..NoEarlyExpiry::default() }
     }
 
-    pub(super) fn check(&mut self, now: WorldTime, member: usize, activity: &Activity) -> Checked {
-        if let Some((token, LeaseRequest::KeepAlive(_))) = activity.lease_request {
-            self.renewals.insert((member, token), now);
-        }
+    pub(super) fn check(&mut self, now: WorldTime, replies: &[Reply]) -> Checked {
         for (request, is_own) in &self.entries {
             match *request {
                 LeaseRequest::Grant { id: Some(id), ttl } => {
@@ -59,10 +54,14 @@ impl NoEarlyExpiry {
             }
         }
         self.entries.clear();
-        for &(token, id, ttl) in &activity.renewed {
-            let arrived = self.renewals.remove(&(member, token)).expect("the renewal has arrived");
+        for Reply { call, result } in replies {
+            let body = result.as_ref().map(|response| &response.body);
+            let Ok(&ResponseBody::Lease(LeaseResponse::KeptAlive { id, ttl, .. })) = body else {
+                continue;
+            };
             let Some(lifetime) = self.leases.get_mut(&id) else { continue };
-            lifetime.lives_until = lifetime.lives_until.max(arrived + Nanos::from_secs(ttl.0));
+            lifetime.lives_until =
+                lifetime.lives_until.max(call.world_time + Nanos::from_secs(ttl.0));
             lifetime.check(id, self.allowance)?;
         }
         Ok(())

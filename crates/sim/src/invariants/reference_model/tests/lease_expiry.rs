@@ -1,13 +1,12 @@
 //! NoEarlyExpiry, fed by the model.
 
-use quorate_member::{LeaseRequest, RequestToken};
+use quorate_member::{LeaseRequest, LeaseResponse};
 use quorate_mvcc::{GrantNumber, LeaseId, LeaseRevokeRequest, Ttl};
 
 use super::*;
 use crate::engine::{Nanos, WorldTime};
 use crate::invariants::no_early_expiry::NAME;
 use crate::invariants::tests::assert_reports;
-use crate::nodes::Activity;
 
 fn id() -> LeaseId {
     LeaseId::from_wire(7).expect("not zero")
@@ -27,20 +26,20 @@ fn granted(allowance_ms: u64) -> AsDocumented {
     let grant = Request::Lease(LeaseRequest::Grant { id: Some(id()), ttl: Ttl(10) });
     check.call(grant.clone());
     assert_eq!(check.commit(grant), Ok(()));
-    assert_eq!(check.step(0, &Activity::default()), Ok(()));
+    assert_eq!(check.step(0, &[]), Ok(()));
     check
 }
 
 impl AsDocumented {
-    fn step(&mut self, at_ms: u64, activity: &Activity) -> Checked {
-        self.no_early_expiry.check(WorldTime::from_millis(at_ms), 0, activity)
+    fn step(&mut self, at_ms: u64, replies: &[Reply]) -> Checked {
+        self.no_early_expiry.check(WorldTime::from_millis(at_ms), replies)
     }
 
     fn expire(&mut self, at_ms: u64, grant: u64) -> Checked {
         let own =
             RequestHeader { requester_member_id: 1, auth_revision: u64::MAX, ..Default::default() };
         assert_eq!(self.follow_request(own, revoke(Some(grant)), 9), Ok(()));
-        self.step(at_ms, &Activity::default())
+        self.step(at_ms, &[])
     }
 }
 
@@ -54,21 +53,18 @@ fn a_lease_may_expire_early_by_the_unnoticed_jumps_and_no_more() {
 
 #[test]
 fn the_ttl_counts_from_the_arrival_of_an_answered_renewal() {
-    let requested = || {
-        let mut check = granted(0);
-        let lease_request = Some((RequestToken(1), LeaseRequest::KeepAlive(id())));
-        assert_eq!(check.step(1_000, &Activity { lease_request, ..Activity::default() }), Ok(()));
-        check
-    };
-    let answer =
-        Activity { renewed: vec![(RequestToken(1), id(), Ttl(10))], ..Activity::default() };
+    let renewal = call(Request::Lease(LeaseRequest::KeepAlive(id())));
+    let call = Arc::new(Call { world_time: WorldTime::from_millis(1_000), ..renewal });
+    let kept = LeaseResponse::KeptAlive { revision: Revision(1), id: id(), ttl: Ttl(10) };
+    let response = Response { member: RaftId(1), term: Term(1), body: ResponseBody::Lease(kept) };
+    let answer = [Reply { call, result: Ok(response) }];
     let renewed = |expires_at| {
-        let mut check = requested();
+        let mut check = granted(0);
         check.step(1_500, &answer).and_then(|()| check.expire(expires_at, 0))
     };
     assert_eq!(renewed(11_000), Ok(()));
     assert_reports(renewed(10_999), NAME, "was to live until");
-    let mut unanswered = requested();
+    let mut unanswered = granted(0);
     assert_eq!(unanswered.expire(10_000, 0), Ok(()));
     assert_reports(unanswered.step(10_500, &answer), NAME, "was to live until");
 }
@@ -79,7 +75,7 @@ fn a_client_may_revoke_a_lease_at_any_time() {
     assert!(check.commit(revoke(None)).is_err(), "no client has sent it");
     check.call(revoke(None));
     assert_eq!(check.commit(revoke(None)), Ok(()));
-    assert_eq!(check.step(200, &Activity::default()), Ok(()));
+    assert_eq!(check.step(200, &[]), Ok(()));
 }
 
 #[test]

@@ -18,8 +18,9 @@ use quorate_raft::{LogIndex, NodeId as RaftId, Term};
 
 use super::*;
 use crate::consensus::quorum::Group;
-use crate::etcd_model::{Outcome, Route};
+use crate::etcd_model::Outcome;
 use crate::invariants::ShadowCluster;
+use crate::invariants::tests::call;
 use crate::nodes::{Call, Reply};
 use crate::scenario::Scenario;
 use crate::schedule::LimitsPlan;
@@ -38,17 +39,7 @@ fn put() -> Request {
 impl AsDocumented {
     /// A request arrives at n0, which has applied nothing, while all entries are acknowledged.
     fn call(&mut self, request: Request) -> Arc<Call> {
-        let call = Call {
-            route: Route::of(&request),
-            request,
-            credential: None,
-            acknowledged: self.model.last_index(),
-            applied: LogIndex::ZERO,
-            time: 0,
-            waiting: 0,
-            is_full: false,
-            authorized: [None; 2],
-        };
+        let call = Call { acknowledged: self.model.last_index(), ..call(request) };
         self.members[0].note_call(&call);
         Arc::new(call)
     }

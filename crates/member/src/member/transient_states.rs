@@ -63,6 +63,13 @@ states! { |it, view, leads|
 }
 
 impl Member {
+    /// Whether the entry at this index revokes a lease.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn revokes_lease(&self, index: LogIndex) -> bool {
+        self.entry(index).is_some_and(|entry| entry.payload.first() == Some(&REVOKE_TAG))
+    }
+
     #[inline]
     fn has_uncommitted(&self, tag: u8) -> bool {
         let raft = &self.core.consensus.raft;

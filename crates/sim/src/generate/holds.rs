@@ -5,24 +5,11 @@ use super::{Draw, kv};
 use crate::engine::{Fault, FileKind, Nanos, NodeId, ScheduledFault, Stream, Trigger, WorldTime};
 use crate::scenario::{Spec, Within};
 use crate::schedule::Schedule;
-use crate::schedule::holds::{HELD, STATES, WORK, ending_input};
+use crate::schedule::holds::{End, HELD, Policy, STATES};
 
 /// A run has up to so many holds for each state. Most states come only in some runs.
 const MAX_HOLDS: u64 = 2;
-/// These come in every run, and would otherwise take up most of the held time.
-const COMMON_STATES: [&str; 7] = [
-    "log-writing",
-    "read-unconfirmed",
-    "write-forwarded",
-    "pre-candidate",
-    "candidate",
-    "first-start",
-    "catching-up",
-];
 const COMMON_STATE_SHARE: u32 = 250_000;
-/// Any member may do this work when a request meets it, so some runs slow it down at all members
-/// for half of the time of faults.
-const SLOWED_STATES: [&str; 4] = ["long-write", "long-read", "snapshot-loading", "watch-behind"];
 const SLOWED_SHARE: u32 = 600_000;
 /// The share of the holds of messages that lose them, so that the member has to ask again.
 const LOSING_SHARE: u32 = 300_000;
@@ -47,22 +34,22 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &mut Schedule) {
     }
     let (nodes, span) = (schedule.cluster.member_nodes(), schedule.phases.heal_at.as_nanos());
     aim_faults(schedule, stream);
-    for (state, number) in STATES.iter().zip(0..) {
+    for ((state, end, policy), number) in STATES.into_iter().zip(0..) {
         let stream = &mut draw.stream("holds", 1, number);
-        let count = match COMMON_STATES.contains(state) {
-            true => u64::from(stream.chance(COMMON_STATE_SHARE)),
-            false if *state == "store-damaged" => MAX_HOLDS,
-            false => stream.below(MAX_HOLDS + 1),
+        let count = match policy {
+            Policy::Common => u64::from(stream.chance(COMMON_STATE_SHARE)),
+            Policy::Repair => MAX_HOLDS,
+            Policy::Usual | Policy::Slowed => stream.below(MAX_HOLDS + 1),
         };
-        if SLOWED_STATES.contains(state) && stream.chance(SLOWED_SHARE) {
+        if policy == Policy::Slowed && stream.chance(SLOWED_SHARE) {
             let (to, lasts) = ((0..nodes).map(NodeId).collect(), Nanos::from_nanos(span / 2));
-            let slow = Fault::Intercept { messages: WORK.to_owned(), to, holds: true, lasts };
+            let slow = Fault::Intercept { messages: end.name().into(), to, holds: true, lasts };
             schedule.faults.push(waiting(state, 1, slow, span, stream));
             continue;
         }
         for _ in 0..count {
-            let (hold, times) = (hold(state, schedule, stream), stream.below(4).max(1) as u32);
-            schedule.faults.push(waiting(state, times, hold, span, stream));
+            let (hold, times) = (hold(end, policy, schedule, stream), stream.below(4).max(1));
+            schedule.faults.push(waiting(state, times as u32, hold, span, stream));
         }
     }
     schedule.faults.sort_by_key(|fault| fault.at);
@@ -74,17 +61,15 @@ pub(super) fn draw(spec: &Spec, draw: Draw, schedule: &mut Schedule) {
     );
 }
 
-fn hold(state: &str, Schedule { cluster, phases, .. }: &Schedule, stream: &mut Stream) -> Fault {
-    let messages = ending_input(state).to_owned();
-    let factor = if state == "store-damaged" { REPAIR_FACTOR } else { 1 };
+fn hold(end: End, policy: Policy, schedule: &Schedule, stream: &mut Stream) -> Fault {
+    let Schedule { cluster, phases, .. } = schedule;
+    let factor = if policy == Policy::Repair { REPAIR_FACTOR } else { 1 };
     let lasts =
         cluster.election_timeout.as_nanos() / 10 * u64::from(HOLD_TENTHS.draw_magnitude(stream));
     let lasts = Nanos::from_nanos(lasts.min(phases.heal_at.as_nanos() / MAX_HOLD_SHARE)) * factor;
-    // These states end by a message to another member.
-    let is_sent = matches!(state, "transferring" | "over-quota");
-    let to = (0..if is_sent { cluster.member_nodes() } else { 1 }).map(NodeId).collect();
-    let is_lost = ![WORK, Fault::DISK_BATCH].contains(&&*messages) && stream.chance(LOSING_SHARE);
-    Fault::Intercept { messages, to, holds: !is_lost, lasts }
+    let to = (0..if let End::Sends(_) = end { cluster.member_nodes() } else { 1 }).map(NodeId);
+    let is_lost = matches!(end, End::Gets(_) | End::Sends(_)) && stream.chance(LOSING_SHARE);
+    Fault::Intercept { messages: end.name().into(), to: to.collect(), holds: !is_lost, lasts }
 }
 
 /// Adds copies of the run's faults that strike a held member.

@@ -415,3 +415,9 @@ fn in_some_runs_a_member_dies_at_a_moment_and_may_stay_down() {
     assert!(faults[0].at + *down_for > WorldTime::ZERO + phases.heal_at);
     assert!(phases.stay_down && !phases.absent.is_empty());
 }
+
+#[test]
+fn the_table_of_holds_has_the_states_of_a_member_in_their_order() {
+    let states = crate::schedule::holds::STATES.map(|(state, ..)| state);
+    assert_eq!(states, quorate_member::Member::TRANSIENT_STATES);
+}

@@ -9,9 +9,6 @@ use super::message::Io;
 use crate::engine::FileKind;
 use crate::schedule::Moment;
 
-/// The first byte of an entry that revokes a lease: field 9 of the message.
-const LEASE_REVOKE_TAG: u8 = 9 << 3 | 2;
-
 /// Reports the moments that a member's output shows.
 pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_>) {
     match output {
@@ -56,10 +53,7 @@ pub(super) fn of_output(output: &Output, member: &Member, io: &mut Io<'_>) {
 pub(super) fn of_entries(first: LogIndex, member: &Member, io: &mut Io<'_>) {
     let view = member.view();
     let mut entries = (first.0..=view.log.last_index().0).map(LogIndex);
-    let ends_lease = |index| {
-        member.entry(index).is_some_and(|entry| entry.payload.first() == Some(&LEASE_REVOKE_TAG))
-    };
-    if view.role == Role::Leader && entries.any(ends_lease) {
+    if view.role == Role::Leader && entries.any(|index| member.revokes_lease(index)) {
         io.moment(Moment::LeaseEnding.name());
     }
 }

@@ -1,4 +1,4 @@
-//! Holds a member's [transient states](Member::TRANSIENT_STATES) open, and notes which inputs have
+//! Holds a member's [transient states](STATES) open, and notes which inputs have
 //! met them.
 //!
 //! Each state is a moment for which [holds](crate::schedule::holds) and other faults can wait.
@@ -7,15 +7,16 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use quorate_member::{Member, Timer};
+use quorate_member::{Request, Timer};
 
 use super::message::{Io, Message};
 use super::{MemberNode, from_timer_id};
 use crate::engine::quantity::Within;
-use crate::engine::{Cause, Input, Nanos};
+use crate::engine::{Cause, Input, Nanos, TimerId};
 use crate::etcd_model::Kind;
 use crate::schedule::MessageKind;
-use crate::schedule::holds::{HELD, WORK, ending_input};
+use crate::schedule::holds::{End, HELD, STATES};
+use crate::schedule::syntax::named_enum;
 
 /// A held step of long work waits for so many of these pauses on average.
 const PAUSES_PER_STEP: u64 = 2;
@@ -23,25 +24,20 @@ const PAUSE: Within<Nanos> = Within::new(Nanos::from_millis(1), Nanos::from_mill
 /// The beginning of the marks that name a state and an input.
 pub const PAIR_PREFIX: &str = "during:";
 
-fn names(mut states: u32) -> impl Iterator<Item = &'static str> {
+fn each(mut states: u32) -> impl Iterator<Item = (&'static str, End)> {
     std::iter::from_fn(move || {
-        let state = Member::TRANSIENT_STATES.get(states.trailing_zeros() as usize)?;
+        let &(state, end, _) = STATES.get(states.trailing_zeros() as usize)?;
         states &= states - 1;
-        Some(*state)
+        Some((state, end))
     })
 }
 
 impl MemberNode {
     /// Puts a step of long work off, if a hold says so. The member's timer is then overdue, so the
     /// time does not count against its [bounds](crate::time_bounds).
-    pub(crate) fn puts_off(&self, input: &Input<Message>, io: &mut Io<'_>) -> bool {
-        let &Input::Timer(timer) = input else { return false };
-        let is_its_timer = |state: &&str| match from_timer_id(timer) {
-            Timer::Watches => *state == "watch-behind",
-            Timer::Compaction => *state != "watch-behind" && ending_input(state) == WORK,
-            _ => false,
-        };
-        let left = names(self.states).filter(is_its_timer).find_map(|it| io.intercepted_after(it));
+    pub(crate) fn puts_off(states: u32, timer: TimerId, io: &mut Io<'_>) -> bool {
+        let mut working = each(states).filter(|(_, end)| *end == End::Work(from_timer_id(timer)));
+        let left = working.find_map(|(state, _)| io.intercepted_after(state));
         let Some(left) = left else { return false };
         let stream = io.stream("held-work");
         let pause = PAUSE.draw_magnitude(stream).min(left);
@@ -64,94 +60,96 @@ impl MemberNode {
     }
 
     /// Reports the states after a step as moments. Returns how much longer one of them is held.
-    pub(crate) fn note_states(&mut self, io: &mut Io<'_>) -> Option<Nanos> {
-        let before = std::mem::replace(&mut self.states, self.member.transient_states());
+    pub(crate) fn note_states(&self, states: &mut u32, io: &mut Io<'_>) -> Option<Nanos> {
+        let before = std::mem::replace(states, self.member.transient_states());
+        each(*states & !before).for_each(|(state, _)| io.moment(state));
         // A hold may also begin amid long work.
-        let has_worked = matches!(self.activity.timer, Some(Timer::Compaction | Timer::Watches));
-        let goes_on = |state: &&str| has_worked && ending_input(state) == WORK;
-        names(self.states & !before).for_each(|state| io.moment(state));
-        if has_worked {
-            names(self.states & before).filter(goes_on).for_each(|state| io.moment(state));
+        if let Some(Timer::Compaction | Timer::Watches) = self.activity.timer {
+            let working = each(*states & before).filter(|(_, end)| matches!(end, End::Work(_)));
+            working.for_each(|(state, _)| io.moment(state));
         }
-        let left = names(self.states).find_map(|state| io.intercepted_after(state))?;
+        let left = each(*states).find_map(|(state, _)| io.intercepted_after(state))?;
         io.moment(HELD);
         Some(left)
     }
 }
 
-/// The kinds of inputs, besides the messages between members.
-const INPUTS: [&str; 20] = [
-    "range",
-    "put",
-    "delete",
-    "txn",
-    "compact",
-    "grant",
-    "revoke",
-    "renewal",
-    "lease-read",
-    "hash",
-    "alarm",
-    "members",
-    "move-leader",
-    "auth",
-    "watch",
-    "election-timeout",
-    "crash",
-    "power-loss",
-    "disk-error",
-    "damage",
-];
+named_enum! {
+    /// The kinds of inputs, besides the messages between members.
+    #[derive(Clone, Copy)]
+    enum Met {
+        Range => "range",
+        Put => "put",
+        Delete => "delete",
+        Txn => "txn",
+        Compact => "compact",
+        Grant => "grant",
+        Revoke => "revoke",
+        Renewal => "renewal",
+        LeaseRead => "lease-read",
+        Hash => "hash",
+        Alarm => "alarm",
+        Members => "members",
+        MoveLeader => "move-leader",
+        Auth => "auth",
+        Watch => "watch",
+        ElectionTimeout => "election-timeout",
+        Crash => "crash",
+        PowerLoss => "power-loss",
+        DiskError => "disk-error",
+        Damage => "damage",
+    }
+}
 const PEER_MESSAGES: usize = MessageKind::Request as usize;
 
 /// For each kind of input, the states in which it has met a member.
 #[derive(Debug)]
-pub(crate) struct Pairs([u32; INPUTS.len() + PEER_MESSAGES]);
+pub(crate) struct Pairs([u32; Met::ALL.len() + PEER_MESSAGES]);
 
 impl Pairs {
     pub(crate) fn new() -> Pairs {
         Pairs([0; _])
     }
 
-    pub(crate) fn note_message(&mut self, states: u32, message: &Message) {
-        let input = match message {
-            Message::Request { request, .. } => match Kind::of(request) {
-                Kind::Range => "range",
-                Kind::Put => "put",
-                Kind::DeleteRange => "delete",
-                Kind::Txn => "txn",
-                Kind::Compact => "compact",
-                Kind::LeaseGrant => "grant",
-                Kind::LeaseRevoke => "revoke",
-                Kind::LeaseKeepAlive => "renewal",
-                Kind::LeaseTimeToLive | Kind::LeaseList => "lease-read",
-                Kind::Hash | Kind::HashKv => "hash",
-                Kind::MoveLeader => "move-leader",
-                _ if matches!(**request, quorate_member::Request::Alarm(_)) => "alarm",
-                _ if matches!(**request, quorate_member::Request::Auth(_)) => "auth",
-                _ => "members",
-            },
-            Message::Peer(_) => return self.0[INPUTS.len() + message.kind() as usize] |= states,
-            _ => "watch",
-        };
-        self.note(states, input);
-    }
-
-    pub(crate) fn note_cause(&mut self, states: u32, cause: Cause) {
-        match cause {
-            Cause::Crash => self.note(states, "crash"),
-            Cause::PowerLoss => self.note(states, "power-loss"),
-            Cause::Halt => self.note(states, "disk-error"),
-            Cause::Damage(_) => self.note(states, "damage"),
-            Cause::Timer(timer) if from_timer_id(timer) == Timer::Election => {
-                self.note(states, "election-timeout");
+    pub(crate) fn note_input(&mut self, states: u32, input: &Input<Message>) {
+        let input = match input {
+            Input::Message { message: Message::Request { request, .. }, .. } => {
+                match Kind::of(request) {
+                    Kind::Range => Met::Range,
+                    Kind::Put => Met::Put,
+                    Kind::DeleteRange => Met::Delete,
+                    Kind::Txn => Met::Txn,
+                    Kind::Compact => Met::Compact,
+                    Kind::LeaseGrant => Met::Grant,
+                    Kind::LeaseRevoke => Met::Revoke,
+                    Kind::LeaseKeepAlive => Met::Renewal,
+                    Kind::LeaseTimeToLive | Kind::LeaseList => Met::LeaseRead,
+                    Kind::Hash | Kind::HashKv => Met::Hash,
+                    Kind::MoveLeader => Met::MoveLeader,
+                    _ if matches!(**request, Request::Alarm(_)) => Met::Alarm,
+                    _ if matches!(**request, Request::Auth(_)) => Met::Auth,
+                    _ => Met::Members,
+                }
             }
-            _ => {}
-        }
+            Input::Message { message: Message::Peer(message), .. } => {
+                return self.0[Met::ALL.len() + MessageKind::of(message) as usize] |= states;
+            }
+            Input::Message { .. } => Met::Watch,
+            Input::Timer(it) if from_timer_id(*it) == Timer::Election => Met::ElectionTimeout,
+            _ => return,
+        };
+        self.0[input as usize] |= states;
     }
 
-    fn note(&mut self, states: u32, input: &str) {
-        self.0[INPUTS.iter().position(|it| *it == input).expect("it is listed")] |= states;
+    pub(crate) fn note_fault(&mut self, states: u32, cause: Cause) {
+        let input = match cause {
+            Cause::Crash => Met::Crash,
+            Cause::PowerLoss => Met::PowerLoss,
+            Cause::Halt => Met::DiskError,
+            Cause::Damage(_) => Met::Damage,
+            _ => return,
+        };
+        self.0[input as usize] |= states;
     }
 
     /// A mark for each pair.
@@ -163,9 +161,9 @@ impl Pairs {
 
 /// The marks of all pairs, with the numbers of their inputs and states.
 static MARKS: LazyLock<BTreeMap<String, (usize, usize)>> = LazyLock::new(|| {
-    let inputs = INPUTS.into_iter().chain(MessageKind::ALL.map(MessageKind::name));
-    let pairs = inputs.take(INPUTS.len() + PEER_MESSAGES).zip(0..).flat_map(|(input, number)| {
-        let states = Member::TRANSIENT_STATES.iter().zip(0..);
+    let inputs = Met::ALL.map(Met::name).into_iter().chain(MessageKind::ALL.map(MessageKind::name));
+    let pairs = inputs.take(Met::ALL.len() + PEER_MESSAGES).zip(0..).flat_map(|(input, number)| {
+        let states = STATES.iter().map(|it| it.0).zip(0..);
         states.map(move |(state, bit)| (format!("{PAIR_PREFIX}{state}:{input}"), (number, bit)))
     });
     pairs.collect()

@@ -46,8 +46,6 @@ pub(crate) struct MemberNode {
     streams: Streams,
     next_token: u64,
     milestones: Milestones,
-    /// The member's [transient states](Member::transient_states) after the last step.
-    pub(crate) states: u32,
     pub(crate) monitor: Monitor,
     schedule: Arc<Schedule>,
     steps: Option<StepsPlan>,
@@ -256,7 +254,6 @@ impl MemberNode {
         mark_if(io, marks);
         let mut booted = MemberNode {
             milestones: Milestones::of(&member),
-            states: 0,
             monitor: Monitor::new(settings, now),
             member,
             activity: Activity {

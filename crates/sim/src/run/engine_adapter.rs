@@ -230,9 +230,9 @@ impl Cluster {
     }
 
     /// Aims the clients at a member while one of its states is held open.
-    fn aim(&mut self, member: &mut MemberNode, io: &mut Io<'_, Message>) {
+    fn aim(&mut self, member: &MemberNode, io: &mut Io<'_, Message>) {
         let (node, now) = (io.node(), WorldTime::from_nanos(io.recorded_at().0));
-        match member.note_states(io) {
+        match member.note_states(&mut self.states[node.index()], io) {
             Some(left) if self.held.is_none() => {
                 self.held = Some((node, now + left));
                 let clients = self.schedule.clients.iter().zip(self.members() as u32..);
@@ -313,8 +313,8 @@ impl System for Cluster {
             let founds = node.0 < self.schedule.cluster.members && !self.replaced[node.index()];
             let booted = MemberNode::boot(&self.schedule, founds, io);
             return match booted {
-                Ok(mut member) => {
-                    self.aim(&mut member, io);
+                Ok(member) => {
+                    self.aim(&member, io);
                     io.note(|| step_descriptions::of_start(&member.member).into());
                     Ok(ClusterNode::Member(Box::new(member)))
                 }
@@ -354,15 +354,18 @@ impl System for Cluster {
             .take_if(|(_, until)| self.phase.is_healed() || until.as_nanos() < io.recorded_at().0);
         match node {
             ClusterNode::Member(member) => {
+                let states = self.states[io.node().index()];
                 if let Input::Message { from, message } = &input {
                     if !self.reaches(&member.member, *from, message) {
                         return member.activity.clear();
                     }
-                    self.pairs.note_message(member.states, message);
-                } else if member.puts_off(&input, io) {
+                } else if let Input::Timer(timer) = input
+                    && MemberNode::puts_off(states, timer, io)
+                {
                     member.activity.clear();
                     return self.aim(member, io);
                 }
+                self.pairs.note_input(states, &input);
                 if self.held.is_some_and(|(held, _)| held == io.node()) {
                     member.control_compactions(io);
                 }
@@ -406,14 +409,14 @@ impl System for Cluster {
             self.refusals.remove(&step.node);
         }
         if let Some(states) = self.states.get_mut(step.node.index()) {
-            self.pairs.note_cause(*states, step.cause);
-            self.held.take_if(|(held, _)| *held == step.node && view.node(*held).is_none());
-            *states =
-                view.node(step.node).and_then(ClusterNode::as_member).map_or(0, |it| it.states);
-        }
-        if let Some(ClusterNode::Member(node)) = view.node(step.node) {
-            self.note_committed(node);
-            self.record_compaction(step.time, node.member.store().compact_revision());
+            self.pairs.note_fault(*states, step.cause);
+            if let Some(ClusterNode::Member(node)) = view.node(step.node) {
+                self.note_committed(node);
+                self.record_compaction(step.time, node.member.store().compact_revision());
+            } else {
+                *states = 0;
+                self.held.take_if(|(held, _)| *held == step.node);
+            }
         }
         if self.phase == Phase::Corruption {
             return Ok(());

@@ -11,7 +11,7 @@ mod fault_trigger;
 pub(crate) mod holds;
 mod hung_disk;
 mod message_kind;
-mod syntax;
+pub(crate) mod syntax;
 mod work_per_step;
 
 #[path = "../workloads/auth/schedule_entries.rs"]
@@ -122,12 +122,10 @@ pub(crate) fn is_name(name: &str) -> bool {
 /// Checks that a fault's moment and its kind of messages exist.
 fn check_names(fault: &ScheduledFault) -> Result<(), String> {
     let moment = fault.on.as_ref().map(|trigger| &*trigger.moment);
-    let moments =
-        || (Moment::ALL.map(Moment::name).into_iter().chain([HELD])).chain(STATES.iter().copied());
+    let moments = [&Moment::ALL.map(Moment::name)[..], &[HELD], &STATES.map(|it| it.0)].concat();
     let problem = match (moment, &fault.fault) {
-        (Some(moment), _) if moments().all(|known| known != moment) => {
-            let names = Vec::from_iter(moments()).join(", ");
-            format!("there is no moment '{moment}'; faults may wait for {names}")
+        (Some(moment), _) if !moments.contains(&moment) => {
+            format!("there is no moment '{moment}'; faults may wait for {}", moments.join(", "))
         }
         (_, Fault::Intercept { messages, .. })
             if MessageKind::parse(messages).is_none() && held_input(fault) != Some(messages) =>

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use crate::engine::NodeId;
 
 /// An argument of an action.
-pub(super) trait Word: Display + Sized {
+pub(crate) trait Word: Display + Sized {
     fn parse(word: &str) -> Option<Self>;
 
     fn to_word(&self) -> String {
@@ -117,4 +117,5 @@ macro_rules! named_enum {
     };
 }
 
-pub(super) use {action_syntax, named_enum, serde_as_string};
+pub(crate) use named_enum;
+pub(super) use {action_syntax, serde_as_string};

@@ -146,10 +146,8 @@ fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, Str
     for (node, clock) in nodes.iter_mut().zip(&schedule.clocks) {
         (node.clock_offset, node.clock_drift) = (clock.offset, clock.drift);
     }
-    let operators = usize::from(!schedule.operator.operations.is_empty());
-    let clients = schedule.clients.len() + members;
-    let others = operators + schedule.watchers.len() + schedule.lockers.len();
-    nodes.resize(members + clients + others, NodeConfig::diskless());
+    let cluster = Cluster::new(Arc::clone(schedule));
+    nodes.resize(cluster.nodes.len(), NodeConfig::diskless());
     let config = WorldConfig {
         noise_seed: NoiseSeed(schedule.noise_seed.0),
         nodes,
@@ -157,7 +155,7 @@ fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, Str
         disk: schedule.disk.clone(),
         event_budget: schedule.phases.event_budget.min(max_steps),
     };
-    World::with_faults(&config, Cluster::new(Arc::clone(schedule)), &schedule.faults, false)
+    World::with_faults(&config, cluster, &schedule.faults, false)
 }
 
 /// Why a run ended early.

@@ -4,19 +4,16 @@
 use std::sync::Arc;
 
 use quorate_auth::Error as AuthError;
-use quorate_history::{ClientId, OperationId, Recorder};
+use quorate_history::{ClientId, OperationId};
 use quorate_member::{AlarmRequest, Error, Request, Response};
 
 use super::login::{Login, LoginStep, is_login, to_login};
 use super::message::{Io, Message};
 use super::operator::FALSE_ALARM;
 use super::request_translation::{to_operation, to_result};
-use super::world_time;
+use super::{SharedState, world_time};
 use crate::engine::{LocalTime, Nanos, NodeId, TimerId};
-use crate::schedule::{ROOT, Schedule};
-
-/// A node's sessions number their requests with this stride, so that their ids differ.
-const MAX_SESSIONS_PER_NODE: u32 = 2;
+use crate::schedule::Schedule;
 
 pub(super) type Reply = Result<Response, Error>;
 
@@ -30,6 +27,7 @@ pub(super) struct ClientSession {
     pub(super) login: Login,
     /// The id of the next request.
     pub(super) next: u32,
+    /// A node's sessions number their requests with this stride, so that their ids differ.
     stride: u32,
     pub(super) pending: Option<PendingRequest>,
 }
@@ -45,44 +43,28 @@ pub(super) struct PendingRequest {
 }
 
 impl ClientSession {
-    /// `number` counts the node's sessions from 0. The session logs in as `root`, so changes of the
-    /// other users do not affect it.
+    /// Without a user the client never logs in.
     pub(super) fn new(
         client: ClientId,
         timer: TimerId,
-        number: u32,
+        (first_id, stride): (u32, u32),
+        user: Option<&str>,
         schedule: &Arc<Schedule>,
     ) -> ClientSession {
-        assert!(number < MAX_SESSIONS_PER_NODE, "the ids of requests would collide");
         ClientSession {
             client,
             timer,
             timeout: schedule.cluster.client_timeout,
             schedule: Arc::clone(schedule),
-            login: Login::of(Some(ROOT.to_owned())),
-            next: number,
-            stride: MAX_SESSIONS_PER_NODE,
+            login: Login::of(user),
+            next: first_id,
+            stride,
             pending: None,
         }
     }
 
-    /// Makes the client log in as another user, who may lack the permissions.
-    pub(super) fn with_user(self, user: Option<String>) -> ClientSession {
-        ClientSession { login: user.map_or(self.login, |user| Login::of(Some(user))), ..self }
-    }
-
-    /// Makes this the only session of its node. Without a user it never logs in.
-    pub(super) fn only(self, user: Option<String>) -> ClientSession {
-        ClientSession { login: Login::of(user), stride: 1, ..self }
-    }
-
     pub(super) fn waits_for(&self, id: u32) -> bool {
         self.pending.as_ref().is_some_and(|pending| pending.id == id)
-    }
-
-    /// The auth token of the last login.
-    pub(super) fn token(&self) -> Option<&str> {
-        self.login.token.as_deref()
     }
 
     /// Sends a request to a member, after a login if one is due.
@@ -90,12 +72,12 @@ impl ClientSession {
         &mut self,
         member: NodeId,
         request: Request,
-        recorder: &mut Recorder,
+        run: &mut SharedState,
         io: &mut Io<'_>,
     ) {
         match self.login.begin() {
-            Some(first) => self.begin(member, first, Some(request), recorder, io),
-            None => self.begin(member, request, None, recorder, io),
+            Some(first) => self.begin(member, first, Some(request), run, io),
+            None => self.begin(member, request, None, run, io),
         }
     }
 
@@ -104,13 +86,13 @@ impl ClientSession {
         &mut self,
         member: NodeId,
         refusal: Error,
-        recorder: &mut Recorder,
+        run: &mut SharedState,
         io: &mut Io<'_>,
     ) -> bool {
         let first = Some(refusal).filter(|refusal| self.login.is_demanded(*refusal));
         let Some(first) = first.and_then(|_| self.login.begin()) else { return false };
         io.mark("login-demanded");
-        self.begin(member, first, None, recorder, io);
+        self.begin(member, first, None, run, io);
         true
     }
 
@@ -118,16 +100,15 @@ impl ClientSession {
     pub(super) fn begin(
         &mut self,
         member: NodeId,
-
         request: Request,
         follow_up: Option<Request>,
-        recorder: &mut Recorder,
+        run: &mut SharedState,
         io: &mut Io<'_>,
     ) {
         assert!(self.pending.is_none(), "a session has one request at a time");
         let operation =
             if is_login(&request) { to_login(&request) } else { to_operation(&request) };
-        let operation = recorder.invoke(world_time(io.now()), self.client, operation);
+        let operation = run.recorder.invoke(world_time(io.now()), self.client, operation);
         self.send(PendingRequest { id: 0, member, operation, request, follow_up }, io);
     }
 
@@ -148,10 +129,10 @@ impl ClientSession {
     pub(super) fn answered(
         &mut self,
         result: Reply,
-        recorder: &mut Recorder,
+        run: &mut SharedState,
         io: &mut Io<'_>,
     ) -> Option<Reply> {
-        let (pending, result) = self.complete(result, recorder, io)?;
+        let (pending, result) = self.complete(result, run, io)?;
         let is_login = is_login(&pending.request);
         if let Err(Error::Corrupt) = result {
             if !self.schedule.phases.handles_alarms(io.now().since(LocalTime::EPOCH), false) {
@@ -161,7 +142,7 @@ impl ClientSession {
             }
             let disarm = Request::Alarm(AlarmRequest::Disarm(FALSE_ALARM));
             let follow_up = Some(pending.request);
-            self.begin(pending.member, disarm, follow_up, recorder, io);
+            self.begin(pending.member, disarm, follow_up, run, io);
             return None;
         }
         let next = match (&result, pending.follow_up) {
@@ -174,7 +155,7 @@ impl ClientSession {
             _ => None,
         };
         let Some(request) = next else { return Some(result) };
-        self.request(pending.member, request, recorder, io);
+        self.request(pending.member, request, run, io);
         None
     }
 
@@ -182,7 +163,7 @@ impl ClientSession {
     pub(super) fn complete(
         &mut self,
         mut result: Reply,
-        recorder: &mut Recorder,
+        run: &mut SharedState,
         io: &mut Io<'_>,
     ) -> Option<(PendingRequest, Reply)> {
         let pending = self.pending.take().expect("it waits for an answer");
@@ -203,9 +184,11 @@ impl ClientSession {
         }
         let (now, operation) = (world_time(io.now()), pending.operation);
         match &result {
-            Ok(response) => recorder.ok(now, operation, to_result(&pending.request, response)),
-            Err(error) if error.is_definite() => recorder.fail(now, operation, error.to_string()),
-            Err(error) => recorder.info(now, operation, error.to_string()),
+            Ok(response) => run.recorder.ok(now, operation, to_result(&pending.request, response)),
+            Err(error) if error.is_definite() => {
+                run.recorder.fail(now, operation, error.to_string())
+            }
+            Err(error) => run.recorder.info(now, operation, error.to_string()),
         }
         Some((pending, result))
     }
@@ -213,12 +196,12 @@ impl ClientSession {
     /// Abandons the pending request: it timed out, or the client no longer needs the answer.
     pub(super) fn give_up(
         &mut self,
-        recorder: &mut Recorder,
+        run: &mut SharedState,
         io: &mut Io<'_>,
     ) -> Option<PendingRequest> {
         let pending = self.pending.take()?;
         io.cancel_timer(self.timer);
-        recorder.info(world_time(io.now()), pending.operation, "the client gave up waiting");
+        run.recorder.info(world_time(io.now()), pending.operation, "the client gave up waiting");
         Some(pending)
     }
 }

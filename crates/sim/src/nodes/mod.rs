@@ -1,9 +1,7 @@
 //! The nodes of a simulated cluster: quorate's members and their clients.
 //!
-//! Node ids are in this order: members, spares (which may become members), the schedule's clients,
-//! one prober per member and spare, lockers, the operator (if it has work), and watchers. After the
-//! faults, a prober sends its member every kind of request. [`run`](crate::run) connects the nodes
-//! to the world.
+//! [`NodeKind::all`] has the order of their ids. After the faults, a prober sends its member every
+//! kind of request. [`run`](crate::run) connects the nodes to the world.
 
 mod alarm_recovery;
 mod client_session;
@@ -45,6 +43,7 @@ use serde_json::Value;
 
 use crate::engine::{LocalTime, Nanos, NodeId, System, View};
 use crate::run_phase::Phase;
+use crate::schedule::Schedule;
 
 pub use client::ClientCounts;
 pub(crate) use client::{ClientNode, FIRST_PROBE_KEY};
@@ -66,6 +65,31 @@ pub(crate) use watcher::WatcherNode;
 
 /// How often clients check whether a quiet phase is over.
 pub(crate) const QUIET_POLL_INTERVAL: Nanos = Nanos::from_millis(100);
+
+/// What a node is, with its index among those of its kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NodeKind {
+    /// Founders come first, and then the spares, which may become members.
+    Member,
+    /// The schedule's clients come first, and then a prober for each member and spare.
+    Client(usize),
+    Locker(usize),
+    Operator,
+    Watcher(usize),
+}
+
+impl NodeKind {
+    /// The nodes of a run, by their ids.
+    pub(crate) fn all(schedule: &Schedule) -> Vec<NodeKind> {
+        let members = schedule.cluster.member_nodes() as usize;
+        let mut nodes = vec![NodeKind::Member; members];
+        nodes.extend((0..schedule.clients.len() + members).map(NodeKind::Client));
+        nodes.extend((0..schedule.lockers.len()).map(NodeKind::Locker));
+        nodes.extend((!schedule.operator.operations.is_empty()).then_some(NodeKind::Operator));
+        nodes.extend((0..schedule.watchers.len()).map(NodeKind::Watcher));
+        nodes
+    }
+}
 
 /// A node of the cluster's world.
 #[derive(Debug)]
@@ -94,17 +118,17 @@ impl ClusterNode {
 }
 
 /// The run's state that all kinds of clients share.
-pub(crate) struct ClientContext<'a> {
+pub(crate) struct SharedState {
     pub(crate) phase: Phase,
-    pub(crate) recorder: &'a mut Recorder,
-    pub(crate) counts: &'a mut ClientCounts,
+    pub(crate) recorder: Recorder,
+    pub(crate) counts: ClientCounts,
     /// The members that watchers and lockers ask. While faults strike, these include nodes outside
     /// the cluster, whose answers may be old, but not wrong.
-    pub(crate) members: &'a [NodeId],
+    pub(crate) members: Vec<NodeId>,
     /// Whether an alarm is active that no prober has begun to clear.
-    pub(crate) alarm_is_active: &'a mut bool,
+    pub(crate) alarm_is_active: bool,
     /// The keys of lockers that died while they held their lock.
-    pub(crate) left_behind: &'a mut BTreeSet<Bytes>,
+    pub(crate) left_behind: BTreeSet<Bytes>,
     /// The member whose state is [held open](held_states).
     pub(crate) held: Option<NodeId>,
 }

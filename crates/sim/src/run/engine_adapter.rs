@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bytes::Bytes;
 use quorate_history::{ClientId, EtcdOp, History, Model, Recorder};
 use quorate_member::{FirstStartMessage, Member, Standing};
 use quorate_mvcc::Revision;
@@ -25,9 +24,9 @@ use crate::invariants::{Event, Invariants, Observation, ShadowCluster};
 use crate::nodes::held_states::Pairs;
 use crate::nodes::step_descriptions::{self, MemberState};
 use crate::nodes::{
-    ClientContext, ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message,
-    OperatorContext, OperatorNode, WatcherNode, directory, exposed, from_timer_id, to_node,
-    to_raft_id,
+    ClientCounts, ClientNode, ClusterNode, LockerNode, MemberNode, Message, NodeKind,
+    OperatorContext, OperatorNode, SharedState, WatcherNode, directory, exposed, from_timer_id,
+    to_node, to_raft_id,
 };
 use crate::run_phase::Phase;
 use crate::schedule::{PlannedChange, Schedule};
@@ -38,17 +37,13 @@ const AUTO_COMPACTION_CLIENT: u64 = 1_000_000;
 const WOKEN_SHARE: u32 = 300_000;
 
 pub(crate) struct Cluster {
-    phase: Phase,
     pub(super) schedule: Arc<Schedule>,
-    recorder: Recorder,
+    pub(super) nodes: Vec<NodeKind>,
     pub(super) invariants: Invariants,
-    pub(super) counts: ClientCounts,
-    pub(super) alarm_is_active: bool,
-    /// The members to which watchers and lockers connect.
-    reachable: Vec<NodeId>,
+    pub(super) shared: SharedState,
     /// The latest compaction at any member.
     compacted: Revision,
-    /// For each client node, which of its requests have reached a member: a connection delivers a
+    /// For each node, which of its requests have reached a member: a connection delivers a
     /// request once or never, however often the network delivers its packets.
     delivered: Vec<Vec<bool>>,
     /// The id of the operator's open request, until a member receives it.
@@ -62,16 +57,14 @@ pub(crate) struct Cluster {
     pub(super) refusals: BTreeMap<NodeId, String>,
     /// The members that stay down at first when the faults are over.
     pub(super) absent: Vec<NodeId>,
-    /// The keys of lockers that died as holders.
-    left_behind: BTreeSet<Bytes>,
     /// The request for the members' state after a step, if the run is repeated for that.
     pub(super) rewound: Option<RewindRequest>,
     /// The member whose entries are altered, in [`Phase::Corruption`].
     pub(super) altered: Option<NodeId>,
     /// The history that was recorded before that phase.
     history: Option<History>,
-    /// The member whose state is held open, and until when at most.
-    held: Option<(NodeId, WorldTime)>,
+    /// Until when at most the held member's state stays open.
+    held_until: WorldTime,
     /// Each member's transient states after its last step.
     states: Vec<u32>,
     pub(super) pairs: Pairs,
@@ -80,56 +73,48 @@ pub(crate) struct Cluster {
 impl Cluster {
     pub(crate) fn new(schedule: Arc<Schedule>) -> Cluster {
         let members = schedule.cluster.member_nodes() as usize;
-        let clients = schedule.clients.len() + members + schedule.lockers.len();
+        let nodes = NodeKind::all(&schedule);
         let founders = (0..schedule.cluster.members).map(|index| to_raft_id(NodeId(index)));
         let mut source = Map::new();
         source.insert("scenario".into(), schedule.scenario.clone().into());
         source.insert("seed".into(), schedule.seed.to_string().into());
-        Cluster {
-            recorder: Recorder::new(Model::Etcd, source),
-            invariants: Invariants::new(Arc::clone(&schedule)),
-            counts: ClientCounts { probers_done: vec![false; members], ..ClientCounts::default() },
-            delivered: vec![Vec::new(); clients + 1 + schedule.watchers.len()],
-            operator_asks: None,
+        let shared = SharedState {
             phase: Phase::Faults,
+            recorder: Recorder::new(Model::Etcd, source),
+            counts: ClientCounts { probers_done: vec![false; members], ..ClientCounts::default() },
+            members: (0..members as u32).map(NodeId).collect(),
             alarm_is_active: false,
-            reachable: (0..members as u32).map(NodeId).collect(),
+            left_behind: BTreeSet::new(),
+            held: None,
+        };
+        Cluster {
+            shared,
+            invariants: Invariants::new(Arc::clone(&schedule)),
+            delivered: vec![Vec::new(); nodes.len()],
+            operator_asks: None,
             compacted: Revision(0),
             committed: (LogIndex::ZERO, Configuration::of_voters(founders)),
             replaced: vec![false; members],
             refusals: BTreeMap::new(),
             absent: Vec::new(),
-            left_behind: BTreeSet::new(),
             rewound: None,
             altered: None,
             history: None,
-            held: None,
+            held_until: WorldTime::ZERO,
             states: vec![0; members],
             pairs: Pairs::new(),
+            nodes,
             schedule,
         }
     }
 
-    /// How many nodes may be members: those that found the cluster, and the spares.
-    pub(crate) fn members(&self) -> usize {
-        self.schedule.cluster.member_nodes() as usize
-    }
-
-    /// How many clients there are before the operator: the schedule's, the probers, the lockers.
-    fn clients(&self) -> usize {
-        self.schedule.clients.len() + self.members() + self.schedule.lockers.len()
-    }
-
-    /// The operator's node, if it has anything to do.
-    pub(crate) fn operator(&self) -> Option<NodeId> {
-        let operator = self.members() + self.clients();
-        let idle = self.schedule.operator.operations.is_empty();
-        (!idle).then_some(NodeId(operator as u32))
+    fn find(&self, kind: NodeKind) -> Option<NodeId> {
+        self.nodes.iter().position(|it| *it == kind).map(|index| NodeId(index as u32))
     }
 
     /// The operator's state, if it has anything to do.
     pub(crate) fn operator_in<'a>(&self, view: &View<'a, Cluster>) -> Option<&'a OperatorNode> {
-        match view.node(self.operator()?)? {
+        match view.node(self.find(NodeKind::Operator)?)? {
             ClusterNode::Operator(operator) => Some(operator),
             _ => None,
         }
@@ -140,42 +125,32 @@ impl Cluster {
         self.operator_in(view).map_or(&[], OperatorNode::planned)
     }
 
-    /// The first watcher's node. Watchers come last.
-    pub(crate) fn first_watcher(&self) -> usize {
-        self.members() + self.clients() + usize::from(self.operator().is_some())
-    }
-
-    /// The first locker's node. Lockers follow the probers.
-    fn first_locker(&self) -> usize {
-        self.members() + self.schedule.clients.len() + self.members()
-    }
-
     /// Begins a phase. Members have to answer their probers anew in each.
     pub(super) fn enter(&mut self, phase: Phase) {
-        self.phase = phase;
+        self.shared.phase = phase;
         self.note_reachable();
         match phase {
-            Phase::Corruption => self.history = Some(self.recorder.clone().into_history()),
-            _ => self.counts.probers_done.fill(false),
+            Phase::Corruption => self.history = Some(self.shared.recorder.clone().into_history()),
+            _ => self.shared.counts.probers_done.fill(false),
         }
     }
 
     fn note_reachable(&mut self) {
-        if self.phase.is_healed() {
-            self.reachable = self.committed.1.members().into_iter().map(to_node).collect();
+        if self.shared.phase.is_healed() {
+            self.shared.members = self.committed.1.members().into_iter().map(to_node).collect();
         }
     }
 
     /// Passes an event between two steps to the invariants.
     pub(super) fn check(world: &World<Cluster>, event: Event<'_>) -> Result<(), Stopped> {
         let (system, step) = (world.system(), world.last_step().expect("members have started"));
-        let history = system.recorder.events();
+        let history = system.shared.recorder.events();
         let seen = Observation { step: &step, cluster: &world.view(), history };
         system.invariants.on(event, seen).map_err(|violation| Stop::Violation { step, violation })
     }
 
-    pub(crate) fn is_member(&self, node: NodeId) -> bool {
-        node.index() < self.members()
+    fn is_member(&self, node: NodeId) -> bool {
+        node.0 < self.schedule.cluster.member_nodes()
     }
 
     pub(crate) fn shadow(&self) -> &ShadowCluster {
@@ -184,12 +159,13 @@ impl Cluster {
 
     #[expect(deprecated, reason = "the released fields keep their meaning")]
     pub(super) fn final_counts(&self) -> ClientCounts {
-        let (healed, quiet) = (self.phase.is_healed(), self.phase.is_quiet());
-        ClientCounts { healed, quiet, needs_relief: self.alarm_is_active, ..self.counts.clone() }
+        let SharedState { phase, ref counts, alarm_is_active: needs_relief, .. } = self.shared;
+        let (healed, quiet) = (phase.is_healed(), phase.is_quiet());
+        ClientCounts { healed, quiet, needs_relief, ..counts.clone() }
     }
 
     pub(crate) fn record_fault(&mut self, at: WorldTime, fault: Value) {
-        self.recorder.fault(quorate_history::Time(at.as_nanos()), fault);
+        self.shared.recorder.fault(quorate_history::Time(at.as_nanos()), fault);
     }
 
     /// Records a possibly automatic compaction in the history, as a request with an unknown
@@ -201,12 +177,12 @@ impl Cluster {
         self.compacted = revision;
         let (at, nobody) = (quorate_history::Time(at.as_nanos()), ClientId(AUTO_COMPACTION_CLIENT));
         let compaction = EtcdOp::Compact { at: quorate_history::Revision(revision.0 as u64) };
-        let operation = self.recorder.invoke(at, nobody, compaction);
-        self.recorder.info(at, operation, "members compact by themselves");
+        let operation = self.shared.recorder.invoke(at, nobody, compaction);
+        self.shared.recorder.info(at, operation, "members compact by themselves");
     }
 
     pub(crate) fn into_parts(self) -> (History, Invariants) {
-        (self.history.unwrap_or_else(|| self.recorder.into_history()), self.invariants)
+        (self.history.unwrap_or_else(|| self.shared.recorder.into_history()), self.invariants)
     }
 
     /// Notes a member's committed configuration, if it is the newest so far.
@@ -222,34 +198,28 @@ impl Cluster {
         }
     }
 
-    fn client_context(&mut self) -> ClientContext<'_> {
-        let Cluster { recorder, counts, alarm_is_active, left_behind, .. } = self;
-        let (phase, members) = (self.phase, &self.reachable);
-        let held = self.held.map(|(node, _)| node);
-        ClientContext { phase, recorder, counts, members, alarm_is_active, left_behind, held }
-    }
-
     /// Aims the clients at a member while one of its states is held open.
     fn aim(&mut self, member: &MemberNode, io: &mut Io<'_, Message>) {
         let (node, now) = (io.node(), WorldTime::from_nanos(io.recorded_at().0));
         match member.note_states(&mut self.states[node.index()], io) {
-            Some(left) if self.held.is_none() => {
-                self.held = Some((node, now + left));
-                let clients = self.schedule.clients.iter().zip(self.members() as u32..);
+            Some(left) if self.shared.held.is_none() => {
+                (self.shared.held, self.held_until) = (Some(node), now + left);
+                let clients =
+                    self.schedule.clients.iter().zip(self.schedule.cluster.member_nodes()..);
                 for (plan, client) in clients {
                     if plan.is_aimed() || io.stream("aim").chance(WOKEN_SHARE) {
                         io.fire_timer_of(NodeId(client), ClientNode::NEXT);
                     }
                 }
-                let watchers = (self.first_watcher() as u32..).take(self.schedule.watchers.len());
-                let watchers = watchers.map(|it| (NodeId(it), WatcherNode::LEAVE));
-                for (node, timer) in watchers.chain(self.operator().zip(Some(OperatorNode::NEXT))) {
+                let watchers = (0..).map_while(|index| self.find(NodeKind::Watcher(index)));
+                let operator = self.find(NodeKind::Operator).zip(Some(OperatorNode::NEXT));
+                for (node, timer) in watchers.map(|it| (it, WatcherNode::LEAVE)).chain(operator) {
                     if io.stream("aim").chance(WOKEN_SHARE) {
                         io.fire_timer_of(node, timer);
                     }
                 }
             }
-            None => drop(self.held.take_if(|(held, _)| *held == node)),
+            None => drop(self.shared.held.take_if(|held| *held == node)),
             Some(_) => {}
         }
     }
@@ -289,12 +259,10 @@ impl Cluster {
 
     /// Whether a request arrives for the first time, and its connection is open.
     fn arrives_first(&mut self, client: NodeId, id: u32) -> bool {
-        if self.operator() == Some(client) {
+        if self.nodes[client.index()] == NodeKind::Operator {
             return self.operator_asks.take_if(|open| *open == id).is_some();
         }
-        let members = self.members();
-        let seen = &mut self.delivered[client.index() - members];
-        let position = id as usize;
+        let (seen, position) = (&mut self.delivered[client.index()], id as usize);
         if seen.len() <= position {
             seen.resize(position + 1, false);
         }
@@ -308,37 +276,29 @@ impl System for Cluster {
     type Violation = Violation;
 
     fn boot(&mut self, io: &mut Io<'_, Message>) -> Result<ClusterNode, NoStart> {
-        let node = io.node();
-        if self.is_member(node) {
-            let founds = node.0 < self.schedule.cluster.members && !self.replaced[node.index()];
-            let booted = MemberNode::boot(&self.schedule, founds, io);
-            return match booted {
-                Ok(member) => {
-                    self.aim(&member, io);
-                    io.note(|| step_descriptions::of_start(&member.member).into());
-                    Ok(ClusterNode::Member(Box::new(member)))
-                }
-                Err((NoStart::Refused, reason)) => {
-                    io.note(|| format!("says: {reason}").into());
-                    self.refusals.insert(node, reason);
-                    Err(NoStart::Refused)
-                }
-                Err((failed, _)) => Err(failed),
-            };
-        }
-        if self.operator() == Some(node) {
-            return Ok(ClusterNode::Operator(Box::new(OperatorNode::boot(&self.schedule, io))));
-        }
-        if let Some(index) = node.index().checked_sub(self.first_watcher()) {
-            let watcher = WatcherNode::boot(&self.schedule, index, io);
-            return Ok(ClusterNode::Watcher(Box::new(watcher)));
-        }
-        if let Some(index) = node.index().checked_sub(self.first_locker()) {
-            let locker = LockerNode::boot(&self.schedule, index, io);
-            return Ok(ClusterNode::Locker(Box::new(locker)));
-        }
-        let index = node.index() - self.members();
-        Ok(ClusterNode::Client(Box::new(ClientNode::boot(&self.schedule, index, io))))
+        let (node, schedule) = (io.node(), &self.schedule);
+        Ok(match self.nodes[node.index()] {
+            NodeKind::Member => {
+                let founds = node.0 < schedule.cluster.members && !self.replaced[node.index()];
+                let member =
+                    MemberNode::boot(schedule, founds, io).map_err(|(failed, reason)| {
+                        if failed == NoStart::Refused {
+                            io.note(|| format!("says: {reason}").into());
+                            self.refusals.insert(node, reason);
+                        }
+                        failed
+                    })?;
+                self.aim(&member, io);
+                io.note(|| step_descriptions::of_start(&member.member).into());
+                ClusterNode::Member(member.into())
+            }
+            NodeKind::Client(at) => ClusterNode::Client(ClientNode::boot(schedule, at, io).into()),
+            NodeKind::Locker(at) => ClusterNode::Locker(LockerNode::boot(schedule, at, io).into()),
+            NodeKind::Operator => ClusterNode::Operator(OperatorNode::boot(schedule, io).into()),
+            NodeKind::Watcher(at) => {
+                ClusterNode::Watcher(WatcherNode::boot(schedule, at, io).into())
+            }
+        })
     }
 
     fn handle(
@@ -350,8 +310,9 @@ impl System for Cluster {
         if self.altered == Some(io.node()) {
             corruption_phase::alter(&mut input);
         }
-        self.held
-            .take_if(|(_, until)| self.phase.is_healed() || until.as_nanos() < io.recorded_at().0);
+        if self.shared.phase.is_healed() || self.held_until.as_nanos() < io.recorded_at().0 {
+            self.shared.held = None;
+        }
         match node {
             ClusterNode::Member(member) => {
                 let states = self.states[io.node().index()];
@@ -366,7 +327,7 @@ impl System for Cluster {
                     return self.aim(member, io);
                 }
                 self.pairs.note_input(states, &input);
-                if self.held.is_some_and(|(held, _)| held == io.node()) {
+                if self.shared.held == Some(io.node()) {
                     member.control_compactions(io);
                 }
                 let acknowledged = self.invariants.shadow.acknowledged;
@@ -377,9 +338,9 @@ impl System for Cluster {
                     step_descriptions::note_step(&before, member, io);
                 }
             }
-            ClusterNode::Client(client) => client.handle(input, &mut self.client_context(), io),
-            ClusterNode::Watcher(watcher) => watcher.handle(input, &mut self.client_context(), io),
-            ClusterNode::Locker(locker) => locker.handle(input, &mut self.client_context(), io),
+            ClusterNode::Client(client) => client.handle(input, &mut self.shared, io),
+            ClusterNode::Watcher(watcher) => watcher.handle(input, &mut self.shared, io),
+            ClusterNode::Locker(locker) => locker.handle(input, &mut self.shared, io),
             ClusterNode::Operator(operator) => {
                 let (before, shadow) = (operator.pending_id(), &self.invariants.shadow);
                 let stays_down =
@@ -389,8 +350,8 @@ impl System for Cluster {
                     may_replace: &|node| shadow.may_replace(node.index()),
                     may_change_to: &|next| shadow.has_sound_quorum(next, None),
                     stays_down: &stays_down,
-                    recorder: &mut self.recorder,
-                    held: self.held.map(|(node, _)| node),
+                    recorder: &mut self.shared.recorder,
+                    held: self.shared.held,
                 };
                 operator.handle(input, &mut context, io);
                 if operator.pending_id() != before {
@@ -415,13 +376,13 @@ impl System for Cluster {
                 self.record_compaction(step.time, node.member.store().compact_revision());
             } else {
                 *states = 0;
-                self.held.take_if(|(held, _)| *held == step.node);
+                self.shared.held.take_if(|held| *held == step.node);
             }
         }
-        if self.phase == Phase::Corruption {
+        if self.shared.phase == Phase::Corruption {
             return Ok(());
         }
-        let history = self.recorder.events();
+        let history = self.shared.recorder.events();
         let seen = Observation { step, cluster: view, history };
         if let Some(reason) = self.refusals.get(&step.node) {
             self.invariants.on(Event::Refused(reason), seen)?;
@@ -466,14 +427,13 @@ impl System for Cluster {
     }
 
     fn node_name(&self, node: NodeId) -> Option<String> {
-        let after =
-            |first: usize, what: &str| Some(format!("{what} {}", node.index().checked_sub(first)?));
-        if self.operator() == Some(node) {
-            return Some("the operator".to_owned());
+        match self.nodes.get(node.index())? {
+            NodeKind::Member => None,
+            NodeKind::Client(index) => Some(format!("client {index}")),
+            NodeKind::Locker(index) => Some(format!("locker {index}")),
+            NodeKind::Operator => Some("the operator".to_owned()),
+            NodeKind::Watcher(index) => Some(format!("watcher {index}")),
         }
-        (after(self.first_watcher(), "watcher"))
-            .or_else(|| after(self.first_locker(), "locker"))
-            .or_else(|| after(self.members(), "client"))
     }
 
     fn timer_name(&self, node: NodeId, timer: TimerId) -> Option<String> {

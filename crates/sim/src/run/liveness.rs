@@ -64,7 +64,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
         world.system_mut().record_fault(now, json!({ "kind": "disk_resumes", "node": node }));
         deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
     }
-    let counts = &mut world.system_mut().counts;
+    let counts = &mut world.system_mut().shared.counts;
     counts.newest_after_heal = counts.newest;
     if !absent.is_empty() {
         if let Some(missing) = wait_until_recovered(world, deadline)? {
@@ -117,7 +117,7 @@ fn heal(world: &mut World<Cluster>, absent: &[NodeId]) {
 
 /// Waits until members serve their probers, lockers hold their locks, and watchers are up to date.
 fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> PhaseResult {
-    let newest = Revision(world.system().counts.newest_after_heal);
+    let newest = Revision(world.system().shared.counts.newest_after_heal);
     let (mut slow, mut applied) = (SlowClients::default(), None);
     deadline.wait(world, |world, deadline| {
         slow.wait_for_hash(world, deadline);
@@ -161,7 +161,7 @@ fn missing_at_lockers(world: &World<Cluster>) -> Option<String> {
 }
 
 fn missing_at_watchers(world: &World<Cluster>) -> Option<String> {
-    let newest = Revision(world.system().counts.newest_after_heal);
+    let newest = Revision(world.system().shared.counts.newest_after_heal);
     world.view().running().find_map(|(_, node)| match node {
         ClusterNode::Watcher(watcher) => watcher.missing_progress(newest, false),
         _ => None,
@@ -219,7 +219,7 @@ fn missing_at_member(
     leader: &Member,
     applied: Option<LogIndex>,
 ) -> Option<String> {
-    if !system.counts.probers_done[node.index()] {
+    if !system.shared.counts.probers_done[node.index()] {
         return Some(format!("the prober of {node} has not got all its answers"));
     }
     if !member.is_caught_up() {

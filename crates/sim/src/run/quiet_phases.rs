@@ -69,7 +69,8 @@ fn wait_until_at_rest(
     phase: Phase,
 ) -> PhaseResult {
     world.system_mut().enter(phase);
-    let (within, newest) = (schedule.phases.live_within, Revision(world.system().counts.newest));
+    let (within, newest) =
+        (schedule.phases.live_within, Revision(world.system().shared.counts.newest));
     // A locker waits for a dead holder's lease, and then leaves a lease of its own to expire. No
     // lease expires until a client has disarmed the alarms.
     let alarms = schedule.phases.alarms_seen_every.unwrap_or(Nanos::ZERO) * 2;
@@ -119,8 +120,8 @@ fn instruct_probers(world: &mut World<Cluster>) {
     let members = leader.view().configuration.members();
     let is_final = world.system().planned_changes(&world.view()).is_empty();
     let system = world.system_mut();
-    system.alarm_is_active |= has_alarm;
-    for (node, is_done) in (0..).map(NodeId).zip(&mut system.counts.probers_done) {
+    system.shared.alarm_is_active |= has_alarm;
+    for (node, is_done) in (0..).map(NodeId).zip(&mut system.shared.counts.probers_done) {
         *is_done |= is_final && !members.contains(&to_raft_id(node));
     }
 }

@@ -45,8 +45,8 @@ pub(super) fn password(user: &str, changes: u32) -> String {
 }
 
 impl Login {
-    pub(super) fn of(user: Option<String>) -> Login {
-        Login { user, ..Login::default() }
+    pub(super) fn of(user: Option<&str>) -> Login {
+        Login { user: user.map(str::to_owned), ..Login::default() }
     }
 
     /// Whether a refusal requires a login. If so, a login is due from now on.

@@ -20,7 +20,7 @@ use crate::nodes::client_session::{ClientSession, Reply};
 use crate::nodes::login::is_login;
 use crate::nodes::message::{Io, Message};
 use crate::nodes::request_translation::{AnyRequest, to_request};
-use crate::nodes::{ClientContext, QUIET_POLL_INTERVAL, to_raft_id};
+use crate::nodes::{QUIET_POLL_INTERVAL, SharedState, to_raft_id};
 use crate::run_phase::Phase;
 use crate::schedule::{
     Action, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
@@ -197,15 +197,15 @@ impl ClientNode {
     /// spare.
     pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> ClientNode {
         let (plan, user) = match index.checked_sub(schedule.clients.len()) {
-            None => (Plan::Scheduled(index), schedule.clients[index].user.clone()),
+            None => (Plan::Scheduled(index), schedule.clients[index].user.as_deref()),
             Some(member) => {
                 let member = NodeId(member as u32);
                 let plan = Plan::Probe(member, probe_operations(member, &schedule.phases));
-                (plan, Some(ROOT.to_owned()))
+                (plan, Some(ROOT))
             }
         };
         let client = ClientNode {
-            session: ClientSession::new(ClientId(index as u64), TIMEOUT, 0, schedule).only(user),
+            session: ClientSession::new(ClientId(index as u64), TIMEOUT, (0, 1), user, schedule),
             schedule: Arc::clone(schedule),
             plan,
             position: 0,
@@ -223,12 +223,7 @@ impl ClientNode {
         client
     }
 
-    pub(crate) fn handle(
-        &mut self,
-        input: Input<Message>,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_>,
-    ) {
+    pub(crate) fn handle(&mut self, input: Input<Message>, run: &mut SharedState, io: &mut Io<'_>) {
         match input {
             Input::Timer(NEXT) => {
                 if !self.is_idle(run, io) {
@@ -255,7 +250,7 @@ impl ClientNode {
 
     /// Whether the client has nothing to do for now. In a quiet phase the schedule's clients wait,
     /// and probers go once through their list with reads only. Probers restart in each phase.
-    fn is_idle(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) -> bool {
+    fn is_idle(&mut self, run: &mut SharedState, io: &mut Io<'_>) -> bool {
         if let Plan::Probe(member, _) = self.plan {
             // A prober's first request coincides with the heal.
             let phase = if run.phase.is_healed() { run.phase } else { Phase::Recovery };
@@ -264,8 +259,8 @@ impl ClientNode {
                 self.recovery = AlarmRecovery::new(true);
                 return false;
             }
-            if *run.alarm_is_active && self.handles_alarms(run, io) {
-                *run.alarm_is_active = false;
+            if run.alarm_is_active && self.handles_alarms(run, io) {
+                run.alarm_is_active = false;
                 self.recovery.poll_alarms();
             }
             if !run.counts.probers_done[member.index()] || !self.recovery.is_done() {
@@ -281,7 +276,7 @@ impl ClientNode {
         run.phase.is_quiet()
     }
 
-    fn invoke(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn invoke(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         let Some(planned) = self.planned().map(|planned| planned.member) else { return };
         let planned = match run.held {
             Some(held) if planned == PlannedOperation::HELD => held,
@@ -313,7 +308,7 @@ impl ClientNode {
         (self.is_recovering, self.reads_first) = (false, false);
         if let Some(login) = self.session.login.begin() {
             run.counts.invoked += 1;
-            return self.session.begin(member, login, None, run.recorder, io);
+            return self.session.begin(member, login, None, run, io);
         }
         if !ends_alarm && self.send_unrecorded(planned, run.held, io) {
             return self.proceed(Attempt::Answered, run, io);
@@ -333,7 +328,7 @@ impl ClientNode {
             (_, action) => to_request(action, &self.knowledge),
         };
         run.counts.invoked += 1;
-        self.session.begin(member, recovery.unwrap_or(planned), None, run.recorder, io);
+        self.session.begin(member, recovery.unwrap_or(planned), None, run, io);
     }
 
     /// Sends the planned request without waiting for an answer, if only the model judges it.
@@ -354,8 +349,8 @@ impl ClientNode {
         true
     }
 
-    fn give_up(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
-        let Some(pending) = self.session.give_up(run.recorder, io) else { return };
+    fn give_up(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
+        let Some(pending) = self.session.give_up(run, io) else { return };
         run.counts.unknown += 1;
         self.note_unknown(&pending.request, io);
         if self.is_recovering {
@@ -365,8 +360,8 @@ impl ClientNode {
         }
     }
 
-    fn complete(&mut self, reply: Reply, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
-        let Some((pending, result)) = self.session.complete(reply, run.recorder, io) else {
+    fn complete(&mut self, reply: Reply, run: &mut SharedState, io: &mut Io<'_>) {
+        let Some((pending, result)) = self.session.complete(reply, run, io) else {
             return;
         };
         match &result {
@@ -434,7 +429,7 @@ impl ClientNode {
         attempt
     }
 
-    fn handles_alarms(&self, run: &ClientContext<'_>, io: &Io<'_>) -> bool {
+    fn handles_alarms(&self, run: &SharedState, io: &Io<'_>) -> bool {
         self.schedule.phases.handles_alarms(io.now().since(LocalTime::EPOCH), run.phase.is_quiet())
     }
 
@@ -453,7 +448,7 @@ impl ClientNode {
         self.planned().is_some_and(|planned| matches!(planned.action, Action::Auth(_)))
     }
 
-    fn proceed(&mut self, attempt: Attempt, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn proceed(&mut self, attempt: Attempt, run: &mut SharedState, io: &mut Io<'_>) {
         let is_prober = matches!(self.plan, Plan::Probe(..));
         self.forced_reads = match attempt {
             Attempt::Answered if is_prober => 0,

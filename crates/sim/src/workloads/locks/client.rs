@@ -30,8 +30,8 @@ use crate::nodes::client_session::ClientSession;
 use crate::nodes::message::{Io, Message};
 use crate::nodes::request_translation::{lease, revision, to_watch, to_watch_response};
 use crate::nodes::watch_streams::{ClientStream, Frame};
-use crate::nodes::{ClientContext, QUIET_POLL_INTERVAL, world_time};
-use crate::schedule::{Ending, LockerPlan, Schedule, Turn, Wants};
+use crate::nodes::{QUIET_POLL_INTERVAL, SharedState, world_time};
+use crate::schedule::{Ending, LockerPlan, ROOT, Schedule, Turn, Wants};
 
 const ADVANCE: TimerId = TimerId(0);
 const TIMEOUT: TimerId = TimerId(1);
@@ -137,6 +137,11 @@ fn client(locker: usize, number: u64) -> ClientId {
 impl LockerNode {
     pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> LockerNode {
         io.set_timer(ADVANCE, schedule.lockers[index].begin_at);
+        // As `root`, a locker is not affected by changes of the other users.
+        let session = |number: u32, timer| {
+            let client = client(index, u64::from(number) + 1);
+            ClientSession::new(client, timer, (number, 2), Some(ROOT), schedule)
+        };
         LockerNode {
             schedule: Arc::clone(schedule),
             index,
@@ -146,8 +151,8 @@ impl LockerNode {
             moves: 0,
             state: TurnState::Idle,
             operation: None,
-            session: ClientSession::new(client(index, 1), TIMEOUT, 0, schedule),
-            renewal_session: ClientSession::new(client(index, 2), RENEWAL_TIMEOUT, 1, schedule),
+            session: session(0, TIMEOUT),
+            renewal_session: session(1, RENEWAL_TIMEOUT),
             waiting: None,
             waited_for: None,
             header: EtcdResult {
@@ -214,32 +219,27 @@ impl LockerNode {
         self.unfinished_turn().or_else(|| (!self.held_since_heal).then(never))
     }
 
-    pub(crate) fn handle(
-        &mut self,
-        input: Input<Message>,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_>,
-    ) {
+    pub(crate) fn handle(&mut self, input: Input<Message>, run: &mut SharedState, io: &mut Io<'_>) {
         self.loss = None;
         match input {
             Input::Timer(ADVANCE) => self.advance(run, io),
             Input::Timer(TIMEOUT) => {
-                self.session.give_up(run.recorder, io);
+                self.session.give_up(run, io);
                 self.answered(Err(Error::TimedOut), run, io);
             }
             Input::Timer(RENEW) => self.renew(run, io),
             Input::Timer(RENEWAL_TIMEOUT) => {
-                self.renewal_session.give_up(run.recorder, io);
+                self.renewal_session.give_up(run, io);
                 self.moves += 1;
             }
             Input::Timer(CHECK_CONNECTION) => self.check_connection(run, io),
             Input::Timer(_) => self.give_up_waiting(run, io),
             Input::Message { message: Message::Reply { id, result }, .. } => {
                 if self.renewal_session.waits_for(id) {
-                    let renewed = self.renewal_session.answered(*result, run.recorder, io);
+                    let renewed = self.renewal_session.answered(*result, run, io);
                     self.moves += u32::from(renewed.is_some_and(|renewed| renewed.is_err()));
                 } else if self.session.waits_for(id)
-                    && let Some(result) = self.session.answered(*result, run.recorder, io)
+                    && let Some(result) = self.session.answered(*result, run, io)
                 {
                     self.answered(result, run, io);
                 }
@@ -257,7 +257,7 @@ impl LockerNode {
     }
 
     /// Takes the next step of the turn.
-    fn advance(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn advance(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         match &self.state {
             TurnState::Idle => self.begin_turn(run, io),
             TurnState::Granting if self.has_session && self.campaigns() => {
@@ -317,7 +317,7 @@ impl LockerNode {
         }
     }
 
-    fn begin_turn(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn begin_turn(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         if self.held_since_heal {
             return;
         }
@@ -339,20 +339,20 @@ impl LockerNode {
         self.advance(run, io);
     }
 
-    fn request(&mut self, request: Request, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn request(&mut self, request: Request, run: &mut SharedState, io: &mut Io<'_>) {
         let hasty = self.plan().haste.filter(|_| !run.phase.is_healed());
         self.session.timeout = hasty.unwrap_or(self.schedule.cluster.client_timeout);
-        self.session.request(self.member(run), request, run.recorder, io);
+        self.session.request(self.member(run), request, run, io);
     }
 
-    fn member(&self, run: &ClientContext<'_>) -> NodeId {
+    fn member(&self, run: &SharedState) -> NodeId {
         run.members[(self.plan().member.0 + self.moves) as usize % run.members.len()]
     }
 
     fn answered(
         &mut self,
         result: Result<Response, Error>,
-        run: &mut ClientContext<'_>,
+        run: &mut SharedState,
         io: &mut Io<'_>,
     ) {
         if let Ok(response) = &result {
@@ -406,7 +406,7 @@ impl LockerNode {
     }
 
     /// Begins to acquire the lock, now that the locker has a lease.
-    fn compete(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn compete(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         io.set_timer(RENEW, self.renewal_interval());
         if self.turn().patience > Nanos::ZERO {
             io.set_timer(GIVE_UP, self.turn().patience);
@@ -432,7 +432,7 @@ impl LockerNode {
         Bytes::from(format!("{}.{}{again}.{number}", self.index, self.turns))
     }
 
-    fn hold(&mut self, place: LockKey, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn hold(&mut self, place: LockKey, run: &mut SharedState, io: &mut Io<'_>) {
         io.mark("lock-held");
         if self.reacquired_from.is_some_and(|before| before != place.revision) {
             let (key, requested_at) = (place.key.clone(), self.requested_at);
@@ -475,7 +475,7 @@ impl LockerNode {
         }))
     }
 
-    fn end_turn(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn end_turn(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         let ends = if run.phase.is_healed() { Ending::Release } else { self.turn().ends };
         let sleeps = self.ttl() + Nanos::from_nanos(self.ttl().as_nanos() / 2);
         let TurnState::Holding(hold) = &mut self.state else { unreachable!("it holds the name") };
@@ -512,7 +512,7 @@ impl LockerNode {
         &mut self,
         key: Bytes,
         departure: Departure,
-        run: &mut ClientContext<'_>,
+        run: &mut SharedState,
         io: &mut Io<'_>,
     ) {
         let op = EtcdOp::Unlock { key: Data::from(&key[..]) };
@@ -522,7 +522,7 @@ impl LockerNode {
     }
 
     /// Ends a wait or an observation that has lasted for long enough.
-    fn give_up_waiting(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn give_up_waiting(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         let key = match &self.state {
             TurnState::Acquiring(acquisition) if !run.phase.is_healed() => {
                 Some(acquisition.key().clone())
@@ -554,25 +554,25 @@ impl LockerNode {
         Nanos::from_nanos(self.ttl().as_nanos() / 3)
     }
 
-    fn renew(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn renew(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         io.set_timer(RENEW, self.renewal_interval());
         if self.renewal_session.pending.is_none() {
             let request = Request::Lease(LeaseRequest::KeepAlive(self.lease()));
-            self.renewal_session.request(self.member(run), request, run.recorder, io);
+            self.renewal_session.request(self.member(run), request, run, io);
         }
     }
 
-    fn stop_renewing(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn stop_renewing(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         io.cancel_timer(RENEW);
-        self.renewal_session.give_up(run.recorder, io);
+        self.renewal_session.give_up(run, io);
     }
 
-    fn wait(&mut self, watch: WatchRequest, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn wait(&mut self, watch: WatchRequest, run: &mut SharedState, io: &mut Io<'_>) {
         let request = WatchRequest { id: Some(WATCH), ..watch };
         self.connections += 1;
         let mut stream = ClientStream::open(self.member(run), self.connections);
         stream.send(Frame::Ask(StreamRequest::Room(WINDOW_BYTES)), io);
-        if let Some(token) = self.session.token() {
+        if let Some(token) = &self.session.login.token {
             stream.send(Frame::Ask(StreamRequest::Identify(token.to_owned())), io);
         }
         stream.send(Frame::Ask(StreamRequest::Create(request.clone())), io);
@@ -583,7 +583,7 @@ impl LockerNode {
     }
 
     /// Pings the member, or leaves it if it is silent or was removed.
-    fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn check_connection(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         let Some(waiting) = &mut self.waiting else { return };
         let has_left = !run.members.contains(&waiting.stream.member());
         if waiting.stream.is_silent() || has_left {
@@ -596,7 +596,7 @@ impl LockerNode {
     }
 
     /// Records the response to the watch, and says whether the wait is over.
-    fn ends_wait(&mut self, frame: &Frame, run: &mut ClientContext<'_>, io: &mut Io<'_>) -> bool {
+    fn ends_wait(&mut self, frame: &Frame, run: &mut SharedState, io: &mut Io<'_>) -> bool {
         let Frame::Tell(result) = frame else { return false };
         let Ok(StreamResponse { response, .. }) = result.as_ref() else { return true };
         if let WatchNews::Canceled(CancelReason::InvalidToken | CancelReason::NoToken) =
@@ -611,7 +611,7 @@ impl LockerNode {
     }
 
     /// Ends the wait, for whatever reason, and lets the recipe read the keys again.
-    fn end_wait(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn end_wait(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         self.stop_waiting("the wait is over", run, io);
         match &mut self.state {
             TurnState::Acquiring(acquisition) => acquisition.woken(),
@@ -621,7 +621,7 @@ impl LockerNode {
         self.advance(run, io);
     }
 
-    fn stop_waiting(&mut self, why: &'static str, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn stop_waiting(&mut self, why: &'static str, run: &mut SharedState, io: &mut Io<'_>) {
         if let Some(mut waiting) = self.waiting.take() {
             io.cancel_timer(CHECK_CONNECTION);
             waiting.stream.send(Frame::Ask(StreamRequest::Cancel(WATCH)), io);

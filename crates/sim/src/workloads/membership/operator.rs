@@ -108,7 +108,7 @@ impl OperatorNode {
             target: NodeId(0),
             requests: 0,
             pending_id: None,
-            login: Login::of(Some(ROOT.to_owned())),
+            login: Login::of(Some(ROOT)),
             is_logging_in: false,
             attempts: 0,
             waits: 0,

@@ -17,8 +17,8 @@ use crate::nodes::client_session::ClientSession;
 use crate::nodes::message::{Io, Message};
 use crate::nodes::request_translation::{key_range, revision, to_watch, to_watch_response};
 use crate::nodes::watch_streams::{ClientStream, Frame};
-use crate::nodes::{ClientContext, world_time};
-use crate::schedule::{PlannedWatch, Schedule, WatchStart, WatcherPlan};
+use crate::nodes::{SharedState, world_time};
+use crate::schedule::{PlannedWatch, ROOT, Schedule, WatchStart, WatcherPlan};
 
 const CONNECT: TimerId = TimerId(0);
 const CHECK_CONNECTION: TimerId = TimerId(1);
@@ -122,6 +122,7 @@ impl WatcherNode {
     pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> WatcherNode {
         let plan = &schedule.watchers[index];
         let requests_progress = requests_progress(plan, index);
+        let (login, user) = (client(index, LOGIN_CLIENT), plan.user.as_deref().unwrap_or(ROOT));
         io.set_timer(CONNECT, plan.begin_at);
         WatcherNode {
             schedule: Arc::clone(schedule),
@@ -134,8 +135,7 @@ impl WatcherNode {
                 .iter()
                 .map(|watch| WatchState::new(watch, !requests_progress))
                 .collect(),
-            session: ClientSession::new(client(index, LOGIN_CLIENT), TIMEOUT, 0, schedule)
-                .with_user(plan.user.clone()),
+            session: ClientSession::new(login, TIMEOUT, (0, 2), Some(user), schedule),
         }
     }
 
@@ -176,25 +176,18 @@ impl WatcherNode {
         })
     }
 
-    pub(crate) fn handle(
-        &mut self,
-        input: Input<Message>,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_>,
-    ) {
+    pub(crate) fn handle(&mut self, input: Input<Message>, run: &mut SharedState, io: &mut Io<'_>) {
         match input {
             Input::Timer(CONNECT) => self.connect(run, io),
             Input::Timer(CHECK_CONNECTION) => self.check_connection(run, io),
             Input::Timer(READ) => self.read(io),
             Input::Timer(LEAVE) => self.leave(run, io),
             Input::Timer(_) => {
-                self.session.give_up(run.recorder, io);
+                self.session.give_up(run, io);
                 io.set_timer(CONNECT, BACKOFF);
             }
             Input::Message { message: Message::Reply { id, result }, .. } => {
-                if self.session.waits_for(id)
-                    && self.session.answered(*result, run.recorder, io).is_some()
-                {
+                if self.session.waits_for(id) && self.session.answered(*result, run, io).is_some() {
                     io.set_timer(CONNECT, BACKOFF);
                 }
             }
@@ -208,7 +201,7 @@ impl WatcherNode {
         }
     }
 
-    fn connect(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn connect(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         let (first, credit, stays) = (self.plan().member.0, self.plan().room, self.plan().stays);
         let next = run.members[(first + self.connections) as usize % run.members.len()];
         let next = run.held.filter(|_| self.connections.is_multiple_of(2)).unwrap_or(next);
@@ -222,7 +215,7 @@ impl WatcherNode {
             ids: BTreeMap::new(),
             is_leaving: false,
         });
-        if let Some(token) = self.session.token() {
+        if let Some(token) = &self.session.login.token {
             let identify = StreamRequest::Identify(token.to_owned());
             self.send(Frame::Ask(identify), io);
         }
@@ -235,7 +228,7 @@ impl WatcherNode {
     }
 
     /// Asks for a watch from the revision that it needs next.
-    fn open(&mut self, at: usize, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn open(&mut self, at: usize, run: &mut SharedState, io: &mut Io<'_>) {
         let ids = self.index.is_multiple_of(2);
         let watch = &mut self.watches[at];
         watch.request.id = ids.then_some(WatchId(at as i64 + 1));
@@ -265,7 +258,7 @@ impl WatcherNode {
     }
 
     /// Pings the member, or leaves it if it is silent or was removed.
-    fn check_connection(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn check_connection(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         let Some(connection) = &mut self.connection else { return };
         if connection.stream.is_silent() {
             return self.reconnect("the watcher heard nothing any more", run, io);
@@ -290,7 +283,7 @@ impl WatcherNode {
     }
 
     /// Cancels the watches, and moves to another member once that is confirmed.
-    fn leave(&mut self, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn leave(&mut self, run: &mut SharedState, io: &mut Io<'_>) {
         let Some(connection) = &mut self.connection else { return };
         if !connection.unconfirmed.is_empty() {
             return self.reconnect("a watch was not confirmed in time", run, io);
@@ -308,7 +301,7 @@ impl WatcherNode {
         }
     }
 
-    fn reconnect(&mut self, why: &'static str, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn reconnect(&mut self, why: &'static str, run: &mut SharedState, io: &mut Io<'_>) {
         for watch in &mut self.watches {
             if let Some(operation) = watch.operation.take() {
                 run.recorder.info(world_time(io.now()), operation, why);
@@ -320,7 +313,7 @@ impl WatcherNode {
         io.set_timer(CONNECT, BACKOFF);
     }
 
-    fn handle_frame(&mut self, frame: Frame, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn handle_frame(&mut self, frame: Frame, run: &mut SharedState, io: &mut Io<'_>) {
         match frame {
             // An earlier frame has ended the connection.
             _ if self.connection.is_none() => {}
@@ -333,20 +326,15 @@ impl WatcherNode {
         }
     }
 
-    fn handle_error(&mut self, error: Error, run: &mut ClientContext<'_>, io: &mut Io<'_>) {
+    fn handle_error(&mut self, error: Error, run: &mut SharedState, io: &mut Io<'_>) {
         let member = self.connection.as_ref().expect("the watcher is connected").stream.member();
         self.reconnect("the member ended the stream", run, io);
-        if self.session.log_in(member, error, run.recorder, io) {
+        if self.session.log_in(member, error, run, io) {
             io.cancel_timer(CONNECT);
         }
     }
 
-    fn handle_response(
-        &mut self,
-        reply: &StreamResponse,
-        run: &mut ClientContext<'_>,
-        io: &mut Io<'_>,
-    ) {
+    fn handle_response(&mut self, reply: &StreamResponse, run: &mut SharedState, io: &mut Io<'_>) {
         let response = &reply.response;
         if let WatchNews::Canceled(CancelReason::InvalidToken | CancelReason::NoToken) =
             response.news
@@ -407,7 +395,7 @@ impl WatcherNode {
         &mut self,
         at: usize,
         reason: CancelReason,
-        run: &mut ClientContext<'_>,
+        run: &mut SharedState,
         io: &mut Io<'_>,
     ) {
         assert_eq!(reason, CancelReason::NotPermitted, "a planned watch is a possible one");
@@ -421,7 +409,7 @@ impl WatcherNode {
         at: usize,
         reason: CancelReason,
         reply: &StreamResponse,
-        run: &mut ClientContext<'_>,
+        run: &mut SharedState,
         io: &mut Io<'_>,
     ) {
         let connection = self.connection.as_mut().expect("the watcher is connected");

@@ -35,28 +35,18 @@ pub(crate) use leases::HoldersSpec;
 pub(crate) use membership::{FalseAlarmsSpec, MembershipSpec, Reconfiguration, TransfersSpec};
 pub(crate) use toml_tables::{LimitsSpec, Spec};
 
+macro_rules! with_texts {
+    ($($name:literal)+) => {
+        [$(($name, include_str!(concat!("../../scenarios/", $name, ".toml")))),+]
+    };
+}
+
 /// The scenarios that come with the program, each with its file's text.
-const SHIPPED: [(&str, &str); 19] = [
-    ("smoke", include_str!("../../scenarios/smoke.toml")),
-    ("partition-leader", include_str!("../../scenarios/partition-leader.toml")),
-    ("crash-loop", include_str!("../../scenarios/crash-loop.toml")),
-    ("clock-skew", include_str!("../../scenarios/clock-skew.toml")),
-    ("power-loss", include_str!("../../scenarios/power-loss.toml")),
-    ("alone", include_str!("../../scenarios/alone.toml")),
-    ("quota", include_str!("../../scenarios/quota.toml")),
-    ("disk-faults", include_str!("../../scenarios/disk-faults.toml")),
-    ("fetched", include_str!("../../scenarios/fetched.toml")),
-    ("membership-churn", include_str!("../../scenarios/membership-churn.toml")),
-    ("lease-reads", include_str!("../../scenarios/lease-reads.toml")),
-    ("auth", include_str!("../../scenarios/auth.toml")),
-    ("watches", include_str!("../../scenarios/watches.toml")),
-    ("dense", include_str!("../../scenarios/dense.toml")),
-    ("dense-copies", include_str!("../../scenarios/dense-copies.toml")),
-    ("dense-groups", include_str!("../../scenarios/dense-groups.toml")),
-    ("dense-repairs", include_str!("../../scenarios/dense-repairs.toml")),
-    ("large", include_str!("../../scenarios/large.toml")),
-    ("swarm", include_str!("../../scenarios/swarm.toml")),
-];
+const SHIPPED: [(&str, &str); 19] = with_texts! {
+    "smoke" "partition-leader" "crash-loop" "clock-skew" "power-loss" "alone" "quota" "disk-faults"
+    "fetched" "membership-churn" "lease-reads" "auth" "watches" "dense" "dense-copies"
+    "dense-groups" "dense-repairs" "large" "swarm"
+};
 
 /// A validated scenario: every schedule drawn from it can be run.
 #[derive(Clone, Debug, PartialEq, Eq)]

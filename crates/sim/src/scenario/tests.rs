@@ -150,11 +150,8 @@ fn a_scenario_whose_file_name_cannot_name_a_directory_is_refused() {
 fn all_mistakes_in_a_file_are_listed_in_its_order() {
     let text = "about = ''\n[cluster]\nmembers = 99\nwat = 3\n\n[nowhere]\nx = 1\n\n[network]\nloss = '200%'\n\n\
                 [phases]\nfault_time = 'soon'\n";
-    let Err(ScenarioError::Invalid(first)) = Scenario::read("wrong.toml", text) else {
-        panic!("it is wrong")
-    };
-    let lines = std::iter::once(&first).chain(&first.others).map(|error| error.place.line);
-    assert_eq!(lines.collect::<Vec<_>>(), [3, 4, 6, 10, 13], "{first:?}");
+    let found = mistakes(text);
+    assert!(found.iter().map(|(line, _)| *line).eq([3, 4, 6, 10, 13]), "{found:?}");
 }
 
 /// The lines and texts of all mistakes of a scenario.

@@ -14,9 +14,31 @@ use super::watches::WatchersSpec;
 use crate::engine::nemesis::{
     ClocksSpec, DiskSpec, FaultsSpec, Nemesis, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
 };
-use crate::engine::quantity::{Bytes, Choices, Ppm, Within, single};
+use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within, single};
 use crate::engine::{Count, Nanos};
 use crate::schedule::{MessageKind, Moment};
+
+/// Defines a table in which every field has a default. After `=>` comes the function that reads a
+/// field, if its type does not.
+macro_rules! table {
+    ($(#[$meta:meta])* $table:ident {
+        $($(#[$doc:meta])* $field:ident: $type:ty = $default:expr $(=> $read:literal)?,)+
+    }) => {
+        #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
+        #[serde(deny_unknown_fields, default)]
+        $(#[$meta])*
+        pub(crate) struct $table {
+            $($(#[$doc])* $(#[serde(deserialize_with = $read)])? pub(crate) $field: $type,)+
+        }
+
+        impl Default for $table {
+            fn default() -> $table {
+                $table { $($field: $default,)+ }
+            }
+        }
+    };
+}
+pub(super) use table;
 
 pub(super) const fn ms(n: u64) -> Nanos {
     Nanos::from_millis(n)
@@ -204,129 +226,68 @@ pub(crate) struct HoldsSpec {
     pub(crate) share: Ppm,
 }
 
-/// `[cluster]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct ClusterSpec {
-    pub(crate) members: Choices<u32>,
-    pub(crate) spares: Choices<u32>,
-    pub(crate) clients: Within<u32>,
-    pub(crate) election_timeout: Within<Nanos>,
-    #[serde(deserialize_with = "single")]
-    pub(crate) heartbeat: Nanos,
-    #[serde(deserialize_with = "single")]
-    pub(crate) request_timeout: Nanos,
-    #[serde(deserialize_with = "single")]
-    pub(crate) read_retry: Nanos,
-    #[serde(deserialize_with = "single")]
-    pub(crate) client_timeout: Nanos,
-    pub(crate) wal_segment: Within<Bytes>,
-}
-
-impl Default for ClusterSpec {
-    fn default() -> ClusterSpec {
-        ClusterSpec {
-            members: Choices::new(vec![5]),
-            spares: Choices::new(vec![0]),
-            clients: Within::exactly(5),
-            election_timeout: Within::exactly(ms(150)),
-            heartbeat: ms(30),
-            request_timeout: ms(300),
-            read_retry: ms(60),
-            client_timeout: ms(400),
-            wal_segment: Within::exactly(Bytes(64 << 10)),
-        }
+table! {
+    /// `[cluster]`
+    ClusterSpec {
+        members: Choices<u32> = Choices::new(vec![5]),
+        spares: Choices<u32> = Choices::new(vec![0]),
+        clients: Within<u32> = Within::exactly(5),
+        election_timeout: Within<Nanos> = Within::exactly(ms(150)),
+        heartbeat: Nanos = ms(30) => "single",
+        request_timeout: Nanos = ms(300) => "single",
+        read_retry: Nanos = ms(60) => "single",
+        client_timeout: Nanos = ms(400) => "single",
+        wal_segment: Within<Bytes> = Within::exactly(Bytes(64 << 10)),
     }
 }
 
-/// `[phases]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct PhasesSpec {
-    #[serde(deserialize_with = "single")]
-    pub(crate) fault_time: Nanos,
-    #[serde(deserialize_with = "single")]
-    pub(crate) live_within: Nanos,
-    pub(crate) event_budget: u64,
-    /// The maximum number of drills in a run.
-    pub(crate) drills: u32,
-    /// The share of runs in which a quorum has to be live before all members are there.
-    #[serde(deserialize_with = "single")]
-    pub(crate) absent: Ppm,
-    /// The share of runs in which the cluster has to come to rest while nobody writes.
-    #[serde(deserialize_with = "single")]
-    pub(crate) quiet: Ppm,
-    /// The share of runs in which members have to notice that one of them differs.
-    #[serde(deserialize_with = "single")]
-    pub(crate) altered: Ppm,
-    /// The share of quiet runs in which faults strike again once the cluster is at rest.
-    #[serde(deserialize_with = "single")]
-    pub(crate) at_rest: Ppm,
-}
-
-impl Default for PhasesSpec {
-    fn default() -> PhasesSpec {
-        PhasesSpec {
-            fault_time: ms(8_000),
-            live_within: ms(10_000),
-            event_budget: 1_000_000,
-            drills: 0,
-            absent: Ppm(250_000),
-            quiet: Ppm(500_000),
-            altered: Ppm(50_000),
-            at_rest: Ppm(500_000),
-        }
+table! {
+    /// `[phases]`
+    PhasesSpec {
+        fault_time: Nanos = ms(8_000) => "single",
+        live_within: Nanos = ms(10_000) => "single",
+        event_budget: u64 = 1_000_000,
+        /// The maximum number of drills in a run.
+        drills: u32 = 0,
+        /// The share of runs in which a quorum has to be live before all members are there.
+        absent: Ppm = Ppm(250_000) => "single",
+        /// The share of runs in which the cluster has to come to rest while nobody writes.
+        quiet: Ppm = Ppm(500_000) => "single",
+        /// The share of runs in which members have to notice that one of them differs.
+        altered: Ppm = Ppm(50_000) => "single",
+        /// The share of quiet runs in which faults strike again once the cluster is at rest.
+        at_rest: Ppm = Ppm(500_000) => "single",
     }
 }
 
-/// `[snapshots]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct SnapshotsSpec {
-    /// How many applied entries lie between two snapshots.
-    pub(crate) every: Within<u32>,
-    /// How many entries before a snapshot stay in the log.
-    pub(crate) keep: Within<u32>,
-}
-
-impl Default for SnapshotsSpec {
-    fn default() -> SnapshotsSpec {
-        SnapshotsSpec { every: Within::new(5, 200), keep: Within::new(0, 50) }
+table! {
+    /// `[snapshots]`
+    SnapshotsSpec {
+        /// How many applied entries lie between two snapshots.
+        every: Within<u32> = Within::new(5, 200),
+        /// How many entries before a snapshot stay in the log.
+        keep: Within<u32> = Within::new(0, 50),
     }
 }
 
-/// `[limits]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct LimitsSpec {
-    pub(crate) entries_per_message: Choices<Within<u32>>,
-    pub(crate) bytes_per_message: Choices<Within<Bytes>>,
-    pub(crate) inflight_messages: Choices<Within<u32>>,
-    pub(crate) inflight_bytes: Choices<Within<Bytes>>,
-    pub(crate) uncommitted_bytes: Choices<Within<Bytes>>,
-    /// The share of runs whose members have different priorities.
-    #[serde(deserialize_with = "single")]
-    pub(crate) priorities: Ppm,
+table! {
+    /// `[limits]`
+    LimitsSpec {
+        entries_per_message: Choices<Within<u32>> =
+            ranges(|it| it, &[(1, 3), (4, 64), (1_024, 1_024)]),
+        bytes_per_message: Choices<Within<Bytes>> =
+            ranges(Bytes, &[(1, 64), (100, 4_096), (1 << 20, 1 << 20)]),
+        inflight_messages: Choices<Within<u32>> = ranges(|it| it, &[(1, 4), (8, 64), (256, 256)]),
+        inflight_bytes: Choices<Within<Bytes>> = ranges(Bytes, &[(1, 4_096), (64 << 20, 64 << 20)]),
+        uncommitted_bytes: Choices<Within<Bytes>> =
+            ranges(Bytes, &[(1, 150), (100, 2_000), (1 << 30, 1 << 30)]),
+        /// The share of runs whose members have different priorities.
+        priorities: Ppm = Ppm(300_000) => "single",
+    }
 }
 
-impl Default for LimitsSpec {
-    fn default() -> LimitsSpec {
-        let counts = |ranges: &[(u32, u32)]| {
-            Choices::new(ranges.iter().map(|range| Within::new(range.0, range.1)).collect())
-        };
-        let bytes = |ranges: &[(u64, u64)]| {
-            let within = |range: &(u64, u64)| Within::new(Bytes(range.0), Bytes(range.1));
-            Choices::new(ranges.iter().map(within).collect())
-        };
-        LimitsSpec {
-            entries_per_message: counts(&[(1, 3), (4, 64), (1_024, 1_024)]),
-            bytes_per_message: bytes(&[(1, 64), (100, 4_096), (1 << 20, 1 << 20)]),
-            inflight_messages: counts(&[(1, 4), (8, 64), (256, 256)]),
-            inflight_bytes: bytes(&[(1, 4_096), (64 << 20, 64 << 20)]),
-            uncommitted_bytes: bytes(&[(1, 150), (100, 2_000), (1 << 30, 1 << 30)]),
-            priorities: Ppm(300_000),
-        }
-    }
+fn ranges<N: Copy, T: Quantity>(unit: fn(N) -> T, ends: &[(N, N)]) -> Choices<Within<T>> {
+    Choices::new(ends.iter().map(|&(min, max)| Within::new(unit(min), unit(max))).collect())
 }
 
 /// `[leases]`

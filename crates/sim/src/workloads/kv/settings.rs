@@ -1,70 +1,42 @@
 //! The table `[workload]` of a scenario.
 
-use serde::Deserialize;
-
 use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::quantity::{Ppm, Within, single};
-use crate::scenario::toml_tables::{Spec, ms};
+use crate::scenario::toml_tables::{Spec, ms, table};
 use crate::scenario::validation::check_range;
 
 const MAX_KEYS: u32 = 1_000;
 /// Each client has ten thousand numbers for its values, one per operation.
 const MAX_OPERATIONS: u32 = 9_999;
 
-/// `[workload]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct WorkloadSpec {
-    /// The largest number of operations of one client.
-    pub(crate) operations: u32,
-    pub(crate) keys: Within<u32>,
-    /// How long a client waits between two operations.
-    pub(crate) think: Within<Nanos>,
-    /// The share of operations that follow the one before at once.
-    #[serde(deserialize_with = "single")]
-    pub(crate) bursts: Ppm,
-    /// How long the clients go on after the faults.
-    #[serde(deserialize_with = "single")]
-    pub(crate) tail: Nanos,
-    /// The share of clients that use one member only.
-    #[serde(deserialize_with = "single")]
-    pub(crate) sticky: Ppm,
-    /// The share of clients that mostly read.
-    #[serde(deserialize_with = "single")]
-    pub(crate) readers: Ppm,
-    /// How often each action is done, relative to the others.
-    pub(crate) weights: Weights,
-}
-
-impl Default for WorkloadSpec {
-    fn default() -> WorkloadSpec {
-        WorkloadSpec {
-            operations: 1_000,
-            keys: Within::new(2, 8),
-            think: Within::new(ms(1), ms(50)),
-            bursts: Ppm(150_000),
-            tail: ms(2_500),
-            sticky: Ppm(200_000),
-            readers: Ppm(250_000),
-            weights: Weights::default(),
-        }
+table! {
+    /// `[workload]`
+    WorkloadSpec {
+        /// The largest number of operations of one client.
+        operations: u32 = 1_000,
+        keys: Within<u32> = Within::new(2, 8),
+        /// How long a client waits between two operations.
+        think: Within<Nanos> = Within::new(ms(1), ms(50)),
+        /// The share of operations that follow the one before at once.
+        bursts: Ppm = Ppm(150_000) => "single",
+        /// How long the clients go on after the faults.
+        tail: Nanos = ms(2_500) => "single",
+        /// The share of clients that use one member only.
+        sticky: Ppm = Ppm(200_000) => "single",
+        /// The share of clients that mostly read.
+        readers: Ppm = Ppm(250_000) => "single",
+        /// How often each action is done, relative to the others.
+        weights: Weights = Weights::default(),
     }
 }
 
 macro_rules! weights {
     ($($field:ident, $kind:ident: $default:literal, reads: $reads:literal;)+) => {
-        /// `[workload.weights]`
-        #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-        #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-        pub(crate) struct Weights {
-            $(pub(crate) $field: u32,)+
-        }
-
-        impl Default for Weights {
-            fn default() -> Weights {
-                Weights { $($field: $default,)+ }
-            }
+        table! {
+            /// `[workload.weights]`
+            #[serde(rename_all = "kebab-case")]
+            Weights { $($field: u32 = $default,)+ }
         }
 
         /// The kinds of operations that are drawn.

@@ -7,36 +7,39 @@ use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::quantity::{Choices, Within};
 use crate::scenario::toml_tables::Spec;
 use crate::scenario::validation::check_range;
+use crate::schedule::syntax::named_enum;
 
 /// No swarm needs more nodes than these.
 const MAX_MEMBER_NODES: u32 = 15;
 /// A run has no time for more changes than these.
 const MAX_CHANGES: u32 = 100;
 
-/// A sequence of membership changes with one aim; scenario files call it a project.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Reconfiguration {
-    /// One more voter: at once, or first as a learner.
-    Grow,
-    /// One voter less.
-    Shrink,
-    /// Replaces one voter.
-    ReplaceOne,
-    /// Replaces a majority of the voters, one at a time.
-    ReplaceMajority,
-    /// Replaces a majority of the voters in one joint change.
-    ReplaceMajorityAtOnce,
-    /// A joint configuration that lasts until the operator leaves it.
-    ExplicitJoint,
-    /// A voter that becomes a learner for a while.
-    DemotePromote,
-    /// A voter is made the leader, and removed.
-    RemoveLeader,
-    /// A voter leaves and returns with its old disk.
-    Rejoin,
-    /// A voter leaves and returns on another machine, with an empty disk.
-    ReplaceDisk,
+named_enum! {
+    /// A sequence of membership changes with one aim; scenario files call it a project.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+    #[serde(rename_all = "kebab-case")]
+    pub(crate) enum Reconfiguration {
+        /// One more voter: at once, or first as a learner.
+        Grow => "grow",
+        /// One voter less.
+        Shrink => "shrink",
+        /// Replaces one voter.
+        ReplaceOne => "replace-one",
+        /// Replaces a majority of the voters, one at a time.
+        ReplaceMajority => "replace-majority",
+        /// Replaces a majority of the voters in one joint change.
+        ReplaceMajorityAtOnce => "replace-majority-at-once",
+        /// A joint configuration that lasts until the operator leaves it.
+        ExplicitJoint => "explicit-joint",
+        /// A voter that becomes a learner for a while.
+        DemotePromote => "demote-promote",
+        /// A voter is made the leader, and removed.
+        RemoveLeader => "remove-leader",
+        /// A voter leaves and returns with its old disk.
+        Rejoin => "rejoin",
+        /// A voter leaves and returns on another machine, with an empty disk.
+        ReplaceDisk => "replace-disk",
+    }
 }
 
 /// `[membership]`
@@ -54,19 +57,7 @@ pub(crate) struct MembershipSpec {
 }
 
 fn all_projects() -> Choices<Reconfiguration> {
-    use Reconfiguration::*;
-    Choices::new(vec![
-        Grow,
-        Shrink,
-        ReplaceOne,
-        ReplaceMajority,
-        ReplaceMajorityAtOnce,
-        ExplicitJoint,
-        DemotePromote,
-        RemoveLeader,
-        Rejoin,
-        ReplaceDisk,
-    ])
+    Choices::new(Reconfiguration::ALL.into())
 }
 
 fn short_gap() -> Within<Nanos> {

@@ -1,11 +1,9 @@
 //! The table `[watchers]` of a scenario.
 
-use serde::Deserialize;
-
 use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::quantity::{Bytes, Within};
-use crate::scenario::toml_tables::Spec;
+use crate::scenario::toml_tables::{Spec, table};
 use crate::scenario::validation::check_range;
 
 /// The history of a run with more watchers or watches than these cannot be judged.
@@ -14,30 +12,18 @@ const MAX_WATCHES: u32 = 20;
 /// With less flow-control credit, a watcher would receive nothing.
 const MIN_CREDIT_BYTES: u64 = 64;
 
-/// `[watchers]`
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct WatchersSpec {
-    pub(crate) count: Within<u32>,
-    /// The number of watches on each watcher's stream.
-    pub(crate) watches: Within<u32>,
-    /// A watcher's flow-control credit.
-    pub(crate) room: Within<Bytes>,
-    /// How long a watcher takes to read a response.
-    pub(crate) reading: Within<Nanos>,
-    /// How long a watcher stays at one member.
-    pub(crate) stays: Within<Nanos>,
-}
-
-impl Default for WatchersSpec {
-    fn default() -> WatchersSpec {
-        WatchersSpec {
-            count: Within::new(1, 3),
-            watches: Within::new(1, 3),
-            room: Within::new(Bytes(200), Bytes(8_000)),
-            reading: Within::new(Nanos::ZERO, Nanos::from_millis(100)),
-            stays: Within::new(Nanos::from_millis(800), Nanos::from_secs(5)),
-        }
+table! {
+    /// `[watchers]`
+    WatchersSpec {
+        count: Within<u32> = Within::new(1, 3),
+        /// The number of watches on each watcher's stream.
+        watches: Within<u32> = Within::new(1, 3),
+        /// A watcher's flow-control credit.
+        room: Within<Bytes> = Within::new(Bytes(200), Bytes(8_000)),
+        /// How long a watcher takes to read a response.
+        reading: Within<Nanos> = Within::new(Nanos::ZERO, Nanos::from_millis(100)),
+        /// How long a watcher stays at one member.
+        stays: Within<Nanos> = Within::new(Nanos::from_millis(800), Nanos::from_secs(5)),
     }
 }
 

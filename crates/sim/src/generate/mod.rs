@@ -85,7 +85,7 @@ pub fn generate(scenario: &Scenario, seed: Seed) -> Schedule {
         network: nemesis.network(),
         disk: nemesis.disk(),
         clocks: (0..nodes).map(|member| clock(nemesis.machine(NodeId(member)))).collect(),
-        clients: kv::draw(spec, draw, &churn, nodes, clients),
+        clients: kv::draw(spec, draw, &churn, clients),
         watchers: watches::draw(spec, draw, nodes),
         lockers: Vec::new(),
         operator: churn.operator.clone(),

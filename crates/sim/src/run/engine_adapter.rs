@@ -342,7 +342,7 @@ impl System for Cluster {
             ClusterNode::Watcher(watcher) => watcher.handle(input, &mut self.shared, io),
             ClusterNode::Locker(locker) => locker.handle(input, &mut self.shared, io),
             ClusterNode::Operator(operator) => {
-                let (before, shadow) = (operator.pending_id(), &self.invariants.shadow);
+                let (before, shadow) = (operator.pending_id, &self.invariants.shadow);
                 let stays_down =
                     |node| self.refusals.contains_key(&node) || self.absent.contains(&node);
                 let mut context = OperatorContext {
@@ -354,8 +354,8 @@ impl System for Cluster {
                     held: self.shared.held,
                 };
                 operator.handle(input, &mut context, io);
-                if operator.pending_id() != before {
-                    self.operator_asks = operator.pending_id();
+                if operator.pending_id != before {
+                    self.operator_asks = operator.pending_id;
                 }
             }
         }

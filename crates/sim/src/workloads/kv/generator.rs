@@ -1,6 +1,6 @@
 //! Generates the clients' KV operations.
 
-use crate::engine::{Nanos, NodeId, Stream, scale};
+use crate::engine::{Nanos, NodeId, Stream};
 use crate::etcd_model::validation::MAX_OPERATIONS;
 use crate::generate::membership::Churn;
 use crate::generate::{Draw, whole_micros};
@@ -21,8 +21,6 @@ const READERS_WEIGHT: u64 = 6;
 const MAX_REVISIONS_BACK: u64 = 24;
 /// The minimum number of revisions that a compaction keeps, and the width of the range above it.
 const KEPT_REVISIONS: (u64, u64) = (5, 60);
-/// One operation in this many goes to any node, member or not.
-const NON_MEMBER_ONE_IN: u64 = 12;
 /// The shares of plain reads that become requests of any kind: one is drawn for each run. Those
 /// requests fill the log, which must stay idle in other runs.
 const ANY_REQUEST_SHARES: [u32; 3] = [0, 150_000, 400_000];
@@ -37,16 +35,9 @@ const AIMED_KEYS: Within<u32> = Within::new(4, 64);
 /// `anything` stands for many kinds.
 const ANYTHING_WEIGHT: u64 = 8;
 
-pub(super) fn draw(
-    spec: &Spec,
-    draw: Draw,
-    churn: &Churn,
-    nodes: u32,
-    clients: u32,
-) -> Vec<ClientPlan> {
+pub(super) fn draw(spec: &Spec, draw: Draw, churn: &Churn, clients: u32) -> Vec<ClientPlan> {
     let keys = spec.workload.keys.draw(&mut draw.stream("keys", 0, 0));
-    let targets = Targets { churn, nodes };
-    (0..clients).map(|client| plan(spec, draw, targets, client, keys)).collect()
+    (0..clients).map(|client| plan(spec, draw, churn, client, keys)).collect()
 }
 
 /// Draws a client that works while states are held open. It sends all of the scenario's kinds of
@@ -114,47 +105,16 @@ pub(super) fn add_any_requests(spec: &Spec, draw: Draw, clients: &mut [ClientPla
     }
 }
 
-#[derive(Clone, Copy)]
-pub(super) struct Targets<'a> {
-    pub(super) churn: &'a Churn,
-    /// Members and spares.
-    pub(super) nodes: u32,
-}
-
-impl Targets<'_> {
-    /// Draws a node: mostly one that belongs to the cluster at about that time.
-    pub(super) fn any_member(self, at: Nanos, stream: &mut Stream) -> NodeId {
-        let members = self.churn.members_around(at);
-        let bits = stream.next_u64();
-        // Stale answers come from nodes that do not know yet that they have left the cluster.
-        let strays = self.nodes as usize > members.len() && bits.is_multiple_of(NON_MEMBER_ONE_IN);
-        let index = scale(bits, if strays { self.nodes.into() } else { members.len() as u64 });
-        if strays { NodeId(index as u32) } else { members[index as usize] }
-    }
-}
-
-struct Habits {
-    /// Whether the client keeps to the member of its first operation.
-    sticky: bool,
-    /// The kinds of its operations, with weights.
-    weights: Vec<(ActionKind, u64)>,
-}
-
-fn habits(spec: &Spec, draw: Draw, client: u32) -> Habits {
+fn plan(spec: &Spec, draw: Draw, churn: &Churn, client: u32, keys: u32) -> ClientPlan {
     let workload = &spec.workload;
-    let mut stream = draw.stream("habits", u64::from(client), 0);
-    let sticky = stream.chance(workload.sticky.0);
-    let reader = stream.chance(workload.readers.0);
-    let weight = |(kind, weight, reads): (ActionKind, u32, bool)| {
-        let weight = u64::from(weight);
-        (kind, if reader && reads { weight * READERS_WEIGHT } else { weight })
+    let mut habits = draw.stream("habits", u64::from(client), 0);
+    // A sticky client keeps to the member of its first operation.
+    let (is_sticky, is_reader) =
+        (habits.chance(workload.sticky.0), habits.chance(workload.readers.0));
+    let weight = |(kind, weight, reads)| {
+        (kind, u64::from(weight) * if is_reader && reads { READERS_WEIGHT } else { 1 })
     };
-    Habits { sticky, weights: workload.weights.all().into_iter().map(weight).collect() }
-}
-
-fn plan(spec: &Spec, draw: Draw, targets: Targets<'_>, client: u32, keys: u32) -> ClientPlan {
-    let workload = &spec.workload;
-    let habits = habits(spec, draw, client);
+    let weights = Vec::from_iter(workload.weights.all().into_iter().map(weight));
     let mut stream = draw.stream("operations", u64::from(client), 0);
     let mut padding = draw.stream("padding", u64::from(client), 0);
     let busy_until = spec.phases.fault_time + workload.tail;
@@ -163,12 +123,12 @@ fn plan(spec: &Spec, draw: Draw, targets: Targets<'_>, client: u32, keys: u32) -
     while operations.len() < workload.operations as usize && thought <= busy_until {
         let think = whole_micros(workload.think.draw(&mut stream));
         let think = if stream.chance(workload.bursts.0) { Nanos::ZERO } else { think };
-        let member = targets.any_member(thought, &mut stream);
+        let member = churn.any_member(thought, &mut stream);
         let number = value(client, operations.len());
         let value = Value { number, zeros: zeros(&mut padding) };
-        let action = action(&habits.weights, keys, value, &mut stream);
+        let action = action(&weights, keys, value, &mut stream);
         let home = operations.first().map(|first: &PlannedOperation| first.member);
-        let member = home.filter(|_| habits.sticky).unwrap_or(member);
+        let member = home.filter(|_| is_sticky).unwrap_or(member);
         operations.push(PlannedOperation { think, member, action });
         thought += think;
     }

@@ -145,19 +145,6 @@ impl Action {
     #[must_use]
     pub fn reading(&self) -> Action {
         match self {
-            Action::Put(key, _)
-            | Action::Delete(key)
-            | Action::DeleteRange(key, _)
-            | Action::WriteNested(key, _)
-            | Action::WriteReadingBack(key, ..)
-            | Action::ReadAhead(key, ..)
-            | Action::WriteReadingOften(key, ..)
-            | Action::PutKeeping(_, key, _)
-            | Action::Anything(key, Key::ANY, ..)
-            | Action::CompareAndSwap(key, _) => Action::Get(*key),
-            Action::WriteBoth(one, other, _)
-            | Action::WriteIf(one, other, ..)
-            | Action::Anything(one, other, ..) => Action::ReadBoth(*one, *other),
             Action::Compact(_) => Action::List(1),
             Action::Lease(lease) => lease.reading(),
             Action::Get(_)
@@ -169,6 +156,10 @@ impl Action {
             | Action::ListWith(_)
             | Action::ReadBoth(..)
             | Action::Auth(_) => self.clone(),
+            write => match write.clone().keys_mut() {
+                (keys, false) if keys.len() == 2 => Action::ReadBoth(*keys[0], *keys[1]),
+                (keys, _) => Action::Get(*keys[0]),
+            },
         }
     }
 

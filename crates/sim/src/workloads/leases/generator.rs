@@ -4,7 +4,7 @@
 //! time), and then revokes it or lets it expire. Then it starts over.
 
 use crate::engine::{Nanos, Stream};
-use crate::generate::kv::{Targets, value};
+use crate::generate::kv::value;
 use crate::generate::membership::Churn;
 use crate::generate::{Draw, is_present, round_trip, whole_micros};
 use crate::scenario::{HoldersSpec, Spec};
@@ -43,7 +43,6 @@ pub(super) fn draw(
     else {
         return vec![ClientPlan::default(); holders.len()];
     };
-    let nodes = schedule.cluster.member_nodes();
     let keys = spec.workload.keys.draw(&mut draw.stream("keys", 0, 0));
     let until = spec.phases.fault_time + spec.workload.tail;
     let round_trip = round_trip(schedule);
@@ -51,7 +50,7 @@ pub(super) fn draw(
         let mut plan = HolderPlan {
             client,
             keys,
-            targets: Targets { churn, nodes },
+            churn,
             stream: draw.stream("holder", u64::from(client), 0),
             elapsed: Nanos::ZERO,
             operations: Vec::new(),
@@ -76,7 +75,7 @@ fn part(of: Nanos, parts: u64) -> Nanos {
 struct HolderPlan<'a> {
     client: u32,
     keys: u32,
-    targets: Targets<'a>,
+    churn: &'a Churn,
     stream: Stream,
     elapsed: Nanos,
     operations: Vec<PlannedOperation>,
@@ -162,7 +161,7 @@ impl HolderPlan<'_> {
     fn add_after(&mut self, think: Nanos, action: LeaseAction) {
         let think = whole_micros(think);
         self.elapsed += think;
-        let member = self.targets.any_member(self.elapsed, &mut self.stream);
+        let member = self.churn.any_member(self.elapsed, &mut self.stream);
         self.operations.push(PlannedOperation { think, member, action: Action::Lease(action) });
     }
 }

@@ -59,11 +59,7 @@ impl LeaseAction {
     pub(super) fn reading(&self) -> Action {
         match self {
             LeaseAction::Put(key, ..) => Action::Get(*key),
-            LeaseAction::Grant(lease, _)
-            | LeaseAction::KeepAlive(lease)
-            | LeaseAction::TimeToLive(lease)
-            | LeaseAction::Keys(lease)
-            | LeaseAction::Revoke(lease) => Action::Lease(LeaseAction::TimeToLive(*lease)),
+            other => Action::Lease(LeaseAction::TimeToLive(*other.clone().lease_mut())),
         }
     }
 }

@@ -3,7 +3,7 @@
 //! Each reconfiguration is drawn for the cluster that the earlier ones leave. Faults delay the
 //! operator, which skips entries that no longer apply by then.
 
-use crate::engine::{Nanos, NodeId, Stream};
+use crate::engine::{Nanos, NodeId, Stream, scale};
 use crate::generate::{Draw, is_present, whole_micros};
 use crate::scenario::{FalseAlarmsSpec, MembershipSpec, Reconfiguration, Spec, TransfersSpec};
 use crate::schedule::{MemberChange, OperatorAction, OperatorPlan, PlannedChange};
@@ -18,6 +18,8 @@ const BELOW_FEW_VOTERS_PPM: u32 = 100_000;
 const STAYS_LEARNER_PPM: u32 = 250_000;
 /// The limit on the operator's requests that leave the group unchanged.
 const MAX_ADMIN_REQUESTS: u64 = 6;
+/// One operation in this many goes to any node, member or not.
+const NON_MEMBER_ONE_IN: u64 = 12;
 /// How far actual membership may be from the plan's times, which say only when changes begin.
 const MEMBERSHIP_SLACK: Nanos = Nanos::from_millis(400);
 
@@ -25,6 +27,8 @@ const MEMBERSHIP_SLACK: Nanos = Nanos::from_millis(400);
 pub(super) struct Churn {
     pub(super) operator: OperatorPlan,
     pub(super) spares: u32,
+    /// Members and spares.
+    nodes: u32,
     /// The nodes that belong to the cluster, each list with the time from which it holds.
     timeline: Vec<(Nanos, Vec<NodeId>)>,
 }
@@ -40,6 +44,15 @@ impl Churn {
         nodes.sort_unstable();
         nodes.dedup();
         nodes
+    }
+
+    /// Draws a node: mostly one that belongs to the cluster at about that time.
+    pub(super) fn any_member(&self, at: Nanos, stream: &mut Stream) -> NodeId {
+        let (members, bits) = (self.members_around(at), stream.next_u64());
+        // Stale answers come from nodes that do not know yet that they have left the cluster.
+        let strays = self.nodes as usize > members.len() && bits.is_multiple_of(NON_MEMBER_ONE_IN);
+        let index = scale(bits, if strays { self.nodes.into() } else { members.len() as u64 });
+        if strays { NodeId(index as u32) } else { members[index as usize] }
     }
 }
 
@@ -65,7 +78,8 @@ pub(super) fn draw(spec: &Spec, draw: Draw, members: u32) -> Churn {
         operations.extend(draw_administration(draw, spec.phases.fault_time));
     }
     operations.sort_by_key(|planned| planned.not_before);
-    Churn { operator: OperatorPlan { operations }, spares, timeline: plan.timeline }
+    let (nodes, timeline) = (members + spares, plan.timeline);
+    Churn { operator: OperatorPlan { operations }, spares, nodes, timeline }
 }
 
 fn draw_transfers(transfers: &TransfersSpec, draw: Draw, until: Nanos) -> Vec<PlannedChange> {
@@ -97,15 +111,14 @@ fn draw_false_alarms(
 
 /// Draws the operator's other requests: lists, hashes, and URL updates, some of them invalid.
 fn draw_administration(draw: Draw, until: Nanos) -> Vec<PlannedChange> {
+    let count = draw.stream("administration", 0, 0).below(MAX_ADMIN_REQUESTS * 2);
     let mut stream = draw.stream("administration", 0, 1);
-    let mut ask = |_| {
+    let ask = |_| {
         let not_before = whole_micros(stream.between(Nanos::ZERO, until));
         let action = OperatorAction::Administer(stream.below(1 << 20) as u32);
         PlannedChange { not_before, action }
     };
-    let count =
-        MAX_ADMIN_REQUESTS.min(draw.stream("administration", 0, 0).below(MAX_ADMIN_REQUESTS * 2));
-    (0..count).map(&mut ask).collect()
+    (0..count.min(MAX_ADMIN_REQUESTS)).map(ask).collect()
 }
 
 /// The list so far, and the cluster that it leads to.
@@ -174,14 +187,10 @@ impl Steps<'_> {
                     self.replace_one();
                 }
             }
-            Reconfiguration::ReplaceMajorityAtOnce => {
-                let changes = self.replace_several(voters / 2 + 1);
-                self.change(changes, false);
-            }
+            Reconfiguration::ReplaceMajorityAtOnce => self.replace_several(voters / 2 + 1, false),
             Reconfiguration::ExplicitJoint => {
                 let count = 1 + self.stream.below(2) as usize;
-                let changes = self.replace_several(count);
-                self.change(changes, true);
+                self.replace_several(count, true);
             }
             // The remaining ones take a vote away, so they need a second voter.
             _ if voters < 2 => {}
@@ -200,15 +209,9 @@ impl Steps<'_> {
         plan.timeline.push((plan.now, nodes));
     }
 
-    /// Plans a change and the gap after it. For a joint change, the caller sets the nodes' roles.
+    /// Plans a change and the gap after it.
     fn apply(&mut self, action: OperatorAction) {
-        use OperatorAction::{AddLearner, AddVoter, Demote, Promote, Remove};
-        match action {
-            AddVoter(node) | Promote(node) => self.set_voter(node),
-            AddLearner(node) | Demote(node) => self.set_learner(node),
-            Remove(node) => self.set_outside(node),
-            _ => {}
-        }
+        action.changes().into_iter().for_each(|change| self.set(change));
         self.push(action);
         let gap = whole_micros(self.membership.gap.draw(&mut self.stream));
         self.plan.now = self.plan.now.saturating_add(gap);
@@ -226,22 +229,16 @@ impl Steps<'_> {
         Some(self.plan.outside.remove(index))
     }
 
-    fn set_voter(&mut self, node: NodeId) {
-        self.plan.outside.retain(|outside| *outside != node);
-        self.plan.learners.retain(|learner| *learner != node);
-        self.plan.voters.push(node);
-    }
-
-    fn set_learner(&mut self, node: NodeId) {
-        self.plan.outside.retain(|outside| *outside != node);
-        self.plan.voters.retain(|voter| *voter != node);
-        self.plan.learners.push(node);
-    }
-
-    fn set_outside(&mut self, node: NodeId) {
-        self.plan.voters.retain(|voter| *voter != node);
-        self.plan.learners.retain(|learner| *learner != node);
-        self.plan.outside.push(node);
+    fn set(&mut self, change: MemberChange) {
+        let Plan { voters, learners, outside, .. } = &mut *self.plan;
+        for nodes in [&mut *voters, learners, outside] {
+            nodes.retain(|node| *node != change.member());
+        }
+        match change {
+            MemberChange::Voter(node) => voters.push(node),
+            MemberChange::Learner(node) => learners.push(node),
+            MemberChange::Remove(node) => outside.push(node),
+        }
     }
 
     fn grow(&mut self) {
@@ -282,8 +279,6 @@ impl Steps<'_> {
         let node = self.any_voter();
         let Some(newcomer) = self.newcomer() else { return };
         if self.stream.chance(300_000) {
-            self.set_voter(newcomer);
-            self.set_outside(node);
             let changes = vec![MemberChange::Voter(newcomer), MemberChange::Remove(node)];
             self.apply(OperatorAction::Change(changes));
         } else {
@@ -293,7 +288,7 @@ impl Steps<'_> {
     }
 
     /// Replaces several voters by others, as far as there are others.
-    fn replace_several(&mut self, count: usize) -> Vec<MemberChange> {
+    fn replace_several(&mut self, count: usize, is_explicit: bool) {
         let mut changes = Vec::new();
         for _ in 0..count {
             let node = self.any_voter();
@@ -306,25 +301,19 @@ impl Steps<'_> {
             if changes.iter().any(|change| change.member() == newcomer) {
                 continue;
             }
-            self.set_voter(newcomer);
-            changes.push(MemberChange::Voter(newcomer));
             // Mostly the old voter leaves the cluster; at times it only loses its vote.
-            if self.stream.chance(800_000) {
-                self.set_outside(node);
-                changes.push(MemberChange::Remove(node));
-            } else {
-                self.set_learner(node);
-                changes.push(MemberChange::Learner(node));
+            let leaves = self.stream.chance(800_000);
+            let old = if leaves { MemberChange::Remove(node) } else { MemberChange::Learner(node) };
+            // The next draws see the roles so far.
+            for change in [MemberChange::Voter(newcomer), old] {
+                self.set(change);
+                changes.push(change);
             }
         }
-        changes
-    }
-
-    fn change(&mut self, changes: Vec<MemberChange>, explicit: bool) {
         if changes.is_empty() {
             return;
         }
-        if explicit {
+        if is_explicit {
             self.apply(OperatorAction::ChangeExplicit(changes));
             self.apply(OperatorAction::Leave);
         } else {

@@ -53,7 +53,8 @@ pub(crate) struct OperatorNode {
     /// The member that the operator asks: the leader, as far as it knows.
     target: NodeId,
     requests: u32,
-    pending_id: Option<u32>,
+    /// The id of the pending request. The operator has closed the connections of all earlier ones.
+    pub(crate) pending_id: Option<u32>,
     login: Login,
     /// Whether the pending request is a step of the operator's login.
     is_logging_in: bool,
@@ -115,11 +116,6 @@ impl OperatorNode {
             expected: None,
             clean_from: BTreeMap::new(),
         }
-    }
-
-    /// The id of the pending request. The operator has closed the connections of all earlier ones.
-    pub(crate) fn pending_id(&self) -> Option<u32> {
-        self.pending_id
     }
 
     /// The present change; `None` once all is done.
@@ -200,7 +196,7 @@ impl OperatorNode {
                 NextStep::Wait(time) => return io.set_timer(NEXT, time),
                 NextStep::Send(request) => {
                     if self.attempts == 0 {
-                        record(run, io, &planned, "begins", None);
+                        self.record(json!({ "outcome": "begins" }), run, io);
                     }
                     return self.request(request, io);
                 }
@@ -427,17 +423,12 @@ impl OperatorNode {
     fn skip(&mut self, why: &str, run: &mut OperatorContext<'_>, io: &mut Io<'_>) {
         io.mark("operator-skipped");
         io.mark(Exception::OperatorSkipped.mark());
-        if let Some(planned) = self.present() {
-            record(run, io, planned, "skipped", Some(why));
-        }
+        self.record(json!({ "outcome": "skipped", "reason": why }), run, io);
         self.advance();
     }
 
     fn finish(&mut self, run: &mut OperatorContext<'_>, io: &mut Io<'_>) {
-        if let Some(planned) = self.present() {
-            let members = run.committed.to_string();
-            record(run, io, planned, "done", Some(&members));
-        }
+        self.record(json!({ "outcome": "done", "members": run.committed.to_string() }), run, io);
         if let Some(expected) = self.expected() {
             let voters = &after_leaving(expected).voters;
             let founded = self.schedule.cluster.members;
@@ -450,6 +441,13 @@ impl OperatorNode {
             }
         }
         self.advance();
+    }
+
+    /// Records the present action among the history's faults, for readers and the viewer.
+    fn record(&self, mut event: Json, run: &mut OperatorContext<'_>, io: &Io<'_>) {
+        let Some(planned) = self.present() else { return };
+        (event["kind"], event["action"]) = ("operator".into(), planned.action.to_string().into());
+        run.recorder.fault(world_time(io.now()), event);
     }
 
     fn advance(&mut self) {
@@ -474,24 +472,6 @@ fn after_leaving(configuration: &Configuration) -> Configuration {
     by_itself.unwrap_or_else(|| configuration.clone())
 }
 
-/// Records an action of the operator among the history's faults, for readers and the viewer.
-fn record(
-    run: &mut OperatorContext<'_>,
-    io: &Io<'_>,
-    planned: &PlannedChange,
-    outcome: &str,
-    detail: Option<&str>,
-) {
-    let mut event = json!({
-        "kind": "operator", "action": planned.action.to_string(), "outcome": outcome,
-    });
-    if let Some(detail) = detail {
-        let name = if outcome == "skipped" { "reason" } else { "members" };
-        event[name] = detail.into();
-    }
-    run.recorder.fault(world_time(io.now()), event);
-}
-
 /// The request of etcd's Cluster API for an action; `None` if only Raft has such a change.
 fn to_members_request(action: &OperatorAction, present: &Configuration) -> Option<Request> {
     let add = |node: NodeId, is_learner| MembersRequest::Add {
@@ -513,33 +493,14 @@ fn to_members_request(action: &OperatorAction, present: &Configuration) -> Optio
     }))
 }
 
-/// # Panics
-/// If the action changes no membership.
+/// A change without members leaves the joint configuration.
 fn to_change(action: &OperatorAction) -> MembershipChange {
-    let single = MembershipChange::single;
-    let several = |changes: &[MemberChange], transition| {
-        let change = |change: &MemberChange| match change {
-            MemberChange::Voter(node) => Change::AddVoter(to_raft_id(*node)),
-            MemberChange::Learner(node) => Change::AddLearner(to_raft_id(*node)),
-            MemberChange::Remove(node) => Change::Remove(to_raft_id(*node)),
-        };
-        MembershipChange { changes: changes.iter().map(change).collect(), transition }
-    };
-    match action {
-        OperatorAction::AddVoter(node) | OperatorAction::Promote(node) => {
-            single(Change::AddVoter(to_raft_id(*node)))
-        }
-        OperatorAction::AddLearner(node) | OperatorAction::Demote(node) => {
-            single(Change::AddLearner(to_raft_id(*node)))
-        }
-        OperatorAction::Remove(node) => single(Change::Remove(to_raft_id(*node))),
-        OperatorAction::Change(changes) => several(changes, Transition::Auto),
-        OperatorAction::ChangeExplicit(changes) => several(changes, Transition::JointExplicit),
-        OperatorAction::Leave => MembershipChange::leave(),
-        OperatorAction::Transfer(_)
-        | OperatorAction::TransferAny(_)
-        | OperatorAction::ReplaceDisk(_)
-        | OperatorAction::FalseAlarm
-        | OperatorAction::Administer(_) => unreachable!("{action} changes no membership"),
-    }
+    let changes = action.changes().into_iter().map(|change| match change {
+        MemberChange::Voter(node) => Change::AddVoter(to_raft_id(node)),
+        MemberChange::Learner(node) => Change::AddLearner(to_raft_id(node)),
+        MemberChange::Remove(node) => Change::Remove(to_raft_id(node)),
+    });
+    let is_explicit = matches!(action, OperatorAction::ChangeExplicit(_));
+    let transition = if is_explicit { Transition::JointExplicit } else { Transition::Auto };
+    MembershipChange { changes: changes.collect(), transition }
 }

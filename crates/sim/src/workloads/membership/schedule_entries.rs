@@ -95,41 +95,32 @@ impl MemberChange {
 }
 
 impl OperatorAction {
+    /// The roles that the action gives. A voter that is added as a learner loses its vote.
+    pub(crate) fn changes(&self) -> Vec<MemberChange> {
+        match *self {
+            Self::AddVoter(node) | Self::Promote(node) => vec![MemberChange::Voter(node)],
+            Self::AddLearner(node) | Self::Demote(node) => vec![MemberChange::Learner(node)],
+            Self::Remove(node) => vec![MemberChange::Remove(node)],
+            Self::Change(ref changes) | Self::ChangeExplicit(ref changes) => changes.clone(),
+            Self::Leave | Self::Transfer(_) | Self::TransferAny(_) => Vec::new(),
+            Self::ReplaceDisk(_) | Self::FalseAlarm | Self::Administer(_) => Vec::new(),
+        }
+    }
+
     /// The members that the action names.
     #[must_use]
     pub fn members(&self) -> Vec<NodeId> {
         match self {
-            OperatorAction::AddLearner(node)
-            | OperatorAction::AddVoter(node)
-            | OperatorAction::Promote(node)
-            | OperatorAction::Demote(node)
-            | OperatorAction::Remove(node)
-            | OperatorAction::Transfer(node)
-            | OperatorAction::ReplaceDisk(node) => vec![*node],
-            OperatorAction::Change(changes) | OperatorAction::ChangeExplicit(changes) => {
-                changes.iter().map(|change| change.member()).collect()
-            }
-            OperatorAction::Leave
-            | OperatorAction::TransferAny(_)
-            | OperatorAction::FalseAlarm
-            | OperatorAction::Administer(_) => Vec::new(),
+            OperatorAction::Transfer(node) | OperatorAction::ReplaceDisk(node) => vec![*node],
+            _ => self.changes().into_iter().map(MemberChange::member).collect(),
         }
     }
 
     /// The members that have no vote after the action.
     #[must_use]
     pub fn leaving(&self) -> Vec<NodeId> {
-        match self {
-            // A voter that is added as a learner loses its vote.
-            OperatorAction::AddLearner(node)
-            | OperatorAction::Demote(node)
-            | OperatorAction::Remove(node) => vec![*node],
-            OperatorAction::Change(changes) | OperatorAction::ChangeExplicit(changes) => {
-                let leaves = |change: &&MemberChange| !matches!(change, MemberChange::Voter(_));
-                changes.iter().filter(leaves).map(|change| change.member()).collect()
-            }
-            _ => Vec::new(),
-        }
+        let leaves = |change: &MemberChange| !matches!(change, MemberChange::Voter(_));
+        self.changes().into_iter().filter(leaves).map(MemberChange::member).collect()
     }
 }
 

@@ -135,7 +135,7 @@ fn the_members_around_an_instant_include_those_of_changes_close_to_it() {
         (ms(2_000), vec![n(0), n(1), n(2)]),
         (ms(4_000), vec![n(1), n(2)]),
     ];
-    let churn = Churn { operator: OperatorPlan::default(), spares: 1, timeline };
+    let churn = Churn { operator: OperatorPlan::default(), spares: 1, nodes: 3, timeline };
     assert_eq!(churn.members_around(Nanos::ZERO), [n(0), n(1)]);
     assert_eq!(churn.members_around(ms(1_700)), [n(0), n(1), n(2)], "it may be quick");
     assert_eq!(churn.members_around(ms(4_300)), [n(0), n(1), n(2)], "it may take a while");

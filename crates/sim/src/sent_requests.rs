@@ -68,8 +68,7 @@ mod tests {
 
     #[test]
     fn an_operation_reads_as_its_client_sent_it() {
-        let smoke = crate::scenario::Scenario::find("smoke").expect("it is shipped");
-        let mut schedule = crate::generate(&smoke, crate::Seed(1));
+        let mut schedule = crate::generate::smoke_schedule();
         let planned = ["900000us n0 put k1 v1", "1us n0 compare-and-swap k1 v7"];
         let operations = planned.map(|text| text.parse().expect("it is one")).to_vec();
         (schedule.faults, schedule.watchers, schedule.lockers) = Default::default();

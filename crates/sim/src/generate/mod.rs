@@ -307,3 +307,5 @@ fn lease(spec: &Spec, draw: Draw, schedule: &Schedule) -> Option<LeasePlan> {
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+pub(crate) use tests::smoke_schedule;

@@ -11,6 +11,11 @@ fn scenario(text: &str) -> Scenario {
     Scenario::read("test.toml", &format!("about = 'a test'\n{text}")).expect("it is right")
 }
 
+/// A schedule for the tests of other modules.
+pub(crate) fn smoke_schedule() -> Schedule {
+    generate(&Scenario::find("smoke").expect("it is shipped"), Seed(1))
+}
+
 fn values(schedule: &Schedule) -> Vec<Value> {
     let operations = schedule.clients.iter().flat_map(|client| &client.operations);
     let value = |operation: &crate::schedule::PlannedOperation| match operation.action {

@@ -76,12 +76,11 @@ impl Schedule {
 mod tests {
     use super::*;
     use crate::nodes::member_settings::config;
-    use crate::scenario::Scenario;
-    use crate::{Seed, generate::generate};
+    use crate::{Seed, generate::smoke_schedule};
 
     /// The settings of two members under each of many seeds.
     fn configs(format: u32, limits: LimitsPlan) -> Vec<[Config; 2]> {
-        let mut schedule = generate(&Scenario::find("smoke").expect("it is shipped"), Seed(1));
+        let mut schedule = smoke_schedule();
         (schedule.format, schedule.cluster.limits) = (format, limits);
         let of_seed = |seed| {
             schedule.seed = Seed(seed);

@@ -119,8 +119,7 @@ mod tests {
 
     #[test]
     fn lowered_settings_stay_possible_and_usual_ones_stay_as_they_are() {
-        let smoke = crate::scenario::Scenario::find("smoke").expect("it is shipped");
-        let mut schedule = crate::generate(&smoke, crate::Seed(1));
+        let mut schedule = crate::generate::smoke_schedule();
         let lower = |schedule: &mut Schedule, by| {
             THRESHOLD_REDUCTIONS.iter().for_each(|lower| lower(schedule, by));
             lower_file_sizes(schedule, by);

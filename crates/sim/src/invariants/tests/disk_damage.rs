@@ -5,7 +5,6 @@
 use quorate_member::HaltReason;
 use quorate_mvcc::OpenError;
 use quorate_proto::raftpb::Entry;
-use quorate_raft::{HardState, LogIndex, Progress, Role, Term};
 use quorate_vfs::{Disk, DiskError, DiskOp, DiskPath, MemDisk};
 use quorate_wal::{Wal, WalOptions};
 
@@ -18,7 +17,7 @@ use crate::invariants::membership::no_disjoint_quorums;
 use crate::invariants::monotonic_term_and_vote;
 use crate::invariants::raft::monotonic_match_index::{self, MonotonicMatch};
 use crate::invariants::raft::{committed_is_durable, quorum_has_committed};
-use crate::invariants::shadow_logs::{Recovered, ballot};
+use crate::invariants::shadow_logs::ballot;
 use crate::nodes::directory;
 
 /// The state that an abstaining member finds, with doubts up to an entry.
@@ -71,9 +70,8 @@ fn a_damaged_member_keeps_its_term_and_its_vote() {
 #[test]
 fn doubtful_entries_count_as_durable_until_the_member_votes_again() {
     let mut shadow = shadow(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
-    let commits = |shadow: &ShadowCluster| {
-        committed_is_durable::check(&FakeStep::committing(shadow, 0, 3).change(), shadow)
-    };
+    let commits =
+        |shadow: &ShadowCluster| committed_is_durable::check(&committing(shadow, 0, 3), shadow);
     damaged(&mut shadow);
     assert_eq!(commits(&shadow), Ok(()));
     shadow.crash(1);
@@ -92,7 +90,7 @@ fn doubtful_entries_count_as_durable_until_the_member_votes_again() {
 fn entries_lost_to_a_first_damage_stay_doubtful_after_a_second() {
     let mut shadow = shadow(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
     damaged(&mut shadow);
-    rewrite(&mut shadow, 1, &[1, 2]);
+    (shadow.members[1].log, shadow.members[1].durable) = (log(&[1, 2]), log(&[1, 2]));
     shadow.damage(1, FileKind::Log);
     shadow.crash(1);
     shadow.boot(1, abstaining(&[], 3), true);
@@ -102,14 +100,6 @@ fn entries_lost_to_a_first_damage_stay_doubtful_after_a_second() {
     };
     assert!(holds(&[1, 1, 1]) && holds(&[1, 2]));
     assert!(!holds(&[1, 2, 2]));
-}
-
-/// n1's log in memory and on its disk goes on from an entry as these terms say.
-fn rewrite(shadow: &mut ShadowCluster, kept: usize, terms: &[u64]) {
-    let replica = &mut shadow.members[1];
-    replica.log = log(terms);
-    replica.durable.truncate(kept);
-    replica.durable.extend_from_slice(&log(terms)[kept..]);
 }
 
 #[test]
@@ -143,11 +133,7 @@ fn no_disjoint_quorums_does_not_count_a_voter_that_abstains() {
 fn monotonic_match_lets_a_match_go_back_only_for_entries_that_the_follower_has_lost() {
     let mut shadow = shadow(&[&[1, 1, 1], &[1, 1, 1], &[1]]);
     let leads = |shadow: &ShadowCluster, invariant: &mut MonotonicMatch, matched: u64| {
-        let mut made = FakeStep::into_role(shadow, 0, Role::Leader, 1);
-        let mut progress = Progress::new(raft_id(1), LogIndex(3));
-        progress.matched = LogIndex(matched);
-        made.progress.push(progress);
-        invariant.check(&made.change(), shadow)
+        invariant.check(&replicating(shadow, 1, &[(1, matched, 4)]), shadow)
     };
     let mut invariant = MonotonicMatch::new(3);
     assert_eq!(leads(&shadow, &mut invariant, 3), Ok(()));

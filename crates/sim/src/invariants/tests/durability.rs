@@ -1,32 +1,21 @@
 //! The entries that are on the disks, and the members that may rely on them.
 
-use quorate_raft::{LogIndex, Progress, Role, Term};
-
 use super::*;
 use crate::invariants::disk::acknowledged_is_durable;
 use crate::invariants::disk::restart_preserves_state::{self, DurableState};
 use crate::invariants::raft::monotonic_match_index::{self, MonotonicMatch};
 use crate::invariants::raft::{committed_is_durable, quorum_has_committed};
 
-/// A step of n0, which leads a term and takes n1 to hold its log up to `matched`.
-fn leads(shadow: &ShadowCluster, term: u64, matched: u64, next: u64) -> FakeStep {
-    let mut made = FakeStep::into_role(shadow, 0, Role::Leader, term);
-    let mut progress = Progress::new(raft_id(1), LogIndex(next - 1));
-    progress.matched = LogIndex(matched);
-    made.progress.push(progress);
-    made
-}
-
 #[test]
 fn monotonic_match_reports_a_match_that_goes_back_within_a_term() {
     let shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
     let mut invariant = MonotonicMatch::new(3);
-    assert_eq!(invariant.check(&leads(&shadow, 1, 2, 3).change(), &shadow), Ok(()));
-    let back = invariant.check(&leads(&shadow, 1, 1, 3).change(), &shadow);
+    assert_eq!(invariant.check(&replicating(&shadow, 1, &[(1, 2, 3)]), &shadow), Ok(()));
+    let back = invariant.check(&replicating(&shadow, 1, &[(1, 1, 3)]), &shadow);
     assert_reports(back, monotonic_match_index::NAME, "n1 at match 1 after 2");
-    let another = invariant.check(&leads(&shadow, 2, 0, 3).change(), &shadow);
+    let another = invariant.check(&replicating(&shadow, 2, &[(1, 0, 3)]), &shadow);
     assert_eq!(another, Ok(()), "a new term begins knowing nothing");
-    let past_next = invariant.check(&leads(&shadow, 2, 2, 2).change(), &shadow);
+    let past_next = invariant.check(&replicating(&shadow, 2, &[(1, 2, 2)]), &shadow);
     assert_reports(past_next, monotonic_match_index::NAME, "match 2 and next 2");
 }
 
@@ -35,7 +24,7 @@ fn monotonic_match_reports_a_leader_that_counts_entries_that_are_not_durable() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
     shadow.members[1].durable.pop();
     let relies = |shadow: &ShadowCluster, matched| {
-        MonotonicMatch::new(3).check(&leads(shadow, 1, matched, 4).change(), shadow)
+        MonotonicMatch::new(3).check(&replicating(shadow, 1, &[(1, matched, 4)]), shadow)
     };
     assert_eq!(relies(&shadow, 1), Ok(()));
     assert_reports(
@@ -57,9 +46,8 @@ fn monotonic_match_reports_a_follower_that_acknowledges_entries_that_are_not_dur
     let mut shadow = shadow(&[&[2, 2], &[], &[]]);
     shadow.members[0].durable.pop();
     let accepts = |term, matched| {
-        let made =
-            FakeStep::idle(&shadow, 0).sending(1, term, Body::Accepted { matched }, Detail::None);
-        MonotonicMatch::new(3).check(&made.change(), &shadow)
+        let made = idle(&shadow, 0).sending(1, term, Body::Accepted { matched }, Detail::None);
+        MonotonicMatch::new(3).check(&made, &shadow)
     };
     assert_eq!(accepts(2, 1), Ok(()));
     assert_eq!(accepts(2, 0), Ok(()), "nothing is everywhere");
@@ -97,7 +85,7 @@ fn quorum_log_reports_a_quorum_that_could_elect_a_leader_without_a_committed_ent
 fn committed_is_durable_reports_a_commit_that_a_majority_has_not_synced() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1]]);
     let commits = |shadow: &ShadowCluster, commit| {
-        committed_is_durable::check(&FakeStep::committing(shadow, 0, commit).change(), shadow)
+        committed_is_durable::check(&committing(shadow, 0, commit), shadow)
     };
     assert_eq!(commits(&shadow, 2), Ok(()));
     shadow.members[0].durable.pop();
@@ -112,9 +100,7 @@ fn committed_is_durable_reports_a_commit_that_a_majority_has_not_synced() {
 fn acknowledged_is_durable_reports_an_answer_from_an_entry_that_no_majority_has_synced() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1]]);
     let answers = |shadow: &ShadowCluster, applied| {
-        let mut made = FakeStep::idle(shadow, 0);
-        made.activity.answers.push(answer(1, 5, applied));
-        acknowledged_is_durable::check(&made.change(), shadow)
+        acknowledged_is_durable::check(&idle(shadow, 0).answering([answer(1, 5, applied)]), shadow)
     };
     assert_eq!(answers(&shadow, 2), Ok(()));
     assert_eq!(answers(&shadow, 0), Ok(()), "the empty store needs no entry");

@@ -1,26 +1,22 @@
 //! Terms, votes and candidates.
 
-use quorate_raft::{LogIndex, Role, Term};
-
 use super::*;
 use crate::invariants::raft::{candidate_term_not_in_log, message_term_is_durable};
 
 #[test]
 fn message_term_reports_a_message_or_answer_whose_term_is_not_durable() {
     let shadow = shadow(&[&[2], &[2], &[2]]);
-    let sends = |term| FakeStep::idle(&shadow, 0).sending(1, term, Body::Other, Detail::None);
-    assert_eq!(message_term_is_durable::check(&sends(2).change(), &shadow), Ok(()));
-    let sent = message_term_is_durable::check(&sends(3).change(), &shadow);
+    let sends = |term| idle(&shadow, 0).sending(1, term, Body::Other, Detail::None);
+    assert_eq!(message_term_is_durable::check(&sends(2), &shadow), Ok(()));
+    let sent = message_term_is_durable::check(&sends(3), &shadow);
     assert_reports(
         sent,
         message_term_is_durable::NAME,
         "a message of term 3, but 2 is on its disk",
     );
-    let mut answers = FakeStep::idle(&shadow, 0);
-    answers.activity.answers.push(answer(2, 5, 1));
-    assert_eq!(message_term_is_durable::check(&answers.change(), &shadow), Ok(()));
-    answers.activity.answers.push(answer(3, 5, 1));
-    let told = message_term_is_durable::check(&answers.change(), &shadow);
+    let answers = |term| idle(&shadow, 0).answering([answer(2, 5, 1), answer(term, 5, 1)]);
+    assert_eq!(message_term_is_durable::check(&answers(2), &shadow), Ok(()));
+    let told = message_term_is_durable::check(&answers(3), &shadow);
     assert_reports(told, message_term_is_durable::NAME, "told a client of term 3");
 }
 
@@ -30,19 +26,19 @@ fn candidate_term_not_in_log_reports_an_entry_of_a_term_whose_election_is_open()
     let candidate = raft_id(1);
     shadow.members[1].state.role = Role::Candidate;
     (shadow.members[1].state.term, shadow.members[1].state.vote) = (Term(3), Some(candidate));
-    let has_entry = FakeStep { first_changed: Some(LogIndex(1)), ..FakeStep::idle(&shadow, 0) };
-    let open = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
+    let has_entry = Change { first_changed: Some(LogIndex(1)), ..idle(&shadow, 0) };
+    let open = candidate_term_not_in_log::check(&has_entry, &shadow);
     assert_reports(open, candidate_term_not_in_log::NAME, "in which [n0 n1 n2] may still elect n1");
     // The other two have voted for the leader that wrote the entry.
     for voter in [0, 2] {
         (shadow.members[voter].state.term, shadow.members[voter].state.vote) =
             (Term(3), Some(raft_id(0)));
     }
-    let decided = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
+    let decided = candidate_term_not_in_log::check(&has_entry, &shadow);
     assert_eq!(decided, Ok(()), "the candidate has lost and does not know it");
     // One of the two is down, and the state on its disk would let it vote again.
     shadow.members[2].running = false;
-    let forgotten = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
+    let forgotten = candidate_term_not_in_log::check(&has_entry, &shadow);
     assert_reports(forgotten, candidate_term_not_in_log::NAME, "n0 has an entry of term 3");
 }
 
@@ -56,10 +52,10 @@ fn candidate_term_not_in_log_accounts_for_members_with_another_group() {
     for (member, term) in [(0, 1), (2, 1), (0, 3)] {
         change_group(&mut shadow, member, term, &voters(&[0]));
     }
-    let has_entry = FakeStep { first_changed: Some(LogIndex(1)), ..FakeStep::idle(&shadow, 0) };
-    let decided = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
+    let has_entry = Change { first_changed: Some(LogIndex(1)), ..idle(&shadow, 0) };
+    let decided = candidate_term_not_in_log::check(&has_entry, &shadow);
     assert_eq!(decided, Ok(()), "n2 knows more than the candidate");
     shadow.members[2].log.truncate(1);
-    let open = candidate_term_not_in_log::check(&has_entry.change(), &shadow);
+    let open = candidate_term_not_in_log::check(&has_entry, &shadow);
     assert_reports(open, candidate_term_not_in_log::NAME, "in which [n1 n2] may still elect n1");
 }

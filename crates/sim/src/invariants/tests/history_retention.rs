@@ -12,12 +12,15 @@ fn only_old_history_is_compacted_unasked() {
     let compacts = |asked: Option<i64>, at_ms: u64| {
         let mut invariant = KeepsHistory::new(Nanos::from_millis(500));
         let mut step = |at_ms, revision, compacted, asked: Option<i64>| {
-            let mut made = FakeStep::idle(&shadow, 0);
+            let mut made = idle(&shadow, 0);
             made.store.revision = Revision(revision);
             made.store.compacted = Revision(compacted);
             let compact = |at| Request::Compact(CompactRequest { revision: Revision(at) });
-            made.activity.call = asked.map(|at| call(compact(at)).into());
-            invariant.check(WorldTime::from_millis(at_ms), &made.change())
+            let call = asked.map(|at| call(compact(at)).into());
+            invariant.check(
+                WorldTime::from_millis(at_ms),
+                &made.with(Activity { call, ..Activity::default() }),
+            )
         };
         step(100, 4, 0, asked).and_then(|()| step(200, 9, 0, None)).expect("nothing is compacted");
         step(at_ms, 9, 4, None)

@@ -21,13 +21,12 @@ fn limits() -> LimitsPlan {
 }
 
 /// A step in which n0 leads on, and sends n1 messages of so many entries and bytes.
-fn sends(shadow: &ShadowCluster, messages: &[(usize, u64)]) -> FakeStep {
-    let mut made = FakeStep::into_role(shadow, 0, Role::Leader, 1);
+fn sends(shadow: &ShadowCluster, messages: &[(usize, u64)]) -> Change<'static> {
+    let mut made = leading(shadow, 0, 1);
     (made.before.role, made.before.term) = (made.after.role, made.after.term);
     let sent_appends =
         messages.iter().map(|&(entries, bytes)| SentAppend { to: 1, entries, bytes });
-    made.activity.sent_appends.extend(sent_appends);
-    made
+    made.with(Activity { sent_appends: sent_appends.collect(), ..Activity::default() })
 }
 
 #[test]
@@ -35,7 +34,7 @@ fn a_leader_sends_no_more_than_the_limits_allow_before_it_hears_its_follower_aga
     let (shadow, log) = (shadow(&[&[1], &[1], &[1]]), Log::new());
     let sent = |messages: &[(usize, u64)]| {
         let mut check = WithinLimits::new(3, limits());
-        check.check(NOTHING_HEARD, &sends(&shadow, messages).change(), &log)
+        check.check(NOTHING_HEARD, &sends(&shadow, messages), &log)
     };
     assert_eq!(sent(&[(2, 100), (1, 500)]), Ok(()), "one entry may be as large as it is");
     assert_reports(sent(&[(3, 30)]), NAME, "3 entries of 30 bytes in one message");
@@ -44,7 +43,7 @@ fn a_leader_sends_no_more_than_the_limits_allow_before_it_hears_its_follower_aga
     assert_reports(sent(&[(1, 150), (1, 1)]), NAME, "1 messages of 150 bytes are not answered");
 
     let mut check = WithinLimits::new(3, limits());
-    let mut step = |cause| check.check(cause, &sends(&shadow, &[(1, 1), (1, 1)]).change(), &log);
+    let mut step = |cause| check.check(cause, &sends(&shadow, &[(1, 1), (1, 1)]), &log);
     assert_eq!(step(NOTHING_HEARD), Ok(()));
     assert_eq!(step(Cause::Message { from: NodeId(1), number: 0 }), Ok(()));
     assert_reports(step(Cause::Message { from: NodeId(2), number: 0 }), NAME, "not answered");
@@ -58,7 +57,7 @@ fn a_leader_takes_no_proposal_while_too_many_bytes_wait() {
         log.extend(sizes.iter().map(|&size| EntryMeta { term: Term(1), size }));
         let mut made = sends(&shadow, &[]);
         made.first_changed = Some(log.last_index());
-        WithinLimits::new(3, limits()).check(NOTHING_HEARD, &made.change(), &log)
+        WithinLimits::new(3, limits()).check(NOTHING_HEARD, &made, &log)
     };
     assert_eq!(appends(&[100, 100]), Ok(()));
     assert_eq!(appends(&[500]), Ok(()), "nothing else waits");

@@ -1,7 +1,5 @@
 //! Groups that change, and the quorums that they need meanwhile.
 
-use quorate_raft::{LogIndex, Progress, Role, Term};
-
 use super::*;
 use crate::invariants::membership::configuration_from_log::{self, ConfigurationFromLog};
 use crate::invariants::membership::no_disjoint_quorums;
@@ -20,9 +18,7 @@ fn configuration_from_log_reports_a_group_that_is_not_in_the_log() {
     let mut shadow = shadow(&[&[1, 1], &[1], &[1]]);
     let mut invariant = ConfigurationFromLog::new(3);
     let mut goes_by = |shadow: &ShadowCluster, nodes: &[u32]| {
-        let mut made = FakeStep::idle(shadow, 0);
-        made.configuration = voters(nodes);
-        invariant.check(&made.change(), shadow)
+        invariant.check(&Change { configuration: &voters(nodes), ..idle(shadow, 0) }, shadow)
     };
     assert_eq!(goes_by(&shadow, &[0, 1, 2]), Ok(()));
     change_group(&mut shadow, 0, 1, &voters(&[0, 1]));
@@ -38,8 +34,8 @@ fn configuration_from_log_reports_a_group_that_is_not_in_the_log() {
 }
 
 /// n0, which leads term 2 and has `commit` committed, changes the group.
-fn changes(shadow: &mut ShadowCluster, commit: u64, to: &Configuration) -> FakeStep {
-    let mut made = FakeStep::committing(shadow, 0, commit);
+fn changes(shadow: &mut ShadowCluster, commit: u64, to: &Configuration) -> Change<'static> {
+    let mut made = committing(shadow, 0, commit);
     (made.after.role, made.after.term) = (Role::Leader, Term(2));
     made.before.last_index = LogIndex(shadow.members[0].log.len() as u64);
     change_group(shadow, 0, 2, to);
@@ -52,41 +48,41 @@ fn changes(shadow: &mut ShadowCluster, commit: u64, to: &Configuration) -> FakeS
 fn one_pending_configuration_reports_a_change_before_the_one_before_is_committed() {
     let mut shadow = shadow(&[&[1, 2], &[1], &[1]]);
     let first = changes(&mut shadow, 2, &voters(&[0, 1]));
-    assert_eq!(one_pending_configuration::check(&first.change(), &shadow), Ok(()));
+    assert_eq!(one_pending_configuration::check(&first, &shadow), Ok(()));
     let second = changes(&mut shadow, 2, &voters(&[0]));
     let name = one_pending_configuration::NAME;
-    let early = one_pending_configuration::check(&second.change(), &shadow);
+    let early = one_pending_configuration::check(&second, &shadow);
     assert_reports(early, name, "though 2 is committed and the change of entry 3 is not");
     let mut follows = second;
     follows.after.role = Role::Follower;
-    let told = one_pending_configuration::check(&follows.change(), &shadow);
+    let told = one_pending_configuration::check(&follows, &shadow);
     assert_eq!(told, Ok(()), "a follower may hear of two at once");
     shadow.members[0].log.pop();
     let later = changes(&mut shadow, 3, &voters(&[0]));
-    assert_eq!(one_pending_configuration::check(&later.change(), &shadow), Ok(()));
+    assert_eq!(one_pending_configuration::check(&later, &shadow), Ok(()));
 }
 
 #[test]
 fn one_pending_configuration_reports_a_change_by_a_leader_without_a_commit_in_its_term() {
     let mut shadow = shadow(&[&[1, 1, 2], &[1], &[1]]);
     let made = changes(&mut shadow, 2, &voters(&[0, 1]));
-    let early = one_pending_configuration::check(&made.change(), &shadow);
+    let early = one_pending_configuration::check(&made, &shadow);
     let name = one_pending_configuration::NAME;
     assert_reports(early, name, "no entry of its term 2 is committed");
     shadow.members[0].log.pop();
     let made = changes(&mut shadow, 3, &voters(&[0, 1]));
-    assert_eq!(one_pending_configuration::check(&made.change(), &shadow), Ok(()));
+    assert_eq!(one_pending_configuration::check(&made, &shadow), Ok(()));
 }
 
 #[test]
 fn one_pending_configuration_reports_groups_with_disjoint_quorums() {
     let mut apart = shadow(&[&[1, 2], &[1], &[1], &[], &[]]);
     let made = changes(&mut apart, 2, &voters(&[0, 1]));
-    let two_gone = one_pending_configuration::check(&made.change(), &apart);
+    let two_gone = one_pending_configuration::check(&made, &apart);
     assert_reports(two_gone, one_pending_configuration::NAME, "from n0 n1 n2 n3 n4 to n0 n1");
     let mut together = shadow(&[&[1, 2], &[1], &[1], &[], &[]]);
     let made = changes(&mut together, 2, &joint(&[0, 1], &[0, 1, 2, 3, 4]));
-    assert_eq!(one_pending_configuration::check(&made.change(), &together), Ok(()));
+    assert_eq!(one_pending_configuration::check(&made, &together), Ok(()));
 }
 
 #[test]
@@ -98,8 +94,7 @@ fn promoted_in_step_reports_a_vote_for_a_learner_that_lacks_much_of_the_log() {
     let before = shadow.members[0].group();
     let mut promotes = changes(&mut shadow, 10, &voters(&[0, 1, 2, 3]));
     (promotes.before.role, promotes.group_before) = (Role::Leader, before);
-    let check =
-        |made: &FakeStep, shadow: &ShadowCluster| learner_promotion::check(&made.change(), shadow);
+    let check = learner_promotion::check;
     let early = check(&promotes, &shadow);
     assert_reports(early, learner_promotion::NAME, "n0 gives n3 a vote, which has 7 of its 10");
     shadow.members[3].durable = log(&[2; 8]);
@@ -144,11 +139,11 @@ fn committed_is_durable_goes_by_the_group_before_a_change() {
     shadow.members[0].durable = committed.clone();
     shadow.members[1].durable = committed;
     change_group(&mut shadow, 0, 2, &joint(&[0, 3, 4], &[0, 1, 2]));
-    let mut commits = FakeStep::committing(&shadow, 0, 2);
-    let late = committed_is_durable::check(&commits.change(), &shadow);
+    let mut commits = committing(&shadow, 0, 2);
+    let late = committed_is_durable::check(&commits, &shadow);
     assert_reports(late, committed_is_durable::NAME, "no quorum of n0 n3 n4 | n0 n1 n2");
     commits.group_before = before;
-    assert_eq!(committed_is_durable::check(&commits.change(), &shadow), Ok(()));
+    assert_eq!(committed_is_durable::check(&commits, &shadow), Ok(()));
 }
 
 #[test]
@@ -156,9 +151,8 @@ fn a_joint_group_needs_a_majority_of_both_halves() {
     let mut shadow = shadow(&[&[1, 2], &[1, 2], &[1], &[1], &[1]]);
     shadow.members[0].log.pop();
     change_group(&mut shadow, 0, 2, &joint(&[0, 1], &[0, 2, 3]));
-    let commits = |shadow: &ShadowCluster| {
-        committed_is_durable::check(&FakeStep::committing(shadow, 0, 2).change(), shadow)
-    };
+    let commits =
+        |shadow: &ShadowCluster| committed_is_durable::check(&committing(shadow, 0, 2), shadow);
     assert_reports(commits(&shadow), committed_is_durable::NAME, "no quorum of n0 n1 | n0 n2 n3");
     let first = shadow.members[0].log.clone();
     shadow.members[1].durable = first.clone();
@@ -171,7 +165,7 @@ fn a_joint_group_needs_a_majority_of_both_halves() {
 fn committed_is_durable_goes_by_the_group_that_committed_the_entry() {
     let mut shadow = shadow(&[&[1, 2], &[1, 2], &[1], &[1], &[1]]);
     let commits = |shadow: &ShadowCluster, member| {
-        committed_is_durable::check(&FakeStep::committing(shadow, member, 2).change(), shadow)
+        committed_is_durable::check(&committing(shadow, member, 2), shadow)
     };
     assert_reports(commits(&shadow, 1), committed_is_durable::NAME, "[n0 n1], no quorum");
     // n0 was the first to know the entry committed, when it went by a smaller group that n1 has not
@@ -245,33 +239,21 @@ fn monotonic_term_and_vote_reports_an_empty_disk_at_a_member_of_the_group() {
 fn monotonic_match_begins_anew_when_a_member_is_added_again() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     let mut invariant = MonotonicMatch::new(3);
-    let leads = |shadow: &ShadowCluster, peers: &[(u32, u64)]| {
-        let mut made = FakeStep::into_role(shadow, 0, Role::Leader, 1);
-        made.progress = peers
-            .iter()
-            .map(|&(peer, matched)| {
-                let mut progress = Progress::new(raft_id(peer), LogIndex(2));
-                progress.matched = LogIndex(matched);
-                progress
-            })
-            .collect();
-        made
-    };
-    let with_both = leads(&shadow, &[(1, 2), (2, 2)]);
-    assert_eq!(invariant.check(&with_both.change(), &shadow), Ok(()));
-    let mut without = leads(&shadow, &[(1, 2)]);
+    let with_both = replicating(&shadow, 1, &[(1, 2, 3), (2, 2, 3)]);
+    assert_eq!(invariant.check(&with_both, &shadow), Ok(()));
+    let mut without = replicating(&shadow, 1, &[(1, 2, 3)]);
     without.group = shadow.groups.enter(LogIndex(3), Group::of(&voters(&[0, 1])));
-    assert_eq!(invariant.check(&without.change(), &shadow), Ok(()));
+    assert_eq!(invariant.check(&without, &shadow), Ok(()));
     shadow.replace(2);
-    let anew = invariant.check(&leads(&shadow, &[(1, 2), (2, 0)]).change(), &shadow);
+    let anew = invariant.check(&replicating(&shadow, 1, &[(1, 2, 3), (2, 0, 3)]), &shadow);
     assert_eq!(anew, Ok(()), "its match went back, as its disk did");
-    let with_both = leads(&shadow, &[(1, 2), (2, 2)]);
-    let kept = invariant.check(&with_both.change(), &shadow);
+    let with_both = replicating(&shadow, 1, &[(1, 2, 3), (2, 2, 3)]);
+    let kept = invariant.check(&with_both, &shadow);
     let name = super::super::monotonic_match_index::NAME;
     assert_reports(kept, name, "counts on n2 up to 2, which is not on its disk");
-    assert_eq!(invariant.check(&with_both.change(), &shadow), Ok(()), "it was reported");
+    assert_eq!(invariant.check(&with_both, &shadow), Ok(()), "it was reported");
     invariant.forget(2);
-    let never_dropped = invariant.check(&with_both.change(), &shadow);
+    let never_dropped = invariant.check(&with_both, &shadow);
     assert_reports(never_dropped, name, "counts on n2 up to 2, which is not on its disk");
 }
 

@@ -15,14 +15,14 @@ mod snapshots;
 mod sole_member_fixture;
 
 use quorate_member::{ClusterState, Request};
-use quorate_mvcc::Revision;
+use quorate_mvcc::{PutRequest, Revision, Store};
 use quorate_raft::{
     Configuration, HardState, LogIndex, NodeId as RaftId, Progress, Role, Snapshot, Term,
 };
 use quorate_spec::trace::{Body, Detail, Message};
 
 pub(super) use self::sole_member_fixture::lone_member;
-use super::shadow_logs::{Change, FOUNDING_INDEX, Recovered, ShadowCluster, State, StoreState};
+use super::shadow_logs::{Change, FOUNDING_INDEX, Recovered, ShadowCluster, StoreState};
 use super::{Invariant, Violation, statement};
 use crate::consensus::quorum::Group;
 use crate::consensus::{GroupId, Slot};
@@ -81,87 +81,81 @@ fn shadow(logs: &[&[u64]]) -> ShadowCluster {
     shadow
 }
 
-/// A step of one member.
-struct FakeStep {
-    member: usize,
-    before: State,
-    after: State,
-    group_before: GroupId,
-    group: GroupId,
-    configuration: Configuration,
-    snapshot: Snapshot,
-    progress: Vec<Progress>,
-    activity: Activity,
-    store: StoreState,
-    cluster: ClusterState,
-    first_changed: Option<LogIndex>,
-    booted: bool,
+/// A value that lives as long as the test, so that a made-up step can borrow it.
+fn leak<T>(value: T) -> &'static T {
+    Box::leak(Box::new(value))
 }
 
-impl FakeStep {
-    /// A step in which nothing happened to a member.
-    fn idle(shadow: &ShadowCluster, member: usize) -> FakeStep {
-        let state = shadow.members[member].state;
-        // The member uses the group that its log says, as long as that is the founders' group.
-        let all: Vec<u32> = (0..shadow.members.len() as u32).collect();
-        FakeStep {
-            member,
-            before: state,
-            after: state,
-            group_before: shadow.members[member].group(),
-            group: shadow.members[member].group(),
-            configuration: voters(&all),
-            snapshot: Snapshot::default(),
-            progress: Vec::new(),
-            activity: Activity::default(),
-            store: StoreState {
-                digest: 0,
-                revision: Revision::INITIAL,
-                compacted: Revision::NEVER_COMPACTED,
-            },
-            cluster: ClusterState::default(),
-            first_changed: None,
-            booted: false,
-        }
+/// A step in which nothing happened to a member.
+fn idle(shadow: &ShadowCluster, member: usize) -> Change<'static> {
+    let (state, group) = (shadow.members[member].state, shadow.members[member].group());
+    // The member uses the group that its log says, as long as that is the founders' group.
+    let all: Vec<u32> = (0..shadow.members.len() as u32).collect();
+    let (revision, compacted) = (Revision::INITIAL, Revision::NEVER_COMPACTED);
+    Change {
+        member,
+        before: state,
+        after: state,
+        group_before: group,
+        group,
+        configuration: leak(voters(&all)),
+        snapshot: leak(Snapshot::default()),
+        progress: &[],
+        activity: leak(Activity::default()),
+        store: StoreState { digest: 0, revision, compacted },
+        cluster: leak(ClusterState::default()),
+        first_changed: None,
+        booted: false,
+    }
+}
+
+/// A step that ends with the member as the leader of a term.
+fn leading(shadow: &ShadowCluster, member: usize, term: u64) -> Change<'static> {
+    let mut made = idle(shadow, member);
+    (made.after.role, made.after.term) = (Role::Leader, Term(term));
+    made
+}
+
+/// A step of n0, which leads a term. Each follower has its node, its match and its next index.
+fn replicating(shadow: &ShadowCluster, term: u64, peers: &[(u32, u64, u64)]) -> Change<'static> {
+    let progress = peers.iter().map(|&(peer, matched, next)| {
+        let mut progress = Progress::new(raft_id(peer), LogIndex(next - 1));
+        progress.matched = LogIndex(matched);
+        progress
+    });
+    Change { progress: Vec::from_iter(progress).leak(), ..leading(shadow, 0, term) }
+}
+
+/// A step that ends with the log committed up to `commit`.
+fn committing(shadow: &ShadowCluster, member: usize, commit: u64) -> Change<'static> {
+    let mut made = idle(shadow, member);
+    made.after.commit = LogIndex(commit);
+    made
+}
+
+impl Change<'static> {
+    fn with(self, activity: Activity) -> Change<'static> {
+        Change { activity: leak(activity), ..self }
     }
 
-    /// A step that ends with the member in a role of a term.
-    fn into_role(shadow: &ShadowCluster, member: usize, role: Role, term: u64) -> FakeStep {
-        let mut made = FakeStep::idle(shadow, member);
-        (made.after.role, made.after.term) = (role, Term(term));
-        made
+    fn answering(self, answers: impl Into<Vec<Answer>>) -> Change<'static> {
+        self.with(Activity { answers: answers.into(), ..Activity::default() })
     }
 
-    /// A step that ends with the log committed up to `commit`.
-    fn committing(shadow: &ShadowCluster, member: usize, commit: u64) -> FakeStep {
-        let mut made = FakeStep::idle(shadow, member);
-        made.after.commit = LogIndex(commit);
-        made
+    fn sending(self, to: u32, term: u64, body: Body, detail: Detail) -> Change<'static> {
+        let (sent, details) = (vec![(to, Message { term, body })], (Detail::None, vec![detail]));
+        self.with(Activity { sent, details, ..Activity::default() })
     }
+}
 
-    fn sending(mut self, to: u32, term: u64, body: Body, detail: Detail) -> FakeStep {
-        self.activity.sent.push((to, Message { term, body }));
-        self.activity.details.1.push(detail);
-        self
+/// A store in which one key has had these values.
+fn store(values: &[&'static str]) -> Store {
+    let mut store = Store::new();
+    for value in values {
+        let put = PutRequest { key: "k".into(), value: (*value).into(), ..PutRequest::default() };
+        store.put(&put).expect("a put is valid");
     }
-
-    fn change(&self) -> Change<'_> {
-        Change {
-            member: self.member,
-            before: self.before,
-            after: self.after,
-            group_before: self.group_before,
-            group: self.group,
-            configuration: &self.configuration,
-            snapshot: &self.snapshot,
-            progress: &self.progress,
-            activity: &self.activity,
-            store: self.store,
-            cluster: &self.cluster,
-            first_changed: self.first_changed,
-            booted: self.booted,
-        }
-    }
+    store
 }
 
 /// The state that a member without doubts finds on its disk.

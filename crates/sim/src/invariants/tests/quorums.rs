@@ -1,15 +1,14 @@
 //! What a leader may do by the answers that it has heard.
 
-use quorate_raft::Role;
 use quorate_spec::trace::{Body, Detail, Event, Message};
 
-use super::{FakeStep, assert_reports, shadow, voters};
+use super::{Activity, Change, assert_reports, leading, shadow, voters};
 use crate::consensus::quorum::{Group, Members};
 use crate::invariants::membership::removal_keeps_quorum;
 use crate::invariants::reads::read_index_confirmed::{self, ReadsConfirmed};
 
-fn leader() -> FakeStep {
-    let mut made = FakeStep::into_role(&shadow(&[&[2], &[2], &[2]]), 0, Role::Leader, 2);
+fn leader() -> Change<'static> {
+    let mut made = leading(&shadow(&[&[2], &[2], &[2]]), 0, 2);
     made.before = made.after;
     made
 }
@@ -27,15 +26,17 @@ fn only_answers_to_later_heartbeats_of_this_term_confirm_a_read() {
             (2, 1, Body::ReadIndex { index: 0 }, Detail::Answers(7)),
         ];
         steps.into_iter().try_for_each(|(term, from, body, detail)| {
-            let mut made = leader();
-            if body == Body::Other {
-                made.activity.received =
-                    Some(Event::Receive { from, message: Message { term, body } });
-                made.activity.details.0 = detail;
+            let made = if body == Body::Other {
+                let received = Some(Event::Receive { from, message: Message { term, body } });
+                leader().with(Activity {
+                    received,
+                    details: (detail, vec![]),
+                    ..Default::default()
+                })
             } else {
-                made = made.sending(from, term, body, detail);
-            }
-            reads.check(&made.change(), [&Group::of(&made.configuration); 2])
+                leader().sending(from, term, body, detail)
+            };
+            reads.check(&made, [&Group::of(made.configuration); 2])
         })
     };
     assert_eq!(check(2, 2), Ok(()));
@@ -48,7 +49,7 @@ fn a_live_voter_is_removed_only_if_a_quorum_is_left() {
     let check = |heard: &[usize]| {
         let heard: Members = heard.iter().copied().collect();
         let groups = [voters(&[0, 1, 2]), voters(&[0, 1])].map(|group| Group::of(&group));
-        removal_keeps_quorum::check(&leader().change(), groups, heard, heard)
+        removal_keeps_quorum::check(&leader(), groups, heard, heard)
     };
     assert_eq!(check(&[1, 2]), Ok(()));
     assert_eq!(check(&[1]), Ok(()));

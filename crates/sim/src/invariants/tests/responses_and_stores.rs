@@ -2,28 +2,23 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use quorate_mvcc::{PutRequest, Revision, Store};
-use quorate_raft::{LogIndex, Term};
 use quorate_vfs::MemDisk;
 
 use super::*;
+use crate::generate::smoke_schedule;
 use crate::invariants::Invariants;
 use crate::invariants::reads::fresh_request_ids::{self, FreshIds};
 use crate::invariants::reads::no_stale_reads;
 use crate::invariants::store::revision_monotonic::{self, RevisionMonotonic};
 use crate::invariants::store::stores_agree::{self, StoresAgree};
-use crate::scenario::Scenario;
-use crate::{Seed, generate};
 
 #[test]
 fn read_safety_reports_a_linearizable_read_that_misses_an_acknowledged_write() {
     let shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
     let reads = |is_linearizable_read, applied, acknowledged| {
-        let mut made = FakeStep::idle(&shadow, 0);
-        let (acknowledged, answered) = (LogIndex(acknowledged), answer(1, 5, applied));
-        made.activity.answers.push(Answer { is_linearizable_read, acknowledged, ..answered });
-        no_stale_reads::check(&made.change(), &shadow)
+        let acknowledged = LogIndex(acknowledged);
+        let answered = Answer { is_linearizable_read, acknowledged, ..answer(1, 5, applied) };
+        no_stale_reads::check(&idle(&shadow, 0).answering([answered]), &shadow)
     };
     assert_eq!(reads(true, 2, 2), Ok(()));
     assert_eq!(reads(false, 1, 2), Ok(()), "a serializable read may be stale");
@@ -36,9 +31,9 @@ fn stores_agree_reports_two_stores_after_the_same_entries() {
     let shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     let mut invariant = StoresAgree::default();
     let mut applies = |member, applied, digest| {
-        let mut made = FakeStep::idle(&shadow, member);
+        let mut made = idle(&shadow, member);
         (made.after.applied, made.store.digest) = (LogIndex(applied), digest);
-        invariant.check(&made.change(), &shadow)
+        invariant.check(&made, &shadow)
     };
     assert_eq!(applies(0, 2, 17), Ok(()));
     assert_eq!(applies(1, 1, 3), Ok(()), "it has not applied all of it");
@@ -48,15 +43,6 @@ fn stores_agree_reports_two_stores_after_the_same_entries() {
 
 #[test]
 fn stores_agree_reports_stores_that_hash_differently_at_the_end() {
-    let store = |values: &[&'static str]| {
-        let mut store = Store::new();
-        for value in values {
-            let (key, value) = (Bytes::from_static(b"k"), Bytes::from_static(value.as_bytes()));
-            let put = PutRequest { key, value, ..PutRequest::default() };
-            store.put(&put).expect("a put is valid");
-        }
-        store
-    };
     let (one, same) = (store(&["v", "x"]), store(&["v", "x"]));
     let (behind, other) = (store(&["v"]), store(&["w"]));
     let disk = MemDisk::new();
@@ -74,11 +60,8 @@ fn revision_monotonic_reports_answers_that_go_back_even_over_a_restart() {
     let shadow = shadow(&[&[1], &[1], &[1]]);
     let mut invariant = RevisionMonotonic::new(3);
     let mut answers = |member, term, revision, booted| {
-        let mut made = FakeStep::idle(&shadow, member);
-        made.booted = booted;
-        let told = answer(term, revision, 1);
-        made.activity.answers.push(told);
-        invariant.check(&made.change(), &shadow)
+        let made = idle(&shadow, member).answering([answer(term, revision, 1)]);
+        invariant.check(&Change { booted, ..made }, &shadow)
     };
     assert_eq!(answers(0, 2, 9, false), Ok(()));
     assert_eq!(answers(0, 2, 9, false), Ok(()), "the same again");
@@ -94,10 +77,10 @@ fn revision_monotonic_reports_a_store_that_goes_back_within_a_life() {
     let shadow = shadow(&[&[1], &[1], &[1]]);
     let mut invariant = RevisionMonotonic::new(3);
     let mut holds = |revision, compacted, booted| {
-        let mut made = FakeStep::idle(&shadow, 0);
+        let mut made = idle(&shadow, 0);
         (made.store.revision, made.booted) = (Revision(revision), booted);
         made.store.compacted = Revision(compacted);
-        invariant.check(&made.change(), &shadow)
+        invariant.check(&made, &shadow)
     };
     assert_eq!(holds(7, 4, false), Ok(()));
     assert_eq!(holds(3, 2, true), Ok(()), "a new life begins with what was committed on its disk");
@@ -110,9 +93,9 @@ fn revision_monotonic_reports_an_applied_entry_that_is_not_durable() {
     let mut shadow = shadow(&[&[1, 1], &[1, 1], &[1, 1]]);
     shadow.members[0].durable.pop();
     let applies = |applied| {
-        let mut made = FakeStep::idle(&shadow, 0);
+        let mut made = idle(&shadow, 0);
         made.after.applied = LogIndex(applied);
-        RevisionMonotonic::new(3).check(&made.change(), &shadow)
+        RevisionMonotonic::new(3).check(&made, &shadow)
     };
     assert_eq!(applies(1), Ok(()));
     assert_reports(applies(2), revision_monotonic::NAME, "entry 2, which is not on its disk");
@@ -120,16 +103,12 @@ fn revision_monotonic_reports_an_applied_entry_that_is_not_durable() {
 
 #[test]
 fn the_shadow_records_the_commits_and_answers_of_a_step() {
-    let mut invariants = Invariants::new(Arc::new(generate(
-        &Scenario::find("smoke").expect("it is shipped"),
-        Seed(1),
-    )));
+    let mut invariants = Invariants::new(Arc::new(smoke_schedule()));
     invariants.shadow = shadow(&[&[1, 1], &[1, 1], &[]]);
-    let mut made = FakeStep::committing(&invariants.shadow, 0, 2);
+    let mut made = committing(&invariants.shadow, 0, 2).answering([answer(1, 3, 2)]);
     made.after.term = Term(1);
-    made.activity.answers.push(answer(1, 3, 2));
-    assert_eq!(invariants.all.get_mut().check(&made.change(), &invariants.shadow), Ok(()));
-    invariants.shadow.record_committed(&made.change());
+    assert_eq!(invariants.all.get_mut().check(&made, &invariants.shadow), Ok(()));
+    invariants.shadow.record_committed(&made);
     assert_eq!(
         (invariants.shadow.committed.len(), invariants.shadow.acknowledged),
         (2, LogIndex(2))
@@ -140,8 +119,8 @@ fn the_shadow_records_the_commits_and_answers_of_a_step() {
 fn fresh_ids_reports_a_number_of_an_earlier_life_of_the_same_member() {
     let (shadow, mut ids) = (shadow(&[&[1], &[1]]), FreshIds::default());
     let mut ask = |member, booted, id| {
-        let made = FakeStep::idle(&shadow, member).sending(1, 1, Body::Other, Detail::Asks(id));
-        ids.check(&FakeStep { booted, ..made }.change(), &shadow)
+        let made = idle(&shadow, member).sending(1, 1, Body::Other, Detail::Asks(id));
+        ids.check(&Change { booted, ..made }, &shadow)
     };
     for (member, booted, id) in
         [(0, true, 5), (0, false, 6), (1, true, 5), (0, false, 6), (0, true, 4)]

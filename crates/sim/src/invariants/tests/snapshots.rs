@@ -1,8 +1,6 @@
 //! Snapshots that stand for a part of the log, and leases.
 
-use bytes::Bytes;
-use quorate_mvcc::{PutRequest, Store};
-use quorate_raft::{HardState, Log, LogIndex, Options, Raft, Restored, Role, Snapshot, Term};
+use quorate_raft::{Log, Options, Raft, Restored};
 use quorate_vfs::MemDisk;
 
 use super::*;
@@ -18,9 +16,7 @@ fn snapshot_consistent_reports_a_snapshot_that_differs_from_the_committed_log() 
     let mut shadow = shadow(&[&[1, 1, 2], &[1], &[1]]);
     shadow.committed = log(&[1, 1, 2]);
     let takes = |snapshot: Snapshot| {
-        let mut made = FakeStep::idle(&shadow, 0);
-        made.snapshot = snapshot;
-        snapshot_consistent::check(&made.change(), &shadow)
+        snapshot_consistent::check(&Change { snapshot: &snapshot, ..idle(&shadow, 0) }, &shadow)
     };
     let name = snapshot_consistent::NAME;
     assert_eq!(takes(snapshot(3, 2, &[0, 1, 2])), Ok(()));
@@ -54,15 +50,6 @@ fn snapshot_consistent_reports_a_log_that_begins_after_an_uncommitted_entry() {
 
 #[test]
 fn snapshot_consistent_reports_a_restored_store_that_differs_from_others() {
-    let store = |values: &[&'static str]| {
-        let mut store = Store::new();
-        for value in values {
-            let (key, value) = (Bytes::from_static(b"k"), Bytes::from_static(value.as_bytes()));
-            let put = PutRequest { key, value, ..PutRequest::default() };
-            store.put(&put).expect("a put is valid");
-        }
-        store
-    };
     let (ahead, same, other) = (store(&["v", "x"]), store(&["v"]), store(&["w"]));
     let disk = MemDisk::new();
     let restores = |restored: &Store| {
@@ -78,29 +65,29 @@ fn snapshot_consistent_reports_a_restored_store_that_differs_from_others() {
 #[test]
 fn a_step_restores_a_store_if_the_log_does_not_explain_its_applied_index() {
     let shadow = shadow(&[&[1, 1, 1], &[1], &[1]]);
-    let mut made = FakeStep::idle(&shadow, 0);
+    let mut made = idle(&shadow, 0);
     (made.before.applied, made.after.applied) = (LogIndex(1), LogIndex(3));
-    assert!(!made.change().restored(), "it applied the entries themselves");
+    assert!(!made.restored(), "it applied the entries themselves");
     made.after.base = LogIndex(1);
-    assert!(!made.change().restored(), "it has forgotten what it had applied");
+    assert!(!made.restored(), "it has forgotten what it had applied");
     made.after.base = LogIndex(2);
-    assert!(made.change().restored());
+    assert!(made.restored());
     made.after.applied = LogIndex(1);
-    assert!(!made.change().restored(), "it waits for its disk");
+    assert!(!made.restored(), "it waits for its disk");
     made.after.fetched = 1;
-    assert!(made.change().restored(), "it is another member's");
+    assert!(made.restored(), "it is another member's");
     made.before.fetched = 1;
     (made.before.applied, made.after.applied, made.booted) = (LogIndex(3), LogIndex(3), true);
-    assert!(made.change().restored(), "it started from it");
+    assert!(made.restored(), "it started from it");
 }
 
 #[test]
 fn lease_exclusion_reports_a_leader_while_the_lease_of_another_is_valid() {
     let shadow = shadow(&[&[2], &[2], &[2]]);
     let wins = |term, lease: Option<(usize, u64)>| {
-        let made = FakeStep::into_role(&shadow, 1, Role::Leader, term);
+        let made = leading(&shadow, 1, term);
         let lease_of = |member| lease.filter(|held| held.0 == member).map(|held| Term(held.1));
-        LeaseExclusion::default().check(&made.change(), 3, lease_of)
+        LeaseExclusion::default().check(&made, 3, lease_of)
     };
     assert_eq!(wins(3, None), Ok(()));
     let name = lease_exclusion::NAME;
@@ -113,11 +100,11 @@ fn lease_exclusion_reports_a_leader_while_the_lease_of_another_is_valid() {
 fn lease_exclusion_reports_a_lease_that_begins_after_another_leads() {
     let shadow = shadow(&[&[2], &[2], &[2]]);
     let mut invariant = LeaseExclusion::default();
-    let won = FakeStep::into_role(&shadow, 1, Role::Leader, 3);
-    assert_eq!(invariant.check(&won.change(), 3, |_| None), Ok(()));
-    let mut deposed = FakeStep::into_role(&shadow, 0, Role::Leader, 2);
+    let won = leading(&shadow, 1, 3);
+    assert_eq!(invariant.check(&won, 3, |_| None), Ok(()));
+    let mut deposed = leading(&shadow, 0, 2);
     deposed.before.role = Role::Leader;
-    assert_eq!(invariant.check(&deposed.change(), 3, |_| None), Ok(()), "it does not know yet");
-    let renewed = invariant.check(&deposed.change(), 3, |_| Some(Term(2)));
+    assert_eq!(invariant.check(&deposed, 3, |_| None), Ok(()), "it does not know yet");
+    let renewed = invariant.check(&deposed, 3, |_| Some(Term(2)));
     assert_reports(renewed, lease_exclusion::NAME, "though n1 leads in term 3");
 }

@@ -22,12 +22,10 @@ use crate::etcd_model::Outcome;
 use crate::invariants::ShadowCluster;
 use crate::invariants::tests::call;
 use crate::nodes::{Call, Reply};
-use crate::scenario::Scenario;
 use crate::schedule::LimitsPlan;
 
 fn check() -> AsDocumented {
-    let smoke = Scenario::find("smoke").expect("it is shipped");
-    let mut schedule = crate::generate(&smoke, crate::Seed(1));
+    let mut schedule = crate::generate::smoke_schedule();
     schedule.cluster.limits = LimitsPlan::default();
     AsDocumented::new(&schedule)
 }

@@ -10,8 +10,9 @@ use quorate_raft::{Body, LogIndex, Message, NodeId, Role, Term};
 
 use super::bounds_table::Promise;
 use super::clock::{Clock, Instant};
-use super::expected_messages::{Kind, Messages, takes_messages, voters};
+use super::expected_messages::{Messages, takes_messages, voters};
 use crate::consensus::quorum::Group;
+use crate::schedule::MessageKind as Kind;
 
 #[derive(Debug, Default)]
 pub(super) struct Elections {
@@ -60,9 +61,11 @@ impl Elections {
                 let log = (last_term, last_index);
                 let outranks = priority < clock.settings.config.raft.priority && log == own_log();
                 let insists = outranks && !self.has_campaigned && is_voter();
-                let grants = is_free && may_vote(log) && !insists;
-                let reply = if grants { Kind::GrantedPreVote } else { Kind::PreVoteReply };
-                messages.expect(from, reply);
+                messages.expect_vote(
+                    from,
+                    Kind::PreVoteReply,
+                    is_free && may_vote(log) && !insists,
+                );
             }
             Body::RequestVote { last_index, last_term, transfer } if is_free || transfer => {
                 let has_vote = view.vote.map_or(view.leader.is_none(), |vote| vote == from);
@@ -71,7 +74,7 @@ impl Elections {
                     self.restart_timeout(now, listens);
                 }
                 if listens {
-                    messages.expect(from, if grants { Kind::GrantedVote } else { Kind::VoteReply });
+                    messages.expect_vote(from, Kind::Vote, grants);
                 }
             }
             Body::PreVoteReply { campaign, granted }

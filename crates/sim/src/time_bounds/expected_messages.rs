@@ -1,26 +1,14 @@
 //! The Raft messages that a member has to send at once, or when its disk has finished writing.
 
 use quorate_member::{Member, PeerMessage};
-use quorate_raft::{Body, Configuration, LogIndex, NodeId};
+use quorate_raft::{Body, Configuration, LogIndex, Message, NodeId};
 
 use super::bounds_table::Promise;
 use super::clock::{Clock, Instant};
+use crate::schedule::MessageKind as Kind;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
-    PreVote,
-    PreVoteReply,
-    GrantedPreVote,
-    RequestVote,
-    VoteReply,
-    GrantedVote,
-    Append,
-    AppendReply,
-    Commit,
-    Heartbeat,
-    HeartbeatReply,
-    TimeoutNow,
-}
+/// A message's receiver and kind, and whether it grants a vote or a pre-vote.
+type Summary = (NodeId, Kind, bool);
 
 #[derive(Debug, Default)]
 pub(super) struct Messages {
@@ -28,42 +16,42 @@ pub(super) struct Messages {
     pub(super) is_writing: bool,
     /// When the member last had no such batch.
     pub(super) writing_since: Instant,
-    expected: Vec<(NodeId, Kind)>,
-    /// The messages of this step, each with the two kinds that it counts as.
-    sent: Vec<(NodeId, [Kind; 2])>,
+    expected: Vec<Summary>,
+    /// The messages of this step.
+    sent: Vec<Summary>,
 }
 
 impl Messages {
     pub(super) fn expect(&mut self, to: NodeId, kind: Kind) {
-        self.expected.push((to, kind));
+        self.expect_vote(to, kind, false);
     }
 
-    pub(super) fn note_sent(&mut self, message: &PeerMessage) {
-        let PeerMessage::Raft { message, .. } = message else { return };
-        let kinds = match message.body {
-            Body::PreVote { .. } => [Kind::PreVote; 2],
-            Body::PreVoteReply { granted: true, .. } => [Kind::PreVoteReply, Kind::GrantedPreVote],
-            Body::PreVoteReply { .. } => [Kind::PreVoteReply; 2],
-            Body::RequestVote { .. } => [Kind::RequestVote; 2],
-            Body::RequestVoteReply { granted: true } => [Kind::VoteReply, Kind::GrantedVote],
-            Body::RequestVoteReply { .. } => [Kind::VoteReply; 2],
-            Body::Append { .. } | Body::Snapshot(_) => [Kind::Append, Kind::Commit],
-            Body::AppendReply(_) => [Kind::AppendReply; 2],
-            Body::Commit { .. } => [Kind::Commit; 2],
-            Body::Heartbeat { .. } => [Kind::Heartbeat; 2],
-            Body::HeartbeatReply { .. } => [Kind::HeartbeatReply; 2],
-            Body::TimeoutNow => [Kind::TimeoutNow; 2],
-            Body::ReadIndex { .. } | Body::ReadIndexReply { .. } => return,
-        };
-        self.sent.push((message.to, kinds));
+    /// Expects the answer to a candidate. Unless it `has_to_grant`, the member may also refuse.
+    pub(super) fn expect_vote(&mut self, to: NodeId, kind: Kind, has_to_grant: bool) {
+        self.expected.push((to, kind, has_to_grant));
+    }
+
+    pub(super) fn note_sent(&mut self, sent: &PeerMessage) {
+        let PeerMessage::Raft { message: Message { to, body, .. }, .. } = sent else { return };
+        let grants = matches!(
+            body,
+            Body::PreVoteReply { granted: true, .. } | Body::RequestVoteReply { granted: true }
+        );
+        // A snapshot stands in for entries.
+        let kind = if let Body::Snapshot(_) = body { Kind::Append } else { Kind::of(sent) };
+        self.sent.push((*to, kind, grants));
     }
 
     pub(super) fn check(&mut self, clock: &mut Clock) {
         let Messages { is_writing, expected, sent, .. } = self;
-        expected.retain(|(to, kind)| !sent.iter().any(|it| it.0 == *to && it.1.contains(kind)));
-        sent.clear();
-        if let Some((to, kind)) = expected.first().filter(|_| !*is_writing) {
-            clock.report(Promise::Send, &format!("late with {kind:?} to n{}", to.0 - 1));
+        for (to, kind, grants) in sent.drain(..) {
+            // Entries carry the commit index too.
+            let counts_as = |due| due == kind || (kind, due) == (Kind::Append, Kind::Commit);
+            expected.retain(|due| !(due.0 == to && counts_as(due.1) && (grants || !due.2)));
+        }
+        if let Some((to, kind, grants)) = expected.first().filter(|_| !*is_writing) {
+            let granted = if *grants { "a granted " } else { "" };
+            clock.report(Promise::Send, &format!("late with {granted}{kind:?} to n{}", to.0 - 1));
         }
     }
 }

@@ -7,8 +7,9 @@ use quorate_raft::{AppendOutcome, Body, LogIndex, Message, NodeId, ProgressState
 
 use super::bounds_table::Promise;
 use super::clock::{Clock, Instant};
-use super::expected_messages::{Kind, Messages, takes_messages};
+use super::expected_messages::{Messages, takes_messages};
 use crate::consensus::quorum::Group;
+use crate::schedule::MessageKind as Kind;
 
 #[derive(Debug, Default)]
 pub(super) struct Replication {

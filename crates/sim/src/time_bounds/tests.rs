@@ -211,7 +211,7 @@ fn time_bounds_report_elections_that_are_early_or_late() {
     assert_reports(Defect::Ignores("RequestVoteReply"), &["act on a quorum"]);
     assert_reports(Defect::Omits("RequestVote {"), &["RequestVote to n1"]);
     let selfish = |config: &mut Config| config.raft.priority = u32::from(config.id.0 == 3);
-    assert_reports(Defect::Setting(selfish), &["GrantedPreVote to n1"]);
+    assert_reports(Defect::Setting(selfish), &["a granted PreVoteReply to n1"]);
 }
 
 #[test]

@@ -84,14 +84,29 @@ impl Frame {
     }
 }
 
-/// Puts frames into the order in which they were sent.
-#[derive(Debug, Default)]
-struct ReorderBuffer {
+/// One end of a connection. It numbers the frames that it sends, and orders those that it receives.
+#[derive(Debug)]
+struct Endpoint {
+    peer: NodeId,
+    connection: Connection,
+    sent: u32,
     next: u32,
     early: BTreeMap<u32, Frame>,
 }
 
-impl ReorderBuffer {
+impl Endpoint {
+    fn new(peer: NodeId, connection: Connection) -> Endpoint {
+        Endpoint { peer, connection, sent: 0, next: 0, early: BTreeMap::new() }
+    }
+
+    fn send(&mut self, frame: Frame, io: &mut Io<'_>) {
+        io.send(
+            self.peer,
+            Message::Stream { connection: self.connection, number: self.sent, frame },
+        );
+        self.sent += 1;
+    }
+
     /// Buffers a frame, and returns the frames that are now in order.
     pub(super) fn receive(&mut self, number: u32, frame: Frame) -> Vec<Frame> {
         if number >= self.next {
@@ -113,12 +128,9 @@ const MAX_UNANSWERED_PINGS: u32 = 4;
 /// A connection, as the client sees it.
 #[derive(Debug)]
 pub(super) struct ClientStream {
-    member: NodeId,
-    number: u32,
+    end: Endpoint,
     /// The member's incarnation, known from its first frame.
     life: Option<u32>,
-    inbox: ReorderBuffer,
-    sent: u32,
     /// Whether a frame came since the last call of `is_silent`.
     heard: bool,
     /// How many pings were sent since the last answer to one.
@@ -128,20 +140,17 @@ pub(super) struct ClientStream {
 impl ClientStream {
     /// `number`: higher than the numbers of all earlier connections of this client.
     pub(super) fn open(member: NodeId, number: u32) -> ClientStream {
-        let inbox = ReorderBuffer::default();
-        ClientStream { member, number, life: None, inbox, sent: 0, heard: true, unanswered: 0 }
+        let end = Endpoint::new(member, Connection { number, life: 0 });
+        ClientStream { end, life: None, heard: true, unanswered: 0 }
     }
 
     pub(super) fn member(&self) -> NodeId {
-        self.member
+        self.end.peer
     }
 
     pub(super) fn send(&mut self, frame: Frame, io: &mut Io<'_>) {
-        let connection = Connection { number: self.number, life: 0 };
-        let number = self.sent;
-        self.sent += 1;
         self.unanswered += u32::from(matches!(frame, Frame::Ping));
-        io.send(self.member, Message::Stream { connection, number, frame });
+        self.end.send(frame, io);
     }
 
     /// Returns the frames that are now in order. Ignores frames of other connections.
@@ -152,10 +161,10 @@ impl ClientStream {
         frame: Frame,
     ) -> Vec<Frame> {
         let life = *self.life.get_or_insert(connection.life);
-        if connection != (Connection { number: self.number, life }) {
+        if connection != (Connection { life, ..self.end.connection }) {
             return Vec::new();
         }
-        let ready = self.inbox.receive(number, frame);
+        let ready = self.end.receive(number, frame);
         self.heard |= !ready.is_empty();
         if ready.iter().any(|frame| matches!(frame, Frame::Pong)) {
             self.unanswered = 0;
@@ -178,10 +187,8 @@ pub(super) struct Streams {
 
 #[derive(Debug)]
 struct ServerStream {
-    connection: Connection,
+    end: Endpoint,
     stream: StreamId,
-    inbox: ReorderBuffer,
-    sent: u32,
     /// Whether the member has ended the stream. Later frames are dropped.
     has_ended: bool,
 }
@@ -197,31 +204,27 @@ impl Streams {
         io: &mut Io<'_>,
     ) -> Vec<(StreamId, StreamRequest)> {
         let mut requests = Vec::new();
-        let latest = self.open.get(&from).map(|open| open.connection.number);
+        let latest = self.open.get(&from).map(|open| open.end.connection.number);
         if latest.is_some_and(|latest| connection < latest) {
             return requests;
         }
         if latest != Some(connection) {
-            if let Some(left) = self.open.remove(&from) {
-                requests.push((left.stream, StreamRequest::Close));
-            }
-            let stream = StreamId(self.next);
+            let end =
+                Endpoint::new(from, Connection { number: connection, life: io.incarnation() });
+            let open = ServerStream { end, stream: StreamId(self.next), has_ended: false };
             self.next += 1;
-            let connection = Connection { number: connection, life: io.incarnation() };
-            let inbox = ReorderBuffer::default();
-            let open = ServerStream { connection, stream, inbox, sent: 0, has_ended: false };
-            self.open.insert(from, open);
+            let left = self.open.insert(from, open);
+            requests.extend(left.map(|left| (left.stream, StreamRequest::Close)));
         }
         let open = self.open.get_mut(&from).expect("it is open");
         if open.has_ended {
             // If the error was lost, the silence tells the watcher that the stream has ended.
             return requests;
         }
-        let stream = open.stream;
-        for frame in open.inbox.receive(number, frame) {
+        for frame in open.end.receive(number, frame) {
             match frame {
-                Frame::Ask(request) => requests.push((stream, request)),
-                Frame::Ping => open.send(from, Frame::Pong, io),
+                Frame::Ask(request) => requests.push((open.stream, request)),
+                Frame::Ping => open.end.send(Frame::Pong, io),
                 Frame::Tell(_) | Frame::Pong => unreachable!("only members send these"),
             }
         }
@@ -235,18 +238,9 @@ impl Streams {
         result: Result<StreamResponse, Error>,
         io: &mut Io<'_>,
     ) {
-        let mut open = self.open.iter_mut();
-        let Some((&watcher, open)) = open.find(|(_, it)| it.stream == stream) else { return };
+        let Some(open) = self.open.values_mut().find(|it| it.stream == stream) else { return };
         assert!(!open.has_ended, "a member sends nothing on a stream that it has ended");
         open.has_ended = result.is_err();
-        open.send(watcher, Frame::Tell(Box::new(result)), io);
-    }
-}
-
-impl ServerStream {
-    fn send(&mut self, to: NodeId, frame: Frame, io: &mut Io<'_>) {
-        let (connection, number) = (self.connection, self.sent);
-        self.sent += 1;
-        io.send(to, Message::Stream { connection, number, frame });
+        open.end.send(Frame::Tell(Box::new(result)), io);
     }
 }

@@ -17,6 +17,7 @@ use bytes::Bytes;
 use quorate_history::{self as history, AlarmAction, Data, EtcdOp, EtcdResponse, EtcdResult};
 use quorate_member::{AlarmKind, AlarmRequest, Request, Response, ResponseBody};
 use quorate_mvcc::{self as mvcc, CompareTarget, LeaseId, RequestOp, ResponseOp, Revision};
+use quorate_raft::{NodeId, Term};
 
 use crate::etcd_model::{Part, Route, any_part};
 
@@ -209,9 +210,6 @@ fn from_compare(compare: &mvcc::Compare) -> history::Compare {
 /// see.
 pub(crate) fn to_result(request: &Request, response: &Response) -> EtcdResult {
     EtcdResult {
-        revision: Some(revision(response.body.revision())),
-        member: Some(history::MemberId(response.member.0)),
-        term: Some(history::Term(response.term.0)),
         response: match (request, &response.body) {
             (_, ResponseBody::Range(range)) => from_range_response(range),
             (Request::Put(request), ResponseBody::Put(put)) => from_put_response(request, put),
@@ -226,7 +224,14 @@ pub(crate) fn to_result(request: &Request, response: &Response) -> EtcdResult {
             (_, ResponseBody::Lease(lease)) => leases::to_response(lease),
             (request, answer) => unreachable!("{answer:?} does not answer {request:?}"),
         },
+        ..header(response.member, response.term, response.body.revision())
     }
+}
+
+/// The result of an answer that has nothing but its header.
+pub(super) fn header(member: NodeId, term: Term, at: Revision) -> EtcdResult {
+    let (member, term) = (Some(history::MemberId(member.0)), Some(history::Term(term.0)));
+    EtcdResult { revision: Some(revision(at)), member, term, response: EtcdResponse::Done {} }
 }
 
 fn key_value(kv: &mvcc::KeyValue) -> history::KeyValue {

@@ -12,8 +12,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use quorate_history::{
-    ClientId, Data, EtcdOp, EtcdResponse, EtcdResult, LockResponse, MemberId, OperationId, Term,
-    Time,
+    ClientId, Data, EtcdOp, EtcdResponse, EtcdResult, LockResponse, OperationId, Time,
 };
 use quorate_member::recipes::{Acquisition, Departure, LockKey, Observation, Step, proclaim};
 use quorate_member::{
@@ -28,7 +27,7 @@ use serde_json::{Value as Json, json};
 use crate::engine::{Input, Nanos, NodeId, TimerId};
 use crate::nodes::client_session::ClientSession;
 use crate::nodes::message::{Io, Message};
-use crate::nodes::request_translation::{lease, revision, to_watch, to_watch_response};
+use crate::nodes::request_translation::{header, lease, to_watch, to_watch_response};
 use crate::nodes::watch_streams::{ClientStream, Frame};
 use crate::nodes::{QUIET_POLL_INTERVAL, SharedState, world_time};
 use crate::schedule::{Ending, LockerPlan, ROOT, Schedule, Turn, Wants};
@@ -73,7 +72,7 @@ pub(crate) struct LockerNode {
     /// The last key whose deletion the locker waited for in this turn.
     waited_for: Option<Bytes>,
     /// The header of the last answer.
-    header: EtcdResult,
+    header: Option<EtcdResult>,
     held_since_heal: bool,
     /// Whether the locker has resigned, and may campaign again with the same lease. It takes no
     /// lock with the lease of an earlier lock: an unlock deletes the key without a condition, as
@@ -155,12 +154,7 @@ impl LockerNode {
             renewal_session: session(1, RENEWAL_TIMEOUT),
             waiting: None,
             waited_for: None,
-            header: EtcdResult {
-                revision: None,
-                member: None,
-                term: None,
-                response: EtcdResponse::Done {},
-            },
+            header: None,
             held_since_heal: false,
             has_session: false,
             observed: None,
@@ -302,7 +296,11 @@ impl LockerNode {
                     match result {
                         Ok(()) => {
                             self.has_session = self.plan().session && self.campaigns();
-                            run.recorder.ok(now, operation, self.header.clone());
+                            run.recorder.ok(
+                                now,
+                                operation,
+                                self.header.clone().expect("it got an answer"),
+                            );
                         }
                         Err(error) => run.recorder.info(now, operation, error.to_string()),
                     }
@@ -356,9 +354,7 @@ impl LockerNode {
         io: &mut Io<'_>,
     ) {
         if let Ok(response) = &result {
-            self.header.revision = Some(revision(response.body.revision()));
-            self.header.member = Some(MemberId(response.member.0));
-            self.header.term = Some(Term(response.term.0));
+            self.header = Some(header(response.member, response.term, response.body.revision()));
         }
         let failed = result.is_err();
         let answered_at = result.as_ref().ok().map(|response| response.body.revision());
@@ -446,7 +442,7 @@ impl LockerNode {
         self.held_since_heal |= run.phase.is_healed();
         let operation = self.operation.take().expect("a Lock is pending");
         let response = EtcdResponse::Lock(LockResponse { key: Some(Data::from(&place.key[..])) });
-        let answer = EtcdResult { response, ..self.header.clone() };
+        let answer = EtcdResult { response, ..self.header.clone().expect("it got an answer") };
         run.recorder.ok(world_time(io.now()), operation, answer);
         let writes = if self.held_since_heal { 1 } else { self.turn().writes };
         self.state = TurnState::Holding(Hold { place, writes, is_unsure: false, has_slept: false });

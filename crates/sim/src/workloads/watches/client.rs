@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use quorate_auth::Error as AuthError;
-use quorate_history::{ClientId, EtcdResponse, EtcdResult, MemberId, OperationId, Term};
+use quorate_history::{ClientId, OperationId};
 use quorate_member::{Error, StreamRequest, StreamResponse};
 use quorate_mvcc::{CancelReason, Revision, WatchId, WatchNews, WatchRequest};
 use serde_json::{Value as Json, json};
@@ -15,7 +15,7 @@ use serde_json::{Value as Json, json};
 use crate::engine::{Input, Nanos, TimerId};
 use crate::nodes::client_session::ClientSession;
 use crate::nodes::message::{Io, Message};
-use crate::nodes::request_translation::{key_range, revision, to_watch, to_watch_response};
+use crate::nodes::request_translation::{header, key_range, to_watch, to_watch_response};
 use crate::nodes::watch_streams::{ClientStream, Frame};
 use crate::nodes::{SharedState, world_time};
 use crate::schedule::{PlannedWatch, ROOT, Schedule, WatchStart, WatcherPlan};
@@ -417,12 +417,7 @@ impl WatcherNode {
         let is_leaving = connection.is_leaving;
         let watch = &mut self.watches[at];
         let operation = watch.operation.take().expect("it is open");
-        let result = EtcdResult {
-            revision: Some(revision(reply.response.revision)),
-            member: Some(MemberId(reply.member.0)),
-            term: Some(Term(reply.term.0)),
-            response: EtcdResponse::Done {},
-        };
+        let result = header(reply.member, reply.term, reply.response.revision);
         run.recorder.ok(world_time(io.now()), operation, result);
         match reason {
             CancelReason::Compacted(oldest) => {

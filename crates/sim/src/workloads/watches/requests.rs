@@ -71,11 +71,8 @@ pub(crate) fn to_watch_event(
             history::WatchEventKind::Delete,
             history::KeyValue {
                 key: data(&event.kv.key),
-                value: None,
-                create: None,
                 modified: Some(revision(event.kv.mod_revision)),
-                version: None,
-                lease: None,
+                ..history::KeyValue::default()
             },
         ),
     };

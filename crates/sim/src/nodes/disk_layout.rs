@@ -183,7 +183,7 @@ pub(crate) fn doubtful(disk: &MemDisk) -> LogIndex {
     LogIndex(doubtful)
 }
 
-fn log_segments(disk: &MemDisk) -> Vec<Segment> {
+pub(crate) fn log_segments(disk: &MemDisk) -> Vec<Segment> {
     inspect::segments(disk, directory(FileKind::Log)).map_or(Vec::new(), |found| found.0)
 }
 

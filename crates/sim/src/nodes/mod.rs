@@ -48,7 +48,8 @@ use crate::schedule::Schedule;
 pub use client::ClientCounts;
 pub(crate) use client::{ClientNode, FIRST_PROBE_KEY};
 pub(crate) use disk_layout::{
-    directory, doubtful, exposed, harmful_rot, is_set_aside, log_is_durable, rot_to_repair,
+    directory, doubtful, exposed, harmful_rot, is_set_aside, log_is_durable, log_segments,
+    rot_to_repair,
 };
 pub(crate) use locker::{LockerNode, LostKey};
 #[cfg(test)]

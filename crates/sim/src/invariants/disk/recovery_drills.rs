@@ -6,7 +6,7 @@
 //! invariants judge each of these starts like a real one. The run itself is not affected.
 
 use quorate_member::{Config, Member, Time};
-use quorate_vfs::{DiskFailure, MemDisk};
+use quorate_vfs::{DiskFailure, DiskPath, MemDisk};
 
 use super::starts_after_faults;
 use crate::consensus::{common_prefix, state_machine_safety};
@@ -79,13 +79,11 @@ impl Drills {
         disk.set_full(false);
         let (member, stream) = (node.index(), &mut self.stream);
         let mut drill = Drill { shadow, member, config, disk, stream, events: Vec::new() };
-        let held = drill.run().map_err(|Violation { invariant, message }| {
-            let events = drill.events.join(", ");
-            Violation {
-                invariant,
-                message: format!("{message} (in a drill on a copy of its disk: {events})"),
-            }
-        });
+        let mut held = drill.run();
+        if let Err(Violation { message, .. }) = &mut held {
+            *message +=
+                &format!(" (in a drill on a copy of its disk: {})", drill.events.join(", "));
+        }
         shadow.members[member] = replica;
         held
     }
@@ -116,13 +114,8 @@ impl Drill<'_> {
             match Member::start(self.config.clone(), &mut self.disk, Time(0)) {
                 Ok((member, _)) => self.judge(&member)?,
                 Err(error) => {
-                    let reason = error.to_string();
-                    return starts_after_faults::check(
-                        self.shadow,
-                        self.member,
-                        &reason,
-                        &self.disk,
-                    );
+                    let Drill { shadow, member, disk, .. } = self;
+                    return starts_after_faults::check(shadow, *member, &error.to_string(), disk);
                 }
             }
         }
@@ -140,17 +133,11 @@ impl Drill<'_> {
         let files = *self.stream.pick(&FILES);
         let mut parts = exposed(&self.disk, files);
         parts.retain(|part| !is_set_aside(&part.file));
-        if parts.is_empty() {
-            return;
-        }
-        let Exposed { file, bytes } =
-            &parts[near_the_end(self.stream, parts.len() as u64) as usize];
-        let byte = bytes.start + near_the_end(self.stream, bytes.end - bytes.start);
-        let bit = byte * 8 + self.stream.below(7);
+        let Some((file, bit)) = late_bit(self.stream, &parts) else { return };
         self.disk.flip_bit(file, bit);
         self.disk.flip_bit(file, bit + 1);
         self.shadow.damage(self.member, files);
-        self.events.push(format!("byte {byte} of {file} rots"));
+        self.events.push(format!("byte {} of {file} rots", bit / 8));
     }
 
     fn interrupt_a_start(&mut self) {
@@ -179,8 +166,18 @@ impl Drill<'_> {
     }
 }
 
-/// Draws an index below `count`: from all, or from the last half, quarter, eighth or sixteenth.
-pub(crate) fn near_the_end(stream: &mut Stream, count: u64) -> u64 {
-    let within = (count >> stream.below(5)).max(1);
-    count - 1 - stream.below(within)
+/// Draws a bit that is not the last of its byte. Its part and its byte come from all, or from the
+/// last half, quarter, eighth or sixteenth.
+pub(crate) fn late_bit<'a>(
+    stream: &mut Stream,
+    parts: &'a [Exposed],
+) -> Option<(&'a DiskPath, u64)> {
+    let mut near_the_end = |count: u64| {
+        let last = count.checked_sub(1)?;
+        let within = (count >> stream.below(5)).max(1);
+        Some(last - stream.below(within))
+    };
+    let Exposed { file, bytes } = &parts[near_the_end(parts.len() as u64)? as usize];
+    let byte = bytes.start + near_the_end(bytes.end - bytes.start)?;
+    Some((file, byte * 8 + stream.below(7)))
 }

@@ -11,14 +11,14 @@ use quorate_member::{Config, Member, RecoveryError, Time};
 use quorate_mvcc::{ChangeId, Damage, DamagedPart, KvHash, RangeRequest, Reader};
 use quorate_proto::etcdserverpb::PutRequest;
 use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
-use quorate_wal::inspect::{self, ItemKind, Segment};
+use quorate_wal::inspect::{self, ItemKind};
 
-use super::recovery_drills::near_the_end;
+use super::recovery_drills::late_bit;
 use super::scrubber_finds_rot::{self, IsolatedMember};
 use crate::check_exceptions::{Exception, Exceptions};
-use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
-use crate::invariants::{Checked, ensure};
-use crate::nodes::{directory, exposed};
+use crate::engine::{FileKind, NodeId, NoiseSeed, Stream};
+use crate::invariants::{Checked, Violation};
+use crate::nodes::{exposed, log_segments};
 
 pub(crate) const NAME: &str = "RepairsAlone";
 pub(crate) const STATEMENT: &str = "a member without others sets a flipped bit right, and \
@@ -71,14 +71,11 @@ pub(crate) fn check(original: Original<'_>, chance: u64) -> Checked {
             Err(error) if allow(copy.is_beyond_repair(rot, &error, store)) => None,
             Err(error) => Some(format!("does not start: {error}")),
         };
-        ensure(wrong.is_none(), NAME, || {
-            format!(
-                "in a copy of {}, {}, and it {}",
-                original.node,
-                rot.describe(),
-                wrong.unwrap_or_default()
-            )
-        })?;
+        if let Some(wrong) = wrong {
+            let message =
+                format!("in a copy of {}, {}, and it {wrong}", original.node, rot.describe());
+            return Err(Violation { invariant: NAME, message });
+        }
     }
     Ok(())
 }
@@ -154,14 +151,9 @@ impl DamagedCopy<'_> {
         let mut parts = exposed(&self.disk, files);
         let is_double = files == FileKind::Store && stream.chance(HALF_PPM);
         parts.retain(|part| !is_double || part.file.name().ends_with(".data"));
-        if parts.is_empty() {
-            return;
-        }
-        let Exposed { file, bytes } =
-            parts.swap_remove(near_the_end(stream, parts.len() as u64) as usize);
-        let byte = bytes.start + near_the_end(stream, bytes.end - bytes.start);
+        let Some((file, bit)) = late_bit(stream, &parts) else { return };
+        let (file, byte) = (file.clone(), bit / 8);
         let is_in_long_batch = self.batch_bytes(&file, byte) > MAX_CORRECTABLE_BYTES;
-        let bit = byte * 8 + stream.below(7);
         self.disk.flip_bit(&file, bit);
         if is_double {
             self.disk.flip_bit(&file, bit + 1);
@@ -169,13 +161,9 @@ impl DamagedCopy<'_> {
         self.rot = Some(Rot { file, byte, is_double, is_in_long_batch, while_running });
     }
 
-    fn log_segments(&self) -> Vec<Segment> {
-        inspect::segments(&self.disk, directory(FileKind::Log)).map_or(Vec::new(), |found| found.0)
-    }
-
     /// The length of the log batch that contains `byte`; 0 if it is in a seal or another file.
     fn batch_bytes(&self, file: &DiskPath, byte: u64) -> u64 {
-        let segments = self.log_segments();
+        let segments = log_segments(&self.disk);
         let Some(segment) = segments.iter().find(|segment| segment.file == *file) else { return 0 };
         let mut length = 0;
         let shown = inspect::segment(&self.disk, segment, None, |found| {
@@ -211,7 +199,7 @@ impl DamagedCopy<'_> {
     /// Whether the log has a put of this key and value. A byte search finds it in any request.
     fn log_has(&self, key: &Bytes, value: Bytes) -> bool {
         let put = PutRequest { key: key.clone(), value, ..PutRequest::default() }.encode_to_vec();
-        self.log_segments().iter().any(|segment| {
+        log_segments(&self.disk).iter().any(|segment| {
             let bytes = self
                 .disk
                 .read(&segment.file, 0, scrubber_finds_rot::WHOLE_FILE_BYTES)

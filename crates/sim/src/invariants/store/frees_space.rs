@@ -6,12 +6,11 @@
 use quorate_member::Member;
 use quorate_mvcc::{Change, HistoryReader};
 use quorate_vfs::{MemDisk, ReadDisk};
-use quorate_wal::inspect;
 use quorate_wal::snap::{self, SnapshotId};
 
 use crate::engine::FileKind;
 use crate::invariants::files;
-use crate::nodes::{directory, is_set_aside, store_segment_bytes};
+use crate::nodes::{directory, is_set_aside, log_segments, store_segment_bytes};
 
 /// The bytes of a record beside its value and two copies of its key.
 const MAX_RECORD_OVERHEAD: usize = 64;
@@ -42,7 +41,7 @@ fn snapshots_and_log(disk: &MemDisk) -> Option<String> {
     let dir = directory(FileKind::Snapshot);
     let snapshots = snap::later_than(disk, dir, SnapshotId::BEGINNING).ok()?;
     let [_, SnapshotId { index: older, .. }] = snapshots[..] else { return None };
-    let (segments, _) = inspect::segments(disk, directory(FileKind::Log)).ok()?;
+    let segments = log_segments(disk);
     let needed = segments.iter().rposition(|segment| segment.first_index <= older)?;
     (needed > 0).then(|| {
         let file = segments[0].file.name();

@@ -159,16 +159,8 @@ impl Model {
         self.identify_if(at, credential, auth::Auth::honours)
     }
 
-    /// Like [`Model::identify`], for a watch that exists already.
-    pub(crate) fn identify_watcher(
-        &self,
-        at: LogIndex,
-        credential: Option<&str>,
-    ) -> Result<Option<Identity>, Error> {
-        self.identify_if(at, credential, auth::Auth::keeps_watches_of)
-    }
-
-    fn identify_if(
+    /// Like [`Model::identify`], with another rule for the validity of a login.
+    pub(crate) fn identify_if(
         &self,
         at: LogIndex,
         credential: Option<&str>,

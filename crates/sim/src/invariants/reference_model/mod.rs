@@ -57,7 +57,6 @@ pub(super) struct AsDocumented {
     hashes: BTreeMap<(Revision, Revision), u64>,
     compared: state_comparison::ComparedState,
     no_early_expiry: NoEarlyExpiry,
-    watch_prefix: WatchPrefix,
 }
 
 /// The check's state for one member.
@@ -77,6 +76,7 @@ struct MemberRecord {
     watches: BTreeSet<(StreamId, WatchId)>,
     /// How often the member has found damage in its store.
     damage_found: u64,
+    watch_prefix: WatchPrefix,
 }
 
 impl Invariant for AsDocumented {
@@ -84,7 +84,7 @@ impl Invariant for AsDocumented {
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         self.judge(step, run).map_err(|wrong| violation(run.step.node, &wrong))?;
         self.no_early_expiry.check(run.step.time, &step.change.activity.replies)?;
-        self.watch_prefix.check(step, &self.model)
+        self.members[run.member()].watch_prefix.check(step, &self.model)
     }
 
     fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
@@ -115,6 +115,7 @@ impl AsDocumented {
             streams: BTreeMap::new(),
             watches: BTreeSet::new(),
             damage_found: 0,
+            watch_prefix: WatchPrefix::default(),
         };
         AsDocumented {
             model: Model::new(),
@@ -122,7 +123,6 @@ impl AsDocumented {
             hashes: BTreeMap::new(),
             compared: state_comparison::ComparedState::default(),
             no_early_expiry: NoEarlyExpiry::new(unnoticed_jumps(schedule)),
-            watch_prefix: WatchPrefix::default(),
         }
     }
 

@@ -40,7 +40,7 @@ impl AsDocumented {
                 RangeRequest { key, range_end: watch.range_end.clone(), ..Default::default() };
             let token = streams.get(&stream).map(String::as_str);
             let user = match auth_changed || checked.contains(&(stream, id)) {
-                true => model.identify_watcher(at, token),
+                true => model.identify_if(at, token, |auth, login| auth.keeps_watches_of(login)),
                 false => model.identify(at, token),
             };
             let admitted =

@@ -8,25 +8,23 @@ use std::collections::{BTreeMap, VecDeque};
 use quorate_member::StreamRequest;
 use quorate_mvcc::{
     CancelReason, Event, EventKind, Revision, StreamId, WatchId, WatchNews, WatchRequest,
-    WatchResponse,
+    WatchResponse, Watches,
 };
 use quorate_raft::LogIndex;
 
 use crate::etcd_model::{Model, contains};
 use crate::invariants::{Checked, MemberStep, ensure};
-use crate::nodes::MemberNode;
 
 pub(super) const NAME: &str = "WatchPrefix";
 pub(super) const STATEMENT: &str =
     "each watcher was told exactly the changes that it asked for, in order, up to where it is";
 
-type WatchKey = (usize, StreamId, WatchId);
-
+/// The streams of one member since its start.
 #[derive(Debug, Default)]
 pub(crate) struct WatchPrefix {
     /// Each stream's create requests that have no response yet.
-    requested: BTreeMap<(usize, StreamId), VecDeque<WatchRequest>>,
-    watches: BTreeMap<WatchKey, WatchState>,
+    requested: BTreeMap<StreamId, VecDeque<WatchRequest>>,
+    watches: BTreeMap<(StreamId, WatchId), WatchState>,
 }
 
 #[derive(Debug)]
@@ -43,37 +41,31 @@ impl WatchPrefix {
         let MemberStep { change, node, .. } = *step;
         let (member, all_events) = (change.member, &model.events);
         if change.booted {
-            self.requested.retain(|(of, _), _| *of != member);
-            self.watches.retain(|(of, ..), _| *of != member);
+            *self = WatchPrefix::default();
         }
         let activity = &node.activity;
         for (stream, request) in &activity.watch_requests {
             match request {
                 StreamRequest::Create(watch) => {
-                    self.requested.entry((member, *stream)).or_default().push_back(watch.clone());
+                    self.requested.entry(*stream).or_default().push_back(watch.clone());
                 }
                 StreamRequest::Close => {
-                    self.requested.remove(&(member, *stream));
-                    self.watches.retain(|(of, at, _), _| (*of, at) != (member, stream));
+                    self.requested.remove(stream);
+                    self.watches.retain(|(of, _), _| of != stream);
                 }
                 _ => {}
             }
         }
-        if activity.watch_responses.is_empty() {
-            let may_advance = change.after.applied != change.before.applied;
-            return if may_advance {
-                self.check_positions(member, node, all_events)
-            } else {
-                Ok(())
-            };
-        }
-        // A step may apply several compactions, and answer between them.
         let applied = change.before.applied.0..=change.after.applied.0;
-        let compacted: Vec<_> = applied.map(|at| model.state(LogIndex(at)).compacted).collect();
         for (stream, response) in &activity.watch_responses {
-            self.check_response(member, *stream, response, all_events, &compacted)?;
+            // A step may apply several compactions, and answer between them.
+            let compacted = applied.clone().map(|at| model.state(LogIndex(at)).compacted);
+            self.check_response(member, *stream, response, all_events, &Vec::from_iter(compacted))?;
         }
-        self.check_positions(member, node, all_events)
+        if activity.watch_responses.is_empty() && applied.start() == applied.end() {
+            return Ok(());
+        }
+        self.check_positions(member, node.member.watches(), all_events)
     }
 
     fn check_response(
@@ -85,46 +77,34 @@ impl WatchPrefix {
         compacted: &[Revision],
     ) -> Checked {
         if response.news == WatchNews::Created {
-            let requested = self.requested.get_mut(&(member, stream)).and_then(VecDeque::pop_front);
+            let requested = self.requested.get_mut(&stream).and_then(VecDeque::pop_front);
             let request = requested.expect("a watch is confirmed that was asked for");
             let next = request.start.unwrap_or(response.revision.next());
             let watched = WatchState { request, next, part: Vec::new() };
-            self.watches.insert((member, stream, response.watch), watched);
+            self.watches.insert((stream, response.watch), watched);
             return Ok(());
         }
-        let names = match response.watch {
-            WatchId::ALL if response.news == WatchNews::Progress => {
-                (WatchId(i64::MIN), WatchId(i64::MAX))
-            }
-            watch => (watch, watch),
-        };
-        let names = (member, stream, names.0)..=(member, stream, names.1);
-        for ((_, _, watch), watched) in self.watches.range_mut(names.clone()) {
+        let is_for_all = response.watch == WatchId::ALL && response.news == WatchNews::Progress;
+        let is_meant = |of, watch| of == stream && (is_for_all || watch == response.watch);
+        for ((_, watch), watched) in self.watches.iter_mut().filter(|(it, _)| is_meant(it.0, it.1))
+        {
             let who = || format!("n{member} told watch {} of stream {}", watch.0, stream.0);
             watched.take_response(response, all_events, compacted, &who)?;
         }
         if matches!(response.news, WatchNews::Canceled(_)) {
             if response.watch == WatchId::ALL {
                 // The member refused the watch.
-                self.requested.get_mut(&(member, stream)).and_then(VecDeque::pop_front);
+                self.requested.get_mut(&stream).and_then(VecDeque::pop_front);
             }
-            self.watches.remove(&(member, stream, response.watch));
+            self.watches.remove(&(stream, response.watch));
         }
         Ok(())
     }
 
     /// No watch's position is past an event that it was not sent.
-    fn check_positions(
-        &mut self,
-        member: usize,
-        node: &MemberNode,
-        all_events: &[Event],
-    ) -> Checked {
-        let all =
-            (member, StreamId(0), WatchId(i64::MIN))..(member + 1, StreamId(0), WatchId(i64::MIN));
-        for ((_, stream, watch), watched) in self.watches.range_mut(all) {
-            let position = node.member.watches().position(*stream, *watch);
-            let Some(position) = position else { continue };
+    fn check_positions(&mut self, member: usize, open: &Watches, all_events: &[Event]) -> Checked {
+        for ((stream, watch), watched) in &mut self.watches {
+            let Some(position) = open.position(*stream, *watch) else { continue };
             let through = Revision(position.0 - 1);
             let missing = watched.expected(all_events, through).next().is_some();
             ensure(!missing, NAME, || {
@@ -263,13 +243,7 @@ mod tests {
 
     /// Revisions 2 to 5: a, then a and b at once, then c, then a.
     fn all_events() -> Vec<Event> {
-        let revisions = [
-            vec![put(2, "a", 0)],
-            vec![put(3, "a", 2), put(3, "b", 0)],
-            vec![put(4, "c", 0)],
-            vec![put(5, "a", 3)],
-        ];
-        revisions.concat()
+        vec![put(2, "a", 0), put(3, "a", 2), put(3, "b", 0), put(4, "c", 0), put(5, "a", 3)]
     }
 
     fn events(events: &[Event]) -> WatchNews {
@@ -287,7 +261,7 @@ mod tests {
             prev_kv: true,
             ..WatchRequest::default()
         };
-        watches.requested.entry((0, STREAM)).or_default().push_back(request);
+        watches.requested.entry(STREAM).or_default().push_back(request);
         for news in [WatchNews::Created].into_iter().chain(news) {
             let response = WatchResponse { watch: WatchId(1), revision: Revision(5), news };
             let heard = watches.check_response(0, STREAM, &response, &all_events(), &[Revision(2)]);

@@ -89,14 +89,8 @@ impl Exception {
 }
 
 /// How often each exception applied in a run.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Exceptions([Cell<u64>; MARKS.len()]);
-
-impl Default for Exceptions {
-    fn default() -> Exceptions {
-        Exceptions([const { Cell::new(0) }; MARKS.len()])
-    }
-}
 
 impl Exceptions {
     /// Returns `applies`, and counts the exception if so. Call it only where the check would

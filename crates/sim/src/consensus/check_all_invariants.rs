@@ -3,7 +3,7 @@
 use quorate_raft::{LogIndex, Role, Term};
 
 use super::{
-    Ballot, Entry, State, Violation, commit_current_term, committed_append_only, election_safety,
+    Ballot, Checked, Entry, State, commit_current_term, committed_append_only, election_safety,
     leader_append_only, leader_completeness, log_matching, monotonic_log, monotonic_term_and_vote,
     state_machine_safety,
 };
@@ -81,7 +81,7 @@ impl Change<'_> {
 }
 
 /// The invariants that keep state between steps.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Judge {
     election_safety: election_safety::ElectionSafety,
     log_matching: log_matching::LogMatching,
@@ -90,15 +90,6 @@ pub(crate) struct Judge {
 }
 
 impl Judge {
-    pub(crate) fn new(nodes: usize) -> Judge {
-        Judge {
-            election_safety: election_safety::ElectionSafety::default(),
-            log_matching: log_matching::LogMatching::default(),
-            leader_completeness: leader_completeness::LeaderCompleteness::default(),
-            monotonic_term_and_vote: monotonic_term_and_vote::MonotonicTermAndVote::new(nodes),
-        }
-    }
-
     /// Elections won so far.
     pub(crate) fn elections(&self) -> u64 {
         self.election_safety.elections()
@@ -110,11 +101,7 @@ impl Judge {
     }
 
     /// `committed` is the log that any node had committed before this step.
-    pub(crate) fn check(
-        &mut self,
-        change: &Change<'_>,
-        committed: &[Slot],
-    ) -> Result<(), Violation> {
+    pub(crate) fn check(&mut self, change: &Change<'_>, committed: &[Slot]) -> Checked {
         self.monotonic_term_and_vote.check(change)?;
         if let Some(first) = change.first_changed {
             leader_append_only::check(change, first)?;

@@ -3,14 +3,14 @@
 
 use quorate_raft::Term;
 
-use super::{Change, Violation, ensure, slot_at};
+use super::{Change, Checked, ensure, slot_at};
 
 pub(crate) const NAME: &str = "CommitCurrentTerm";
 pub(crate) const STATEMENT: &str =
     "a leader commits by counting only up to an entry of its own term";
 
 /// Called when the node's commit index has advanced.
-pub(super) fn check(change: &Change<'_>) -> Result<(), Violation> {
+pub(super) fn check(change: &Change<'_>) -> Checked {
     if !change.leads() {
         return Ok(());
     }

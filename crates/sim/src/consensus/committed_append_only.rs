@@ -1,11 +1,11 @@
 //! Invariant 6: A node's commit index never decreases, and entries up to it never change.
 
-use super::{Change, Violation, ensure};
+use super::{Change, Checked, ensure};
 
 pub(crate) const NAME: &str = "CommittedAppendOnly";
 pub(crate) const STATEMENT: &str = "a committed log never shrinks and is never overwritten";
 
-pub(super) fn check(change: &Change<'_>) -> Result<(), Violation> {
+pub(super) fn check(change: &Change<'_>) -> Checked {
     if change.booted {
         return Ok(());
     }

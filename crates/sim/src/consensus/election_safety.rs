@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_raft::Term;
 
-use super::{Change, Violation, ensure};
+use super::{Change, Checked, ensure};
 use crate::engine::NodeId;
 
 pub(crate) const NAME: &str = "ElectionSafety";
@@ -22,7 +22,7 @@ impl ElectionSafety {
     }
 
     /// Called when the node has won an election.
-    pub(super) fn check(&mut self, change: &Change<'_>) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, change: &Change<'_>) -> Checked {
         let (node, term) = (change.node, change.after.ballot.term);
         let leader = *self.leaders.entry(term).or_insert(node);
         ensure(leader == node, NAME, || format!("{node} and {leader} both lead in term {term}"))

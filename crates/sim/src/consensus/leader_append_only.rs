@@ -2,12 +2,12 @@
 
 use quorate_raft::LogIndex;
 
-use super::{Change, Violation, ensure};
+use super::{Change, Checked, ensure};
 
 pub(crate) const NAME: &str = "LeaderAppendOnly";
 pub(crate) const STATEMENT: &str = "a leader never truncates or overwrites its log";
 
-pub(super) fn check(change: &Change<'_>, first_changed: LogIndex) -> Result<(), Violation> {
+pub(super) fn check(change: &Change<'_>, first_changed: LogIndex) -> Checked {
     // The step in which the node wins counts too: it must lead with the log of its campaign.
     ensure(!change.leads() || first_changed > change.last_before, NAME, || {
         format!(

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_raft::{LogIndex, Term};
 
-use super::{Change, Slot, Violation, ensure, slot_at};
+use super::{Change, Checked, Slot, ensure, slot_at};
 
 pub(crate) const NAME: &str = "LeaderCompleteness";
 pub(crate) const STATEMENT: &str =
@@ -24,7 +24,7 @@ impl LeaderCompleteness {
     }
 
     /// Called when the node has won an election.
-    pub(super) fn check(&self, change: &Change<'_>, committed: &[Slot]) -> Result<(), Violation> {
+    pub(super) fn check(&self, change: &Change<'_>, committed: &[Slot]) -> Checked {
         let term = change.after.ballot.term;
         let needed = self.committed_in.range(..term).map(|(_, index)| *index).max();
         let needed = needed.unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use quorate_raft::{LogIndex, Term};
 
-use super::{Change, Slot, Violation, ensure, slot_at};
+use super::{Change, Checked, Slot, ensure, slot_at};
 use crate::engine::NodeId;
 
 pub(crate) const NAME: &str = "LogMatching";
@@ -15,11 +15,7 @@ pub(super) struct LogMatching {
 }
 
 impl LogMatching {
-    pub(super) fn check(
-        &mut self,
-        change: &Change<'_>,
-        first_changed: LogIndex,
-    ) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, change: &Change<'_>, first_changed: LogIndex) -> Checked {
         let log = change.log;
         if self.seen.len() < log.len() {
             self.seen.resize_with(log.len(), Vec::new);
@@ -39,7 +35,7 @@ impl LogMatching {
 }
 
 /// Compares all logs with each other, entry by entry.
-pub(crate) fn check_fully(logs: &[(NodeId, &[Slot])]) -> Result<(), Violation> {
+pub(crate) fn check_fully(logs: &[(NodeId, &[Slot])]) -> Checked {
     for (position, (node, log)) in logs.iter().enumerate() {
         for (_, other) in &logs[position + 1..] {
             let shared = log.len().min(other.len()) as u64;

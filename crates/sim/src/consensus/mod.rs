@@ -43,12 +43,14 @@ impl fmt::Display for Violation {
     }
 }
 
+pub(crate) type Checked = Result<(), Violation>;
+
 /// Fails with a violation unless the condition holds.
 pub(crate) fn ensure(
     holds: bool,
     invariant: &'static str,
     message: impl FnOnce() -> String,
-) -> Result<(), Violation> {
+) -> Checked {
     if holds { Ok(()) } else { Err(Violation { invariant, message: message() }) }
 }
 
@@ -143,7 +145,7 @@ impl Consensus {
         Consensus {
             nodes: vec![ShadowNode::default(); nodes],
             committed: Vec::new(),
-            judge: Judge::new(nodes),
+            judge: Judge::default(),
         }
     }
 

@@ -2,13 +2,13 @@
 
 use quorate_raft::LogIndex;
 
-use super::{Change, Violation, ensure};
+use super::{Change, Checked, ensure};
 
 pub(crate) const NAME: &str = "MonotonicLog";
 pub(crate) const STATEMENT: &str =
     "terms in a log never decrease and never exceed the member's term";
 
-pub(super) fn check(change: &Change<'_>, first_changed: LogIndex) -> Result<(), Violation> {
+pub(super) fn check(change: &Change<'_>, first_changed: LogIndex) -> Checked {
     let (node, log, term) = (change.node, change.log, change.after.ballot.term);
     let from = (first_changed.previous().0 as usize).saturating_sub(1).min(log.len());
     ensure(log[from..].is_sorted_by_key(|slot| slot.term), NAME, || {

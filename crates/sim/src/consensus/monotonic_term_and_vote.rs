@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_raft::Term;
 
-use super::{Ballot, Change, Violation, ensure};
+use super::{Ballot, Change, Checked, ensure};
 use crate::engine::NodeId;
 
 pub(crate) const NAME: &str = "MonotonicTermAndVote";
@@ -13,17 +13,13 @@ pub(crate) const STATEMENT: &str =
     "the term never goes back and the vote is given once a term, across crashes";
 
 /// The votes that each node has sent, by term.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct MonotonicTermAndVote {
-    granted: Vec<BTreeMap<Term, NodeId>>,
+    granted: BTreeMap<(NodeId, Term), NodeId>,
 }
 
 impl MonotonicTermAndVote {
-    pub(super) fn new(nodes: usize) -> MonotonicTermAndVote {
-        MonotonicTermAndVote { granted: vec![BTreeMap::new(); nodes] }
-    }
-
-    pub(super) fn check(&mut self, change: &Change<'_>) -> Result<(), Violation> {
+    pub(super) fn check(&mut self, change: &Change<'_>) -> Checked {
         let (node, before, after) = (change.node, change.before.ballot, change.after.ballot);
         ensure(after.term >= before.term, NAME, || {
             format!("{node} went from term {} to {}", before.term, after.term)
@@ -32,7 +28,7 @@ impl MonotonicTermAndVote {
             format!("{node} changed its vote in term {}", after.term)
         })?;
         for (term, candidate) in change.granted {
-            let first = *self.granted[node.index()].entry(*term).or_insert(*candidate);
+            let first = *self.granted.entry((node, *term)).or_insert(*candidate);
             ensure(first == *candidate, NAME, || {
                 format!("{node} voted for {first} and for {candidate} in term {term}")
             })?;
@@ -50,16 +46,12 @@ impl MonotonicTermAndVote {
     }
 
     pub(super) fn forget(&mut self, node: NodeId) {
-        self.granted[node.index()].clear();
+        self.granted.retain(|(voter, _), _| *voter != node);
     }
 }
 
 /// The term and the vote that a node recovers are not older than those that were on its disk.
-pub(crate) fn check_recovery(
-    node: NodeId,
-    durable: Ballot,
-    recovered: Ballot,
-) -> Result<(), Violation> {
+pub(crate) fn check_recovery(node: NodeId, durable: Ballot, recovered: Ballot) -> Checked {
     let term = recovered.term;
     ensure(term >= durable.term, NAME, || {
         format!("{node} restarts in term {term}, though {} was on its disk", durable.term)

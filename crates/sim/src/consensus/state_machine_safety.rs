@@ -3,12 +3,12 @@
 
 use quorate_raft::LogIndex;
 
-use super::{Change, Slot, Violation, ensure, slot_at};
+use super::{Change, Checked, Slot, ensure, slot_at};
 
 pub(crate) const NAME: &str = "StateMachineSafety";
 pub(crate) const STATEMENT: &str = "committed prefixes agree across members and time";
 
-pub(super) fn check(change: &Change<'_>, committed: &[Slot]) -> Result<(), Violation> {
+pub(super) fn check(change: &Change<'_>, committed: &[Slot]) -> Checked {
     let (node, commit) = (change.node, change.after.commit);
     ensure(change.after.applied <= commit, NAME, || {
         format!("{node} has applied {}, but only {commit} is committed", change.after.applied)

@@ -132,7 +132,7 @@ impl ShadowCluster {
     /// Whether any log has added a member again after its last committed removal.
     pub(crate) fn was_added_again(&self, member: usize) -> bool {
         let removal = self.last_removal(member).unwrap_or(usize::MAX) as u64;
-        self.groups.iter().any(|it| it.since.0 > removal && it.group.contains(member))
+        self.groups.all().any(|it| it.since.0 > removal && it.group.contains(member))
     }
 
     /// Whether `member` has a new machine, and the log of `peer` lacks the old one's removal.

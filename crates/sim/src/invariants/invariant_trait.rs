@@ -3,13 +3,11 @@
 use quorate_vfs::MemDisk;
 
 use super::shadow_logs::{Change, ShadowCluster};
-use crate::consensus::Violation;
+use crate::consensus::Checked;
 use crate::engine::Step;
 use crate::etcd_model::Model;
 use crate::nodes::{ClusterNode, ClusterView, MemberNode};
 use crate::schedule::Schedule;
-
-pub(crate) type Checked = Result<(), Violation>;
 
 /// An invariant implements the methods that it needs. One that needs only `check`, and remembers
 /// nothing, is a plain function. Mark `check` and `inspect` as `#[inline]`: in most steps they have

@@ -39,7 +39,7 @@ use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 
 use self::{disk::*, membership::*, raft::*, reads::*, store::*};
 use crate::consensus::{
-    Judge, Violation, commit_current_term, committed_append_only, election_safety, ensure,
+    Checked, Judge, Violation, commit_current_term, committed_append_only, election_safety, ensure,
     leader_append_only, leader_completeness, log_matching, monotonic_log, monotonic_term_and_vote,
     state_machine_safety,
 };
@@ -48,7 +48,7 @@ use crate::nodes::{
     ClusterNode, ClusterView, MemberNode, directory, log_is_durable, member_settings,
 };
 use crate::schedule::Schedule;
-pub(crate) use invariant_trait::{Checked, Event};
+pub(crate) use invariant_trait::Event;
 use invariant_trait::{Context, Invariant, MemberStep};
 pub(crate) use shadow_logs::ShadowCluster;
 use shadow_logs::{Change, Recovered, ballot};
@@ -73,7 +73,7 @@ invariants! { |schedule, members|
     message_term_is_durable => message_term_is_durable::check;
     election_safety, leader_append_only, log_matching, leader_completeness, state_machine_safety,
         committed_append_only, monotonic_term_and_vote, monotonic_log, commit_current_term
-        => Judge::new(members);
+        => Judge::default();
     candidate_term_not_in_log => candidate_term_not_in_log::check;
     monotonic_match_index => monotonic_match_index::MonotonicMatch::new(members);
     committed_is_durable => committed_is_durable::check;

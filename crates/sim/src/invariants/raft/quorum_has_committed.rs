@@ -39,7 +39,8 @@ pub(crate) fn check(shadow: &ShadowCluster, member: usize) -> Checked {
     }
     let slot = slot_at(&replica.log, commit);
     // Members that abstain vote for no candidate.
-    let lacking = shadow.members_where(|other| !other.abstains() && !other.holds(commit, slot));
+    let lacking = shadow
+        .members_where(|other| !other.abstains() && slot_at(other.current_log(), commit) != slot);
     let group = shadow.group(member);
     ensure(!group.has_quorum(lacking), NAME, || {
         format!(

@@ -93,7 +93,7 @@ fn may_refuse(request: &Request, refusal: Error, by: &Responder<'_>) -> bool {
     let explains = |group| explains(group, &changes, refusal, by);
     match by.at_once {
         true => by.groups.iter().any(|id| explains(by.shadow.groups.get(*id).group)),
-        false => by.shadow.groups.all().any(explains),
+        false => by.shadow.groups.all().any(|it| explains(it.group)),
     }
 }
 

@@ -39,11 +39,11 @@ pub(crate) struct GroupInForce {
 }
 
 /// Every group that was ever in force at any member.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Groups(Vec<GroupInForce>);
 
 /// The simulator's own copy of a member's log, in memory and on disk.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ShadowMember {
     pub(crate) node: NodeId,
     pub(crate) running: bool,
@@ -145,7 +145,7 @@ pub(crate) struct Change<'a> {
 }
 
 /// The copies of all members' logs, and what is committed.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct ShadowCluster {
     pub(crate) members: Vec<ShadowMember>,
     pub(crate) groups: Groups,
@@ -162,20 +162,24 @@ pub(crate) struct ShadowCluster {
     pub(crate) exceptions: Exceptions,
 }
 
-impl State {
-    const BLANK: State = State {
-        term: Term(0),
-        vote: None,
-        role: Role::Follower,
-        commit: LogIndex::ZERO,
-        applied: LogIndex::ZERO,
-        base: LogIndex::ZERO,
-        last_index: LogIndex::ZERO,
-        snapshot: LogIndex::ZERO,
-        abstains: false,
-        fetched: 0,
-    };
+impl Default for State {
+    fn default() -> State {
+        State {
+            term: Term(0),
+            vote: None,
+            role: Role::Follower,
+            commit: LogIndex::ZERO,
+            applied: LogIndex::ZERO,
+            base: LogIndex::ZERO,
+            last_index: LogIndex::ZERO,
+            snapshot: LogIndex::ZERO,
+            abstains: false,
+            fetched: 0,
+        }
+    }
+}
 
+impl State {
     fn of(member: &Member) -> State {
         let view = member.view();
         State {
@@ -246,21 +250,13 @@ impl Change<'_> {
 }
 
 impl Groups {
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &GroupInForce> {
-        self.0.iter()
-    }
-
-    fn new() -> Groups {
-        Groups(vec![GroupInForce { since: LogIndex::ZERO, group: Group::default() }])
-    }
-
     pub(crate) fn get(&self, id: GroupId) -> &GroupInForce {
         &self.0[id.0 as usize]
     }
 
     /// All groups that a leader can have had.
-    pub(crate) fn all(&self) -> impl Iterator<Item = Group> {
-        self.0[1..].iter().map(|it| it.group)
+    pub(crate) fn all(&self) -> impl Iterator<Item = &GroupInForce> {
+        self.0[1..].iter()
     }
 
     pub(crate) fn enter(&mut self, since: LogIndex, group: Group) -> GroupId {
@@ -276,25 +272,6 @@ impl Groups {
 }
 
 impl ShadowMember {
-    fn blank(node: NodeId) -> ShadowMember {
-        ShadowMember {
-            node,
-            running: false,
-            log: Vec::new(),
-            durable: Vec::new(),
-            durable_hard: HardState::default(),
-            state: State::BLANK,
-            pending_batch: None,
-            unsubmitted: None,
-            damage: None,
-            was_damaged: false,
-            was_replaced: false,
-            had_damaged_snapshots: false,
-            lost: Vec::new(),
-            doubtful: LogIndex::ZERO,
-        }
-    }
-
     /// The log that the member has now: in memory, or on the disk while it is down.
     pub(crate) fn current_log(&self) -> &[Slot] {
         if self.running { &self.log } else { &self.durable }
@@ -310,13 +287,7 @@ impl ShadowMember {
         self.last().min(last_of(&self.durable))
     }
 
-    /// Whether the member's present log has this entry at an index. Index 0 stands before all
-    /// entries, and every log has it.
-    pub(crate) fn holds(&self, index: LogIndex, slot: Option<Slot>) -> bool {
-        slot_at(self.current_log(), index) == slot
-    }
-
-    /// Whether the member's log on disk has this entry at an index.
+    /// Whether the member's log on disk has this entry at an index. Every log has index 0.
     pub(crate) fn holds_durably(&self, index: LogIndex, slot: Option<Slot>) -> bool {
         slot_at(&self.durable, index) == slot
     }
@@ -368,15 +339,12 @@ pub(crate) fn last_of(log: &[Slot]) -> (Term, LogIndex) {
 impl ShadowCluster {
     pub(crate) fn new(members: usize) -> ShadowCluster {
         assert!(members <= Members::LIMIT, "the shadow holds {} members at most", Members::LIMIT);
+        let blank = |node| ShadowMember { node: NodeId(node), ..ShadowMember::default() };
         ShadowCluster {
-            members: (0..members).map(|index| ShadowMember::blank(NodeId(index as u32))).collect(),
-            groups: Groups::new(),
-            committed: Vec::new(),
-            committed_by: GroupId::default(),
-            acknowledged: LogIndex::ZERO,
+            members: (0..members as u32).map(blank).collect(),
+            groups: Groups(vec![GroupInForce { since: LogIndex::ZERO, group: Group::default() }]),
             forgotten: vec![LogIndex::ZERO; members],
-            elections: 0,
-            exceptions: Exceptions::default(),
+            ..ShadowCluster::default()
         }
     }
 
@@ -449,7 +417,7 @@ impl ShadowCluster {
         let longest = self.logs().map(<[Slot]>::len).max();
         self.forgotten[member] = LogIndex(longest.unwrap_or(0) as u64);
         let node = self.members[member].node;
-        self.members[member] = ShadowMember { was_replaced: true, ..ShadowMember::blank(node) };
+        self.members[member] = ShadowMember { node, was_replaced: true, ..ShadowMember::default() };
     }
 
     /// Reads what a member that has just started found on its disk.
@@ -506,7 +474,7 @@ impl ShadowCluster {
             base,
             last_index: LogIndex(log.len() as u64),
             abstains,
-            ..State::BLANK
+            ..State::default()
         };
         replica.log = log;
     }

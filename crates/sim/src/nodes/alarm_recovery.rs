@@ -43,23 +43,15 @@ impl AlarmRecovery {
         AlarmRecovery { is_root, ..AlarmRecovery::default() }
     }
 
-    /// Begins to clear an active alarm of this kind.
-    pub(crate) fn begin(&mut self, kind: AlarmKind) {
+    /// Begins to clear an active alarm of this kind, or to check whether any is active.
+    pub(crate) fn begin(&mut self, kind: Option<AlarmKind>) {
         if self.steps.is_empty() {
-            if kind == AlarmKind::NoSpace {
+            if kind == Some(AlarmKind::NoSpace) {
                 let ranges = if self.is_root { KEY_RANGES.len() } else { 1 };
                 self.steps
                     .extend((0..ranges).map(RecoveryStep::Delete).chain([RecoveryStep::Compact]));
             }
-            self.steps.push_back(RecoveryStep::List(Some(kind)));
-            self.failures = 0;
-        }
-    }
-
-    /// Begins to check whether any alarm is active.
-    pub(crate) fn poll_alarms(&mut self) {
-        if self.steps.is_empty() {
-            self.steps.push_back(RecoveryStep::List(None));
+            self.steps.push_back(RecoveryStep::List(kind));
             self.failures = 0;
         }
     }
@@ -108,7 +100,7 @@ impl AlarmRecovery {
             (Some(RecoveryStep::Compact), _) => SWEEP_TIME,
             (Some(RecoveryStep::List(None)), Some(ResponseBody::Alarm { alarms, .. })) => {
                 if let Some(alarm) = alarms.first() {
-                    self.begin(alarm.kind);
+                    self.begin(Some(alarm.kind));
                 }
                 Nanos::ZERO
             }
@@ -134,7 +126,7 @@ mod tests {
     #[test]
     fn root_makes_room_by_deleting_every_key_that_a_client_can_write() {
         let (mut recovery, mut ranges) = (AlarmRecovery::new(true), Vec::new());
-        recovery.begin(AlarmKind::NoSpace);
+        recovery.begin(Some(AlarmKind::NoSpace));
         while let Some(Request::DeleteRange(delete)) = recovery.request(&Knowledge::default()) {
             ranges.push((delete.key, delete.range_end));
             recovery.steps.pop_front();
@@ -150,7 +142,7 @@ mod tests {
     fn the_corruption_alarm_is_ended_before_the_space_alarm() {
         let mut recovery = AlarmRecovery::default();
         let knowledge = Knowledge::default();
-        recovery.begin(AlarmKind::NoSpace);
+        recovery.begin(Some(AlarmKind::NoSpace));
         assert!(matches!(recovery.request(&knowledge), Some(Request::DeleteRange(_))));
         assert_eq!(recovery.note(Some(&Err(Error::Corrupt))), Nanos::ZERO);
         let next = recovery.request(&knowledge);

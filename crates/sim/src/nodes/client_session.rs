@@ -7,7 +7,7 @@ use quorate_auth::Error as AuthError;
 use quorate_history::{ClientId, OperationId};
 use quorate_member::{AlarmRequest, Error, Request, Response};
 
-use super::login::{Login, LoginStep, is_login, to_login};
+use super::login::{Login, LoginStep, is_login};
 use super::message::{Io, Message};
 use super::operator::FALSE_ALARM;
 use super::request_translation::{to_operation, to_result};
@@ -107,8 +107,7 @@ impl ClientSession {
     ) {
         assert!(self.pending.is_none(), "a session has one request at a time");
         let operation =
-            if is_login(&request) { to_login(&request) } else { to_operation(&request) };
-        let operation = run.recorder.invoke(world_time(io.now()), self.client, operation);
+            run.recorder.invoke(world_time(io.now()), self.client, to_operation(&request));
         self.send(PendingRequest { id: 0, member, operation, request, follow_up }, io);
     }
 

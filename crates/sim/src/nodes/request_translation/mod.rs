@@ -14,6 +14,7 @@ mod random_kv_requests;
 mod watches;
 
 use bytes::Bytes;
+use quorate_auth::Request::{Password, RoleGrantPermission};
 use quorate_history::{self as history, AlarmAction, Data, EtcdOp, EtcdResponse, EtcdResult};
 use quorate_member::{AlarmKind, AlarmRequest, Request, Response, ResponseBody};
 use quorate_mvcc::{self as mvcc, CompareTarget, LeaseId, RequestOp, ResponseOp, Revision};
@@ -33,9 +34,7 @@ use super::auth;
 pub(super) fn is_beyond_histories(request: &Request) -> bool {
     match request {
         Request::Compact(compact) => compact.revision.0 < 0,
-        Request::Auth(quorate_auth::Request::RoleGrantPermission { permission, .. }) => {
-            permission.is_none()
-        }
+        Request::Auth(RoleGrantPermission { permission, .. }) => permission.is_none(),
         Request::Auth(_) => Route::of(request) != Route::Log,
         _ => any_part(request, |part| match part {
             Part::Compare(it) => {
@@ -60,6 +59,8 @@ pub(crate) fn to_operation(request: &Request) -> EtcdOp {
         Request::DeleteRange(delete) => EtcdOp::DeleteRange(from_delete(delete)),
         Request::Txn(txn) => EtcdOp::Txn(from_txn(txn)),
         Request::Compact(compact) => EtcdOp::Compact { at: revision(compact.revision) },
+        // The first step of a login stands for all of it.
+        Request::Auth(Password { name }) => EtcdOp::Authenticate { name: name.clone() },
         Request::Auth(auth) => EtcdOp::Auth(auth::to_change(auth)),
         Request::Lease(lease) => leases::to_operation(lease),
         Request::Alarm(alarm) => from_alarm(*alarm),

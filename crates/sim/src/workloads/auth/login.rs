@@ -7,7 +7,6 @@
 use quorate_auth::{
     Error as AuthError, Request as AuthRequest, Response as AuthResponse, passwords,
 };
-use quorate_history::EtcdOp;
 use quorate_member::{Error, Request, Response, ResponseBody};
 
 use crate::engine::NodeId;
@@ -129,14 +128,4 @@ impl Login {
 pub(super) fn is_login(request: &Request) -> bool {
     let Request::Auth(asked) = request else { return false };
     matches!(asked, AuthRequest::Password { .. } | AuthRequest::Authenticate { .. })
-}
-
-/// The operation that a history records for a login that begins with this step.
-pub(super) fn to_login(first: &Request) -> EtcdOp {
-    match first {
-        Request::Auth(AuthRequest::Password { name }) => {
-            EtcdOp::Authenticate { name: name.clone() }
-        }
-        other => unreachable!("{other:?} begins no login"),
-    }
 }

@@ -97,7 +97,8 @@ pub(crate) struct Knowledge {
 pub(crate) struct ClientNode {
     session: ClientSession,
     schedule: Arc<Schedule>,
-    plan: Plan,
+    /// The member of a prober, and its operations. It repeats each until it is answered.
+    probe: Option<(NodeId, Vec<PlannedOperation>)>,
     position: usize,
     repeats: u32,
     /// How many more operations are replaced by reads. A prober reads until it has an answer.
@@ -110,14 +111,6 @@ pub(crate) struct ClientNode {
     is_recovering: bool,
     /// The phase that a prober is probing.
     phase: Phase,
-}
-
-#[derive(Debug)]
-enum Plan {
-    /// The schedule's client of this index.
-    Scheduled(usize),
-    /// A prober's operations, all for this member. The prober repeats each until it is answered.
-    Probe(NodeId, Vec<PlannedOperation>),
 }
 
 impl Knowledge {
@@ -196,24 +189,18 @@ impl ClientNode {
     /// The client of this index: first the schedule's, then a prober for each member and
     /// spare.
     pub(crate) fn boot(schedule: &Arc<Schedule>, index: usize, io: &mut Io<'_>) -> ClientNode {
-        let (plan, user) = match index.checked_sub(schedule.clients.len()) {
-            None => (Plan::Scheduled(index), schedule.clients[index].user.as_deref()),
-            Some(member) => {
-                let member = NodeId(member as u32);
-                let plan = Plan::Probe(member, probe_operations(member, &schedule.phases));
-                (plan, Some(ROOT))
-            }
-        };
+        let member = index.checked_sub(schedule.clients.len()).map(|member| NodeId(member as u32));
+        let user = schedule.clients.get(index).map_or(Some(ROOT), |plan| plan.user.as_deref());
         let client = ClientNode {
             session: ClientSession::new(ClientId(index as u64), TIMEOUT, (0, 1), user, schedule),
             schedule: Arc::clone(schedule),
-            plan,
+            probe: member.map(|member| (member, probe_operations(member, &schedule.phases))),
             position: 0,
             repeats: 0,
             forced_reads: 0,
             reads_first: false,
             knowledge: Knowledge::default(),
-            recovery: AlarmRecovery::new(index >= schedule.clients.len()),
+            recovery: AlarmRecovery::new(member.is_some()),
             is_recovering: false,
             phase: Phase::Recovery,
         };
@@ -242,16 +229,14 @@ impl ClientNode {
     }
 
     fn planned(&self) -> Option<&PlannedOperation> {
-        match &self.plan {
-            Plan::Scheduled(index) => self.schedule.clients[*index].operations.get(self.position),
-            Plan::Probe(_, operations) => operations.get(self.position),
-        }
+        let scheduled = || &self.schedule.clients[self.session.client.0 as usize].operations;
+        self.probe.as_ref().map_or_else(scheduled, |(_, operations)| operations).get(self.position)
     }
 
     /// Whether the client has nothing to do for now. In a quiet phase the schedule's clients wait,
     /// and probers go once through their list with reads only. Probers restart in each phase.
     fn is_idle(&mut self, run: &mut SharedState, io: &mut Io<'_>) -> bool {
-        if let Plan::Probe(member, _) = self.plan {
+        if let Some((member, _)) = self.probe {
             // A prober's first request coincides with the heal.
             let phase = if run.phase.is_healed() { run.phase } else { Phase::Recovery };
             if self.phase != phase {
@@ -261,7 +246,7 @@ impl ClientNode {
             }
             if run.alarm_is_active && self.handles_alarms(run, io) {
                 run.alarm_is_active = false;
-                self.recovery.poll_alarms();
+                self.recovery.begin(None);
             }
             if !run.counts.probers_done[member.index()] || !self.recovery.is_done() {
                 return false;
@@ -292,7 +277,7 @@ impl ClientNode {
             Some(held) if io.stream("aim").below(2) == 0 => held,
             _ => planned,
         };
-        let is_prober = matches!(self.plan, Plan::Probe(..));
+        let is_prober = self.probe.is_some();
         // A prober's member may never answer its reads, and others rely on it to clear alarms.
         let recovery =
             self.recovery.request(&self.knowledge).filter(|_| is_prober || self.forced_reads == 0);
@@ -301,10 +286,7 @@ impl ClientNode {
         let others = self.repeats + if ends_alarm { self.recovery.failures() } else { 0 };
         let next = NodeId((planned.0 + others) % self.schedule.cluster.member_nodes());
         let next = self.session.login.next_member(next, run.phase.is_healed());
-        let member = match self.plan {
-            Plan::Probe(..) if !ends_alarm => planned,
-            _ => next,
-        };
+        let member = if is_prober && !ends_alarm { planned } else { next };
         (self.is_recovering, self.reads_first) = (false, false);
         if let Some(login) = self.session.login.begin() {
             run.counts.invoked += 1;
@@ -316,16 +298,16 @@ impl ClientNode {
         self.is_recovering = ends_alarm;
         self.reads_first = is_prober && self.forced_reads > 0 && !run.phase.is_quiet();
         let Some(planned) = self.planned() else { return };
-        let planned = match (&self.plan, &planned.action) {
-            (_, action) if self.forced_reads > 0 || run.phase.is_quiet() => {
+        let planned = match &planned.action {
+            action if self.forced_reads > 0 || run.phase.is_quiet() => {
                 to_request(&action.reading(), &self.knowledge)
             }
             // Each attempt writes a new value, so that later reads show which ones took effect.
-            (Plan::Probe(..), Action::Put(key, value)) => {
+            Action::Put(key, value) if is_prober => {
                 let value = Value::short(value.number + self.session.next * PROBE_VALUES);
                 to_request(&Action::Put(*key, value), &self.knowledge)
             }
-            (_, action) => to_request(action, &self.knowledge),
+            action => to_request(action, &self.knowledge),
         };
         run.counts.invoked += 1;
         self.session.begin(member, recovery.unwrap_or(planned), None, run, io);
@@ -379,7 +361,7 @@ impl ClientNode {
             Ok(response) => {
                 self.knowledge.note_response(&pending.request, &response);
                 run.counts.newest = run.counts.newest.max(self.knowledge.revision);
-                if run.phase.is_healed() && matches!(self.plan, Plan::Scheduled(_)) {
+                if run.phase.is_healed() && self.probe.is_none() {
                     run.counts.ok_after_heal += 1;
                 }
                 Attempt::Answered
@@ -422,8 +404,8 @@ impl ClientNode {
         };
         io.mark(mark);
         match error {
-            Error::NoSpace if ends_alarms => self.recovery.begin(AlarmKind::NoSpace),
-            Error::Corrupt if ends_alarms => self.recovery.begin(AlarmKind::Corrupt),
+            Error::NoSpace if ends_alarms => self.recovery.begin(Some(AlarmKind::NoSpace)),
+            Error::Corrupt if ends_alarms => self.recovery.begin(Some(AlarmKind::Corrupt)),
             _ => {}
         }
         attempt
@@ -449,7 +431,7 @@ impl ClientNode {
     }
 
     fn proceed(&mut self, attempt: Attempt, run: &mut SharedState, io: &mut Io<'_>) {
-        let is_prober = matches!(self.plan, Plan::Probe(..));
+        let is_prober = self.probe.is_some();
         self.forced_reads = match attempt {
             Attempt::Answered if is_prober => 0,
             // A member that has left may still pass writes on, and never hear their outcome. So a
@@ -459,11 +441,11 @@ impl ClientNode {
             Attempt::Refused => self.forced_reads,
             Attempt::Answered | Attempt::Unknown => self.forced_reads.saturating_sub(1),
         };
-        let again = match (&self.plan, attempt) {
-            (_, Attempt::Answered) => self.reads_first,
-            (Plan::Probe(..), _) => true,
-            (Plan::Scheduled(_), Attempt::Unknown) if !self.administrates() => false,
-            (Plan::Scheduled(_), _) => self.repeats < MAX_REPEATS,
+        let again = match attempt {
+            Attempt::Answered => self.reads_first,
+            _ if is_prober => true,
+            Attempt::Unknown if !self.administrates() => false,
+            _ => self.repeats < MAX_REPEATS,
         };
         if again {
             self.repeats += 1;
@@ -476,14 +458,14 @@ impl ClientNode {
         self.position += 1;
         if let Some(next) = self.planned() {
             io.set_timer(NEXT, next.think);
-        } else if let Plan::Probe(member, _) = &self.plan {
+        } else if let Some((member, _)) = self.probe {
             run.counts.probers_done[member.index()] = true;
             // Lockers and watchers still rely on the probers to clear alarms.
             self.position -= 1;
             if run.phase.is_quiet() {
                 return io.set_timer(NEXT, QUIET_POLL_INTERVAL);
             }
-            self.recovery.poll_alarms();
+            self.recovery.begin(None);
             io.set_timer(NEXT, ALARM_POLL_INTERVAL);
         }
     }

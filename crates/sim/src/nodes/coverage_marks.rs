@@ -45,32 +45,22 @@ impl Milestones {
         }
         let view = member.view();
         let before = std::mem::replace(self, now);
-        if now.leads && !before.leads {
-            io.moment(Moment::LeaderElected.name());
-        }
-        if now.hands_over && !before.hands_over {
-            io.moment(Moment::TransferBegun.name());
-        }
-        if now.pending_reads > before.pending_reads {
-            io.moment(Moment::ReadPending.name());
-        }
-        if now.snapshot > before.snapshot {
-            // A snapshot that the member took itself covers only entries that it has applied.
-            let came = view.snapshot.index > member.applied();
-            io.mark(if came { "snapshot-installed" } else { "snapshot-taken" });
-            if came {
-                io.moment(Moment::SnapshotInstalled.name());
-            }
-        }
-        if now.alarms > before.alarms {
-            io.moment(Moment::AlarmRaised.name());
-        }
         let (old, new) = (before.health, now.health);
         let damage = |health: Health| health.found + health.logs_damaged;
-        if damage(new) > damage(old) {
-            io.moment(Moment::DamageFound.name());
-        }
+        // A snapshot that the member took itself covers only entries that it has applied.
+        let (is_new, came) = (now.snapshot > before.snapshot, now.snapshot > member.applied());
+        let moments = [
+            (Moment::LeaderElected, now.leads && !before.leads),
+            (Moment::TransferBegun, now.hands_over && !before.hands_over),
+            (Moment::ReadPending, now.pending_reads > before.pending_reads),
+            (Moment::SnapshotInstalled, is_new && came),
+            (Moment::AlarmRaised, now.alarms > before.alarms),
+            (Moment::DamageFound, damage(new) > damage(old)),
+        ];
+        moments.iter().filter(|it| it.1).for_each(|(moment, _)| io.moment(moment.name()));
         let marks = [
+            ("snapshot-installed", is_new && came),
+            ("snapshot-taken", is_new && !came),
             ("log-repaired", before.abstains && !now.abstains),
             ("lease-ended", now.leases < before.leases),
             ("store-repaired", new.repaired > old.repaired),
@@ -81,17 +71,13 @@ impl Milestones {
             ("snapshot-rewritten", new.snapshots_rewritten > old.snapshots_rewritten),
             ("snapshot-replaced", new.snapshots_replaced > old.snapshots_replaced),
             ("configuration-rolled-back", now.configuration < before.configuration),
+            ("transfer-aborted", before.hands_over && !now.hands_over && now.leads),
+            ("leader-removed", before.leads && !now.leads && !view.configuration.is_voter(view.id)),
         ];
         mark_if(io, marks);
         if now.leads && now.configuration > before.configuration {
             io.moment(Moment::GroupChanged.name());
             note_change(&view, io);
-        }
-        if before.hands_over && !now.hands_over && now.leads {
-            io.mark("transfer-aborted");
-        }
-        if before.leads && !now.leads && !view.configuration.is_voter(view.id) {
-            io.mark("leader-removed");
         }
     }
 }

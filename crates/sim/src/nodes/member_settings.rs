@@ -27,7 +27,7 @@ pub(crate) fn config(
     founds: bool,
     first_request_id: u64,
 ) -> Config {
-    let plan = &schedule.cluster;
+    let (plan, damages_disks) = (&schedule.cluster, schedule.damages_disks());
     let founders = (0..plan.members).map(|index| to_raft_id(NodeId(index)));
     let founders = founds.then(|| founders.collect());
     let mut config = Config {
@@ -35,7 +35,8 @@ pub(crate) fn config(
         store: store_options(plan),
         chunk_bytes: (plan.wal_segment_bytes / 16).max(64) as u32,
         upkeep_bytes: (plan.wal_segment_bytes / 4) as usize,
-        scrub_bytes: scrub_bytes(schedule),
+        // The scrubber is slow in runs without damage, where it would cost a fifth of the time.
+        scrub_bytes: plan.wal_segment_bytes as usize / if damages_disks { 1 } else { 256 },
         request_timeout_ns: plan.request_timeout.as_nanos(),
         read_retry_ns: plan.read_retry.as_nanos(),
         election_timeout_ns: plan.election_timeout.as_nanos(),
@@ -68,7 +69,7 @@ pub(crate) fn config(
         attributes: attributes(schedule, node),
         ..Config::new(to_raft_id(node), CLUSTER_ID, founders, first_request_id)
     };
-    schedule.tune(node, &mut config);
+    schedule.tune(node, damages_disks, &mut config);
     config
 }
 
@@ -112,12 +113,6 @@ fn work_per_step(plan: &ClusterPlan) -> usize {
 fn leases_per_step(schedule: &Schedule) -> usize {
     let is_hasty = schedule.lockers.iter().any(|locker| locker.haste.is_some());
     work_per_step(&schedule.cluster) * if is_hasty { 16 } else { 1 }
-}
-
-/// The scrubber's pace. It is slow in runs without damage, where it would cost a fifth of the time.
-fn scrub_bytes(schedule: &Schedule) -> usize {
-    let bytes = schedule.cluster.wal_segment_bytes as usize;
-    if schedule.damages_disks() { bytes } else { bytes / 256 }
 }
 
 /// The size of the store's files, for a given size of the log's files.

@@ -19,10 +19,10 @@ impl Schedule {
     }
 
     /// Draws each size independently over orders of magnitude, so that any buffer may fill first.
-    pub(crate) fn tune(&self, node: NodeId, config: &mut Config) {
+    pub(crate) fn tune(&self, node: NodeId, damages_disks: bool, config: &mut Config) {
         self.draw_sizes(node, config);
         // A run's few keys would always be in memory, where rot cannot reach them.
-        let may_be_cold = self.format > FORMAT_WITHOUT_HOLDS && self.damages_disks();
+        let may_be_cold = self.format > FORMAT_WITHOUT_HOLDS && damages_disks;
         if may_be_cold && self.tuning_stream(3, node).chance(DRAWN_SHARE) {
             (config.store.cache_bytes, config.store.flush_bytes) = (0, 64);
         }

@@ -72,8 +72,7 @@ pub(crate) fn check(original: Original<'_>, chance: u64) -> Checked {
             Err(error) => Some(format!("does not start: {error}")),
         };
         if let Some(wrong) = wrong {
-            let message =
-                format!("in a copy of {}, {}, and it {wrong}", original.node, rot.describe());
+            let message = format!("in a copy of {}, {}, and it {wrong}", original.node, rot.text);
             return Err(Violation { invariant: NAME, message });
         }
     }
@@ -92,20 +91,10 @@ fn differs(found: Result<KvHash, String>, expected: &KvHash) -> Option<String> {
 }
 
 struct Rot {
-    file: DiskPath,
-    byte: u64,
     /// Two bits have flipped, which no checksum corrects.
     is_double: bool,
     is_in_long_batch: bool,
-    while_running: bool,
-}
-
-impl Rot {
-    fn describe(&self) -> String {
-        let what = if self.is_double { "two bits" } else { "a bit" };
-        let when = if self.while_running { "while it ran" } else { "before it started" };
-        format!("{what} of byte {} of {} flipped {when}", self.byte, self.file)
-    }
+    text: String,
 }
 
 struct DamagedCopy<'a> {
@@ -120,7 +109,7 @@ impl DamagedCopy<'_> {
         let Original { config, now, member: original, .. } = self.original;
         let while_running = stream.chance(HALF_PPM);
         if !while_running {
-            self.damage(stream, false);
+            self.damage(stream, "before it started");
         }
         let mut life = 1;
         loop {
@@ -134,7 +123,7 @@ impl DamagedCopy<'_> {
             }
             if while_running && life == 1 {
                 self.disk.power_loss(|_| true);
-                self.damage(stream, true);
+                self.damage(stream, "while it ran");
             }
             let steps = scrubber_finds_rot::steps(&self.disk);
             // Time stands still, so that no lease expires and no automatic compaction is due.
@@ -146,19 +135,21 @@ impl DamagedCopy<'_> {
 
     /// Flips two bits only in the store's records: nothing else has a second copy on the disk.
     /// Prefers the newest bytes, whose values the log still has.
-    fn damage(&mut self, stream: &mut Stream, while_running: bool) {
+    fn damage(&mut self, stream: &mut Stream, when: &str) {
         let files = *stream.pick(&FILES);
         let mut parts = exposed(&self.disk, files);
         let is_double = files == FileKind::Store && stream.chance(HALF_PPM);
         parts.retain(|part| !is_double || part.file.name().ends_with(".data"));
         let Some((file, bit)) = late_bit(stream, &parts) else { return };
-        let (file, byte) = (file.clone(), bit / 8);
-        let is_in_long_batch = self.batch_bytes(&file, byte) > MAX_CORRECTABLE_BYTES;
-        self.disk.flip_bit(&file, bit);
+        let byte = bit / 8;
+        let is_in_long_batch = self.batch_bytes(file, byte) > MAX_CORRECTABLE_BYTES;
+        self.disk.flip_bit(file, bit);
         if is_double {
-            self.disk.flip_bit(&file, bit + 1);
+            self.disk.flip_bit(file, bit + 1);
         }
-        self.rot = Some(Rot { file, byte, is_double, is_in_long_batch, while_running });
+        let what = if is_double { "two bits" } else { "a bit" };
+        let text = format!("{what} of byte {byte} of {file} flipped {when}");
+        self.rot = Some(Rot { is_double, is_in_long_batch, text });
     }
 
     /// The length of the log batch that contains `byte`; 0 if it is in a seal or another file.

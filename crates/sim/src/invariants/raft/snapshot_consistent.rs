@@ -21,7 +21,27 @@ pub(crate) struct SnapshotConsistent;
 impl Invariant for SnapshotConsistent {
     #[inline]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
-        check(change, shadow)
+        let snapshot = change.snapshot;
+        if snapshot.index == change.before.snapshot {
+            return Ok(());
+        }
+        let Some(slot) = slot_at(&shadow.committed, snapshot.index) else {
+            let node = shadow.members[change.member].node;
+            return Err(snapshot_is_committed::beyond(
+                node,
+                snapshot.index,
+                shadow.committed.len(),
+            ));
+        };
+        let (claimed, committed) =
+            (Group::of(&snapshot.configuration), shadow.groups.get(slot.group).group);
+        ensure(snapshot.term == slot.term && claimed == committed, NAME, || {
+            format!(
+                "n{}'s snapshot of entry {} has term {} and the group {claimed}, but the \
+                 committed log has term {} and {committed} there",
+                change.member, snapshot.index, snapshot.term, slot.term
+            )
+        })
     }
 
     #[inline]
@@ -32,26 +52,6 @@ impl Invariant for SnapshotConsistent {
         let others = run.cluster.stores().filter(|(other, _)| *other != run.step.node);
         check_store(run.member(), step.node.member.store().reader(step.disk), others)
     }
-}
-
-pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
-    let snapshot = change.snapshot;
-    if snapshot.index == change.before.snapshot {
-        return Ok(());
-    }
-    let Some(slot) = slot_at(&shadow.committed, snapshot.index) else {
-        let node = shadow.members[change.member].node;
-        return Err(snapshot_is_committed::beyond(node, snapshot.index, shadow.committed.len()));
-    };
-    let (claimed, committed) =
-        (Group::of(&snapshot.configuration), shadow.groups.get(slot.group).group);
-    ensure(snapshot.term == slot.term && claimed == committed, NAME, || {
-        format!(
-            "n{}'s snapshot of entry {} has term {} and the group {claimed}, but the committed log \
-             has term {} and {committed} there",
-            change.member, snapshot.index, snapshot.term, slot.term
-        )
-    })
 }
 
 /// Compares a restored store with the other members' stores, up to their common revision.

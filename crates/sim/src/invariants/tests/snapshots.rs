@@ -4,7 +4,7 @@ use quorate_raft::{Log, Options, Raft, Restored};
 use quorate_vfs::MemDisk;
 
 use super::*;
-use crate::invariants::raft::snapshot_consistent;
+use crate::invariants::raft::snapshot_consistent::{self, SnapshotConsistent};
 use crate::invariants::reads::lease_exclusion::{self, LeaseExclusion};
 
 fn snapshot(index: u64, term: u64, nodes: &[u32]) -> Snapshot {
@@ -16,7 +16,7 @@ fn snapshot_consistent_reports_a_snapshot_that_differs_from_the_committed_log() 
     let mut shadow = shadow(&[&[1, 1, 2], &[1], &[1]]);
     shadow.committed = log(&[1, 1, 2]);
     let takes = |snapshot: Snapshot| {
-        snapshot_consistent::check(&Change { snapshot: &snapshot, ..idle(&shadow, 0) }, &shadow)
+        SnapshotConsistent.check(&Change { snapshot: &snapshot, ..idle(&shadow, 0) }, &shadow)
     };
     let name = snapshot_consistent::NAME;
     assert_eq!(takes(snapshot(3, 2, &[0, 1, 2])), Ok(()));

@@ -195,7 +195,7 @@ fn into_outcome(
     for (mark, count) in world.system().shadow().exceptions.marks() {
         *marks.entry(mark).or_default() += count;
     }
-    marks.extend(world.system().pairs.marks());
+    marks.append(&mut world.system().pairs.marks().collect());
     let (history, invariants);
     let mut outcome = Outcome {
         failure,

@@ -107,7 +107,9 @@ impl Members {
 
 impl FromIterator<usize> for Members {
     fn from_iter<I: IntoIterator<Item = usize>>(nodes: I) -> Members {
-        nodes.into_iter().fold(Members::default(), Members::with)
+        let mut members = Members::default();
+        nodes.into_iter().for_each(|node| members.0[node / 64] |= 1 << (node % 64));
+        members
     }
 }
 
@@ -236,7 +238,8 @@ pub(crate) fn can_be_disjoint(one: (Group, Members), other: (Group, Members)) ->
 
 /// Whether the members of the kinds from `kind` on can be split to supply all `missing` votes.
 fn can_share(kinds: &[u32; 16], kind: usize, missing: [u32; 4]) -> bool {
-    let Some(&count) = kinds.get(kind) else { return missing == [0; 4] };
+    let Some(kind) = (kind..16).find(|kind| kinds[*kind] > 0) else { return missing == [0; 4] };
+    let count = kinds[kind];
     (0..=count).any(|taken| {
         let shares = [taken, taken, count - taken, count - taken];
         let left = std::array::from_fn(|half| {

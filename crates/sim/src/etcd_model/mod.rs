@@ -45,6 +45,7 @@ pub(crate) struct Model {
     pub(crate) events: Vec<Event>,
     /// The index at which each token was issued, and its login.
     pub(crate) tokens: BTreeMap<String, (LogIndex, Identity)>,
+    pub(crate) last_login: LogIndex,
 }
 
 /// The state after an entry, apart from keys and leases.
@@ -134,6 +135,7 @@ impl Model {
         {
             let login = Identity { user: name.clone(), revision: state.auth.revision() };
             self.tokens.insert(token.clone(), (index, login));
+            self.last_login = index;
         }
         self.states.push(state);
         Ok(response)

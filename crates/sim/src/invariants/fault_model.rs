@@ -125,8 +125,9 @@ impl ShadowCluster {
 
     /// The position of the last committed entry that has removed a member.
     pub(crate) fn last_removal(&self, member: usize) -> Option<usize> {
-        let is_in = |at: usize| self.groups.get(self.committed[at].group).group.contains(member);
-        (1..self.committed.len()).rfind(|at| is_in(at - 1) && !is_in(*at))
+        let is_in = |slot: Slot| self.groups.get(slot.group).group.contains(member);
+        let removes = |it: &[Slot]| it[0].group != it[1].group && is_in(it[0]) && !is_in(it[1]);
+        self.committed.windows(2).rposition(removes).map(|before| before + 1)
     }
 
     /// Whether any log has added a member again after its last committed removal.

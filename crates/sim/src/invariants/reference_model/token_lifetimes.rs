@@ -36,6 +36,8 @@ impl TokenLifetimes {
     pub(super) fn follow(&mut self, model: &Model, change: &Change<'_>) {
         if change.booted || change.restored() {
             return self.known.clear();
+        } else if model.last_login <= change.before.applied {
+            return;
         }
         let (applied, now) =
             (change.before.applied.next()..=change.after.applied, change.activity.now);

@@ -24,6 +24,8 @@ pub(super) struct Login {
     is_due: bool,
     /// Whether the client tries the second of its user's two passwords, and not the first.
     has_other_password: bool,
+    /// The last hash that this password has matched. Verifying it again would only cost time.
+    verified: Option<String>,
     /// The member at which the client has just logged in.
     given_by: Option<NodeId>,
 }
@@ -99,11 +101,13 @@ impl Login {
                 } => {
                     let name = self.user.clone().expect("a client that logs in has a user");
                     let password = password(&name, u32::from(self.has_other_password));
-                    if !passwords::verify(&password, hash) {
+                    let is_known = self.verified.take().as_ref() == Some(hash);
+                    if !is_known && !passwords::verify(&password, hash) {
                         io.mark("password-refused");
                         self.has_other_password = !self.has_other_password;
                         return LoginStep::Failed(Error::Auth(AuthError::AuthenticationFailed));
                     }
+                    self.verified = Some(hash.clone());
                     let request = AuthRequest::Authenticate { name, checked: *revision, nonce };
                     return LoginStep::Send(Request::Auth(request));
                 }

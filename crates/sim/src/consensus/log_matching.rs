@@ -2,7 +2,7 @@
 
 use quorate_raft::{LogIndex, Term};
 
-use super::{Change, Checked, Slot, ensure, slot_at};
+use super::{Change, Checked, Slot, ensure};
 use crate::engine::NodeId;
 
 pub(crate) const NAME: &str = "LogMatching";
@@ -38,12 +38,9 @@ impl LogMatching {
 pub(crate) fn check_fully(logs: &[(NodeId, &[Slot])]) -> Checked {
     for (position, (node, log)) in logs.iter().enumerate() {
         for (_, other) in &logs[position + 1..] {
-            let shared = log.len().min(other.len()) as u64;
-            for index in (1..=shared).map(LogIndex) {
-                let (one, two) = (slot_at(log, index), slot_at(other, index));
-                let terms = (one.map(|slot| slot.term), two.map(|slot| slot.term));
-                ensure(terms.0 != terms.1 || one == two, NAME, || {
-                    violated(*node, index, terms.0.expect("within the log"))
+            for (index, (one, two)) in (1..).zip(log.iter().zip(*other)) {
+                ensure(one.term != two.term || one == two, NAME, || {
+                    violated(*node, LogIndex(index), one.term)
                 })?;
             }
         }

@@ -125,7 +125,7 @@ fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Phase
         if let Some(missing) = unserved.or_else(|| missing_at_lockers(world)) {
             return Some(missing);
         }
-        if let Some(missing) = missing_at_watchers(world) {
+        if let Some(missing) = missing_at_watchers(world, newest) {
             slow.wait_for_watchers(world, newest, deadline);
             return Some(missing);
         }
@@ -160,8 +160,7 @@ fn missing_at_lockers(world: &World<Cluster>) -> Option<String> {
     })
 }
 
-fn missing_at_watchers(world: &World<Cluster>) -> Option<String> {
-    let newest = Revision(world.system().shared.counts.newest_after_heal);
+fn missing_at_watchers(world: &World<Cluster>, newest: Revision) -> Option<String> {
     world.view().running().find_map(|(_, node)| match node {
         ClusterNode::Watcher(watcher) => watcher.missing_progress(newest, false),
         _ => None,

@@ -43,7 +43,7 @@ impl Invariant for KeepsQuorum {
     }
 }
 
-/// `live` have just answered the leader. The leader must consider all but `heard` unreachable.
+/// Judges a leader's step. `live` have just answered it, and all but `heard` count as unreachable.
 pub(crate) fn check(
     change: &Change<'_>,
     [before, after]: [Group; 2],
@@ -51,11 +51,7 @@ pub(crate) fn check(
     heard: Members,
 ) -> Checked {
     // The rule does not apply to joint changes: the operator is trusted with them.
-    if !is_leader(change.before.role)
-        || !is_leader(change.after.role)
-        || before.is_joint()
-        || after.is_joint()
-    {
+    if !is_leader(change.before.role) || before.is_joint() || after.is_joint() {
         return Ok(());
     }
     let leader = change.member;

@@ -27,15 +27,8 @@ struct Draws<'a> {
     random: Random,
 }
 
-pub(super) fn request(
-    one: Key,
-    other: Key,
-    value: &Bytes,
-    number: u32,
-    knowledge: &Knowledge,
-) -> Request {
-    let mut draws =
-        Draws { keys: [one, other], value, knowledge, random: Random::new(u64::from(number)) };
+pub(super) fn request(keys: [Key; 2], value: &Bytes, number: u32, known: &Knowledge) -> Request {
+    let mut draws = Draws { keys, value, knowledge: known, random: Random::new(number.into()) };
     match draws.below(8) {
         0 => Request::Range(draws.range()),
         1 => Request::Put(draws.put()),
@@ -132,7 +125,7 @@ mod tests {
     #[test]
     fn every_kind_of_request_is_drawn_and_its_number_determines_it() {
         let (knowledge, value) = (Knowledge::default(), Bytes::from_static(b"v"));
-        let request = |number| request(Key(1), Key(2), &value, number, &knowledge);
+        let request = |number| request([Key(1), Key(2)], &value, number, &knowledge);
         let all: Vec<_> = (0..2_000).map(request).collect();
         assert_eq!(all[7], request(7));
         let has = |is: &dyn Fn(&Request) -> bool| all.iter().any(is);

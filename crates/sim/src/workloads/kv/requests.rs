@@ -67,7 +67,7 @@ pub(crate) fn to_request(action: &Action, knowledge: &Knowledge) -> Request {
             AnyRequest::new(key, value.bytes(), number, knowledge).draw(None).0
         }
         Action::Anything(one, other, value, number) => {
-            random_kv_requests::request(one, other, &value.bytes(), number, knowledge)
+            random_kv_requests::request([one, other], &value.bytes(), number, knowledge)
         }
         Action::WriteReadingOften(key, value, reads) => {
             Request::Txn(txn([vec![write(key, value)], vec![read(key); reads as usize]].concat()))

@@ -74,6 +74,22 @@ struct WatchState {
 }
 
 impl WatchState {
+    /// `progress`: the member sends periodic progress notifications.
+    fn new(planned: &PlannedWatch, progress: bool) -> WatchState {
+        let (key, range_end) = key_range(planned.keys);
+        let request = WatchRequest {
+            key,
+            range_end,
+            prev_kv: planned.prev_kv,
+            progress,
+            fragment: planned.fragment,
+            no_put: planned.no_put,
+            no_delete: planned.no_delete,
+            ..WatchRequest::default()
+        };
+        WatchState { planned: planned.clone(), request, operation: None, next: None }
+    }
+
     /// Whether the watch still lacks events up to this revision.
     fn is_behind(&self, through: Revision) -> bool {
         !self.planned.passing && self.next.is_none_or(|next| next <= through)
@@ -95,24 +111,6 @@ fn requests_progress(plan: &WatcherPlan, index: usize) -> bool {
 /// Each watch is a client of its own in the history.
 fn client(watcher: usize, number: u64) -> ClientId {
     ClientId(FIRST_CLIENT + watcher as u64 * MAX_WATCHES + number)
-}
-
-impl WatchState {
-    /// `progress`: the member sends periodic progress notifications.
-    fn new(planned: &PlannedWatch, progress: bool) -> WatchState {
-        let (key, range_end) = key_range(planned.keys);
-        let request = WatchRequest {
-            key,
-            range_end,
-            prev_kv: planned.prev_kv,
-            progress,
-            fragment: planned.fragment,
-            no_put: planned.no_put,
-            no_delete: planned.no_delete,
-            ..WatchRequest::default()
-        };
-        WatchState { planned: planned.clone(), request, operation: None, next: None }
-    }
 }
 
 impl WatcherNode {
@@ -354,7 +352,10 @@ impl WatcherNode {
         }
         if let (WatchId::ALL, WatchNews::Canceled(reason)) = (response.watch, &response.news) {
             let at = connection.unconfirmed.pop_front().expect("the watch was requested");
-            return self.refuse_watch(at, *reason, run, io);
+            assert_eq!(*reason, CancelReason::NotPermitted, "a planned watch is a possible one");
+            io.mark("watch-not-permitted");
+            let operation = self.watches[at].operation.take().expect("the watch was requested");
+            return run.recorder.info(world_time(io.now()), operation, "the watch was refused");
         }
         let concerned: Vec<usize> = match response.watch {
             WatchId::ALL => connection.ids.values().copied().collect(),
@@ -383,25 +384,10 @@ impl WatcherNode {
                     watch.next = watch.next.max(Some(response.revision.next()));
                 }
                 WatchNews::Canceled(reason) => {
-                    self.take_cancellation(at, *reason, reply, run, io);
-                    return;
+                    return self.take_cancellation(at, *reason, reply, run, io);
                 }
             }
         }
-    }
-
-    /// Notes that a member refused to create a watch.
-    fn refuse_watch(
-        &mut self,
-        at: usize,
-        reason: CancelReason,
-        run: &mut SharedState,
-        io: &mut Io<'_>,
-    ) {
-        assert_eq!(reason, CancelReason::NotPermitted, "a planned watch is a possible one");
-        io.mark("watch-not-permitted");
-        let operation = self.watches[at].operation.take().expect("the watch was requested");
-        run.recorder.info(world_time(io.now()), operation, "the watch was refused");
     }
 
     fn take_cancellation(

@@ -38,32 +38,35 @@ impl<M: Clone> WorldState<M> {
         }
     }
 
+    /// The index of the first intercept at a node for whose kind and moment `is_meant` holds.
+    fn find_intercept(
+        &self,
+        node: NodeId,
+        is_meant: impl Fn(&str, Option<&str>) -> bool,
+    ) -> Option<usize> {
+        self.intercepts.iter().position(|intercept| {
+            let scheduled = &self.faults[intercept.fault as usize].scheduled;
+            let Fault::Intercept { messages, to, .. } = &scheduled.fault else { return false };
+            is_meant(messages, scheduled.on.as_ref().map(|it| &*it.moment)) && to.contains(&node)
+        })
+    }
+
     /// The index of the first intercept that applies to an arriving message of this kind.
     pub(crate) fn intercept_for(&self, envelope: &Envelope<M>, kind: &str) -> Option<usize> {
-        let applies = |intercept: &Intercept<M>| {
-            let fault = &self.faults[intercept.fault as usize].scheduled.fault;
-            let Fault::Intercept { messages, to, .. } = fault else { return false };
-            messages == kind && to.contains(&envelope.to)
-        };
-        let index = self.intercepts.iter().position(applies)?;
+        let index = self.find_intercept(envelope.to, |messages, _| messages == kind)?;
         (!self.link(envelope.from, envelope.to).healed).then_some(index)
     }
 
-    /// The time left of the first intercept at a node for whose kind and moment `is_meant` holds.
-    /// That intercept has then had an effect.
+    /// The time left of the intercept that `find_intercept` finds. It has then had an effect.
+    #[inline]
     pub(crate) fn intercepted_for(
         &mut self,
         node: NodeId,
         is_meant: impl Fn(&str, Option<&str>) -> bool,
     ) -> Option<Nanos> {
-        let applies = |intercept: &&Intercept<M>| {
-            let scheduled = &self.faults[intercept.fault as usize].scheduled;
-            let Fault::Intercept { messages, to, .. } = &scheduled.fault else { return false };
-            to.contains(&node)
-                && is_meant(messages, scheduled.on.as_ref().map(|it| &*it.moment))
-                && !self.processes[node.index()].healed
-        };
-        let &Intercept { fault, ends, .. } = self.intercepts.iter().find(applies)?;
+        let index = self.find_intercept(node, is_meant);
+        let index = index.filter(|_| !self.processes[node.index()].healed)?;
+        let Intercept { fault, ends, .. } = self.intercepts[index];
         if !self.faults[fault as usize].took_effect {
             self.count_effect(fault);
         }

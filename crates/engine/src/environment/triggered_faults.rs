@@ -14,6 +14,8 @@ use crate::ids::NodeId;
 #[derive(Debug)]
 pub(crate) struct ArmedTrigger {
     fault: u32,
+    /// A copy of the trigger's, since nearly every step searches for a moment.
+    moment: Box<str>,
     /// How many such moments are still to come, this one included.
     left: u32,
 }
@@ -25,7 +27,8 @@ impl<M: Clone> WorldState<M> {
         match &entry.scheduled.on {
             Some(trigger) if !entry.has_waited => {
                 entry.has_waited = true;
-                self.waiting.push(ArmedTrigger { fault: index, left: trigger.times });
+                let (moment, left) = (trigger.moment.as_str().into(), trigger.times);
+                self.waiting.push(ArmedTrigger { fault: index, moment, left });
                 true
             }
             _ => false,
@@ -34,24 +37,21 @@ impl<M: Clone> WorldState<M> {
 
     /// Reports a moment at a node: the faults that have waited for it begin at this instant.
     pub(crate) fn moment(&mut self, node: NodeId, moment: &str) {
-        let (faults, queue, now) = (&mut self.faults, &mut self.queue, self.now);
-        let counters = &mut self.counters;
-        self.waiting.retain_mut(|waiting| {
-            let scheduled = &mut faults[waiting.fault as usize].scheduled;
-            let trigger = scheduled.on.as_ref().expect("it waits for something");
-            if trigger.moment != moment {
-                return true;
-            }
+        let mut is_due = false;
+        for waiting in self.waiting.iter_mut().filter(|it| *it.moment == *moment) {
             waiting.left = waiting.left.saturating_sub(1);
-            if waiting.left > 0 {
-                return true;
+            is_due |= waiting.left == 0;
+        }
+        if !is_due {
+            return;
+        }
+        for due in self.waiting.extract_if(.., |it| it.left == 0 && *it.moment == *moment) {
+            let fault = &mut self.faults[due.fault as usize].scheduled.fault;
+            if let Some(named) = fault.nodes().first() {
+                fault.exchange(*named, node);
             }
-            if let Some(named) = scheduled.fault.nodes().first() {
-                scheduled.fault.exchange(*named, node);
-            }
-            counters.one(Count::FaultTriggered);
-            queue.push(now, Event::FaultBegins(waiting.fault));
-            false
-        });
+            self.counters.one(Count::FaultTriggered);
+            self.queue.push(self.now, Event::FaultBegins(due.fault));
+        }
     }
 }

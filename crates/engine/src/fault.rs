@@ -258,10 +258,13 @@ fn is_first(times: &u32) -> bool {
 
 impl fmt::Display for Trigger {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.times {
-            1 => write!(f, "the next {}", self.moment),
-            times => write!(f, "{} number {times}", self.moment),
-        }
+        let ending = match (self.times % 100, self.times % 10) {
+            (11..=13, _) | (_, 0 | 4..) => "th",
+            (_, 1) => "st",
+            (_, 2) => "nd",
+            (_, 3) => "rd",
+        };
+        write!(f, "the {}{ending} time that any node reaches {}", self.times, self.moment)
     }
 }
 
@@ -316,7 +319,7 @@ pub enum FaultError {
 
 impl Fault {
     /// With this in place of a kind of messages, a [`Fault::Intercept`] holds back the completion
-    /// of the disks' batches.
+    /// of the disks' batches. A batch cannot be lost, so `holds` makes no difference.
     pub const DISK_BATCH: &str = "disk-batch";
 
     /// The name of the fault's kind, as in schedule files.
@@ -540,15 +543,18 @@ fn has_duplicates(nodes: &[NodeId]) -> bool {
 
 impl fmt::Display for ScheduledFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.on {
-            None => write!(f, "at {}: {}", self.at, self.fault),
-            Some(trigger) => {
-                write!(f, "from {} on, at {trigger}: {}", self.at, self.fault)?;
-                match self.fault.nodes().first() {
-                    Some(node) => write!(f, ", with whoever does that in {node}'s place"),
-                    None => Ok(()),
-                }
+        let ScheduledFault { at, on, fault } = self;
+        let Some(trigger) = on else { return write!(f, "at {at}: {fault}") };
+        write!(f, "from {at} on, {trigger}: ")?;
+        match fault.nodes()[..] {
+            [] => fault.fmt(f),
+            [only] => {
+                let (text, only) = (fault.to_string(), only.to_string());
+                let words =
+                    text.split(' ').map(|word| if word == only { "that node" } else { word });
+                f.write_str(&Vec::from_iter(words).join(" "))
             }
+            [first, ..] => write!(f, "{fault}, with that node and {first} swapped"),
         }
     }
 }

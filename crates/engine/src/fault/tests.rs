@@ -112,14 +112,15 @@ fn a_triggered_fault_names_its_moment() {
     let mut schedule: Schedule = toml::from_str(text).expect("a crash");
     assert_eq!(
         schedule.fault[0].to_string(),
-        "from 0.005 s on, at the next vote-granted: crash n2 for 7 ms, with whoever does that in n2's \
-         place"
+        "from 0.005 s on, the 1st time that any node reaches vote-granted: crash that node for 7 ms"
     );
     schedule.fault[0].on.as_mut().expect("it waits").times = 3;
+    schedule.fault[0].fault =
+        Fault::PowerLoss { nodes: vec![n(2), n(0)], down_for: Nanos::from_millis(7) };
     assert_eq!(
         schedule.fault[0].to_string(),
-        "from 0.005 s on, at vote-granted number 3: crash n2 for 7 ms, with whoever does that in n2's \
-         place"
+        "from 0.005 s on, the 3rd time that any node reaches vote-granted: cut the power of n2 n0 \
+         for 7 ms, with that node and n2 swapped"
     );
     let text = toml::to_string(&schedule).expect("faults can be written as TOML");
     assert_eq!(toml::from_str::<Schedule>(&text).expect("what was written can be read"), schedule);

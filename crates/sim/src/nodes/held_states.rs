@@ -87,7 +87,7 @@ named_enum! {
         Revoke => "revoke",
         Renewal => "renewal",
         LeaseRead => "lease-read",
-        Hash => "hash",
+        Hash => "hash-request",
         Alarm => "alarm",
         Members => "members",
         MoveLeader => "move-leader",

@@ -16,7 +16,7 @@ use quorate_run::archive::{Packed, pack};
 use quorate_sim::engine::campaign::repro;
 use serde_json::json;
 
-use super::replay_and_shrink::{ProjectArgs, refuse_archive, repro_file, subject_of};
+use super::replay_and_shrink::{ProjectArgs, refuse_archive, repro_file};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -39,9 +39,20 @@ pub(crate) struct PackArgs {
 pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
     let file = repro_file(&args.what);
     refuse_archive(&file)?;
-    if repro::Head::read(&file).is_some() && subject_of(&file) != "run" {
-        let what = format!("{} is not a run of 'quorate run', and has no programs", file.display());
-        return Err(Error::with_remedy(what, "send that file itself"));
+    match repro::Head::read(&file) {
+        Some(head) if head.subject != "run" => {
+            let what =
+                format!("{} is not a run of 'quorate run', and has no programs", file.display());
+            return Err(Error::with_remedy(what, "send that file itself"));
+        }
+        None if file.exists() => {
+            let what = format!("{} is neither a repro file nor a folder with one", file.display());
+            return Err(Error::with_remedy(
+                what,
+                "name a failure's folder, such as out/cluster-42",
+            ));
+        }
+        _ => {}
     }
     let (mut plan, expected) = repro::read::<Plan>(&file)?;
     args.project.apply(Some(&mut plan), output)?;

@@ -14,6 +14,8 @@ use crate::run_programs::{folder_with, run_in};
 /// Two threads count, ten times in a second each, and the process crashes at 40.
 const SERVER: &str = r#"
 #include <pthread.h>
+#include <sched.h>
+#include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 int count, *nowhere;
@@ -23,7 +25,14 @@ void add(int before, double share) {
     if (count == 40) *nowhere = share;
 }
 void *work(void *unused) {
+    sigset_t mask;
+    sigemptyset(&mask);
+    sigaddset(&mask, SIGTRAP);
     for (;;) {
+        // The run differs if the debugger has left a trace in the flags or in the mask.
+        sigset_t before;
+        pthread_sigmask(SIG_BLOCK, &mask, &before);
+        if (!sigismember(&before, SIGTRAP) || __builtin_ia32_readeflags_u64() & 0x100) sched_yield();
         pthread_mutex_lock(&lock);
         add(count, 0.25);
         pthread_mutex_unlock(&lock);
@@ -95,9 +104,9 @@ fn gdb_goes_forward_and_back_and_the_run_stays_the_same() {
         "delete",
         // The thread sleeps on the way, and the other one takes turns.
         "set $start = $pc",
-        "stepi 200",
+        "stepi 300",
         "print $pc == $start",
-        "reverse-stepi 200",
+        "reverse-stepi 300",
         "print $pc == $start",
         "print count",
         "continue",

@@ -40,7 +40,7 @@ int main(int count, char **arguments) {
     }
     DIR *folder = opendir(".");
     for (struct dirent *entry; (entry = readdir(folder));) depend_on(entry->d_ino);
-    depend_on(readlink("/proc/self/exe", text, sizeof text - 1) + readlink("link", text, 99));
+    depend_on(readlink("/proc/self/exe", text, sizeof text - 1) + readlink("link", text, 999));
     depend_on_text(text);
     depend_on_text((char *)getauxval(AT_EXECFN));
     depend_on((unsigned long)version + version());
@@ -78,7 +78,8 @@ fn an_archive_replays_in_another_folder_as_another_user_with_other_libraries() {
     write(project.path(), "script", &format!("#!{lib}/tool -x\n"));
     write(installed.path(), "tool", &format!("#!{lib}/server\n"));
     write(installed.path(), "version.c", LIBRARY);
-    symlink(installed.path(), project.path().join("link")).expect("a link");
+    // Linux stops at the root, however often a link climbs.
+    symlink(format!("{}{lib}", "../".repeat(20)), project.path().join("link")).expect("a link");
     let library =
         |version| format!("cc -shared -fPIC -DVERSION={version} version.c -o libversion.so");
     shell(installed.path(), &format!("{}; cp /lib64/ld-linux-x86-64.so.2 loader", library(1)));
@@ -155,6 +156,9 @@ fn another_kernel_is_named_and_a_bad_archive_writes_nothing_outside_of_its_folde
     let said = run_in(&folder, "replay b.tar.gz").expect_code(1).stderr;
     assert!(said.contains("differs in its kernel") && said.contains("2.6.32"), "{said}");
 
+    shell(folder.path(), "gunzip <a.tar.gz >a.tar; mkdir taken; tar -xf a.tar -C taken");
+    assert!(run_in(&folder, "replay a.tar").expect_code(1).stdout.contains("trace    the same"));
+
     let outside = folder.path().display();
     let entries = [
         json!([{ "path": format!("/../../../../../..{outside}/planted") }]),
@@ -173,7 +177,7 @@ fn another_kernel_is_named_and_a_bad_archive_writes_nothing_outside_of_its_folde
             }
         });
         let said = run_in(&folder, "replay b.tar.gz").expect_code(2).stderr;
-        assert!(said.contains("lies in no folder"), "{said}");
+        assert!(said.contains("is not possible"), "{said}");
         assert!(!folder.path().join("planted").exists());
     }
 
@@ -185,6 +189,9 @@ fn another_kernel_is_named_and_a_bad_archive_writes_nothing_outside_of_its_folde
         ("replay cut.tar.gz", "another copy"),
         ("replay a.tar.gz --directory .", "its own schedule and programs"),
         ("shrink a.tar.gz", "only 'quorate replay'"),
+        ("replay taken", "name the archive itself"),
+        ("replay missing.tar.gz --gdb", "cannot be read"),
+        ("pack cluster.toml", "a failure's folder"),
         ("pack missing", "missing"),
     ] {
         let said = run_in(&folder, args).expect_code(2).stderr;

@@ -8,14 +8,15 @@ mod manifest;
 mod pack;
 mod unpack;
 
-use std::io::Read as _;
 use std::path::Path;
 
 pub use self::machine::Difference;
 pub(crate) use self::machine::{MAX_OPEN_FILES, STACK_BYTES};
 pub use self::pack::{Packed, pack};
 pub use self::unpack::{Unpacked, unpack};
+use crate::host_files::head_of;
 
+const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 const MANIFEST: &str = "manifest.json";
 const REPRO: &str = "repro.toml";
 const CONTENTS: &str = "root";
@@ -23,7 +24,12 @@ const CONTENTS: &str = "root";
 /// Whether a file begins as archives do.
 #[must_use]
 pub fn is_archive(path: &Path) -> bool {
-    let mut head = [0; 2];
-    let read = |head| std::fs::File::open(path).and_then(|mut file| file.read_exact(head));
-    path.is_file() && read(&mut head).is_ok() && head == [0x1f, 0x8b]
+    let head = head_of(path, 512);
+    head.starts_with(GZIP_MAGIC) || head.starts_with(&[MANIFEST.as_bytes(), &[0]].concat())
+}
+
+/// Whether a repro file was taken out of an archive, with the files around it.
+#[must_use]
+pub fn is_extracted(repro: &Path) -> bool {
+    repro.with_file_name(MANIFEST).is_file() && repro.with_file_name(CONTENTS).is_dir()
 }

@@ -65,7 +65,8 @@ pub fn pack(
     let folder = to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let file = tempfile::NamedTempFile::new_in(folder).map_err(cannot)?;
     write(file.as_file(), &manifest, &plan.to_text(&expected)).map_err(cannot)?;
-    let trial = tempfile::tempdir().map_err(cannot)?;
+    let trial =
+        tempfile::tempdir().map_err(|it| format!("cannot try the archive: {it}; check TMPDIR"))?;
     let again = Arc::new(unpack(file.path(), trial.path())?.plan).run(RunOptions::default())?;
     if again.trace_hash != outcome.trace_hash {
         return Err(format!(

@@ -1,11 +1,11 @@
 //! Unpacks an archive into a folder, and gives the plan that runs on those files.
 //!
-//! An archive comes from somebody else. So its names never reach the file system as they are: each
-//! file is created anew, in a folder that was created before.
+//! An archive comes from somebody else. So each file is created anew, in a folder that was created
+//! before, and the links come last.
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, BufReader, Read};
+use std::io::{self, BufRead as _, BufReader, Read};
 use std::os::unix::fs::{OpenOptionsExt as _, symlink};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use serde::Deserialize;
 
 use super::machine::{Difference, Machine};
 use super::manifest::{FORMAT, Manifest};
-use super::{CONTENTS, MANIFEST, REPRO};
+use super::{CONTENTS, GZIP_MAGIC, MANIFEST, REPRO};
 use crate::Plan;
 use crate::host_files::{CopiedHost, HostFiles};
 
@@ -26,7 +26,7 @@ const MAX_TEXT_BYTES: u64 = 256 << 20;
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Unpacked {
-    /// It sees no file of this machine, and runs one at a time.
+    /// It sees no file of this machine. Its runs share the folder, so they must not overlap.
     pub plan: Plan,
     /// Its outcome when it was packed.
     pub expected: Expected,
@@ -61,7 +61,12 @@ pub fn unpack(archive: &Path, folder: &Path) -> Result<Unpacked, String> {
 }
 
 fn extract(archive: &Path, folder: &Path) -> io::Result<(Manifest, String, CopiedHost)> {
-    let mut tar = tar::Archive::new(GzDecoder::new(BufReader::new(File::open(archive)?)));
+    let mut file = BufReader::new(File::open(archive)?);
+    // Some browsers decompress what they download.
+    let is_compressed = file.fill_buf()?.starts_with(GZIP_MAGIC);
+    let stream: Box<dyn Read> =
+        if is_compressed { Box::new(GzDecoder::new(file)) } else { Box::new(file) };
+    let mut tar = tar::Archive::new(stream);
     let mut members = tar.entries()?;
     let mut next = |name: &Path| match members.next().transpose()? {
         Some(member) if member.path()? == name => Ok(member),
@@ -74,6 +79,7 @@ fn extract(archive: &Path, folder: &Path) -> io::Result<(Manifest, String, Copie
         user: manifest.user,
         view: manifest.view.clone(),
         files: BTreeMap::new(),
+        links: BTreeMap::new(),
     };
     for entry in &manifest.files {
         let path = entry.path.path();
@@ -85,12 +91,11 @@ fn extract(archive: &Path, folder: &Path) -> io::Result<(Manifest, String, Copie
             || is_directory && entry.link.is_some()
             || host.files.contains_key(&path)
         {
-            return Err(io::Error::other(format!("{} lies in no folder", path.display())));
+            return Err(io::Error::other(format!("its entry {} is not possible", path.display())));
         }
-        let (copy, path) = (host.locate(&path), PathBuf::from_iter(&path));
+        let (copy, path) = (host.within_root(&path), PathBuf::from_iter(&path));
         match entry.link.as_ref().map(|it| it.path()) {
-            Some(target) if target.is_absolute() => symlink(host.within_root(&target), copy)?,
-            Some(target) => symlink(target, copy)?,
+            Some(target) => drop(host.links.insert(path.clone(), target)),
             None if is_directory => std::fs::create_dir(copy)?,
             None => {
                 let mut file =
@@ -104,6 +109,9 @@ fn extract(archive: &Path, folder: &Path) -> io::Result<(Manifest, String, Copie
             }
         }
         host.files.insert(path, (entry.attributes, entry.has_contents));
+    }
+    for (path, target) in &host.links {
+        symlink(host.locate(&path.with_file_name(target)), host.within_root(path))?;
     }
     // The checksum comes at the very end.
     io::copy(&mut tar.into_inner(), &mut io::sink())?;

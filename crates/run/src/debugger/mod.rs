@@ -50,7 +50,10 @@ pub fn debug(
         replay.attach(chosen.debuggee)?;
         let others = processes.iter().filter(|it| it.name != chosen.name);
         let names = Vec::from_iter([chosen].into_iter().chain(others).map(|it| it.name.clone()));
-        let stream = connect(replay.time(), &without_repeats(names))?;
+        let stream = connect(
+            time.map_or(replay.time(), |it| it.min(replay.time())),
+            &without_repeats(names),
+        )?;
         remote_target::serve(replay, stream)
     })
 }

@@ -61,9 +61,7 @@ struct Move {
 /// Serves one gdb. Returns the run's outcome unless gdb kills it.
 pub(super) fn serve(mut replay: Replay, stream: UnixStream) -> Result<Option<Outcome>, String> {
     let broken = |error: &dyn std::fmt::Display| {
-        format!(
-            "the connection to gdb has failed: {error}; use gdb 9 or later, and end with 'quit'"
-        )
+        format!("the connection to gdb has failed: {error}; use gdb 9 or later")
     };
     let socket = Socket::new(&stream).map_err(|error| broken(&error))?;
     let stub = GdbStub::builder(socket).packet_buffer_size(PACKET_BYTES).build();
@@ -73,6 +71,8 @@ pub(super) fn serve(mut replay: Replay, stream: UnixStream) -> Result<Option<Out
     match stub.map_err(|error| broken(&error))?.run_blocking::<RemoteTarget>(&mut target) {
         Ok(DisconnectReason::Disconnect) => target.replay.finish().map(Some),
         Ok(_) => Ok(None),
+        // gdb has gone without a word.
+        Err(error) if error.is_connection_error() => Ok(None),
         Err(error) => {
             let text = broken(&error);
             Err(error.into_target_error().unwrap_or(text))

@@ -145,7 +145,7 @@ impl Replay {
             stepped,
             ..Goal::default()
         };
-        // A system call ends a turn, so such a step ends at the beginning of the next one.
+        // If the instruction is a system call, it is over only at the beginning of the thread's next turn.
         let mut has_begun = self.position.legs.is_some() && self.thread() == stepped;
         let arrival = loop {
             match self.go(goal.clone()) {
@@ -339,8 +339,8 @@ impl Replay {
     }
 }
 
-/// The fewest arrivals that lead the same way. Of single instructions in a row only those at the
-/// last one's address count.
+/// The fewest breakpoints that lead the same way. Single instructions through the addresses
+/// `a b c b` end where two arrivals at `b` do.
 fn arrivals(legs: &[Leg]) -> impl Iterator<Item = u64> {
     legs.chunk_by(|one, next| one.is_one_instruction && next.is_one_instruction).flat_map(|row| {
         let last = row[row.len() - 1].address;

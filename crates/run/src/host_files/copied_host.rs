@@ -21,6 +21,8 @@ pub(crate) struct CopiedHost {
     pub(crate) view: HostView,
     /// By their original paths, with whether the copy has the contents.
     pub(crate) files: BTreeMap<PathBuf, (Attributes, bool)>,
+    /// The original targets of the links. Those of their copies lie within the root.
+    pub(crate) links: BTreeMap<PathBuf, PathBuf>,
 }
 
 impl CopiedHost {
@@ -64,10 +66,15 @@ impl CopiedHost {
     }
 
     pub(super) fn entry(&self, real: &Path, follows: bool) -> Option<(Attributes, bool)> {
+        self.files.get(&self.name_of(real, follows)?).copied()
+    }
+
+    /// The original path without links and dots.
+    pub(super) fn name_of(&self, real: &Path, follows: bool) -> Option<PathBuf> {
         let plain = match !follows && real.is_symlink() {
             true => real.parent()?.canonicalize().ok()?.join(real.file_name()?),
             false => real.canonicalize().ok()?,
         };
-        self.files.get(self.original(&plain)?).copied()
+        self.original(&plain).map(Path::to_owned)
     }
 }

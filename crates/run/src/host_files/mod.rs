@@ -92,6 +92,12 @@ impl HostFiles {
         Ok(packed.map_or_else(|| Attributes::of(&own), |(attributes, _)| attributes))
     }
 
+    pub(crate) fn read_link(&self, real: &Path) -> io::Result<PathBuf> {
+        let own = real.read_link()?;
+        let packed = self.copied().and_then(|host| host.links.get(&host.name_of(real, false)?));
+        Ok(packed.cloned().unwrap_or(own))
+    }
+
     /// Fails unless [the user](HostFiles::user) has these rights.
     pub(crate) fn access(&self, real: &Path, wanted: Access) -> io::Result<()> {
         match self.copied().and_then(|host| host.entry(real, true)) {

@@ -132,7 +132,8 @@ impl Checkpoints {
     /// Saves a run that has had its plan's entries before `until`.
     pub(super) fn save(&mut self, run: &mut Simulation<'_>, plan: &Arc<Plan>, until: WorldTime) {
         let (saves, began) = (self.last.0.elapsed(), Instant::now());
-        if run.saved_until.replace(until) == Some(until) {
+        // A run may have been cancelled in the middle of a turn.
+        if run.supervisor.is_cancelled() || run.saved_until.replace(until) == Some(until) {
             return;
         }
         let features = std::mem::take(&mut run.kernel.world.features);

@@ -239,7 +239,10 @@ impl Supervisor {
         let write = |(id, process): (ProcessId, &Process)| {
             let threads = process.threads.iter().map(|id| (id.0, &self.tracees[*id].tracee));
             let file = folder.join(format!("core.{}.{}", process.name, id.0));
-            Ok((core_dump::write(&Vec::from_iter(threads), &file)?, file))
+            let threads = Vec::from_iter(threads);
+            let root = kernel.mounts.host.locate("/".into());
+            core_dump::write_gdb_settings(&threads, &root, &file)?;
+            Ok((core_dump::write(&threads, &file)?, file))
         };
         processes.map(write).collect()
     }

@@ -1,7 +1,7 @@
 //! Stops a run where a debugger on another thread wants it, between two turns or within one.
 //!
-//! A *turn* is what a thread does in one step of the run. The probe only reads and waits, so the
-//! run stays the same.
+//! A *turn* is what a thread does in one step of the run. The probe may split a turn with
+//! breakpoints and single instructions, but the turn ends as it would have, so the run stays the same.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +18,7 @@ use super::tracees::Tracees;
 use crate::kernel::Kernel;
 use crate::kernel::fs::Mounts;
 use crate::kernel::ids::{AddressSpace, ProcessId, ThreadId};
+use crate::kernel::signals::bit;
 use crate::tracee::{Stop, Tracee};
 
 /// A process, for as long as it runs one program.
@@ -198,6 +199,9 @@ impl Probe {
                 .resume(tracer, signal, &mut |count| kernel.scheduler.chance.below(count));
         }
         tracee.leave_call(tracer);
+        let blocks_traps =
+            |tracees: &Tracees| tracees[id].mask() & bit(Signal::SIGTRAP as i32) != 0;
+        let (scratch, mut is_blocked) = (tracees[id].scratch, blocks_traps(tracees));
         loop {
             let address = tracees[id].tracee.registers.rip;
             let is_wanted =
@@ -205,18 +209,23 @@ impl Probe {
             if self.stands_at.replace(address) != Some(address) && is_wanted(&self.goal) {
                 self.halt(kernel, tracees, Place::InTurn { thread: id, address, is_beginning });
             }
-            let (tracee, tracer) = tracees.get(id);
+            let ((tracee, tracer), has_signal) = (tracees.get(id), signal.is_some());
             let moved = if self.is_abandoned {
                 Err(Stop::Interrupted)
-            } else if is_wanted(&self.goal) {
+            } else if has_signal || is_wanted(&self.goal) {
                 tracee.step_instruction(tracer, signal.take())
             } else {
                 self.stands_at = None;
                 let choose = &mut |count| kernel.scheduler.chance.below(count);
-                tracee.resume_until(tracer, &self.goal.breakpoints, signal.take(), choose)
+                tracee.resume_until(tracer, &self.goal.breakpoints, None, choose)
             };
             if let Err(stop) = moved {
                 return stop;
+            } else if has_signal {
+                // A handler has its own mask.
+                is_blocked = blocks_traps(tracees);
+            } else if is_blocked {
+                tracee.block_traps(tracer, scratch);
             }
             (self.stands_at, is_beginning) = (None, false);
         }

@@ -1,5 +1,6 @@
 //! Writes a stopped process as a core file, which a debugger opens beside the program.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -55,6 +56,29 @@ pub(crate) fn write(threads: &[(u32, &Tracee)], path: &Path) -> io::Result<PathB
     core.write_all_at(&[headers, notes].concat(), 0)?;
     core.set_len(at)?;
     first.program()
+}
+
+/// Writes `CORE.gdb`, which tells gdb where the libraries really are. The process knows them by
+/// the paths that it was shown.
+pub(crate) fn write_gdb_settings(
+    threads: &[(u32, &Tracee)],
+    root: &Path,
+    core: &Path,
+) -> io::Result<()> {
+    // A line of a script for gdb has no way to quote these.
+    let text = |path: &Path| {
+        path.to_str()
+            .filter(|it| !it.contains(|it: char| it.is_control() || it == ':'))
+            .map(str::to_owned)
+    };
+    let mappings = threads.first().map(|(_, first)| first.mappings()).unwrap_or_default();
+    let code = mappings.iter().filter(|it| it.is_executable && is_of_file(it));
+    let folders =
+        Vec::from_iter(BTreeSet::from_iter(code.filter_map(|it| text(it.path.parent()?))));
+    let (root, folders) = (text(root).unwrap_or_default(), folders.join(":"));
+    let mut name = core.as_os_str().to_owned();
+    name.push(".gdb");
+    std::fs::write(name, format!("set sysroot {root}\nset solib-search-path {folders}\n"))
 }
 
 /// Whether the debugger finds a mapping's contents in a file.

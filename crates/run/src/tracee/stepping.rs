@@ -1,4 +1,4 @@
-//! Moves a thread for a debugger, without a trace that its program could notice.
+//! Moves a thread for a debugger, and undoes what its program could notice of that.
 
 use std::collections::BTreeSet;
 
@@ -57,6 +57,15 @@ impl Tracee {
             return if stop == Stop::Signal(libc::SIGTRAP) { Ok(()) } else { Err(stop) };
         }
         let at = self.registers.rip;
+        // `pushf` and `syscall` would keep a copy of the flag that makes the processor step.
+        let len = match self.memory().read(at, 2).as_deref() {
+            Ok([0x9c, _]) => Some(1),
+            Ok([0x66, 0x9c] | [0x0f, 0x05]) => Some(2),
+            _ => None,
+        };
+        if let Some(len) = len {
+            return self.resume_until(tracer, &[at + len].into(), None, &mut |_| 0);
+        }
         self.step(tracer)?;
         if self.registers.rip != at {
             return Ok(());
@@ -68,6 +77,13 @@ impl Tracee {
         match instruction.has_rep_prefix() || instruction.has_repne_prefix() {
             true => self.resume_until(tracer, &[instruction.next_ip()].into(), None, &mut |_| 0),
             false => Ok(()),
+        }
+    }
+
+    /// Blocks `SIGTRAP` again, which Linux has unblocked to report a breakpoint or a step.
+    pub(crate) fn block_traps(&mut self, tracer: &mut Tracer, scratch: u64) {
+        if self.memory().write_words(scratch, [1 << (libc::SIGTRAP - 1)]).is_ok() {
+            self.execute(tracer, Sysno::rt_sigprocmask, &[libc::SIG_BLOCK as u64, scratch, 0, 8]);
         }
     }
 

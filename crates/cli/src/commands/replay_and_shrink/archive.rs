@@ -21,22 +21,26 @@ pub(super) fn open(
         return Err(Error::with_remedy(what, "leave out --seed, --directory and --path"));
     }
     let parent = kept_in.map_or_else(std::env::temp_dir, Path::to_owned);
-    let create = |()| {
-        tempfile::Builder::new()
-            .prefix("archive-")
-            .disable_cleanup(kept_in.is_some())
-            .tempdir_in(&parent)
-    };
+    let create = |()| tempfile::Builder::new().prefix("archive-").tempdir_in(&parent);
     let folder = kept_in.map_or(Ok(()), std::fs::create_dir_all).and_then(create);
-    let folder = folder.map_err(|error| Error::unwritable(&parent, &error))?;
+    let mut folder = folder.map_err(|error| {
+        let what = format!("cannot unpack into {}: {}", parent.display(), error.kind());
+        Error::with_remedy(
+            what,
+            if kept_in.is_some() { "name another --out" } else { "set TMPDIR" },
+        )
+    })?;
     let unpacked = unpack(&args.what, folder.path()).map_err(|it| Error::of_sentence(&it))?;
+    folder.disable_cleanup(kept_in.is_some());
     output.warning(format_args!(
         "{name} holds programs, which run now with your rights; trust it as you would its sender"
     ));
     for it in &unpacked.differences {
         output.warning(format_args!(
             "this machine differs in its {}, which may change the run: {} here, {} there",
-            it.name, it.here, it.packed
+            it.name,
+            it.here,
+            it.packed.replace('\n', " ")
         ));
     }
     Ok((unpacked, folder))

@@ -24,7 +24,7 @@ use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
 use quorate_history::user_text::shell_path;
-use quorate_run::archive::is_archive;
+use quorate_run::archive::{is_archive, is_extracted};
 use quorate_run::{Cluster, Plan};
 use quorate_sim::Seed;
 use quorate_sim::engine::WorldTime;
@@ -140,7 +140,7 @@ macro_rules! with_subject {
     };
 }
 
-pub(super) fn subject_of(name: &Path) -> String {
+fn subject_of(name: &Path) -> String {
     let other = || if is_cluster_file(name) { "run" } else { "sim" }.to_owned();
     Head::read(&repro_file(name)).map_or_else(other, |head| head.subject)
 }
@@ -154,6 +154,9 @@ pub(super) fn repro_file(name: &Path) -> PathBuf {
 pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     if is_archive(&args.what) {
         return replay_programs(args, output);
+    } else if is_extracted(&repro_file(&args.what)) {
+        let what = format!("{} was taken out of an archive", args.what.display());
+        return Err(Error::with_remedy(what, "name the archive itself"));
     } else if args.seed.is_none()
         && let Some(trail) = CounterexampleFile::read(&args.what)?
     {
@@ -164,7 +167,8 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         }
         return trail.replay(&args.what.to_string_lossy(), output);
     }
-    if args.until.is_none() && args.gdb.is_none() {
+    let is_missing = args.seed.is_none() && !args.what.exists();
+    if is_missing || args.until.is_none() && args.gdb.is_none() {
         with_subject!(&args.what, replay(args, output))
     } else if subject_of(&args.what) == "run" {
         replay_programs(args, output)
@@ -196,7 +200,10 @@ fn replay_programs(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         (Some(process), _) => {
             match serve_gdb::run(&loaded.schedule, time, process.as_deref(), &interrupt, output)? {
                 Some(outcome) => compare::<Cluster>(args, loaded, Some(outcome), output),
-                None => Ok(Exit::Success),
+                None => {
+                    output.message("the run has not gone on to its end; gdb's 'quit' lets it");
+                    Ok(Exit::Success)
+                }
             }
         }
         (None, Some((time, folder))) => {

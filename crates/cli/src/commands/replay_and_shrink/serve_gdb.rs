@@ -25,6 +25,7 @@ pub(super) fn run(
     interrupt: &Interrupt,
     output: &Output,
 ) -> Result<Option<Outcome>, Error> {
+    let wanted = time;
     let connect = |time: WorldTime, processes: &[String]| -> io::Result<UnixStream> {
         // Whoever connects can read the user's files, so the socket lies in a private folder.
         let folder = tempfile::Builder::new()
@@ -33,7 +34,7 @@ pub(super) fn run(
             .tempdir()?;
         let socket = folder.path().join("gdb");
         let listener = UnixListener::bind(&socket)?;
-        announce(time, processes, &socket.to_string_lossy(), output);
+        announce(time, wanted == Some(time), processes, &socket.to_string_lossy(), output);
         listener.set_nonblocking(true)?;
         loop {
             match listener.accept() {
@@ -53,14 +54,21 @@ pub(super) fn run(
         .or_else(|reason| interrupt.is_raised().then_some(None).ok_or(Error::of_sentence(&reason)))
 }
 
-fn announce(time: WorldTime, processes: &[String], socket: &str, output: &Output) {
+fn announce(
+    time: WorldTime,
+    is_as_asked: bool,
+    processes: &[String],
+    socket: &str,
+    output: &Output,
+) {
     let Some((chosen, others)) = processes.split_first() else { return };
     if output.is_json() {
         return output.json(
             &json!({ "virtual_ns": time, "process": chosen, "others": others, "socket": socket }),
         );
     }
-    output.data(format_args!("stopped  {} at {time}", printable(chosen)));
+    let why = if is_as_asked { "" } else { ", its last moment before it or the run ends" };
+    output.data(format_args!("stopped  {} at {time}{why}", printable(chosen)));
     if !others.is_empty() {
         let more = if others.len() > MAX_LISTED_PROGRAMS { ", …" } else { "" };
         let others = others[..others.len().min(MAX_LISTED_PROGRAMS)].join(", ");

@@ -1,4 +1,5 @@
 //! `quorate replay --until`: stops a run of `quorate run` for a look with a debugger.
+#![expect(clippy::disallowed_methods, reason = "it looks into the folder")]
 
 use std::path::{Path, PathBuf};
 
@@ -15,7 +16,7 @@ use serde_json::json;
 /// The folder for the nodes' files, if no other run has used it.
 pub(super) fn folder(out: Option<&Path>) -> Result<PathBuf, Error> {
     let folder = out.unwrap_or("out/stopped".as_ref());
-    if folder.join("n0").exists() {
+    if folder.read_dir().into_iter().flatten().flatten().any(|it| it.path().join("data").is_dir()) {
         let what = format!("{} has the nodes of another run", folder.display());
         return Err(Error::with_remedy(what, "remove it, or name another folder with --out"));
     }
@@ -49,8 +50,16 @@ pub(super) fn run(
         "{how} at {stopped}; each node's files are in {}",
         folder.join("NAME/data").display()
     ));
+    if cores.is_empty() {
+        output
+            .data("no node has a process then; name an earlier time, or use --gdb to see a crash");
+    }
     for (program, core) in cores {
-        output.data(format_args!("  gdb {} {}", shell_path(program), shell_path(core)));
+        let mut settings = core.clone().into_os_string();
+        settings.push(".gdb");
+        let [settings, program, core] =
+            [settings.into(), program, core].map(|it: PathBuf| shell_path(it));
+        output.data(format_args!("  gdb -ix {settings} {program} {core}"));
     }
     Ok(Exit::Success)
 }

@@ -115,7 +115,7 @@ impl Mounts {
                 Component::ParentDir => _ = path.pop(),
                 name => path.push(name),
             }
-            if let (Ok(target), 1..) = (self.real(&path).read_link(), links_left) {
+            if let (Ok(target), 1..) = (self.host.read_link(&self.real(&path)), links_left) {
                 path.set_file_name(self.shown(&target));
                 return self.without_links(&path.join(components.as_path()), links_left - 1);
             }

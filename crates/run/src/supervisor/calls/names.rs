@@ -132,7 +132,9 @@ pub(super) fn readlink(call: &mut Call<'_>, at: At, to: Ptr<u8>, len: i32) -> An
     let target =
         match resolve(call, at.with(AtFlags::AT_EMPTY_PATH | AtFlags::AT_SYMLINK_NOFOLLOW))? {
             Target::Host(_) if not_a_link == Errno::ENOENT => return fail(not_a_link),
-            Target::Host(host) => call.kernel.mounts.shown(&host.path.read_link()?),
+            Target::Host(host) => {
+                call.kernel.mounts.shown(&call.kernel.mounts.host.read_link(&host.path)?)
+            }
             Target::Entry(entry) => match &call.tree()[entry.inode()?].kind {
                 InodeKind::Link(target) => target.clone(),
                 _ => return fail(not_a_link),

@@ -1,5 +1,4 @@
 //! Tests `quorate replay --gdb` with the real gdb.
-#![expect(clippy::disallowed_methods, reason = "the tests start gdb and a compiler")]
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};

@@ -1,5 +1,9 @@
 //! Tests that an archive of `quorate pack` replays without anything of the machine that packed it.
-#![expect(clippy::disallowed_methods, reason = "the tests move files and start compilers")]
+#![expect(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the tests move files and start compilers"
+)]
 
 use std::fs::{self, File, Permissions};
 use std::io::Read as _;

@@ -1,4 +1,5 @@
 //! Unpacks the archive that `quorate replay` is given.
+#![expect(clippy::disallowed_methods, reason = "it creates the folder")]
 
 use std::path::Path;
 

@@ -1,5 +1,4 @@
 //! `quorate replay --until`: stops a run of `quorate run` for a look with a debugger.
-#![expect(clippy::disallowed_methods, reason = "it looks into the folder")]
 
 use std::path::{Path, PathBuf};
 

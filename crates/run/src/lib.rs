@@ -74,6 +74,10 @@ pub fn simulated_calls() -> impl Iterator<Item = &'static str> {
 
 /// The size of a page of memory, and of a block of a simulated disk.
 const PAGE_BYTES: u64 = 4096;
+/// Commands start with these limits, unless the hard ones are lower. The size of the stack decides
+/// where Linux maps everything else.
+const STACK_BYTES: u64 = 8 << 20;
+const MAX_OPEN_FILES: u64 = 16_384;
 /// The value of `{data}`. Each machine has its own.
 const DATA_DIRECTORY: &str = "/quorate/data";
 /// Here each machine can read the data directories of all, under their names.

@@ -2,8 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use serde::{Deserialize, Serialize};
-
+use crate::host_files::{HostView, Mount};
 use crate::{Plan, TEMPORARY_FOLDERS};
 
 /// Where programs see the folder, so that no run depends on its real path. Each parent up to
@@ -11,27 +10,6 @@ use crate::{Plan, TEMPORARY_FOLDERS};
 pub(crate) const SHOWN_FOLDER: &str = "/quorate/host/_/_/_/_/_/_";
 /// Where programs see the folder of `{quorate}`.
 const SHOWN_BINARIES: &str = "/quorate/bin";
-
-/// A folder of the host, and the path at which programs see it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Mount {
-    pub(crate) shown: PathBuf,
-    pub(crate) real: PathBuf,
-}
-
-/// Which of the host's files programs see, and where.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct HostView {
-    /// The value of `{quorate}`.
-    pub(crate) quorate: PathBuf,
-    /// The folder in which commands start, unless files of others lie in it too.
-    pub(crate) project: Option<Mount>,
-    pub(crate) mounts: Vec<Mount>,
-    /// Entries of the host's temporary folders that programs see beside their own.
-    pub(crate) host_entries: Vec<PathBuf>,
-    /// Folders that no listing shows, since they change between a run and its replay.
-    pub(crate) unlisted: Vec<PathBuf>,
-}
 
 impl Plan {
     /// The folder in which the commands start.

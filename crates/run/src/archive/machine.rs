@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use rustix::process::{Resource, getrlimit};
 use serde::{Deserialize, Serialize};
 
+use crate::{MAX_OPEN_FILES, STACK_BYTES};
+
 /// The features that programs see if the processor has them, and those that enlarge a signal's frame.
 #[rustfmt::skip]
 const FEATURES: [&str; 22] = [
@@ -12,10 +14,6 @@ const FEATURES: [&str; 22] = [
     "lahf_lm", "movbe", "ospke", "pclmulqdq", "pni", "popcnt", "rdtscp", "sse4_1", "sse4_2", "ssse3",
     "xsave",
 ];
-/// Commands start with these limits, unless the hard ones are lower. The size of the stack decides
-/// where Linux maps everything else.
-pub(crate) const STACK_BYTES: u64 = 8 << 20;
-pub(crate) const MAX_OPEN_FILES: u64 = 16_384;
 
 /// Each property by its name.
 #[derive(Debug, Serialize, Deserialize)]

@@ -7,8 +7,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::machine::Machine;
-use crate::host_files::Attributes;
-use crate::project_folder::HostView;
+use crate::host_files::{Attributes, HostView};
 
 pub(super) const FORMAT: u32 = 1;
 

@@ -11,7 +11,6 @@ mod unpack;
 use std::path::Path;
 
 pub use self::machine::Difference;
-pub(crate) use self::machine::{MAX_OPEN_FILES, STACK_BYTES};
 pub use self::pack::{Packed, pack};
 pub use self::unpack::{Unpacked, unpack};
 use crate::host_files::head_of;

@@ -5,8 +5,7 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 
-use super::Attributes;
-use crate::project_folder::HostView;
+use super::{Attributes, HostView};
 
 /// The copies lie in this folder, each at its original path.
 const ROOT: &str = "root";

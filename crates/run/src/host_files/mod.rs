@@ -6,6 +6,7 @@
 mod attributes;
 mod copied_host;
 mod stand_in;
+mod view;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,6 +21,7 @@ pub(crate) use self::copied_host::CopiedHost;
 pub(crate) use self::stand_in::{
     FIRST_LINE_BYTES, MAX_NESTED_SCRIPTS, StandIn, head_of, interpreter_line,
 };
+pub(crate) use self::view::{HostView, Mount};
 
 /// Linux follows this many links in one path.
 pub(crate) const MAX_LINKS: u32 = 40;

@@ -4,9 +4,8 @@ use std::net::Ipv4Addr;
 
 use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NoiseSeed};
 
-use crate::host_files::HostFiles;
+use crate::host_files::{HostFiles, HostView};
 use crate::machine_settings::{FileSystem, Scheduling, User};
-use crate::project_folder::HostView;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Config {

@@ -153,7 +153,11 @@ impl Supervisor {
         let [monotonic, real_time] =
             [ClockKind::Monotonic, ClockKind::RealTime].map(|kind| world.read_clock(node, kind));
         self.tracees.pages.set_clocks(monotonic, real_time, readings);
-        let (stop, stall) = self.tracees.take_turn(kernel, id, self.probe.as_mut());
+        let (stop, stall) =
+            self.tracees.take_turn(kernel, id, |kernel, tracees, signal| match &mut self.probe {
+                Some(probe) => probe.resume(kernel, tracees, id, signal),
+                None => tracees.resume(kernel, id, signal),
+            });
         let (tracee, tracer) = self.tracees.get(id);
         if tracer.stuck() == Some(Stuck::Spinning) && kernel.scheduler.has_stalled_thread() {
             return kernel.world.notices.push_back(Notice::Starved);

@@ -193,11 +193,10 @@ impl Probe {
         let mut is_beginning = self.begin_turn(kernel, id, image);
         let is_watched = self.goal.debuggee.is_some_and(|it| it.image == image)
             && (self.goal.stepped == Some(id) || !self.goal.breakpoints.is_empty());
-        let (tracee, tracer) = tracees.get(id);
         if !is_watched {
-            return tracee
-                .resume(tracer, signal, &mut |count| kernel.scheduler.chance.below(count));
+            return tracees.resume(kernel, id, signal);
         }
+        let (tracee, tracer) = tracees.get(id);
         tracee.leave_call(tracer);
         let blocks_traps =
             |tracees: &Tracees| tracees[id].mask() & bit(Signal::SIGTRAP as i32) != 0;

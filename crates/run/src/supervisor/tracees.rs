@@ -15,7 +15,6 @@ use quorate_engine::NodeId;
 
 use super::breakpoints::{Breakpoints, Trap};
 use super::futex_words::release_robust_futexes;
-use super::probe::Probe;
 use crate::binary::Binary;
 use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, IdMap, ProcessId, ThreadId};
@@ -80,12 +79,24 @@ impl Tracees {
         (&mut self.threads[id].tracee, &mut self.tracer)
     }
 
-    /// Lets a thread run past the breakpoints at which it does not stall.
+    /// Lets a thread run until its next stop. `signal` is the one that it is to get.
+    pub(super) fn resume(
+        &mut self,
+        kernel: &mut Kernel,
+        id: ThreadId,
+        signal: Option<Signal>,
+    ) -> Stop {
+        let choose = &mut |count| kernel.scheduler.chance.below(count);
+        self.threads[id].tracee.resume(&mut self.tracer, signal, choose)
+    }
+
+    /// Lets a thread run past the breakpoints at which it does not stall. `resume` is
+    /// [`Tracees::resume`], or a debugger's way to do the same.
     pub(super) fn take_turn(
         &mut self,
         kernel: &mut Kernel,
         id: ThreadId,
-        mut probe: Option<&mut Probe>,
+        mut resume: impl FnMut(&mut Kernel, &mut Tracees, Option<Signal>) -> Stop,
     ) -> (Stop, Option<(Stall, Arc<Binary>)>) {
         let (process, thread) = (kernel.processes[id].process, &mut self.threads[id]);
         let (tracee, mut signal) = (&mut thread.tracee, thread.fault_signal.take());
@@ -94,13 +105,7 @@ impl Tracees {
         tracee.is_leader =
             id == process.first_thread() && kernel.processes[process].threads.len() > 1;
         loop {
-            let stop = match &mut probe {
-                Some(probe) => probe.resume(kernel, self, id, signal.take()),
-                None => {
-                    let choose = &mut |count| kernel.scheduler.chance.below(count);
-                    self.threads[id].tracee.resume(&mut self.tracer, signal.take(), choose)
-                }
-            };
+            let stop = resume(kernel, self, signal.take());
             let tracee = &mut self.threads[id].tracee;
             let trap = match stop {
                 Stop::Call => {

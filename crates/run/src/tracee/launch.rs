@@ -24,8 +24,8 @@ use syscalls::Sysno;
 
 use super::vdso::{auxiliary_entry, auxiliary_value};
 use super::{Stop, Tracee, Tracer};
-use crate::archive::{MAX_OPEN_FILES, STACK_BYTES};
 use crate::host_files::StandIn;
+use crate::{MAX_OPEN_FILES, STACK_BYTES};
 
 pub(crate) const SHELL: &str = "/bin/sh";
 /// Calls that concern only the caller's own memory, never wait, and have the same result each time.

@@ -7,9 +7,8 @@ use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 
-use crate::host_files::{HostFiles, MAX_LINKS};
+use crate::host_files::{HostFiles, HostView, MAX_LINKS};
 use crate::kernel::config::Config;
-use crate::project_folder::HostView;
 
 #[derive(Clone, Debug)]
 pub(crate) struct HostPath {

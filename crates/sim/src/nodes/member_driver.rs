@@ -51,7 +51,7 @@ pub(crate) struct MemberNode {
     steps: Option<StepsPlan>,
     /// The extra delay of background work until `heal_at`.
     background_delay: Nanos,
-    /// Whether the member has refused a write as full, and its own alarm has not been active since.
+    /// Whether the member has refused a write as full, and has had neither room nor its alarm since.
     is_short_of_space: bool,
     /// Whether any member's alarm NOSPACE was active after the last step.
     is_alarmed: bool,
@@ -277,7 +277,7 @@ impl MemberNode {
     /// Whether the member is full and refuses writes, but has not raised NOSPACE. In etcd it raises
     /// that alarm, which stops writes everywhere.
     pub(crate) fn is_full_without_alarm(&self) -> bool {
-        self.is_short_of_space && self.is_full()
+        self.is_short_of_space
     }
 
     fn is_full(&self) -> bool {
@@ -344,7 +344,8 @@ impl MemberNode {
         self.handle_outputs(io);
         if self.is_short_of_space {
             let alarm = Alarm { member: self.member.view().id, kind: AlarmKind::NoSpace };
-            self.is_short_of_space = !self.member.cluster_state().alarms().is_active(alarm);
+            self.is_short_of_space =
+                self.is_full() && !self.member.cluster_state().alarms().is_active(alarm);
         }
         self.is_alarmed = self.schedule.cluster.quota.is_some() && has_alarm(&self.member);
         self.milestones.note(&self.member, io);

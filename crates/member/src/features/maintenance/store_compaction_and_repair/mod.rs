@@ -261,7 +261,8 @@ impl StoreMaintenance {
             None => {
                 // The peer may have compacted the record away. A read that pins it would then wait
                 // for a copy, while its pin keeps the compaction from dropping the record here.
-                if store.delayed_compaction().is_some_and(|delayed| change.revision <= delayed) {
+                // That may be a later compaction than the one which the pin delays.
+                if change.revision <= store.compact_revision() {
                     store.break_pins();
                 }
                 // A record that no read can reach needs no repair.

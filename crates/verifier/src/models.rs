@@ -261,13 +261,16 @@ impl Store {
         for response in &responses[..whole] {
             let (events, header) = (list(&response["events"]), response["revision"].as_u64());
             let newest = events.last().map(at);
-            if newest.zip(header).is_some_and(|(newest, header)| newest > header) {
+            let progress = header.filter(|_| response["progress"] == true);
+            if newest.zip(header).is_some_and(|(newest, header)| newest > header)
+                || progress.is_some_and(|it| it + 1 < number(&watch["start"]))
+            {
                 return false;
             }
             if from == 0 {
                 from = events.first().map(at).or(header.map(|header| header + 1)).unwrap_or(0);
             }
-            to = newest.or(header.filter(|_| response["progress"] == true)).unwrap_or(0).max(to);
+            to = newest.or(progress).unwrap_or(0).max(to);
             seen.extend(events);
         }
         let mut happened = BTreeMap::new();

@@ -247,8 +247,10 @@ impl<E: Deref<Target = WatchEvent>> WatchProgress<E> {
             if through < self.reached {
                 return Err(WatchFault::ProgressWentBack { through, reached: self.reached });
             }
-            // Before 3.5.22 and 3.6.2, etcd also sends progress to watches that start at a later
-            // revision.
+            // A client that resumes from here would get events that it has not asked for.
+            if let Some(start) = request.start.filter(|start| through + 1 < start.0) {
+                return Err(WatchFault::ProgressBeforeStart { through, start });
+            }
             self.reached = through;
             self.next = self.next.max(Some(through + 1));
             self.first = self.first.or(self.next);

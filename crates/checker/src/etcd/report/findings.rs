@@ -283,6 +283,11 @@ pub(crate) enum WatchFault {
         through: u64,
         reached: u64,
     },
+    /// A progress notification leaves revisions before the watch's start still to come.
+    ProgressBeforeStart {
+        through: u64,
+        start: Revision,
+    },
     /// An event is older than `next`, the first revision that the watch still expected.
     StaleEvent {
         key: Data,

@@ -458,6 +458,9 @@ fn against_write(answered: &OpRef<'_>, write: &OpRef<'_>, shown: WriteMismatch<'
                 name(write)
             )
         }
+        WriteMismatch::LeftOut(key) if matches!(answered.op, EtcdOp::Watch(_)) => {
+            format!("{at} was not told the previous value of key {key} ({written})")
+        }
         WriteMismatch::LeftOut(key) => {
             format!("{at} left out key {key}, which existed ({written})")
         }
@@ -479,6 +482,9 @@ fn describe_fault(fault: &WatchFault) -> String {
         ),
         WatchFault::ProgressWentBack { through, reached } => {
             format!("was told that it is at revision {through}, after it had been at {reached}")
+        }
+        WatchFault::ProgressBeforeStart { through, start } => {
+            format!("was told that it is at revision {through}, though it starts at {start}")
         }
         WatchFault::StaleEvent { key, revision, next } => format!(
             "was told of key {key} at revision {revision}, when it had been told everything before \

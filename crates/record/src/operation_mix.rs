@@ -104,12 +104,12 @@ const KINDS: [(RequestKind, u32, &[Feature]); 20] = [
     (RequestKind::Defragment, 1, &[Feature::Defragmentation]),
 ];
 
-/// The minimum base weight if the clients have the store to themselves. A simulated run has only a
-/// few hundred requests, and its faults would hardly ever meet a rarer kind.
-const MIN_UNSHARED_WEIGHT: u32 = 10;
+/// The minimum base weights of which a run draws one if the clients have the store to themselves. A
+/// simulated run has only a few hundred requests, and its faults would hardly ever meet a rare kind.
+const MIN_UNSHARED_WEIGHTS: [u32; 3] = [10, 50, 200];
 
 /// Each feature, and the percentage of runs that have it.
-const FEATURES: [(Feature, u32); 11] = [
+const FEATURES: [(Feature, u32); 12] = [
     (Feature::SerializableReads, 70),
     (Feature::OldRevisions, 70),
     (Feature::Transactions, 85),
@@ -121,12 +121,15 @@ const FEATURES: [(Feature, u32); 11] = [
     (Feature::ProgressRequests, 50),
     (Feature::Compaction, 65),
     (Feature::Defragmentation, 35),
+    (Feature::Deletions, 95),
 ];
 
 /// The parameters of a run.
 #[derive(Debug)]
 pub(crate) struct OperationMix {
     features: Vec<Feature>,
+    /// Whether watches may ask for periodic progress, as they also do in runs without requests for it.
+    pub(crate) has_progress: bool,
     /// The kinds that the run has, with their weights.
     pub(crate) weights: Vec<(RequestKind, u32)>,
     pub(crate) keys: Keys,
@@ -160,7 +163,7 @@ impl OperationMix {
         let mut features: Vec<_> = features.map(|(feature, _)| feature).collect();
         features.extend(&workload.with);
         features.retain(|feature| !workload.without.contains(feature));
-        let min_weight = if workload.prefix.is_empty() { MIN_UNSHARED_WEIGHT } else { 0 };
+        let min_weight = choose(rng, &MIN_UNSHARED_WEIGHTS) * u32::from(workload.prefix.is_empty());
         let weights = KINDS.into_iter().filter_map(|(kind, weight, needs)| {
             let factor = choose(rng, &[0, 1, 2, 4, 4, 8, 16]);
             // Every run writes and reads, and a feature that was drawn is used.
@@ -182,6 +185,7 @@ impl OperationMix {
         let quiet = (period, period * rng.random_range(10..50) / 100);
         Self {
             features,
+            has_progress: !workload.without.contains(&Feature::ProgressRequests),
             weights,
             keys: Keys::new(&workload.prefix, workload.keys.unwrap_or(keys)),
             padded_percent: choose(rng, &[0, 0, 2, 2, 10, 50]),

@@ -173,16 +173,18 @@ pub enum Feature {
     Watches,
     /// Watches without a start revision.
     WatchesFromNow,
-    /// Requests for a progress notification.
+    /// Requests for progress notifications, single or periodic.
     ProgressRequests,
     /// Compactions.
     Compaction,
     /// Defragmentations.
     Defragmentation,
+    /// Deletions of keys, except by the end of a lease.
+    Deletions,
 }
 
 impl Feature {
-    const NAMES: [(Self, &str); 11] = [
+    const NAMES: [(Self, &str); 12] = [
         (Self::SerializableReads, "serializable-reads"),
         (Self::OldRevisions, "old-revisions"),
         (Self::Transactions, "transactions"),
@@ -194,6 +196,7 @@ impl Feature {
         (Self::ProgressRequests, "progress-requests"),
         (Self::Compaction, "compaction"),
         (Self::Defragmentation, "defragmentation"),
+        (Self::Deletions, "deletions"),
     ];
 
     /// The names that [`FromStr`] takes.

@@ -27,6 +27,8 @@ use stream::WatchStream;
 const MAX_WATCHES_PER_STREAM: usize = 6;
 /// How long a slow reader reads nothing, on average.
 const MEAN_STALL: Duration = Duration::from_secs(2);
+/// The mean pauses after each response, of which a slow reader draws one.
+const MEAN_READ_PAUSES_MS: [u64; 3] = [0, 5, 50];
 /// The flow-control window of a slow reader, so that the member has to hold events back soon.
 const SLOW_WINDOW_BYTES: u32 = 4_096;
 /// The time for watches to catch up with the final write, in request timeouts.
@@ -49,6 +51,7 @@ pub(crate) struct Watcher {
     /// Whether the watcher changes its watches and its member at random.
     is_varied: bool,
     is_slow: bool,
+    read_pause: Duration,
     /// Whether the watcher rereads all revisions after a disconnect, to see what a recovery has
     /// kept.
     rewinds: bool,
@@ -91,6 +94,8 @@ impl Watcher {
         watcher.connections.requires_leader = watcher.rng.random_ratio(1, 3);
         if watcher.is_slow {
             watcher.connections.window_bytes = SLOW_WINDOW_BYTES;
+            watcher.read_pause =
+                Duration::from_millis(choose(&mut watcher.rng, &MEAN_READ_PAUSES_MS));
         }
         for _ in 0..watcher.rng.random_range(1..=3) {
             watcher.add_watch();
@@ -108,6 +113,7 @@ impl Watcher {
             stream: WatchStream::new(client),
             is_varied: false,
             is_slow: false,
+            read_pause: Duration::ZERO,
             rewinds: false,
             limits_compactions: false,
             final_revision: client.final_revision.subscribe(),
@@ -175,6 +181,7 @@ impl Watcher {
                 }
                 message = call.receive() => {
                     self.receive(message?)?;
+                    self.stall(self.read_pause).await;
                     heard_at = Instant::now();
                 }
             }
@@ -224,14 +231,19 @@ impl Watcher {
             }
             1..6 if watches < MAX_WATCHES_PER_STREAM => self.add_watch(),
             1..9 if watches > 1 => self.stream.cancel(self.rng.random_range(0..watches)),
-            9..13 if self.is_slow => {
-                let stall = around(&mut self.rng, MEAN_STALL);
-                let _ = timeout(stall, run.is_finishing.subscribe().changed()).await;
-            }
+            9..13 if self.is_slow => self.stall(MEAN_STALL).await,
             9.. if run.mix.has(Feature::ProgressRequests) => self.stream.request_progress(),
             _ => {}
         }
         true
+    }
+
+    /// Reads nothing for a while, unless the run is finishing.
+    async fn stall(&mut self, mean: Duration) {
+        if !mean.is_zero() {
+            let mut is_finishing = self.client.run.is_finishing.subscribe();
+            let _ = timeout(around(&mut self.rng, mean), is_finishing.wait_for(|it| *it)).await;
+        }
     }
 
     fn add_watch(&mut self) {
@@ -253,7 +265,7 @@ impl Watcher {
             range_end,
             start: (!is_from_now).then_some(start),
             prev_kv: rng.random(),
-            progress: rng.random(),
+            progress: rng.random::<bool>() && mix.has_progress,
             fragment: rng.random_ratio(1, 3),
             filters,
         });

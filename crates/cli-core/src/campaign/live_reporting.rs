@@ -11,7 +11,7 @@ use std::time::Duration;
 use quorate_history::user_text::shell_path;
 use quorate_sim::engine::campaign::{
     CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Schedule, Searches,
-    ShrinkLimits, Subject, investigate,
+    ShrinkLimits, Subject, investigate, write_repro,
 };
 use quorate_sim::engine::stopwatch::{Stopwatch, process_time};
 
@@ -26,6 +26,8 @@ use crate::progress::Progress;
 
 /// A campaign saves its progress at this interval, and when it ends.
 const SAVE_INTERVAL_NS: u64 = 10_000_000_000;
+/// Of the later runs that fail like a first one, this many keep their schedules.
+const MAX_OTHER_REPROS: usize = 100;
 
 /// A campaign that begins or resumes.
 pub(crate) struct Campaign<S> {
@@ -110,6 +112,9 @@ impl<'a, S: Subject> Observer<'a, S> {
                     let line = finding.to_json(scenario, *seed);
                     self.progress.suspend(|| self.output.json(&line));
                 }
+                if let Some(Err(error)) = self.keep_other(finding) {
+                    self.report_write_error(&error);
+                }
             }
         }
         self.show_progress(report, "");
@@ -121,6 +126,18 @@ impl<'a, S: Subject> Observer<'a, S> {
         {
             self.report_write_error(&error);
         }
+    }
+
+    /// Saves the last of a finding's runs if a search has chosen it. Another bug may hide behind
+    /// the same signature.
+    fn keep_other(&self, finding: &Finding) -> Option<io::Result<()>> {
+        let (scenario, _) =
+            finding.others.last().filter(|_| finding.others.len() <= MAX_OTHER_REPROS)?;
+        let batch =
+            self.campaign.options.batches.iter().find(|it| it.scenario.name() == scenario)?;
+        let found = self.campaign.searches.take_failure(&*batch.scenario)?;
+        let folder = finding.repro.as_ref()?.with_file_name("others");
+        Some(write_repro(&found, &folder, &build_info::current()))
     }
 
     /// Prints a line for each scenario that is done, if there are several.

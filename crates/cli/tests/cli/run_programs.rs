@@ -77,6 +77,20 @@ fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
 }
 
 #[test]
+fn each_run_that_fails_like_an_earlier_one_keeps_a_schedule_that_replays() {
+    let Some(folder) = folder_with(FORGETFUL) else { return };
+    let args = "run cluster.toml --from 1 --seeds 12 --no-shrink --format json";
+    let mut lines = run_in(&folder, args).expect_code(1).json_lines();
+    lines.retain(|line| line["like"].is_object());
+    assert!(!lines.is_empty());
+    for line in lines {
+        let [out, seed] = ["out", "seed"].map(|key| line[key].as_str().expect(key));
+        let again = run_in(&folder, &format!("replay {out}/others/cluster-{seed}.toml"));
+        assert!(again.expect_code(1).stdout.contains("the state is gone"));
+    }
+}
+
+#[test]
 fn shards_of_our_own_server_merge_into_the_sum_of_their_runs() {
     let cluster = "length = '500ms'\nsettle = '500ms'\n[nodes]\nready = '^ready'\n\
         command = '{quorate} serve --data-dir {data} --listen-client-urls http://{address}:2379 \

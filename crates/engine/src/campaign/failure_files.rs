@@ -117,6 +117,21 @@ pub fn investigate<S: Schedule>(
     })
 }
 
+/// Writes only the schedule of a failure, as `NAME-SEED.toml` in `directory`.
+///
+/// # Errors
+/// The operating system's error when the file cannot be written.
+pub fn write_repro<S: Schedule>(
+    found: &Found<S>,
+    directory: &Path,
+    program: &Program,
+) -> io::Result<()> {
+    let (name, seed) = found.schedule.origin();
+    let text =
+        repro_text(&*found.schedule.saved_in(directory), Some(&found.failure), None, program);
+    files::write(&directory.join(format!("{name}-{seed}.toml")), text.as_bytes())
+}
+
 /// Writes a run into a directory: its schedule, its history, its trace, its page, and the subject's
 /// own files. Returns the steps that explain its failure, on which the page opens, followed by the
 /// explanation that `quorate check` gives for an invalid history.

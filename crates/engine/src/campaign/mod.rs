@@ -43,7 +43,7 @@ use crate::Seed;
 use crate::stopwatch::Stopwatch;
 
 pub use failure::{Failure, FailureKind};
-pub use failure_files::{Artifacts, investigate, write};
+pub use failure_files::{Artifacts, investigate, write, write_repro};
 pub use failure_report::{Failed, FailureReport, Found, Happening, Size};
 pub use features::{Coverage, Feature, FeatureKind, Fork, MAX_VALUES, Moment};
 pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
@@ -302,7 +302,7 @@ fn run_batches<'a, S: Subject + 'a>(
             };
             hangs = failure.as_ref().is_some_and(Failure::is_hang);
             report.count(task, &tally);
-            let lineage = searches.count(&**subject, observed, seed_of);
+            let lineage = searches.count(&**subject, observed, failure.as_ref(), seed_of);
             let schedule = || Arc::new(schedule_of(&**subject, lineage.as_ref(), task.seed));
             let failed =
                 failure.map(|it| match report.note(task, &it, S::Schedule::signature(&it)) {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::corpus::{Corpus, Lineage};
 use super::features::{Coverage, Feature, FeatureKind, Fork, Moment};
 use super::seed_queue::Task;
-use super::{NO_CHECK, Outcome, Subject};
+use super::{Failure, Found, NO_CHECK, Outcome, Subject};
 use crate::{Cancellation, Nanos, NoiseSeed, Seed, Stream};
 
 /// This many runs can be under way at first, and twice the root of their number later. More would
@@ -62,6 +62,9 @@ pub struct Search {
     discovered: Vec<(u64, u64)>,
     programs: BTreeSet<String>,
     coverage: Vec<Coverage>,
+    /// The last run that has failed, until it is taken.
+    #[serde(skip)]
+    failed: Option<(Lineage, Failure)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -276,6 +279,12 @@ impl Searches {
         look(&self.lock())
     }
 
+    /// Takes the last run of a subject that has failed. Its seed alone may not repeat it.
+    pub fn take_failure<S: Subject>(&self, subject: &S) -> Option<Found<S::Schedule>> {
+        let (lineage, failure) = self.lock().get_mut(subject.name())?.failed.take()?;
+        Some(Found::new(Arc::new(lineage.schedule(subject)?), failure))
+    }
+
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Search>> {
         self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -314,12 +323,14 @@ impl Searches {
         &self,
         subject: &impl Subject,
         observed: Observed,
+        failure: Option<&Failure>,
         seed_of: impl Fn(u64) -> Seed,
     ) -> Option<Lineage> {
         let mut all = self.lock();
         let search = all.get_mut(subject.name()).filter(|_| subject.is_guided())?;
         let planned = search.planned.pop_front()?;
         search.count(&planned, observed);
+        search.failed = failure.map(|it| (planned.lineage.clone(), it.clone()));
         search.plan_ahead(subject, seed_of);
         self.0.1.notify_all();
         Some(planned.lineage)

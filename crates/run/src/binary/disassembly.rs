@@ -59,6 +59,17 @@ pub(super) fn accesses(code: &[u8], start: u32) -> Vec<(u32, Access)> {
     all.iter().filter_map(|it| Some((it.ip() as u32, access(it)?))).collect()
 }
 
+/// The address that the first instruction reaches through registers, which have these values in
+/// the order of their encoding.
+pub(super) fn address(code: &[u8], registers: [u64; 16]) -> Option<u64> {
+    let instruction = Decoder::new(64, code, DecoderOptions::NONE).decode();
+    let operand = instruction.op_kinds().position(|kind| kind == OpKind::Memory)?;
+    instruction.virtual_address(operand as u32, 0, |register, _, _| match register {
+        Register::DS | Register::SS => Some(0),
+        _ => registers.get((register as usize).checked_sub(Register::RAX as usize)?).copied(),
+    })
+}
+
 fn access(instruction: &Instruction) -> Option<Access> {
     let is_of_thread = match instruction.memory_base() {
         Register::RBP => (instruction.memory_displacement64() as i64) < 0,

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use gimli::{BaseAddresses, CieOrFde, EhFrame, LittleEndian, UnwindSection as _};
+use nix::libc::user_regs_struct;
 use object::read::elf::ElfFile64;
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SectionKind, SymbolKind};
 use quorate_engine::DigestHasher;
@@ -151,6 +152,14 @@ impl Binary {
     /// The instructions of a function after which another thread may make a difference.
     pub(crate) fn accesses(&self, function: &Function) -> Vec<(u32, Access)> {
         disassembly::accesses(self.code(function), function.offset)
+    }
+
+    /// The address that the instruction at this place reaches through these registers.
+    pub(crate) fn address_at(&self, offset: u32, registers: &user_regs_struct) -> Option<u64> {
+        let user_regs_struct { rax, rcx, rdx, rbx, rsp, rbp, rsi, rdi, .. } = *registers;
+        let user_regs_struct { r8, r9, r10, r11, r12, r13, r14, r15, .. } = *registers;
+        let all = [rax, rcx, rdx, rbx, rsp, rbp, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15];
+        disassembly::address(self.contents().bytes.get(offset as usize..)?, all)
     }
 
     /// The beginnings of the basic blocks of the program's own functions, in order.

@@ -46,6 +46,8 @@ struct Space {
     has_threads: bool,
     /// A process that shares no memory gains nothing from stalls between its system calls.
     can_race: bool,
+    /// The addresses of its writable shared mappings.
+    shared: Vec<Range<u64>>,
 }
 
 /// A mapped part of a binary.
@@ -137,7 +139,10 @@ impl Breakpoints {
         let is_shared =
             |it: &Mapping| it.is_shared && it.is_writable && !SharedPages::is_mapped_by(it);
         (space.generation, space.has_threads) = (Some(self.stalls.generation), has_threads);
-        space.can_race = has_threads || mappings.iter().any(is_shared);
+        space.shared =
+            mappings.iter().filter(|it| is_shared(it)).map(|it| it.addresses.clone()).collect();
+        space.can_race = has_threads || !space.shared.is_empty();
+        self.stalls.has_shared_memory |= may_stall && !space.shared.is_empty();
         let program = tracee.program().unwrap_or_default();
         for Mapping { addresses, offset, path, .. } in
             mappings.into_iter().filter(|it| it.is_executable && !it.is_shared)
@@ -187,17 +192,21 @@ impl Breakpoints {
         let (node, space) = (process.node, self.spaces.get(&process.address_space));
         let found = space.and_then(|space| {
             let (code, offset) = space.find(tracee.breakpoint_address())?;
-            Some((space.can_race, code, offset, code.binary.hidden_byte(offset)?))
+            Some((space, code, offset, code.binary.hidden_byte(offset)?))
         });
-        let Some((can_race, Code { binary, is_watched, .. }, offset, hidden)) = found else {
+        let Some((space, Code { binary, is_watched, .. }, offset, hidden)) = found else {
             return Trap::Other(Stop::Signal(nix::libc::SIGTRAP));
         };
         if *is_watched && binary.blocks().binary_search(&offset).is_ok() {
             kernel.world.note_feature(FeatureKind::Code, block_name(binary, offset), 0);
         }
-        let verdict = match can_race && self.stalls.are_possible(node) {
+        let verdict = match space.can_race && self.stalls.are_possible(node) {
             true => {
-                self.stalls.judge(node, CodeLocation { binary, offset, call: None }, kernel.now())
+                let address = binary.address_at(offset, &tracee.registers);
+                let is_shared =
+                    address.is_some_and(|at| space.shared.iter().any(|it| it.contains(&at)));
+                let place = CodeLocation { binary, offset, call: None, is_shared };
+                self.stalls.judge(node, place, kernel.now())
             }
             false => Verdict::Unwanted,
         };
@@ -236,7 +245,7 @@ impl Breakpoints {
             *own.clone().find(|it| it.0.is_program).or(own.next()).or(site.last())?;
         match self.stalls.judge(
             process.node,
-            CodeLocation { binary, offset, call: Some((name, hash)) },
+            CodeLocation { binary, offset, call: Some((name, hash)), is_shared: false },
             kernel.now(),
         ) {
             Verdict::Stall(stall) => Some((stall, Arc::clone(binary))),

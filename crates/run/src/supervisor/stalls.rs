@@ -3,6 +3,9 @@
 //! A run either draws its stalls or has a list of them. Drawing goes in epochs: each has a fresh
 //! sample of places, a chance and a length of its own, and a budget of hits. A hit without a stall
 //! changes nothing, so the list of the stalls that were drawn gives the same run.
+//!
+//! Few of a program's accesses reach its shared mappings, and those are the ones that race. So some
+//! epochs look for them in a larger sample, and stall only there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,6 +26,8 @@ const PLACE_HITS: u32 = 32;
 /// One sample must not use up the time for all.
 const EPOCH_STALLS: u32 = 24;
 const MAX_FUNCTION_PLACES: u64 = 24;
+/// So many of the places near accesses to shared mappings stay in the samples.
+const MAX_SHARED_PLACES: usize = 24;
 /// Threads stall for at most one part in this many of the time, so that the system gets work done.
 const TIME_SHARE: u64 = 3;
 
@@ -33,6 +38,8 @@ pub(super) struct CodeLocation<'a> {
     pub(super) offset: u32,
     /// The name of the call, and a hash of its return addresses.
     pub(super) call: Option<(&'static str, u64)>,
+    /// Whether the instruction reaches a shared mapping.
+    pub(super) is_shared: bool,
 }
 
 #[derive(Debug)]
@@ -52,6 +59,9 @@ pub(crate) struct Stalls {
     pending: Vec<Stall>,
     /// Counts the changes of the wanted places.
     pub(super) generation: u64,
+    pub(super) has_shared_memory: bool,
+    /// The latest places that have reached a shared mapping, or lie just before one that has.
+    shared_places: Vec<(u32, u32)>,
 }
 
 #[derive(Clone, Debug)]
@@ -76,6 +86,8 @@ struct Epoch {
     one_in: u64,
     limit: Nanos,
     hands_over: bool,
+    /// Whether threads stall only around accesses to shared mappings.
+    is_for_shared: bool,
     /// One site of system calls in this many is in the sample.
     sites_one_in: Option<u64>,
     /// The offsets in the sample, in order, by the ids of their binaries.
@@ -152,6 +164,7 @@ impl Stalls {
             sampler.epoch.hits_left = 0;
         } else if steps - first_step >= length {
             let chance = &mut sampler.chance;
+            let is_for_shared = self.has_shared_memory && chance.below(2) == 0;
             sampler.epoch = Epoch {
                 seed: chance.next_u64(),
                 began: (now, steps),
@@ -159,7 +172,9 @@ impl Stalls {
                 one_in: 2 << chance.below(5),
                 limit: Nanos::from_nanos(longest >> chance.below(10)),
                 hands_over: chance.below(2) == 0,
-                sites_one_in: (chance.below(3) == 0).then(|| 2 << chance.below(6)),
+                is_for_shared,
+                sites_one_in: (!is_for_shared && chance.below(3) == 0)
+                    .then(|| 2 << chance.below(6)),
                 ..Epoch::default()
             };
             self.generation += 1;
@@ -172,9 +187,14 @@ impl Stalls {
         if let Some(Sampler { epoch, .. }) =
             self.sampler.as_mut().filter(|_| self.nodes.contains(&node))
         {
-            offsets.clone_from(
-                epoch.places.entry(binary.id).or_insert_with(|| sample(epoch.seed, binary)),
-            );
+            offsets.clone_from(epoch.places.entry(binary.id).or_insert_with(|| {
+                let mut places = sample(epoch.seed, binary, epoch.is_for_shared);
+                let known = self.shared_places.iter().filter(|_| epoch.is_for_shared);
+                places.extend(known.filter(|it| it.0 == binary.id).map(|it| it.1));
+                places.sort_unstable();
+                places.dedup();
+                places
+            }));
         }
         let listed = self
             .pending
@@ -209,13 +229,19 @@ impl Stalls {
             return Verdict::Pass;
         }
         let sampler = self.sampler.as_mut().filter(|_| self.nodes.contains(&node));
-        sampler.map_or(Verdict::Unwanted, |sampler| sampler.judge(node, place, now))
+        sampler.map_or(Verdict::Unwanted, |it| it.judge(node, place, now, &mut self.shared_places))
     }
 }
 
 impl Sampler {
-    fn judge(&mut self, node: NodeId, place: CodeLocation<'_>, now: WorldTime) -> Verdict {
-        let (epoch, CodeLocation { binary, offset, call }) = (&mut self.epoch, place);
+    fn judge(
+        &mut self,
+        node: NodeId,
+        place: CodeLocation<'_>,
+        now: WorldTime,
+        shared_places: &mut Vec<(u32, u32)>,
+    ) -> Verdict {
+        let (epoch, CodeLocation { binary, offset, call, .. }) = (&mut self.epoch, place);
         let is_in_sample = match call {
             Some(site) => {
                 epoch.sites_one_in.is_some_and(|it| name_of((epoch.seed, site)).is_multiple_of(it))
@@ -225,6 +251,10 @@ impl Sampler {
             }
         };
         if !is_in_sample && call.is_none() {
+            return Verdict::Unwanted;
+        } else if epoch.is_for_shared && !is_near_shared(place, shared_places) {
+            // The breakpoint goes, so the epoch would miss later hits of this place.
+            epoch.places.entry(binary.id).or_default().retain(|it| *it != offset);
             return Verdict::Unwanted;
         }
         let hits = epoch.hits.entry((binary.id, offset, call.map(|it| it.0))).or_default();
@@ -271,9 +301,22 @@ impl Sampler {
     }
 }
 
+/// Whether a place is among the `known` ones, to which an access to a shared mapping adds itself.
+/// A thread stalls after an instruction, so it also adds the access before it.
+fn is_near_shared(place: CodeLocation<'_>, known: &mut Vec<(u32, u32)>) -> bool {
+    let CodeLocation { binary, offset, is_shared, .. } = place;
+    if is_shared && !known.contains(&(binary.id, offset)) {
+        let accesses = binary.function_at(offset).map(|it| binary.accesses(it)).unwrap_or_default();
+        let until_here = accesses.iter().rev().skip_while(|it| it.0 > offset);
+        known.extend(until_here.take(2).map(|it| (binary.id, it.0)));
+        known.drain(..known.len().saturating_sub(MAX_SHARED_PLACES));
+    }
+    known.contains(&(binary.id, offset))
+}
+
 /// Draws whole functions, since a race mostly needs several stalls in the same few. Their number
 /// ranges over orders of magnitude: nobody knows how many of them will run.
-fn sample(seed: u64, binary: &Binary) -> Vec<u32> {
+fn sample(seed: u64, binary: &Binary, is_for_shared: bool) -> Vec<u32> {
     let chance = &mut Stream::new(NoiseSeed(seed), "places", binary.id.into(), 0);
     if binary.name.starts_with("ld-") || binary.is_runtime() && chance.below(8) != 0 {
         return Vec::new();
@@ -286,6 +329,10 @@ fn sample(seed: u64, binary: &Binary) -> Vec<u32> {
         functions.extend(
             binary.draw_function(is_own, |count| chance.below(count)).map(|it| (it.offset, it)),
         );
+    }
+    if is_for_shared {
+        let accesses = functions.into_values().flat_map(|function| binary.accesses(function));
+        return accesses.filter(|it| it.1 != Access::Call).map(|it| it.0).collect();
     }
     let without = *chance.pick(&[None, Some(Access::Plain), Some(Access::Call)]);
     let one_in = 1 << chance.below(3);

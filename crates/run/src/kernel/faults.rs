@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engine::{Count, Fault};
+use quorate_engine::{Count, Fault, NodeId};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Faults {
@@ -12,6 +12,8 @@ pub(crate) struct Faults {
     effective: BTreeSet<usize>,
     /// How often each fault and effect has happened, by the names of the engine's counts.
     counts: BTreeMap<&'static str, u64>,
+    /// The nodes that crash at their next write.
+    pub(crate) crash_at_write: Vec<NodeId>,
 }
 
 #[derive(Clone, Debug)]

@@ -49,7 +49,23 @@ impl Simulation<'_> {
             pattern,
             left: trigger.times,
         });
+        self.announce_crashes();
         Ok(())
+    }
+
+    /// Tells the kernel which nodes crash at their next write, which they may then not complete.
+    fn announce_crashes(&mut self) {
+        let faults = self.waiting.iter().filter(|it| it.left == 1 && it.is_for(Moment::Write));
+        let mut faults = faults.map(|it| &self.plan.world.faults[it.number].fault);
+        let crash = faults.find(|fault| matches!(fault, Fault::Crash { .. }));
+        let nodes = (0..).map(NodeId).zip(&self.plan.nodes);
+        let struck = nodes.filter(|(_, node)| crash.is_some_and(|it| !node.is_spared(it.kind())));
+        self.kernel.world.faults.crash_at_write = struck.map(|(id, _)| id).collect();
+    }
+
+    pub(super) fn drop_waiting_faults(&mut self) {
+        self.waiting.clear();
+        self.announce_crashes();
     }
 
     /// Begins the faults for which a node has reached their moment. That node replaces the first
@@ -75,6 +91,7 @@ impl Simulation<'_> {
             self.kernel.world.faults.count_name(Count::FaultTriggered.name(), 1);
             self.begin_fault(number, planned)?;
         }
+        self.announce_crashes();
         Ok(())
     }
 
@@ -104,7 +121,7 @@ impl Simulation<'_> {
     }
 
     pub(super) fn heal(&mut self) -> RunResult {
-        self.waiting.clear();
+        self.drop_waiting_faults();
         while let Some(number) = self.faults.keys().next() {
             self.end_fault(*number)?;
         }

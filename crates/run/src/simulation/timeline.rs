@@ -115,7 +115,7 @@ impl Simulation<'_> {
         self.last_step =
             branch.steps.map_or(u64::MAX, |it| self.kernel.world.steps.saturating_add(it));
         // A fault that still waits for its moment would strike in every future.
-        self.waiting.clear();
+        self.drop_waiting_faults();
         self.drivers.branch(branch.seed);
         self.branch_clients(branch);
     }

@@ -16,6 +16,7 @@ mod differential;
 mod ext4_reruns;
 mod groups_and_programs;
 mod isolation_levels;
+mod killed_writes;
 mod last_reads;
 mod maelstrom;
 mod maelstrom_node;
@@ -65,6 +66,7 @@ fn main() {
                 maelstrom::tests(),
                 bad_input::tests(),
                 ext4_reruns::tests(),
+                killed_writes::tests(),
                 last_reads::tests(),
                 search::tests(),
                 assertions::tests(),

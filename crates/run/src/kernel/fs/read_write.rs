@@ -124,6 +124,12 @@ impl Storage {
                 .ok_or(errno)?;
             // A full disk refuses the next write by itself, if that needs space.
             self.disk.write_error = Some(errno).filter(|errno| *errno != Errno::ENOSPC);
+        } else if self.tree[id].is_on_disk && world.faults.crash_at_write.contains(&self.node) {
+            // Linux looks for SIGKILL between the pages of a write. Headers lie in the first few.
+            let pages = touched_pages(&(bytes.start..end));
+            let most = (2 * (pages.end - pages.start)) >> self.disk.chance.below(5);
+            let written = 1 + self.disk.chance.below(most + 1);
+            end = end.min((pages.start + written) * PAGE_BYTES);
         }
         Ok(end)
     }

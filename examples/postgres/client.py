@@ -1,6 +1,7 @@
-"""client.py ADDRESS LEVEL: carries out each line's transaction in PostgreSQL, at this level of isolation."""
+"""client.py ADDRESSES LEVEL: carries out each line's transaction at PostgreSQL's primary, at this level of isolation."""
 
 import json
+import random
 import select
 import sys
 from typing import Any
@@ -25,20 +26,28 @@ def wait(link: connection) -> None:
 
 
 class Client:
-    def __init__(self, address: str, level: str) -> None:
-        self.address, self.level = address, level.replace("-", " ")
+    def __init__(self, addresses: str, level: str) -> None:
+        self.addresses, self.level = addresses.split(","), level.replace("-", " ")
         self.link: connection | None = None
 
     def answer(self, ops: list[dict[str, str]]) -> dict[str, Any]:
         outcome, responses = "fail", []
         try:
             if self.link is None:
-                self.link = psycopg2.connect(host=self.address, user="postgres", gssencmode="disable")
+                self.link = psycopg2.connect(
+                    host=random.choice(self.addresses),
+                    user="postgres",
+                    gssencmode="disable",
+                    target_session_attrs="primary",
+                )
                 self.link.set_session(isolation_level=self.level)
             with self.link, self.link.cursor() as cursor:
                 for op in ops:
                     cursor.execute(STATEMENTS[op["f"]], op)
                     responses.append({"value": (cursor.fetchone() or [""])[0]} if op["f"] == "get" else {})
+                if len(self.addresses) > 1:
+                    # A restarted primary shows commits that its standby lacks. Only a writer waits for them.
+                    cursor.execute("SELECT pg_logical_emit_message(true, '', '')")
                 outcome = "info"  # From here on the transaction may have committed.
         except TransactionRollbackError as error:
             return {"type": "fail", "error": str(error)}

@@ -1,5 +1,5 @@
 #!/bin/sh
-# What an operator of `quorate serve` does, on a machine of `quorate run`. A fault can end a command at any point.
+# What an operator of `quorate serve` or etcd does, on a machine of `quorate run`. A fault can end a command at any point.
 # It is then repeated, so each command can begin anew from whatever it has left.
 #
 # The certificates beside this file are for the simulated addresses alone, and their key is no secret.
@@ -8,9 +8,14 @@ set -eu
 scheme=https
 [ "$SECURITY" != none ] || scheme=http
 
+has_users() {
+    [ "$SECURITY" != none ] && [ "$SECURITY" != tls ]
+}
+
 client_options() {
     [ "$SECURITY" = none ] || echo --cacert ca.crt --cert machine.crt --key machine.key
     [ "$SECURITY" != passwords ] || echo --user root:secret
+    [ "$SECURITY" != roles ] || [ "${1-}" != workload ] || echo --user app:secret
 }
 
 server_options() {
@@ -51,7 +56,7 @@ founders() {
 
 case $1 in
 client-options)
-    client_options
+    client_options workload
     ;;
 prepare)
     mkdir "$DATA/operator" "$DATA/members"
@@ -60,15 +65,19 @@ prepare)
     save settings
     ;;
 enable-users)
-    if [ "$SECURITY" = passwords ] || [ "$SECURITY" = certificates ]; then
+    if has_users; then
         SECURITY=tls
+        ask "$ADDRESS:2379" role add app
+        ask "$ADDRESS:2379" role grant-permission app readwrite "" --prefix
+        ask "$ADDRESS:2379" user add app:secret
+        ask "$ADDRESS:2379" user grant-role app app
         ask "$ADDRESS:2379" user add root:secret
         ask "$ADDRESS:2379" user grant-role root root
         ask "$ADDRESS:2379" auth enable
     fi
     ;;
 check) # Whatever has happened, a wrong password lets nobody in.
-    if [ "$SECURITY" = passwords ] || [ "$SECURITY" = certificates ]; then
+    if has_users; then
         SECURITY=tls
         while ! said=$(ask "$ENDPOINTS" --user root:wrong get nothing 2>&1); do
             case $said in *"authentication failed"*) exit 0 ;; esac
@@ -80,9 +89,11 @@ check) # Whatever has happened, a wrong password lets nobody in.
     ;;
 serve) # PROGRAM CLIENT_PORT
     load
+    command=serve clients=$scheme://$ADDRESS:$3 peers=$scheme://$ADDRESS:$port
+    [ "$2" != etcd ] || command="--advertise-client-urls $clients --initial-advertise-peer-urls $peers"
     # shellcheck disable=SC2046,SC2086 # The options are several words.
-    exec "$2" serve --name "$NAME" --data-dir "$DATA/members/$generation" \
-        --listen-client-urls "$scheme://$ADDRESS:$3" --listen-peer-urls "$scheme://$ADDRESS:$port" \
+    exec "$2" $command --name "$NAME" --data-dir "$DATA/members/$generation" \
+        --listen-client-urls "$clients" --listen-peer-urls "$peers" \
         --initial-cluster "$members" --initial-cluster-state "$state" $OPTIONS $(server_options)
     ;;
 replace) # The stopped member is removed, and a new one with an empty directory takes its place.

@@ -1,4 +1,4 @@
-"""client.py ADDRESSES LEVEL: carries out each line's transaction at PostgreSQL's primary, at this level of isolation."""
+"""client.py ADDRESSES LEVEL: carries out each line's transaction at the primary, at this level of isolation."""
 
 import json
 import random

@@ -109,7 +109,7 @@ const KINDS: [(RequestKind, u32, &[Feature]); 20] = [
 const MIN_UNSHARED_WEIGHTS: [u32; 3] = [10, 50, 200];
 
 /// Each feature, and the percentage of runs that have it.
-const FEATURES: [(Feature, u32); 12] = [
+const FEATURES: [(Feature, u32); 11] = [
     (Feature::SerializableReads, 70),
     (Feature::OldRevisions, 70),
     (Feature::Transactions, 85),
@@ -121,15 +121,13 @@ const FEATURES: [(Feature, u32); 12] = [
     (Feature::ProgressRequests, 50),
     (Feature::Compaction, 65),
     (Feature::Defragmentation, 35),
-    (Feature::Deletions, 95),
 ];
 
 /// The parameters of a run.
 #[derive(Debug)]
 pub(crate) struct OperationMix {
     features: Vec<Feature>,
-    /// Whether watches may ask for periodic progress, as they also do in runs without requests for it.
-    pub(crate) has_progress: bool,
+    without: Vec<Feature>,
     /// The kinds that the run has, with their weights.
     pub(crate) weights: Vec<(RequestKind, u32)>,
     pub(crate) keys: Keys,
@@ -185,7 +183,7 @@ impl OperationMix {
         let quiet = (period, period * rng.random_range(10..50) / 100);
         Self {
             features,
-            has_progress: !workload.without.contains(&Feature::ProgressRequests),
+            without: workload.without.clone(),
             weights,
             keys: Keys::new(&workload.prefix, workload.keys.unwrap_or(keys)),
             padded_percent: choose(rng, &[0, 0, 2, 2, 10, 50]),
@@ -204,6 +202,11 @@ impl OperationMix {
 
     pub(crate) fn has(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
+    }
+
+    /// Whether the user has not left a feature out, whatever the run has drawn.
+    pub(crate) fn allows(&self, feature: Feature) -> bool {
+        !self.without.contains(&feature)
     }
 
     /// Whether writes pause at this time since the start, so that faults also meet an idle store.

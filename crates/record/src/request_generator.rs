@@ -212,9 +212,9 @@ impl Generator {
         if ignore_value { Put { value: Data::default(), ..put } } else { put }
     }
 
-    /// A deletion, or a read in a run without deletions.
+    /// A deletion, or a read if deletions are left out.
     fn delete(&mut self, (key, range_end): (Data, Option<Data>)) -> EtcdOp {
-        if !self.mix.has(Feature::Deletions) {
+        if !self.mix.allows(Feature::Deletions) {
             return EtcdOp::Range(Range { key, range_end, ..Range::default() });
         }
         EtcdOp::DeleteRange(DeleteRange { key, range_end, prev_kv: self.rng.random() })

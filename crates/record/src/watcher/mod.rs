@@ -265,7 +265,7 @@ impl Watcher {
             range_end,
             start: (!is_from_now).then_some(start),
             prev_kv: rng.random(),
-            progress: rng.random::<bool>() && mix.has_progress,
+            progress: rng.random::<bool>() && mix.allows(Feature::ProgressRequests),
             fragment: rng.random_ratio(1, 3),
             filters,
         });

@@ -359,7 +359,12 @@ fn mismatch(wrong: &WrongAnswer<'_>) -> Violation {
         Some(writer) => format!("written at revision {revision} by {}", name(writer)),
         None => format!("written at revision {revision}"),
     };
-    let what = differs(difference, by);
+    let what = match (answered.op, difference) {
+        (EtcdOp::Watch(_), Difference::Missing { key, written }) => {
+            format!("was not told the previous value of key {key} ({})", by(written))
+        }
+        _ => differs(difference, by),
+    };
     let whichever = if *is_ambiguous {
         ", whichever operations of unknown outcome made the revisions that nobody acknowledged"
     } else {
@@ -457,9 +462,6 @@ fn against_write(answered: &OpRef<'_>, write: &OpRef<'_>, shown: WriteMismatch<'
                 write.revision,
                 name(write)
             )
-        }
-        WriteMismatch::LeftOut(key) if matches!(answered.op, EtcdOp::Watch(_)) => {
-            format!("{at} was not told the previous value of key {key} ({written})")
         }
         WriteMismatch::LeftOut(key) => {
             format!("{at} left out key {key}, which existed ({written})")

@@ -114,4 +114,14 @@ mod tests {
         code[7] = 0x01;
         assert_eq!((blocks(&code, 0), accesses(&code, 0)), (vec![], vec![]));
     }
+
+    #[test]
+    fn an_address_follows_from_the_registers() {
+        let registers = std::array::from_fn(|number| 0x1000 * number as u64);
+        // mov eax, [rdi + 0x60]; mov [r8 + rcx * 2], eax; mov eax, ecx; mov eax, fs:[0x28]
+        assert_eq!(address(&[0x8b, 0x47, 0x60], registers), Some(0x7060));
+        assert_eq!(address(&[0x41, 0x89, 0x04, 0x48], registers), Some(0xa000));
+        assert_eq!(address(&[0x89, 0xc8], registers), None);
+        assert_eq!(address(&[0x64, 0x8b, 0x04, 0x25, 0x28, 0, 0, 0], registers), None);
+    }
 }

@@ -14,7 +14,9 @@ use quorate_engine::WorldTime;
 use quorate_engine::campaign::Outcome;
 
 use crate::kernel::ids::ThreadId;
-use crate::supervisor::probe::{Debuggee, Goal, Halt, Place, ProcessState, Reply, Request, Shared};
+use crate::supervisor::probe::{
+    Debuggee, Goal, Halt, ProcessState, Reply, Request, Shared, StopReason,
+};
 
 const INTERRUPT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -149,18 +151,18 @@ impl Replay {
         let mut has_begun = self.position.legs.is_some() && self.thread() == stepped;
         let arrival = loop {
             match self.go(goal.clone()) {
-                Ok(Place::Trapped(thread, signal))
+                Ok(StopReason::Trapped(thread, signal))
                     if breakpoints.is_some() || Some(thread) == stepped =>
                 {
                     break Ok(Arrival::Trapped(thread, signal));
                 }
-                Ok(Place::InTurn { thread, .. }) if Some(thread) != stepped => {
+                Ok(StopReason::InTurn { thread, .. }) if Some(thread) != stepped => {
                     break Ok(Arrival::Breakpoint(thread));
                 }
-                Ok(Place::InTurn { thread, .. }) if has_begun => {
+                Ok(StopReason::InTurn { thread, .. }) if has_begun => {
                     break Ok(Arrival::Stepped(thread));
                 }
-                Ok(Place::InTurn { .. }) => has_begun = true,
+                Ok(StopReason::InTurn { .. }) => has_begun = true,
                 Ok(_) => {}
                 Err(cut) => break Err(cut),
             }
@@ -204,7 +206,7 @@ impl Replay {
             let goal = Goal { stepped: Some(thread), step: Some(from.step + 1), ..Goal::default() };
             loop {
                 match self.go(goal.clone()) {
-                    Ok(Place::InTurn { address, .. })
+                    Ok(StopReason::InTurn { address, .. })
                         if last.is_none_or(|it| it.address != address) =>
                     {
                         from.legs
@@ -268,15 +270,17 @@ impl Replay {
         let mut go = |replay: &mut Replay, mut goal: Goal| {
             last_hit = hit.take().or(last_hit.take());
             goal.breakpoints.extend(breakpoints);
-            let place = replay.go(goal)?;
-            if let Place::InTurn { thread, address, .. } = place
+            let reason = replay.go(goal)?;
+            if let StopReason::InTurn { thread, address, .. } = reason
                 && breakpoints.contains(&address)
             {
                 hit = Some((replay.position.clone(), thread));
             }
-            Ok(place)
+            Ok(reason)
         };
-        while go(self, Goal { step: Some(end.step), ..Goal::default() })? != Place::BetweenTurns {}
+        while go(self, Goal { step: Some(end.step), ..Goal::default() })?
+            != StopReason::BetweenTurns
+        {}
         if let Some(legs) = &end.legs {
             let stepped = self.last_turn(end.step + 1, None).map(|(_, thread)| thread);
             go(self, Goal { stepped, ..Goal::default() })?;
@@ -288,8 +292,8 @@ impl Replay {
                 };
                 loop {
                     match go(self, goal.clone())? {
-                        Place::InTurn { address, .. } if address == wanted => break,
-                        Place::InTurn { .. } => {}
+                        StopReason::InTurn { address, .. } if address == wanted => break,
+                        StopReason::InTurn { .. } => {}
                         _ => return Err(Cut::Failed(lost())),
                     }
                 }
@@ -299,17 +303,17 @@ impl Replay {
         Ok((start, last_hit))
     }
 
-    fn go(&mut self, goal: Goal) -> Result<Place, Cut> {
+    fn go(&mut self, goal: Goal) -> Result<StopReason, Cut> {
         let stepped = goal.stepped;
         let _ = self.requests.send(Request::Go(Goal { debuggee: self.debuggee, ..goal }));
         self.wait(stepped)
     }
 
     /// Waits for the run to halt, and follows it with the position.
-    fn wait(&mut self, stepped: Option<ThreadId>) -> Result<Place, Cut> {
+    fn wait(&mut self, stepped: Option<ThreadId>) -> Result<StopReason, Cut> {
         let is_interrupted = &self.shared.is_interrupted;
         self.outcome = None;
-        let Halt { step, time, place } = loop {
+        let Halt { step, time, reason } = loop {
             is_interrupted.fetch_or((self.wants_stop)(), Relaxed);
             match self.replies.recv_timeout(INTERRUPT_POLL_INTERVAL) {
                 Ok(Reply::Halted(halt)) => break halt,
@@ -323,7 +327,7 @@ impl Replay {
         };
         let legs = self.position.legs.take().filter(|_| self.position.step == step);
         (self.position.step, self.time) = (step, time);
-        if let Place::InTurn { thread, address, is_beginning } = place {
+        if let StopReason::InTurn { thread, address, is_beginning } = reason {
             let leg = Leg { address, is_one_instruction: stepped == Some(thread) };
             self.position
                 .legs
@@ -331,10 +335,10 @@ impl Replay {
                 .extend((!is_beginning).then_some(leg));
         }
         let has_begun = self.debuggee.is_some_and(|it| it.first < step);
-        match place {
-            Place::Gone => Err(Cut::Over),
+        match reason {
+            StopReason::Gone => Err(Cut::Over),
             _ if has_begun && is_interrupted.swap(false, Relaxed) => Err(Cut::Interrupted),
-            _ => Ok(place),
+            _ => Ok(reason),
         }
     }
 }

@@ -63,11 +63,11 @@ pub(crate) enum Reply {
 pub(crate) struct Halt {
     pub(crate) step: u64,
     pub(crate) time: WorldTime,
-    pub(crate) place: Place,
+    pub(crate) reason: StopReason,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum StopReason {
     BetweenTurns,
     /// Between turns too, after an instruction has caused a signal.
     Trapped(ThreadId, Signal),
@@ -152,31 +152,31 @@ impl Probe {
     }
 
     pub(super) fn between_turns(&mut self, kernel: &Kernel, tracees: &Tracees) {
-        while let Some(place) = self.place_between_turns(kernel, tracees) {
-            self.halt(kernel, tracees, place);
+        while let Some(reason) = self.reason_between_turns(kernel, tracees) {
+            self.halt(kernel, tracees, reason);
         }
     }
 
-    fn place_between_turns(&mut self, kernel: &Kernel, tracees: &Tracees) -> Option<Place> {
+    fn reason_between_turns(&mut self, kernel: &Kernel, tracees: &Tracees) -> Option<StopReason> {
         let (Goal { debuggee, step, time, .. }, steps) = (&self.goal, kernel.world.steps);
         let debuggee = debuggee.filter(|it| it.first < steps).map(|it| it.image);
         let trapped = || {
             let (_, id) = self.turn.filter(|_| !self.has_reported_trap)?;
             kernel.processes.thread(id).filter(|it| Some(it.process) == debuggee.map(|it| it.0))?;
-            Some(Place::Trapped(id, tracees[id].fault_signal?))
+            Some(StopReason::Trapped(id, tracees[id].fault_signal?))
         };
         if self.is_abandoned {
             None
         } else if debuggee.is_some_and(|image| image_of(kernel, image.0) != Some(image)) {
-            Some(Place::Gone)
-        } else if let Some(place) = trapped() {
+            Some(StopReason::Gone)
+        } else if let Some(reason) = trapped() {
             self.has_reported_trap = true;
-            Some(place)
+            Some(reason)
         } else {
             let is_due = step.is_some_and(|step| steps >= step)
                 || time.is_some_and(|time| kernel.now() >= time)
                 || debuggee.is_some() && self.link.shared.is_interrupted.load(Relaxed);
-            is_due.then_some(Place::BetweenTurns)
+            is_due.then_some(StopReason::BetweenTurns)
         }
     }
 
@@ -206,7 +206,11 @@ impl Probe {
             let is_wanted =
                 |goal: &Goal| goal.stepped == Some(id) || goal.breakpoints.contains(&address);
             if self.stands_at.replace(address) != Some(address) && is_wanted(&self.goal) {
-                self.halt(kernel, tracees, Place::InTurn { thread: id, address, is_beginning });
+                self.halt(
+                    kernel,
+                    tracees,
+                    StopReason::InTurn { thread: id, address, is_beginning },
+                );
             }
             let ((tracee, tracer), has_signal) = (tracees.get(id), signal.is_some());
             let moved = if self.is_abandoned {
@@ -246,8 +250,9 @@ impl Probe {
     }
 
     /// Answers the debugger until it lets the run go on.
-    fn halt(&mut self, kernel: &Kernel, tracees: &Tracees, place: Place) {
-        let mut reply = Reply::Halted(Halt { step: kernel.world.steps, time: kernel.now(), place });
+    fn halt(&mut self, kernel: &Kernel, tracees: &Tracees, reason: StopReason) {
+        let mut reply =
+            Reply::Halted(Halt { step: kernel.world.steps, time: kernel.now(), reason });
         loop {
             let _ = self.link.replies.send(reply);
             match self.link.requests.recv() {

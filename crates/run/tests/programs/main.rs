@@ -27,6 +27,7 @@ mod planted_mistakes;
 mod processes_and_processor;
 mod sample_store;
 mod search;
+mod shipped_files;
 mod simulated_linux;
 mod syscall_probes;
 
@@ -69,6 +70,7 @@ fn main() {
                 killed_writes::tests(),
                 last_reads::tests(),
                 search::tests(),
+                shipped_files::tests(),
                 assertions::tests(),
                 #[cfg(unix)]
                 own_workloads::tests(),

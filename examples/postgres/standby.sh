@@ -44,6 +44,8 @@ prepare)
     fi
     ;;
 serve)
+    # cluster.toml explains this.
+    grep -qs '^[0-9]' "$PGDATA/postmaster.pid" || rm -f "$PGDATA/postmaster.pid"
     [ ! -e "$DATA/follow" ] || follow
     exec postgres -h '*' -k /tmp -c shared_buffers=2MB -c max_connections=40 -c deadlock_timeout=20ms \
         -c synchronous_standby_names='*' -c synchronous_commit="$COMMIT" -c primary_conninfo="$other" \

@@ -41,6 +41,7 @@ impl Cluster {
             .extend(maelstrom.iter().flat_map(|it| it.draw_faults(seed, count, world.fault_time)));
         let maelstrom = maelstrom.map(|spec| spec.plan(count, &self.figures));
         let settle = maelstrom.as_ref().map(MaelstromPlan::settling_time);
+        world.faults.extend(file.draw_burst(count, world.fault_time, &mut draw.stream("burst", 0)));
         world.faults.retain_mut(|planned| spare(&nodes, &mut planned.fault));
         world.faults.extend(file.faults_of_groups(seed, &nodes));
         world.faults.extend(triggered_faults(file, draw));

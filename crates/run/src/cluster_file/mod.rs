@@ -1,6 +1,7 @@
 //! The cluster file: which programs run, and what may happen to them. `docs/testing/any-program.md`
 //! describes it.
 
+mod bursts;
 mod fork_plan;
 mod generate_plan;
 mod groups;

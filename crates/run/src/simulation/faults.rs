@@ -75,9 +75,9 @@ impl Simulation<'_> {
         node: NodeId,
         is_for_it: impl Fn(&PendingTrigger) -> bool,
     ) -> RunResult {
-        let (plan, Some(own)) = (self.plan, self.plan.nodes.get(node.index())) else {
-            return Ok(());
-        };
+        let plan = self.plan;
+        let is_awaited = self.waiting.iter().any(&is_for_it);
+        let Some(own) = plan.nodes.get(node.index()).filter(|_| is_awaited) else { return Ok(()) };
         let is_due = |waiting: &mut PendingTrigger| {
             let counts = is_for_it(waiting)
                 && !own.is_spared(plan.world.faults[waiting.number].fault.kind());

@@ -44,8 +44,6 @@ struct Space {
     /// The [generation](Stalls::generation) of its breakpoints, unless it has mapped more since.
     generation: Option<u64>,
     has_threads: bool,
-    /// A process that shares no memory gains nothing from stalls between its system calls.
-    can_race: bool,
     /// The addresses of its writable shared mappings.
     shared: Vec<Range<u64>>,
 }
@@ -84,6 +82,11 @@ impl Code {
 }
 
 impl Space {
+    /// A process that shares no memory gains nothing from stalls between its system calls.
+    fn can_race(&self) -> bool {
+        self.has_threads || !self.shared.is_empty()
+    }
+
     fn find(&self, address: u64) -> Option<(&Code, u32)> {
         self.code.iter().find_map(|code| Some((code, code.offset_of(address)?)))
     }
@@ -141,7 +144,6 @@ impl Breakpoints {
         (space.generation, space.has_threads) = (Some(self.stalls.generation), has_threads);
         space.shared =
             mappings.iter().filter(|it| is_shared(it)).map(|it| it.addresses.clone()).collect();
-        space.can_race = has_threads || !space.shared.is_empty();
         self.stalls.has_shared_memory |= may_stall && !space.shared.is_empty();
         let program = tracee.program().unwrap_or_default();
         for Mapping { addresses, offset, path, .. } in
@@ -162,9 +164,10 @@ impl Breakpoints {
         let is_tool = SYSTEM_FOLDERS.iter().any(|it| program.starts_with(it))
             && !self.servers.contains(&process.name);
         let mut coverage = coverage.filter(|_| !is_tool);
+        let may_stall = may_stall && space.can_race();
         for code in &mut space.code {
             let mut offsets = Vec::new();
-            if may_stall && space.can_race {
+            if may_stall {
                 offsets = self.stalls.wanted(process.node, &code.binary);
             }
             if let Some(coverage) =
@@ -200,11 +203,11 @@ impl Breakpoints {
         if *is_watched && binary.blocks().binary_search(&offset).is_ok() {
             kernel.world.note_feature(FeatureKind::Code, block_name(binary, offset), 0);
         }
-        let verdict = match space.can_race && self.stalls.are_possible(node) {
+        let verdict = match space.can_race() && self.stalls.are_possible(node) {
             true => {
-                let address = binary.address_at(offset, &tracee.registers);
-                let is_shared =
-                    address.is_some_and(|at| space.shared.iter().any(|it| it.contains(&at)));
+                let is_shared = !space.shared.is_empty()
+                    && (binary.address_at(offset, &tracee.registers))
+                        .is_some_and(|at| space.shared.iter().any(|it| it.contains(&at)));
                 let place = CodeLocation { binary, offset, call: None, is_shared };
                 self.stalls.judge(node, place, kernel.now())
             }

@@ -99,7 +99,7 @@ impl Kernel {
         // A machine without power sends nothing when its connections close.
         self.world.machines[node.index()].has_power = false;
         self.kill_jobs_on(node);
-        self.with_network(|net, _| net.lose_power(node));
+        self.with_network(|net, world| net.lose_power(world, node));
         self.ipc[node.index()] = Ipc::default();
         self.storage[node.index()].lose_power(&mut self.world);
     }

@@ -163,7 +163,7 @@ impl Kernel {
     /// Lets a machine's connections reach only one other machine.
     pub(crate) fn confine(&mut self, node: NodeId, to: NodeId) {
         self.world.machines[node.index()].only_peer = Some(to);
-        self.with_network(|net, _| net.reset_connections(node));
+        self.with_network(|net, world| net.reset_connections(world, node));
     }
 
     /// Ends the run, because a process did something that is not simulated.

@@ -99,13 +99,14 @@ impl Network {
     }
 
     /// Forgets a machine's sockets, all of which are closed. The packets that have left it go on.
-    pub(super) fn lose_power(&mut self, node: NodeId) {
+    pub(super) fn lose_power(&mut self, world: &mut World, node: NodeId) {
         for id in self.sockets.ids(|socket| socket.node == node) {
             self.release_port(id);
             if !self[id].stop_retransmission() {
                 self.remove(id);
             }
         }
+        self.repeat_unanswered_opens(world);
     }
 
     pub(super) fn next_notification(&mut self) -> Option<(FileId, Events)> {

@@ -62,6 +62,21 @@ impl Network {
         self.send_segment(world, id, Payload::Open);
     }
 
+    /// Lets sockets ask again whose request was accepted by an end that is gone before its answer
+    /// could arrive. Otherwise they would wait for ever.
+    pub(super) fn repeat_unanswered_opens(&mut self, world: &mut World) {
+        let waits = |it: &Socket| {
+            (it.protocol, it.state) == (Protocol::Tcp, State::Connecting) && it.peer.is_some()
+        };
+        for id in self.sockets.ids(waits) {
+            if self.peer(id).is_none_or(|peer| self[peer].flow.segments.is_empty()) {
+                self[id].peer = None;
+                self.send_open(world, id);
+                self.transmit_at(world, id, world.now + FIRST_RETRY_OF_OPEN);
+            }
+        }
+    }
+
     pub(super) fn send_data(&mut self, world: &mut World, id: FileId, bytes: &[u8]) {
         let (from, to) = (self[id].node, self[id].flow.to);
         let chance = self.links.chance(world, from, to);
@@ -147,7 +162,8 @@ impl Network {
         let (since, wait) = socket.flow.stuck.map_or((now, first), doubled);
         let gives_up = since + socket.retransmit_timeout(payload);
         if now >= gives_up || socket.flow.is_abandoned {
-            return self.break_connection(id, Errno::ETIMEDOUT);
+            self.break_connection(id, Errno::ETIMEDOUT);
+            return self.repeat_unanswered_opens(world);
         }
         socket.flow.stuck = Some((since, wait));
         self.transmit_at(world, id, gives_up.min(now + wait));

@@ -167,13 +167,14 @@ impl Network {
 
     /// Resets the connections between a machine and others at both ends, as a middlebox does.
     /// Returns their number.
-    pub(crate) fn reset_connections(&mut self, node: NodeId) -> usize {
+    pub(crate) fn reset_connections(&mut self, world: &mut World, node: NodeId) -> usize {
         let ends = self.sockets.ids(|socket| {
             (socket.protocol, socket.state) == (Protocol::Tcp, State::Connected)
                 && socket.node != socket.flow.to
                 && [socket.node, socket.flow.to].contains(&node)
         });
         ends.iter().for_each(|id| self.break_connection(*id, Errno::ECONNRESET));
+        self.repeat_unanswered_opens(world);
         ends.len().div_ceil(2)
     }
 }

@@ -84,7 +84,7 @@ impl Test {
     fn cut_power(&mut self, only_socket: FileId) {
         self.world.machines[SERVER.index()].has_power = false;
         self.close(only_socket);
-        self.net.lose_power(SERVER);
+        self.net.lose_power(&mut self.world, SERVER);
     }
 }
 
@@ -97,6 +97,26 @@ fn what_is_sent_before_a_close_arrives_in_order() {
     test.pass(1);
     assert_eq!(test.received(server), Vec::from_iter((0..200).flat_map(|byte| [byte; 100])));
     assert!(test.net[server].is_read_shut);
+}
+
+#[test]
+fn a_socket_asks_again_if_a_reset_has_taken_the_answer_to_its_request() {
+    let mut test = Test::new();
+    let listener = test.listener(IPV4, &[]).unwrap();
+    let client = test.socket(CLIENT, Protocol::Tcp, IPV4);
+    assert_eq!(test.connect(client, IPV4), Err(Errno::EINPROGRESS));
+    while test.net[client].peer.is_none()
+        && let Some(Event::Network(event)) = test.world.next_event()
+    {
+        test.net.handle(&mut test.world, event);
+    }
+    assert_eq!(test.net.reset_connections(&mut test.world, SERVER), 1);
+    test.pass(2);
+    assert_eq!(test.net[client].state, State::Connected);
+    test.send(client, b"again");
+    test.pass(1);
+    let ends = [(); 2].map(|()| test.net.accept(listener).unwrap().unwrap());
+    assert_eq!(test.received(ends[1]), b"again");
 }
 
 #[test]

@@ -20,8 +20,6 @@ pub(crate) struct Canary {
     pub(crate) part: String,
     /// What is wrong with the patched code, in one sentence.
     pub(crate) mistake: String,
-    /// The project that made the mistake, or the rule that it breaks; empty if it was invented as a canary.
-    pub(crate) source: String,
     /// The violations that may report it; none for a control, which must not be reported.
     pub(crate) violations: Vec<String>,
     /// The scenarios that run, in turns.
@@ -98,7 +96,6 @@ impl Canary {
             name: stem.rsplit('/').next().unwrap_or(stem).to_owned(),
             part: fields.take("part")?,
             mistake: fields.take("mistake")?,
-            source: fields.take("source").unwrap_or_default(),
             model: fields.take("model").unwrap_or_default(),
             diff: diff.to_owned(),
             ..Canary::default()

@@ -19,7 +19,8 @@ use std::sync::{Mutex, PoisonError};
 
 use clap::Args;
 
-use crate::hunt_within_cpu_limit::{Hunter, Limits};
+use crate::hunt::{Hunter, Limits};
+use crate::program::Program;
 use crate::source_tree_copy::{self, Files};
 use crate::{Error, in_parallel, root, scenarios};
 use mutation_operators::Mutant;
@@ -78,13 +79,8 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
     std::fs::create_dir_all(&out).map_err(Error::io("create", &out))?;
     let tests = options.tests.then(|| Tests::build(&root, &work, out.clone())).transpose()?;
     let (binary, tree) = (work.join("release/quorate"), work.join("tree"));
-    let hunter = Hunter {
-        binary,
-        tree,
-        out,
-        choice: runtime_switches::CHOICE_VARIABLE,
-        limits: options.limits,
-    };
+    let program = Program { binary, tree, out, choice: runtime_switches::CHOICE_VARIABLE };
+    let hunter = Hunter { program, limits: options.limits };
     let original = Original::measure(&hunter, &scenarios(&files))?;
     let judged = Mutex::new(Vec::new());
     in_parallel(options.limits.jobs, &sample, |&number| {

@@ -11,7 +11,7 @@ use crate::dist::called;
 use crate::{Error, cargo_build, root};
 
 /// The oldest processor that the program needs. On x86-64 that is one with AVX2, from about 2013 on.
-pub(crate) const CPU: &str = if cfg!(target_arch = "x86_64") { "x86-64-v3" } else { "generic" };
+const CPU: &str = if cfg!(target_arch = "x86_64") { "x86-64-v3" } else { "generic" };
 /// The campaign that is counted: all shipped scenarios, and more of the main one. Hunts and measurements use
 /// lower seeds.
 const TRAINING: [&[&str]; 2] = [
@@ -33,7 +33,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
 }
 
 /// Builds the code in `tree` into the folder `work`, and returns the program.
-pub(crate) fn build(tree: &Path, work: &Path, cpu: &str) -> Result<PathBuf, Error> {
+fn build(tree: &Path, work: &Path, cpu: &str) -> Result<PathBuf, Error> {
     let host = rustc_print("host-tuple")?;
     let merger = profdata(&host)?;
     let compile = |step: &str, counts: &Path| -> Result<PathBuf, Error> {

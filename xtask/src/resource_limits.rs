@@ -6,11 +6,10 @@
 
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::Error;
-use crate::hunt_canary::Answer;
 
 /// More than any campaign needs.
 const MAX_MEMORY_KIB: u64 = 4 << 20;
@@ -20,18 +19,42 @@ const WALL_PER_CPU: u32 = 20;
 /// The signals with which the system stops a program that has used up its processor time.
 const OUT_OF_TIME: [i32; 2] = [9, 24];
 
-/// How a program ended.
+/// How a program has ended, and what it has printed.
+pub(crate) struct Answer {
+    pub(crate) end: End,
+    pub(crate) stdout: String,
+    pub(crate) stderr: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum End {
-    Answered(Answer),
-    /// A limit stopped it.
+    Code(i32),
+    Signal(i32),
+    /// A limit has stopped it.
     Hung,
-    /// This signal ended it.
-    Died(i32),
+}
+
+impl std::fmt::Display for End {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            End::Code(code) => write!(f, "exit code {code}"),
+            End::Signal(signal) => write!(f, "signal {signal}"),
+            End::Hung => write!(f, "no end in time"),
+        }
+    }
+}
+
+impl Answer {
+    pub(crate) fn json_lines(&self) -> Result<Vec<serde_json::Value>, String> {
+        let parse =
+            |line| serde_json::from_str(line).map_err(|it| format!("prints {line:?}: {it}"));
+        self.stdout.lines().map(parse).collect()
+    }
 }
 
 /// Runs a command for at most `cpu_s` seconds of processor time. Its output goes through the file
 /// `stdout`, so that it never waits for us.
-pub(crate) fn run(command: &Command, cpu_s: u64, stdout: &Path) -> Result<End, Error> {
+pub(crate) fn run(command: &Command, cpu_s: u64, stdout: &Path) -> Result<Answer, Error> {
     let file = std::fs::File::create(stdout).map_err(Error::io("write", stdout))?;
     let limits = format!("ulimit -t {cpu_s}; ulimit -v {MAX_MEMORY_KIB}; exec \"$0\" \"$@\"");
     let mut confined = Command::new("sh");
@@ -61,13 +84,15 @@ pub(crate) fn run(command: &Command, cpu_s: u64, stdout: &Path) -> Result<End, E
         }
         std::thread::sleep(Duration::from_millis(5));
     };
-    Ok(match status.signal() {
+    let stdout = std::fs::read(stdout).map_err(Error::io("read", stdout))?;
+    let stdout = String::from_utf8_lossy(&stdout).into_owned();
+    Ok(Answer { end: end_of(status), stdout, stderr: String::new() })
+}
+
+pub(crate) fn end_of(status: ExitStatus) -> End {
+    match status.signal() {
         Some(signal) if OUT_OF_TIME.contains(&signal) => End::Hung,
-        Some(signal) => End::Died(signal),
-        None => End::Answered(Answer {
-            code: status.code(),
-            stdout: std::fs::read_to_string(stdout).map_err(Error::io("read", stdout))?,
-            stderr: String::new(),
-        }),
-    })
+        Some(signal) => End::Signal(signal),
+        None => End::Code(status.code().unwrap_or_default()),
+    }
 }

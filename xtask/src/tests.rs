@@ -2,11 +2,13 @@
 
 use std::path::Path;
 
+use crate::canaries::{self, Campaign, hunt};
 use crate::canary_patch::{self, Canary};
-use crate::canary_results_table::{self, Measured, Record};
-use crate::hunt_canary::{Answer, Campaign, hunt};
+use crate::hunt::Tally;
+use crate::resource_limits::{Answer, End};
+use crate::results::Results;
 use crate::source_tree_copy::{self, Files};
-use crate::{Error, hunt_independent_mistakes, plant_canaries};
+use crate::{Error, plant_canaries};
 
 const PATCH: &str = "\
 part: elections
@@ -60,7 +62,7 @@ fn a_header_is_read_with_its_lists_and_continued_lines() {
     assert_eq!(canary.mistake, "A vote is answered before it is written.");
     assert_eq!(canary.violations, ["MonotonicTermAndVote", "ElectionSafety"]);
     assert_eq!(canary.scenarios, ["crash-loop", "swarm"]);
-    assert_eq!((canary.part.as_str(), canary.source.as_str()), ("elections", "a tired person"));
+    assert_eq!(canary.part, "elections");
     assert_eq!(canary.exit_code, 1);
     assert!(!canary.is_control());
     assert!(Canary::parse("control", CONTROL).expect("in good form").is_control());
@@ -171,7 +173,7 @@ fn judge(
     let mut quorate = |arguments: &[String]| {
         let (code, stdout) = answer(calls.len(), arguments);
         calls.push(arguments.join(" "));
-        Ok(Answer { code: Some(code), stdout, stderr: String::new() })
+        Ok(Answer { end: End::Code(code), stdout, stderr: String::new() })
     };
     let campaign = hunt(&canary, 2, Path::new("out"), &mut quorate)?;
     Ok((canary, campaign, calls))
@@ -201,9 +203,9 @@ fn a_campaign_continues_after_reports_that_the_canary_does_not_accept() {
         _ => replay("ElectionSafety", true),
     })
     .expect("the contract is kept");
-    assert!(caught.is_well(&canary), "{caught:?}");
+    assert!(caught.is_right(&canary), "{caught:?}");
     assert_eq!(caught.others, ["panic"]);
-    assert_eq!((caught.runs, caught.cpu_ns), (14, 3_000_000_000));
+    assert_eq!((caught.tally.runs, caught.tally.cpu_ns), (14, 3_000_000_000));
     let options = "--jobs 1 --max-failures 1 --no-shrink --out out";
     assert_eq!(
         calls,
@@ -218,11 +220,11 @@ fn a_campaign_continues_after_reports_that_the_canary_does_not_accept() {
 #[test]
 fn an_unreported_mistake_or_a_different_replay_fails_the_canary() {
     let missed = judge(PATCH, |_, _| campaign(None)).expect("the contract is kept");
-    assert!(!missed.1.is_well(&missed.0));
+    assert!(!missed.1.is_right(&missed.0));
     let cases = [
         (replay("ElectionSafety", false), "another trace hash"),
         (replay("LogMatching", true), "the replay reports \"LogMatching\""),
-        ((0, replay("ElectionSafety", true).1), "exit code Some(0)"),
+        ((0, replay("ElectionSafety", true).1), "exit code 0"),
     ];
     for (answer, expected) in cases {
         let (canary, caught, _) = judge(PATCH, |call, _| match call {
@@ -230,7 +232,7 @@ fn an_unreported_mistake_or_a_different_replay_fails_the_canary() {
             _ => answer.clone(),
         })
         .expect("the contract is kept");
-        assert!(!caught.is_well(&canary));
+        assert!(!caught.is_right(&canary));
         assert_eq!(caught.not_replayed.as_deref(), Some(expected));
     }
 }
@@ -238,13 +240,13 @@ fn an_unreported_mistake_or_a_different_replay_fails_the_canary() {
 #[test]
 fn a_control_must_stay_silent() {
     let (canary, silent, _) = judge(CONTROL, |_, _| campaign(None)).expect("the contract is kept");
-    assert!(silent.is_well(&canary));
+    assert!(silent.is_right(&canary));
     let (_, alarm, _) = judge(CONTROL, |call, _| match call {
         0 => campaign(Some(("panic", 2_000_001))),
         _ => campaign(None),
     })
     .expect("the contract is kept");
-    assert!(!alarm.is_well(&canary));
+    assert!(!alarm.is_right(&canary));
 }
 
 #[test]
@@ -252,8 +254,8 @@ fn unexpected_output_of_a_campaign_is_an_error_and_no_miss() {
     let cases = [
         ((0, String::new()), "ends without a summary"),
         ((0, "Segmentation fault\n".to_owned()), "prints \"Segmentation fault\""),
-        ((1, campaign(None).1), "exits with Some(1) and 0 failures"),
-        ((2, campaign(None).1), "exits with Some(2) and 0 failures"),
+        ((1, campaign(None).1), "ends with exit code 1 and 0 failures"),
+        ((2, campaign(None).1), "ends with exit code 2 and 0 failures"),
     ];
     for (answer, expected) in cases {
         let error = judge(PATCH, |_, _| answer.clone()).expect_err(expected);
@@ -273,62 +275,51 @@ fn the_shards_cover_all_canaries_and_each_has_the_controls() {
         vec![mistake("a"), named("control", vec![]), mistake("b"), mistake("c"), mistake("d")];
     let names = |text: &str| {
         let mut chosen = all.clone();
-        crate::keep_shard(&mut chosen, crate::shard(text).expect("it is one"));
+        canaries::keep_shard(&mut chosen, canaries::shard(text).expect("it is one"));
         chosen.into_iter().map(|canary| canary.name).collect::<Vec<_>>()
     };
     assert_eq!(names("1/3"), ["a", "control", "d"]);
     assert_eq!(names("2/3"), ["control", "b"]);
     assert_eq!(names("3/3"), ["control", "c"]);
     assert_eq!(names("1/1").len(), all.len());
-    assert!(crate::shard("4/3").is_err() && crate::shard("0/3").is_err());
+    assert!(canaries::shard("4/3").is_err() && canaries::shard("0/3").is_err());
 }
 
 #[test]
-fn writing_the_record_keeps_earlier_measurements_and_the_text_around_the_table() {
+fn a_recorded_row_has_medians_and_maxima_and_keeps_the_other_rows() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let page = folder.path().join("track-record.md");
-    let empty =
-        "# Record\n\n<!-- written by `xtask canaries --record` -->\n<!-- end -->\n\nMore.\n";
-    std::fs::write(&page, empty).expect("the page is written");
-    let canaries = [canary(), Canary::parse("other", CONTROL).expect("in good form")];
-    let report = |runs| {
+    let file =
+        [("canaries/results/canaries.tsv".to_owned(), b"canary\tby\nother\tPanic\n".to_vec())];
+    source_tree_copy::write(folder.path(), &file.into()).expect("the file is written");
+    let caught = |(runs, cpu_ns)| {
         let (_, mut campaign, _) = judge(PATCH, |call, _| match call {
             0 => campaign(Some(("ElectionSafety", 2_000_001))),
             _ => replay("ElectionSafety", true),
         })
         .expect("the contract is kept");
-        campaign.runs = runs;
+        campaign.tally = Tally { runs, cpu_ns, ..Tally::default() };
         campaign
     };
-    let measured = Measured::new(&canaries[0], &[report(40), report(1), report(7)]);
-    assert_eq!((measured.runs, measured.cpu, measured.well), ((7, 40), (150, 150), (3, 3)));
-    let record = Record::from([("vote".to_owned(), measured)]);
-    canary_results_table::write(&page, &canaries, &record).expect("the page has a place for it");
-    assert_eq!(canary_results_table::read(&page).expect("it is there"), record);
-    let text = std::fs::read_to_string(&page).expect("the page is there");
-    let row = "| `vote` | A vote is answered before it is written | a tired person | ElectionSafety \
-               | swarm | 3 of 3 | 7 (40) | 1.50 (1.50) |\n";
-    assert!(text.contains(row), "{text}");
-    assert!(text.contains("1 mistakes, 1 of them caught by each campaign"), "{text}");
-    assert!(text.starts_with("# Record\n") && text.ends_with("\nMore.\n"), "{text}");
+    let campaigns = [(7, 5_000_000), (1, 1), (40, 1_500_000_000)].map(caught);
+    let row = canaries::row(&canary(), &campaigns);
+    assert_eq!(row, ["ElectionSafety", "swarm", "3", "3", "7", "40", "5", "1500"]);
+    assert!(
+        !canaries::is_quick(&row) && canaries::is_quick(&canaries::row(&canary(), &campaigns[..2]))
+    );
+    let read = || Results::read(folder.path(), "canaries").expect("the file is there");
+    read().record("vote", row.clone()).expect("it is written");
+    assert_eq!(Vec::from_iter(read().rows.into_values()), [vec!["Panic".to_owned()], row]);
 }
 
 #[test]
-fn the_page_of_independent_mistakes_reads_back_as_it_was_written() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask lies in the project");
-    let page = root.join("canaries/independent/README.md");
-    let known = hunt_independent_mistakes::read(&page).expect("it has a table");
-    let all = hunt_independent_mistakes::load(root, &known).expect("all are in good form");
-    assert_eq!(all.len(), known.len(), "each mistake has its row, and each row its mistake");
-    let copy = tempfile::NamedTempFile::new().expect("a temporary file");
-    std::fs::copy(&page, copy.path()).expect("the page is copied");
-    hunt_independent_mistakes::write(copy.path(), &all, &known)
-        .expect("the copy has a place for it");
-    assert_eq!(hunt_independent_mistakes::read(copy.path()).expect("it has a table"), known);
-    hunt_independent_mistakes::write(copy.path(), &[all, vec![canary()]].concat(), &known)
-        .expect("likewise");
-    let rows = hunt_independent_mistakes::read(copy.path()).expect("it has a table");
-    assert_eq!(rows, known, "a mistake that was not hunted yet is no miss");
+fn each_canary_of_the_core_has_been_measured_and_no_other() {
+    let mut canaries = canary_patch::load(&crate::root()).expect("all are in good form");
+    canaries.retain(|canary| !canary.is_of_server());
+    let results = Results::read(&crate::root(), "canaries").expect("the file is there");
+    assert_eq!(
+        Vec::from_iter(canaries.iter().map(|it| &it.name)),
+        Vec::from_iter(results.rows.keys())
+    );
 }
 
 #[test]
@@ -361,17 +352,6 @@ fn every_canary_of_the_project_is_in_good_form_and_can_be_planted() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     canary_patch::refuse_repeats(&canaries, &tree).unwrap_or_else(|error| panic!("{error}"));
     plant_canaries::plant(&mut tree.clone(), &canaries).unwrap_or_else(|error| panic!("{error}"));
-}
-
-#[test]
-fn the_engine_has_the_places_at_which_a_mistake_can_be_stopped() {
-    let mut tree = source_tree_copy::tracked(&crate::root()).expect("the tree is readable");
-    let canaries = canary_patch::load(&crate::root()).expect("all are in good form");
-    plant_canaries::plant(&mut tree, &canaries[..1]).expect("it fits");
-    crate::failure_report_quality::count_steps(&mut tree).expect("the engine is as expected");
-    let asks = |content: &&Vec<u8>| String::from_utf8_lossy(content).contains("steps::is_early()");
-    let crates = tree.iter().filter(|(name, _)| name.starts_with("crates/"));
-    assert!(crates.map(|(_, content)| content).any(|content| asks(&content)));
 }
 
 #[test]

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::runtime_switches::REACHED;
 use crate::Error;
-use crate::hunt_canary::Campaign;
-use crate::hunt_within_cpu_limit::{self, Hunter, Symptom};
+use crate::hunt::{Hunter, Symptom, Tally};
+use crate::resource_limits::End;
 
 /// A mutant prevents a mark if it never reaches it, and the original does in this many of the same runs.
 const MIN_RUNS_WITH_MARK: usize = 10;
@@ -40,22 +40,16 @@ pub(crate) struct Original {
 
 impl Original {
     pub(crate) fn measure(hunter: &Hunter, scenarios: &[String]) -> Result<Original, Error> {
-        let (mut original, mut all) = (Original::default(), Campaign::default());
-        let notes = hunter.out.join("reached");
+        let (mut original, mut all) = (Original::default(), Tally::default());
+        let notes = hunter.program.out.join("reached");
         let path = notes.to_string_lossy();
         let mut seed = 0;
-        while !hunter.limits.are_reached(&all) {
+        while !hunter.is_at_limit(&all) {
             seed += 1;
             for scenario in scenarios {
                 std::fs::write(&notes, "").map_err(Error::io("write", &notes))?;
-                let (variable, alone) = (Some((REACHED, &*path)), std::slice::from_ref(scenario));
-                hunt_within_cpu_limit::passes(hunter.run(
-                    "original",
-                    variable,
-                    alone,
-                    seed..seed + 1,
-                    &mut all,
-                )?)?;
+                let hunt = hunter.plan("original", std::slice::from_ref(scenario), seed..seed + 1);
+                hunter.original_passes(&hunt, Some((REACHED, &path)), &mut all)?;
                 let marks = std::mem::take(&mut all.reached);
                 original.marks.entry(scenario.clone()).or_default().push(marks);
                 let text = std::fs::read_to_string(&notes).map_err(Error::io("read", &notes))?;
@@ -68,13 +62,13 @@ impl Original {
     }
 
     /// A required mark that a mutant's campaign misses, and not by chance.
-    fn prevented(&self, campaign: &Campaign, scenarios: &[String]) -> Option<String> {
-        let seeds = campaign.runs as usize / scenarios.len();
+    fn prevented(&self, tally: &Tally, scenarios: &[String]) -> Option<String> {
+        let seeds = tally.runs as usize / scenarios.len();
         let is_frequent = |mark: &&String| {
             let runs = scenarios.iter().flat_map(|name| self.marks[name].iter().take(seeds));
             runs.filter(|marks| marks.contains(*mark)).count() >= MIN_RUNS_WITH_MARK
         };
-        campaign.unreached.difference(&campaign.reached).find(is_frequent).cloned()
+        tally.unreached.difference(&tally.reached).find(is_frequent).cloned()
     }
 }
 
@@ -82,17 +76,17 @@ impl Original {
 pub(crate) fn hunt(hunter: &Hunter, number: usize, original: &Original) -> Result<Outcome, Error> {
     let Some(scenarios) = original.reached.get(&number) else { return Ok(Outcome::NotReached) };
     let scenarios = Vec::from_iter(scenarios.iter().cloned());
-    let prevented = |campaign: &Campaign| original.prevented(campaign, &scenarios);
-    let (symptom, campaign) =
+    let prevented = |tally: &Tally| original.prevented(tally, &scenarios);
+    let (symptom, tally) =
         hunter.hunt(&number.to_string(), &scenarios, |so_far| prevented(so_far).is_some())?;
-    let runs = campaign.runs;
+    let runs = tally.runs;
     Ok(match symptom {
         Some(Symptom::Reported(report)) => {
             Outcome::Caught { violation: report.violation, scenario: report.scenario, runs }
         }
-        Some(Symptom::Hung) => Outcome::Hung,
-        Some(Symptom::Died(how)) => Outcome::Died(how),
-        None => prevented(&campaign)
+        Some(Symptom::Broke(End::Hung, _)) => Outcome::Hung,
+        Some(Symptom::Broke(end, _)) => Outcome::Died(end.to_string()),
+        None => prevented(&tally)
             .map_or(Outcome::Survived { runs }, |mark| Outcome::Prevents { mark, runs }),
     })
 }

@@ -94,9 +94,10 @@ impl Tests {
         ]);
         let name = &program.name;
         let output = self.out.join(format!("mutant-{number}.{name}"));
-        Ok(match resource_limits::run(&command, MAX_TEST_CPU_S, &output)? {
-            End::Answered(answer) if answer.code == Some(0) => None,
-            End::Answered(answer) => {
+        let answer = resource_limits::run(&command, MAX_TEST_CPU_S, &output)?;
+        Ok(match answer.end {
+            End::Code(0) => None,
+            End::Code(_) => {
                 let failed = |line: &str| {
                     let test = line.strip_prefix("test ")?.strip_suffix(" ... FAILED")?;
                     Some(format!("{name} {test}"))
@@ -104,7 +105,7 @@ impl Tests {
                 Some(answer.stdout.lines().find_map(failed).unwrap_or_else(|| name.clone()))
             }
             End::Hung => Some(format!("{name}, which hangs")),
-            End::Died(signal) => Some(format!("{name}, which dies of signal {signal}")),
+            End::Signal(signal) => Some(format!("{name}, which dies of signal {signal}")),
         })
     }
 }

@@ -11,7 +11,7 @@ use super::run_campaigns::{Original, Outcome, hunt};
 use super::run_tests::{Program, Tests};
 use super::runtime_switches::Switched;
 use super::selection::{added_lines, fits, sample};
-use crate::hunt_within_cpu_limit::{Hunter, Limits};
+use crate::hunt::{Hunter, Limits};
 
 fn find(source: &str) -> Vec<Mutant> {
     mutants("vote.rs", source).expect("it is Rust")
@@ -219,7 +219,9 @@ fn a_mutant_is_hunted_in_the_scenarios_that_execute_its_place() {
     std::fs::write(path().join("sim"), PROGRAM).expect("the program is written");
     let limits = Limits { seconds: 1, runs: 1_000, jobs: NonZeroUsize::MIN };
     let choice = super::runtime_switches::CHOICE_VARIABLE;
-    let hunter = Hunter { binary: "sh".into(), tree: path(), out: path(), choice, limits };
+    let program =
+        crate::program::Program { binary: "sh".into(), tree: path(), out: path(), choice };
+    let hunter = Hunter { program, limits };
     let scenarios = ["alone".to_owned(), "swarm".to_owned()];
     let original = Original::measure(&hunter, &scenarios).expect("it runs");
     assert_eq!(original.reached[&0], scenarios.into());

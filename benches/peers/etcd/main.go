@@ -24,7 +24,6 @@ func main() {
 	maxShown := flag.Int("show", 10, "how many differences to show")
 	measureSpeed := flag.Bool("speed", false, "measure processor time, latency and memory, instead of comparing answers")
 	migrate := flag.Bool("move", false, "move a store to quorate and back, instead of comparing answers")
-	nothing := flag.String("nothing", "", "with -speed: also measure this binary of ../nothing, the gRPC baseline")
 	etcdBinary := flag.String("handover", "", "measure the gap when a leader stops, and compare with this etcd binary")
 	compression := flag.String("compression", "", "call every method in every encoding, and compare with this etcd binary")
 	auth := flag.String("auth", "", "change users and roles under open streams, and compare with this etcd binary")
@@ -35,7 +34,7 @@ func main() {
 		return
 	}
 	if *quorate == "" {
-		fmt.Fprintln(os.Stderr, "usage: beside-etcd -quorate PATH [-seed N] [-requests N] [-move | -speed [-nothing PATH] | -handover PATH | -compression PATH | -auth PATH]")
+		fmt.Fprintln(os.Stderr, "usage: beside-etcd -quorate PATH [-seed N] [-requests N] [-move | -speed | -handover PATH | -compression PATH | -auth PATH]")
 		os.Exit(2)
 	}
 	if *compression != "" {
@@ -48,7 +47,7 @@ func main() {
 		dir, err := os.MkdirTemp("", "beside-etcd")
 		must("create a directory", err)
 		defer os.RemoveAll(dir)
-		speed(*quorate, *nothing, dir)
+		speed(*quorate, dir)
 		return
 	}
 	if *etcdBinary != "" {

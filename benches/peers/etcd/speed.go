@@ -166,13 +166,10 @@ func connect(name string, server *process) *peer {
 	return p
 }
 
-// Puts the same load on quorate, etcd and the optional no-op service in turn, and prints the costs.
-func speed(quorate, nothing, dir string) {
+// Puts the same load on quorate and etcd in turn, and prints the costs.
+func speed(quorate, dir string) {
 	servers := []*process{startQuorate(quorate, dir), startEtcdProcess(dir)}
 	names := []string{"quorate", "etcd"}
-	if nothing != "" {
-		servers, names = append(servers, start(nothing)), append(names, "gRPC alone")
-	}
 	var peers []*peer
 	for number, server := range servers {
 		defer server.stop()
@@ -181,7 +178,7 @@ func speed(quorate, nothing, dir string) {
 	for round := range rounds {
 		for _, p := range peers {
 			p.load("put, 1,000 clients", round, put)
-			if round == 1 && p.name != "gRPC alone" {
+			if round == 1 {
 				p.record("resident after 100,000 keys of 256 bytes", p.residentMB())
 			}
 		}
@@ -192,12 +189,12 @@ func speed(quorate, nothing, dir string) {
 		}
 	}
 	for range rounds {
-		for _, p := range peers[:2] {
+		for _, p := range peers {
 			p.latency()
 			p.deliveries()
 		}
 	}
-	for _, p := range peers[:2] {
+	for _, p := range peers {
 		p.record("resident at the end", p.residentMB())
 	}
 	fmt.Printf("%-44s", "median of 5 rounds")
@@ -205,9 +202,6 @@ func speed(quorate, nothing, dir string) {
 		fmt.Printf("%14s", p.name)
 	}
 	fmt.Printf("%14s", "to etcd")
-	if nothing != "" {
-		fmt.Printf("%14s", "to gRPC")
-	}
 	fmt.Println()
 	for _, metric := range []struct{ name, unit string }{
 		{"put, 1,000 clients", "µs CPU"},

@@ -1,4 +1,12 @@
 //! An in-memory driver for raft-rs's `RawNode`, with the same structure as quorate's.
+//!
+//! Both drivers have the same queues, order of turns, group commit, shared payloads and state
+//! machine. Repetitions alternate between them. Allocations are counted in runs of their own, and
+//! neither making payloads nor recreating a group is timed.
+//!
+//! raft-rs is set up as well as we know how, each choice measured: the codec with shared payloads,
+//! `batch_append`, the synchronous light-ready path, no needless `has_ready`, no logging, ticks or
+//! PreVote. Its log is kept both in its `MemStorage` and in a leaner one.
 
 mod store;
 

@@ -1,6 +1,6 @@
 //! Kills servers with -9 under load, on a real disk, and judges the clients' history.
 //!
-//! The servers are the real binary, the clients use our gRPC stubs, and `quorate check` judges.
+//! The servers are the real binary, the clients are those of `quorate record`, and `quorate check` judges.
 //! `QUORATE_KILLS` sets how often servers are killed, `QUORATE_SEED` what clients ask and when that
 //! happens (as far as real time lets it). `QUORATE_RELEASED` names the program from which a cluster
 //! is upgraded; without it the upgrade is a rolling restart of this one.
@@ -11,37 +11,30 @@
     reason = "real processes, files and time are what this test is about"
 )]
 
-mod client;
-mod lease_holder;
 mod processes;
-mod recorder;
-mod watcher;
 
 use std::env;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use quorate_history::{EventKind, History, Step};
+use quorate_record::{Access, Feature, Recorder, Workload};
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use serde_json::json;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
-use client::Client;
 use processes::Group;
-use recorder::SharedRecorder;
 
 /// How often servers are killed, unless `QUORATE_KILLS` says it.
 const KILLS: u32 = 4;
-/// Clients at a time.
-const CLIENTS: u64 = 4;
-/// The number of watching clients. Clients with other tasks have numbers from `FIRST_OTHER_CLIENT`
-/// on.
-const WATCHERS: u64 = 2;
-const FIRST_OTHER_CLIENT: u64 = 100;
-/// The number of successful operations after the last kill before the clients stop.
-const OPERATIONS_AFTER_KILLS: u64 = 100;
+const CLIENTS: u32 = 6;
+const THINK: Duration = Duration::from_millis(5);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(3);
+/// The clients have to make this many revisions after each upgrade, and after the last kill.
+const REVISIONS_AFTER_FAULT: i64 = 30;
 /// The time limit of a test, for each kill.
 const TIMEOUT_PER_KILL: Duration = Duration::from_secs(20);
 
@@ -88,53 +81,50 @@ fn survives(members: usize, nemesis: Nemesis) {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.expect("the operating system gives threads");
-    let record = runtime.block_on(async {
-        let limit = TIMEOUT_PER_KILL * (kills + 2);
-        let run = campaign(&folder, (members, nemesis), kills, seed);
-        tokio::time::timeout(limit, run).await.expect("it is over in time")
+    let released = env::var_os("QUORATE_RELEASED").filter(|_| nemesis == Nemesis::Upgrade);
+    let first_program = released.map_or(PathBuf::from(PROGRAM), PathBuf::from);
+    let mut group = runtime.block_on(Group::start(&folder, members, &first_program));
+
+    let endpoints = group.client_urls().into_iter().map(|url| url.parse().expect("it is a URL"));
+    let mut workload = Workload::new(seed, CLIENTS, THINK);
+    workload.with =
+        vec![Feature::Transactions, Feature::Leases, Feature::Watches, Feature::Compaction];
+    let access = Access::new(endpoints.collect(), CLIENT_TIMEOUT);
+    let recorder = Recorder::connect(access, workload, seed, |_| {}).expect("the cluster answers");
+    let (limit, is_over) = (TIMEOUT_PER_KILL * (kills + 2), AtomicBool::new(false));
+    let recording = std::thread::scope(|scope| {
+        let clients = scope.spawn(|| recorder.record(limit, &is_over));
+        let faults =
+            async { timeout(limit, strike(&mut group, (members, nemesis), kills, seed)).await };
+        runtime.block_on(faults).expect("it is over in time");
+        is_over.store(true, Ordering::Relaxed);
+        clients.join().expect("no client panics")
     });
 
-    let counts = record.counts();
-    println!("{counts:?}");
-    assert!(counts.ok >= u64::from(kills) * 20, "there was load all the time: {counts:?}");
-    let were_killed = nemesis != Nemesis::Upgrade;
-    assert!(
-        counts.unknown > 0 || !were_killed,
-        "servers were killed while clients waited: {counts:?}"
-    );
-    judge(&record, &folder);
+    let is_unknown =
+        |kind: &EventKind| matches!(kind, EventKind::Operation { step: Step::Info(_), .. });
+    let unknown = recording.history.events().iter().filter(|it| is_unknown(&it.kind)).count();
+    println!("{} answers, {unknown} unknown outcomes", recording.answered);
+    judge(&recording.history, &folder);
+    assert!(recording.has_recovered, "the clients got their last answers");
+    assert_eq!(recording.omitted_events, 0, "the whole history was judged");
+    assert!(recording.answered >= kills as usize * 20, "there was load all the time");
+    assert!(unknown > 0 || nemesis == Nemesis::Upgrade, "servers were killed while clients waited");
+    runtime.block_on(async {
+        timeout(TIMEOUT_PER_KILL, group.stores_agree())
+            .await
+            .expect("all members have the same store");
+        group.stop(0..members).await;
+    });
     std::fs::remove_dir_all(&folder).expect("it can be removed");
 }
 
-/// Applies load and kills, then stops the load and checks that every member answers again.
-async fn campaign(
-    folder: &Path,
-    (members, nemesis): (usize, Nemesis),
-    kills: u32,
-    seed: u64,
-) -> Arc<SharedRecorder> {
-    let record = Arc::new(SharedRecorder::new(json!({ "kill_nine": members, "seed": seed })));
-    let released = env::var_os("QUORATE_RELEASED").filter(|_| nemesis == Nemesis::Upgrade);
-    let first_program = released.map_or(PathBuf::from(PROGRAM), PathBuf::from);
-    let mut group = Group::start(folder, members, &first_program).await;
-    let mut clients = Vec::new();
-    for number in 0..CLIENTS {
-        let client = Client::new(number, seed, group.client_urls(), Arc::clone(&record));
-        clients.push(tokio::spawn(client.run()));
-    }
-    for number in FIRST_OTHER_CLIENT..FIRST_OTHER_CLIENT + WATCHERS {
-        let watches = watcher::run(number, group.client_urls(), Arc::clone(&record));
-        clients.push(tokio::spawn(watches));
-    }
-    let holds =
-        lease_holder::run(FIRST_OTHER_CLIENT + WATCHERS, group.client_urls(), Arc::clone(&record));
-    clients.push(tokio::spawn(holds));
+async fn strike(group: &mut Group, (members, nemesis): (usize, Nemesis), kills: u32, seed: u64) {
     let mut chance = ChaCha8Rng::seed_from_u64(seed);
     for number in 0..kills as usize {
         sleep(Duration::from_millis(chance.random_range(200..700))).await;
+        let member = number % members;
         if nemesis == Nemesis::Upgrade {
-            let member = number % members;
-            record.fault(json!({ "kind": "upgrade", "member": member }));
             group.install(member, Path::new(PROGRAM));
             if number == 0 {
                 group.replace(member).await;
@@ -142,35 +132,20 @@ async fn campaign(
                 group.stop(member..member + 1).await;
                 group.restart(&[member]).await;
             }
-            record.successes(OPERATIONS_AFTER_KILLS).await;
+            group.advances_by(REVISIONS_AFTER_FAULT).await;
             continue;
         }
         if nemesis == Nemesis::Changes {
-            let replaced = number % members;
-            record.fault(json!({ "kind": "replacement", "member": replaced }));
-            group.replace(replaced).await;
+            group.replace(member).await;
         }
         let victims = victims(&mut chance, members);
         for &victim in &victims {
             group.kill(victim).await;
-            record.fault(json!({ "kind": "kill", "member": victim }));
         }
         sleep(Duration::from_millis(chance.random_range(0..400))).await;
         group.restart(&victims).await;
-        for victim in victims {
-            record.fault(json!({ "kind": "restart", "member": victim }));
-        }
     }
-    record.successes(OPERATIONS_AFTER_KILLS).await;
-    record.stop();
-    for client in clients {
-        client.await.expect("a client does not panic");
-    }
-    for (number, url) in (CLIENTS..).zip(group.client_urls()) {
-        Client::new(number, seed, vec![url], Arc::clone(&record)).read_everything().await;
-    }
-    group.stop(0..members).await;
-    record
+    group.advances_by(REVISIONS_AFTER_FAULT).await;
 }
 
 /// Mostly one member; now and then a majority, or all.
@@ -185,9 +160,13 @@ fn victims(chance: &mut impl Rng, members: usize) -> Vec<usize> {
 }
 
 /// Runs `quorate check` on the history.
-fn judge(record: &SharedRecorder, folder: &Path) {
+fn judge(history: &History, folder: &Path) {
     let file: PathBuf = folder.join("history.jsonl");
-    record.write(&file);
+    let mut text = std::io::BufWriter::new(File::create(&file).expect("the folder is there"));
+    history
+        .write(&mut text)
+        .and_then(|()| std::io::Write::flush(&mut text))
+        .expect("there is room");
     let judged = Command::new(PROGRAM)
         .args(["check", "--model", "etcd", "--timeout", "2m"])
         .arg(&file)

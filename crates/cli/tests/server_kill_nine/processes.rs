@@ -8,8 +8,10 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
-use quorate_proto::etcdserverpb::{MemberAddRequest, MemberListRequest, MemberRemoveRequest};
-use quorate_server::client::{self, ClusterClient};
+use quorate_proto::etcdserverpb::{
+    HashKvRequest, MemberAddRequest, MemberListRequest, MemberRemoveRequest,
+};
+use quorate_server::client::{self, ClusterClient, MaintenanceClient};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -63,6 +65,37 @@ impl Group {
 
     pub(crate) fn client_urls(&self) -> Vec<String> {
         self.0.iter().map(|member| member.client_url.clone()).collect()
+    }
+
+    /// Each member's revision and hash, if all answer.
+    async fn hashes(&self) -> Option<Vec<(i64, u32)>> {
+        let mut hashes = Vec::new();
+        for url in self.client_urls() {
+            let channel = client::connect(&url, START_STOP_TIMEOUT).expect("it is a URL");
+            let answer =
+                MaintenanceClient::new(channel).hash_kv(HashKvRequest { revision: 0 }).await;
+            let answer = answer.ok()?.into_inner();
+            hashes.push((answer.header?.revision, answer.hash));
+        }
+        Some(hashes)
+    }
+
+    /// Waits until all members have made this many more revisions.
+    pub(crate) async fn advances_by(&self, revisions: i64) {
+        let mut goal = None;
+        loop {
+            let lowest = self.hashes().await.and_then(|all| Some(all.iter().min()?.0));
+            if lowest.is_some_and(|lowest| lowest >= *goal.get_or_insert(lowest + revisions)) {
+                return;
+            }
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    pub(crate) async fn stores_agree(&self) {
+        while !self.hashes().await.is_some_and(|all| all.iter().all(|hash| *hash == all[0])) {
+            sleep(Duration::from_millis(100)).await;
+        }
     }
 
     /// `kill -9`.

@@ -5,16 +5,8 @@
 //! `invariants`, which use [`consensus`], `etcd_model` and `time_bounds`. A [`campaign`] runs many
 //! seeds; [`shrink`], [`chronicle`], [`repro`] and [`artifacts`] reduce and report a failure.
 //!
-//! Each workload has a folder in `workloads/`. Its files belong to different layers, and each layer
-//! includes its own with `#[path]`, so that imports go in one direction:
-//!
-//! | file | is a module of | holds |
-//! | --- | --- | --- |
-//! | `schedule_entries.rs` | `schedule` | the workload's entries in a schedule |
-//! | `settings.rs` | `scenario` | its tables in a scenario, and their validation |
-//! | `client.rs`, `requests.rs` | `nodes` | its client (leases and auth use that of `kv`) |
-//! | `generator.rs` | `generate` | the draws that turn settings into a plan |
-//! | `*_invariant.rs` | `invariants` | the check that only this workload serves |
+//! A workload, such as `leases`, has a module of its name in each layer: `schedule` has its entries,
+//! `scenario` its settings, `generate` its draws, and `nodes` its clients and requests.
 //!
 //! A run is a function of its schedule: nothing inside reads a clock, starts a thread or touches a
 //! file.

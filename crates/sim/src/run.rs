@@ -3,12 +3,14 @@
 //! A run goes through its [phases](crate::run_phase), and each phase after the faults has a
 //! [`deadline`]. Invariants check every step; the checker judges the history at the end.
 
+mod altered_entries;
 mod committed_log_as_watch;
 mod corruption_phase;
 mod deadline;
 mod deadline_extensions;
 mod engine_adapter;
 mod liveness;
+mod member_progress;
 mod quiet_phases;
 mod state_at_step;
 

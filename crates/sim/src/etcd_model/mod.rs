@@ -11,6 +11,8 @@ mod members;
 mod permissions;
 mod request_kinds;
 #[cfg(test)]
+mod store_tests;
+#[cfg(test)]
 mod tests;
 pub(crate) mod validation;
 

@@ -8,19 +8,12 @@ mod holds;
 mod random_cluster_settings;
 mod unusual_keys_and_leases;
 
-#[path = "../workloads/auth/generator.rs"]
 mod auth;
-#[path = "../workloads/membership/extend_budget_for_catch_up.rs"]
 mod extend_budget_for_catch_up;
-#[path = "../workloads/kv/generator.rs"]
 mod kv;
-#[path = "../workloads/leases/generator.rs"]
 mod leases;
-#[path = "../workloads/locks/generator.rs"]
 mod locks;
-#[path = "../workloads/membership/generator.rs"]
 mod membership;
-#[path = "../workloads/watches/generator.rs"]
 mod watches;
 
 use crate::Seed;

@@ -6,6 +6,15 @@
 //! Damage beyond these limits strikes copies of disks instead (`recovery_drills`,
 //! `sole_member_repairs`, `refuses_lost_disk`). [`exposed`](crate::nodes::exposed) finds the bytes
 //! of a file that may rot.
+//!
+//! A member counts as damaged until it has read the damaged bytes, has caught up, and votes again.
+//! Damage spares the last batch of a log as far as it would look like a torn write. No write to the
+//! log is misdirected: a member cannot detect the loss of a record that is nowhere, and could lose
+//! a vote.
+//!
+//! A replaced machine gets its old id, where a server would draw a new one. So the simulator drops
+//! a peer's answer that the machine has run before, and delivers messages of an id that was added
+//! again.
 
 use quorate_raft::{Configuration, LogIndex, Role};
 

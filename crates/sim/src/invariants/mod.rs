@@ -6,16 +6,47 @@
 //! that of `docs/internals/specification.md`.
 //!
 //! `reference_model` compares members with the model. `raft`, `membership`, `reads`, `store` and
-//! `disk` group the other invariants by subject. Those of leases, locks and watches lie beside
-//! their workloads. `fault_model` says which faults may strike.
+//! `disk` group the other invariants by subject. Those of leases, locks and watches lie in
+//! this folder. `fault_model` says which faults may strike.
+//!
+//! # What the checks take from the member
+//! They derive durability, configurations, quorums and the expiry of leases by themselves. In these
+//! cases the member decides whether a check applies. Each item says why, and what limits the harm
+//! of a wrong answer.
+//! - Queue length, for AsDocumented, for `TooManyRequests`. The queues also hold the member's own
+//!   requests and its peers'. They have to be empty at rest.
+//! - Store size and files, for AsDocumented, for `NoSpace`; `SlowHash`, `SlowScrub`. The size
+//!   includes the index and unwritten data. At rest, the real files are compared with the readable
+//!   history.
+//! - `holds_lease()`, for LeaseExclusion. An unused lease has no visible effect. ReadsConfirmed
+//!   derives the lease of each read.
+//! - A pending change, no commit in its term, missing voters, a lagging learner, for AsDocumented
+//!   (`ChangeRefused`). The leader decides at a moment that the response does not show. The
+//!   operator has to finish after the faults.
+//! - A read fails for damage, for comparisons of stores, which skip it; RepairsAlone. The simulator
+//!   does not map damaged bytes to records. RotRepaired goes by the bits that the disk flipped.
+//! - Scrubs completed, known damage, having caught up, for the fault model, RotRepaired,
+//!   StopsForItsDisk. The end of a repair has no output. No rot may remain at rest.
+//! - Snapshots' manifests; the log's seals, read by `wal`, for RotRepaired, StartsAgain,
+//!   AcknowledgedIsDurable, the choice of bytes that rot. It would take a second parser of the
+//!   formats. Recovered entries are compared with the simulator's copy of the log.
+//! - Abstaining, for QuorumLog, NoDisjointQuorums, TimeBounds. It depends on what the damage
+//!   destroyed. Only a member with a damaged disk may abstain, and Specification derives when it
+//!   has to.
+//! - Long work, an incoming snapshot, a busy disk at rest, followers' windows, for TimeBounds,
+//!   Liveness. The member schedules this work itself. Phases have deadlines; WithinLimits counts
+//!   messages.
+//! - A watch's position, a lease's time left, for WatchPrefix, TimeBounds, Liveness. Neither is
+//!   sent unless a client asks. Watchers have to receive all events, and leases to expire.
+//! - The work meter; the first changed entry of a step, for BoundedSteps; the copy of the log.
+//!   Simulated time does not measure work, and rereading the log in each step costs too much.
+//!   Nothing, for work that is not metered.
 
 mod disk;
 pub(crate) mod fault_model;
 mod invariant_trait;
 mod membership;
-#[path = "../workloads/leases/no_early_expiry_invariant.rs"]
 mod no_early_expiry;
-#[path = "../workloads/locks/place_kept_invariant.rs"]
 mod place_kept;
 mod raft;
 mod reads;
@@ -23,7 +54,6 @@ mod reference_model;
 mod shadow_logs;
 pub(crate) mod store;
 mod time_bounds;
-#[path = "../workloads/watches/watch_prefix_invariant.rs"]
 mod watch_prefix;
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use quorate_member::{Alarm, AlarmKind, AlarmRequest, Error, Request, Response, ResponseBody};
 use quorate_mvcc::{CompactRequest, DeleteRangeRequest, Revision};
 
-use super::client::Knowledge;
+use super::knowledge::Knowledge;
 use super::request_translation::KEY_RANGES;
 use crate::engine::Nanos;
 

@@ -1,5 +1,15 @@
 //! The configuration of simulated members. The schedule sets some of it. The other sizes and times
 //! are so small that a short run sees events that take a real cluster days.
+//!
+//! Mistakes hide where a buffer fills or a window ends, so runs cross the code's limits:
+//! - The sizes of files, batches, buffers, caches, fragments and chunks follow from `wal_segment`.
+//!   In half of the runs each member draws its own, from the schedule's seed; `format = 2` turns
+//!   that off.
+//! - Those runs also pause for up to 160 ms longer between steps of long work. With `[limits]` they
+//!   let as few as 4 requests and 256 bytes wait.
+//! - Where disks are damaged, half of the members have no cache, and write at once.
+//! - The scenario `large` fills a chunk of the index, a block of keys and the window of forwarded
+//!   writes.
 
 use quorate_member::{Attributes, Config, Retention, Version};
 use quorate_mvcc::{StoreOptions, WatchOptions};

@@ -17,19 +17,12 @@ mod request_translation;
 pub(crate) mod step_descriptions;
 mod watch_streams;
 
-#[path = "../workloads/membership/admin_requests.rs"]
 mod admin_requests;
-#[path = "../workloads/auth/requests.rs"]
-mod auth;
-#[path = "../workloads/kv/client.rs"]
 mod client;
-#[path = "../workloads/locks/client.rs"]
+mod knowledge;
 mod locker;
-#[path = "../workloads/auth/login.rs"]
 mod login;
-#[path = "../workloads/membership/operator.rs"]
 mod operator;
-#[path = "../workloads/watches/client.rs"]
 mod watcher;
 
 use std::collections::BTreeSet;
@@ -58,10 +51,9 @@ pub(crate) use member_driver::{
     Activity, Call, MemberNode, Reply, SentAppend, from_timer_id, to_node, to_raft_id, to_time,
 };
 pub(crate) use member_settings::{MAX_REQUEST_BYTES, store_segment_bytes};
-pub use message::Message;
+pub use message::{Connection, Frame, Message};
 pub(crate) use operator::{FALSE_ALARM, OperatorContext, OperatorNode};
 pub(crate) use request_translation::{to_watch, to_watch_event};
-pub use watch_streams::{Connection, Frame};
 pub(crate) use watcher::WatcherNode;
 
 /// How often clients check whether a quiet phase is over.
@@ -178,4 +170,12 @@ impl dyn ClusterView + '_ {
 /// Converts a client's time to world time. Clients have perfect clocks.
 pub(crate) fn world_time(now: LocalTime) -> quorate_history::Time {
     quorate_history::Time(now.since(LocalTime::EPOCH).as_nanos())
+}
+
+/// The outcome of one attempt at an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Attempt {
+    Answered,
+    Refused,
+    Unknown,
 }

@@ -5,84 +5,12 @@
 //! often here.
 
 use std::collections::BTreeMap;
-use std::hash::{Hash, Hasher};
 
 use quorate_member::{Error, StreamRequest, StreamResponse};
-use quorate_mvcc::{StreamId, WatchNews};
-use serde_json::{Value, json};
+use quorate_mvcc::StreamId;
 
-use super::message::{Io, Message};
+use super::message::{Connection, Frame, Io, Message};
 use crate::engine::NodeId;
-
-/// Identifies a connection between a watcher and one incarnation of a member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Connection {
-    /// The watcher's number for the connection. Later connections have higher numbers.
-    pub number: u32,
-    /// The member's incarnation. The watcher cannot know it, and sends 0.
-    pub life: u32,
-}
-
-/// A frame on a connection, in either direction.
-#[derive(Clone, Debug)]
-pub enum Frame {
-    /// A watcher's request to the member.
-    Ask(StreamRequest),
-    /// A watcher's check that the member is still reachable.
-    Ping,
-    /// A member's response to the watcher, or the error that ends the stream.
-    Tell(Box<Result<StreamResponse, Error>>),
-    /// A member's answer to a ping.
-    Pong,
-}
-
-impl Frame {
-    pub(super) fn digest(&self, hasher: &mut impl Hasher) {
-        match self {
-            Frame::Ping => hasher.write_u8(0),
-            Frame::Pong => hasher.write_u8(1),
-            Frame::Ask(request) => {
-                hasher.write_u8(2);
-                match request {
-                    StreamRequest::Create(watch) => (&watch.key, watch.start).hash(hasher),
-                    StreamRequest::Cancel(watch) => watch.hash(hasher),
-                    StreamRequest::Identify(token) => token.hash(hasher),
-                    StreamRequest::Room(bytes) => bytes.hash(hasher),
-                    StreamRequest::Progress | StreamRequest::Close => {}
-                }
-            }
-            Frame::Tell(result) => {
-                hasher.write_u8(3);
-                let Ok(StreamResponse { term, response, .. }) = result.as_ref() else { return };
-                (term, response.watch, response.revision).hash(hasher);
-                if let WatchNews::Events { events, .. } = &response.news {
-                    events.iter().for_each(|event| event.kv.mod_revision.hash(hasher));
-                }
-            }
-        }
-    }
-
-    pub(super) fn describe(&self) -> Value {
-        match self {
-            Frame::Ping => json!("ping"),
-            Frame::Pong => json!("pong"),
-            Frame::Ask(request) => json!(format!("{request:?}")),
-            Frame::Tell(result) => match result.as_ref() {
-                Err(error) => json!({ "error": error.to_string() }),
-                Ok(StreamResponse { response, .. }) => {
-                    let news = match &response.news {
-                        WatchNews::Events { events, .. } => {
-                            let revisions = events.iter().map(|event| event.kv.mod_revision.0);
-                            json!({ "events": revisions.collect::<Vec<_>>() })
-                        }
-                        other => json!(format!("{other:?}")),
-                    };
-                    json!({ "watch": response.watch.0, "revision": response.revision.0, "news": news })
-                }
-            },
-        }
-    }
-}
 
 /// One end of a connection. It numbers the frames that it sends, and orders those that it receives.
 #[derive(Debug)]

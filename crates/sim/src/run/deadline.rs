@@ -1,4 +1,7 @@
 //! The deadline of a phase, and the one loop that waits for it.
+//!
+//! A deadline is the schedule's `live_within` and the timers that the phase has to sit out. Only
+//! the exceptions of `deadline_extensions` prolong it, each by finite progress or up to a limit.
 
 use super::PhaseResult;
 use super::engine_adapter::Cluster;

@@ -4,7 +4,7 @@ use quorate_mvcc::Revision;
 
 use super::deadline::{Deadline, Progress};
 use super::engine_adapter::Cluster;
-use super::liveness::running;
+use super::member_progress::running;
 use crate::check_exceptions::Exception;
 use crate::engine::{Nanos, World};
 use crate::nodes::{ClusterNode, member_settings};

@@ -12,7 +12,7 @@ use quorate_vfs::DiskPath;
 use serde_json::{Map, Value};
 
 use super::Stopped;
-use super::corruption_phase;
+use super::altered_entries;
 use super::state_at_step::RewindRequest;
 use crate::check_exceptions::Exception;
 use crate::consensus::Violation;
@@ -308,7 +308,7 @@ impl System for Cluster {
         io: &mut Io<'_, Message>,
     ) {
         if self.altered == Some(io.node()) {
-            corruption_phase::alter(&mut input);
+            altered_entries::alter(&mut input);
         }
         if self.shared.phase.is_healed() || self.held_until.as_nanos() < io.recorded_at().0 {
             self.shared.held = None;

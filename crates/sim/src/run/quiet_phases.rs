@@ -16,7 +16,7 @@ use super::PhaseResult;
 use super::deadline::{Deadline, Progress};
 use super::deadline_extensions::SlowClients;
 use super::engine_adapter::Cluster;
-use super::liveness::{leader, missing_at_members, running};
+use super::member_progress::{leader, missing_at_members, running};
 use crate::check_exceptions::Exception;
 use crate::engine::{Nanos, NodeId, ScheduledFault, World};
 use crate::invariants::Event;

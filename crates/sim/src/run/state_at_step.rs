@@ -7,8 +7,7 @@ use quorate_raft::{LogIndex, ProgressState};
 use quorate_vfs::{DiskPath, ReadDisk};
 use serde_json::{Value, json};
 
-use super::engine_adapter::Cluster;
-use crate::engine::{FileKind, NodeId, Step, View};
+use crate::engine::{FileKind, NodeId, Step, System, View};
 use crate::invariants::{every_key, files};
 use crate::nodes::{ClusterNode, MemberNode, to_node};
 use crate::schedule::Schedule;
@@ -25,7 +24,7 @@ pub(super) struct RewindRequest {
 
 impl RewindRequest {
     /// Records the members' state once the step is reached.
-    pub(super) fn look(&mut self, step: &Step, view: &View<'_, Cluster>) {
+    pub(super) fn look(&mut self, step: &Step, view: &View<'_, impl System<Node = ClusterNode>>) {
         if self.found.is_none() && step.index >= self.step {
             let nodes =
                 (0..).map(NodeId).map_while(|node| describe(node, view)).collect::<Vec<_>>();
@@ -53,7 +52,7 @@ pub fn rewind(schedule: &Arc<Schedule>, step: u64) -> Result<Option<Value>, Stri
 }
 
 /// Describes a member; `None` if the node is no member.
-fn describe(node: NodeId, view: &View<'_, Cluster>) -> Option<Value> {
+fn describe(node: NodeId, view: &View<'_, impl System<Node = ClusterNode>>) -> Option<Value> {
     let disk = view.disk(node)?;
     let kinds = [FileKind::Log, FileKind::Snapshot, FileKind::Store];
     let file = |file: DiskPath| {

@@ -4,20 +4,15 @@
 //! schedule ([`crate::generate`]). This module reads and checks scenarios and knows those that come
 //! with the program. It draws nothing.
 
+mod table_macro;
 mod toml_tables;
 mod validation;
 
-#[path = "../workloads/auth/settings.rs"]
 mod auth;
-#[path = "../workloads/kv/settings.rs"]
 mod kv;
-#[path = "../workloads/leases/settings.rs"]
 mod leases;
-#[path = "../workloads/locks/settings.rs"]
 mod locks;
-#[path = "../workloads/membership/settings.rs"]
 mod membership;
-#[path = "../workloads/watches/settings.rs"]
 mod watches;
 
 use std::path::Path;

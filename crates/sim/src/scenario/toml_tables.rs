@@ -1,6 +1,6 @@
 //! The contents of a scenario file: one struct per table, with the defaults.
 //!
-//! Parsing checks single values, and `validation.rs` checks that they fit together.
+//! Parsing checks single values, and `validation` checks that they fit together.
 //! `sim-scenarios/README.md` documents each field.
 
 use serde::Deserialize;
@@ -10,6 +10,7 @@ use super::kv::WorkloadSpec;
 use super::leases::HoldersSpec;
 use super::locks::LockersSpec;
 use super::membership::{FalseAlarmsSpec, MembershipSpec, TransfersSpec};
+use super::table_macro::{ms, table};
 use super::watches::WatchersSpec;
 use crate::engine::nemesis::{
     ClocksSpec, DiskSpec, FaultsSpec, Nemesis, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
@@ -17,32 +18,6 @@ use crate::engine::nemesis::{
 use crate::engine::quantity::{Bytes, Choices, Ppm, Quantity, Within, single};
 use crate::engine::{Count, Nanos};
 use crate::schedule::{MessageKind, Moment};
-
-/// Defines a table in which every field has a default. After `=>` comes the function that reads a
-/// field, if its type does not.
-macro_rules! table {
-    ($(#[$meta:meta])* $table:ident {
-        $($(#[$doc:meta])* $field:ident: $type:ty = $default:expr $(=> $read:literal)?,)+
-    }) => {
-        #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
-        #[serde(deny_unknown_fields, default)]
-        $(#[$meta])*
-        pub(crate) struct $table {
-            $($(#[$doc])* $(#[serde(deserialize_with = $read)])? pub(crate) $field: $type,)+
-        }
-
-        impl Default for $table {
-            fn default() -> $table {
-                $table { $($field: $default,)+ }
-            }
-        }
-    };
-}
-pub(super) use table;
-
-pub(super) const fn ms(n: u64) -> Nanos {
-    Nanos::from_millis(n)
-}
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]

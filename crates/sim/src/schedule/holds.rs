@@ -1,5 +1,9 @@
 //! A *hold* is a [`Fault::Intercept`] that waits for one of a member's transient states, and holds
 //! back the input that would end it.
+//!
+//! It lasts for up to four election timeouts and an eighth of the time of faults, and four times as
+//! long for a repair. Long work may instead be slowed down at all members, for half of that time. A
+//! disk's batches and steps of work cannot be lost, so they are always held.
 
 use quorate_member::{Member, Timer};
 

@@ -14,17 +14,12 @@ mod message_kind;
 pub(crate) mod syntax;
 mod work_per_step;
 
-#[path = "../workloads/auth/schedule_entries.rs"]
 mod auth;
-#[path = "../workloads/kv/schedule_entries.rs"]
+mod key;
 mod kv;
-#[path = "../workloads/leases/schedule_entries.rs"]
 mod leases;
-#[path = "../workloads/locks/schedule_entries.rs"]
 mod locks;
-#[path = "../workloads/membership/schedule_entries.rs"]
 mod membership;
-#[path = "../workloads/watches/schedule_entries.rs"]
 mod watches;
 
 use std::collections::BTreeMap;
@@ -43,7 +38,8 @@ pub use cluster_config::{ClusterPlan, LeasePlan, LimitsPlan, SnapshotPlan};
 pub use fault_trigger::Moment;
 use holds::{HELD, STATES, held_input};
 pub(crate) use hung_disk::FORMAT_WITHOUT_HUNG_DISKS;
-pub use kv::{Action, ClientPlan, Keeps, Key, OperationError, PlannedOperation, Value};
+pub use key::Key;
+pub use kv::{Action, ClientPlan, Keeps, OperationError, PlannedOperation, Value};
 pub use leases::{Lease, LeaseAction};
 pub use locks::{Ending, LockerPlan, Turn, Wants};
 pub use membership::{ChangeTextError, MemberChange, OperatorAction, OperatorPlan, PlannedChange};

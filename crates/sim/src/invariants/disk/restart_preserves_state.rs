@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_member::{Config, Member};
+use quorate_member::{ClusterState, Config, Member};
 use quorate_mvcc::{SegmentUse, Store};
 use quorate_raft::{LogIndex, NodeId as RaftId, ProtocolView, Term};
 use quorate_vfs::MemDisk;
@@ -15,7 +15,6 @@ use super::scrubber_finds_rot::{self, IsolatedMember};
 use super::sole_member_repairs::{self, Original};
 use crate::engine::{FileKind, NodeId};
 use crate::invariants::shadow_logs::StoreState;
-use crate::invariants::store::stores_agree::StoresAgree;
 use crate::invariants::{Checked, Context, Violation, ensure};
 use crate::nodes::{MemberNode, member_settings, to_time};
 
@@ -23,18 +22,26 @@ pub(crate) const NAME: &str = "ComesBack";
 pub(crate) const STATEMENT: &str =
     "a restart would neither change the state of a member at rest nor remove any of its files";
 
+/// Whether a state is the one that the members had after an entry.
+type IsAgreed<'a> = &'a dyn Fn(LogIndex, &StoreState, &ClusterState) -> bool;
+
 /// Starts a copy of each member whose disk is sound. One of the copies also has to find rot.
-pub(crate) fn check_all(run: &Context<'_>, stores_agree: &StoresAgree) -> Checked {
+pub(crate) fn check_all(run: &Context<'_>, is_agreed: IsAgreed<'_>) -> Checked {
     let sound = run.shadow.members_where(|replica| replica.damage.is_none());
     let searching = run.step.index % sound.nodes().count().max(1) as u64;
     (0..).zip(sound.nodes()).try_for_each(|(position, member)| {
         let rot_seed = (position == searching).then_some(run.step.index);
-        check(run, NodeId(member as u32), stores_agree, rot_seed)
+        check(run, NodeId(member as u32), is_agreed, rot_seed)
     })
 }
 
 /// With a `rot_seed`, the copy's disk is damaged afterwards.
-fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, rot_seed: Option<u64>) -> Checked {
+fn check(
+    run: &Context<'_>,
+    node: NodeId,
+    is_agreed: IsAgreed<'_>,
+    rot_seed: Option<u64>,
+) -> Checked {
     let Some(MemberNode { member: running, .. }) = run.cluster.member(node) else { return Ok(()) };
     let (schedule, sound) = (run.schedule, run.cluster.disk(node));
     // The run does not wait for the disk of a removed member, which may be writing a new term.
@@ -59,7 +66,7 @@ fn check(run: &Context<'_>, node: NodeId, stores: &StoresAgree, rot_seed: Option
     compare(node, &before, &after, running.view().configuration.voters == [running.view().id])?;
     check_space(node, running.store(), again.store())?;
     let store = StoreState::of(again.store());
-    ensure(stores.allows(again.applied(), &store, again.cluster_state()), NAME, || {
+    ensure(is_agreed(again.applied(), &store, again.cluster_state()), NAME, || {
         format!("{node} holds another state at {} after a restart", again.applied())
     })?;
     let Some(rot_seed) = rot_seed else { return Ok(()) };

@@ -5,15 +5,15 @@
 //! damage. The simulated disk remembers the bits that it flipped. A member that reports its log as
 //! repaired must no longer use the damaged file.
 
-use quorate_vfs::{DiskPath, MemDisk};
+use quorate_vfs::DiskPath;
 
 use crate::check_exceptions::Exception;
-use crate::engine::FileKind;
 use crate::invariants::shadow_logs::ShadowCluster;
+use crate::invariants::shadow_logs::update_checks::{ROT_REPAIRED, refuse_rot};
 use crate::invariants::{Checked, Context, Event, Invariant, MemberStep, ensure};
-use crate::nodes::{directory, harmful_rot, rot_to_repair};
+use crate::nodes::rot_to_repair;
 
-pub(crate) const NAME: &str = "RotRepaired";
+pub(crate) const NAME: &str = ROT_REPAIRED;
 pub(crate) const STATEMENT: &str =
     "no bit rot remains on a disk that its member has scrubbed since";
 
@@ -28,21 +28,7 @@ pub(crate) fn check(
     let is_removed = group.is_some_and(|group| !group.contains(member));
     let is_early = shadow.members[member].damage.is_some() || is_removed;
     let is_late = || !shadow.exceptions.allow(Exception::RotNotYetRepaired, is_early);
-    refuse(member, left.filter(|_| is_late()))
-}
-
-/// Checks the log when a member considers its disk repaired. Repairs of the store may not be
-/// written yet, but the member corrects the log as it reads it.
-pub(crate) fn check_log(member: usize, disk: &MemDisk) -> Checked {
-    let log = directory(FileKind::Log);
-    refuse(member, harmful_rot(disk).find(|(file, _)| file.is_in(log)))
-}
-
-fn refuse(member: usize, left: Option<(&DiskPath, u64)>) -> Checked {
-    ensure(left.is_none(), NAME, || {
-        let (file, byte) = left.expect("one was found");
-        format!("n{member} considers its disk repaired, but byte {byte} of {file} has rotted")
-    })
+    refuse_rot(member, left.filter(|_| is_late()))
 }
 
 /// For each member, how often it has found log damage since its start, and the latest such file.

@@ -2,14 +2,14 @@
 //! the snapshot's if the log has none (§6). So the group changes back when the log is truncated,
 //! and a restart does not change it.
 
-use quorate_raft::{Configuration, LogIndex};
+use quorate_raft::Configuration;
 
 use crate::consensus::GroupId;
 use crate::consensus::quorum::Group;
-use crate::invariants::shadow_logs::{Change, ShadowCluster};
-use crate::invariants::{Checked, Invariant, Violation, ensure};
+use crate::invariants::shadow_logs::{Change, ShadowCluster, update_checks};
+use crate::invariants::{Checked, Invariant, ensure};
 
-pub(crate) const NAME: &str = "ConfigurationFromLog";
+pub(crate) const NAME: &str = update_checks::CONFIGURATION_FROM_LOG;
 pub(crate) const STATEMENT: &str =
     "the group in force is the latest one in the log, else the snapshot's";
 
@@ -47,13 +47,4 @@ fn compare(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
             change.member, in_force.group, in_force.since
         )
     })
-}
-
-/// The violation for an entry whose membership change is invalid in the preceding group.
-pub(crate) fn impossible(member: usize, index: LogIndex) -> Violation {
-    let message = format!(
-        "entry {index} of n{member}'s log changes the membership as is not possible after what \
-         the entries before it say"
-    );
-    Violation { invariant: NAME, message }
 }

@@ -4,13 +4,12 @@
 use std::collections::BTreeMap;
 
 use quorate_mvcc::Reader;
-use quorate_raft::{LogIndex, ProtocolView};
 
 use crate::consensus::quorum::Group;
-use crate::consensus::{Slot, slot_at, snapshot_is_committed};
+use crate::consensus::{slot_at, snapshot_is_committed};
 use crate::engine::NodeId;
 use crate::invariants::shadow_logs::{Change, ShadowCluster};
-use crate::invariants::{Checked, Context, Invariant, MemberStep, Violation, ensure};
+use crate::invariants::{Checked, Context, Invariant, MemberStep, ensure};
 
 pub(crate) use snapshot_is_committed::NAME;
 pub(crate) const STATEMENT: &str =
@@ -80,25 +79,4 @@ pub(crate) fn check_store<'a>(
         })?;
     }
     Ok(())
-}
-
-/// The committed entries that a member has compacted out of its log, or never received.
-pub(crate) fn replaced_entries<'a>(
-    committed: &'a [Slot],
-    member: NodeId,
-    view: &ProtocolView<'_>,
-) -> Result<&'a [Slot], Violation> {
-    let base = view.log.base();
-    snapshot_is_committed::replaced_entries(
-        committed,
-        member,
-        base,
-        view.log.term(base).unwrap_or_default(),
-    )
-}
-
-/// Whether `log` contains the entry that precedes the member's first one.
-pub(crate) fn has_base(log: &[Slot], view: &ProtocolView<'_>) -> bool {
-    let base = view.log.base();
-    base == LogIndex::ZERO || slot_at(log, base).map(|slot| slot.term) == view.log.term(base)
 }

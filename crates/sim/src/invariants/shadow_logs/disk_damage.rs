@@ -4,9 +4,9 @@ use quorate_raft::LogIndex;
 use quorate_vfs::MemDisk;
 
 use super::ShadowCluster;
+use super::update_checks;
 use crate::engine::FileKind;
 use crate::invariants::Checked;
-use crate::invariants::disk::rot_repaired;
 use crate::nodes::{MemberNode, doubtful};
 
 /// Damage to a member's disk that is not repaired yet.
@@ -83,7 +83,7 @@ impl ShadowCluster {
         if whole && doubtful(disk) == LogIndex::ZERO {
             replica.damage = None;
             replica.lost.clear();
-            rot_repaired::check_log(member, disk)?;
+            update_checks::check_log_repaired(member, disk)?;
         }
         Ok(())
     }

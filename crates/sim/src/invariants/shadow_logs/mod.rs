@@ -5,6 +5,7 @@
 //! batch is durable once the disk has completed it and holds nothing unsynced.
 
 mod disk_damage;
+pub(super) mod update_checks;
 
 use std::hash::{Hash as _, Hasher as _};
 
@@ -21,8 +22,6 @@ use crate::check_exceptions::Exceptions;
 use crate::consensus::quorum::{Group, Members};
 use crate::consensus::{Ballot, Entry, GroupId, Slot, common_prefix, slot_at};
 use crate::engine::{Cause, DigestHasher, NodeId, Step};
-use crate::invariants::membership::configuration_from_log;
-use crate::invariants::raft::snapshot_consistent;
 use crate::invariants::{Checked, Violation};
 use crate::nodes::{Activity, MemberNode, doubtful, to_node};
 pub(crate) use disk_damage::Damage;
@@ -430,7 +429,7 @@ impl ShadowCluster {
         let view = started.view();
         let base = view.log.base();
         let node = self.members[member].node;
-        let mut log = snapshot_consistent::replaced_entries(&self.committed, node, &view)?.to_vec();
+        let mut log = update_checks::replaced_entries(&self.committed, node, &view)?.to_vec();
         extend(&mut log, &mut self.groups, member, started)?;
         let hard = HardState { term: view.term, vote: view.vote, commit: view.commit };
         let abstains = view.abstains;
@@ -543,10 +542,8 @@ impl ShadowCluster {
         let ShadowCluster { members, groups, committed, .. } = self;
         let replica = &mut members[member];
         let mut first_changed = node.activity.changed_from;
-        if view.log.base() > replica.state.base
-            && !snapshot_consistent::has_base(&replica.log, view)
-        {
-            let prefix = snapshot_consistent::replaced_entries(committed, replica.node, view)?;
+        if view.log.base() > replica.state.base && !update_checks::has_base(&replica.log, view) {
+            let prefix = update_checks::replaced_entries(committed, replica.node, view)?;
             let kept = common_prefix(&replica.log, prefix);
             replica.log.truncate(kept);
             replica.log.extend_from_slice(&prefix[kept..]);
@@ -586,7 +583,7 @@ fn extend(log: &mut Vec<Slot>, groups: &mut Groups, member: usize, source: &Memb
         let mut group = log.last().map_or(GroupId::default(), |slot| slot.group);
         if entry.kind == EntryKind::Change {
             let next = groups.get(group).group.changed_by(&entry.payload);
-            let next = next.ok_or_else(|| configuration_from_log::impossible(member, index))?;
+            let next = next.ok_or_else(|| update_checks::impossible_change(member, index))?;
             group = groups.enter(index, next);
         }
         let mut digest = DigestHasher::new();

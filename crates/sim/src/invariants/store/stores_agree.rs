@@ -8,6 +8,7 @@ use quorate_mvcc::Reader;
 use quorate_raft::LogIndex;
 
 use crate::engine::NodeId;
+use crate::invariants::disk::restart_preserves_state;
 use crate::invariants::shadow_logs::{Change, ShadowCluster, StoreState};
 use crate::invariants::{Checked, Context, Event, Invariant, ensure};
 use crate::nodes::FALSE_ALARM;
@@ -59,7 +60,9 @@ impl Invariant for StoresAgree {
 
     fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
         match event {
-            Event::AtRest => crate::invariants::disk::restart_preserves_state::check_all(run, self),
+            Event::AtRest => restart_preserves_state::check_all(run, &|applied, store, cluster| {
+                self.allows(applied, store, cluster)
+            }),
             Event::End => compare(run.cluster.stores()),
             _ => Ok(()),
         }

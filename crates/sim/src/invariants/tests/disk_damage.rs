@@ -292,7 +292,8 @@ fn a_member_that_knows_of_no_damage_has_no_rotten_byte_on_its_disk() {
     assert_eq!(check(&shadow, &disk), Ok(()));
     assert!(disk.flip_bit(&file, 81));
     assert_reports(check(&shadow, &disk), rot_repaired::NAME, "byte 10 of");
-    assert_reports(rot_repaired::check_log(0, &disk), rot_repaired::NAME, "byte 10 of");
+    let checked = crate::invariants::shadow_logs::update_checks::check_log_repaired(0, &disk);
+    assert_reports(checked, rot_repaired::NAME, "byte 10 of");
     shadow.damage(0, FileKind::Log);
     assert_eq!(check(&shadow, &disk), Ok(()), "the member is repairing it");
 }

@@ -39,8 +39,12 @@ fn snapshot_consistent_reports_a_log_that_begins_after_an_uncommitted_entry() {
             options: Options::default(),
         });
         let raft = raft.expect("it is a state that a member can have");
-        snapshot_consistent::replaced_entries(&committed, NodeId(0), &raft.view())
-            .map(<[Slot]>::len)
+        crate::invariants::shadow_logs::update_checks::replaced_entries(
+            &committed,
+            NodeId(0),
+            &raft.view(),
+        )
+        .map(<[Slot]>::len)
     };
     let name = snapshot_consistent::NAME;
     assert_eq!((begins(2, 1), begins(3, 2)), (Ok(2), Ok(3)));

@@ -14,11 +14,11 @@ use quorate_mvcc::{
 };
 use quorate_raft::{Change, MembershipChange};
 
-use super::{END_KEY, FIRST_KEY, kv, options};
+use super::{END_KEY, FIRST_KEY, kv_parts, options};
 use crate::etcd_model::Kind;
 use crate::etcd_model::validation::{MAX_DEPTH, MAX_OPERATIONS, MAX_TTL};
 use crate::nodes::admin_requests::{BAD_URLS, UNKNOWN_MEMBER};
-use crate::nodes::client::Knowledge;
+use crate::nodes::knowledge::Knowledge;
 use crate::schedule::{Key, ROOT};
 
 /// The users and roles that these requests change. No client logs in as one of them.
@@ -304,7 +304,7 @@ impl AnyRequest<'_> {
         match self.below(16) {
             // At the limits of depth and length, or just beyond them.
             0 => (1..MAX_DEPTH + self.below(2) as usize)
-                .fold(TxnRequest::default(), |inner, _| kv::txn(vec![RequestOp::Txn(inner)])),
+                .fold(TxnRequest::default(), |inner, _| kv_parts::txn(vec![RequestOp::Txn(inner)])),
             1 => {
                 let length = MAX_OPERATIONS - self.below(2) as usize;
                 let long =
@@ -312,7 +312,9 @@ impl AnyRequest<'_> {
                 branches(Vec::new(), vec![RequestOp::Txn(long)])
             }
             // A refusal undoes the operations before it.
-            2..=4 => kv::txn(vec![self.operation(0, true), RequestOp::Put(self.failing_put())]),
+            2..=4 => {
+                kv_parts::txn(vec![self.operation(0, true), RequestOp::Put(self.failing_put())])
+            }
             // A branch that does not run needs permission and space all the same.
             5..=9 => branches(self.txn(1, false).success, vec![self.operation(0, true)]),
             _ => self.txn(0, false),

@@ -2,15 +2,12 @@
 
 mod arbitrary_request;
 
-#[path = "../../workloads/kv/requests.rs"]
+mod auth;
 mod kv;
-#[path = "../../workloads/leases/requests.rs"]
+mod kv_parts;
 mod leases;
-#[path = "../../workloads/kv/request_options.rs"]
 mod options;
-#[path = "../../workloads/kv/random_requests.rs"]
 mod random_kv_requests;
-#[path = "../../workloads/watches/requests.rs"]
 mod watches;
 
 use bytes::Bytes;
@@ -23,12 +20,11 @@ use quorate_raft::{NodeId, Term};
 use crate::etcd_model::{Part, Route, any_part};
 
 pub(super) use arbitrary_request::AnyRequest;
-use kv::{END_KEY, FIRST_KEY};
-pub(super) use kv::{KEY_RANGES, to_request};
+pub(super) use kv::to_request;
+pub(super) use kv_parts::KEY_RANGES;
+use kv_parts::{END_KEY, FIRST_KEY};
 pub(super) use watches::{key_range, to_watch_response};
 pub(crate) use watches::{to_watch, to_watch_event};
-
-use super::auth;
 
 /// Whether a request has something that a history cannot express.
 pub(super) fn is_beyond_histories(request: &Request) -> bool {

@@ -1,9 +1,10 @@
 //! Checks that a scenario's values fit together, so that every schedule drawn from it can be run.
 
+mod workloads;
+
 use std::ops::RangeInclusive;
 
 use super::toml_tables::Spec;
-use super::{auth, kv, leases, locks, membership, watches};
 use crate::engine::Nanos;
 use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::nemesis::MAX_DRIFT;
@@ -11,26 +12,26 @@ use crate::engine::quantity::Within;
 use crate::schedule::{MIN_TIMEOUT, WAL_SEGMENT_BYTES};
 
 const MAX_MEMBERS: u32 = 9;
-pub(super) const MAX_CLIENTS: u32 = 64;
+const MAX_CLIENTS: u32 = 64;
 const MAX_DURATION: Nanos = Nanos::from_secs(3_600);
 
 pub(crate) fn check(spec: &Spec) -> Result<(), Misfit> {
     check_cluster(spec)?;
     check_times(spec)?;
-    kv::check(spec)?;
-    leases::check(spec)?;
+    workloads::check_workload(spec)?;
+    workloads::check_holders(spec)?;
     check_floors(spec)?;
-    membership::check(spec)?;
+    workloads::check_operator(spec)?;
     check_limits(spec)?;
-    auth::check(spec)?;
-    watches::check(spec)?;
-    locks::check(spec)?;
+    workloads::check_auth(spec)?;
+    workloads::check_watchers(spec)?;
+    workloads::check_lockers(spec)?;
     spec.nemesis().check()?;
     check_links(spec)
 }
 
 /// Refuses the numbers at `path` unless all of them are `allowed`. `what` describes the mistake.
-pub(super) fn check_range(
+fn check_range(
     path: &str,
     given: Within<u32>,
     allowed: RangeInclusive<u32>,

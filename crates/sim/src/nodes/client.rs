@@ -3,24 +3,22 @@
 //! After a definite refusal it retries at another member. After a timeout it records an unknown
 //! outcome, and continues.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use quorate_auth::{Error as AuthError, Request as AuthRequest};
+use quorate_auth::Error as AuthError;
 use quorate_history::ClientId;
-use quorate_member::{AlarmKind, Error, Request, Response, ResponseBody};
-use quorate_mvcc::{KeyValue, LeaseId, RequestOp, ResponseOp, Revision};
+use quorate_member::{AlarmKind, Error, Request};
 use serde_json::{Value as Json, json};
 
 use crate::engine::{Input, LocalTime, Nanos, NodeId, TimerId};
 use crate::etcd_model::Route;
 use crate::nodes::alarm_recovery::AlarmRecovery;
 use crate::nodes::client_session::{ClientSession, Reply};
+use crate::nodes::knowledge::Knowledge;
 use crate::nodes::login::is_login;
 use crate::nodes::message::{Io, Message};
 use crate::nodes::request_translation::{AnyRequest, to_request};
-use crate::nodes::{QUIET_POLL_INTERVAL, SharedState, to_raft_id};
+use crate::nodes::{Attempt, QUIET_POLL_INTERVAL, SharedState, to_raft_id};
 use crate::run_phase::Phase;
 use crate::schedule::{
     Action, Key, Lease, LeaseAction, Phases, PlannedOperation, ROOT, Schedule, Value,
@@ -80,19 +78,6 @@ pub struct ClientCounts {
     pub newest_after_heal: i64,
 }
 
-/// A client's knowledge from the answers that it got.
-#[derive(Debug, Default)]
-pub(crate) struct Knowledge {
-    /// The highest revision seen; 0 before the first answer.
-    pub(crate) revision: i64,
-    /// The last lease seen on a key of the workload.
-    pub(super) lease: Option<LeaseId>,
-    mod_revisions: BTreeMap<Bytes, i64>,
-    values: BTreeMap<Bytes, Bytes>,
-    /// How often the client has changed each user's password since it added the user.
-    password_changes: BTreeMap<String, u32>,
-}
-
 #[derive(Debug)]
 pub(crate) struct ClientNode {
     session: ClientSession,
@@ -111,75 +96,6 @@ pub(crate) struct ClientNode {
     is_recovering: bool,
     /// The phase that a prober is probing.
     phase: Phase,
-}
-
-impl Knowledge {
-    /// The revision this far before the highest one that the client has seen.
-    pub(super) fn revision_before(&self, revisions: u32) -> Revision {
-        Revision((self.revision - i64::from(revisions)).max(1))
-    }
-
-    /// The revision that last wrote the key, as far as the client knows; 0: it does not exist.
-    pub(crate) fn mod_revision(&self, key: &[u8]) -> i64 {
-        self.mod_revisions.get(key).copied().unwrap_or(0)
-    }
-
-    /// The key's last value that the client has read; empty if there is none.
-    pub(crate) fn value(&self, key: &[u8]) -> Bytes {
-        self.values.get(key).cloned().unwrap_or_default()
-    }
-
-    pub(crate) fn password_changes(&self, user: &str) -> u32 {
-        self.password_changes.get(user).copied().unwrap_or(0)
-    }
-
-    fn note_response(&mut self, request: &Request, response: &Response) {
-        let revision = response.body.revision().0;
-        self.revision = self.revision.max(revision);
-        match (request, &response.body) {
-            (Request::Put(put), _) => {
-                self.mod_revisions.insert(put.key.clone(), revision);
-            }
-            (Request::Range(range), ResponseBody::Range(answer)) if range.revision.is_none() => {
-                self.note_range(&range.key, &answer.kvs);
-            }
-            (Request::DeleteRange(delete), _) => {
-                self.mod_revisions.remove(&delete.key);
-            }
-            (Request::Auth(AuthRequest::UserAdd { name, .. }), _) => {
-                self.password_changes.remove(name);
-            }
-            (Request::Auth(AuthRequest::UserChangePassword { name, .. }), _) => {
-                *self.password_changes.entry(name.clone()).or_default() += 1;
-            }
-            (Request::Txn(txn), ResponseBody::Txn(answer)) => {
-                let branch = if answer.succeeded { &txn.success } else { &txn.failure };
-                for (request, answered) in branch.iter().zip(&answer.responses) {
-                    match (request, answered) {
-                        (RequestOp::Put(put), _) => {
-                            self.mod_revisions.insert(put.key.clone(), revision);
-                        }
-                        (RequestOp::Range(range), ResponseOp::Range(answer)) => {
-                            self.note_range(&range.key, &answer.kvs);
-                        }
-                        _ => {}
-                    }
-                }
-            }
-            _ => {}
-        }
-    }
-
-    fn note_range(&mut self, key: &Bytes, kvs: &[KeyValue]) {
-        if kvs.is_empty() {
-            self.mod_revisions.remove(key);
-        }
-        for kv in kvs {
-            self.lease = kv.lease.filter(|_| kv.key.starts_with(b"k")).or(self.lease);
-            self.mod_revisions.insert(kv.key.clone(), kv.mod_revision.0);
-            self.values.insert(kv.key.clone(), kv.value.clone());
-        }
-    }
 }
 
 impl ClientNode {
@@ -477,14 +393,6 @@ impl ClientNode {
             "open": self.session.pending.as_ref().map(|pending| pending.operation.0),
         })
     }
-}
-
-/// The outcome of one attempt at an operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Attempt {
-    Answered,
-    Refused,
-    Unknown,
 }
 
 /// The operations that a member has to answer once the faults are over.

@@ -10,7 +10,7 @@ use quorate_auth::{
 use quorate_member::{Error, Request, Response, ResponseBody};
 
 use crate::engine::NodeId;
-use crate::nodes::client::Attempt;
+use crate::nodes::Attempt;
 use crate::nodes::message::Io;
 
 /// A client's login state.

@@ -1,14 +1,8 @@
 //! The table `[workload]` of a scenario.
 
 use crate::engine::Nanos;
-use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::quantity::{Ppm, Within, single};
-use crate::scenario::toml_tables::{Spec, ms, table};
-use crate::scenario::validation::check_range;
-
-const MAX_KEYS: u32 = 1_000;
-/// Each client has ten thousand numbers for its values, one per operation.
-const MAX_OPERATIONS: u32 = 9_999;
+use crate::scenario::table_macro::{ms, table};
 
 table! {
     /// `[workload]`
@@ -32,7 +26,7 @@ table! {
 }
 
 macro_rules! weights {
-    ($($field:ident, $kind:ident: $default:literal, reads: $reads:literal;)+) => {
+    ($($(#[$doc:meta])* $field:ident, $kind:ident: $default:literal, reads: $reads:literal;)+) => {
         table! {
             /// `[workload.weights]`
             #[serde(rename_all = "kebab-case")]
@@ -42,7 +36,7 @@ macro_rules! weights {
         /// The kinds of operations that are drawn.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum ActionKind {
-            $($kind,)+
+            $($(#[$doc])* $kind,)+
         }
 
         impl Weights {
@@ -58,55 +52,36 @@ weights! {
     put, Put: 24, reads: false;
     get, Get: 20, reads: true;
     get_serializable, GetSerializable: 8, reads: true;
+    /// A read of some revisions ago.
     get_back, GetBack: 4, reads: true;
     list, List: 5, reads: true;
     list_serializable, ListSerializable: 3, reads: true;
+    /// All keys from one on, whoever wrote them.
     list_from, ListFrom: 0, reads: true;
     delete, Delete: 5, reads: false;
     delete_range, DeleteRange: 1, reads: false;
     compare_and_swap, CompareAndSwap: 18, reads: false;
+    /// A transaction over two keys.
     write_both, WriteBoth: 7, reads: false;
+    /// A transaction within a transaction.
     write_nested, WriteNested: 0, reads: false;
+    /// A transaction that also reads what the key was some revisions ago.
     write_reading_back, WriteReadingBack: 0, reads: false;
+    /// A read, a transaction or a compaction at a revision that does not exist yet.
     read_ahead, ReadAhead: 0, reads: false;
+    /// A range that is sorted, bounded by revisions, without values, or only counted.
     list_with, ListWith: 0, reads: true;
+    /// A put that keeps its key's value, lease, or both.
     put_keeping, PutKeeping: 0, reads: false;
+    /// A transaction that compares a version, a revision, a lease or a value.
     write_if, WriteIf: 0, reads: false;
+    /// Whatever the API takes. Up to 40 % of the reads of one key then become requests of any
+    /// kind, sent as any user.
     anything, Anything: 0, reads: false;
+    /// Members have to refuse this and the next two. They take 16 KiB and 128 operations.
     put_too_large, PutTooLarge: 0, reads: false;
     txn_too_long, TxnTooLong: 0, reads: false;
     write_twice, WriteTwice: 0, reads: false;
     read_both, ReadBoth: 5, reads: true;
     compact, Compact: 1, reads: false;
-}
-
-pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
-    let workload = &spec.workload;
-    let what = format!("{} operations per client are not possible", workload.operations);
-    let operations = Within::exactly(workload.operations);
-    check_range("workload.operations", operations, 1..=MAX_OPERATIONS, what)?;
-    let what = "operations on two keys and on ranges need at least two of them";
-    check_range("workload.keys", workload.keys, 2..=MAX_KEYS, what)?;
-    if workload.weights.all().iter().all(|(_, weight, _)| *weight == 0) {
-        let what = "all weights are 0, so there is nothing to do";
-        return misfit("workload.weights", what, "give at least one action a weight");
-    }
-    for (kind, weight, _) in workload.weights.all() {
-        let what = format!("the weight {weight} of {kind:?} is too large");
-        check_range("workload.weights", Within::exactly(weight), 0..=1_000_000, what)?;
-    }
-    let busy = workload.think.most * u64::from(workload.operations);
-    if busy < spec.phases.fault_time {
-        return mismatch(
-            "workload.operations",
-            &["workload.think", "phases.fault_time"],
-            format!(
-                "clients of {} operations are done after {busy} at the latest, long before the \
-                 faults end at {}",
-                workload.operations, spec.phases.fault_time
-            ),
-            "give more operations, or more time to think between them",
-        );
-    }
-    Ok(())
 }

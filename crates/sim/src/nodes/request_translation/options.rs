@@ -6,8 +6,8 @@ use bytes::Bytes;
 use quorate_mvcc as mvcc;
 use quorate_mvcc::{CompareResult, CompareTarget, Revision, SortOrder, SortTarget};
 
-use crate::nodes::client::Knowledge;
-use crate::nodes::request_translation::kv;
+use crate::nodes::knowledge::Knowledge;
+use crate::nodes::request_translation::kv_parts;
 use crate::schedule::{Keeps, Key, Value};
 
 /// How many revisions back a bound lies at most.
@@ -40,7 +40,7 @@ impl Choices {
 pub(super) fn list(number: u32, knowledge: &Knowledge) -> mvcc::RangeRequest {
     use SortTarget::{CreateRevision, Key, ModRevision, Value, Version};
     let mut choices = Choices(number);
-    let mut range = kv::list(choices.next(5));
+    let mut range = kv_parts::list(choices.next(5));
     range.sort_target = choices.pick(&[Key, Version, CreateRevision, ModRevision, Value]);
     range.sort_order = choices.pick(&[SortOrder::None, SortOrder::Ascend, SortOrder::Descend]);
     match choices.next(6) {
@@ -66,7 +66,7 @@ pub(super) fn put(keeps: Keeps, key: Key, value: Bytes) -> mvcc::PutRequest {
     let ignore_value = matches!(keeps, Keeps::Value | Keeps::Both);
     let ignore_lease = matches!(keeps, Keeps::Lease | Keeps::Both);
     let value = if ignore_value { Bytes::new() } else { value };
-    mvcc::PutRequest { ignore_value, ignore_lease, ..kv::put(key, value) }
+    mvcc::PutRequest { ignore_value, ignore_lease, ..kv_parts::put(key, value) }
 }
 
 /// Compares a property of the first key, or of all keys from one of the two up to the other.

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use crate::schedule::kv::Key;
+use crate::schedule::key::Key;
 use crate::schedule::syntax::{Word, action_syntax, named_enum};
 
 /// The user and the role that may do everything.

@@ -3,16 +3,8 @@
 use serde::Deserialize;
 
 use crate::engine::Nanos;
-use crate::engine::document::{Misfit, misfit, mismatch};
 use crate::engine::quantity::{Choices, Within};
-use crate::scenario::toml_tables::Spec;
-use crate::scenario::validation::check_range;
 use crate::schedule::syntax::named_enum;
-
-/// No swarm needs more nodes than these.
-const MAX_MEMBER_NODES: u32 = 15;
-/// A run has no time for more changes than these.
-const MAX_CHANGES: u32 = 100;
 
 named_enum! {
     /// A sequence of membership changes with one aim; scenario files call it a project.
@@ -85,32 +77,4 @@ fn once_or_more() -> Within<u32> {
 pub(crate) struct FalseAlarmsSpec {
     /// How often the alarm CORRUPT is raised in a run.
     pub(crate) count: Within<u32>,
-}
-
-pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
-    let members = spec.cluster.members.all().iter().max().copied().unwrap_or(0);
-    let spares = spec.cluster.spares.all().iter().max().copied().unwrap_or(0);
-    if members + spares > MAX_MEMBER_NODES {
-        return mismatch(
-            "cluster.spares",
-            &["cluster.members"],
-            format!("{members} members and {spares} spares are too many nodes"),
-            format!("give at most {MAX_MEMBER_NODES} together"),
-        );
-    }
-    let counts = [
-        ("membership.count", spec.membership.as_ref().map(|membership| membership.count)),
-        ("transfers.count", spec.transfers.as_ref().map(|transfers| transfers.count)),
-        ("false_alarms.count", spec.false_alarms.as_ref().map(|alarms| alarms.count)),
-        ("transfers.burst", spec.transfers.as_ref().map(|transfers| transfers.burst)),
-    ];
-    for (path, count) in counts {
-        let Some(count) = count else { continue };
-        check_range(path, count, 0..=MAX_CHANGES, "no run has time for that many changes")?;
-    }
-    let longest_gap = Nanos::from_secs(60);
-    if spec.membership.as_ref().is_some_and(|membership| membership.gap.most > longest_gap) {
-        return misfit("membership.gap", "no run lasts that long", "give at most 60s");
-    }
-    Ok(())
 }

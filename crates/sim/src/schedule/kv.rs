@@ -11,12 +11,9 @@ use thiserror::Error;
 
 use crate::engine::{Nanos, NodeId};
 use crate::schedule::auth::AuthAction;
+use crate::schedule::key::Key;
 use crate::schedule::leases::LeaseAction;
 use crate::schedule::syntax::{Word, action_syntax, named_enum, number, serde_as_string};
-
-/// One of the workload's keys, such as `k3`. From [`Key::ODD`] on, keys contain bytes 0 and 255.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Key(pub u32);
 
 /// A value that is unique within its schedule, such as `v17`. `v17+2048` ends in 2,048 zeros, which
 /// a log must not mistake for unwritten sectors.
@@ -203,28 +200,6 @@ pub struct OperationError {
     reason: &'static str,
 }
 
-impl Key {
-    /// The first binary key.
-    pub const ODD: u32 = 2_000_000;
-    /// A marker that is not a key of the store: see [`Action::Anything`].
-    pub const ANY: Key = Key(u32::MAX);
-
-    /// The key's bytes.
-    #[must_use]
-    pub fn bytes(self) -> bytes::Bytes {
-        let Some(odd) = self.0.checked_sub(Key::ODD) else {
-            return bytes::Bytes::from(self.to_string());
-        };
-        let more = (odd / 4) as usize;
-        bytes::Bytes::from(match odd % 4 {
-            0 => [&b"k"[..], &vec![u8::MAX; more]].concat(),
-            1 => [&b"k\0"[..], &vec![0; more]].concat(),
-            2 => [&b"\0"[..], &vec![b'k'; more]].concat(),
-            _ => vec![u8::MAX; more + 1],
-        })
-    }
-}
-
 impl Value {
     /// A value without zeros at its end.
     #[must_use]
@@ -238,12 +213,6 @@ impl Value {
         let mut bytes = Value::short(self.number).to_string().into_bytes();
         bytes.resize(bytes.len() + self.zeros as usize, 0);
         bytes::Bytes::from(bytes)
-    }
-}
-
-impl fmt::Display for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "k{}", self.0)
     }
 }
 
@@ -317,12 +286,6 @@ impl FromStr for PlannedOperation {
             )
         })?;
         Ok(PlannedOperation { think: Nanos::from_micros(u64::from(think)), member, action })
-    }
-}
-
-impl Word for Key {
-    fn parse(word: &str) -> Option<Key> {
-        number(word.strip_prefix('k')?).map(Key)
     }
 }
 

@@ -14,9 +14,9 @@ use serde_json::{Value as Json, json};
 
 use crate::engine::{Input, Nanos, TimerId};
 use crate::nodes::client_session::ClientSession;
-use crate::nodes::message::{Io, Message};
+use crate::nodes::message::{Frame, Io, Message};
 use crate::nodes::request_translation::{header, key_range, to_watch, to_watch_response};
-use crate::nodes::watch_streams::{ClientStream, Frame};
+use crate::nodes::watch_streams::ClientStream;
 use crate::nodes::{SharedState, world_time};
 use crate::schedule::{PlannedWatch, ROOT, Schedule, WatchStart, WatcherPlan};
 

@@ -10,8 +10,8 @@ use quorate_member::Request;
 use quorate_mvcc as mvcc;
 use quorate_mvcc::RequestOp;
 
-use crate::nodes::client::Knowledge;
-use crate::nodes::request_translation::{END_KEY, FIRST_KEY, kv, options};
+use crate::nodes::knowledge::Knowledge;
+use crate::nodes::request_translation::{END_KEY, FIRST_KEY, kv_parts, options};
 use crate::schedule::{Keeps, Key};
 
 /// The maximum nesting of transactions.
@@ -74,7 +74,7 @@ impl Draws<'_> {
         let key = self.key();
         let mut put = match Keeps::ALL.get(self.below(8) as usize) {
             Some(keeps) => options::put(*keeps, key, self.value.clone()),
-            None => kv::put(key, self.value.clone()),
+            None => kv_parts::put(key, self.value.clone()),
         };
         put.prev_kv = self.below(2) == 0;
         put

@@ -1,5 +1,7 @@
-//! Runs random operations on an in-memory store and on a model that keeps every keyspace. Both must
+//! Runs random operations on an in-memory store and on the reference model. Both must
 //! respond alike, refusals included. So must a second store on a disk, which restarts now and then.
+
+mod model;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,6 +10,7 @@ use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
+use quorate_member::{LeaseRequest, LeaseResponse, Request, ResponseBody};
 use quorate_mvcc::{
     CancelReason, CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, Error,
     Failure, KvHash, LeaseCheckpoint, LeaseGrantRequest, LeaseId, LeaseRevokeRequest, Leases,
@@ -17,7 +20,7 @@ use quorate_mvcc::{
 };
 use quorate_vfs::{DiskOp, DiskPath, MemDisk};
 
-use crate::model::{Model, Watching};
+use self::model::{Model, Watching};
 
 /// At least a hundred thousand operations in all.
 const CASES: u32 = 600;
@@ -367,20 +370,24 @@ impl Run {
             Operation::Range(mut request) => {
                 resolve_range(&mut request, current);
                 let answer = self.store.range(&request);
-                assert_eq!(answer, self.model.range(&request), "{request:?}");
+                self.model.expect(Request::Range(request.clone()), &answer, ResponseBody::Range);
                 self.seen.reads_of_the_past += usize::from(request.revision.is_some());
                 answer.err()
             }
             Operation::Put(request) => {
                 let answer = self.store.put(&request);
-                assert_eq!(answer, self.model.put(&request), "{request:?}");
+                self.model.expect(Request::Put(request.clone()), &answer, ResponseBody::Put);
                 let replica = self.replica.store.applier(&self.replica.disk).put(&request);
                 assert_eq!(answer, intact(replica));
                 answer.err()
             }
             Operation::DeleteRange(request) => {
                 let answer = self.store.delete_range(&request);
-                assert_eq!(answer, self.model.delete_range(&request), "{request:?}");
+                self.model.expect(
+                    Request::DeleteRange(request.clone()),
+                    &answer,
+                    ResponseBody::DeleteRange,
+                );
                 let replica = self.replica.store.applier(&self.replica.disk).delete_range(&request);
                 assert_eq!(answer, intact(replica));
                 answer.err()
@@ -388,7 +395,7 @@ impl Run {
             Operation::Txn(mut request) => {
                 resolve_txn(&mut request, current);
                 let answer = self.store.txn(&request);
-                assert_eq!(answer, self.model.txn(&request), "{request:#?}");
+                self.model.expect(Request::Txn(request.clone()), &answer, ResponseBody::Txn);
                 let replica = self.replica.store.applier(&self.replica.disk).txn(&request);
                 assert_eq!(answer, intact(replica));
                 let is_nested = |op: &RequestOp| matches!(op, RequestOp::Txn(_));
@@ -400,7 +407,11 @@ impl Run {
             Operation::Compact(part) => {
                 let revision = Revision(to_revision(part, current));
                 let answer = self.store.compact(&CompactRequest { revision });
-                assert_eq!(answer, self.model.compact(&CompactRequest { revision }));
+                self.model.expect(
+                    Request::Compact(CompactRequest { revision }),
+                    &answer,
+                    ResponseBody::Compact,
+                );
                 assert_eq!(answer, self.replica.store.compact(&CompactRequest { revision }));
                 self.seen.compactions += usize::from(answer.is_ok());
                 answer.err()
@@ -408,7 +419,10 @@ impl Run {
             Operation::Hash(part) => self.hash(to_revision(part, current)).err(),
             Operation::Grant(request) => {
                 let answer = self.store.grant_lease(&request);
-                assert_eq!(answer, self.model.grant(&request));
+                let grant =
+                    Request::Lease(LeaseRequest::Grant { id: Some(request.id), ttl: request.ttl });
+                self.model
+                    .expect(grant, &answer, |it| ResponseBody::Lease(LeaseResponse::Granted(it)));
                 assert_eq!(answer, self.replica.store.grant_lease(&request));
                 answer.err()
             }
@@ -435,7 +449,7 @@ impl Run {
             self.seen.refusals[refusal(error)] += 1;
         }
         assert_eq!(self.store.revision().0, self.model.revision());
-        assert_eq!(self.store.compact_revision().0, self.model.compacted);
+        assert_eq!(self.store.compact_revision().0, self.model.compacted());
         assert_eq!(self.store.digest(), self.replica.store.digest());
         assert_eq!(self.store.leases(), self.replica.store.leases());
         assert_eq!(before.1 == after.1, before.0 == after.0, "the digest follows the changes");
@@ -454,7 +468,8 @@ impl Run {
             self.store.leases().keys(id).map(Bytes::copy_from_slice).collect();
         assert_eq!(attached, self.model.attached(id));
         let answer = self.store.revoke_lease(&request);
-        assert_eq!(answer, self.model.revoke(id));
+        let revoked = |it| ResponseBody::Lease(LeaseResponse::Revoked(it));
+        self.model.expect(Request::Lease(LeaseRequest::Revoke(request)), &answer, revoked);
         let replica = self.replica.store.applier(&self.replica.disk).revoke_lease(&request);
         assert_eq!(answer, intact(replica));
         self.seen.expired += attached.len();
@@ -516,10 +531,7 @@ impl Run {
             sent.entry(id).or_default().extend(events.into_iter().map(Arc::unwrap_or_clone));
         }
         for (id, watching) in &mut self.watching {
-            let mut sent = sent.remove(id).unwrap_or_default();
-            assert!(sent.is_sorted_by_key(|event| event.kv.mod_revision), "{sent:?}");
-            // Within a revision the order is that of the request.
-            sent.sort_by_key(|event| (event.kv.mod_revision, event.kv.key.clone()));
+            let sent = sent.remove(id).unwrap_or_default();
             assert_eq!(sent, self.model.events(watching));
             self.seen.sent += sent.len();
         }
@@ -530,22 +542,21 @@ impl Run {
         let hash = self.store.hash_kv(Revision::from_wire(at));
         let reader = self.replica.store.reader(&self.replica.disk);
         assert_eq!(hash, intact(reader.hash_kv(Revision::from_wire(at))));
-        if at > 0 && at < self.model.compacted {
+        if at > 0 && at < self.model.compacted() {
             assert_eq!(hash, Err(Error::Compacted));
         } else if at > self.model.revision() {
             assert_eq!(hash, Err(Error::FutureRevision));
         } else {
             let taken = hash.expect("the revision can be read");
             assert_eq!(taken.hash_revision.0, if at > 0 { at } else { self.model.revision() });
-            assert_eq!(taken.compact_revision.0, self.model.compacted);
+            assert_eq!(taken.compact_revision.0, self.model.compacted());
         }
         hash
     }
 
     /// Reads all keys at every revision, and at one beyond each end.
-    fn audit(&self) {
-        let mut leases = self.model.leases.clone();
-        leases.sort_unstable();
+    fn audit(&mut self) {
+        let leases = self.model.leases();
         let known = self.store.leases();
         assert_eq!(known.after(None).map(|(id, _)| id).collect::<Vec<_>>(), leases);
         for id in leases {
@@ -559,7 +570,7 @@ impl Run {
                 ..RangeRequest::default()
             };
             let answer = self.store.range(&everything);
-            assert_eq!(answer, self.model.range(&everything), "at {at}");
+            self.model.expect(Request::Range(everything.clone()), &answer, ResponseBody::Range);
             let replica = self.replica.store.reader(&self.replica.disk).range(&everything);
             assert_eq!(answer, intact(replica), "the replica at {at}");
             let _ = self.hash(at);

@@ -26,9 +26,9 @@ use serde_json::{Value as Json, json};
 
 use crate::engine::{Input, Nanos, NodeId, TimerId};
 use crate::nodes::client_session::ClientSession;
-use crate::nodes::message::{Io, Message};
+use crate::nodes::message::{Frame, Io, Message};
 use crate::nodes::request_translation::{header, lease, to_watch, to_watch_response};
-use crate::nodes::watch_streams::{ClientStream, Frame};
+use crate::nodes::watch_streams::ClientStream;
 use crate::nodes::{QUIET_POLL_INTERVAL, SharedState, world_time};
 use crate::schedule::{Ending, LockerPlan, ROOT, Schedule, Turn, Wants};
 

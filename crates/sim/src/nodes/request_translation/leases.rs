@@ -5,7 +5,7 @@ use quorate_history::{EtcdOp, EtcdResponse};
 use quorate_member::{LeaseRequest, LeaseResponse, Request};
 use quorate_mvcc::{LeaseId, LeaseRevokeRequest, PutRequest, Ttl};
 
-use crate::nodes::request_translation::kv;
+use crate::nodes::request_translation::kv_parts;
 use crate::schedule::{Lease, LeaseAction};
 
 pub(super) fn to_request(action: &LeaseAction) -> Request {
@@ -14,7 +14,7 @@ pub(super) fn to_request(action: &LeaseAction) -> Request {
             LeaseRequest::Grant { id: Some(id(*lease)), ttl: Ttl(u64::from(*seconds)) }
         }
         LeaseAction::Put(key, value, lease) => {
-            let put = kv::put(*key, value.bytes());
+            let put = kv_parts::put(*key, value.bytes());
             return Request::Put(PutRequest { lease: Some(id(*lease)), ..put });
         }
         LeaseAction::KeepAlive(lease) => LeaseRequest::KeepAlive(id(*lease)),

@@ -5,7 +5,7 @@ use quorate_auth::passwords::{self, Cost};
 use quorate_auth::{Permission, PermissionKind, Request};
 use quorate_history::{Allows, AuthChange};
 
-use crate::nodes::client::Knowledge;
+use crate::nodes::knowledge::Knowledge;
 use crate::nodes::login::password;
 use crate::nodes::request_translation::{data, range_end};
 use crate::schedule::{AuthAction, Keys, Permits};

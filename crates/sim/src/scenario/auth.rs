@@ -3,13 +3,7 @@
 use serde::Deserialize;
 
 use crate::engine::Nanos;
-use crate::engine::document::Misfit;
 use crate::engine::quantity::{Ppm, Within, single};
-use crate::scenario::toml_tables::Spec;
-use crate::scenario::validation::check_range;
-
-/// A run has no time for more changes than these.
-const MAX_CHANGES: u32 = 1_000;
 
 /// `[auth]`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
@@ -31,14 +25,4 @@ fn always() -> Ppm {
 
 fn now_and_then() -> Within<Nanos> {
     Within::new(Nanos::from_millis(1), Nanos::from_millis(150))
-}
-
-pub(super) fn check(spec: &Spec) -> Result<(), Misfit> {
-    let Some(auth) = &spec.auth else { return Ok(()) };
-    check_range(
-        "auth.changes",
-        auth.changes,
-        0..=MAX_CHANGES,
-        "no run has time for that many changes",
-    )
 }

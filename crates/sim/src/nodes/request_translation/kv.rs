@@ -3,21 +3,15 @@
 use bytes::Bytes;
 use quorate_member::Request;
 use quorate_mvcc::{
-    CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, PutRequest,
-    RangeRequest, RequestOp, Revision, TxnRequest,
+    CompactRequest, Compare, CompareResult, CompareTarget, DeleteRangeRequest, RangeRequest,
+    RequestOp, Revision, TxnRequest,
 };
 
-use crate::nodes::auth;
-use crate::nodes::client::Knowledge;
+use super::auth;
+use super::kv_parts::{list, put, txn};
+use crate::nodes::knowledge::Knowledge;
 use crate::nodes::request_translation::{AnyRequest, leases, options, random_kv_requests};
 use crate::schedule::{Action, Key, Value};
-
-/// The first key of the workload's keyspace, and its exclusive end.
-pub(super) const FIRST_KEY: &[u8] = b"k";
-pub(super) const END_KEY: &[u8] = b"l";
-/// The ranges of all keys that clients write: the usual ones, and binary ones before and after.
-pub(crate) const KEY_RANGES: [(&[u8], &[u8]); 3] =
-    [(FIRST_KEY, END_KEY), (b"\0", b"\x01"), (b"\xff", b"\0")];
 
 /// The request for an action, given what the client knows.
 pub(crate) fn to_request(action: &Action, knowledge: &Knowledge) -> Request {
@@ -81,10 +75,6 @@ pub(crate) fn to_request(action: &Action, knowledge: &Knowledge) -> Request {
     }
 }
 
-pub(super) fn put(key: Key, value: Bytes) -> PutRequest {
-    PutRequest { key: key.bytes(), value, prev_kv: true, ..PutRequest::default() }
-}
-
 fn get(key: Key) -> RangeRequest {
     RangeRequest { key: key.bytes(), ..RangeRequest::default() }
 }
@@ -110,15 +100,6 @@ fn read_ahead(key: Key, value: Bytes, number: u32, knowledge: &Knowledge) -> Req
     }
 }
 
-pub(super) fn list(limit: u32) -> RangeRequest {
-    RangeRequest {
-        key: Bytes::from_static(FIRST_KEY),
-        range_end: Bytes::from_static(END_KEY),
-        limit: u64::from(limit),
-        ..RangeRequest::default()
-    }
-}
-
 fn delete(key: Key, range_end: Bytes) -> Request {
     Request::DeleteRange(DeleteRangeRequest { key: key.bytes(), range_end, prev_kv: true })
 }
@@ -129,11 +110,6 @@ fn compare(key: Key, result: CompareResult, target: CompareTarget) -> Compare {
 
 fn if_else(condition: Compare, success: Vec<RequestOp>, failure: Vec<RequestOp>) -> Request {
     Request::Txn(TxnRequest { compare: vec![condition], success, failure })
-}
-
-/// A transaction without comparisons.
-pub(super) fn txn(success: Vec<RequestOp>) -> TxnRequest {
-    TxnRequest { success, ..TxnRequest::default() }
 }
 
 fn nested(operations: Vec<RequestOp>) -> TxnRequest {

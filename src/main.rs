@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::process::{Command, ExitCode};
 
 use clap::Parser;
-use quorate_cli_core::error::Error;
+use quorate_cli_core::Error;
 use quorate_cli_core::exit_codes::conclude;
 use quorate_cli_core::output::{ColorWhen, Format, GlobalArgs, Output, exit_with_usage};
 use quorate_cli_core::sim::{self, SimArgs};

@@ -6,8 +6,8 @@ use std::process::ExitCode;
 use quorate_sim::campaign::{Ended, Report, Shortcoming};
 use quorate_sim::cluster::FailureKind;
 
-use crate::error::Error;
 use crate::output::Output;
+use quorate_history::Error;
 
 /// The outcome of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use quorate_sim::engine::Cancellation;
 
-use crate::error::Error;
+use quorate_history::Error;
 
 /// The exit code that a shell reports for a program killed by ^C.
 const KILLED_BY_INTERRUPT: i32 = 130;

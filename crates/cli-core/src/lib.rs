@@ -2,7 +2,7 @@
 //! -- sim` builds neither the server nor the supervisor. Only quorate's own programs use it, and its
 //! API may change with any release.
 //!
-//! [`output`] and [`progress`] print; [`error`], [`exit_codes`] and [`interrupt`] end a command;
+//! [`output`] and [`progress`] print; [`exit_codes`] and [`interrupt`] end a command;
 //! [`flag_value_parsers`] parses arguments; [`campaign`] serves `sim` and `run`; [`build_info`]
 //! identifies the binary.
 #![doc(hidden)]
@@ -10,10 +10,12 @@
 
 pub mod build_info;
 pub mod campaign;
-pub mod error;
+mod excerpt;
 pub mod exit_codes;
 pub mod flag_value_parsers;
 pub mod interrupt;
 pub mod output;
 pub mod progress;
 pub mod sim;
+
+pub use quorate_history::Error;

@@ -1,6 +1,7 @@
 //! Prints for all commands: data to standard output, everything else to standard error. This module
 //! owns the colors, keeps all other escape codes from the terminal, and handles a closed pipe.
 
+use crate::excerpt::Excerpt;
 use std::env;
 use std::fmt;
 use std::io::{self, ErrorKind, IsTerminal, Write};
@@ -13,7 +14,7 @@ use quorate_history::user_text::printable;
 pub use quorate_judge::text::Paint;
 use serde::Serialize;
 
-use crate::error::Error;
+use quorate_history::Error;
 
 /// The options that every command takes.
 #[derive(Clone, Copy, Debug, Args)]
@@ -160,7 +161,7 @@ impl Output {
             log("fatal", Location::caller(), &error.what, error.remedy.as_deref());
         } else {
             self.message(format_args!("{} {}", paint.bold_red("error:"), error.what));
-            if let Some(excerpt) = &error.excerpt {
+            if let Some(excerpt) = error.place.as_deref().and_then(Excerpt::of) {
                 self.message(excerpt);
             }
             if let Some(remedy) = &error.remedy {

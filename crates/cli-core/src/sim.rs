@@ -4,9 +4,9 @@ use clap::Args;
 use quorate_sim::scenario::Scenario;
 
 use crate::campaign::{self, CampaignArgs};
-use crate::error::Error;
 use crate::exit_codes::Exit;
 use crate::output::Output;
+use quorate_history::Error;
 
 /// A campaign of this size has to reach every mark, and all shipped scenarios together take a few
 /// minutes.

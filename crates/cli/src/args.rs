@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, CommandFactory as _, Parser, Subcommand};
 use clap_complete::Shell;
 use quorate_cli_core::output::{Format, GlobalArgs};
 use quorate_cli_core::sim::SimArgs;
@@ -34,7 +34,33 @@ Exit codes:
   3  undecided: a limit was reached, or the work was interrupted
   4  a liveness violation: nothing wrong was answered, but the cluster did not recover in time";
 
-/// An etcd-compatible replicated store, and the workbench that tries to break it.
+/// The commands in `--help`, below their headings.
+const GROUPS: [(&str, &[&str]); 4] = [
+    ("Test a system", &["run", "maelstrom", "sim", "replay", "shrink", "pack", "model", "trace"]),
+    ("Check a history", &["check", "record", "view", "verify", "convert", "generate"]),
+    ("Operate the store", &["serve", "restore", "migrate", "store", "wal"]),
+    ("Set up a shell", &["completions"]),
+];
+
+/// The grammar, with a help that groups the commands. clap has headings only for options.
+pub(crate) fn grammar() -> clap::Command {
+    let grammar = Cli::command();
+    let style = *grammar.get_styles().get_header();
+    let bold = *grammar.get_styles().get_literal();
+    let mut template = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
+    for (heading, names) in GROUPS {
+        template += &format!("\n{style}{heading}:{style:#}\n");
+        for name in names {
+            let about = grammar.find_subcommand(name).and_then(clap::Command::get_about);
+            template +=
+                &format!("  {bold}{name:<11}{bold:#}  {}\n", about.expect("it is described"));
+        }
+    }
+    grammar
+        .help_template(template + &format!("\n{style}Options:{style:#}\n{{options}}{{after-help}}"))
+}
+
+/// Deterministic simulation for systems that have to survive crashes, and an etcd-compatible store.
 #[derive(Debug, Parser)]
 #[command(
     name = "quorate",
@@ -63,7 +89,7 @@ impl Cli {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Sim(SimArgs),
-    /// Run unchanged Linux programs as a cluster under seeded faults, and judge what clients see
+    /// Run unchanged Linux programs under seeded faults, and judge what clients see
     Run(RunArgs),
     /// Test nodes that speak Maelstrom's protocol, with Maelstrom's flags
     Maelstrom(MaelstromArgs),
@@ -85,7 +111,7 @@ pub(crate) enum Command {
     Convert(ConvertArgs),
     /// Generate a valid history of any size
     Generate(GenerateArgs),
-    /// Search all states of a model of the protocol or of the shipped core; without a name, list the models
+    /// Search a model of the protocol or the shipped core; without a name, list the models
     Model(ModelArgs),
     /// Check the trace of a simulated run against the specification of the protocol
     Trace(TraceArgs),
@@ -125,4 +151,14 @@ pub(crate) struct CompletionsArgs {
     /// The shell
     #[arg(value_enum)]
     pub(crate) shell: Shell,
+}
+
+#[test]
+fn each_command_that_is_not_hidden_is_in_one_group() {
+    let grammar = grammar();
+    let shown = grammar.get_subcommands().filter(|it| !it.is_hide_set()).map(|it| it.get_name());
+    let (mut shown, mut grouped) = (Vec::from_iter(shown), GROUPS.map(|it| it.1).concat());
+    shown.sort_unstable();
+    grouped.sort_unstable();
+    assert_eq!(grouped, shown);
 }

@@ -24,10 +24,10 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{ColorChoice, CommandFactory, FromArgMatches, ValueEnum as _};
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::{Exit, conclude};
 use quorate_cli_core::output::{ColorWhen, Format, Log, Output, exit_with_usage};
 use quorate_cli_core::sim;
+use quorate_history::Error;
 
 use args::{Cli, Command, CompletionsArgs};
 use commands::record::etcd_client;
@@ -45,7 +45,7 @@ const IS_FOR_CAMPAIGNS: bool = option_env!("QUORATE_FOR_CAMPAIGNS").is_some();
 
 fn main() -> ExitCode {
     // The help is colored before the arguments are parsed, so the color option is looked up first.
-    let grammar = Cli::command().color(help_color());
+    let grammar = args::grammar().color(help_color());
     let line = with_help_flag(env::args_os().collect());
     if let Some(version) = etcd_flags::version(&line) {
         Output::new(Format::default(), ColorWhen::default()).data(version);

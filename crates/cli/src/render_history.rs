@@ -6,8 +6,8 @@ use std::fs;
 use std::path::Path;
 
 use clap::ValueEnum;
-use quorate_cli_core::error::Error;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_history::History;
 use quorate_judge::input::{name_of, read};
 use quorate_judge::{Judge, Judgement};

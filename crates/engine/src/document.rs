@@ -8,8 +8,6 @@ mod deserializer;
 mod lookalike;
 mod syntax_errors;
 
-use std::fmt;
-
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 use toml::de::{DeTable, DeValue};
@@ -18,6 +16,7 @@ pub use collect_toml_errors::{Misfit, misfit, mismatch, read_all};
 pub(crate) use decode::decode;
 use decode::normalized;
 pub use lookalike::Lookalike;
+pub use quorate_history::Location;
 
 /// A mistake in a document, with its location and its remedy.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -33,37 +32,27 @@ pub struct DocumentError {
     pub others: Vec<DocumentError>,
 }
 
-/// A location in a text file.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Location {
-    /// The file, by the name that the caller gave.
-    pub file: String,
-    /// The line, counted from 1.
-    pub line: usize,
-    /// The column, counted in characters, from 1.
-    pub column: usize,
-}
-
 /// The old name of [`Location`].
 #[deprecated(note = "use `Location`")]
 pub type Place = Location;
 
-impl fmt::Display for Location {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}:{}", self.file, self.line, self.column)
+impl From<DocumentError> for quorate_history::Error {
+    fn from(DocumentError { place, what, remedy, others }: DocumentError) -> Self {
+        let mut error = Self::with_remedy(format!("{place}: {what}"), remedy);
+        error.place = Some(Box::new(place));
+        error.others = others.into_iter().map(Self::from).collect();
+        error
     }
 }
 
-impl Location {
-    /// The location of the byte `offset` in `text`.
-    fn of_offset(file: &str, text: &str, offset: usize) -> Location {
-        let before = text.get(..offset).unwrap_or(text);
-        let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
-        Location {
-            file: file.to_owned(),
-            line: before.matches('\n').count() + 1,
-            column: before[line_start..].chars().count() + 1,
-        }
+/// The location of the byte `offset` in `text`.
+fn location_of(file: &str, text: &str, offset: usize) -> Location {
+    let before = text.get(..offset).unwrap_or(text);
+    let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
+    Location {
+        file: file.to_owned(),
+        line: before.matches('\n').count() + 1,
+        column: before[line_start..].chars().count() + 1,
     }
 }
 
@@ -78,7 +67,7 @@ pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, DocumentEr
 
 fn locate(file: &str, text: &str, error: deserializer::Error) -> DocumentError {
     let deserializer::Mistake { what, remedy, offset } = *error.0;
-    error_in(Location::of_offset(file, text, offset.unwrap_or(0)), what, remedy)
+    error_in(location_of(file, text, offset.unwrap_or(0)), what, remedy)
 }
 
 /// A wrong name or value that `what` quotes may look right, so the remedy names its lookalike.
@@ -95,7 +84,7 @@ fn error_in(place: Location, what: String, mut remedy: String) -> DocumentError 
 /// may be a default.
 pub fn error_at(file: &str, text: &str, path: &str, what: String, remedy: String) -> DocumentError {
     let text = &normalized(text);
-    error_in(Location::of_offset(file, text, offset_of(text, path)), what, remedy)
+    error_in(location_of(file, text, offset_of(text, path)), what, remedy)
 }
 
 fn offset_of(text: &str, path: &str) -> usize {

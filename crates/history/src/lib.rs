@@ -8,7 +8,8 @@
 //! `history_and_events` has [`History`], `models` the operations and results of each [`Model`], and
 //! `well_formed` the rules. Histories come from `recorder`, `reader` and `import`, and `writer`
 //! writes them. `consistency`, `jepsen_workload_names` and `certificate` have the types that the
-//! checker and the verifier share. [`units`] parses and formats durations and sizes for all crates.
+//! checker and the verifier share. [`units`] parses and formats durations and sizes for all crates,
+//! and [`Error`] is what they all tell a user.
 
 mod certificate;
 mod consistency;
@@ -27,6 +28,7 @@ mod reader;
 mod recorder;
 mod spelling_suggestions;
 pub mod units;
+mod user_error;
 #[doc(hidden)]
 pub mod user_text;
 mod well_formed;
@@ -63,4 +65,5 @@ pub use reader::unchecked_input::Remarks;
 pub use recorder::Recorder;
 #[doc(hidden)]
 pub use spelling_suggestions::closest;
+pub use user_error::{Error, ErrorKind, Location};
 pub use writer::{write_event, write_header};

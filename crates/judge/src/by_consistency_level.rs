@@ -2,17 +2,17 @@
 //! the anomalies and the evidence.
 
 use quorate_checker::{Guarantee, Options, Verdict, isolation, longest_valid_prefix};
-use quorate_history::{Certificate, Consistency, History, WorkloadKind};
+use quorate_history::{Certificate, Consistency, History, OperationId, WorkloadKind};
 
 use crate::anomaly_report::Levels;
 use crate::by_model::{self, WantedEvidence};
-use crate::certificate_files::Proof;
 use crate::counterexample_report::Counterexample;
-use crate::error::Error;
 use crate::explain_violation::Explanation;
 use crate::find_and_verify_evidence::{self, Evidence};
-use crate::judgement::{Judgement, ValidUntil};
+use crate::judgement::{Diagnosis, Support, ValidUntil};
 use crate::limits::Limits;
+use crate::verdict_scope::Scope;
+use quorate_history::Error;
 
 /// Finding the valid prefix takes many further checks, and an anomaly is clear without it. So
 /// longer histories skip it.
@@ -46,96 +46,101 @@ pub(crate) fn choose(
 }
 
 pub(crate) fn judge(
-    judged: &mut Judgement,
+    scope: &Scope,
     history: &History,
     level: Consistency,
     limits: &Limits<'_>,
     wanted: WantedEvidence,
-) {
-    let mut found = limits.phase(|options| {
+) -> (Diagnosis, Support) {
+    let (mut found, verdict) = limits.phase(|options| {
         let found = isolation::check(history, level, options);
-        judged.decide(found.report.verdict.clone());
-        limits.advise(&mut judged.verdict, found.report.steps > options.steps);
-        found
+        let mut verdict = scope.decide(found.report.verdict.clone());
+        limits.advise(&mut verdict, found.report.steps > options.steps);
+        (found, verdict)
     });
     // Every level holds for a history in which nothing was observed, and that says nothing.
-    if found.report.verdict == Verdict::Valid && !judged.is_valid() {
-        return;
+    if found.report.verdict == Verdict::Valid && verdict != Verdict::Valid {
+        return (verdict.into(), Support::default());
     }
     let (level, certificate) = (found.level, found.certificate.take());
     let levels = Levels::new(history, found);
-    if levels.lacks_example() {
-        let valid_events = limits.phase(|options| by_model::explain(judged, history, options));
-        limits.phase(|options| {
-            by_model::add_evidence(judged, history, valid_events, wanted, options)
-        });
-    } else {
-        judged.explanation =
-            levels.report.anomalies.first().map(|it| Explanation::of_anomaly(history, it));
-        if matches!(&judged.verdict, Verdict::Invalid(it) if it.guarantee == Guarantee::Linearizability)
-        {
-            // For single operations, the JSON also has the values that the wrong read could have
-            // returned.
-            limits.phase(|options| by_model::explain(judged, history, options));
-        } else if let Verdict::Invalid(violation) = &judged.verdict
-            && level.is_strict()
-            && history.operations() <= MAX_OPERATIONS_FOR_VALID_PREFIX
-            && let Some(prefix) =
-                limits.phase(|options| longest_valid_prefix(history, violation, options))
-        {
-            judged.valid_until = ValidUntil::of(history, prefix.valid_events);
+    // For single operations, the JSON also has the values that the wrong read could have returned.
+    let is_of_model = levels.lacks_example()
+        || matches!(&verdict, Verdict::Invalid(it) if it.guarantee == Guarantee::Linearizability);
+    let (diagnosis, valid_events) = limits.phase(|options| match is_of_model {
+        true => by_model::diagnose(history, verdict, options),
+        false => (diagnose(history, verdict, level, &levels, options), None),
+    });
+    let verdict = &diagnosis.verdict;
+    let support = limits.phase(|options| match certificate {
+        _ if levels.lacks_example() => {
+            by_model::support(history, verdict, valid_events, wanted, options)
         }
-        if let Some(certificate) = certificate {
-            limits.phase(|options| {
-                add_evidence(judged, history, level, certificate, wanted, options)
-            });
+        Some(Certificate::Invalid { operations })
+            if wanted.certificate || wanted.counterexample =>
+        {
+            let (subset, certificate) =
+                refute(history, verdict, level, operations, wanted, options);
+            let counterexample = wanted
+                .counterexample
+                .then(|| Counterexample::new(history, scope.operations, subset));
+            wanted.select(counterexample, certificate, Some(level))
         }
-    }
-    judged.levels = Some(levels);
+        certificate => wanted.select(None, certificate, Some(level)),
+    });
+    (Diagnosis { levels: Some(levels), ..diagnosis }, support)
 }
 
-fn add_evidence(
-    judged: &mut Judgement,
+/// Explains a verdict by its first anomaly.
+fn diagnose(
     history: &History,
+    verdict: Verdict,
     level: Consistency,
-    certificate: Certificate,
+    levels: &Levels,
+    options: &Options<'_>,
+) -> Diagnosis {
+    let prefix = match &verdict {
+        Verdict::Invalid(violation)
+            if level.is_strict() && history.operations() <= MAX_OPERATIONS_FOR_VALID_PREFIX =>
+        {
+            longest_valid_prefix(history, violation, options)
+        }
+        _ => None,
+    };
+    Diagnosis {
+        explanation: levels.report.anomalies.first().map(|it| Explanation::of_anomaly(history, it)),
+        valid_until: prefix.and_then(|prefix| ValidUntil::of(history, prefix.valid_events)),
+        ..verdict.into()
+    }
+}
+
+/// Reduces the checker's `operations`, and has the verifier accept them if it can.
+fn refute(
+    history: &History,
+    verdict: &Verdict,
+    level: Consistency,
+    operations: Vec<OperationId>,
     wanted: WantedEvidence,
     options: &Options<'_>,
-) {
-    let certificate = match &certificate {
-        Certificate::Valid { order } => {
-            judged.witness = wanted.witness.then(|| order.clone());
-            Some(certificate)
+) -> (quorate_checker::Counterexample, Option<Certificate>) {
+    let found = find_and_verify_evidence::find_at(
+        history,
+        level,
+        &operations,
+        wanted.counterexample,
+        options,
+    )
+    .or_else(|| {
+        level
+            .is_strict()
+            .then(|| find_and_verify_evidence::find(history, history, verdict, options))?
+    });
+    let (operations, minimal) = match &found {
+        Some(Evidence { certificate: Certificate::Invalid { operations }, is_minimal }) => {
+            (operations.clone(), *is_minimal)
         }
-        Certificate::Invalid { .. } if !wanted.certificate && !wanted.counterexample => None,
-        Certificate::Invalid { operations } => {
-            let found = find_and_verify_evidence::find_at(
-                history,
-                level,
-                operations,
-                wanted.counterexample,
-                options,
-            );
-            let found = found.or_else(|| {
-                level.is_strict().then(|| {
-                    find_and_verify_evidence::find(history, history, &judged.verdict, options)
-                })?
-            });
-            let (operations, minimal) = match &found {
-                Some(Evidence { certificate: Certificate::Invalid { operations }, is_minimal }) => {
-                    (operations.clone(), *is_minimal)
-                }
-                _ => (operations.clone(), false),
-            };
-            let subset =
-                quorate_checker::Counterexample { operations, minimal, given_revisions: false };
-            judged.counterexample = wanted
-                .counterexample
-                .then(|| Counterexample::new(history, judged.operations, subset));
-            found.map(|found| found.certificate)
-        }
+        _ => (operations, false),
     };
-    let certificate = certificate.filter(|_| wanted.certificate);
-    judged.proof =
-        certificate.map(|certificate| Proof { consistency: Some(level), from: None, certificate });
+    let subset = quorate_checker::Counterexample { operations, minimal, given_revisions: false };
+    (subset, found.map(|found| found.certificate))
 }

@@ -4,14 +4,15 @@
 use quorate_checker::{
     Options, Verdict, Violation, check, check_each, longest_valid_prefix, minimize,
 };
-use quorate_history::{Certificate, History};
+use quorate_history::{Certificate, Consistency, History};
 
 use crate::certificate_files::Proof;
 use crate::counterexample_report::Counterexample;
 use crate::explain_violation::Explanation;
 use crate::find_and_verify_evidence::{self, Evidence};
-use crate::judgement::{Judgement, ValidUntil};
+use crate::judgement::{Diagnosis, Support, ValidUntil};
 use crate::limits::Limits;
+use crate::verdict_scope::Scope;
 
 /// The evidence that the caller wants besides the verdict and its explanation.
 #[derive(Clone, Copy, Default)]
@@ -22,73 +23,91 @@ pub(crate) struct WantedEvidence {
 }
 
 pub(crate) fn judge(
-    judged: &mut Judgement,
+    scope: &Scope,
     history: &History,
     limits: &Limits<'_>,
     wanted: WantedEvidence,
-) {
-    let valid_events = limits.phase(|options| {
+) -> (Diagnosis, Support) {
+    let (diagnosis, valid_events) = limits.phase(|options| {
         let report = check(history, options);
-        judged.decide(report.verdict);
-        limits.advise(&mut judged.verdict, report.steps > options.steps);
-        explain(judged, history, options)
+        let mut verdict = scope.decide(report.verdict);
+        limits.advise(&mut verdict, report.steps > options.steps);
+        diagnose(history, verdict, options)
     });
-    limits.phase(|options| add_evidence(judged, history, valid_events, wanted, options));
+    let verdict = &diagnosis.verdict;
+    let support = limits.phase(|options| support(history, verdict, valid_events, wanted, options));
+    (diagnosis, support)
 }
 
-/// Explains the first wrong answer, and returns the number of events before it, if that is found
+/// Explains the first wrong answer. Also returns the number of events before it, if that is found
 /// out.
-pub(crate) fn explain(
-    judged: &mut Judgement,
+pub(crate) fn diagnose(
     history: &History,
+    mut verdict: Verdict,
     options: &Options<'_>,
-) -> Option<usize> {
+) -> (Diagnosis, Option<usize>) {
     let (mut valid_events, mut suspects) = (None, Vec::new());
-    if let Verdict::Invalid(violation) = &mut judged.verdict
+    if let Verdict::Invalid(violation) = &mut verdict
         && let Some(prefix) = longest_valid_prefix(history, violation, options)
     {
-        judged.valid_until = ValidUntil::of(history, prefix.valid_events);
-        (*violation, valid_events) = (prefix.violation, Some(prefix.valid_events));
+        *violation = prefix.violation;
+        valid_events = Some(prefix.valid_events);
         suspects = prefix.suspects;
     }
+    let valid_until = valid_events.and_then(|events| ValidUntil::of(history, events));
     // All guarantees together may take no more time than the check as a whole.
-    if !options.is_out_of_time() {
-        judged.each = check_each(history, &judged.verdict, options);
-    }
-    if let Verdict::Invalid(violation) = &judged.verdict {
-        let wrong = judged.valid_until.as_ref().map(|until| until.operation);
-        judged.explanation = Some(Explanation::new(history, violation, wrong, &suspects, options));
-    }
-    valid_events
+    let each =
+        if options.is_out_of_time() { Vec::new() } else { check_each(history, &verdict, options) };
+    let wrong = valid_until.as_ref().map(|until| until.operation);
+    let explanation = match &verdict {
+        Verdict::Invalid(it) => Some(Explanation::new(history, it, wrong, &suspects, options)),
+        _ => None,
+    };
+    (Diagnosis { verdict, valid_until, explanation, each, levels: None }, valid_events)
 }
 
-pub(crate) fn add_evidence(
-    judged: &mut Judgement,
+pub(crate) fn support(
     history: &History,
+    verdict: &Verdict,
     valid_events: Option<usize>,
     wanted: WantedEvidence,
     options: &Options<'_>,
-) {
+) -> Support {
     // The first wrong answer is refuted by the events before it.
     let valid_events = valid_events.filter(|_| wanted.counterexample || wanted.certificate);
     let beginning = valid_events.map(|events| history.beginning(events + 1));
     let beginning = beginning.as_ref().unwrap_or(history);
-    if let (Verdict::Invalid(violation), true) = (&judged.verdict, wanted.counterexample) {
-        let found = reduced(beginning, violation, &judged.verdict, options);
-        judged.counterexample = Some(Counterexample::new(beginning, history.operations(), found));
-    }
-    if wanted.certificate || wanted.witness && judged.is_valid() {
-        let certificate =
-            find_and_verify_evidence::find(beginning, history, &judged.verdict, options)
-                .map(|it| it.certificate);
-        if let (Some(Certificate::Valid { order }), true) = (&certificate, wanted.witness) {
-            judged.witness = Some(order.clone());
+    let counterexample = match verdict {
+        Verdict::Invalid(violation) if wanted.counterexample => {
+            let found = reduced(beginning, violation, verdict, options);
+            Some(Counterexample::new(beginning, history.operations(), found))
         }
-        judged.proof = certificate.filter(|_| wanted.certificate).map(|certificate| Proof {
-            consistency: None,
-            from: None,
-            certificate,
-        });
+        _ => None,
+    };
+    let is_needed = wanted.certificate || wanted.witness && *verdict == Verdict::Valid;
+    let found =
+        is_needed.then(|| find_and_verify_evidence::find(beginning, history, verdict, options));
+    wanted.select(counterexample, found.flatten().map(|it| it.certificate), None)
+}
+
+impl WantedEvidence {
+    /// Takes from a certificate what is wanted.
+    pub(crate) fn select(
+        self,
+        counterexample: Option<Counterexample>,
+        certificate: Option<Certificate>,
+        consistency: Option<Consistency>,
+    ) -> Support {
+        let witness = match &certificate {
+            Some(Certificate::Valid { order }) if self.witness => Some(order.clone()),
+            _ => None,
+        };
+        let proof = |certificate| Proof { consistency, from: None, certificate };
+        Support {
+            counterexample,
+            witness,
+            proof: certificate.filter(|_| self.certificate).map(proof),
+        }
     }
 }
 

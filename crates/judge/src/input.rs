@@ -14,9 +14,9 @@ use quorate_history::{
 };
 
 use crate::decompress_and_decode::decode;
-use crate::error::Error;
 use crate::memory_budget::MemoryBudget;
 use crate::unchecked_input_notes::{notes, report_lines};
+use quorate_history::Error;
 
 const READ_BUFFER_BYTES: usize = 1 << 18;
 

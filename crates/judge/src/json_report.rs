@@ -53,32 +53,38 @@ struct Fields<'a> {
 
 impl<'a> Fields<'a> {
     fn new(judged: &'a Judgement) -> Self {
-        let (reason, guarantee) = match &judged.verdict {
+        let (reason, guarantee) = match &judged.diagnosis.verdict {
             Verdict::Valid => (None, None),
             Verdict::Unknown { reason } => (Some(reason.clone()), None),
             Verdict::Invalid(it) => (Some(it.message.clone()), Some(it.guarantee.to_string())),
         };
         Self {
-            verdict: judged.verdict.name(),
-            model: judged.model,
-            workload: judged.coverage.workload.map(|it| it.name()),
-            not_judged: &judged.coverage.not_judged,
-            operations: judged.operations as u64,
+            verdict: judged.diagnosis.verdict.name(),
+            model: judged.scope.model,
+            workload: judged.scope.coverage.workload.map(|it| it.name()),
+            not_judged: &judged.scope.coverage.not_judged,
+            operations: judged.scope.operations as u64,
             reason,
             guarantee,
-            valid_until: judged.valid_until.as_ref(),
-            explanation: judged.explanation.as_ref().map(Explanation::to_json),
+            valid_until: judged.diagnosis.valid_until.as_ref(),
+            explanation: judged.diagnosis.explanation.as_ref().map(Explanation::to_json),
             counterexample: judged.counterexample(),
-            minimal: judged.counterexample.as_ref().map(|it| it.minimal).filter(|it| !it),
+            minimal: judged.support.counterexample.as_ref().map(|it| it.minimal).filter(|it| !it),
             given_revisions: judged
+                .support
                 .counterexample
                 .as_ref()
                 .map(|it| it.given_revisions)
                 .filter(|it| *it),
-            witness: judged.witness.as_deref(),
-            guarantees: judged.each.iter().map(guarantee_report::GuaranteeVerdict::new).collect(),
-            levels: judged.levels.as_ref(),
-            remarks: &judged.remarks,
+            witness: judged.support.witness.as_deref(),
+            guarantees: judged
+                .diagnosis
+                .each
+                .iter()
+                .map(guarantee_report::GuaranteeVerdict::new)
+                .collect(),
+            levels: judged.diagnosis.levels.as_ref(),
+            remarks: &judged.scope.remarks,
         }
     }
 }

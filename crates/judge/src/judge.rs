@@ -11,13 +11,13 @@ use quorate_history::{Consistency, FileFormat, History, Model, Remarks, Value, W
 
 use crate::by_consistency_level;
 use crate::by_model::{self, WantedEvidence};
-use crate::error::Error;
 use crate::input::{self, name_of};
 use crate::judgement::Judgement;
 use crate::limits::Limits;
 use crate::memory_budget::MemoryBudget;
 use crate::streaming;
-use crate::verdict_scope::Coverage;
+use crate::verdict_scope::{Coverage, Scope};
+use quorate_history::Error;
 
 /// Judges histories. Its options are those of `quorate check`; `None` stands for an option's
 /// default.
@@ -135,8 +135,8 @@ impl<'a> Judge<'a> {
             input::read_noting(file, self.format, self.workload, budget, remarks)
         };
         let mut judged = self.read(name_of(file), MemoryBudget::free(), read)?;
-        if judged.model.is_none() {
-            (judged.model, judged.operations) = streaming::measure(file)?;
+        if judged.scope.model.is_none() {
+            (judged.scope.model, judged.scope.operations) = streaming::measure(file)?;
         }
         Ok(judged)
     }
@@ -187,10 +187,12 @@ impl<'a> Judge<'a> {
         let mut remarks = Remarks::default();
         match read(budget, &mut remarks) {
             Ok(history) => self.judge(name, Cow::Owned(history), remarks),
-            Err(error) if error.is_too_large => {
-                let mut judged = Judgement::new(name, None, 0, remarks);
-                judged.decide(Verdict::Unknown { reason: budget.shortage() });
-                Ok(judged)
+            Err(error) if error.is_too_large() => {
+                let verdict = Verdict::Unknown { reason: budget.shortage() };
+                Ok(Judgement::without_history(
+                    Scope { name, remarks, ..Scope::default() },
+                    verdict.into(),
+                ))
             }
             Err(error) => Err(error),
         }
@@ -218,26 +220,22 @@ impl<'a> Judge<'a> {
         remarks.count_skipped_by_workload(&history);
         let level = by_consistency_level::choose(&name, &history, self.consistency)?;
         let operations = history.operations() - history.operations_before();
-        let mut judged = Judgement::new(name, Some(model), operations, remarks);
-        judged.coverage = Coverage::of(history.header());
-        let mut wanted = self.wanted;
-        if wanted.certificate {
-            judged.no_proof = judged.coverage.why_no_proof(&judged.remarks);
-            wanted.certificate = judged.no_proof.is_none();
-        }
-        match level {
+        let coverage = Coverage::of(history.header());
+        let no_proof = coverage.why_no_proof(&remarks).filter(|_| self.wanted.certificate);
+        let certificate = self.wanted.certificate && no_proof.is_none();
+        let wanted = WantedEvidence { certificate, ..self.wanted };
+        let scope = Scope { name, model: Some(model), operations, coverage, remarks, no_proof };
+        let (diagnosis, mut support) = match level {
             Some(level) => {
-                by_consistency_level::judge(&mut judged, &history, level, &self.limits, wanted)
+                by_consistency_level::judge(&scope, &history, level, &self.limits, wanted)
             }
-            None => by_model::judge(&mut judged, &history, &self.limits, wanted),
-        }
-        if let Some(proof) = &mut judged.proof {
+            None => by_model::judge(&scope, &history, &self.limits, wanted),
+        };
+        if let Some(proof) = &mut support.proof {
             proof.from = self.format;
         }
-        if let Cow::Owned(history) = history {
-            judged.history = Some(history);
-        }
-        Ok(judged)
+        let history = if let Cow::Owned(history) = history { Some(history) } else { None };
+        Ok(Judgement { scope, diagnosis, support, history })
     }
 }
 

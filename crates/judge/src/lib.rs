@@ -24,7 +24,7 @@
 //! | stage | modules |
 //! | --- | --- |
 //! | options | `judge`, `limits`, `memory_budget` |
-//! | reading | [`input`], `decompress_and_decode`, `error` |
+//! | reading | [`input`], `decompress_and_decode` |
 //! | checking | `streaming`, `by_model`, `by_consistency_level` |
 //! | certificates | `find_and_verify_evidence`, `certificate_files`, `verification` |
 //! | result | `judgement`, `json_report`, `verdict_scope`, `unchecked_input_notes` |
@@ -36,7 +36,6 @@ mod by_model;
 mod certificate_files;
 mod counterexample_report;
 mod decompress_and_decode;
-mod error;
 mod explain_violation;
 mod find_and_verify_evidence;
 mod guarantee_report;
@@ -54,11 +53,11 @@ mod verdict_scope;
 mod verification;
 
 pub use certificate_files::Proof;
-pub use error::Error;
 pub use judge::Judge;
 pub use judgement::Judgement;
 pub use quorate_checker::Verdict;
 /// The types of histories and their recorder, so that a user needs no dependency but this crate.
 pub use quorate_history as history;
 pub use quorate_history::Consistency;
+pub use quorate_history::{Error, ErrorKind};
 pub use verification::Verification;

@@ -6,10 +6,11 @@ use std::path::Path;
 use quorate_checker::{Options, StreamingReport, Verdict, Violation, check_while_reading};
 use quorate_history::{EventKind, Header, History, Model, Step};
 
-use crate::error::Error;
 use crate::explain_violation::Explanation;
 use crate::input::{self, name_of};
-use crate::judgement::{Judgement, ValidUntil};
+use crate::judgement::{Diagnosis, Judgement, ValidUntil};
+use crate::verdict_scope::Scope;
+use quorate_history::Error;
 
 /// `None` if the history has to be read as a whole, or is not of the `requested` model.
 pub(crate) fn judge(
@@ -24,21 +25,23 @@ pub(crate) fn judge(
     }
     let found = check_while_reading(model, events, options)?;
     let Some(StreamingReport { report, each, valid_until }) = found else { return Ok(None) };
-    let mut judged = Judgement::new(name_of(file), Some(model), report.operations, remarks.take());
-    judged.decide(report.verdict);
-    judged.each = each;
-    judged.valid_until = valid_until.map(|(events, operation, time)| ValidUntil {
+    let (name, operations, remarks) = (name_of(file), report.operations, remarks.take());
+    let scope = Scope { name, model: Some(model), operations, remarks, ..Scope::default() };
+    let verdict = scope.decide(report.verdict);
+    let valid_until = valid_until.map(|(events, operation, time)| ValidUntil {
         events,
         operation,
         time,
         place: None,
     });
-    if let Verdict::Invalid(violation) = &judged.verdict {
-        let named = read_operations(file, violation, judged.valid_until.as_ref())?;
-        let wrong = judged.valid_until.as_ref().map(|until| until.operation);
-        judged.explanation = Some(Explanation::new(&named, violation, wrong, &[], options));
+    let mut explanation = None;
+    if let Verdict::Invalid(violation) = &verdict {
+        let named = read_operations(file, violation, valid_until.as_ref())?;
+        let wrong = valid_until.as_ref().map(|until| until.operation);
+        explanation = Some(Explanation::new(&named, violation, wrong, &[], options));
     }
-    Ok(Some(judged))
+    let diagnosis = Diagnosis { verdict, valid_until, explanation, each, levels: None };
+    Ok(Some(Judgement::without_history(scope, diagnosis)))
 }
 
 /// The model and the number of operations of a file that does not fit into memory, if it can be

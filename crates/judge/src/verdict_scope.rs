@@ -1,6 +1,7 @@
 //! The scope of a verdict. A history does not count as valid in a respect that was not judged.
 
-use quorate_history::{Header, Remarks, WorkloadKind};
+use quorate_checker::Verdict;
+use quorate_history::{Header, Model, Remarks, WorkloadKind};
 
 #[derive(Debug, Default)]
 pub(crate) struct Coverage {
@@ -53,5 +54,29 @@ impl Coverage {
     /// A line for each property that is left out, each after a line break.
     pub(crate) fn in_words(&self) -> String {
         self.not_judged.iter().flat_map(|property| ["\n  not judged: ", property]).collect()
+    }
+}
+
+/// What a verdict is about.
+#[derive(Debug, Default)]
+pub(crate) struct Scope {
+    pub(crate) name: String,
+    /// `None` if the file was too large to be read.
+    pub(crate) model: Option<Model>,
+    pub(crate) operations: usize,
+    pub(crate) coverage: Coverage,
+    /// The parts of the file that the verdict does not cover.
+    pub(crate) remarks: Remarks,
+    /// Why the requested certificate cannot exist.
+    pub(crate) no_proof: Option<String>,
+}
+
+impl Scope {
+    /// Takes the checker's verdict. A history without any informative answer cannot count as valid.
+    pub(crate) fn decide(&self, verdict: Verdict) -> Verdict {
+        match self.coverage.why_unobserved(&self.remarks) {
+            Some(reason) if verdict == Verdict::Valid => Verdict::Unknown { reason: reason.into() },
+            _ => verdict,
+        }
     }
 }

@@ -7,11 +7,11 @@ use quorate_history::Remarks;
 use serde::Serialize;
 
 use crate::certificate_files::Proof;
-use crate::error::Error;
 use crate::find_and_verify_evidence::{self, Refusal};
 use crate::input::{self, name_of};
 use crate::memory_budget::MemoryBudget;
 use crate::unchecked_input_notes::{in_words, notes};
+use quorate_history::Error;
 
 /// Whether a certificate proves its verdict. It serializes as fields of `quorate verify`'s JSON.
 #[derive(Clone, Debug, Serialize)]
@@ -44,7 +44,7 @@ impl Proof {
                 find_and_verify_evidence::verify(&history, self.consistency, &self.certificate)
                     .err()
             }
-            Err(error) if error.is_too_large => {
+            Err(error) if error.is_too_large() => {
                 Some(Refusal { reason: budget.shortage(), is_at_limit: true })
             }
             Err(error) => return Err(error),

@@ -14,7 +14,8 @@ use std::task::{Context, Poll};
 use madsim_tokio::io::{AsyncRead, AsyncSeek, AsyncWrite, ReadBuf};
 use quorate_engine::vfs::{Disk as _, DiskPath, ReadDisk as _};
 
-use crate::simulation::disks::{Disks, OpenFile, SharedDisk, error, lock};
+use crate::simulation::disks::{Disks, OpenFile, SharedDisk, error};
+use crate::simulation::lock;
 
 /// An open file or directory, as `tokio::fs::File`.
 pub struct File {

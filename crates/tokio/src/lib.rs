@@ -14,7 +14,7 @@
 //! Libraries that depend on tokio itself (hyper, axum, reqwest, mini-redis, openraft) do not work
 //! in it. `std::fs`, `std::net`, threads and processes are not simulated.
 //!
-//! `simulation` fuzzes a program with one call; `docs/testing/your-own-system.md` has a complete
+//! `simulation` fuzzes a program with one call; `examples/tonic-service` is a complete
 //! example.
 //!
 //! [madsim]: https://github.com/madsim-rs/madsim

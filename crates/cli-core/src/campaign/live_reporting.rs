@@ -17,12 +17,12 @@ use quorate_sim::engine::stopwatch::{Stopwatch, process_time};
 
 use super::searches;
 use crate::build_info;
-use crate::error::Error;
 use crate::exit_codes::Exit;
 use crate::flag_value_parsers::{count, plural};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
 use crate::progress::Progress;
+use quorate_history::Error;
 
 /// A campaign saves its progress at this interval, and when it ends.
 const SAVE_INTERVAL_NS: u64 = 10_000_000_000;

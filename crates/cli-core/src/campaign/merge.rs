@@ -7,9 +7,9 @@ use quorate_history::user_text::shell_path;
 use quorate_sim::campaign::{Ended, MergeError, Merged, Overlap, Record, merge, uneven_shards};
 
 use super::{searches, summary};
-use crate::error::Error;
 use crate::exit_codes::Exit;
 use crate::output::Output;
+use quorate_history::Error;
 
 /// Merges the campaigns at these paths.
 pub(crate) fn run(paths: &[PathBuf], is_verbose: bool, output: &Output) -> Result<Exit, Error> {

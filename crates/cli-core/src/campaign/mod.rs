@@ -26,11 +26,11 @@ use quorate_sim::engine::campaign::{
 use self::live_reporting::{Campaign, Observer};
 pub use self::live_reporting::{format_failure, shrink_further};
 use crate::build_info;
-use crate::error::Error;
 use crate::exit_codes::Exit;
 use crate::flag_value_parsers::{parse_count, parse_duration, parse_seed, plural};
 use crate::interrupt::Interrupt;
 use crate::output::Output;
+use quorate_history::Error;
 
 /// A campaign ends after this many different failures if no number is given.
 const DEFAULT_MAX_FAILURES: NonZeroUsize = NonZeroUsize::new(10).expect("it is not zero");
@@ -207,7 +207,7 @@ fn run_with<S: Subject + 'static>(
     let Campaign { searches, options, .. } = &campaign;
     let ran = campaign::try_search(&mut report, searches, options, interrupt.flag(), on_run);
     if let (Err(error), 0) = (&ran, report.total().seeds) {
-        return Err(Error::of_sentence(error));
+        return Err(Error::of_text(error));
     }
     let (written, resume) = observer.finish(&mut report, repeated);
     // On a terminal, the summary's last lines say the same.
@@ -215,7 +215,7 @@ fn run_with<S: Subject + 'static>(
     if let Some(command) = resume.as_ref().filter(|_| !is_repeated) {
         output.message(format_args!("to go on: {command}"));
     }
-    ran.map_err(|error| Error::of_sentence(&error))?;
+    ran.map_err(|error| Error::of_text(&error))?;
     show(&report)?;
     searches
         .read(|searches| summary::show(&report, searches, resume.as_deref(), args.verbose, output));

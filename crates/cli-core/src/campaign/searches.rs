@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use quorate_sim::engine::campaign::{Coverage, Record, Report, Search, Searches};
 use serde_json::{Value, json};
 
-use crate::error::Error;
 use crate::flag_value_parsers::{count, plural};
+use quorate_history::Error;
 
 /// The searches by the names of their scenarios.
 pub(super) type ByScenario = BTreeMap<String, Search>;

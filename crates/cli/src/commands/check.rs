@@ -10,12 +10,12 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, parse_bytes, parse_duration, plural};
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
 use quorate_cli_core::progress::Progress;
+use quorate_history::Error;
 use quorate_history::{FileFormat, Value};
 use quorate_judge::input::name_of;
 use quorate_judge::{Consistency, Judge, Judgement, Verdict};
@@ -111,7 +111,7 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
         let start = Instant::now();
         let clock = || start.elapsed();
         let judge = args.judge(&clock, output).interrupt(interrupt.flag());
-        let judged = judge.file(file).map_err(Error::from).and_then(|judgement| {
+        let judged = judge.file(file).and_then(|judgement| {
             if let (Some(certificates), Some(proof)) = (&mut certificates, judgement.proof()) {
                 certificates.add(file, proof)?;
             }

@@ -6,10 +6,10 @@ use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_history::{History, WorkloadKind};
 use quorate_judge::input;
 

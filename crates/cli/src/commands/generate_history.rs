@@ -9,12 +9,12 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use quorate_checker::{Generated, TransactionKind, Workload};
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{
     parse_count, parse_number, parse_ppm, parse_seed, plural,
 };
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_history::{Consistency, Header, Model, write_event, write_header};
 use quorate_sim::Seed;
 

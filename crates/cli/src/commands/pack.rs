@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_cli_core::build_info;
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_run::Plan;
 use quorate_run::archive::{Packed, pack};
@@ -62,7 +62,7 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
         return Err(Error::with_remedy(what, "remove it, or name another file with --out"));
     }
     let work = || pack(&plan, expected.violation.as_deref(), &build_info::current(), &archive);
-    let packed = Interrupt::listen()?.cancelling(work).map_err(|it| Error::of_sentence(&it))?;
+    let packed = Interrupt::listen()?.cancelling(work).map_err(|it| Error::of_text(&it))?;
     let bytes = archive.metadata().map_err(|error| Error::unreadable(&archive, &error))?.len();
     if packed.outcome.trace_hash.to_string() != expected.trace_hash {
         output.warning("the run ends as it did, but by another trace; the archive has the new one");

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_backup::{Backup, BackupError};
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{count, parse_number, plural};
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_server::{OfflineError, RestoreError, Restored};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
@@ -183,7 +183,7 @@ fn create_data_dir(
             RestoreError::Backup(_) => format!("{}: {error}", from.display()),
             _ => error.to_string(),
         };
-        Error { remedy: error.remedy(), ..Error::new(what) }
+        error.remedy().map_or_else(|| Error::new(&what), |remedy| Error::with_remedy(&what, remedy))
     };
     let mut backup = read()?;
     if backup_args.mark_compacted {

@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_cli_core::campaign::{self, CampaignArgs};
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run::Cluster;
 use quorate_sim::engine::files;
@@ -60,7 +60,7 @@ fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
 pub(crate) fn read_cluster(path: &Path) -> Result<Cluster, Error> {
     let text = files::read(path).map_err(|error| Error::unreadable(path, &error))?;
     let cluster = Cluster::from_text(path, &text)?;
-    quorate_run::check_machine().map_err(|reason| Error::of_sentence(&reason))?;
+    quorate_run::check_machine().map_err(|reason| Error::of_text(&reason))?;
     Ok(cluster)
 }
 

@@ -6,20 +6,20 @@ use std::process::Stdio;
 use crate::common::{finish, quorate, run, write};
 
 const COMMANDS: &[&str] = &[
-    "sim",
     "run",
     "maelstrom",
+    "sim",
     "replay",
     "shrink",
     "pack",
+    "model",
+    "trace",
     "check",
     "record",
     "view",
     "verify",
     "convert",
     "generate",
-    "model",
-    "trace",
     "serve",
     "restore",
     "migrate",
@@ -33,13 +33,16 @@ fn help_lists_the_commands_and_the_exit_codes() {
     let help = run(["--help"]).expect_code(0).stdout;
     let listed: Vec<_> = help
         .lines()
-        .skip_while(|line| *line != "Commands:")
-        .skip(1)
-        .take_while(|line| !line.is_empty())
+        .skip_while(|line| *line != "Test a system:")
+        .take_while(|line| *line != "Options:")
         .filter(|line| line.starts_with("  ") && !line.starts_with("   "))
         .filter_map(|line| line.split_whitespace().next())
         .collect();
     assert_eq!(listed, COMMANDS, "{help}");
+    assert!(
+        help.contains("\nCheck a history:\n  check ")
+            && help.contains("\nOperate the store:\n  serve ")
+    );
     for code in 0..=4 {
         assert!(help.contains(&format!("\n  {code}  ")), "exit code {code} is explained: {help}");
     }

@@ -227,3 +227,12 @@ pub(super) fn default_subject() -> String {
 pub(super) fn is_default_subject(subject: &str) -> bool {
     subject == DEFAULT_SUBJECT
 }
+
+impl From<ReproError> for quorate_history::Error {
+    fn from(error: ReproError) -> Self {
+        match error {
+            ReproError::Invalid(error) => error.into(),
+            other => Self::of_text(&other.to_string()),
+        }
+    }
+}

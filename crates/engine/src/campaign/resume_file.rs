@@ -265,3 +265,15 @@ fn newest(directory: &Path) -> io::Result<u64> {
     };
     Ok(files::names(directory)?.iter().filter_map(number).max().unwrap_or(0))
 }
+
+impl From<RecordError> for quorate_history::Error {
+    fn from(error: RecordError) -> Self {
+        match error {
+            RecordError::Missing { directory } => Self::with_remedy(
+                format!("{directory}: there is no campaign here"),
+                "name the --out directory of 'quorate sim', or DIR/* to merge several; a single seed that passes leaves nothing",
+            ),
+            other => Self::of_text(&other.to_string()),
+        }
+    }
+}

@@ -38,13 +38,6 @@ impl Error {
         self
     }
 
-    /// Splits `what; remedy`. Only the first part quotes the user's text.
-    fn of_sentence(message: &str) -> Error {
-        let parts = message.rsplit_once("; ");
-        let (what, remedy) = parts.unwrap_or((message, "correct the value at this place"));
-        Error::new(what, remedy)
-    }
-
     /// Asks for what serde expects, in the words of TOML.
     fn expecting(what: String, expected: &dyn Expected) -> Error {
         let expected = expected.to_string();
@@ -73,7 +66,8 @@ impl std::error::Error for Error {}
 
 impl de::Error for Error {
     fn custom<T: Display>(message: T) -> Error {
-        Error::of_sentence(&message.to_string())
+        let error = quorate_history::Error::of_text(&message.to_string());
+        Error::new(error.what, error.remedy.as_deref().unwrap_or("correct the value at this place"))
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Error {

@@ -5,13 +5,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_history::OperationId;
 use quorate_history::user_text::shell_word;
-use quorate_history::{History, OperationId};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use crate::campaign::{self, Expected, FailureKind, Limits, RunOptions, ShrinkLimits, Shrinker};
-use crate::{Nanos, ScheduledFault, Seed, WorldTime, minimize, trace};
+use crate::{ScheduledFault, Seed, WorldTime, minimize};
 
 /// A failure that needs two messages to coincide may need another noise seed once there are fewer
 /// faults.
@@ -24,28 +23,17 @@ pub trait Subject: Sync {
     /// The plan of a seed.
     fn plan(&self, seed: u64) -> Plan;
 
-    /// Carries out a run. Only a run that will be reported needs a trace.
-    fn live(&self, plan: &Plan, wants_trace: bool) -> Outcome;
-
-    /// The whole outcome of a run, of which [`live`](Subject::live) returns a part. By default two
-    /// runs are compared by their histories alone, and no fault is counted.
+    /// Carries out a run. The default serves subjects that have only the deprecated `live`.
+    #[expect(deprecated, reason = "released subjects implement it")]
     fn outcome(&self, plan: &Plan, options: RunOptions) -> campaign::Outcome {
-        let Outcome { failure, history, trace } = self.live(plan, options.trace);
-        let mut outcome = campaign::Outcome::default();
-        outcome.trace = trace::from_lines(&trace);
-        outcome.lived = Nanos::from_nanos(outcome.trace.last().map_or(0, |last| last.time));
-        if let Some(Failure { kind, message, at, operations }) = failure {
-            let failure = match kind {
-                Kind::Invariant => campaign::Failure::of_invariant(message),
-                Kind::Panic => campaign::Failure::of_panic(message),
-                Kind::Storm => campaign::Failure::of_storm(message),
-                Kind::History => of_judge(message),
-            };
-            outcome.failure = Some(failure.at(at.unwrap_or(WorldTime::ZERO), 0));
-            outcome.refuting = operations;
-        }
-        history.into_iter().for_each(|history| outcome.judge(history, plan.faults_end()));
-        outcome
+        self.live(plan, options.trace).into_whole(plan)
+    }
+
+    /// A part of [`outcome`](Subject::outcome).
+    #[deprecated(note = "implement and call `outcome`")]
+    #[expect(deprecated, reason = "it is a part of the same interface")]
+    fn live(&self, _plan: &Plan, _wants_trace: bool) -> super::Outcome {
+        panic!("a `fuzz::Subject` has to implement `outcome`")
     }
 }
 
@@ -63,17 +51,6 @@ pub struct Plan {
     /// The faults that strike the servers.
     #[serde(default, rename = "fault")]
     pub faults: Vec<ScheduledFault>,
-}
-
-/// The result of a run.
-#[derive(Debug)]
-pub struct Outcome {
-    /// The failure, if there was one.
-    pub failure: Option<Failure>,
-    /// The operations and answers that clients saw.
-    pub history: Option<History>,
-    /// The events, in the form of [`World::take_trace`](crate::World::take_trace).
-    pub trace: Vec<Value>,
 }
 
 /// How a run failed.
@@ -123,29 +100,6 @@ impl Plan {
         let end =
             |it: &ScheduledFault| it.at.saturating_add(it.fault.duration().unwrap_or_default());
         self.faults.iter().map(end).max().unwrap_or(WorldTime::ZERO)
-    }
-}
-
-impl Outcome {
-    /// Judges the clients' history, unless the run has failed already.
-    #[must_use]
-    pub fn judged(
-        failure: Option<Failure>,
-        history: Option<History>,
-        trace: Vec<Value>,
-    ) -> Outcome {
-        let failure = failure.or_else(|| {
-            let (failure, refuting) = campaign::Failure::of_history(history.as_ref()?)?;
-            Failure::of(failure, refuting)
-        });
-        Outcome { failure, history, trace }
-    }
-}
-
-impl From<campaign::Outcome> for Outcome {
-    fn from(whole: campaign::Outcome) -> Outcome {
-        let failure = whole.failure.and_then(|failure| Failure::of(failure, whole.refuting));
-        Outcome { failure, history: whole.history, trace: trace::to_lines(&whole.trace) }
     }
 }
 

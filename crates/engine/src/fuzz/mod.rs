@@ -33,6 +33,7 @@
 //! plan that a failure has left.
 
 mod campaign_adapter;
+mod deprecated;
 mod faults;
 mod test_runner;
 
@@ -42,7 +43,9 @@ use std::time::Duration;
 use quorate_checker::isolation;
 use quorate_history::{Consistency, History};
 
-pub use self::campaign_adapter::{Failure, Found, Kind, Outcome, Plan, Subject};
+pub use self::campaign_adapter::{Failure, Found, Kind, Plan, Subject};
+#[expect(deprecated, reason = "it was released")]
+pub use self::deprecated::Outcome;
 pub use self::faults::{FaultMix, draw as draw_faults};
 pub use self::test_runner::{find, run};
 use crate::campaign::{self, FailureKind, RunOptions};
@@ -268,6 +271,7 @@ impl<S: System<Violation: Display>> Subject for Fuzz<S> {
         Plan { noise_seed: Seed(seed), faults: self.faults.draw(seed, self.servers, self.lasts) }
     }
 
+    #[expect(deprecated, reason = "released tests call it")]
     fn live(&self, plan: &Plan, wants_trace: bool) -> Outcome {
         self.outcome(plan, RunOptions { trace: wants_trace }).into()
     }

@@ -193,9 +193,6 @@ fn undecided_histories_fail_a_campaign_only_if_most_are() {
         fn plan(&self, seed: u64) -> Plan {
             Plan { noise_seed: Seed(seed), faults: Vec::new() }
         }
-        fn live(&self, plan: &Plan, _: bool) -> Outcome {
-            self.outcome(plan, RunOptions::default()).into()
-        }
         fn outcome(&self, plan: &Plan, _: RunOptions) -> campaign::Outcome {
             let failure = campaign::Failure::new(FailureKind::Undecided, "", "", String::new());
             let failure = plan.noise_seed.0.is_multiple_of(self.0).then_some(failure);

@@ -3,6 +3,22 @@
 //! Each format has a module that parses it, and each Jepsen workload has one in `workloads` that
 //! translates its operations. An event that fits no model is refused, and one that is skipped or
 //! moved is counted in the [`Remarks`]: a verdict has to say what it covers.
+//!
+//! A converted history notes its `workload` and what is `not_judged` in the header's `source`, and
+//! so gets the same verdict. The workloads are represented thus:
+//! - `cas-register`, `counter`, in the model `register`. A value for which the model has no type is
+//!   its text in EDN.
+//! - `mutex`, in the model `register`. A lock is swapped between null and `locked`.
+//! - `queue`, in the model `register`. Each element has a register: null, `queued`, `taken`.
+//! - `list-append`, in the model `kv`. `[1 2]` is `"1 2 "`. No element contains a space.
+//! - `rw-register`, `long-fork`, in the model `kv`. A value is its text in EDN, and nil the empty
+//!   text. An `rw-register` whose transactions all have one operation is of the model `register`.
+//! - `set`, `set-full`, `set-final`, in the model `kv`. A set is a list; a linearizable one (`set`)
+//!   in an order that its reads agree with, if there is one.
+//! - `fifo-queue`, the banks, `unique-ids`, in the model `kv`. The key names the function, and
+//!   after a space the independent key. An `append` carries its argument, a `get` its answer.
+//!
+//! An element or a key `x` of a transaction under the independent key `k` is `[k x]`.
 
 mod canonical_values;
 mod edn;

@@ -176,5 +176,14 @@ fn hash(text: &str) -> TraceHash {
     hash
 }
 
+impl From<ScenarioError> for quorate_history::Error {
+    fn from(error: ScenarioError) -> Self {
+        match error {
+            ScenarioError::Invalid(error) => error.into(),
+            other => Self::of_text(&other.to_string()),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests;

@@ -11,7 +11,7 @@ use quorate_engine::history::{
 use quorate_engine::trace::{DiskOperation, Kind, TraceEvent};
 use serde_json::json;
 
-use super::disks::lock;
+use super::lock;
 
 /// A client of the run, which records its operations and their outcomes.
 #[derive(Clone)]

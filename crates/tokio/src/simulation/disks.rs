@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use madsim::Config;
@@ -15,6 +15,7 @@ use quorate_engine::vfs::{Disk as _, DiskError, DiskPath, MemDisk, ReadDisk as _
 use quorate_engine::{DiskConfig, NoiseSeed, Stream};
 
 use super::client::SharedRecording;
+use super::lock;
 
 /// All disks, by madsim's machines.
 #[derive(Default)]
@@ -84,12 +85,6 @@ impl Disks {
     pub(crate) fn here() -> SharedDisk {
         plugin::simulator::<Disks>().of(plugin::node())
     }
-}
-
-/// Ignores poisoning: the simulation reports a panic of the program under test, and the disk is
-/// still needed.
-pub(crate) fn lock<T: ?Sized>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Disk {

@@ -10,7 +10,8 @@ use madsim::task::NodeId as Machine;
 use quorate_engine::trace::Kind;
 use quorate_engine::{Fault, Nanos, NodeId, ScheduledFault};
 
-use super::disks::{Disks, lock};
+use super::disks::Disks;
+use super::lock;
 
 /// Whether madsim supports the fault: it has one clock for all machines, and one delay for all
 /// links.

@@ -30,20 +30,20 @@ use std::io::{self, Write as _};
 use std::net::{IpAddr, Ipv4Addr};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use madsim::runtime::{Handle, Runtime};
 use madsim::task::NodeId as Machine;
 use madsim::time::{TimeHandle, sleep};
 use quorate_engine::campaign::{self, Failure, RunOptions};
-use quorate_engine::fuzz::{FaultMix, Outcome, Plan, Subject};
+use quorate_engine::fuzz::{FaultMix, Plan, Subject};
 use quorate_engine::history::Model;
 use quorate_engine::{Nanos, NoiseSeed, Seed, WorldTime, fuzz, panics};
 
 pub use self::client::Client;
 use self::detect_real_io::RealIoDetector;
-use self::disks::{Disks, lock};
+use self::disks::Disks;
 use self::faults::Machines;
 pub use quorate_engine::fuzz::FaultKind;
 /// The code of the clients, and the model that judges their history.
@@ -289,7 +289,8 @@ impl Subject for Simulation {
         Plan { noise_seed: Seed(seed), faults }
     }
 
-    fn live(&self, plan: &Plan, wants_trace: bool) -> Outcome {
+    #[expect(deprecated, reason = "released tests call it")]
+    fn live(&self, plan: &Plan, wants_trace: bool) -> fuzz::Outcome {
         self.outcome(plan, RunOptions { trace: wants_trace }).into()
     }
 
@@ -304,4 +305,10 @@ impl Subject for Simulation {
         }
         outcome
     }
+}
+
+/// Ignores poisoning: the simulation reports a panic of the program under test, and the state is
+/// still needed.
+pub(crate) fn lock<T: ?Sized>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, value_parser};
-use quorate_cli_core::error::Error;
 use quorate_history::Consistency;
+use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
 use quorate_sim::engine::files;
 use toml::{Table, Value};

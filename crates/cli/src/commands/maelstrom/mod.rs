@@ -8,9 +8,9 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 use quorate_cli_core::campaign::{self, CampaignArgs};
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_run::Cluster;
 use quorate_sim::engine::campaign::Report;
 use quorate_sim::engine::files;

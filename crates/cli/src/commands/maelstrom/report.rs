@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use clap::Args;
-use quorate_cli_core::error::Error;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
 use quorate_run::{Cluster, RunFigures};
 use quorate_sim::engine::campaign::{Ended, Report, RunOptions, Schedule as _, Subject as _};
@@ -43,7 +43,7 @@ pub(super) fn show(
     if (logs.log_stderr || logs.log_net_send || logs.log_net_recv) && report.ended != Ended::Stopped
     {
         let run = Arc::new(cluster.schedule(seed)).run(RunOptions { trace: true });
-        logs.print(&run.map_err(|reason| Error::of_sentence(&reason))?.trace, output);
+        logs.print(&run.map_err(|reason| Error::of_text(&reason))?.trace, output);
     }
     if output.is_json() {
         figures.iter().for_each(|(seed, it)| output.json(&json!({ "seed": seed, "figures": it })));

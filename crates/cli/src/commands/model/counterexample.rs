@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::{Output, Paint};
+use quorate_history::Error;
 use quorate_models::{Outcome, Parameter, Report, RunOptions, Trail, Verdict, replay};
 use quorate_sim::document;
 use quorate_sim::engine::files;

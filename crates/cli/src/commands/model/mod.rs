@@ -16,7 +16,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{
     RoundedNanos, count, parse_address, parse_count, parse_duration, parse_number, parse_seed,
@@ -25,6 +24,7 @@ use quorate_cli_core::flag_value_parsers::{
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
+use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_models::{
     Bounds, Expectation, ModelInfo, Outcome, Parameter, PropertyReport, Report, RunOptions,

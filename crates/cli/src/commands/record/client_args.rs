@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
-use quorate_cli_core::error::Error;
 use quorate_cli_core::flag_value_parsers::parse_duration;
+use quorate_history::Error;
 use quorate_record::{Access, Endpoint, Feature, User, Workload};
 use quorate_sim::Seed;
 

@@ -11,11 +11,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{parse_duration, parse_seed, plural};
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_record::{Feature, Recorder, Recording};
 use quorate_sim::Seed;

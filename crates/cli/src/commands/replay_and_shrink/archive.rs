@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
-use quorate_cli_core::error::Error;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_run::archive::{Unpacked, is_archive, unpack};
 use tempfile::TempDir;
 
@@ -31,7 +31,7 @@ pub(super) fn open(
             if kept_in.is_some() { "name another --out" } else { "set TMPDIR" },
         )
     })?;
-    let unpacked = unpack(&args.what, folder.path()).map_err(|it| Error::of_sentence(&it))?;
+    let unpacked = unpack(&args.what, folder.path()).map_err(|it| Error::of_text(&it))?;
     folder.disable_cleanup(kept_in.is_some());
     output.warning(format_args!(
         "{name} holds programs, which run now with your rights; trust it as you would its sender"

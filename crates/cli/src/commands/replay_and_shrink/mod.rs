@@ -15,7 +15,6 @@ use std::time::Duration;
 use clap::Args;
 use quorate_cli_core::build_info;
 use quorate_cli_core::campaign::{format_failure, shrink_further};
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{
     RoundedNanos, parse_count, parse_duration, parse_seed, plural,
@@ -23,6 +22,7 @@ use quorate_cli_core::flag_value_parsers::{
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
+use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_run::archive::{is_archive, is_extracted};
 use quorate_run::{Cluster, Plan};
@@ -325,7 +325,7 @@ fn cannot_write(out: &Path, error: &io::Error) -> Error {
 fn run_schedule(schedule: &Arc<impl Schedule>, path: &Path, trace: bool) -> Result<Outcome, Error> {
     schedule
         .run(RunOptions { trace })
-        .map_err(|reason| Error::of_sentence(&reason).about(path.display()))
+        .map_err(|reason| Error::of_text(&reason).about(path.display()))
 }
 
 fn to_json(comparison: &Comparison<'_>) -> serde_json::Value {

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Args;
-use quorate_cli_core::error::Error;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_run::Plan;
 
 #[derive(Debug, Args)]

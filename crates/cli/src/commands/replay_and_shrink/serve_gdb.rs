@@ -5,9 +5,9 @@ use std::io::{self, ErrorKind};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::time::Duration;
 
-use quorate_cli_core::error::Error;
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_history::user_text::{printable, shell_word};
 use quorate_run::Plan;
 use quorate_sim::engine::WorldTime;
@@ -50,8 +50,7 @@ pub(super) fn run(
         connect(time, processes)
             .map_err(|error| format!("cannot wait for gdb: {error}; check TMPDIR"))
     });
-    result
-        .or_else(|reason| interrupt.is_raised().then_some(None).ok_or(Error::of_sentence(&reason)))
+    result.or_else(|reason| interrupt.is_raised().then_some(None).ok_or(Error::of_text(&reason)))
 }
 
 fn announce(

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use quorate_cli_core::build_info;
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_run::Plan;
 use quorate_sim::engine::WorldTime;
@@ -30,7 +30,7 @@ pub(super) fn run(
     output: &Output,
 ) -> Result<Exit, Error> {
     let (outcome, cores) =
-        plan.run_until(time, folder).map_err(|reason| Error::of_sentence(&reason))?;
+        plan.run_until(time, folder).map_err(|reason| Error::of_text(&reason))?;
     engine::write(folder, plan, &outcome, &build_info::current())
         .map_err(|error| Error::unwritable(folder, &error))?;
     let stopped = WorldTime::ZERO + outcome.lived;

@@ -8,11 +8,11 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::parse_address;
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_history::WorkloadKind;
 use quorate_history::user_text::shell_path;
 use quorate_judge::{Consistency, Judge, input};

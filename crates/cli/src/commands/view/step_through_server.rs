@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_page::TracedRun;
 use quorate_page::trace::{self, Kind, TraceEvent};
 use quorate_sim::cluster::{self, Outcome, RunOptions};

@@ -1,9 +1,9 @@
 //! `quorate wal verify`: prints the damage in a log, and what the member's recovery would do about
 //! it.
 
-use quorate_cli_core::error::Error;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
+use quorate_history::Error;
 use quorate_member::{RecoveryError, RecoveryPreview, StartFrom};
 use quorate_proto::raftpb;
 use quorate_vfs::DiskPath;
@@ -205,8 +205,10 @@ impl Span {
         Span { file: file.to_string(), start: 0, end: None, what, lost: None }
     }
 
+    /// Leaves out the message's path and remedy, which the verdict shows by themselves.
     fn of_refusal(wal: &DiskPath, message: &str) -> Span {
-        Span::of_file(wal, without_path_and_remedy(message, &wal.to_string()))
+        let what = Error::of_text(message).what;
+        Span::of_file(wal, what.strip_prefix(&format!("{wal}: ")).unwrap_or(&what).to_owned())
     }
 
     fn to_text(&self) -> String {
@@ -222,11 +224,4 @@ impl Span {
         });
         format!("{location}: {what}{lost}")
     }
-}
-
-/// Strips the leading path and the remedy after the last semicolon from an error message. The
-/// verdict shows both separately.
-fn without_path_and_remedy(message: &str, path: &str) -> String {
-    let what = message.rsplit_once("; ").map_or(message, |(what, _)| what);
-    what.strip_prefix(path).and_then(|what| what.strip_prefix(": ")).unwrap_or(what).to_owned()
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use quorate_cli_core::error::Error;
+use quorate_history::Error;
 use quorate_sim::document::Lookalike;
 use quorate_sim::engine::files;
 use serde_json::{Map, Value};

@@ -1,0 +1,38 @@
+//! The wrong line of a file, as an error shows it.
+
+use std::fmt;
+use std::path::Path;
+
+use quorate_history::Location;
+use quorate_history::user_text::printable;
+use quorate_sim::engine::files;
+
+/// A line of a file, with the column of an error.
+#[derive(Debug)]
+pub(crate) struct Excerpt {
+    line: usize,
+    column: usize,
+    text: String,
+}
+
+impl Excerpt {
+    /// Reads the line from the file; `None` if there is no such line, or no file, as for a built-in
+    /// scenario.
+    pub(crate) fn of(place: &Location) -> Option<Self> {
+        let text = files::read(Path::new(&place.file)).ok()?;
+        let text = text.lines().nth(place.line.checked_sub(1)?)?.to_owned();
+        Some(Self { line: place.line, column: place.column, text })
+    }
+}
+
+impl fmt::Display for Excerpt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let number = self.line.to_string();
+        writeln!(f, "  {number} | {}", self.text)?;
+        // Keep tabs, so that the caret lines up with its character.
+        let before: String = self.text.chars().take(self.column.saturating_sub(1)).collect();
+        let before: String =
+            printable(&before).chars().map(|c| if c == '\t' { c } else { ' ' }).collect();
+        write!(f, "  {:width$} | {before}^", "", width = number.len())
+    }
+}

@@ -98,56 +98,6 @@ const BANNED_TEXT: &[&str] = &[
     "f32",
 ];
 
-/// The crates, and folders of modules in them, whose modules import each other in one direction only.
-const LAYERED: &[&str] = &[
-    "auth",
-    "backup",
-    "checker",
-    "checker/etcd",
-    "checker/evidence",
-    "checker/linearizability",
-    "checker/wrong_answer_reasons",
-    "checker/linearization_search",
-    "checker/transactions",
-    "cli",
-    "cli/commands",
-    "cli-core",
-    "cli-core/campaign",
-    "engine",
-    "history",
-    "history/import",
-    "history/models",
-    "history/reader",
-    "judge",
-    "member",
-    "member/api",
-    "member/codec",
-    "member/features",
-    "member/features/snapshots",
-    "member/requests",
-    "models",
-    "mvcc",
-    "page",
-    "page/explanation",
-    "raft",
-    "record",
-    "run/kernel",
-    "run/kernel/fs",
-    "run/kernel/net",
-    "run/supervisor",
-    "run/supervisor/calls",
-    "server",
-    "server/api",
-    "server/member_channel",
-    "server/driver",
-    "server/frontend",
-    "server/net",
-    "server/peer",
-    "sim",
-    "vfs",
-    "wal",
-];
-
 struct Graph {
     /// Direct normal dependencies of each package, by name.
     normal: BTreeMap<String, BTreeSet<String>>,
@@ -302,57 +252,54 @@ fn no_member_hashes_a_password() {
 
 #[test]
 fn no_module_imports_one_that_imports_it() {
-    for name in LAYERED {
-        let (name, folder) = name.split_once('/').unwrap_or((name, ""));
-        let source = root().join("crates").join(name).join("src");
-        let depth = folder.split_terminator('/').count();
-        let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-        for file in rust_files(&source.join(folder)) {
-            let path = file.strip_prefix(&source).expect("it is below the source folder");
-            let path = path.with_extension("");
-            let module = path.iter().map(|part| part.to_string_lossy().into_owned());
-            let module: Vec<String> = module.filter(|part| part != "mod").collect();
-            let is_test = module.last().is_some_and(|name| name == "tests");
-            let Some(of_module) = module.get(depth).filter(|_| !is_test) else { continue };
-            let text = std::fs::read_to_string(&file).expect("a source file is readable");
-            let of_module = imports.entry(of_module.clone()).or_default();
-            let mut imported = imported(&module, &text);
-            // A workload's file belongs to the module that includes it.
-            let paths = text.split("#[path = \"").skip(1).filter_map(|rest| rest.split('"').next());
-            for path in paths.filter(|path| path.contains("workloads/")) {
-                let text = std::fs::read_to_string(file.with_file_name(path));
-                imported.extend(self::imported(&module, &text.expect("a source file is readable")));
-            }
-            imported.retain(|path| path[..depth.min(path.len())] == module[..depth]);
-            of_module.extend(imported.into_iter().filter_map(|path| path.get(depth).cloned()));
+    // By crate and parent module: the siblings that each child imports.
+    let mut imports: BTreeMap<Vec<String>, BTreeMap<String, BTreeSet<String>>> = BTreeMap::new();
+    for file in rust_files(&root().join("crates")) {
+        let path =
+            file.strip_prefix(root().join("crates")).expect("it is there").with_extension("");
+        let parts = path.iter().map(|part| part.to_string_lossy().into_owned());
+        let module =
+            Vec::from_iter(parts.filter(|it| !["mod", "lib", "main"].contains(&it.as_str())));
+        if module[1..].first().is_none_or(|it| it != "src")
+            || module.iter().any(|it| it.ends_with("tests"))
+        {
+            continue;
         }
-        assert!(imports.len() > 1, "{name}/{folder}: the test looked at {imports:?} only");
+        let text = std::fs::read_to_string(&file).expect("a source file is readable");
+        for other in imported(&module, &text) {
+            if let Some(depth) = module.iter().zip(&other).position(|(own, other)| own != other) {
+                let siblings = imports.entry(module[..depth].to_vec()).or_default();
+                siblings.entry(module[depth].clone()).or_default().insert(other[depth].clone());
+            }
+        }
+    }
+    assert!(imports.len() > 50, "the test looked at {imports:?} only");
+    for (parent, mut imports) in imports {
         // Modules go that import only what is gone.
         loop {
             let left: BTreeSet<_> = imports.keys().cloned().collect();
-            let before = imports.len();
-            imports.retain(|module, of| of.iter().any(|one| one != module && left.contains(one)));
-            if imports.len() == before {
+            imports.retain(|_, of| !of.is_disjoint(&left));
+            if imports.len() == left.len() {
                 break;
             }
         }
-        assert!(imports.is_empty(), "{name}/{folder}: these import each other: {imports:#?}");
+        assert!(imports.is_empty(), "{}: these import each other: {imports:#?}", parent.join("/"));
     }
 }
 
-/// The paths from the root of its crate that a module names outside of its tests. They end before the first
-/// type.
+/// The paths that a module names outside of its tests. Like `module`, they begin with the crate and
+/// `src`. They end before the first type.
 fn imported(module: &[String], text: &str) -> Vec<Vec<String>> {
-    let code = text.split("#[cfg(test)]").next().unwrap_or_default();
+    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
     let code: Vec<_> =
         code.lines().map(|line| line.split("//").next().unwrap_or_default()).collect();
-    let code = code.join(" ");
-    let from_root = code.split("crate::").skip(1).flat_map(names);
-    let from_parent = code.split("super::").skip(1).flat_map(names).map(|path| {
-        let parent = &module[..module.len().saturating_sub(1)];
-        parent.iter().cloned().chain(path).collect()
-    });
-    from_root.chain(from_parent).collect()
+    let code = code.join(" ").replace("super::super::", "grandparent::");
+    let above = |levels: usize| &module[..module.len().saturating_sub(levels)];
+    let starts = [("crate::", &module[..2]), ("super::", above(1)), ("grandparent::", above(2))];
+    let paths = |(word, start): (&str, &[String])| {
+        Vec::from_iter(code.split(word).skip(1).flat_map(names).map(|path| [start, &path].concat()))
+    };
+    starts.into_iter().flat_map(paths).collect()
 }
 
 /// The paths that begin here: several of them if it is a group.
@@ -372,7 +319,9 @@ fn names(code: &str) -> Vec<Vec<String>> {
         }
         return found;
     }
-    let end = code.find(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
+    let end = code.find(|letter: char| {
+        !letter.is_ascii_lowercase() && !letter.is_ascii_digit() && letter != '_'
+    });
     let (name, rest) = code.split_at(end.unwrap_or(code.len()));
     if name.is_empty() {
         return vec![Vec::new()];

@@ -77,6 +77,24 @@ fn an_order_that_lacks_an_answered_operation_or_has_one_twice_is_refused() {
 }
 
 #[test]
+fn no_order_explains_progress_from_before_a_watchs_start() {
+    let read = |progress: u64| {
+        let text = format!(
+            r#"{{"format":"quorate-history","version":1,"model":"etcd","source":{{}}}}
+{{"time":1,"client":1,"id":1,"type":"invoke","op":{{"f":"watch","key":"a","start":3,"progress":true}}}}
+{{"time":2,"client":2,"id":2,"type":"invoke","op":{{"f":"put","key":"b","value":"1"}}}}
+{{"time":3,"client":2,"id":2,"type":"ok","result":{{"revision":2}}}}
+{{"time":4,"client":1,"id":1,"type":"watch","result":{{"revision":{progress},"progress":true}}}}"#
+        );
+        quorate_history::History::read(text.as_bytes()).expect("it is a history")
+    };
+    let order =
+        certify(&read(2), &Verdict::Valid, &Options::default(), |_| true).expect("it has one");
+    assert!(Verifier::of(&read(2)).verify(&order).is_ok());
+    assert!(Verifier::of(&read(1)).verify(&order).is_err());
+}
+
+#[test]
 fn an_order_of_an_invalid_history_is_refused() {
     for (name, history) in histories("invalid") {
         let Verdict::Invalid(violation) = check(&history, &Options::default()).verdict else {

@@ -4,10 +4,9 @@
 //! `{ print }`.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
 
 use crate::DATA_DIRECTORY;
-use crate::plan::NodePlan;
+use crate::plan::{Machine, NodePlan};
 
 const EACH_PREFIX: &str = "each:";
 /// The names that every command may use.
@@ -27,31 +26,6 @@ pub(crate) struct Values<'a> {
     pub(crate) variables: &'a BTreeMap<String, String>,
     /// Whether the values of `variables` may have placeholders themselves.
     pub(crate) expands_variables: bool,
-}
-
-/// A machine by its role and its number in that role.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Machine {
-    Node(u32),
-    Client(u32),
-}
-
-impl Machine {
-    pub(crate) fn name(self, nodes: &[NodePlan]) -> String {
-        match self {
-            Machine::Node(id) => {
-                nodes[id as usize].name.clone().unwrap_or_else(|| format!("n{id}"))
-            }
-            Machine::Client(id) => format!("c{id}"),
-        }
-    }
-
-    pub(crate) fn address(self) -> Ipv4Addr {
-        match self {
-            Machine::Node(id) => Ipv4Addr::new(10, 0, 0, id as u8 + 1),
-            Machine::Client(id) => Ipv4Addr::new(10, 0, 1, id as u8 + 1),
-        }
-    }
 }
 
 impl Values<'_> {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use quorate_engine::nemesis::WorldPlan;
@@ -10,7 +11,6 @@ use quorate_engine::{DiskConfig, Nanos, NetworkConfig, NodeId, Seed, WorldTime};
 use quorate_history::{Consistency, Model};
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::command_placeholders::Machine;
 use crate::host_files::HostFiles;
 use crate::machine_settings::{
     FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes, default_memory_bytes,
@@ -453,5 +453,30 @@ impl fmt::Display for ActionStep {
             self.then.as_ref().map(|_| "it gets another command".to_owned()),
         ];
         f.write_str(&parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
+    }
+}
+
+/// A machine by its role and its number in that role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Machine {
+    Node(u32),
+    Client(u32),
+}
+
+impl Machine {
+    pub(crate) fn name(self, nodes: &[NodePlan]) -> String {
+        match self {
+            Machine::Node(id) => {
+                nodes[id as usize].name.clone().unwrap_or_else(|| format!("n{id}"))
+            }
+            Machine::Client(id) => format!("c{id}"),
+        }
+    }
+
+    pub(crate) fn address(self) -> Ipv4Addr {
+        match self {
+            Machine::Node(id) => Ipv4Addr::new(10, 0, 0, id as u8 + 1),
+            Machine::Client(id) => Ipv4Addr::new(10, 0, 1, id as u8 + 1),
+        }
     }
 }

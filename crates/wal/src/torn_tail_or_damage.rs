@@ -3,7 +3,6 @@
 //! Owns the one decision that must not be wrong: whether frames that cannot be read are a batch
 //! that was being written when the power failed, or damage to durable records. A pure function of
 //! the [`Evidence`], which the reader gathers; recovery acts on the decision.
-//! `docs/operating/recovery.md` explains the same rows.
 //!
 //! The table relies on how a log is written. A batch is written only after the previous one is
 //! durable, into a part of the file that is zero. A segment is begun only after the previous one is
@@ -92,7 +91,7 @@ pub(crate) struct Row {
     witnesses: &'static [Witness],
     tear: Option<Tear>,
     pub(crate) decision: Decision,
-    /// The reason, as in `docs/operating/recovery.md`.
+    /// The reason, which errors quote.
     pub(crate) because: &'static str,
 }
 

@@ -1,4 +1,7 @@
 //! Runs the stages of the check on a history or a window, and returns a linearization or a finding.
+//!
+//! The write that made revision r has position 2r, and a read at r has 2r + 1. So one sweep checks
+//! that the positions agree with real time.
 
 use quorate_history::{Effect, EtcdOp};
 

@@ -1,5 +1,5 @@
 //! Jepsen's and Maelstrom's workloads that have rules of their own. The model `kv` only carries their operations,
-//! in the way that `histories/foreign/README.md` lists. None of these checks searches: each sorts
+//! in the way that `crates/history/src/import/mod.rs` lists. None of these checks searches: each sorts
 //! and scans.
 
 mod bank;

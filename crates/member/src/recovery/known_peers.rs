@@ -1,4 +1,8 @@
 //! Finds out from a member's files, which may be damaged, whether it has peers to repair them from.
+//!
+//! It goes by the newest snapshot that the log names or whose file is intact, or else by the
+//! founders, and then applies the later changes in the log. The outgoing voters of a joint group
+//! are peers.
 
 use std::collections::BTreeSet;
 

@@ -2,6 +2,16 @@
 //!
 //! `plan` decides where the member starts from, with `known_peers` for whether it is alone. This module
 //! carries the plan out, and `dry_run` reports it without changing the disk.
+//!
+//! After a failed sync, Linux may still show bytes that no later sync writes. So a start counts
+//! nothing as durable just because it can read it:
+//! - The last batch of the log: the start writes it again, and syncs it before the member
+//!   acknowledges anything.
+//! - The store's records after its newest snapshot: the start cuts them off, and the member applies
+//!   the log again.
+//! - A new segment of the log, a snapshot's file, a rewritten keys file: each gets its name only
+//!   after a successful sync, so no start reads it.
+//! - A segment that another member was sending: the transfer that resumes writes its records again.
 
 mod dry_run;
 mod error;

@@ -1,8 +1,7 @@
 //! Stores each member, message and set of messages once, under a small number.
 
-use quorate_raft::NodeId;
-
 use super::member::{Envelope, Environment, LocalEvent, Member};
+use super::properties::member_index;
 use super::properties::{Facts, History};
 use crate::interner::{FoldMap, Interner};
 use crate::raft_configurations::Groups;
@@ -129,9 +128,4 @@ impl Tables {
         self.unions.insert((one, other), union);
         union
     }
-}
-
-/// The index of a member in a state. Ids count from 1.
-pub(super) fn member_index(id: NodeId) -> u8 {
-    id.0 as u8 - 1
 }

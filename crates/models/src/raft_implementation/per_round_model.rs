@@ -4,6 +4,9 @@
 //! This model has far fewer states than the one with messages, so that a search can cover groups of
 //! five, and mistakes that take several elections to show. No message is in flight between two
 //! steps. Messages that a step does not deliver are lost, and their senders learn of it.
+//!
+//! Two members count as equal if they differ only in their numbers of writes and heartbeats. A test
+//! compares them with members that keep these numbers, to show that they have the same future.
 
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
@@ -14,9 +17,9 @@ use quorate_raft::{
 };
 use quorate_spec::atomic::Servers;
 
-use super::intern_tables::member_index;
 use super::member::{Envelope, Environment, LocalEvent, Member};
 use super::packed_log::Entries;
+use super::properties::member_index;
 use super::properties::{self, Facts, History};
 use super::{MAX_MEMBERS, Scenario, describe};
 use crate::interner::{FoldMap, Interner};

@@ -4,7 +4,6 @@
 use quorate_raft::Role;
 
 use super::MAX_MEMBERS;
-use super::intern_tables::member_index;
 use super::member::{LocalEvent, Member, group_of};
 use super::packed_log::Entries;
 use crate::raft_configurations::{Groups, Roster};
@@ -307,4 +306,9 @@ impl History {
         let earlier = terms.iter().take_while(|term| **term < member.term).count();
         !member.leads || member.log.common(self.committed) >= earlier
     }
+}
+
+/// The index of a member in a state. Ids count from 1.
+pub(super) fn member_index(id: quorate_raft::NodeId) -> u8 {
+    id.0 as u8 - 1
 }

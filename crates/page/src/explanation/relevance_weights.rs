@@ -1,7 +1,6 @@
 //! The tuning constants of the [search](super::relevance) for a failure's steps.
 //!
-//! They are empirical: they were tuned on the failures of canaries. `canaries/README.md` says how
-//! `xtask causes` measures a change.
+//! They are empirical: they were tuned on the failures of canaries.
 
 // Choosing events, and stopping.
 

@@ -6,7 +6,8 @@ use quorate_engine::document::{Lookalike, misfit};
 
 use super::toml_tables::{ClusterFile, NodeNumber};
 use super::validate::{Checked, require, require_known};
-use crate::command_placeholders::{Machine, NAMES, Values, is_name};
+use crate::command_placeholders::{NAMES, Values, is_name};
+use crate::plan::Machine;
 
 impl ClusterFile {
     pub(super) fn check_templates(&self) -> Checked {

@@ -7,7 +7,8 @@ use quorate_engine::document::{Misfit, misfit, mismatch};
 use super::groups::NETWORK_FAULTS;
 use super::toml_tables::{ClusterFile, NodeNumber};
 use super::validate::{Checked, MAX_MACHINES, check_pattern, require};
-use crate::command_placeholders::{Machine, is_host_name};
+use crate::command_placeholders::is_host_name;
+use crate::plan::Machine;
 use crate::plan::{MAIN_PROGRAM, NodeProgram};
 
 impl ClusterFile {

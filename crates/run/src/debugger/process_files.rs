@@ -17,7 +17,7 @@ use gdbstub::target::ext::host_io::{
     HostIoResult, HostIoStat,
 };
 
-use super::remote_target::RemoteTarget;
+use super::remote_target::{RemoteTarget, copy_part};
 
 impl RemoteTarget {
     fn real(&self, shown: &Path) -> PathBuf {
@@ -30,13 +30,6 @@ impl RemoteTarget {
     fn file(&self, fd: u32) -> HostIoResult<&File, Self> {
         self.files.get(&fd).ok_or(HostIoError::Errno(HostIoErrno::EBADF))
     }
-}
-
-pub(super) fn copy_part(all: &[u8], offset: u64, to: &mut [u8]) -> usize {
-    let part = all.get(offset as usize..).unwrap_or_default();
-    let len = part.len().min(to.len());
-    to[..len].copy_from_slice(&part[..len]);
-    len
 }
 
 impl Auxv for RemoteTarget {

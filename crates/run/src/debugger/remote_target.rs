@@ -30,7 +30,6 @@ use nix::sys::signal::Signal as LinuxSignal;
 use quorate_engine::campaign::Outcome;
 
 use super::connection::{Socket, has_input};
-use super::process_files::copy_part;
 use super::registers::{Amd64Linux, Registers};
 use super::replay::{Arrival, Replay};
 use crate::PAGE_BYTES;
@@ -345,4 +344,11 @@ impl MonitorCmd for RemoteTarget {
         }
         Ok(())
     }
+}
+
+pub(super) fn copy_part(all: &[u8], offset: u64, to: &mut [u8]) -> usize {
+    let part = all.get(offset as usize..).unwrap_or_default();
+    let len = part.len().min(to.len());
+    to[..len].copy_from_slice(&part[..len]);
+    len
 }

@@ -7,13 +7,28 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
-use super::services::Service;
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Address {
     Node(u32),
     Client(u32),
     Service(Service),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Service {
+    LinKv,
+    SeqKv,
+    LwwKv,
+    LinTso,
+}
+
+impl Service {
+    pub(super) const ALL: [Service; 4] =
+        [Service::LinKv, Service::SeqKv, Service::LwwKv, Service::LinTso];
+
+    pub(super) fn name(self) -> &'static str {
+        ["lin-kv", "seq-kv", "lww-kv", "lin-tso"][self as usize]
+    }
 }
 
 impl fmt::Display for Address {

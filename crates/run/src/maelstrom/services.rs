@@ -5,29 +5,13 @@ use std::collections::BTreeMap;
 use quorate_engine::Stream;
 use serde_json::json;
 
+use super::message::Service;
 use super::message::{Address, Fields, Message, value_of};
 
 /// How many changes a request to `seq-kv` may lag behind.
 const MAX_LAG: usize = 31;
 /// One in this many requests lets a replica of `lww-kv` catch up with the other.
 const GOSSIP_INTERVAL: u64 = 4;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Service {
-    LinKv,
-    SeqKv,
-    LwwKv,
-    LinTso,
-}
-
-impl Service {
-    pub(super) const ALL: [Service; 4] =
-        [Service::LinKv, Service::SeqKv, Service::LwwKv, Service::LinTso];
-
-    pub(super) fn name(self) -> &'static str {
-        ["lin-kv", "seq-kv", "lww-kv", "lin-tso"][self as usize]
-    }
-}
 
 /// Keys and values are JSON texts.
 type Json = String;

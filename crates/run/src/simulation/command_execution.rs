@@ -9,9 +9,10 @@ use quorate_engine::trace::{Kind, Output};
 
 use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, is_chatter};
 use super::{Phase, RunResult, Simulation};
-use crate::command_placeholders::{Machine, Values};
+use crate::command_placeholders::Values;
 use crate::early_exit::{EarlyExit, LastLines, quote};
 use crate::kernel::{ExitStatus, JobId, OutputStream};
+use crate::plan::Machine;
 use crate::tracee::Program;
 
 /// The exit codes by which the shell says that it cannot execute a program, or cannot find it.

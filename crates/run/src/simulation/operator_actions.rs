@@ -76,7 +76,8 @@ impl<'a> Simulation<'a> {
         }
         self.record_step(id, at, true);
         if step.resets {
-            let connections = self.kernel.with_network(|net, _| net.reset_connections(at));
+            let connections =
+                self.kernel.with_network(|net, world| net.reset_connections(world, at));
             self.kernel.world.faults.count_name("connection_reset", connections as u64);
         }
         if let Some(number) = step.fails_read.filter(|_| self.phase == Phase::Faults) {

@@ -1,29 +1,20 @@
-//! Draws the operations of the models `register` and `kv`.
-//!
-//! The engine draws Elle's transactions, and `maelstrom` its workloads. The engine draws single
-//! operations in another way than this module, and a repro file holds only their seed.
-
-use std::collections::BTreeMap;
+//! Gives clients their operations as JSON. The engine draws those of the models `register` and `kv`,
+//! and `maelstrom` its workloads.
 
 use quorate_engine::Stream;
-use quorate_engine::workload::Transactions;
-use quorate_history::Model;
+use quorate_engine::workload::{self, OperationKind, Transactions};
+use quorate_history::{Model, Op, RegisterOp, RegisterResult};
 use serde_json::{Value, json};
 
 use crate::maelstrom::{ClientWorkload, Generator, KeyLimits};
 use crate::plan::Plan;
-
-const MAX_TRANSACTION: u64 = 4;
 
 #[derive(Clone, Debug)]
 pub(super) struct Workload {
     model: Model,
     pub(super) operations: Vec<String>,
     keys: u32,
-    /// Every value is written once, so that a read tells which write it saw.
-    last_value: u64,
-    /// The last value written to each register, so that compare-and-set often succeeds.
-    likely: BTreeMap<String, u64>,
+    single: workload::Workload,
     transactions: Option<Transactions>,
     maelstrom: Option<Generator>,
 }
@@ -41,8 +32,9 @@ impl Workload {
             model: plan.model(),
             operations: plan.operations.clone(),
             keys: plan.keys,
-            last_value: 0,
-            likely: BTreeMap::new(),
+            // A branch of the run may change the kinds, so each draw names its own.
+            single: workload::Workload::new(&[OperationKind::Read], plan.keys.max(1))
+                .expect("it has keys"),
             transactions,
             maelstrom,
         }
@@ -59,27 +51,19 @@ impl Workload {
     }
 
     fn of_kind(&mut self, kind: &str, chance: &mut Stream) -> Value {
-        let key = format!("k{}", chance.below(self.keys.into()));
-        self.last_value += 1;
-        let value = self.last_value;
-        match kind {
-            "read" | "get" => json!({ "f": kind, "key": key }),
-            "put" | "append" => json!({ "f": kind, "key": key, "value": format!("{value},") }),
-            "add" => json!({ "f": kind, "key": key, "value": 1 + chance.below(9) }),
-            "txn" => {
-                let part = |_| self.of_kind(chance.pick::<&str>(&["get", "append"]), chance);
-                json!({ "f": kind, "ops": (0..1 + value % MAX_TRANSACTION).map(part).collect::<Vec<_>>() })
+        let kind = serde_json::from_value(json!(kind)).unwrap_or(OperationKind::Write);
+        let key = chance.below(self.keys.into()) as u32;
+        json!(match self.single.draw_on(kind, key, chance) {
+            // Many clients cannot compare with a missing key.
+            Op::Register(RegisterOp::Cas {
+                key,
+                old: quorate_history::Value::Null,
+                new: value,
+            }) if self.operations.iter().any(|kind| kind == "write") => {
+                RegisterOp::Write { key, value }.into()
             }
-            _ => match self.likely.insert(key.clone(), value) {
-                Some(old) if kind == "cas" => {
-                    json!({ "f": kind, "key": key, "old": old, "new": value })
-                }
-                _ if kind == "cas" && !self.operations.iter().any(|other| other == "write") => {
-                    json!({ "f": kind, "key": key, "old": null, "new": value })
-                }
-                _ => json!({ "f": "write", "key": key, "value": value }),
-            },
-        }
+            other => other,
+        })
     }
 
     /// Records the value that a read returned.
@@ -87,9 +71,10 @@ impl Workload {
         if let Some(generator) = &mut self.maelstrom {
             generator.observe(client, operation, result);
         } else if let (Some(key), Some(value)) =
-            (operation["key"].as_str(), result["value"].as_u64())
+            (operation["key"].as_str(), result["value"].as_i64())
         {
-            self.likely.insert(key.to_owned(), value);
+            let read = RegisterResult::Read { value: Some(quorate_history::Value::Integer(value)) };
+            self.single.observe(&RegisterOp::Read { key: key.into() }.into(), &read.into());
         }
     }
 

@@ -11,6 +11,9 @@
 //!
 //! A server knows the commit index at once. So it can propose a change earlier than a real one,
 //! never later.
+//!
+//! While the group changes, a few behaviours are missing: a leader sends entries only to members,
+//! and commits all that it can at once. The module `messages` has them.
 
 mod configuration;
 mod properties;

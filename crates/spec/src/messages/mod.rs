@@ -9,6 +9,9 @@
 //! A server may stand for election at any time. So the steps cover PreVote, which only makes fewer
 //! servers stand. Servers outside the group, like learners, receive the log as well, and count in
 //! no quorum.
+//!
+//! A state has all messages that were ever sent, so loss, repetition and reordering need no steps.
+//! A leader's log only grows during its term, so it stands for the messages with its entries.
 
 mod properties;
 mod state;

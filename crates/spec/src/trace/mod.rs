@@ -10,7 +10,6 @@
 //! state that none of its messages depended on. The specification does not cover disks that lose
 //! durable data: a server with such a disk may start in any state that could be true.
 
-mod exchange;
 mod message;
 mod server;
 

@@ -2,6 +2,17 @@
 //!
 //! Owns every change that opening makes to a disk, in an order in which a crash at any moment
 //! leaves a log that opens the same way again.
+//!
+//! A damaged log keeps:
+//! - the entries before the damage, in whole batches; or those after the last damage, if they reach
+//!   back to the snapshot that the member starts from;
+//! - the last term and vote that an intact seal names, since a forgotten vote could elect two
+//!   leaders;
+//! - the commit index from before the damage, since the lost part may have replaced entries that
+//!   stay.
+//!
+//! The new segment is synced under a temporary name, renamed, and marked as the log's beginning.
+//! Only then are the old ones set aside.
 
 use bytes::BytesMut;
 use quorate_proto::raftpb::Entry;

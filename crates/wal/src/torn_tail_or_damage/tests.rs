@@ -102,18 +102,3 @@ fn a_segment_is_taken_away_only_for_want_of_a_header_and_cut_off_only_behind_one
         }
     }
 }
-
-#[test]
-fn the_rows_are_explained_to_people() {
-    // Wrapped lines and emphasis do not matter.
-    let explained = include_str!("../../../../docs/operating/recovery.md");
-    let words: Vec<_> = explained.split_whitespace().collect();
-    let explained = words.join(" ");
-    for row in TABLE {
-        assert!(
-            explained.contains(row.because),
-            "docs/operating/recovery.md lacks {:?}",
-            row.because
-        );
-    }
-}

@@ -1,4 +1,8 @@
 //! The changes of names and of other metadata on a disk that are not durable yet.
+//!
+//! The model of ext4 follows the kernel's `admin-guide/ext4.rst` (`data=ordered`, `commit`,
+//! `auto_da_alloc`), and ALICE (Pillai et al., OSDI 2014, table 1). It also allows what an image
+//! cannot show: that the device's cache reorders and tears writes, and that Linux commits early.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;

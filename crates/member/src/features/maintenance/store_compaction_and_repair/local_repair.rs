@@ -4,6 +4,10 @@
 //! that were merged since. If neither has the record, the member halts, because restoring a backup
 //! would lose any further writes. It first writes a marker file, so that the next start finds the
 //! loss without reading the whole store.
+//!
+//! It tries the merged segments, the record's own bytes with a new header or one bit flipped, the
+//! keys file for a record without a value, the key's earlier value, and the log. Any copy with the
+//! checksum of the keys file is the record.
 
 use bytes::Bytes;
 use quorate_mvcc::{Damage, DamagedPart, RequestOp, SegmentId, TxnRequest};

@@ -8,6 +8,10 @@
 //! - If no peer has a record that blocks an entry, the member fetches [a peer's
 //!   snapshot](crate::features::snapshots).
 //! - A member without peers searches [its own disk](local_repair) for the record, or halts.
+//!
+//! A damaged record that no peer has any more is compacted, so its segment is rewritten without it.
+//! The keys file of the open segment is rebuilt once that is closed. A rewritten keys file has
+//! other bytes than the last snapshot names, so the member takes another snapshot at once.
 
 mod local_repair;
 

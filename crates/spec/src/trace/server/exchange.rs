@@ -6,12 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::message::{Body, Detail, End, Message};
-use super::server::{Server, end_at};
-use super::{Divergence, Group, Role, ServerId, ServerState, diverges};
+use super::{Server, end_at};
+use crate::trace::message::{Body, Detail, End, Message};
+use crate::trace::{Divergence, Group, Role, ServerId, ServerState, diverges};
 
 /// A message that has arrived or left, with the other server.
-pub(super) type Sent<'a> = (ServerId, &'a Message, Detail);
+pub(in crate::trace) type Sent<'a> = (ServerId, &'a Message, Detail);
 
 /// What a server has heard and said since its start.
 #[derive(Clone, Debug, Default)]
@@ -73,7 +73,7 @@ impl Reply {
 
 impl Server {
     /// Notes what an event calls for, before the server's state follows it.
-    pub(super) fn expect(
+    pub(in crate::trace) fn expect(
         &mut self,
         id: ServerId,
         received: Option<Sent<'_>>,
@@ -147,7 +147,7 @@ impl Server {
     }
 
     /// Checks the fields of a message. `may_have_lost`: the server's disk was damaged.
-    pub(super) fn check_fields(
+    pub(in crate::trace) fn check_fields(
         &mut self,
         id: ServerId,
         (to, Message { term, body }, detail): Sent<'_>,

@@ -1,8 +1,10 @@
 //! One server, and the steps that it may take in one event.
 
+mod exchange;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::exchange::Exchange;
+use self::exchange::Exchange;
 use super::message::{Body, End, Message};
 use super::{Divergence, Event, ServerId, diverges};
 
@@ -97,7 +99,7 @@ pub(super) struct Server {
     promised: (u64, Option<ServerId>, End),
     /// The last acknowledged index that its disk had lost at its start, and its term then.
     loss: (u64, u64),
-    pub(super) exchange: Exchange,
+    exchange: Exchange,
 }
 
 /// The entry at an index, if there is one; index 0 stands before all.

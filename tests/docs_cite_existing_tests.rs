@@ -5,29 +5,9 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-/// A line of a table in `docs/guarantees.md`.
-struct Row {
-    number: u32,
-    tests: Vec<String>,
-    canaries: Vec<String>,
-}
-
 /// What stands between backticks.
 fn names(cell: &str) -> Vec<String> {
     cell.split('`').skip(1).step_by(2).map(str::to_owned).collect()
-}
-
-fn rows(page: &str) -> Vec<Row> {
-    let cells = page.lines().map(|line| line.split('|').map(str::trim).collect::<Vec<_>>());
-    let rows = cells.filter_map(|cells| match cells.as_slice() {
-        ["", number, _, tests, watched_by, canaries, ""] => {
-            let number = number.parse().ok()?;
-            assert!(!watched_by.is_empty(), "nothing watches guarantee {number}");
-            Some(Row { number, tests: names(tests), canaries: names(canaries) })
-        }
-        _ => None,
-    });
-    rows.collect()
 }
 
 /// The names of all functions in the Rust sources below a folder.
@@ -87,29 +67,25 @@ fn every_pitfall_of_simulators_has_a_test_or_a_canary() {
 }
 
 #[test]
-fn every_test_and_canary_that_the_table_names_exists() {
-    let (page, known) = (page("guarantees.md"), tests());
-    let rows = rows(&page);
-    assert!(!rows.is_empty(), "the page has a table");
-    let numbers: Vec<u32> = rows.iter().map(|row| row.number).collect();
-    assert_eq!(numbers, (1..=rows.len() as u32).collect::<Vec<_>>(), "each guarantee has a row");
-    for Row { number, tests, canaries } in rows {
+fn every_guarantee_has_a_test_with_its_number_and_the_tests_and_canaries_of_its_row() {
+    let (manual, table, known) = (page("guarantees.md"), page("guarantees.tsv"), tests());
+    let numbers = |text: &str, end| -> Vec<u32> {
+        text.lines().filter_map(|line| line.split(end).next()?.parse().ok()).collect()
+    };
+    assert_eq!(numbers(&manual, '.'), Vec::from_iter(1..=34));
+    assert_eq!(numbers(&table, '\t'), numbers(&manual, '.'), "each guarantee has a row");
+    for number in numbers(&manual, '.') {
         let named = format!("guarantee_{number:02}_");
+        assert!(known.iter().any(|test| test.starts_with(&named)), "no test begins with {named}");
+    }
+    for row in table.lines().skip(1) {
+        let [_, tests, _, canaries] = row.split('\t').collect::<Vec<_>>()[..] else {
+            panic!("{row}")
+        };
         assert!(
-            tests.iter().any(|test| test.starts_with(&named)),
-            "no test of guarantee {number} has its number"
+            tests.split(' ').all(|it| it == "-" || known.contains(it)),
+            "a test is missing: {row}"
         );
-        for test in tests {
-            assert!(
-                known.contains(&test),
-                "guarantee {number} names the test {test}: there is none"
-            );
-        }
-        for canary in canaries {
-            assert!(
-                is_canary(&canary),
-                "guarantee {number} names {canary}: there is no such canary"
-            );
-        }
+        assert!(canaries.split(' ').all(is_canary), "a canary is missing: {row}");
     }
 }

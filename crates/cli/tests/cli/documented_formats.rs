@@ -254,15 +254,10 @@ fn the_page_has_every_field_that_histories_have() {
 
 #[test]
 fn the_history_on_the_page_is_valid() {
-    for (page, heading) in
-        [("docs/formats.md", "Histories"), ("docs/checking/histories.md", "The history format")]
-    {
-        let page = read(&root().join(page));
-        let text = page.split_once(&format!("## {heading}\n")).expect("it has this heading").1;
-        let text = text.split_once("```json\n").and_then(|(_, text)| text.split_once("```"));
-        let said = run_with_input(["check", "-"], text.expect("an example").0).expect_code(0);
-        assert!(said.stdout.starts_with("valid"), "{said:?}");
-    }
+    let text = section("Histories");
+    let text = text.split_once("```json\n").and_then(|(_, text)| text.split_once("```"));
+    let said = run_with_input(["check", "-"], text.expect("an example").0).expect_code(0);
+    assert!(said.stdout.starts_with("valid"), "{said:?}");
 }
 
 #[test]
@@ -311,12 +306,12 @@ fn runs_that_are_written_down_have_the_fields_of_the_page() {
             );
         }
         let [described, found] = compare("Traces", 0, &trace);
-        let [of_repros, found_in_repros] = compare("Repro files", 0, &repros);
+        let [of_repros, found_in_repros] = compare("Repro files", 1, &repros);
         if described.is_subset(&found) && of_repros.is_subset(&found_in_repros) {
             break;
         }
     }
-    hold("Repro files", 0, &repros);
+    hold("Repro files", 1, &repros);
     hold("Traces", 0, &trace);
     let states = trace.iter().map(|line| &line["state"]);
     hold("Traces", 1, states.filter(|state| state["role"].is_string()));

@@ -3,7 +3,7 @@
 //! measures.
 //!
 //! This module owns the counters, in a file for each kind; the code that does the work reports to
-//! them. `docs/operating/monitoring.md` lists every metric, and a test compares that page with
+//! them. `docs/metrics.tsv` lists every metric, and a test compares that file with
 //! `/metrics`.
 
 mod disk;

@@ -214,7 +214,7 @@ async fn the_metrics_of_the_store_count_what_clients_have_done() {
 }
 
 #[tokio::test]
-async fn the_page_on_monitoring_lists_each_metric_with_its_type_and_its_help() {
+async fn the_manual_lists_each_metric_with_its_type_and_its_help() {
     let folder = TempDir::new().expect("a folder");
     let server = Running::start(&alone(folder.path())).await;
     let text = get(&server.client_url, "/metrics").await.body;
@@ -223,11 +223,10 @@ async fn the_page_on_monitoring_lists_each_metric_with_its_type_and_its_help() {
         |kind| text.lines().filter_map(move |line| line.strip_prefix(kind)?.split_once(' '));
     let served: BTreeSet<String> = comments("# HELP ")
         .zip(comments("# TYPE "))
-        .map(|((name, help), (_, kind))| format!("| `{name}` | {kind} | {help} |"))
+        .map(|((name, help), (_, kind))| format!("{name}\t{kind}\t{help}"))
         .collect();
     assert_eq!(served.len(), comments("# TYPE ").count(), "a metric is there twice");
-    let (_, tables) = PAGE.split_once("\n## Metrics\n").expect("it has the section");
-    let rows = tables.lines().filter(|line| line.starts_with("| `"));
+    let rows = include_str!("../../../../docs/metrics.tsv").lines().skip(1);
     let listed: BTreeSet<String> = rows.map(str::to_owned).collect();
     let differing: Vec<_> = served.symmetric_difference(&listed).collect();
     assert!(differing.is_empty(), "only on the page, or only in /metrics: {differing:#?}");

@@ -31,7 +31,7 @@ Exit codes:
   0  all is well
   1  a violation was found
   2  bad usage or input, or an internal error
-  3  undecided: a limit was reached, or the work was interrupted
+  3  undecided: a limit was reached, too little was tested, or the work was interrupted
   4  a liveness violation: nothing wrong was answered, but the cluster did not recover in time";
 
 /// The commands in `--help`, below their headings.

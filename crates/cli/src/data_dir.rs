@@ -134,7 +134,7 @@ impl TextVerdict<'_> {
 }
 
 fn canonical(given: &Path) -> Result<PathBuf, Error> {
-    given.canonicalize().map_err(|error| Error::new(format!("{}: {error}", given.display())))
+    given.canonicalize().map_err(|error| Error::unreadable(given, &error))
 }
 
 /// The directory with a member's log, snapshots and store that a path stands for: the path itself,

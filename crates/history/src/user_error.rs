@@ -103,6 +103,10 @@ impl Error {
                 let what = format!("there is no file {}", file.display());
                 Self::with_remedy(what, "check the path for a typo").of_kind(ErrorKind::Io(kind))
             }
+            kind @ io::ErrorKind::IsADirectory => {
+                let what = format!("{} is a folder", file.display());
+                Self::with_remedy(what, "name a file").of_kind(ErrorKind::Io(kind))
+            }
             io::ErrorKind::OutOfMemory => cannot_read().of_kind(ErrorKind::TooLarge),
             kind => cannot_read().of_kind(ErrorKind::Io(kind)),
         }

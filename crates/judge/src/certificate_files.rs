@@ -16,7 +16,7 @@ const FORMAT: &str = "quorate-certificate";
 const VERSION: u64 = 1;
 /// Parsing a line takes up to this many times its length.
 const BYTES_PER_LINE_BYTE: u64 = 24;
-const WRITTEN_BY: &str = "certificates are written by: quorate check FILE --certificate FILE";
+const WRITTEN_BY: &str = "certificates are written by: quorate check HISTORY --certificate FILE";
 
 /// A certificate, with the level that it is about.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

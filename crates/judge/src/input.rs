@@ -206,17 +206,16 @@ pub fn is_report(folder: &Path) -> bool {
 
 /// A file that looks like a history, in a folder or in one of its folders; there may be none.
 pub fn history_below(folder: &Path) -> Option<PathBuf> {
-    let inside = |folder: &Path| history_in(folder).map(|name| folder.join(name));
-    inside(folder).or_else(|| {
+    history_in(folder).or_else(|| {
         let entries = fs::read_dir(folder).ok()?;
         let mut folders: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
         folders.sort();
-        folders.iter().find_map(|folder| inside(folder))
+        folders.iter().find_map(|folder| history_in(folder))
     })
 }
 
 /// The file that looks like a history in a folder; Jepsen's names come first.
-fn history_in(folder: &Path) -> Option<&'static str> {
+fn history_in(folder: &Path) -> Option<PathBuf> {
     let jepsens = [
         "history.edn",
         "history.txt",
@@ -225,14 +224,12 @@ fn history_in(folder: &Path) -> Option<&'static str> {
         "history.json",
         "latest/history.edn",
     ];
-    let has_ending = |ending: &str| {
-        let mut files = fs::read_dir(folder).into_iter().flatten().flatten();
-        files.any(|file| file.path().extension().is_some_and(|own| own == ending))
+    let named = jepsens.into_iter().map(|name| folder.join(name)).find(|file| file.is_file());
+    let with_ending = |ending: &str| {
+        let files = fs::read_dir(folder).ok()?.flatten().map(|file| file.path());
+        files.filter(|file| file.extension().is_some_and(|own| own == ending)).min()
     };
-    let any = [("jsonl", "*.jsonl"), ("edn", "*.edn"), ("log", "*.log"), ("json", "*.json")];
-    let named = jepsens.into_iter().find(|name| folder.join(name).is_file());
-    let by_ending = || any.into_iter().find(|(ending, _)| has_ending(ending)).map(|it| it.1);
-    named.or_else(by_ending)
+    named.or_else(|| ["jsonl", "edn", "log", "json"].into_iter().find_map(with_ending))
 }
 
 fn report_files(folder: &Path, mut budget: MemoryBudget) -> io::Result<Vec<ReportFile>> {

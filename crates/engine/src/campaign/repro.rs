@@ -195,7 +195,7 @@ fn parse_at<S: Schedule + DeserializeOwned>(
     let refuse =
         |path, what, remedy: &str| Err(document::error_at(file, text, path, what, remedy.into()));
     if text.trim().is_empty() {
-        let remedy = "name the repro.toml of a failing seed, as 'quorate sim' wrote it";
+        let remedy = "name the repro.toml of a failing seed, as its campaign wrote it";
         return refuse("", "the file is empty".to_owned(), remedy);
     }
     // The versions are read first, since a later version may well have other fields.
@@ -232,6 +232,12 @@ impl From<ReproError> for quorate_history::Error {
     fn from(error: ReproError) -> Self {
         match error {
             ReproError::Invalid(error) => error.into(),
+            ReproError::Unreadable { file, source }
+                if source.kind() == io::ErrorKind::IsADirectory =>
+            {
+                let what = format!("the folder {file} has no repro.toml");
+                Self::with_remedy(what, "name the folder of a failure, such as out/swarm-42")
+            }
             other => Self::of_text(&other.to_string()),
         }
     }

@@ -271,7 +271,7 @@ impl From<RecordError> for quorate_history::Error {
         match error {
             RecordError::Missing { directory } => Self::with_remedy(
                 format!("{directory}: there is no campaign here"),
-                "name the --out directory of 'quorate sim', or DIR/* to merge several; a single seed that passes leaves nothing",
+                "name the --out directory of a campaign, or DIR/* to merge several; a single seed that passes leaves nothing",
             ),
             other => Self::of_text(&other.to_string()),
         }

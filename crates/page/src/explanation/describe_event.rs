@@ -274,7 +274,7 @@ impl Writer<'_> {
             Kind::Crash => "crashes".to_owned(),
             Kind::PowerLoss => "loses power".to_owned(),
             Kind::Replaced => "gets an empty disk".to_owned(),
-            Kind::Halt => "stops by itself".to_owned(),
+            Kind::Halt => "stops".to_owned(),
             Kind::Damage { files } => {
                 format!("has its {} damaged by a fault", files.replace('-', " "))
             }

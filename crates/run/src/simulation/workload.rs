@@ -9,12 +9,15 @@ use serde_json::{Value, json};
 use crate::maelstrom::{ClientWorkload, Generator, KeyLimits};
 use crate::plan::Plan;
 
+const MAX_TRANSACTION: u64 = 4;
+
 #[derive(Clone, Debug)]
 pub(super) struct Workload {
     model: Model,
     pub(super) operations: Vec<String>,
     keys: u32,
     single: workload::Workload,
+    drawn: u64,
     transactions: Option<Transactions>,
     maelstrom: Option<Generator>,
 }
@@ -35,6 +38,7 @@ impl Workload {
             // A branch of the run may change the kinds, so each draw names its own.
             single: workload::Workload::new(&[OperationKind::Read], plan.keys.max(1))
                 .expect("it has keys"),
+            drawn: 0,
             transactions,
             maelstrom,
         }
@@ -53,6 +57,14 @@ impl Workload {
     fn of_kind(&mut self, kind: &str, chance: &mut Stream) -> Value {
         let kind = serde_json::from_value(json!(kind)).unwrap_or(OperationKind::Write);
         let key = chance.below(self.keys.into()) as u32;
+        self.drawn += 1;
+        // A repro file holds only the seed of its operations, and released ones rely on these draws.
+        if kind == OperationKind::Txn {
+            self.single.draw_on(OperationKind::Get, key, chance);
+            let count = 1 + self.drawn % MAX_TRANSACTION;
+            let part = |_| self.of_kind(chance.pick::<&str>(&["get", "append"]), chance);
+            return json!({ "f": "txn", "ops": (0..count).map(part).collect::<Vec<_>>() });
+        }
         json!(match self.single.draw_on(kind, key, chance) {
             // Many clients cannot compare with a missing key.
             Op::Register(RegisterOp::Cas {

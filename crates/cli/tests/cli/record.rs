@@ -229,6 +229,18 @@ fn every_kind_of_operation_is_answered_and_valid_beside_a_client_that_writes_and
 }
 
 #[test]
+fn deletions_can_be_left_out() {
+    let store = Store::start();
+    let deletions = |args: &[&str]| {
+        store.record(args).expect_code(0);
+        store.events().iter().filter(|it| it["op"].to_string().contains("delete_range")).count()
+    };
+    let seed = (1..60).map(|it| it.to_string()).find(|seed| deletions(&["--seed", seed]) > 2);
+    let seed = seed.expect("clients delete by default");
+    assert_eq!(deletions(&["--seed", &seed, "--without", "deletions"]), 0);
+}
+
+#[test]
 fn a_recording_leaves_the_store_as_it_was_also_after_an_interrupt() {
     let store = Store::start();
     for key in ["k", "k0", "quorate-record", "quorate-record.", "quorate-record-k0"] {

@@ -129,6 +129,19 @@ static void *keep_thread_state(void *unused) {
 
 static void *map(int flags, int file) { return mmap(NULL, 8192, PROT_READ | PROT_WRITE, flags, file, 0); }
 
+/* Two processes of one thread each, which share only a mapping. */
+static void share(void) {
+    long *counts = map(MAP_SHARED | MAP_ANONYMOUS, -1);
+    volatile long *shared_tickets = &counts[1];
+    if (fork()) dprintf(1, "ready\n");
+    for (;; usleep(draw(20000))) {
+        long ticket = *shared_tickets;
+        *shared_tickets = ticket + 1;
+        long count = __atomic_add_fetch(&counts[0], 1, __ATOMIC_SEQ_CST);
+        require(*shared_tickets >= count, "a shared ticket was sold twice");
+    }
+}
+
 static void keep_state(const char *program) {
     int file = open("/quorate/data/mapped", O_RDWR | O_CREAT, 0600), host = open(program, O_RDONLY);
     require(ftruncate(file, 8192) == 0, "no file");
@@ -158,6 +171,7 @@ int main(int count, char **arguments) {
     const char *name = arguments[1];
     is_fixed = count > 2;
     if (!strcmp(name, "sell")) in_two_threads(sell);
+    if (!strcmp(name, "share")) share();
     if (!strcmp(name, "transfer")) in_two_threads(transfer);
     if (!strcmp(name, "descend")) descend();
     if (!strcmp(name, "expire")) expire();

@@ -26,6 +26,7 @@ static PROGRAM: LazyLock<String> =
 pub(crate) fn tests() -> Vec<Trial> {
     tests![
         a_race_shrinks_to_a_stall_at_its_line_and_replays_from_its_file,
+        processes_race_in_a_shared_mapping,
         a_deadlock_is_reported_with_its_stacks,
         the_twins_with_proper_locks_pass,
         stalls_end_with_the_faults,
@@ -93,6 +94,10 @@ fn a_race_shrinks_to_a_stall_at_its_line_and_replays_from_its_file() {
         "{stalls:?}"
     );
     assert_replays_from_its_file(&shrunk);
+}
+
+fn processes_race_in_a_shared_mapping() {
+    find(&node("share", "[faults]"), 300, "a shared ticket was sold twice");
 }
 
 fn a_deadlock_is_reported_with_its_stacks() {

@@ -49,9 +49,10 @@ pub(crate) struct CheckArgs {
     pub(crate) from: Option<FormatName>,
     /// The level to judge at [default: the one in the history's header, or strict-serializable]
     ///
-    /// For transactions: read-uncommitted, read-committed, read-atomic, causal-cerone,
-    /// repeatable-read, snapshot-isolation or serializable, alone or after strong-session- or
-    /// strong-; or causal or strict-serializable. For registers also sequential and linearizable.
+    /// For transactions: read-uncommitted, read-committed, read-atomic, causal, repeatable-read,
+    /// snapshot-isolation or serializable, alone or after strong-session- or strong-; or
+    /// strict-serializable. causal always keeps session order, and causal-cerone does not. For
+    /// registers also sequential and linearizable.
     #[arg(long, value_name = "LEVEL")]
     pub(crate) consistency: Option<Consistency>,
     /// The workload of a Jepsen test [default: recognized by its operations]; register, kv and etcd

@@ -11,7 +11,7 @@ pub struct Key(pub u32);
 impl Key {
     /// The first binary key.
     pub const ODD: u32 = 2_000_000;
-    /// A marker that is not a key of the store: see [`Action::Anything`].
+    /// A marker that is not a key of the store: see [`super::Action::Anything`].
     pub const ANY: Key = Key(u32::MAX);
 
     /// The key's bytes.

@@ -6,7 +6,7 @@
 //!
 //! raft-rs is set up as well as we know how, each choice measured: the codec with shared payloads,
 //! `batch_append`, the synchronous light-ready path, no needless `has_ready`, no logging, ticks or
-//! PreVote. Its log is kept both in its `MemStorage` and in a leaner one.
+//! `PreVote`. Its log is kept both in its `MemStorage` and in a leaner one.
 
 mod store;
 

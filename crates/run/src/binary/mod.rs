@@ -260,7 +260,9 @@ mod tests {
         // mov rax, SYS_rt_sigreturn; syscall
         const CODE: [u8; 9] = [0x48, 0xc7, 0xc0, 0x0f, 0, 0, 0, 0x0f, 0x05];
         let mappings = std::fs::read_to_string("/proc/self/maps").unwrap();
-        let path = mappings.split_whitespace().find(|word| word.contains("/libc.so")).unwrap();
+        // Before glibc 2.34 the file has the version in its name, as in `libc-2.31.so`.
+        let is_libc = |word: &&str| word.contains("/libc.so") || word.contains("/libc-2.");
+        let path = mappings.split_whitespace().find(is_libc).unwrap();
         let libc = Binary::at(path.as_ref()).unwrap();
         let start = memchr::memmem::find(&libc.contents().bytes, &CODE).unwrap() as u32;
         let places = libc.contents().functions.iter().flat_map(|function| libc.accesses(function));

@@ -15,6 +15,7 @@ const FORBIDDEN_OUTPUT: &str = "ForbiddenOutput";
 pub(crate) const NAMED_BY_THEIR_WORDS: [&str; 3] = [NODE_ENDED, COMMAND_FAILED, FORBIDDEN_OUTPUT];
 /// How much of a program's output a message quotes.
 const QUOTED_LINES: usize = 8;
+const QUOTED_ERRORS: usize = 4;
 pub(crate) const QUOTED_CHARACTERS: usize = 300;
 
 const CAUSE: &str = "Caused by: ";
@@ -22,7 +23,7 @@ const CAUSE: &str = "Caused by: ";
 const FATAL_WORDS: [&str; 5] = ["panic", "error", "exception", "fatal", "assertion"];
 /// Matches the fatal-error messages of common languages. Stack frames are indented.
 static FATAL_ERROR_PATTERN: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r#"^(panic: |[\w.]*(Error|Exception)\b)|^\S.*(panicked at|\b(?i:fatal|assertion)\b|"level":"panic"|\([\w:]*Error\)$)"#;
+    let pattern = r#"^(panic: |[\w.]*(Error|Exception)\b)|\bPANIC:|^\S.*(panicked at|\b(?i:fatal|assertion)\b|"level":"panic"|\([\w:]*Error\)$)"#;
     Regex::new(pattern).expect("the pattern is valid")
 });
 
@@ -96,9 +97,9 @@ impl EarlyExit {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LastLines {
     lines: VecDeque<String>,
-    /// The last line that looks like a fatal error.
-    fatal_error: Option<String>,
-    /// The error that began the chain of which `fatal_error` is the last.
+    /// The last lines that look like fatal errors, and differ in more than their digits.
+    fatal_errors: Vec<String>,
+    /// The error that began the chain which ends in the last of them.
     cause: Option<String>,
     awaits: Awaited,
 }
@@ -146,12 +147,16 @@ impl LastLines {
             && let Some(cause) = quote(line).strip_prefix(CAUSE)
         {
             self.cause = Some(cause.to_owned());
-        } else if let (Awaited::Message, Some(place)) = (awaited, &mut self.fatal_error) {
+        } else if let (Awaited::Message, Some(place)) = (awaited, self.fatal_errors.last_mut()) {
             place.extend([" ", &quote(line)]);
         } else if line.starts_with("Traceback (most recent call last)") {
             self.awaits = Awaited::Error;
         } else if awaited == Awaited::Error || is_fatal_error(line) {
-            self.fatal_error = Some(quote(line));
+            let error = quote(line);
+            let words = |error: &str| error.replace(char::is_numeric, "");
+            self.fatal_errors.retain(|earlier| words(earlier) != words(&error));
+            self.fatal_errors.drain(..self.fatal_errors.len().saturating_sub(QUOTED_ERRORS - 1));
+            self.fatal_errors.push(error);
             self.cause = None;
             if line.contains("panicked at") && line.ends_with(':') {
                 self.awaits = Awaited::Message;
@@ -163,12 +168,17 @@ impl LastLines {
         self.lines.is_empty()
     }
 
+    /// A server that hangs often repeats one error, behind which its cause would be lost.
+    pub(crate) fn fatal_errors(&self) -> &[String] {
+        &self.fatal_errors
+    }
+
     /// The words that best say why the program has ended.
     pub(crate) fn reason(&self) -> Option<String> {
         let last = self.lines.iter().map(|line| quote(line)).rfind(|line| !line.trim().is_empty());
-        match (&self.fatal_error, &self.cause) {
+        match (self.fatal_errors.last(), &self.cause) {
             (Some(error), Some(cause)) => Some(format!("{error}, caused by {cause}")),
-            (error, cause) => error.as_ref().or(cause.as_ref()).cloned().or(last),
+            (error, cause) => error.or(cause.as_ref()).cloned().or(last),
         }
     }
 

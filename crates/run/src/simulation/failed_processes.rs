@@ -125,6 +125,11 @@ impl Simulation<'_> {
                 text +=
                     &format!("\n  The process `{name}` of {node} has ended with {status} at {at}.");
             }
+            let errors = job.last_lines.fatal_errors();
+            if self.program_of(*id).is_some() && !errors.is_empty() {
+                let (node, errors) = (self.plan.name_of(job.node), errors.join("\n  | "));
+                text += &format!("\n  The last errors of {node}:\n  | {errors}");
+            }
         }
         text
     }

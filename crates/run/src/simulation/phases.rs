@@ -206,7 +206,7 @@ impl Simulation<'_> {
         let (timeout, ended) = (self.plan.machines.recovery_timeout, self.failed_processes());
         let is_late = self.phase > Phase::Recovery && self.plan.settle > Nanos::ZERO;
         let since = if is_late { "the cluster had settled" } else { "the faults had ended" };
-        let text = format!("{timeout} after {since}, {what}{ended}{lines}");
+        let text = format!("{timeout} after {since}, {what}{lines}{ended}");
         let halfway = self.kernel.now().as_nanos().saturating_sub(timeout.as_nanos() / 2);
         match self.supervisor.long_waits(&self.kernel, WorldTime::from_nanos(halfway)) {
             Some(threads) => {

@@ -109,10 +109,10 @@ impl Simulation<'_> {
         };
         let (timeout, ended) = (self.plan.machines.start_timeout, self.failed_processes());
         if self.messages.is_some() {
-            return EarlyExit::NotReady(format!("{what} within {timeout}{ended}{lines}"));
+            return EarlyExit::NotReady(format!("{what} within {timeout}{lines}{ended}"));
         }
         EarlyExit::NotReady(format!(
-            "{what} within {timeout}{ended}{lines}\n  No fault has struck yet. If all seeds fail like \
+            "{what} within {timeout}{lines}{ended}\n  No fault has struck yet. If all seeds fail like \
              this, correct the cluster file, or raise its `start_timeout`."
         ))
     }

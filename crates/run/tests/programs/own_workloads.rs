@@ -28,6 +28,7 @@ const COMMANDS: [&str; 8] = [
 pub(crate) fn tests() -> Vec<Trial> {
     tests![
         a_command_is_judged_by_its_exit_code,
+        the_report_of_a_hang_has_the_error_behind_a_repeated_one,
         clients_can_share_their_files_and_read_those_of_nodes,
         the_commands_of_a_template_keep_their_order,
         each_kind_of_command_can_fail_a_run,
@@ -64,6 +65,13 @@ fn a_command_is_judged_by_its_exit_code() {
     assert_eq!(failure.violation, "CommandFailed");
     assert!(failure.headline().ends_with(": sum is off"), "{failure}");
     assert_eq!(run("sleep 999").failure.unwrap().violation, "NoRecovery");
+}
+
+fn the_report_of_a_hang_has_the_error_behind_a_repeated_one() {
+    let errors = "echo PANIC: no log; for n in $(seq 20); do echo $n FATAL: busy; done; sleep";
+    let text = NODE.replace("sleep", errors) + "\n[clients]\ncommand = 'sleep 999'";
+    let message = run(&cluster(&text), 1).unwrap().failure.unwrap().message;
+    assert!(message.ends_with("errors of n0:\n  | PANIC: no log\n  | 20 FATAL: busy"), "{message}");
 }
 
 fn clients_can_share_their_files_and_read_those_of_nodes() {

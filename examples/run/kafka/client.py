@@ -7,7 +7,7 @@ from typing import Any
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 
-TOPIC, PARTITIONS, PAGE = "logs", 3, 8
+TOPIC, PARTITIONS = "logs", 3
 COMMON: dict[str, Any] = {
     "bootstrap.servers": sys.argv[1],
     "reconnect.backoff.max.ms": 500,
@@ -42,28 +42,29 @@ def send(key: str, value: int) -> dict[str, Any]:
     return {"offset": receipts[0].offset()}
 
 
-def read(key: str, offset: int, deadline: float) -> list[tuple[int | None, int]]:
-    consumer.assign([TopicPartition(TOPIC, int(key) % PARTITIONS, offset)])
-    found: list[tuple[int | None, int]] = []
-    while len(found) < PAGE:
+def poll(offsets: dict[str, int]) -> dict[str, Any]:
+    """Reads each partition once. A pass for each key would take too long if there are many."""
+    starts = {int(key) % PARTITIONS: offsets[key] for key in sorted(offsets, key=offsets.__getitem__, reverse=True)}
+    consumer.assign([TopicPartition(TOPIC, partition, start) for partition, start in starts.items()])
+    found: dict[str, list[tuple[int, int]]] = {key: [] for key in offsets}
+    unread, deadline = set(starts), time.monotonic() + 3
+    while unread:
         record = consumer.poll(max(deadline - time.monotonic(), 0))
         if record is None:
             raise TimeoutError("no answer")
+        key, offset = (record.key() or b"").decode(), record.offset() or 0
         if error := record.error():
-            if error.code() == KafkaError._PARTITION_EOF:
-                break
-            raise KafkaException(error)
-        if record.key() == key.encode():
-            found.append((record.offset(), int(record.value() or b"")))
-    return found
+            if error.code() != KafkaError._PARTITION_EOF:
+                raise KafkaException(error)
+            unread.discard(record.partition())
+        elif key in offsets and offset >= offsets[key]:
+            found[key].append((offset, int(record.value() or b"")))
+    return {"msgs": found}
 
 
 def answer(op: dict[str, Any]) -> dict[str, Any]:
     try:
-        if op["f"] == "send":
-            return {"type": "ok", "result": send(op["key"], op["msg"])}
-        deadline = time.monotonic() + 3
-        return {"type": "ok", "result": {"msgs": {key: read(key, at, deadline) for key, at in op["offsets"].items()}}}
+        return {"type": "ok", "result": send(op["key"], op["msg"]) if op["f"] == "send" else poll(op["offsets"])}
     except (TimeoutError, KafkaException) as error:
         return {"type": "info", "error": str(error)}
     finally:

@@ -32,13 +32,15 @@ ask() {
     etcdctl $(client_options) --dial-timeout 1s --command-timeout 2s --endpoints "$@"
 }
 
+# `read` would take the file byte by byte, and so use up the failing read that is meant for the server.
 load() {
-    read -r generation port state members <"$DATA/operator/settings"
+    # shellcheck source=/dev/null
+    . "$DATA/operator/settings"
 }
 
 # save FILE
 save() {
-    echo "$generation $port $state $members" >"$DATA/operator/new"
+    echo "generation=$generation port=$port state=$state members=$members" >"$DATA/operator/new"
     sync "$DATA/operator/new"
     mv "$DATA/operator/new" "$DATA/operator/$1"
     sync "$DATA/operator"

@@ -21,7 +21,7 @@ use super::replay_and_shrink::{ProjectArgs, refuse_archive, repro_file};
 const EXAMPLES: &str = "\
 Examples:
   quorate pack out/cluster-42                  writes out/cluster-42.tar.gz
-  quorate replay out/cluster-42.tar.gz         on any other machine";
+  quorate replay out/cluster-42.tar.gz         elsewhere, with the same version of quorate";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]

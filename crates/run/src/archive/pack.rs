@@ -47,9 +47,10 @@ pub fn pack(
     let outcome = plan.run(RunOptions::default())?;
     let expected = Expected::new(outcome.failure.as_ref(), outcome.trace_hash, program);
     if expected.violation.as_deref() != violation {
-        let [is, was] = [expected.violation.as_deref(), violation].map(|it| it.unwrap_or("a pass"));
+        let in_words = |it: Option<&str>| it.map_or("passes".into(), |it| format!("violates {it}"));
+        let [is, was] = [expected.violation.as_deref(), violation].map(in_words);
         return Err(format!(
-            "the run gives {is} here, and it was {was}; pack it where 'quorate replay' repeats it"
+            "the recorded run {was}, but here it {is}; pack it where 'quorate replay' repeats it"
         ));
     }
     let (entries, listed) = entries(plan.host.take_uses());

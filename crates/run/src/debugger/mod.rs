@@ -98,7 +98,7 @@ fn choose<'a>(processes: &'a [Process], wanted: Option<&str>) -> Result<&'a Proc
         match &without_repeats(processes.iter().map(|it| it.name.clone()).collect())[..] {
             [] => "no process has run by then; name a later time with --until".to_owned(),
             names => format!(
-                "no process '{}' has run by then; name a node, a process's id, or one of {}",
+                "'{}' is no node or process that has run by then; name a node, a process's id, or one of {}",
                 wanted.unwrap_or_default(),
                 names.join(", ")
             ),

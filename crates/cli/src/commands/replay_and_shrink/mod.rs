@@ -48,12 +48,12 @@ Examples:
   quorate replay swarm --seed 42
   quorate replay swarm --seed 42 --out run     its history, and a line for each step
   quorate replay cluster-42.tar.gz             an archive of 'quorate pack'; it runs its programs
-  quorate replay out/cluster-42 --until 1.5s --gdb n1";
+  quorate replay out/cluster-42 --until 1.5s --gdb n0";
 
 #[derive(Debug, Args)]
 #[command(after_help = REPLAY_EXAMPLES)]
 pub(crate) struct ReplayArgs {
-    /// A repro file, an archive, a model's counterexample, or with --seed a scenario or a cluster file
+    /// A failure's folder, repro file or archive, a model's counterexample, or with --seed a scenario or a cluster file
     #[arg(value_name = "REPRO|SCENARIO")]
     pub(crate) what: PathBuf,
     /// The seed of the scenario, decimal or 0x…

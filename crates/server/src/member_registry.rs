@@ -26,9 +26,17 @@ struct Peers {
     /// The addresses that admitted callers gave for themselves. A member that has missed a peer's
     /// addition or move could not answer it otherwise.
     callers: BTreeMap<NodeId, Vec<Url>>,
+    /// This member's addresses by its options. If it was moved while it was down, its list lacks
+    /// them until a leader reaches it.
+    configured: Vec<Url>,
 }
 
 impl MemberRegistry {
+    pub(crate) fn new(configured: Vec<Url>) -> MemberRegistry {
+        let peers = Arc::new(Mutex::new(Peers { configured, ..Peers::default() }));
+        MemberRegistry { peers, ..MemberRegistry::default() }
+    }
+
     fn peers(&self) -> MutexGuard<'_, Peers> {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -54,9 +62,12 @@ impl MemberRegistry {
         self.peers().listed.contains_key(&member)
     }
 
-    /// The addresses that the list of members has for one of them.
-    pub(crate) fn listed_urls(&self, member: NodeId) -> Vec<String> {
-        self.peers().listed.get(&member).map(|it| it.peer_urls.clone()).unwrap_or_default()
+    /// The addresses that this member gives for itself when it calls a peer.
+    pub(crate) fn own_urls(&self, own: NodeId) -> Vec<String> {
+        let peers = self.peers();
+        let listed = peers.listed.get(&own).map_or(&[][..], |it| &it.peer_urls);
+        let further = peers.configured.iter().map(Url::to_string).filter(|it| !listed.contains(it));
+        listed.iter().cloned().chain(further).collect()
     }
 
     /// The addresses of all peers, in the order in which to try them.

@@ -30,7 +30,8 @@ pub struct Options {
     /// The URLs at which it listens for the other members; at least one.
     pub listen_peer_urls: Vec<Url>,
     /// All members that found the cluster, with their peer URLs. Like the next two options, this
-    /// applies only to the member's first start.
+    /// applies only to the member's first start, except that the member always offers its own URLs
+    /// to the peers that it calls.
     pub initial_cluster: InitialCluster,
     /// Whether the members found the cluster now, or this member joins it.
     pub initial_state: InitialState,
@@ -382,6 +383,13 @@ impl Options {
         let is_covered =
             |url: &Url| self.listen_peer_urls.iter().any(|listens| listens.covers(url));
         own.into_iter().flatten().filter(|url| !is_covered(url)).collect()
+    }
+
+    /// This member's URLs in `initial_cluster` at which it listens, and which a peer can dial.
+    pub(crate) fn heard_peer_urls(&self) -> Vec<Url> {
+        let own = self.initial_cluster.0.get(&self.name).into_iter().flatten();
+        let unheard = self.unheard_peer_urls();
+        own.filter(|url| !unheard.contains(url) && !url.is_wildcard()).cloned().collect()
     }
 
     /// Those of the advertised peer URLs at which this member does not listen itself.

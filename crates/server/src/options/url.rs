@@ -105,6 +105,11 @@ impl Url {
         self.port() == other.port() && same_host
     }
 
+    /// Whether it stands for all addresses of a machine.
+    pub(super) fn is_wildcard(&self) -> bool {
+        matches!(self.listen_address(), Ok(SocketAddress::Tcp(it)) if it.ip().is_unspecified())
+    }
+
     /// As in etcd, a server listens at an address, not at a name whose address may change.
     pub(crate) fn listen_address(&self) -> Result<SocketAddress, OptionsError> {
         let Target::Tcp { host, port } = &self.target else {

@@ -308,7 +308,7 @@ impl Peer {
         let mut measured = Box::pin(self.probe(client.clone()));
         let mut request = tonic::Request::new(ReceiverStream::new(stream));
         Versions::add_ours(request.metadata_mut());
-        if let Ok(urls) = self.names.listed_urls(NodeId(self.hello.from)).join(",").parse() {
+        if let Ok(urls) = self.names.own_urls(NodeId(self.hello.from)).join(",").parse() {
             request.metadata_mut().insert(URLS_HEADER, urls);
         }
         let mut call = Box::pin(client.deliver(request));

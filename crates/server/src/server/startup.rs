@@ -78,7 +78,7 @@ pub(super) fn assemble(
     );
     let disk = net::spawn("disk", disk)?;
     let thread = Spawner::start("member")?;
-    let names = MemberRegistry::default();
+    let names = MemberRegistry::new(options.heard_peer_urls());
     let startup = Startup { settings, identity, config, handle, names, metrics, faults, thread };
     let about = startup.about(&member, recovery, &listeners);
     let driver = startup.driver(member, reader, clock, batches, &listeners);

@@ -160,3 +160,23 @@ async fn a_member_follows_a_leader_that_joined_while_it_was_down_and_confirms_it
         member.stop().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_moved_member_forms_a_quorum_with_a_peer_that_does_not_know_of_the_move() {
+    let folder = TempDir::new().expect("a folder");
+    let mut urls = free_urls(4);
+    let founders = [0, 1, 2].map(|own| options(&folder, own, &urls[..3], InitialState::New));
+    let mut members = start_all(&founders).await;
+    write_at(&members[1]).await;
+    for member in members.split_off(1) {
+        member.stop().await;
+    }
+
+    // A restart forgets a move until a leader says that it is committed, so neither knows of it.
+    urls.swap(1, 3);
+    members.extend(start_all(&[options(&folder, 1, &urls[..3], InitialState::New)]).await);
+    write_at(&members[1]).await;
+    for member in members {
+        member.stop().await;
+    }
+}

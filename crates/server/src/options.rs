@@ -380,22 +380,23 @@ impl Options {
     #[must_use]
     pub fn unheard_peer_urls(&self) -> Vec<&Url> {
         let own = self.initial_cluster.0.get(&self.name);
-        let is_covered =
-            |url: &Url| self.listen_peer_urls.iter().any(|listens| listens.covers(url));
-        own.into_iter().flatten().filter(|url| !is_covered(url)).collect()
+        own.into_iter().flatten().filter(|url| !self.listens_for_peers_at(url)).collect()
     }
 
     /// This member's URLs in `initial_cluster` at which it listens, and which a peer can dial.
     pub(crate) fn heard_peer_urls(&self) -> Vec<Url> {
         let own = self.initial_cluster.0.get(&self.name).into_iter().flatten();
-        let unheard = self.unheard_peer_urls();
-        own.filter(|url| !unheard.contains(url) && !url.is_wildcard()).cloned().collect()
+        own.filter(|url| self.listens_for_peers_at(url) && !url.is_wildcard()).cloned().collect()
     }
 
     /// Those of the advertised peer URLs at which this member does not listen itself.
     pub(crate) fn without_listener(&self, mut advertised: Vec<Url>) -> Vec<Url> {
-        advertised.retain(|url| !self.listen_peer_urls.iter().any(|listens| listens.covers(url)));
+        advertised.retain(|url| !self.listens_for_peers_at(url));
         advertised
+    }
+
+    fn listens_for_peers_at(&self, url: &Url) -> bool {
+        self.listen_peer_urls.iter().any(|listens| listens.covers(url))
     }
 
     /// The member's configuration. `first_request_id` is that of [`Config`].

@@ -56,7 +56,7 @@ def poll(offsets: dict[str, int]) -> dict[str, Any]:
         if error := record.error():
             if error.code() != KafkaError._PARTITION_EOF:
                 raise KafkaException(error)
-            unread.discard(record.partition())
+            unread -= {record.partition()}
         elif key in offsets and offset >= offsets[key]:
             found[key].append((offset, int(record.value() or b"")))
     return {"msgs": found}

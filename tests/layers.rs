@@ -36,7 +36,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("judge", &["checker", "history", "page", "verifier"]),
     ("engine", &["checker", "history", "judge", "page", "vfs"]),
     ("tokio", &["engine"]),
-    ("run", &["checker", "engine", "history", "vfs"]),
+    ("linux", &["engine", "vfs"]),
+    ("run", &["checker", "engine", "history", "linux"]),
     (
         "sim",
         &[

@@ -31,7 +31,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         return Err(Error::Called { program: unshare.to_owned(), said });
     }
     let status = cargo_build::cargo()
-        .args(["test", "--package", "quorate-run", "--lib", "--config", RUNNER])
+        .args(["test", "--package", "quorate-linux", "--lib", "--config", RUNNER])
         .args(["--", "--ignored", if options.xfs { "a_real_xfs" } else { "a_real_ext4" }])
         .env("EXT4_FROM", options.from.to_string())
         .env("EXT4_SEQUENCES", options.sequences.to_string())

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::DATA_DIRECTORY;
+use quorate_linux::DATA_DIRECTORY;
+
 use crate::plan::{Machine, NodePlan};
 
 const EACH_PREFIX: &str = "each:";

@@ -10,9 +10,9 @@ use std::sync::Arc;
 
 use quorate_engine::Count;
 use quorate_engine::campaign::{self, Outcome, Program, RunOptions, Schedule as _, ShrinkLimits};
+use quorate_linux::machine_settings::FileSystem;
 
 use crate::Plan;
-use crate::machine_settings::FileSystem;
 
 const MAX_RERUNS: u32 = 16;
 const CAMPAIGN: &str = "a campaign with `file_system = \"ext4\"` in [nodes]";

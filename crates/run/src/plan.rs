@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use quorate_engine::nemesis::WorldPlan;
 use quorate_engine::{DiskConfig, Nanos, NetworkConfig, NodeId, Seed, WorldTime};
 use quorate_history::{Consistency, Model};
-use serde::{Deserialize, Serialize, Serializer};
-
-use crate::host_files::HostFiles;
-use crate::machine_settings::{
+use quorate_linux::host_files::HostFiles;
+use quorate_linux::machine_settings::{
     FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes, default_memory_bytes,
 };
+use serde::{Deserialize, Serialize, Serializer};
+
 use crate::maelstrom::{ClientWorkload, MaelstromPlan, Workload};
 
 /// Counts the releases whose simulated kernel runs a plan otherwise than the one before.

@@ -2,8 +2,10 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use crate::host_files::{HostView, Mount};
-use crate::{Plan, TEMPORARY_FOLDERS};
+use quorate_linux::TEMPORARY_FOLDERS;
+use quorate_linux::host_files::{HostView, Mount};
+
+use crate::Plan;
 
 /// Where programs see the folder, so that no run depends on its real path. Each parent up to
 /// `/quorate/host` stands for the real folder's, since programs resolve `..` in the text of a path.

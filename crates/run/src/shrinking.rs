@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use quorate_engine::campaign::{FailureKind, Schedule as _, Shrinker};
 use quorate_engine::{Nanos, NodeConfig, WorldTime, minimize};
+use quorate_linux::machine_settings::Stall;
 
 use crate::Plan;
-use crate::machine_settings::Stall;
 use crate::maelstrom::{UNAVAILABLE, Workload};
 use crate::simulation::simulate_from_checkpoint;
 use crate::test_template::leave_out;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use quorate_engine::campaign::{Coverage, Outcome};
 use quorate_engine::{Nanos, WorldTime};
+use quorate_linux::machine_settings::Stall;
 
 use crate::Plan;
-use crate::machine_settings::Stall;
 
 pub(crate) struct Options {
     pub(crate) is_traced: bool,

@@ -51,7 +51,7 @@ impl Plan {
         }
         #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
         for call in self.stalls.iter().flat_map(|stall| &stall.call) {
-            if call.parse::<syscalls::Sysno>().is_err() {
+            if !quorate_linux::supervisor::is_system_call(call) {
                 return mistake(&format!("a stall names '{call}', which is no system call"));
             }
         }

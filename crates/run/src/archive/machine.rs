@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use quorate_linux::{MAX_OPEN_FILES, PAGE_BYTES, STACK_BYTES};
 use rustix::process::{Resource, getrlimit};
 use serde::{Deserialize, Serialize};
-
-use crate::{MAX_OPEN_FILES, STACK_BYTES};
 
 /// The features that programs see if the processor has them, and those that enlarge a signal's frame.
 #[rustfmt::skip]
@@ -71,7 +70,7 @@ fn layout(maps: &str) -> String {
         Some(end? - start?)
     };
     let is_of_kernel = |line: &&str| line.contains("[vdso") || line.contains("[vvar");
-    let pages = maps.lines().filter(is_of_kernel).filter_map(size).sum::<u64>() / crate::PAGE_BYTES;
+    let pages = maps.lines().filter(is_of_kernel).filter_map(size).sum::<u64>() / PAGE_BYTES;
     let vector = std::fs::read("/proc/self/auxv").unwrap_or_default().len();
     format!("{pages} pages of vDSO, {vector} bytes of auxiliary vector")
 }

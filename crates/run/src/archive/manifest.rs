@@ -4,10 +4,10 @@ use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;
 
+use quorate_linux::host_files::{Attributes, HostView};
 use serde::{Deserialize, Serialize};
 
 use super::machine::Machine;
-use crate::host_files::{Attributes, HostView};
 
 pub(super) const FORMAT: u32 = 1;
 

@@ -10,10 +10,11 @@ mod unpack;
 
 use std::path::Path;
 
+use quorate_linux::host_files::head_of;
+
 pub use self::machine::Difference;
 pub use self::pack::{Packed, pack};
 pub use self::unpack::{Unpacked, unpack};
-use crate::host_files::head_of;
 
 const GZIP_MAGIC: &[u8] = &[0x1f, 0x8b];
 const MANIFEST: &str = "manifest.json";

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use quorate_engine::campaign::{Expected, Outcome, Program, RunOptions, Schedule as _};
+use quorate_linux::host_files::{Attributes, HostFiles, MAX_LINKS, Use};
 
 use super::machine::Machine;
 use super::manifest::{Entry, FORMAT, Manifest};
 use super::{CONTENTS, MANIFEST, REPRO, unpack};
 use crate::Plan;
-use crate::host_files::{Attributes, HostFiles, MAX_LINKS, Use};
 
 /// What an archive holds.
 #[derive(Debug)]

@@ -12,13 +12,13 @@ use std::sync::Arc;
 
 use flate2::read::GzDecoder;
 use quorate_engine::campaign::{Expected, repro};
+use quorate_linux::host_files::{CopiedHost, HostFiles};
 use serde::Deserialize;
 
 use super::machine::{Difference, Machine};
 use super::manifest::{FORMAT, Manifest};
 use super::{CONTENTS, GZIP_MAGIC, MANIFEST, REPRO};
 use crate::Plan;
-use crate::host_files::{CopiedHost, HostFiles};
 
 const MAX_TEXT_BYTES: u64 = 256 << 20;
 

@@ -6,11 +6,11 @@ use quorate_engine::{
     DriftPpm, Fault, Nanos, NodeId, NoiseSeed, ScheduledFault, Seed, Stream, Trigger, WorldTime,
 };
 use quorate_history::Model;
+use quorate_linux::machine_settings::{Preemption, Scheduling, Stall};
 
 use super::Cluster;
 use super::groups::spare;
 use super::toml_tables::{ClientsSpec, ClusterFile, StepSpec, TriggeredKind};
-use crate::machine_settings::{Preemption, Scheduling, Stall};
 use crate::maelstrom::MaelstromPlan;
 use crate::plan::{ActionStep, ClientsPlan, Kill, Machines, Plan, Protocol, ScheduledAction};
 use crate::test_template::Template;
@@ -60,7 +60,7 @@ impl Cluster {
             cluster_file: Some(self.file_name.clone()),
             origin: Some(self.directory.display().to_string().into()),
             is_replay: false,
-            host: crate::host_files::HostFiles::Own,
+            host: quorate_linux::host_files::HostFiles::Own,
             kernel: crate::plan::KERNEL_REVISION,
             unlisted: self.unlisted.clone(),
             path: self.path.clone(),

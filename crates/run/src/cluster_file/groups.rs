@@ -3,9 +3,9 @@
 
 use quorate_engine::nemesis::{FaultKind, FaultsSpec, Nemesis};
 use quorate_engine::{Fault, NodeId, NoiseSeed, ScheduledFault, Seed, Stream};
+use quorate_linux::machine_settings::Stall;
 
 use super::toml_tables::{ClusterFile, GroupSpec, KILL, NodeNumber, RESET, RESTART};
-use crate::machine_settings::Stall;
 use crate::plan::NodePlan;
 
 /// These strike between groups too, so they are the cluster's and not a group's.

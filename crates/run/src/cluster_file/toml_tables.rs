@@ -9,10 +9,12 @@ use quorate_engine::nemesis::{
 };
 use quorate_engine::quantity::{Bytes, Choices, Within, single};
 use quorate_history::{Consistency, Model};
+use quorate_linux::machine_settings::{
+    FileSystem, Moment, User, default_disk_bytes, default_memory_bytes,
+};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::machine_settings::{FileSystem, Moment, User, default_disk_bytes, default_memory_bytes};
 use crate::maelstrom::{ClientWorkload, MaelstromSpec};
 use crate::plan::{NodePlan, NodeProgram, Protocol, StepNodes};
 

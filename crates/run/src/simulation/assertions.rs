@@ -4,12 +4,12 @@ use quorate_engine::NodeId;
 use quorate_engine::campaign::FeatureKind;
 use quorate_engine::trace::Kind;
 use quorate_history::user_text::printable;
+use quorate_linux::kernel::JobId;
+use quorate_linux::kernel::features::{magnitude, name_of};
 use serde_json::{Map, Value, json};
 
 use super::{RunResult, Simulation};
 use crate::early_exit::{EarlyExit, quote};
-use crate::kernel::JobId;
-use crate::kernel::features::{magnitude, name_of};
 use crate::project_folder::SHOWN_FOLDER;
 
 /// The SDKs write to the file that this variable names.

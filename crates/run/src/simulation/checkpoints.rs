@@ -8,10 +8,10 @@ use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use quorate_engine::WorldTime;
+use quorate_linux::supervisor::SavedSupervisor;
 
-use super::{Simulation, State};
+use super::{Simulation, State, supervisor_for};
 use crate::Plan;
-use crate::supervisor::{SavedSupervisor, Supervisor};
 
 /// All checkpoints together take at most one part in this many of the machine's memory.
 const MEMORY_SHARE: u64 = 4;
@@ -104,7 +104,7 @@ impl Checkpoints {
 
     fn resume<'a>(&mut self, position: usize, plan: &'a Plan) -> Option<Simulation<'a>> {
         let checkpoint = &mut self.all[position];
-        let restored = Supervisor::of(plan).and_then(|supervisor| {
+        let restored = supervisor_for(plan).and_then(|supervisor| {
             let mut run = checkpoint.state.copy_with(plan, supervisor);
             run.supervisor.restore(&mut checkpoint.state.supervisor, &mut run.kernel)?;
             run.saved_until = Some(checkpoint.until);

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use quorate_engine::trace::{Kind, excerpt};
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
+use quorate_linux::kernel::{ExitStatus, JobId};
 use serde_json::{Map, Value, json};
 
 use super::answers::check_result;
 use super::command_execution::Role;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::{EarlyExit, LastLines, QUOTED_CHARACTERS};
-use crate::kernel::{ExitStatus, JobId};
 use crate::plan::{Branch, Plan, Protocol};
 
 /// The minimum pause after an error, and before a client that has ended starts again.

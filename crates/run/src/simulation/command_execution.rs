@@ -6,14 +6,14 @@ use std::path::Path;
 use quorate_engine::NodeId;
 use quorate_engine::campaign::FeatureKind;
 use quorate_engine::trace::{Kind, Output};
+use quorate_linux::kernel::{ExitStatus, JobId, OutputStream};
+use quorate_linux::supervisor::Program;
 
 use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, is_chatter};
 use super::{Phase, RunResult, Simulation};
 use crate::command_placeholders::Values;
 use crate::early_exit::{EarlyExit, LastLines, quote};
-use crate::kernel::{ExitStatus, JobId, OutputStream};
 use crate::plan::Machine;
-use crate::tracee::Program;
 
 /// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
 const EXEC_FAILURE_CODES: [i32; 2] = [126, 127];

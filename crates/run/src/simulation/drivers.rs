@@ -4,12 +4,12 @@
 use quorate_engine::trace::Kind;
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Seed, Stream};
 use quorate_history::user_text::shell_word;
+use quorate_linux::kernel::{ExitStatus, JobId};
 
 use super::clients::FINISH;
 use super::command_execution::{Job, Role};
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::EarlyExit;
-use crate::kernel::{ExitStatus, JobId};
 use crate::plan::Plan;
 use crate::test_template::{CommandKind, success_mark};
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_linux::kernel::{Execution, ExitStatus, JobId};
 
 use super::{RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::{EarlyExit, LastLines};
-use crate::kernel::{Execution, ExitStatus, JobId};
 
 /// Scripts let short commands fail all the time.
 const MIN_LIFE: Nanos = Nanos::from_secs(1);

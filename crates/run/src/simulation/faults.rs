@@ -2,12 +2,12 @@
 
 use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Fault, NodeId, ScheduledFault};
+use quorate_linux::machine_settings::Moment;
 use regex_lite::Regex;
 use serde_json::Value;
 
 use super::{RunResult, ScheduledEvent, Simulation};
 use crate::cluster_file::output_pattern;
-use crate::machine_settings::Moment;
 
 /// A fault that waits for a moment.
 #[derive(Clone, Debug)]

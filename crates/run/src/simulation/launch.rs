@@ -2,16 +2,18 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::os::unix::net::UnixStream;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use quorate_engine::campaign::Outcome;
 use quorate_engine::{Nanos, WorldTime};
+use quorate_linux::debugger::{self, Link};
 
 use super::checkpoints::Checkpoints;
 use super::threads::{on_own_thread, with_checkpoints};
 use super::{Options, PAUSE_STEPS, Phase, Run, Simulation};
 use crate::plan::Plan;
-use crate::supervisor::probe::{Link, Probe, Reply, Request};
 
 /// Runs a plan from its start. No process is left when it returns. The error says why the plan
 /// cannot be run.
@@ -59,9 +61,27 @@ pub(crate) fn simulate_from_checkpoint(
     with_checkpoints(run).map_err(cannot_trace)?
 }
 
+/// Stops a run at `time` or at its end, and serves gdb for a process: `NODE`, `NODE/PROGRAM` or its
+/// id, by default the busiest program of the first node. `connect` gets the time of the stop, and
+/// the names of that process and then of others. Returns the run's outcome if gdb lets it go on.
+///
+/// # Errors
+/// Why the plan cannot be run or gdb cannot be served, and after `; ` what to do.
+pub fn debug(
+    plan: &Plan,
+    time: Option<WorldTime>,
+    process: Option<&str>,
+    connect: impl FnOnce(WorldTime, &[String]) -> Result<UnixStream, String>,
+) -> Result<Option<Outcome>, String> {
+    plan.check()?;
+    let own = Arc::new(plan.clone());
+    let run = move |link| drop(on_own_thread(move || simulate_for_debugger(&own, link)));
+    debugger::serve(run, |node| plan.name_of(node), time, process, connect)
+}
+
 /// Runs a plan as far and as often as a debugger asks, until that has gone. The calling thread must
 /// have no other children.
-pub(crate) fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
+fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
     let (link, options) = (Rc::new(link), Options::default());
     let (mut checkpoints, mut wanted) = (Checkpoints::new(), 0);
     loop {
@@ -69,22 +89,17 @@ pub(crate) fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
         let run =
             restored.map_or_else(|| Simulation::new(plan, &options), Ok).map_err(cannot_trace);
         let result = run.and_then(|mut run| {
-            run.supervisor.probe = Some(Probe::new(Rc::clone(&link)));
+            run.supervisor.attach(Rc::clone(&link));
             run.run(&options, &mut |run, _| {
                 // Whoever goes back to a step is likely to go back a little further.
                 let steps = run.kernel.world.steps;
-                let is_near =
-                    link.heading_for.get().is_some_and(|it| it <= steps + 2 * PAUSE_STEPS);
+                let is_near = link.heading_for().is_some_and(|it| it <= steps + 2 * PAUSE_STEPS);
                 if checkpoints.last_step_up_to(steps) + PAUSE_STEPS <= steps {
                     checkpoints.offer(run, plan, is_near);
                 }
             })
         });
-        let next = link.restart.take().map(Request::Restart).or_else(|| {
-            link.replies.send(Reply::Ended(Box::new(result.map(|run| run.outcome)))).ok()?;
-            link.requests.recv().ok()
-        });
-        let Some(Request::Restart(step)) = next else { return };
+        let Some(step) = link.end_run(result.map(|run| run.outcome)) else { return };
         wanted = step;
     }
 }
@@ -94,7 +109,9 @@ pub(crate) fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
 /// # Errors
 /// Why it cannot, and after `; ` what to do.
 pub fn check_machine() -> Result<(), String> {
-    on_own_thread(crate::tracee::try_tracing).and_then(|tried| tried).map_err(cannot_trace)
+    on_own_thread(quorate_linux::supervisor::try_tracing)
+        .and_then(|tried| tried)
+        .map_err(cannot_trace)
 }
 
 fn cannot_trace(error: io::Error) -> String {

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::trace::{Kind, SendOutcome, Sent};
 use quorate_engine::{Count, Nanos, NodeId};
+use quorate_linux::machine_settings::Moment;
 
 use super::{RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::EarlyExit;
-use crate::machine_settings::Moment;
 use crate::maelstrom::{Address, Effect, Maelstrom, Message, Timer};
 use crate::plan::Plan;
 

@@ -28,6 +28,10 @@ use std::sync::Arc;
 use quorate_engine::campaign::{NO_CHECK, Outcome, STAYED_DOWN, owned_names};
 use quorate_engine::trace::Kind;
 use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
+use quorate_linux::binary::Binary;
+use quorate_linux::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
+use quorate_linux::machine_settings::Stall;
+use quorate_linux::supervisor::Supervisor;
 use regex_lite::Regex;
 
 use self::clients::Client;
@@ -35,22 +39,18 @@ use self::command_execution::Job;
 use self::drivers::Drivers;
 use self::faults::PendingTrigger;
 use self::history::HistoryLines;
-pub use self::launch::check_machine;
-pub(crate) use self::launch::{simulate, simulate_for_debugger, simulate_from_checkpoint};
+pub use self::launch::{check_machine, debug};
+pub(crate) use self::launch::{simulate, simulate_from_checkpoint};
 use self::maelstrom::{MessageEvent, MessageNetwork};
 use self::node_lifecycle::Node;
 use self::operator_actions::StepId;
 use self::phases::Phase;
-pub(crate) use self::threads::{drop_checkpoints, on_own_thread};
+pub(crate) use self::threads::drop_checkpoints;
 use self::timeline::Planned;
 use self::workload::Workload;
-use crate::binary::Binary;
 use crate::early_exit::EarlyExit;
-use crate::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
-use crate::machine_settings::Stall;
 use crate::plan::Plan;
-use crate::supervisor::Supervisor;
-pub(crate) use crate::supervisor::coverage_of;
+pub(crate) use quorate_linux::supervisor::coverage_of;
 
 /// A run may have this many steps, and as many more for each second in which faults strike.
 const STEP_BUDGET: u64 = 5_000_000;
@@ -171,6 +171,10 @@ impl Run {
     }
 }
 
+fn supervisor_for(plan: &Plan) -> io::Result<Supervisor> {
+    Supervisor::new(plan.machines.spin_limit, plan.machines.memory_bytes)
+}
+
 impl<'a> Simulation<'a> {
     fn new(plan: &'a Plan, options: &Options) -> io::Result<Simulation<'a>> {
         let view = plan.host_view()?;
@@ -206,7 +210,7 @@ impl<'a> Simulation<'a> {
             plan,
             quorate,
             kernel: Kernel::new(config),
-            supervisor: Supervisor::of(plan)?,
+            supervisor: supervisor_for(plan)?,
             agenda: EventQueue::new(),
             timeline: EventQueue::new(),
             phase: Phase::Starting,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Nanos, NodeId};
+use quorate_linux::kernel::{ExitStatus, JobId};
 use regex_lite::Regex;
 
 use super::command_execution::{Job, Role};
@@ -11,7 +12,6 @@ use super::failed_processes::FailedProcess;
 use super::operator_actions::StepId;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::EarlyExit;
-use crate::kernel::{ExitStatus, JobId};
 use crate::plan::{Kill, NodePlan, NodeProgram};
 
 /// How long a service manager waits before it starts a node again whose disk has failed.

@@ -2,10 +2,10 @@
 
 use nix::sys::signal::Signal;
 use quorate_engine::{Nanos, NodeId};
+use quorate_linux::kernel::{ExitStatus, JobId};
 
 use super::command_execution::Role;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
-use crate::kernel::{ExitStatus, JobId};
 use crate::plan::{ActionStep, ScheduledAction, StepNodes};
 
 /// How long a node may take to stop before it is killed.

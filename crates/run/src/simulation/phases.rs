@@ -1,12 +1,12 @@
 //! The phases of a run, and how each leads to the next.
 
 use quorate_engine::{EventQueue, Nanos, NodeId, WorldTime};
+use quorate_linux::kernel::JobId;
+use quorate_linux::kernel::ids::ThreadId;
 
 use super::command_execution::Role;
 use super::{RunResult, ScheduledEvent, Simulation};
 use crate::early_exit::EarlyExit;
-use crate::kernel::JobId;
-use crate::kernel::ids::ThreadId;
 use crate::maelstrom::Maelstrom;
 
 /// A server mostly listens before it has made its files.

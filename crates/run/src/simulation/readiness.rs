@@ -1,13 +1,13 @@
 //! When nodes are ready: at their first start, and again after the faults.
 
 use quorate_engine::NodeId;
+use quorate_linux::kernel::{Execution, JobId};
 use regex_lite::Regex;
 
 use super::command_execution::Role;
 use super::node_lifecycle::Node;
 use super::{Phase, RunResult, Simulation};
 use crate::early_exit::EarlyExit;
-use crate::kernel::{Execution, JobId};
 
 /// As the value of `ready`, it stands for the SDKs' message and for no line of output.
 const SETUP_COMPLETE: &str = "setup_complete";

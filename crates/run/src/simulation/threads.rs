@@ -27,7 +27,7 @@ thread_local! {
 
 impl Runner {
     fn start() -> io::Result<Runner> {
-        crate::tracee::adopt_orphans();
+        quorate_linux::supervisor::adopt_orphans();
         let (work, queue) = mpsc::channel::<Option<Work>>();
         let serve = move || {
             let mut checkpoints = None;
@@ -62,7 +62,7 @@ impl Drop for Runner {
     }
 }
 
-pub(crate) fn on_own_thread<T: Send + 'static>(
+pub(super) fn on_own_thread<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
     Ok(Runner::start()?.run(|_| work()))

@@ -3,11 +3,11 @@
 
 use quorate_engine::campaign::{Feature, FeatureKind, Moment};
 use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, Seed, WorldTime};
+use quorate_linux::kernel::features::{magnitude, name_of};
+use quorate_linux::machine_settings::{Preemption, Stall};
+use quorate_linux::supervisor::CodeWatch;
 
 use super::{Phase, RunResult, Simulation};
-use crate::kernel::features::{magnitude, name_of};
-use crate::machine_settings::{Preemption, Stall};
-use crate::supervisor::CodeWatch;
 
 /// The entries of the plan, by their numbers. Those of one time come in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

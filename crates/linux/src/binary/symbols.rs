@@ -1,0 +1,155 @@
+//! Names the places of a binary as functions and lines, and unwinds a stack through it.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use gimli::{
+    BaseAddresses, CfaRule, EhFrame, EndianArcSlice, LittleEndian, RegisterRule, UnwindContext,
+    UnwindSection as _, X86_64,
+};
+use object::read::elf::ElfFile64;
+use object::{Object as _, ObjectSection as _};
+
+use super::{Binary, Function};
+
+pub(super) struct DebugInfo {
+    dwarf: Option<addr2line::Context<EndianArcSlice<LittleEndian>>>,
+    names: BTreeMap<u32, String>,
+}
+
+/// The registers that lead from a function to its caller.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Frame {
+    pub(crate) rip: u64,
+    pub(crate) rsp: u64,
+    pub(crate) rbp: u64,
+}
+
+impl Binary {
+    fn elf(&self) -> Option<ElfFile64<'_>> {
+        ElfFile64::parse(&self.contents().bytes[..]).ok()
+    }
+
+    fn address_of(&self, offset: u32) -> Option<u64> {
+        self.function_at(offset).map(|it| it.address + u64::from(offset - it.offset))
+    }
+
+    pub(crate) fn name_of(&self, function: &Function) -> String {
+        match function.symbol.as_str() {
+            "" => format!("{}+{:#x}", self.name, function.offset),
+            symbol => addr2line::demangle_auto(symbol.into(), None).into_owned(),
+        }
+    }
+
+    pub(crate) fn has_symbol(&self, offset: u32) -> bool {
+        self.function_at(offset).is_some_and(|function| !function.symbol.is_empty())
+    }
+
+    /// A place as `function (file:line)`, as far as the binary has those.
+    pub fn describe(&self, offset: u32) -> String {
+        let load = || {
+            let elf = self.elf()?;
+            let section = |id: gimli::SectionId| {
+                let data =
+                    elf.section_by_name(id.name()).and_then(|it| it.uncompressed_data().ok());
+                Ok::<_, ()>(EndianArcSlice::new(data.unwrap_or_default().into(), LittleEndian))
+            };
+            addr2line::Context::from_dwarf(gimli::Dwarf::load(section).ok()?).ok()
+        };
+        let new = || Mutex::new(DebugInfo { dwarf: load(), names: BTreeMap::new() });
+        let mut info =
+            self.debug_info.get_or_init(new).lock().unwrap_or_else(PoisonError::into_inner);
+        let DebugInfo { dwarf, names } = &mut *info;
+        let describe = || {
+            let address = self.address_of(offset);
+            let line =
+                address.and_then(|at| self.go_line(at).or_else(|| line_in(dwarf.as_ref()?, at)));
+            let function = self.function_at(offset).filter(|it| !it.symbol.is_empty());
+            let function = function.map(|it| self.name_of(it));
+            let (inlined, line) = line.unwrap_or((None, format!("{}+{offset:#x}", self.name)));
+            inlined.or(function).map_or(line.clone(), |function| format!("{function} ({line})"))
+        };
+        names.entry(offset).or_insert_with(describe).clone()
+    }
+
+    fn go_line(&self, address: u64) -> Option<(Option<String>, String)> {
+        let contents = self.contents();
+        let (file, line) = contents.go_table?.line(&contents.bytes, address)?;
+        Some((None, short_line(file, line)))
+    }
+
+    /// The frame of the caller of the code at `offset`. `read` reads a word of the stack.
+    pub(crate) fn caller(
+        &self,
+        offset: u32,
+        frame: Frame,
+        read: impl Fn(u64) -> Option<u64>,
+    ) -> Option<Frame> {
+        let by_table = || {
+            let elf = self.elf()?;
+            let section = elf.section_by_name(".eh_frame")?;
+            let table = EhFrame::new(section.data().ok()?, LittleEndian);
+            let bases = BaseAddresses::default().set_eh_frame(section.address());
+            let (mut context, address) = (UnwindContext::new(), self.address_of(offset)?);
+            let row = table.unwind_info_for_address(
+                &bases,
+                &mut context,
+                address,
+                EhFrame::cie_from_offset,
+            );
+            Some(row.ok()?.clone())
+        };
+        let Some(row) = by_table() else {
+            // Go keeps frame pointers in the place of a table.
+            return Some(Frame {
+                rip: read(frame.rbp.checked_add(8)?)?,
+                rsp: frame.rbp + 16,
+                rbp: read(frame.rbp)?,
+            });
+        };
+        let rsp = match *row.cfa() {
+            CfaRule::RegisterAndOffset { register: X86_64::RSP, offset } => {
+                frame.rsp.checked_add_signed(offset)?
+            }
+            CfaRule::RegisterAndOffset { register: X86_64::RBP, offset } => {
+                frame.rbp.checked_add_signed(offset)?
+            }
+            _ => return None,
+        };
+        let saved = |register| match row.register(register) {
+            Some(RegisterRule::Offset(offset)) => read(rsp.checked_add_signed(offset)?),
+            _ => None,
+        };
+        Some(Frame { rip: saved(X86_64::RA)?, rsp, rbp: saved(X86_64::RBP).unwrap_or(frame.rbp) })
+    }
+}
+
+/// The function and the line of an address. Of inlined functions it takes the innermost one that
+/// is not of a standard library.
+fn line_in(
+    dwarf: &addr2line::Context<EndianArcSlice<LittleEndian>>,
+    address: u64,
+) -> Option<(Option<String>, String)> {
+    let (mut frames, mut innermost) = (dwarf.find_frames(address).skip_all_loads().ok()?, None);
+    while let Ok(Some(frame)) = frames.next() {
+        let Some(addr2line::Location { file: Some(file), line: Some(line), .. }) = frame.location
+        else {
+            continue;
+        };
+        let function = frame.function.and_then(|name| Some(name.demangle().ok()?.into_owned()));
+        let found = (function, short_line(file, line));
+        if !["/rustc/", "/rust/deps/", "/rustlib/", "/usr/include/"]
+            .iter()
+            .any(|it| file.contains(it))
+        {
+            return Some(found);
+        }
+        innermost.get_or_insert(found);
+    }
+    innermost
+}
+
+/// The folders of a source file are those of the machine that has built it.
+fn short_line(file: &str, line: u32) -> String {
+    format!("{}:{line}", file.rsplit('/').next().unwrap_or(file))
+}

@@ -1,0 +1,55 @@
+//! What programs learn about a file of the host without reading it.
+
+use std::fs::Metadata;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use rustix::fs::{Access, FileType};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Attributes {
+    pub(crate) device: u64,
+    pub(crate) inode: u64,
+    pub(crate) mode: u32,
+    pub(crate) owner: u32,
+    pub len: u64,
+    /// In seconds and nanoseconds.
+    pub(crate) modified: [i64; 2],
+    /// What `access` allows the packer. Only archives need it.
+    rights: u32,
+}
+
+impl Attributes {
+    pub(super) fn of(file: &Metadata) -> Attributes {
+        Attributes {
+            device: file.dev(),
+            inode: file.ino(),
+            mode: file.mode(),
+            owner: file.uid(),
+            len: file.len(),
+            modified: [file.mtime(), file.mtime_nsec()],
+            rights: 0,
+        }
+    }
+
+    /// Does not follow a link at the end of the path.
+    pub fn with_rights(path: &Path) -> io::Result<Attributes> {
+        let all = [Access::READ_OK, Access::WRITE_OK, Access::EXEC_OK].into_iter();
+        let rights = Access::from_iter(all.filter(|it| rustix::fs::access(path, *it).is_ok()));
+        Ok(Attributes { rights: rights.bits() as _, ..Attributes::of(&path.symlink_metadata()?) })
+    }
+
+    pub(super) fn allows(&self, wanted: Access) -> bool {
+        Access::from_bits_truncate(self.rights as _).contains(wanted)
+    }
+
+    pub(crate) fn kind(&self) -> FileType {
+        FileType::from_raw_mode(self.mode as _)
+    }
+
+    pub fn is_directory(&self) -> bool {
+        self.kind() == FileType::Directory
+    }
+}

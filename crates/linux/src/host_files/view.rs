@@ -1,0 +1,25 @@
+//! Which of the host's files programs see, and where.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+/// A folder of the host, and the path at which programs see it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Mount {
+    pub shown: PathBuf,
+    pub real: PathBuf,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct HostView {
+    /// The path at which programs see quorate's own executable.
+    pub quorate: PathBuf,
+    /// The folder in which commands start, unless files of others lie in it too.
+    pub project: Option<Mount>,
+    pub mounts: Vec<Mount>,
+    /// Entries of the host's temporary folders that programs see beside their own.
+    pub host_entries: Vec<PathBuf>,
+    /// Folders that no listing shows, since they change between a run and its replay.
+    pub unlisted: Vec<PathBuf>,
+}

@@ -1,0 +1,78 @@
+//! The configuration of the simulated kernel.
+
+use std::net::Ipv4Addr;
+
+use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NoiseSeed};
+
+use crate::host_files::{HostFiles, HostView};
+use crate::machine_settings::{FileSystem, Scheduling, User};
+
+#[derive(Clone, Debug)]
+pub struct Config {
+    pub seed: NoiseSeed,
+    pub machines: Vec<MachineConfig>,
+    /// The machines from this one on have their files in common.
+    pub last_storage: usize,
+    pub network: NetworkConfig,
+    pub disk: DiskConfig,
+    pub file_system: FileSystem,
+    pub disk_bytes: u64,
+    /// For all processes of one machine.
+    pub memory_bytes: u64,
+    /// Changes what losses of power take.
+    pub loss_seed: u32,
+    pub scheduling: Scheduling,
+    pub user: User,
+    /// How many processors each machine says that it has.
+    pub processors: u32,
+    /// What a perfect clock shows at the start, in seconds since 1970.
+    pub start_date: u64,
+    pub view: HostView,
+    pub host: HostFiles,
+    pub is_traced: bool,
+}
+
+#[derive(Clone, Debug)]
+pub struct MachineConfig {
+    pub name: String,
+    pub address: Ipv4Addr,
+    pub clock: NodeConfig,
+}
+
+#[cfg(test)]
+impl Config {
+    /// Two machines, `10.0.0.1` and `10.0.0.2`, with perfect clocks and a network that loses nothing.
+    pub(super) fn for_tests(seed: u64) -> Config {
+        let machine = |id: u8| MachineConfig {
+            name: format!("n{id}"),
+            address: Ipv4Addr::new(10, 0, 0, id + 1),
+            clock: NodeConfig::default(),
+        };
+        let zero = quorate_engine::Nanos::ZERO;
+        Config {
+            seed: NoiseSeed(seed),
+            machines: vec![machine(0), machine(1)],
+            last_storage: 1,
+            network: NetworkConfig::default(),
+            disk: DiskConfig::default(),
+            file_system: FileSystem::Posix,
+            disk_bytes: 1 << 20,
+            memory_bytes: 1 << 30,
+            loss_seed: 0,
+            scheduling: Scheduling {
+                slice: 1,
+                stall_ppm: 0,
+                longest_stall: zero,
+                slack: zero,
+                preempt_ppm: 0,
+                has_priorities: false,
+            },
+            user: User::default(),
+            processors: 2,
+            start_date: 1_700_000_000,
+            view: HostView::default(),
+            host: HostFiles::Own,
+            is_traced: false,
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! What the beginning and the end of a fault do to the parts of the kernel.
+
+use quorate_engine::trace::Kind;
+use quorate_engine::{DriftPpm, Fault, NodeId, Stream};
+
+use super::Kernel;
+use super::ipc::Ipc;
+
+/// A write error strikes one of this many operations.
+const NEXT_OPERATIONS: u64 = 6;
+
+impl Kernel {
+    /// Begins a fault. A crash or a loss of power ends all jobs of its machines, and the simulation
+    /// starts them again.
+    pub fn begin_fault(&mut self, number: usize, fault: &Fault) {
+        let (seed, now) = (self.world.config.seed, self.world.now);
+        let spares = match fault {
+            Fault::WriteError { node } => {
+                Stream::new(seed, "write error", node.0.into(), now.as_nanos())
+                    .below(NEXT_OPERATIONS)
+            }
+            _ => 0,
+        };
+        self.world.faults.begin(number, fault.clone(), spares);
+        let has_effect = match fault {
+            Fault::Crash { node, .. } if self.kill_jobs_on(*node) => {
+                self.world.trace.step(now, *node, Kind::Crash, |_| {});
+                true
+            }
+            Fault::PowerLoss { nodes, .. } => {
+                nodes.iter().for_each(|node| self.cut_power(*node));
+                true
+            }
+            Fault::ClockJump { node, by } => {
+                self.world.machines[node.index()].clocks.jump(*by);
+                true
+            }
+            Fault::Pause { .. } | Fault::ClockDrift { .. } => true,
+            _ => false,
+        };
+        if has_effect {
+            self.world.faults.note_effect(|active| active == fault);
+        }
+        self.follow_faults(fault);
+    }
+
+    pub fn end_fault(&mut self, number: usize) {
+        if let Some(ended) = self.world.faults.end(number) {
+            self.follow_faults(&ended);
+        }
+    }
+
+    /// Ends all faults. Connections that wait to send again do so at once.
+    pub fn heal(&mut self) {
+        while let Some(number) = self.world.faults.newest() {
+            self.end_fault(number);
+        }
+        self.scheduler.end_stalls(|_| true);
+        self.storage.iter_mut().for_each(|storage| storage.disk.heal());
+        self.with_network(|net, world| net.retransmit_now(world));
+    }
+
+    /// Brings pauses and clocks up to date after a fault has begun or ended.
+    fn follow_faults(&mut self, changed: &Fault) {
+        let world = &mut self.world;
+        match *changed {
+            Fault::Pause { node, .. } => {
+                let is_pause =
+                    |fault: &Fault| matches!(fault, Fault::Pause { node: it, .. } if *it == node);
+                self.storage[node.index()].disk.note_pause(world.now);
+                world.machines[node.index()].is_paused = world.faults.active().any(is_pause);
+                self.scheduler.reconsider_paused(node);
+            }
+            Fault::ClockDrift { node, .. } | Fault::ClockJump { node, .. } => {
+                let drifts = world.faults.active().filter_map(|fault| match fault {
+                    Fault::ClockDrift { node: it, ppm, .. } if *it == node => Some(*ppm),
+                    _ => None,
+                });
+                let own = world.config.machines[node.index()].clock.clock_drift;
+                let drift = drifts.fold(own, DriftPpm::plus);
+                world.machines[node.index()].clocks.set_drift(world.now, drift);
+                self.timers.follow_clocks(world, node);
+                self.scheduler.follow_clocks(node);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether there was a job.
+    fn kill_jobs_on(&mut self, node: NodeId) -> bool {
+        self.storage[node.index()].disk.forget_write_error();
+        let processes = self.processes.all().filter(|(_, process)| process.node == node);
+        let jobs: Vec<_> = processes.map(|(_, process)| process.job).collect();
+        jobs.iter().for_each(|job| self.kill_job(*job));
+        !jobs.is_empty()
+    }
+
+    fn cut_power(&mut self, node: NodeId) {
+        // A machine without power sends nothing when its connections close.
+        self.world.machines[node.index()].has_power = false;
+        self.kill_jobs_on(node);
+        self.with_network(|net, world| net.lose_power(world, node));
+        self.ipc[node.index()] = Ipc::default();
+        self.storage[node.index()].lose_power(&mut self.world);
+    }
+}

@@ -1,0 +1,181 @@
+//! The effects of syncs.
+
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use nix::errno::Errno;
+use quorate_engine::trace::{DiskAction, DiskOperation};
+
+use super::Storage;
+use super::inode::{InodeId, InodeKind};
+use super::journal::SyncKind;
+use super::manner::{Manner, Sectors};
+use super::pages::WHOLE_FILE;
+use crate::kernel::ids::FileId;
+use crate::kernel::world::World;
+use crate::machine_settings::Moment;
+use crate::{DATA_DIRECTORY, PAGE_BYTES};
+
+/// What one call is to make durable.
+#[derive(Clone, Debug)]
+pub(crate) enum SyncScope {
+    Files(Vec<FileSync>),
+    Disk,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct FileSync {
+    pub(crate) inode: InodeId,
+    /// The open file that asks, and so learns of errors.
+    pub(crate) file: FileId,
+    pub(crate) bytes: Range<u64>,
+    pub(crate) kind: SyncKind,
+}
+
+impl Storage {
+    /// Returns whether the sync succeeded. After a failure some of the data is not on the disk and
+    /// never will be, though the cache may still show it.
+    pub(crate) fn make_durable(&mut self, world: &mut World, scope: &SyncScope) -> bool {
+        let fails = self.disk.next_sync_fails(world);
+        self.disk.has_lost_data |= fails;
+        let mut is_reported = fails;
+        match scope {
+            SyncScope::Disk if !fails => self.write_back(),
+            SyncScope::Disk => {
+                for id in self.dirty.ids(|_| true) {
+                    self.fail_sync(id, &WHOLE_FILE);
+                    self.disk.unreported_inodes.insert(id);
+                }
+            }
+            SyncScope::Files(files) => {
+                for FileSync { inode, file, bytes, kind } in files {
+                    match fails {
+                        true => self.fail_sync(*inode, bytes),
+                        false => self.sync(*inode, bytes, *kind),
+                    }
+                    is_reported |= self.disk.unreported_files.remove(file);
+                    is_reported |= self.disk.unreported_inodes.remove(inode);
+                }
+            }
+        }
+        !is_reported
+    }
+
+    fn sync(&mut self, id: InodeId, bytes: &Range<u64>, kind: SyncKind) {
+        if !self.tree.inodes().contains_key(&id) {
+            self.dirty.remove(&id);
+            return;
+        }
+        self.find_stores(id, bytes);
+        let unplaced = self.tree.file(id).and_then(|file| file.stored.unplaced_pages(bytes).pop());
+        // ext4 records a length as it places pages. A range of old pages leaves that as it is.
+        let end = match self.tree.journal.is_ext4() && *bytes != WHOLE_FILE {
+            true => unplaced.map_or(0, |last| (last + 1) * PAGE_BYTES),
+            false => bytes.end.next_multiple_of(PAGE_BYTES),
+        };
+        let len = self.tree[id].len().min(end);
+        if unplaced.is_some() || self.tree.file(id).is_some_and(|file| len > file.stored.len) {
+            self.tree.journal.touch(id, SyncKind::Data);
+        }
+        self.tree.commit_for(id, kind);
+        let Some(file) = self.tree.file(id) else { return };
+        for number in file.stored.dirty_pages(bytes) {
+            file.stored.clean(number, file.cache.page(number), Sectors::MAX);
+        }
+        file.stored.len = file.stored.len.max(len);
+        file.stored.recorded_len = file.stored.recorded_len.max(len);
+        if *bytes == WHOLE_FILE {
+            file.stored.partly_zeroed.clear();
+            _ = if file.is_mapped_for_writing {
+                self.dirty.insert(id, 0)
+            } else {
+                self.dirty.remove(&id)
+            };
+        }
+    }
+
+    /// Linux marks the pages as clean, and tells each open file of the inode once.
+    fn fail_sync(&mut self, id: InodeId, bytes: &Range<u64>) {
+        self.disk.unreported_files.extend(self.open.ids(|open| open.inode == id));
+        if self.tree.file(id).is_none() {
+            return;
+        }
+        self.find_stores(id, bytes);
+        self.tree.commit_for(id, SyncKind::Data);
+        let is_ext4 = self.tree.journal.is_ext4();
+        let (Some(file), chance) = (self.tree.file(id), &mut self.disk.chance) else { return };
+        let (pages, keeps_cache) = (file.stored.dirty_pages(bytes), chance.chance(500_000));
+        let manner = Manner::draw(chance, &pages);
+        // ext4 has recorded the length before the writes fail.
+        if let Some(last) = pages.last().filter(|_| is_ext4) {
+            file.stored.len = file.stored.len.max(file.len().min((last + 1) * PAGE_BYTES));
+        }
+        for number in pages {
+            file.stored.clean(number, file.cache.page(number), manner.kept_sectors(chance, number));
+            if !keeps_cache {
+                file.evict(number);
+            }
+        }
+    }
+
+    /// Records the end of a sync, and returns its result.
+    pub(crate) fn end_sync(
+        &mut self,
+        world: &mut World,
+        scope: &SyncScope,
+        has_failed: bool,
+    ) -> Result<(), Errno> {
+        let failure = has_failed.then_some(Errno::EIO);
+        self.disk.note_result(world.now, has_failed);
+        match scope {
+            SyncScope::Disk => world.reach(self.node, Moment::Synced),
+            SyncScope::Files(files) => {
+                for FileSync { inode: id, .. } in files {
+                    // Another thread may have closed a removed file meanwhile.
+                    let Some(inode) = self.tree.inodes().get(id) else { continue };
+                    let action =
+                        if inode.is_directory() { DiskAction::SyncDir } else { DiskAction::Sync };
+                    let operation = |path| DiskOperation::new(action, path);
+                    _ = self.note_operation(world, *id, Moment::Synced, operation, failure);
+                }
+            }
+        }
+        failure.map_or(Ok(()), Err)
+    }
+
+    /// Makes all data on the disk durable, as Linux does by itself after a while.
+    pub fn write_back(&mut self) {
+        self.tree.commit_all();
+        self.dirty
+            .ids(|_| true)
+            .into_iter()
+            .for_each(|id| self.sync(id, &WHOLE_FILE, SyncKind::Data));
+    }
+
+    /// Commits the journal and writes files back, if they have waited long enough.
+    pub(in crate::kernel) fn pass_second(&mut self) {
+        self.age_changes().into_iter().for_each(|id| self.sync(id, &WHOLE_FILE, SyncKind::Data));
+    }
+
+    /// Copies the data directory into a new folder of the host.
+    pub fn export_data(&mut self, folder: &Path) -> io::Result<()> {
+        for (path, inode) in self.tree.walk() {
+            let Ok(relative) = path.strip_prefix(DATA_DIRECTORY) else { continue };
+            self.find_stores(inode, &WHOLE_FILE);
+            let (copy, inode) = (folder.join(relative), &mut self.tree[inode]);
+            match &mut inode.kind {
+                InodeKind::Directory(_) => std::fs::create_dir_all(&copy)?,
+                InodeKind::File(contents) => contents.export(&std::fs::File::create_new(&copy)?)?,
+                InodeKind::Link(target) => std::os::unix::fs::symlink(target, &copy)?,
+                _ => continue,
+            }
+            if !copy.is_symlink() {
+                let permissions = std::fs::Permissions::from_mode(inode.permissions | 0o600);
+                std::fs::set_permissions(&copy, permissions)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,141 @@
+//! Files. Each machine has its data directory and its temporary folders in the supervisor's memory,
+//! and sees the rest of the host's files without being able to change them.
+
+mod attributes;
+mod contents;
+mod dir_entries;
+mod disk;
+mod durability;
+mod file_events;
+mod inode;
+mod inotify;
+mod journal;
+mod locks;
+mod manner;
+mod mounts;
+mod pages;
+mod paths;
+mod permissions;
+mod power_loss;
+mod ranges;
+mod read_write;
+mod space;
+mod storages;
+mod stored;
+mod tree;
+mod unsynced_names;
+mod write_back;
+
+use std::collections::BTreeSet;
+
+use quorate_engine::NodeId;
+
+pub(crate) use self::attributes::{Attribute, NewTime};
+pub(crate) use self::contents::Contents;
+pub(crate) use self::dir_entries::Replacement;
+use self::disk::Disk;
+pub(crate) use self::durability::{FileSync, SyncScope};
+pub(crate) use self::inode::{Device, InodeId, InodeKind, Times, Timestamp};
+pub(crate) use self::journal::SyncKind;
+use self::locks::Locks;
+pub(crate) use self::locks::{Lock, LockKind, LockOwner};
+pub(crate) use self::mounts::{HostPath, Mounts};
+pub(crate) use self::pages::WHOLE_FILE;
+pub(crate) use self::paths::{Directory, Ending, Entry, Follow, Lookup, Walked};
+pub(crate) use self::permissions::{Actor, EXECUTE, READ, WRITE};
+pub(crate) use self::read_write::Allocation;
+pub(crate) use self::space::Shortage;
+use self::space::Usage;
+pub(crate) use self::storages::Storages;
+pub(crate) use self::tree::Tree;
+use super::config::Config;
+use super::credentials::Credentials;
+use super::ids::{FileId, IdMap};
+
+/// One machine's files.
+#[derive(Clone, Debug)]
+pub struct Storage {
+    node: NodeId,
+    pub(crate) tree: Tree,
+    pub(crate) locks: Locks,
+    pub disk: Disk,
+    pub usage: Usage,
+    /// The files that may have dirty pages, and for how many seconds they have had them.
+    dirty: IdMap<InodeId, u32>,
+    /// The files that programs have mapped, each with the open file of its last mapping.
+    mapped: IdMap<InodeId, FileId>,
+    /// The files with a shared mapping that `mprotect` can make writable.
+    pub(crate) write_protected: BTreeSet<InodeId>,
+    open: IdMap<FileId, OpenInode>,
+    /// The open ends of named pipes.
+    pipe_ends: IdMap<FileId, InodeId>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct OpenInode {
+    pub(crate) inode: InodeId,
+    pub(crate) offset: u64,
+    /// A directory's entries, as they were when its listing began. The offset counts them.
+    pub(crate) listing: Vec<Vec<u8>>,
+}
+
+impl Storage {
+    pub(super) fn new(node: NodeId, config: &Config) -> Storage {
+        let mut tree = Tree::new(config.file_system);
+        tree.give_data_directory_to(&Credentials::of(config.user));
+        Storage {
+            node,
+            tree,
+            locks: Locks::default(),
+            disk: Disk::new(node, config.seed),
+            usage: Usage::new(config.disk_bytes),
+            dirty: IdMap::default(),
+            mapped: IdMap::default(),
+            write_protected: BTreeSet::new(),
+            open: IdMap::default(),
+            pipe_ends: IdMap::default(),
+        }
+    }
+
+    pub(super) fn open(&mut self, file: FileId, inode: InodeId) {
+        self.tree.begin_use(inode);
+        self.open.insert(file, OpenInode { inode, offset: 0, listing: Vec::new() });
+    }
+
+    pub(crate) fn add_pipe_end(&mut self, file: FileId, inode: InodeId) {
+        self.tree.begin_use(inode);
+        self.pipe_ends.insert(file, inode);
+    }
+
+    /// Like [`Storage::inode_of`], also for an end of a named pipe.
+    pub(crate) fn named_inode_of(&self, file: FileId) -> Option<InodeId> {
+        self.inode_of(file).or_else(|| self.pipe_ends.get(&file).copied())
+    }
+
+    pub(super) fn close(&mut self, file: FileId) {
+        self.pipe_ends.remove(&file).into_iter().for_each(|inode| self.tree.end_use(inode));
+        if let Some(open) = self.open.remove(&file) {
+            self.note_close(open.inode);
+            self.tree.end_use(open.inode);
+        }
+    }
+
+    /// `None` for a file of another kind.
+    pub(crate) fn opened(&mut self, file: FileId) -> Option<&mut OpenInode> {
+        self.open.get_mut(&file)
+    }
+
+    /// The open files of an inode.
+    pub(super) fn files_of(&self, inode: InodeId) -> Vec<FileId> {
+        self.open.ids(|open| open.inode == inode)
+    }
+
+    pub(crate) fn inode_of(&self, file: FileId) -> Option<InodeId> {
+        self.open.get(&file).map(|open| open.inode)
+    }
+}
+
+#[cfg(test)]
+mod disk_tests;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,237 @@
+//! Creates and ends jobs, processes and threads in all parts, and sends signals.
+
+use std::path::PathBuf;
+
+use nix::fcntl::OFlag;
+use nix::libc;
+use nix::sys::signal::Signal;
+use quorate_engine::NodeId;
+
+use super::Kernel;
+use super::credentials::Credentials;
+use super::descriptors::FileKind;
+use super::fs::Directory;
+use super::ids::{AddressSpace, JobId, ProcessId, ThreadId};
+use super::net::Envelope;
+use super::notices::{ExitStatus, Notice, OutputStream, Refusal};
+use super::output::Output;
+use super::scheduler::WaitKey;
+use super::signals::{MAX_SIGNAL, Recipient, SignalInfo};
+
+impl Kernel {
+    /// Starts a job on a machine, which has power from then on. Without `has_input` it reads
+    /// `/dev/null`.
+    pub(crate) fn start_job(
+        &mut self,
+        node: NodeId,
+        directory: PathBuf,
+        has_input: bool,
+    ) -> ProcessId {
+        let machine = &mut self.world.machines[node.index()];
+        if !std::mem::replace(&mut machine.has_power, true) {
+            machine.clocks.boot(self.world.now);
+        }
+        let job = JobId(self.world.new_id());
+        let (stdin, input) = if has_input {
+            let ends = self.with_network(|net, world| net.add_pipe(world, node));
+            (self.open_socket(ends[0]), Some(self.open_socket(ends[1])))
+        } else {
+            let null = self.storage[node.index()].tree.add_null_device();
+            (self.open_inode(node, null, OFlag::O_RDONLY), None)
+        };
+        let [stdout, stderr] = [OutputStream::Output, OutputStream::Error].map(|stream| {
+            self.open(node, FileKind::Output(Output::new(job, stream)), OFlag::O_WRONLY)
+        });
+        let process = self.processes.start_job(job, node, directory, input);
+        self.processes[process].credentials = Credentials::of(self.world.config.user);
+        for (descriptor, file) in (0..).zip([stdin, stdout, stderr]) {
+            self.set_descriptor(process, descriptor, Some(file));
+        }
+        self.scheduler.add(process.first_thread(), node);
+        process
+    }
+
+    /// Appends to the standard input of a job that has one.
+    pub fn write_input(&mut self, job: JobId, bytes: &[u8]) {
+        if let Some(input) = self.processes.input_of(job) {
+            self.with_network(|net, world| net.send(world, input, bytes, Envelope::default()));
+        }
+    }
+
+    /// Sends a signal to each process of a job, as a service manager does.
+    pub fn signal_job(&mut self, job: JobId, signal: Signal) {
+        for process in self.processes.of_job(job) {
+            self.raise(Recipient::Process(process), SignalInfo::from_kernel(signal as i32));
+        }
+    }
+
+    /// Ends a job without a notice.
+    pub fn kill_job(&mut self, job: JobId) {
+        let input = self.processes.remove_job(job);
+        for process in self.processes.of_job(job) {
+            self.end_process(process, ExitStatus::KILLED);
+        }
+        input.into_iter().for_each(|input| self.release_file(input));
+    }
+
+    pub(crate) fn add_thread(&mut self, process: ProcessId) -> ThreadId {
+        let thread = self.processes.add_thread(process);
+        self.scheduler.add(thread, self.processes[process].node);
+        thread
+    }
+
+    pub(crate) fn fork(&mut self, parent: ProcessId, shares_memory: bool) -> ProcessId {
+        let new = AddressSpace(self.world.new_id());
+        let space = if shares_memory { self.processes[parent].address_space } else { new };
+        let child = self.processes.fork(parent, space);
+        self.descriptors.fork(parent, child);
+        self.inherit_inodes(child);
+        self.signals.fork(parent, child);
+        self.scheduler.add(child.first_thread(), self.processes[child].node);
+        child
+    }
+
+    /// Gives a process another program. Its other threads end, and the caller goes on as the first.
+    pub(crate) fn exec(&mut self, caller: ThreadId, name: String) {
+        let process = self.processes[caller].process;
+        for other in self.processes[process].threads.clone().into_iter().filter(|it| *it != caller)
+        {
+            self.remove_thread(other);
+        }
+        self.processes.exec(caller, name);
+        self.scheduler.exec(caller, process.first_thread());
+        self.signals.exec(process, caller);
+        self.futexes.forget(caller);
+        self.timers.remove_those_of(process, self.processes[process].alarm);
+        self.release_parent(process);
+    }
+
+    pub(crate) fn remove_thread(&mut self, id: ThreadId) {
+        self.scheduler.remove(id);
+        self.processes.remove_thread(id);
+        self.signals.forget(Recipient::Thread(id));
+        self.futexes.forget(id);
+    }
+
+    /// Ends a process, unless it has ended.
+    pub(crate) fn end_process(&mut self, id: ProcessId, status: ExitStatus) {
+        let Some(process) = self.processes.get(id).filter(|it| it.is_alive()) else { return };
+        let (job, parent, threads) = (process.job, process.parent, process.threads.clone());
+        let (node, program) = (process.node, process.execution.clone());
+        // A child that was only forked is its parent's business.
+        let has_failed = process.has_executed && !status.is_success();
+        self.processes[id].status = Some(status);
+        threads.iter().for_each(|thread| self.remove_thread(*thread));
+        self.to_kill.push(threads);
+        self.signals.forget(Recipient::Process(id));
+        self.timers.remove_those_of(id, None);
+        self.descriptors.take_all(id).into_iter().for_each(|file| self.close_file(id, file));
+        self.set_directory(id, Directory::Host(PathBuf::new()));
+        self.set_program(id, None);
+        if self.ipc[node.index()].semaphores.undo(id) {
+            self.scheduler.wake_all(WaitKey::Semaphores(node));
+        }
+        for file in self.descriptors.files_naming(id) {
+            self.notify(file, libc::EPOLLIN);
+        }
+        let orphans = self.processes.abandon_children(id);
+        self.release_parent(id);
+        if parent.is_none_or(|parent| self.signals.reaps_by_itself(parent)) {
+            self.processes.reap(id);
+        }
+        // Linux sends nothing to a parent that ignores the signal, even while that blocks it.
+        let is_told =
+            |it: &ProcessId| self.signals.action(*it, libc::SIGCHLD).handler != libc::SIG_IGN;
+        if let Some(parent) = parent.filter(is_told) {
+            self.raise(Recipient::Process(parent), status.as_signal(id));
+        }
+        for orphan in orphans {
+            let signal = self.processes.get(orphan).map_or(0, |it| it.parent_death_signal);
+            self.raise(
+                Recipient::Process(orphan),
+                SignalInfo { signal, code: libc::SI_USER, sender: id.0, value: 0 },
+            );
+        }
+        if let Some(status) = self.processes.note_end(job, id, status) {
+            self.world.notices.push_back(Notice::Ended { job, status });
+            self.kill_job(job);
+        } else if has_failed && self.processes.has_job(job) {
+            self.world.notices.push_back(Notice::ProcessFailed { job, program, status });
+        }
+    }
+
+    /// Lets a machine's connections reach only one other machine.
+    pub fn confine(&mut self, node: NodeId, to: NodeId) {
+        self.world.machines[node.index()].only_peer = Some(to);
+        self.with_network(|net, world| net.reset_connections(world, node));
+    }
+
+    /// Ends the run, because a process did something that is not simulated.
+    pub(crate) fn refuse(&mut self, id: ProcessId, action: String, remedy: &'static str) {
+        let (node, program) = (self.processes[id].node, self.processes[id].name.clone());
+        self.world.notices.push_back(Notice::Refused(Refusal { node, program, action, remedy }));
+        self.end_process(id, ExitStatus::KILLED);
+    }
+
+    fn release_parent(&mut self, process: ProcessId) {
+        self.processes[process].suspends_parent = false;
+        if let Some(parent) = self.processes[process].parent {
+            self.scheduler.wake_all(WaitKey::Child(parent));
+        }
+    }
+
+    fn set_stopped(&mut self, id: ProcessId, is_stopped: bool) {
+        let process = &mut self.processes[id];
+        if std::mem::replace(&mut process.is_stopped, is_stopped) == is_stopped {
+            return;
+        }
+        let change = if is_stopped { ExitStatus::STOPPED } else { ExitStatus::CONTINUED };
+        process.change = Some(change);
+        self.scheduler.reconsider_paused(process.node);
+        let Some(parent) = process.parent else { return };
+        self.scheduler.wake_all(WaitKey::Child(parent));
+        if !self.signals.action(parent, libc::SIGCHLD).has(libc::SA_NOCLDSTOP) {
+            self.raise(Recipient::Process(parent), change.as_signal(id));
+        }
+    }
+
+    /// Sends a signal, if its recipient still exists.
+    pub(crate) fn raise(&mut self, recipient: Recipient, info: SignalInfo) {
+        let id = match recipient {
+            Recipient::Process(process) => Some(process),
+            Recipient::Thread(thread) => self.processes.thread(thread).map(|it| it.process),
+        };
+        let is_alive = |id: &ProcessId| self.processes.get(*id).is_some_and(|it| it.is_alive());
+        let Some(id) = id.filter(is_alive) else { return };
+        match info.signal {
+            libc::SIGKILL => return self.end_process(id, ExitStatus::KILLED),
+            libc::SIGSTOP => return self.set_stopped(id, true),
+            libc::SIGCONT => self.set_stopped(id, false),
+            1..=MAX_SIGNAL => {}
+            _ => return,
+        }
+        self.signals.add(recipient, info);
+        match recipient {
+            Recipient::Thread(thread) => self.scheduler.wake(thread),
+            Recipient::Process(_) => {
+                self.processes[id].threads.iter().for_each(|thread| self.scheduler.wake(*thread));
+            }
+        }
+        for file in self.descriptors.signal_files(id) {
+            self.notify(file, libc::EPOLLIN);
+        }
+    }
+}
+
+impl ExitStatus {
+    /// The signal by which a parent learns of this status.
+    pub(crate) fn as_signal(self, child: ProcessId) -> SignalInfo {
+        let (code, value) = match (self, self.code()) {
+            (ExitStatus::STOPPED, _) => (libc::CLD_STOPPED, libc::SIGSTOP),
+            (ExitStatus::CONTINUED, _) => (libc::CLD_CONTINUED, libc::SIGCONT),
+            (_, Some(code)) => (libc::CLD_EXITED, code),
+            (_, None) => (libc::CLD_KILLED, self.0),
+        };
+        SignalInfo { signal: libc::SIGCHLD, code, sender: child.0, value: value as u64 }
+    }
+}

@@ -1,0 +1,197 @@
+//! The simulated Linux, as plain data: machines with processes, clocks, disks and a network.
+//!
+//! Each part owns its data, and imports only parts below it. None knows of ptrace or of a program's
+//! memory, so a [`Kernel`] can be cloned and tested without a process. The files `open_files`,
+//! `inode_uses`, `lifecycle` and `fault_effects` carry one part's effects to the others.
+
+pub(crate) mod call_progress;
+pub(crate) mod clocks;
+mod config;
+pub(crate) mod credentials;
+pub(crate) mod descriptors;
+pub(crate) mod epoll;
+mod fault_effects;
+mod faults;
+pub mod features;
+pub(crate) mod fs;
+pub(crate) mod futexes;
+pub mod ids;
+mod inode_uses;
+pub(crate) mod ipc;
+mod lifecycle;
+pub(crate) mod net;
+mod notices;
+mod open_files;
+pub(crate) mod output;
+pub(crate) mod processes;
+pub(crate) mod scheduler;
+pub(crate) mod signals;
+pub(crate) mod timers;
+pub(crate) mod world;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
+
+pub use self::config::{Config, MachineConfig};
+use self::descriptors::Descriptors;
+use self::fs::{Mounts, Storage, Storages};
+use self::futexes::Futexes;
+pub use self::ids::JobId;
+use self::ids::ThreadId;
+use self::ipc::Ipc;
+use self::net::Network;
+pub use self::notices::{Execution, ExitStatus, Notice, OutputStream};
+use self::processes::Processes;
+use self::scheduler::{Scheduler, WaitKey};
+use self::signals::Signals;
+use self::timers::{Effect, Timers};
+use self::world::{Event, World};
+use crate::machine_settings::{FileSystem, Scheduling, Stall};
+
+/// All machines of a run.
+#[derive(Clone, Debug)]
+pub struct Kernel {
+    pub world: World,
+    pub(crate) scheduler: Scheduler,
+    pub processes: Processes,
+    pub(crate) signals: Signals,
+    pub(crate) futexes: Futexes,
+    pub(crate) timers: Timers,
+    pub(crate) descriptors: Descriptors,
+    pub(crate) mounts: Mounts,
+    pub storage: Storages,
+    /// What programs write to simulated files at these paths is also an output of their jobs. So no
+    /// line is lost to a truncation or to a loss of power.
+    pub assertion_files: BTreeSet<PathBuf>,
+    /// By machine.
+    pub(crate) ipc: Vec<Ipc>,
+    /// It is changed through [`Kernel::with_network`].
+    network: Network,
+    /// The thread that takes its step, or has taken the last one.
+    running: Option<ThreadId>,
+    /// The threads of each process that has ended here, and still exists in Linux.
+    pub(crate) to_kill: Vec<Vec<ThreadId>>,
+}
+
+impl Kernel {
+    pub fn new(config: Config) -> Kernel {
+        let mut kernel = Kernel {
+            scheduler: Scheduler::new(config.seed),
+            processes: Processes::default(),
+            signals: Signals::default(),
+            futexes: Futexes::default(),
+            timers: Timers::default(),
+            descriptors: Descriptors::default(),
+            mounts: Mounts::new(&config),
+            storage: Storages::new(&config),
+            assertion_files: BTreeSet::new(),
+            network: Network::new(config.machines.len()),
+            running: None,
+            ipc: vec![Ipc::default(); config.machines.len()],
+            to_kill: Vec::new(),
+            world: World::new(config),
+        };
+        kernel.schedule_write_back();
+        kernel
+    }
+
+    /// POSIX promises nothing without a sync, so only the others write back by itself.
+    fn schedule_write_back(&mut self) {
+        if self.world.config.file_system != FileSystem::Posix {
+            self.world.events.push(self.world.now + Nanos::from_millis(1000), Event::WriteBack);
+        }
+    }
+
+    pub fn now(&self) -> WorldTime {
+        self.world.now
+    }
+
+    pub fn is_paused(&self, node: NodeId) -> bool {
+        self.world.machines[node.index()].is_paused
+    }
+
+    /// Handles one event that is due. Returns false if there is none.
+    pub(crate) fn handle_due_event(&mut self) -> bool {
+        let Some((_, event)) = self.world.events.pop_until(self.world.now) else { return false };
+        match event {
+            Event::Wake(thread, wait) => self.scheduler.end_wait(thread, wait),
+            Event::WriteBack => {
+                self.storage.iter_mut().for_each(Storage::pass_second);
+                self.schedule_write_back();
+            }
+            Event::Network(event) => self.with_network(|net, world| net.handle(world, event)),
+            Event::Timer(id, setting) => match self.timers.fire(&mut self.world, id, setting) {
+                Some(Effect::Readable(file)) => self.notify(file, nix::libc::EPOLLIN),
+                Some(Effect::Signal { recipient, info, .. }) => self.raise(recipient, info),
+                None => {}
+            },
+        }
+        true
+    }
+
+    /// Advances the time to the next event, or else to `limit`.
+    pub(crate) fn idle_until(&mut self, limit: WorldTime) {
+        self.world.now = self.world.events.next_time().map_or(limit, |next| next.min(limit));
+    }
+
+    pub(crate) fn choose_thread(&mut self) -> Option<ThreadId> {
+        let is_paused = |thread: ThreadId| {
+            let process = &self.processes[self.processes[thread].process];
+            process.is_stopped || self.world.machines[process.node.index()].is_paused
+        };
+        self.running = match self.world.config.scheduling {
+            Scheduling { has_priorities: true, slice, .. } => {
+                self.scheduler.choose_by_priority(slice, is_paused)
+            }
+            Scheduling { slice, .. } => self.scheduler.choose(slice, is_paused),
+        };
+        self.running
+    }
+
+    /// Sometimes lets the thread that has just taken a step stand still, as on a busy machine.
+    pub(crate) fn end_step(&mut self, thread: ThreadId) {
+        if self.scheduler.stalls(&mut self.world, thread) {
+            self.scheduler
+                .set_busy(thread, &self.processes[self.processes[thread].process].threads);
+        }
+    }
+
+    /// Lets a thread stand still where it is. Not even a signal ends that.
+    pub(crate) fn stall(&mut self, thread: ThreadId, stall: &Stall) {
+        self.scheduler.stall(&mut self.world, thread, stall.lasts, stall.hands_over);
+        self.scheduler.set_busy(thread, &self.processes[self.processes[thread].process].threads);
+        self.world.faults.count_name(Stall::KIND, 1);
+    }
+
+    /// From now on threads, disks and programs draw from another seed, and with other settings.
+    pub fn branch(&mut self, seed: NoiseSeed, change: impl FnOnce(&mut Config)) {
+        change(Arc::make_mut(&mut self.world.config));
+        self.scheduler.chance = Stream::new(seed, "scheduler", 0, 0);
+        for node in 0..self.world.machines.len() {
+            *self.world.random(NodeId(node as u32)) = Stream::new(seed, "random", node as u64, 0);
+            self.storage[node].disk.chance = Stream::new(seed, "disk", node as u64, 0);
+        }
+    }
+
+    /// Lets a thread wait in its call. A busy one waits as for a disk.
+    pub(crate) fn block(&mut self, thread: ThreadId, keys: Vec<WaitKey>, is_busy: bool) {
+        let siblings = &self.processes[self.processes[thread].process].threads;
+        self.scheduler.block(&mut self.world, thread, keys, siblings);
+        if is_busy {
+            self.scheduler.set_busy(thread, siblings);
+        }
+    }
+
+    /// Wakes up to `limit` threads that wait with one of the bits, and returns their number.
+    pub(crate) fn wake_futex(&mut self, futex: WaitKey, limit: u32, bits: u32) -> u64 {
+        let woken = self.futexes.wake(self.scheduler.waiters(futex), limit, bits);
+        woken.iter().for_each(|thread| self.scheduler.wake(*thread));
+        woken.len() as u64
+    }
+}
+
+#[cfg(test)]
+mod tests;

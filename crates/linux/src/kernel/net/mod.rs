@@ -1,0 +1,147 @@
+//! Pipes, Unix sockets, TCP and UDP over IPv4 and IPv6, and netlink. No packet leaves the
+//! simulation.
+
+mod address;
+mod closing;
+mod connect;
+mod interfaces;
+mod links;
+mod netlink;
+mod option_table;
+mod options;
+mod outside_messages;
+mod pipe;
+mod ports;
+mod queue;
+mod readiness;
+mod socket;
+mod tcp;
+mod tcp_end;
+mod transfer;
+mod udp;
+mod unix;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::{Index, IndexMut};
+
+use quorate_engine::NodeId;
+
+pub(crate) use self::address::{Address, Family};
+pub(crate) use self::interfaces::{Interface, interfaces};
+use self::links::Links;
+pub(crate) use self::pipe::PIPE_BYTES;
+use self::pipe::{Pipe, PipeId};
+use self::ports::Ports;
+pub(crate) use self::queue::{Envelope, IpHeader, PassedFile, Ucred};
+pub(crate) use self::socket::{Protocol, Socket, State};
+use self::udp::Datagram;
+use super::epoll::Events;
+use super::ids::{FileId, IdMap};
+use super::world::{NetworkEvent, World};
+
+/// The sockets of all machines, and what is under way between them.
+#[derive(Clone, Debug)]
+pub struct Network {
+    /// A socket of TCP that nobody has open stays until it has sent all its data, and in TIME_WAIT.
+    sockets: IdMap<FileId, Socket>,
+    pipes: IdMap<PipeId, Pipe>,
+    /// By machine.
+    ports: Vec<Ports>,
+    links: Links,
+    /// The datagrams that are under way, by the numbers of their events.
+    datagrams: BTreeMap<u64, Datagram>,
+    last_datagram: u64,
+    /// The events that may have become ready, and of which the waiters do not know yet.
+    notifications: VecDeque<(FileId, Events)>,
+    /// The references to open files that messages have held until they were read or dropped.
+    released: VecDeque<FileId>,
+}
+
+impl Network {
+    pub(super) fn new(machines: usize) -> Network {
+        Network {
+            sockets: IdMap::default(),
+            pipes: IdMap::default(),
+            ports: vec![Ports::default(); machines],
+            links: Links::default(),
+            datagrams: BTreeMap::new(),
+            last_datagram: 0,
+            notifications: VecDeque::new(),
+            released: VecDeque::new(),
+        }
+    }
+
+    pub(crate) fn add_socket(
+        &mut self,
+        world: &mut World,
+        node: NodeId,
+        family: Family,
+        protocol: Protocol,
+    ) -> FileId {
+        let id = FileId(world.new_id());
+        self.sockets.insert(id, Socket::new(node, family, protocol));
+        if protocol.is_unix() {
+            self.ports[node.index()].unix.insert(id);
+        }
+        id
+    }
+
+    pub(super) fn handle(&mut self, world: &mut World, event: NetworkEvent) {
+        match event {
+            NetworkEvent::Segment(socket, attempt) => self.transmit(world, socket, attempt),
+            NetworkEvent::Reset { from, to, connection } => {
+                self.receive_reset(world, from, to, connection);
+            }
+            NetworkEvent::KeepAlive(socket) => self.keep_alive(world, socket),
+            NetworkEvent::TimeWaitOver(socket) => self.remove(socket),
+            NetworkEvent::Datagram(number) => self.deliver_datagram(world, number),
+        }
+    }
+
+    /// Forgets a machine's sockets, all of which are closed. The packets that have left it go on.
+    pub(super) fn lose_power(&mut self, world: &mut World, node: NodeId) {
+        for id in self.sockets.ids(|socket| socket.node == node) {
+            self.release_port(id);
+            if !self[id].stop_retransmission() {
+                self.remove(id);
+            }
+        }
+        self.repeat_unanswered_opens(world);
+    }
+
+    pub(super) fn next_notification(&mut self) -> Option<(FileId, Events)> {
+        self.notifications.pop_front()
+    }
+
+    pub(super) fn next_released(&mut self) -> Option<FileId> {
+        self.released.pop_front()
+    }
+
+    fn notify(&mut self, id: FileId, events: Events) {
+        self.notifications.push_back((id, events));
+    }
+
+    /// The socket to which one is connected, if that still exists. A socket of TCP may have gone on
+    /// to another connection.
+    fn peer(&self, id: FileId) -> Option<FileId> {
+        let is_current = |it: &Socket| it.protocol != Protocol::Tcp || it.peer == Some(id);
+        self[id].peer.filter(|peer| self.sockets.get(peer).is_some_and(is_current))
+    }
+}
+
+impl Index<FileId> for Network {
+    type Output = Socket;
+
+    fn index(&self, id: FileId) -> &Socket {
+        &self.sockets[id]
+    }
+}
+
+impl IndexMut<FileId> for Network {
+    fn index_mut(&mut self, id: FileId) -> &mut Socket {
+        &mut self.sockets[id]
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,119 @@
+//! What the kernel tells the simulation.
+
+use std::fmt;
+use std::sync::Arc;
+
+use nix::libc;
+use nix::sys::signal::Signal;
+use quorate_engine::{NodeId, WorldTime};
+
+use super::ids::{JobId, ThreadId};
+use crate::machine_settings::Moment;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Notice {
+    /// A job has printed a line.
+    Output {
+        job: JobId,
+        stream: OutputStream,
+        line: String,
+    },
+    /// A job's last process has ended, and not by a fault.
+    Ended {
+        job: JobId,
+        status: ExitStatus,
+    },
+    /// A process has failed, and its job goes on.
+    ProcessFailed {
+        job: JobId,
+        program: Arc<Execution>,
+        status: ExitStatus,
+    },
+    /// A job takes connections or datagrams from other machines.
+    Listening {
+        job: JobId,
+        program: Arc<Execution>,
+    },
+    Moment {
+        node: NodeId,
+        moment: Moment,
+    },
+    /// These threads wait for each other's locks.
+    Deadlock(Vec<ThreadId>),
+    /// The run cannot go on.
+    Refused(Refusal),
+    /// A thread spins, perhaps for one that is stalled. That cannot be simulated, and shows nothing.
+    Starved,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OutputStream {
+    Output,
+    Error,
+    /// What the job writes to a file of [`Kernel::assertion_files`](super::Kernel).
+    Assertions,
+}
+
+/// The program that a process has executed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Execution {
+    pub name: String,
+    /// As in `/proc/PID/cmdline`, before the program could change them.
+    pub arguments: Vec<u8>,
+    pub began: WorldTime,
+}
+
+/// A program did something that is not simulated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refusal {
+    pub node: NodeId,
+    pub(crate) program: String,
+    /// The program's action, as the rest of a sentence that begins with its name.
+    pub(crate) action: String,
+    pub(crate) remedy: &'static str,
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}` {}; {}", self.program, self.action, self.remedy)
+    }
+}
+
+/// How a process has ended, as `wait` reports it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExitStatus(pub(crate) i32);
+
+impl ExitStatus {
+    pub(crate) const KILLED: ExitStatus = ExitStatus(libc::SIGKILL);
+    /// These two are no ends.
+    pub(crate) const STOPPED: ExitStatus = ExitStatus(libc::SIGSTOP << 8 | 0x7f);
+    pub(crate) const CONTINUED: ExitStatus = ExitStatus(0xffff);
+
+    pub(crate) fn of_code(code: u8) -> ExitStatus {
+        ExitStatus(i32::from(code) << 8)
+    }
+
+    pub fn is_success(self) -> bool {
+        self.0 == 0
+    }
+
+    /// Whether it is one of the signals by which a process is told to end.
+    pub fn is_requested(self) -> bool {
+        [libc::SIGKILL, libc::SIGTERM, libc::SIGINT, libc::SIGHUP].contains(&self.0)
+    }
+
+    /// `None` if a signal has ended the process.
+    pub fn code(self) -> Option<i32> {
+        libc::WIFEXITED(self.0).then(|| libc::WEXITSTATUS(self.0))
+    }
+}
+
+impl fmt::Display for ExitStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (self.code(), Signal::try_from(self.0)) {
+            (Some(code), _) => write!(f, "exit code {code}"),
+            (None, Ok(signal)) => write!(f, "signal {signal}"),
+            (None, Err(_)) => write!(f, "signal {}", self.0),
+        }
+    }
+}

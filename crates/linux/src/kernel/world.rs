@@ -1,0 +1,165 @@
+//! What all parts of the kernel share: the time, the future's events, the faults, and the record of
+//! the run.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use quorate_engine::campaign::Feature;
+use quorate_engine::{EventQueue, NodeId, Stream, TraceHash, WorldTime};
+
+use super::clocks::{ClockKind, Clocks};
+use super::config::Config;
+use super::faults::Faults;
+use super::ids::{FileId, ThreadId, TimerId};
+use super::notices::Notice;
+use super::output::Printed;
+use crate::machine_settings::Moment;
+use crate::trace::Trace;
+
+#[derive(Clone, Debug)]
+pub struct World {
+    pub(crate) config: Arc<Config>,
+    pub now: WorldTime,
+    /// How often a thread has stopped, mostly for a system call.
+    pub steps: u64,
+    pub(super) events: EventQueue<Event>,
+    pub(super) machines: Vec<Machine>,
+    pub faults: Faults,
+    pub(crate) notices: VecDeque<Notice>,
+    pub(crate) printed: Printed,
+    pub trace: Trace,
+    pub features: Features,
+    /// The hash of all system calls so far, and of the bytes that they wrote.
+    pub hash: TraceHash,
+    /// The last number that a job, file, timer or address space has got.
+    last_id: u32,
+}
+
+/// What the run has done that the search may find rare.
+#[derive(Clone, Debug, Default)]
+pub struct Features {
+    pub is_on: bool,
+    /// When the faults began, and whether they are over.
+    pub faults_began: Option<WorldTime>,
+    pub is_healed: bool,
+    /// The ids of those that were found.
+    pub(crate) seen: BTreeSet<u64>,
+    pub found: Vec<Feature>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Machine {
+    pub(super) clocks: Clocks,
+    pub(super) has_power: bool,
+    pub(super) is_paused: bool,
+    /// All other machines refuse its connections and datagrams.
+    pub(super) only_peer: Option<NodeId>,
+    /// The source of all randomness that programs see.
+    random: Stream,
+}
+
+/// A scheduled event. The numbers distinguish a current event from a superseded one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Event {
+    Wake(ThreadId, u64),
+    Timer(TimerId, u64),
+    Network(NetworkEvent),
+    /// A second has passed for the disks.
+    WriteBack,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum NetworkEvent {
+    /// A connection's oldest segment may arrive.
+    Segment(FileId, u64),
+    /// A machine has answered that it does not know a connection.
+    Reset {
+        from: NodeId,
+        to: FileId,
+        connection: u32,
+    },
+    KeepAlive(FileId),
+    TimeWaitOver(FileId),
+    /// The datagram with this number arrives.
+    Datagram(u64),
+}
+
+impl World {
+    pub(super) fn new(config: Config) -> World {
+        let machine = |node: usize| Machine {
+            clocks: Clocks::new(&config.machines[node].clock, config.start_date),
+            has_power: true,
+            is_paused: false,
+            only_peer: None,
+            random: Stream::new(config.seed, "random", node as u64, 0),
+        };
+        World {
+            now: WorldTime::ZERO,
+            steps: 0,
+            features: Features::default(),
+            events: EventQueue::new(),
+            machines: (0..config.machines.len()).map(machine).collect(),
+            faults: Faults::default(),
+            notices: VecDeque::new(),
+            printed: Printed::default(),
+            trace: Trace::new(config.is_traced),
+            hash: TraceHash::EMPTY,
+            last_id: 0,
+            config: Arc::new(config),
+        }
+    }
+
+    pub(crate) fn new_id(&mut self) -> u32 {
+        self.last_id += 1;
+        self.last_id
+    }
+
+    pub(crate) fn clocks(&self, node: NodeId) -> &Clocks {
+        &self.machines[node.index()].clocks
+    }
+
+    pub(crate) fn read_clock(&self, node: NodeId, kind: ClockKind) -> u64 {
+        self.clocks(node).read(kind, self.now)
+    }
+
+    pub(super) fn has_power(&self, node: NodeId) -> bool {
+        self.machines[node.index()].has_power
+    }
+
+    pub(super) fn refuses(&self, from: NodeId, to: NodeId) -> bool {
+        from != to && self.machines[from.index()].only_peer.is_some_and(|peer| peer != to)
+    }
+
+    pub(crate) fn random(&mut self, node: NodeId) -> &mut Stream {
+        &mut self.machines[node.index()].random
+    }
+
+    pub(crate) fn random_bytes(&mut self, node: NodeId, len: usize) -> Vec<u8> {
+        let random = self.random(node);
+        std::iter::repeat_with(|| random.next_u64().to_le_bytes()).flatten().take(len).collect()
+    }
+
+    /// Tells the simulation of a moment for which faults may wait.
+    pub(crate) fn reach(&mut self, node: NodeId, moment: Moment) {
+        self.notices.push_back(Notice::Moment { node, moment });
+    }
+
+    pub(crate) fn hash_bytes(&mut self, bytes: &[u8]) {
+        let (words, rest) = bytes.as_chunks();
+        words.iter().for_each(|word| self.hash.mix(u64::from_le_bytes(*word)));
+        self.hash.mix(rest.iter().fold(1, |word, byte| word << 8 | u64::from(*byte)));
+    }
+}
+
+#[cfg(test)]
+impl World {
+    pub(super) fn for_tests() -> World {
+        World::new(Config::for_tests(1))
+    }
+
+    /// Advances the time to the next event, and takes it.
+    pub(super) fn next_event(&mut self) -> Option<Event> {
+        self.now = self.now.max(self.events.next_time()?);
+        self.events.pop_until(self.now).map(|(_, event)| event)
+    }
+}

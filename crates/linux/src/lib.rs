@@ -1,0 +1,58 @@
+//! A simulated Linux for unchanged programs: machines whose threads, clocks, disks and network
+//! follow a seed.
+//!
+//! The caller configures a kernel, starts commands on its machines through a supervisor, and gets
+//! notices of what they do. What the commands are for, and when faults strike, is up to the caller.
+//! Only `quorate-run` uses this crate, and its API may change with any release.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `debugger` | serves gdb, and moves a run forward and back |
+//! | `supervisor` | runs one thread at a time, and answers its system calls from the kernel |
+//! | `kernel` | processes, clocks, disks and a network, as plain data |
+//! | `tracee` | holds the real threads, by ptrace and seccomp |
+//! | `binary` | the functions, instructions and symbols of programs and libraries |
+//! | `trace` | collects the events of a run |
+//! | `host_files` | the host's files as a run sees them |
+//! | `machine_settings` | file systems, users, scheduling and stalls |
+//!
+//! The last two exist on every platform, so that a stored run can be read anywhere. The others need
+//! Linux on x86-64.
+#![doc(hidden)]
+#![allow(missing_docs, reason = "its items are public only for `quorate-run`")]
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "the supervisor is what stands between programs and the real machine"
+)]
+#![cfg_attr(
+    not(all(target_os = "linux", target_arch = "x86_64")),
+    allow(dead_code, unused_imports)
+)]
+
+pub mod host_files;
+pub mod machine_settings;
+
+cfg_if::cfg_if! {
+    if #[cfg(all(target_os = "linux", target_arch = "x86_64"))] {
+        pub mod binary;
+        pub mod debugger;
+        pub mod kernel;
+        pub mod supervisor;
+        mod trace;
+        mod tracee;
+    }
+}
+
+/// The size of a page of memory, and of a block of a simulated disk.
+pub const PAGE_BYTES: u64 = 4096;
+/// Commands start with these limits, unless the hard ones are lower. The size of the stack decides
+/// where Linux maps everything else.
+pub const STACK_BYTES: u64 = 8 << 20;
+pub const MAX_OPEN_FILES: u64 = 16_384;
+/// The data directory, whose files lie on a simulated disk. Each machine has its own.
+pub const DATA_DIRECTORY: &str = "/quorate/data";
+/// Here each machine can read the data directories of all, under their names.
+const MACHINES_DIRECTORY: &str = "/quorate/machines";
+/// Each machine has these to itself, and they are empty after a loss of power.
+pub const TEMPORARY_FOLDERS: [&str; 4] = ["/tmp", "/var/tmp", "/dev/shm", "/run"];

@@ -1,0 +1,149 @@
+//! Settings of the simulated machines. Stored files hold them, so their serialised form has to stay.
+
+use std::fmt;
+
+use quorate_engine::{Nanos, NodeId, WorldTime};
+use serde::{Deserialize, Serialize};
+
+/// The effect of a power loss on the names and lengths of files.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FileSystem {
+    /// A name is durable once its directory is synced, and any other may be lost. A file may have
+    /// its new length without the new data.
+    #[default]
+    Posix,
+    /// What ext4 with its default options can lose. `journaled` is a deprecated name.
+    #[serde(alias = "journaled")]
+    Ext4,
+    /// What XFS with its default options can lose.
+    Xfs,
+}
+
+/// The user as whom all commands start, whoever runs quorate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum User {
+    /// An ordinary user.
+    #[default]
+    Quorate,
+    Root,
+}
+
+impl User {
+    pub fn is_default(&self) -> bool {
+        *self == User::default()
+    }
+}
+
+/// Files are kept in memory, so this is far less than a real disk has.
+pub fn default_disk_bytes() -> u64 {
+    2 << 30
+}
+
+pub fn default_memory_bytes() -> u64 {
+    4 << 30
+}
+
+/// An event that can trigger a fault, besides a line of output. Disk events count only in the data
+/// directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Moment {
+    Write,
+    /// A sync has begun.
+    Sync,
+    /// A sync has ended, and its caller has not gone on yet.
+    Synced,
+    Create,
+    Rename,
+    Remove,
+    /// Bytes are on their way to another machine.
+    Send,
+    /// Bytes were read from the network.
+    Receive,
+}
+
+impl Moment {
+    pub const NAMES: [&str; 8] =
+        ["write", "sync", "synced", "create", "rename", "remove", "send", "receive"];
+
+    pub fn name(self) -> &'static str {
+        Moment::NAMES[self as usize]
+    }
+}
+
+/// How threads take turns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Scheduling {
+    /// The maximum number of steps that a thread takes in a row while another one could run.
+    pub slice: u32,
+    /// After how many of a million steps a thread stands still for a while, as on a busy machine.
+    pub stall_ppm: u32,
+    #[serde(rename = "longest_stall_ns")]
+    pub longest_stall: Nanos,
+    /// By how much a sleep of less than a millisecond is too long, while its process has nothing
+    /// else to do.
+    #[serde(rename = "slack_ns")]
+    pub slack: Nanos,
+    /// In how many of a million steps a thread loses its turn at one of its next readings of the
+    /// clock.
+    pub preempt_ppm: u32,
+    /// Whether the thread with the highest priority runs, and not a random one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_priorities: bool,
+}
+
+/// How a run draws its stalls at breakpoints.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Preemption {
+    #[serde(rename = "longest_stall_ns")]
+    pub longest: Nanos,
+    /// How long one sample of places lasts in a system that does little.
+    #[serde(rename = "epoch_ns")]
+    pub epoch: Nanos,
+}
+
+/// The first thread of a machine that reaches a place, from a time on, stands still there.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Stall {
+    #[serde(rename = "from_ns")]
+    pub from: WorldTime,
+    pub node: NodeId,
+    /// The name of a program or library, and the offset of an instruction in that file. The thread
+    /// stalls after it.
+    pub program: String,
+    pub offset: u32,
+    /// The thread stalls before this system call instead, if that instruction leads to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub call: Option<String>,
+    /// How often threads pass the place first.
+    pub skips: u32,
+    #[serde(rename = "lasts_ns")]
+    pub lasts: Nanos,
+    /// Whether it ends the stalls of the machine's other threads.
+    pub hands_over: bool,
+    /// The place in words, for people.
+    #[serde(default)]
+    pub place: String,
+}
+
+impl Stall {
+    /// Its name among the kinds of faults.
+    pub const KIND: &str = "stall";
+
+    /// The rest of a sentence about the thread.
+    pub fn action(&self, place: &str) -> String {
+        let when = self.call.as_ref().map_or("in".to_owned(), |call| format!("before {call} in"));
+        let others = if self.hands_over { ", and ends the stalls of others" } else { "" };
+        format!("stalls for {} {when} {place}{others}", self.lasts)
+    }
+}
+
+impl fmt::Display for Stall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a thread of {} {}", self.node, self.action(&self.place))
+    }
+}

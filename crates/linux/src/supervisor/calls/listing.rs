@@ -1,0 +1,98 @@
+//! Lists directories, in the order of the names.
+
+use std::ffi::OsString;
+use std::fs::DirEntry;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
+
+use nix::errno::Errno;
+use nix::libc;
+
+use super::{files, pseudo_files};
+use crate::host_files::Use;
+use crate::kernel::clocks::ClockKind;
+use crate::kernel::fs::{InodeId, InodeKind, Mounts, Tree};
+use crate::supervisor::answer::{Answer, fail, require};
+use crate::supervisor::arguments::{Fd, Ptr};
+use crate::supervisor::call::Call;
+
+/// A name, the number of its inode, and its mode.
+type DirectoryEntry = (OsString, u64, u32);
+
+pub(super) fn getdents(call: &mut Call<'_>, fd: Fd, to: Ptr<u8>, len: u32) -> Answer {
+    let file = call.file(fd)?;
+    let open = files::opened(call, file, Errno::ENOTDIR)?;
+    let (inode, begins) = (open.inode, open.offset == 0 || open.listing.is_empty());
+    require(call.tree()[inode].is_directory(), Errno::ENOTDIR)?;
+    require(!call.tree()[inode].is_removed(), Errno::ENOENT)?;
+    if begins {
+        let entries = entries_of(call, inode)?.into_iter().enumerate();
+        files::opened(call, file, Errno::ENOTDIR)?.listing = entries.map(encode).collect();
+    }
+    let now = call.read_clock(ClockKind::RealTime);
+    call.tree().note_read(inode, now);
+    let (open, mut bytes) = (files::opened(call, file, Errno::ENOTDIR)?, Vec::new());
+    let (left, mut count) = (open.listing.get(open.offset as usize..).unwrap_or_default(), 0);
+    while let Some(entry) = left.get(count).filter(|it| bytes.len() + it.len() <= len as usize) {
+        bytes.extend(entry);
+        count += 1;
+    }
+    require(count > 0 || left.is_empty(), Errno::EINVAL)?;
+    let stored = call.store_all(to, &bytes)?;
+    files::opened(call, file, Errno::ENOTDIR)?.offset += count as u64;
+    Ok(stored)
+}
+
+fn entries_of(call: &Call<'_>, directory: InodeId) -> Answer<Vec<DirectoryEntry>> {
+    let tree = &call.kernel.storage[call.node.index()].tree;
+    let mut entries: Vec<DirectoryEntry> = match &tree[directory].kind {
+        InodeKind::HostDirectory(path) => entries_on_host(call, path)?,
+        InodeKind::Directory(_) if tree[directory].is_pseudo => {
+            let path = tree.last_path_of(directory);
+            let describe = |(name, format): (String, u32)| {
+                let number = Tree::pseudo_number(&path.join(&name));
+                (name.into(), number, format)
+            };
+            pseudo_files::list(call, &path).into_iter().map(describe).collect()
+        }
+        InodeKind::Directory(entries) => entries
+            .iter()
+            .map(|(name, inode)| (name.clone(), tree[*inode].number, tree[*inode].format()))
+            .collect(),
+        _ => return fail(Errno::ENOTDIR),
+    };
+    let dots = [(".", directory), ("..", tree.parent(directory).unwrap_or(directory))];
+    entries.extend(dots.map(|(name, inode)| (name.into(), tree[inode].number, libc::S_IFDIR)));
+    entries.sort();
+    Ok(entries)
+}
+
+fn entries_on_host(call: &Call<'_>, shown: &Path) -> Answer<Vec<DirectoryEntry>> {
+    let Mounts { host, view, .. } = &call.kernel.mounts;
+    let path = call.kernel.mounts.real(shown).canonicalize()?;
+    host.note(&path, Use::Listed);
+    let describe = |entry: DirEntry| {
+        let attributes = host.attributes(&entry.path(), false).ok()?;
+        let number = if path.starts_with("/proc") { 1 } else { attributes.inode };
+        Some((entry.file_name(), number, attributes.mode))
+    };
+    // A stored run has the names as text.
+    let is_listed = |entry: &DirEntry| {
+        let path = entry.path();
+        view.unlisted
+            .iter()
+            .all(|it| it.to_string_lossy() != host.original(&path).to_string_lossy())
+    };
+    Ok(path.read_dir()?.flatten().filter(is_listed).filter_map(describe).collect())
+}
+
+/// As a `linux_dirent64`.
+fn encode((position, (name, number, mode)): (usize, DirectoryEntry)) -> Vec<u8> {
+    let len = (20 + name.len()).next_multiple_of(8);
+    let (next, kind) = (position as u64 + 1, (mode >> 12) as u8);
+    let head =
+        [&number.to_le_bytes()[..], &next.to_le_bytes(), &(len as u16).to_le_bytes(), &[kind]];
+    let mut bytes = [&head.concat(), name.as_bytes()].concat();
+    bytes.resize(len, 0);
+    bytes
+}

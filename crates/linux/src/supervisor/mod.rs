@@ -1,0 +1,302 @@
+//! Runs real threads, one at a time, and answers their system calls from a [`Kernel`].
+//!
+//! Every call that could reveal the real world ends here. Linux itself keeps only memory, and the
+//! host's files, which are read-only. A run is a function of the kernel's configuration, the
+//! programs, and what the simulation does between two calls of [`Supervisor::run_until`].
+
+mod abi;
+mod answer;
+mod arguments;
+mod breakpoints;
+mod buffers;
+mod call;
+mod calls;
+mod checkpoint;
+mod coverage;
+mod deadlocks;
+mod futex_words;
+pub(crate) mod probe;
+mod processor;
+mod signal_delivery;
+mod stalls;
+mod tracees;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::time::Duration;
+
+use quorate_engine::trace::Kind;
+use quorate_engine::{Nanos, NodeId, WorldTime};
+
+use self::answer::{NoResult, OnSignal};
+use self::breakpoints::Breakpoints;
+use self::call::Call;
+pub use self::checkpoint::SavedSupervisor;
+pub use self::coverage::{CodeWatch, coverage_of};
+use self::probe::{Link, Probe};
+use self::tracees::Tracees;
+use crate::binary::Binary;
+use crate::kernel::clocks::ClockKind;
+use crate::kernel::ids::{ProcessId, ThreadId};
+use crate::kernel::processes::Process;
+use crate::kernel::scheduler::STEP_TIME;
+use crate::kernel::world::World;
+use crate::kernel::{ExitStatus, JobId, Kernel, Notice};
+use crate::machine_settings::Stall;
+use crate::tracee::{MAX_CLOCK_READS, SHELL, Stop, Stuck, core_dump, launch};
+pub use crate::tracee::{Program, adopt_orphans, try_tracing};
+
+/// It must stay on the thread that made it, and that thread must have no other children.
+#[derive(Debug)]
+pub struct Supervisor {
+    tracees: Tracees,
+    spin_limit: Duration,
+    probe: Option<Probe>,
+}
+
+impl Supervisor {
+    /// A thread that computes for `spin_limit` without a system call ends the run, and so does a
+    /// machine whose processes use more than `memory_bytes`.
+    pub fn new(spin_limit: Nanos, memory_bytes: u64) -> io::Result<Supervisor> {
+        let spin_limit = Duration::from_nanos(spin_limit.as_nanos());
+        Ok(Supervisor { tracees: Tracees::new(spin_limit, memory_bytes)?, spin_limit, probe: None })
+    }
+
+    /// Lets a debugger halt the run, which it does at once.
+    pub fn attach(&mut self, link: Rc<Link>) {
+        self.probe = Some(Probe::new(link));
+    }
+
+    pub fn breakpoints(&mut self) -> &mut Breakpoints {
+        &mut self.tracees.breakpoints
+    }
+
+    /// Threads of one process that have waited for different locks since a time.
+    pub fn long_waits(&self, kernel: &Kernel, since: WorldTime) -> Option<Vec<ThreadId>> {
+        self.tracees.long_waits(kernel, since)
+    }
+
+    /// The stacks of threads, as further lines for a message.
+    pub fn stacks(&self, kernel: &Kernel, threads: &[ThreadId]) -> String {
+        self.tracees.stacks(kernel, threads)
+    }
+
+    /// Whether the run's result is no longer wanted.
+    pub fn is_cancelled(&self) -> bool {
+        self.tracees.tracer.is_cancelled() || self.probe.as_ref().is_some_and(|it| it.is_abandoned)
+    }
+
+    /// Starts a command on a machine. Without `has_input` it reads `/dev/null`.
+    pub fn spawn(
+        &mut self,
+        kernel: &mut Kernel,
+        node: NodeId,
+        program: &Program,
+        has_input: bool,
+    ) -> io::Result<JobId> {
+        self.tracees.kill_ended(kernel);
+        let host = &kernel.mounts.host;
+        let shell = host.stand_in(&host.locate(SHELL.into()), SHELL.as_bytes())?;
+        let directory = host.locate(program.directory.clone());
+        let tracee = launch(&mut self.tracees.tracer, program, shell.as_ref())?;
+        let process = kernel.start_job(node, program.shown_directory.clone(), has_input);
+        self.tracees.add(process.first_thread(), tracee, 0);
+        self.tracees.prepare_program(kernel, process)?;
+        if let Some(shell) = &shell {
+            self.tracees[process.first_thread()].tracee.replace_stand_in(shell)?;
+            let mut call = Call::new(kernel, &mut self.tracees, process.first_thread());
+            calls::chdir_in_linux(&mut call, &directory).map_err(|_| io::ErrorKind::NotFound)?;
+        }
+        Ok(kernel.processes[process].job)
+    }
+
+    /// Runs until there is a notice, or else until a time or a number of steps. After a notice no
+    /// thread has run yet. The limits do not change what the threads do.
+    pub fn run_until(
+        &mut self,
+        kernel: &mut Kernel,
+        limit: WorldTime,
+        steps: u64,
+    ) -> Option<Notice> {
+        loop {
+            self.tracees.kill_ended(kernel);
+            if let Some(probe) = &mut self.probe {
+                probe.between_turns(kernel, &self.tracees);
+            }
+            if let Some(notice) = kernel.world.notices.pop_front() {
+                return Some(notice);
+            } else if kernel.handle_due_event() {
+                continue;
+            } else if kernel.now() >= limit || kernel.world.steps >= steps || self.is_cancelled() {
+                return None;
+            }
+            let Some(thread) = kernel.choose_thread() else {
+                kernel.idle_until(limit);
+                continue;
+            };
+            match kernel.scheduler.call(thread) {
+                Some(_) => self.handle_call(kernel, thread),
+                None => self.resume(kernel, thread),
+            }
+            kernel.end_step(thread);
+        }
+    }
+
+    /// Lets a thread run until it stops again.
+    fn resume(&mut self, kernel: &mut Kernel, id: ThreadId) {
+        signal_delivery::deliver(kernel, &mut self.tracees, id);
+        let Some(thread) = kernel.processes.thread(id) else { return };
+        let (process, node) = (thread.process, thread.node);
+        let (world, chance) = (&mut kernel.world, &mut kernel.scheduler.chance);
+        let is_preempted = chance.chance(world.config.scheduling.preempt_ppm);
+        let readings = if is_preempted { chance.below(4) } else { MAX_CLOCK_READS };
+        let [monotonic, real_time] =
+            [ClockKind::Monotonic, ClockKind::RealTime].map(|kind| world.read_clock(node, kind));
+        self.tracees.pages.set_clocks(monotonic, real_time, readings);
+        let (stop, stall) =
+            self.tracees.take_turn(kernel, id, |kernel, tracees, signal| match &mut self.probe {
+                Some(probe) => probe.resume(kernel, tracees, id, signal),
+                None => tracees.resume(kernel, id, signal),
+            });
+        let (tracee, tracer) = self.tracees.get(id);
+        if tracer.stuck() == Some(Stuck::Spinning) && kernel.scheduler.has_stalled_thread() {
+            return kernel.world.notices.push_back(Notice::Starved);
+        }
+        let world = &mut kernel.world;
+        (world.now, world.steps) = (world.now + STEP_TIME, world.steps + 1);
+        kernel.processes[id].used += STEP_TIME;
+        let registers = &tracee.registers;
+        for word in [id.0.into(), registers.orig_rax, registers.rip, registers.rsp] {
+            world.hash.mix(word);
+        }
+        if tracer.take_tick()
+            && let Some(largest) = self.tracees.largest_beyond_memory(kernel, node)
+        {
+            return refuse_stuck(kernel, largest, Stuck::Growing, self.spin_limit);
+        }
+        if stop != Stop::Spinning {
+            kernel.scheduler.note_stop(id, stop == Stop::Call);
+        } else if !kernel.scheduler.pause_spinning(&mut kernel.world, id) {
+            let action = "spins on memory that no other thread changes".to_owned();
+            kernel.refuse(process, action, "look for a deadlock or an endless loop");
+        }
+        if let Some((stall, binary)) = stall {
+            kernel.stall(id, &stall);
+            record_stall(&mut kernel.world, id, &stall, &binary);
+            self.tracees.breakpoints.stalled.push((stall, binary));
+        }
+        match stop {
+            Stop::Signal(signal) => {
+                let thread = &mut self.tracees[id];
+                if processor::emulate(&mut thread.tracee, signal, &mut kernel.world, node).is_none()
+                {
+                    thread.fault_signal = signal_delivery::as_trap(signal);
+                }
+            }
+            Stop::Gone(status) => match self.tracees.tracer.stuck() {
+                None => kernel.end_process(process, ExitStatus(status & !0x80)),
+                Some(stuck) => refuse_stuck(kernel, process, stuck, self.spin_limit),
+            },
+            _ => {}
+        }
+    }
+
+    fn handle_call(&mut self, kernel: &mut Kernel, id: ThreadId) {
+        let (number, registers) = self.tracees[id].tracee.call();
+        let mut call = Call::new(kernel, &mut self.tracees, id);
+        let (answer, process) = (calls::dispatch(&mut call, number, registers), call.process);
+        call.tree().free_unused();
+        call.kernel.notify_watchers(call.node);
+        if kernel.processes.thread(id).is_none() {
+            return;
+        }
+        match answer {
+            Ok(result) => self.tracees[id].tracee.answer(result as i64),
+            Err(NoResult::Failed(errno)) => self.tracees[id].tracee.answer(-(errno as i64)),
+            Err(NoResult::Passed | NoResult::Handled) => {}
+            Err(NoResult::Blocked { keys, on_signal }) => {
+                if !signal_delivery::interrupt_call(kernel, &mut self.tracees, id, on_signal) {
+                    kernel.block(id, keys, on_signal == OnSignal::Ignore);
+                    kernel
+                        .world
+                        .notices
+                        .extend(self.tracees.circle_of(kernel, id).map(Notice::Deadlock));
+                }
+                return;
+            }
+            Err(NoResult::Refused { action, remedy }) => {
+                return kernel.refuse(process, action, remedy);
+            }
+        }
+        kernel.scheduler.end_call(&mut kernel.world, id);
+    }
+
+    /// Writes a core file of each process on a machine into a folder. Returns the programs and
+    /// their files.
+    pub fn write_core_files(
+        &self,
+        kernel: &Kernel,
+        node: NodeId,
+        folder: &Path,
+    ) -> io::Result<Vec<(PathBuf, PathBuf)>> {
+        let processes = kernel.processes.all().filter(|(_, it)| it.node == node && it.is_alive());
+        let write = |(id, process): (ProcessId, &Process)| {
+            let threads = process.threads.iter().map(|id| (id.0, &self.tracees[*id].tracee));
+            let file = folder.join(format!("core.{}.{}", process.name, id.0));
+            let threads = Vec::from_iter(threads);
+            let root = kernel.mounts.host.locate("/".into());
+            core_dump::write_gdb_settings(&threads, &root, &file)?;
+            Ok((core_dump::write(&threads, &file)?, file))
+        };
+        processes.map(write).collect()
+    }
+}
+
+/// The names of the system calls that the supervisor answers.
+pub fn simulated_calls() -> impl Iterator<Item = &'static str> {
+    calls::SIMULATED_CALLS.iter().map(syscalls::Sysno::name)
+}
+
+/// Whether Linux has a system call of this name, simulated or not.
+pub fn is_system_call(name: &str) -> bool {
+    name.parse::<syscalls::Sysno>().is_ok()
+}
+
+/// The few stalls of a list are faults, which a report shows. The many that are drawn are notes.
+fn record_stall(world: &mut World, id: ThreadId, stall: &Stall, binary: &Binary) {
+    if !world.trace.is_on() {
+        return;
+    }
+    let (action, node) = (stall.action(&binary.describe(stall.offset)), stall.node);
+    if stall.place.is_empty() {
+        let note = format!("thread {} {action}", id.0);
+        return world.trace.step(world.now, node, Kind::Run, |step| step.notes.push(note.into()));
+    }
+    let text = format!("thread {} of {} {action}", id.0, world.config.machines[node.index()].name);
+    let fault = serde_json::json!({ "kind": Stall::KIND, "node": node });
+    world.trace.event(world.now, || Kind::Fault { fault, text });
+}
+
+fn refuse_stuck(kernel: &mut Kernel, process: ProcessId, stuck: Stuck, spin_limit: Duration) {
+    let (action, remedy) = match stuck {
+        Stuck::Spinning => (
+            format!("computes for more than {spin_limit:?} without a system call"),
+            "if it waits for another thread, make it yield or sleep, \
+             and if it has that much to do, raise `spin_limit`",
+        ),
+        Stuck::Asleep => (
+            "waits for something outside of the simulation".to_owned(),
+            "let it use no pipe, terminal or network drive of the host",
+        ),
+        Stuck::Growing => (
+            format!(
+                "is the largest program of a machine that has used up its {} MiB of memory",
+                kernel.world.config.memory_bytes >> 20
+            ),
+            "give it smaller caches or a smaller heap, look for a leak, \
+             or raise `memory_size` in [nodes]",
+        ),
+    };
+    kernel.refuse(process, action, remedy);
+}

@@ -1,0 +1,69 @@
+//! Collects the events of a run, if they are wanted.
+
+use std::path::Path;
+
+use quorate_engine::trace::{DiskOperation, DiskOutcome, Kind, TraceEvent};
+use quorate_engine::{NodeId, WorldTime};
+
+use crate::DATA_DIRECTORY;
+
+#[derive(Clone, Debug)]
+pub struct Trace {
+    events: Option<Vec<TraceEvent>>,
+    steps: u64,
+}
+
+impl Trace {
+    pub(crate) fn new(is_on: bool) -> Trace {
+        Trace { events: is_on.then(Vec::new), steps: 0 }
+    }
+
+    pub(crate) fn is_on(&self) -> bool {
+        self.events.is_some()
+    }
+
+    pub fn take(&mut self) -> Vec<TraceEvent> {
+        self.events.take().unwrap_or_default()
+    }
+
+    /// Adds an event that belongs to no node.
+    pub fn event(&mut self, now: WorldTime, kind: impl FnOnce() -> Kind) {
+        if let Some(events) = &mut self.events {
+            events.push(TraceEvent::of_world(now.as_nanos(), kind()));
+        }
+    }
+
+    pub fn step(
+        &mut self,
+        now: WorldTime,
+        node: NodeId,
+        kind: Kind,
+        fill: impl FnOnce(&mut TraceEvent),
+    ) {
+        let Some(events) = &mut self.events else { return };
+        let mut step = TraceEvent::of_node(now.as_nanos(), self.steps, node.0, kind);
+        fill(&mut step);
+        events.push(step);
+        self.steps += 1;
+    }
+
+    pub(crate) fn disk(
+        &mut self,
+        now: WorldTime,
+        node: NodeId,
+        operation: DiskOperation,
+        has_failed: bool,
+    ) {
+        let operation =
+            if has_failed { operation.with_outcome(DiskOutcome::Failed) } else { operation };
+        self.step(now, node, Kind::Run, |step| step.disk.push(operation));
+    }
+}
+
+/// A path as the trace has it: from the data directory on.
+pub(crate) fn shown_path(path: &Path) -> String {
+    match path.strip_prefix(DATA_DIRECTORY) {
+        Ok(relative) if relative.as_os_str().is_empty() => ".".to_owned(),
+        relative => relative.unwrap_or(path).display().to_string(),
+    }
+}

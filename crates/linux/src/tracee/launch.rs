@@ -1,0 +1,249 @@
+//! Starts a program under ptrace and a seccomp filter.
+//!
+//! A child that prepares itself between `fork` and `exec` would take unsafe code. So the child is a
+//! shell that waits for a line. The tracer attaches to it, and makes it carry out the preparing
+//! calls and the `execve`.
+
+use std::collections::BTreeMap;
+use std::ffi::CString;
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use nix::errno::Errno;
+use nix::libc;
+use nix::sys::ptrace::{self, Options};
+use nix::unistd::Pid;
+use seccompiler::{
+    BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
+    SeccompRule, TargetArch,
+};
+use syscalls::Sysno;
+
+use super::vdso::{auxiliary_entry, auxiliary_value};
+use super::{Stop, Tracee, Tracer};
+use crate::host_files::StandIn;
+use crate::{MAX_OPEN_FILES, STACK_BYTES};
+
+pub(crate) const SHELL: &str = "/bin/sh";
+/// Calls that concern only the caller's own memory, never wait, and have the same result each time.
+const UNTRACED_CALLS: [Sysno; 7] = [
+    Sysno::brk,
+    Sysno::munmap,
+    Sysno::mremap,
+    Sysno::madvise,
+    Sysno::sigaltstack,
+    Sysno::arch_prctl,
+    Sysno::membarrier,
+];
+/// The shell's stack is free this far below its pointer.
+const SCRATCH_BELOW_STACK: u64 = 4096;
+/// An interpreter may be a script itself, and each puts up to two arguments before the script's path.
+const MAX_INTERPRETER_ARGUMENTS: u64 = 12;
+
+/// A command line for `/bin/sh`, and its surroundings.
+#[derive(Clone, Debug)]
+pub struct Program {
+    pub command: String,
+    pub directory: PathBuf,
+    /// The path at which the command sees its directory.
+    pub shown_directory: PathBuf,
+    pub environment: BTreeMap<String, String>,
+}
+
+/// Returns the program's first thread, stopped within the `execve` of its shell. With a stand-in
+/// for the shell it is in that one's folder.
+pub(crate) fn launch(
+    tracer: &mut Tracer,
+    program: &Program,
+    shell: Option<&StandIn>,
+) -> io::Result<Tracee> {
+    let waiting = Command::new(SHELL)
+        .args(["-c", "read -r line"])
+        .env_clear()
+        .current_dir(shell.map_or(&program.directory, |it| &it.folder))
+        // ^C at the terminal is for the campaign alone.
+        .process_group(0)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .spawn()?;
+    let tid = Pid::from_raw(waiting.id() as i32);
+    tracer.adopt(tid);
+    let mut tracee = attach(tracer, tid)?;
+    prepare(&mut tracee, tracer)?;
+    let path = shell.map_or(SHELL.as_bytes(), |it| &it.path);
+    let arguments = write_arguments(&mut tracee, tracer, path, program)?;
+    match tracee.begin(tracer, Sysno::execve, &arguments) {
+        Stop::Exec(_) => Ok(tracee),
+        stop => Err(io::Error::from_raw_os_error(-tracee.result(stop) as i32)),
+    }
+}
+
+/// Returns the three arguments of the `execve`.
+fn write_arguments(
+    tracee: &mut Tracee,
+    tracer: &mut Tracer,
+    path: &[u8],
+    program: &Program,
+) -> io::Result<[u64; 3]> {
+    let variables = program.environment.iter().filter(|(name, _)| *name != "PWD");
+    let variables = variables.map(|(name, value)| format!("{name}={value}").into_bytes());
+    let lists = [
+        vec![path.to_owned()],
+        [SHELL, "-c", &program.command].map(Vec::from).into(),
+        variables
+            .chain([[b"PWD=", program.shown_directory.as_os_str().as_bytes()].concat()])
+            .collect(),
+    ];
+    let count = lists.iter().map(|list| list.len() as u64 + 1).sum::<u64>();
+    let len = 8 * count + lists.iter().flatten().map(|text| text.len() as u64 + 1).sum::<u64>();
+    let (protection, flags) =
+        (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
+    let mapping = [0, len, protection as u64, flags as u64, u64::MAX, 0];
+    let start = tracee.execute(tracer, Sysno::mmap, &mapping) as u64;
+    let (mut pointers, mut texts, mut starts) = (Vec::new(), Vec::new(), Vec::new());
+    for list in lists {
+        starts.push(start.wrapping_add(8 * pointers.len() as u64));
+        for text in list {
+            pointers.push(start.wrapping_add(8 * count + texts.len() as u64));
+            texts.extend(CString::new(text)?.into_bytes_with_nul());
+        }
+        pointers.push(0);
+    }
+    tracee.memory().write(start, &[bytemuck::cast_slice(&pointers), &texts[..]].concat())?;
+    Ok([pointers[0], starts[1], starts[2]])
+}
+
+impl Tracee {
+    /// Tells a program that was just loaded its real and effective user, and then its groups.
+    pub(crate) fn replace_ids(&self, ids: [u32; 4]) -> nix::Result<()> {
+        // Linux puts the four entries in a row.
+        let first = auxiliary_entry(self.memory(), self.registers.rsp, libc::AT_UID)?;
+        let kinds = [libc::AT_UID, libc::AT_EUID, libc::AT_GID, libc::AT_EGID];
+        let entries = [0, 1, 2, 3].map(|at| [kinds[at], ids[at].into()]);
+        self.memory().write(first, bytemuck::bytes_of(&entries))
+    }
+
+    /// Overwrites the stand-in by which a program was just executed with the path that it stands
+    /// for. A script's interpreter has it among its arguments too.
+    pub(crate) fn replace_stand_in(&self, stand_in: &StandIn) -> nix::Result<()> {
+        let (old, new) = (&stand_in.path[..], &stand_in.shown);
+        let memory = self.memory();
+        let stack = self.registers.rsp;
+        if let Some((from_entry, name)) = &stand_in.loader {
+            let start = auxiliary_value(memory, stack, libc::AT_ENTRY)?.wrapping_add(*from_entry);
+            let changed = name.iter().zip(0..2);
+            changed.for_each(|(byte, at)| self.write_code(start.wrapping_add(at), *byte));
+        }
+        let [count] = memory.read_words(stack)?;
+        let mut addresses = vec![auxiliary_value(memory, stack, libc::AT_EXECFN)?];
+        for number in 1..=count.min(MAX_INTERPRETER_ARGUMENTS) {
+            addresses.extend(memory.read_words::<1>(stack + 8 * number)?);
+        }
+        addresses.retain(|address| memory.read_c_string(*address).is_ok_and(|text| text == old));
+        addresses.into_iter().try_for_each(|address| memory.write(address, new))
+    }
+}
+
+/// Checks that this machine allows all that a launch takes.
+pub fn try_tracing() -> io::Result<()> {
+    let program = Program {
+        command: String::new(),
+        directory: "/".into(),
+        shown_directory: "/".into(),
+        environment: BTreeMap::new(),
+    };
+    let mut tracer = Tracer::new(std::time::Duration::MAX, u64::MAX)?;
+    let mut tracee = launch(&mut tracer, &program, None)?;
+    Ok(super::SharedPages::new()?.install(&mut tracee, &mut tracer, [0; 16]).map(drop)?)
+}
+
+/// Stops the shell before its `read`.
+fn attach(tracer: &mut Tracer, tid: Pid) -> nix::Result<Tracee> {
+    let options = Options::PTRACE_O_TRACESECCOMP
+        | Options::PTRACE_O_TRACESYSGOOD
+        | Options::PTRACE_O_TRACECLONE
+        | Options::PTRACE_O_TRACEFORK
+        | Options::PTRACE_O_TRACEVFORK
+        | Options::PTRACE_O_TRACEEXEC
+        // Whatever ends the tracer ends the programs.
+        | Options::PTRACE_O_EXITKILL;
+    ptrace::seize(tid, options)?;
+    ptrace::interrupt(tid)?;
+    loop {
+        let stop = tracer.wait_for(tid);
+        let mut tracee = Tracee::stopped(tid, 0)?;
+        let (number, [file, ..]) = tracee.call();
+        let begins = tracee.registers.rax as i64 == -i64::from(libc::ENOSYS);
+        if stop == Stop::CallBoundary && begins && (number, file) == (Sysno::read.id() as u64, 0) {
+            tracee.is_before_call = true;
+            tracee.syscall_at = tracee.registers.rip - super::SYSCALL_BYTES;
+            return Ok(tracee);
+        }
+        ptrace::syscall(tid, None)?;
+    }
+}
+
+/// Removes sources of nondeterminism, and installs the filter.
+fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
+    let (memory, scratch) = (tracee.memory(), tracee.registers.rsp - SCRATCH_BELOW_STACK);
+    let mut execute = |call, arguments: &[u64]| match tracee.execute(tracer, call, arguments) {
+        failed @ ..0 => Err(Errno::from_raw(-failed as i32)),
+        _ => Ok(()),
+    };
+    let limits = [
+        (libc::RLIMIT_STACK, STACK_BYTES),
+        (libc::RLIMIT_NOFILE, MAX_OPEN_FILES),
+        (libc::RLIMIT_CORE, 0),
+    ];
+    for (resource, wanted) in limits {
+        execute(Sysno::getrlimit, &[resource.into(), scratch])?;
+        let [_, hard] = memory.read_words(scratch)?;
+        memory.write_words(scratch, [wanted.min(hard); 2])?;
+        execute(Sysno::setrlimit, &[resource.into(), scratch])?;
+    }
+    // A shell that has started quorate in the background, or under `nohup`, makes it ignore these.
+    memory.write_words(scratch, [0; 4])?;
+    for signal in
+        [libc::SIGHUP, libc::SIGINT, libc::SIGQUIT, libc::SIGTSTP, libc::SIGTTIN, libc::SIGTTOU]
+    {
+        execute(Sysno::rt_sigaction, &[signal as u64, scratch, 0, 8])?;
+    }
+    execute(Sysno::rt_sigprocmask, &[libc::SIG_SETMASK as u64, scratch, 0, 8])?;
+    // Older kernels lack this call, and quorate itself leaves nothing open.
+    let _ = execute(Sysno::close_range, &[3, u32::MAX.into(), 0]);
+    execute(Sysno::personality, &[libc::ADDR_NO_RANDOMIZE as u64])?;
+    execute(Sysno::prctl, &[libc::PR_SET_NO_NEW_PRIVS as u64, 1, 0, 0, 0])?;
+    let filter = filter();
+    memory.write_words(scratch, [filter.len() as u64 / 8, scratch + 16])?;
+    memory.write(scratch + 16, &filter)?;
+    execute(Sysno::prctl, &[libc::PR_SET_SECCOMP as u64, libc::SECCOMP_MODE_FILTER.into(), scratch])
+}
+
+/// The filter's instructions. They stop a thread at every call but the untraced ones, anonymous
+/// mappings, and changes of protection that allow no writes.
+fn filter() -> Vec<u8> {
+    let anonymous = libc::MAP_ANONYMOUS as u64;
+    let compiled = || {
+        let (len, flag_is_set) = (SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(anonymous));
+        let rule = SeccompRule::new(vec![SeccompCondition::new(3, len, flag_is_set, anonymous)?])?;
+        let (len, writes) =
+            (SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(libc::PROT_WRITE as u64));
+        let read_only = SeccompRule::new(vec![SeccompCondition::new(2, len, writes, 0)?])?;
+        let rules = UNTRACED_CALLS
+            .map(|call| (call, vec![]))
+            .into_iter()
+            .chain([(Sysno::mmap, vec![rule]), (Sysno::mprotect, vec![read_only])]);
+        let rules = rules.map(|(call, rules)| (call.id().into(), rules)).collect();
+        let (stop, pass) = (SeccompAction::Trace(0), SeccompAction::Allow);
+        BpfProgram::try_from(SeccompFilter::new(rules, stop, pass, TargetArch::x86_64)?)
+    };
+    let program = compiled().expect("the filter is well formed");
+    let encode = |step: &seccompiler::sock_filter| {
+        [&step.code.to_le_bytes()[..], &[step.jt, step.jf], &step.k.to_le_bytes()].concat()
+    };
+    program.iter().flat_map(encode).collect()
+}

@@ -1,0 +1,243 @@
+//! Real threads under ptrace: starts them, stops them at their system calls, and makes them carry
+//! out others.
+//!
+//! This module knows nothing of the simulation. A thread runs only within [`Tracee::resume`] and
+//! [`Tracee::execute`], so at most one runs at a time.
+
+mod breakpoints;
+pub(crate) mod core_dump;
+mod fork;
+mod instructions;
+mod launch;
+mod memory;
+mod memory_map;
+mod shared_memory;
+mod spin_loops;
+mod stepping;
+mod tracer;
+mod vdso;
+mod watchdog;
+
+use nix::libc::{self, user_regs_struct};
+use nix::sys::ptrace;
+use nix::sys::signal::Signal;
+use nix::unistd::Pid;
+use syscalls::Sysno;
+
+pub(crate) use self::breakpoints::INT3;
+pub(crate) use self::fork::SavedProcess;
+pub(crate) use self::instructions::{Destination, Replaced};
+pub use self::launch::{Program, try_tracing};
+pub(crate) use self::launch::{SHELL, launch};
+pub(crate) use self::memory::Memory;
+pub(crate) use self::memory_map::Mapping;
+pub(crate) use self::shared_memory::MemoryCopies;
+pub use self::tracer::adopt_orphans;
+pub(crate) use self::tracer::{Stop, Tracer};
+pub(crate) use self::vdso::{MAX_CLOCK_READS, SCRATCH_BYTES, SharedPages};
+pub(crate) use self::watchdog::Stuck;
+
+/// The length of the instruction `syscall`.
+const SYSCALL_BYTES: u64 = 2;
+/// In `orig_rax` it tells Linux that the thread is in no system call.
+const NO_CALL: u64 = u64::MAX;
+
+/// A thread that is stopped.
+#[derive(Clone, Debug)]
+pub(crate) struct Tracee {
+    pub(crate) tid: Pid,
+    /// The registers with which the thread goes on.
+    pub(crate) registers: user_regs_struct,
+    /// Whether Linux has other registers than these.
+    is_dirty: bool,
+    /// Whether the thread is stopped before a system call, which Linux carries out unless it is
+    /// answered.
+    is_before_call: bool,
+    /// The number of its last system call.
+    number: u64,
+    /// The address of an instruction `syscall` in its memory.
+    syscall_at: u64,
+    /// Whether it is its process's first thread, and others may end with it.
+    pub(crate) is_leader: bool,
+}
+
+impl Tracee {
+    /// A thread that has stopped, if it still exists.
+    fn stopped(tid: Pid, syscall_at: u64) -> nix::Result<Tracee> {
+        let registers = ptrace::getregs(tid)?;
+        let number = registers.orig_rax;
+        Ok(Tracee {
+            tid,
+            registers,
+            is_dirty: false,
+            is_before_call: false,
+            number,
+            syscall_at,
+            is_leader: true,
+        })
+    }
+
+    pub(crate) fn memory(&self) -> Memory {
+        Memory::of(self.tid)
+    }
+
+    /// The number and the arguments of the system call at which it has stopped.
+    pub(crate) fn call(&self) -> (u64, [u64; 6]) {
+        let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = self.registers;
+        (self.number, [rdi, rsi, rdx, r10, r8, r9])
+    }
+
+    /// Has Linux carry out the thread's own system call, if it stands before one that is not
+    /// answered.
+    pub(crate) fn complete_call(&mut self, tracer: &mut Tracer) {
+        let (number, arguments) = self.call();
+        let is_unanswered = self.is_before_call && self.registers.orig_rax != NO_CALL;
+        if let Some(call) = Sysno::new(number as usize).filter(|_| is_unanswered) {
+            let result = self.execute(tracer, call, &arguments);
+            match (call, ptrace::getregs(self.tid)) {
+                (Sysno::rt_sigreturn, Ok(restored)) => self.registers = restored,
+                _ => self.answer(result),
+            }
+        }
+    }
+
+    /// Ends the system call with this result, in the place of Linux.
+    pub(crate) fn answer(&mut self, result: i64) {
+        (self.registers.orig_rax, self.registers.rax) = (NO_CALL, result as u64);
+        self.is_dirty = true;
+    }
+
+    /// Makes the thread repeat its system call when it goes on.
+    pub(crate) fn repeat_call(&mut self) {
+        self.registers.rip -= SYSCALL_BYTES;
+        self.answer(self.number as i64);
+    }
+
+    /// Changes registers.
+    pub(crate) fn registers_mut(&mut self) -> &mut user_regs_struct {
+        self.is_dirty = true;
+        &mut self.registers
+    }
+
+    /// Lets the thread run until its next system call or signal. `signal` is the one at which it
+    /// has stopped, if it is to get that. `choose` draws a number below the given one, if the
+    /// thread spins.
+    pub(crate) fn resume(
+        &mut self,
+        tracer: &mut Tracer,
+        mut signal: Option<Signal>,
+        choose: &mut dyn FnMut(u64) -> u64,
+    ) -> Stop {
+        tracer.watchdog.restart();
+        loop {
+            tracer.watchdog.allow_interruptions(true);
+            let stop = self.run_to_stop(tracer, |tid| ptrace::cont(tid, signal));
+            tracer.watchdog.allow_interruptions(false);
+            // Only the watchdog sends this signal.
+            if stop != Stop::Signal(libc::SIGSTOP) {
+                return stop;
+            }
+            if let Some(stop) = self.follow_loop(tracer, choose) {
+                return stop;
+            }
+            signal = None;
+        }
+    }
+
+    /// Passes on the signal at which the thread has stopped, and stops it again before the first
+    /// instruction of the handler.
+    pub(crate) fn enter_handler(&mut self, tracer: &mut Tracer, signal: Signal) -> Stop {
+        self.run_to_stop(tracer, |tid| ptrace::step(tid, signal))
+    }
+
+    fn run_to_stop(&mut self, tracer: &mut Tracer, how: impl Fn(Pid) -> nix::Result<()>) -> Stop {
+        // If a request fails, the thread was killed, which the wait reports.
+        if std::mem::take(&mut self.is_dirty) {
+            let _ = ptrace::setregs(self.tid, self.registers);
+        }
+        let _ = how(self.tid);
+        let stop =
+            if self.is_leader { tracer.wait_for(self.tid) } else { tracer.wait_only_for(self.tid) };
+        self.registers = ptrace::getregs(self.tid).unwrap_or(self.registers);
+        self.is_before_call = stop == Stop::Call;
+        if self.is_before_call {
+            self.number = self.registers.orig_rax;
+            self.syscall_at = self.registers.rip - SYSCALL_BYTES;
+        }
+        stop
+    }
+
+    /// Has Linux carry out a system call in this thread, and returns its result. The thread's own
+    /// call is still to be answered afterwards.
+    pub(crate) fn execute(&mut self, tracer: &mut Tracer, call: Sysno, arguments: &[u64]) -> i64 {
+        let stop = self.begin(tracer, call, arguments);
+        self.result(stop)
+    }
+
+    /// Like [`Tracee::execute`], but returns early if the call creates a thread or replaces the
+    /// program.
+    pub(crate) fn begin(&mut self, tracer: &mut Tracer, call: Sysno, arguments: &[u64]) -> Stop {
+        let mut changed = self.registers;
+        let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = &mut changed;
+        for (register, argument) in [rdi, rsi, rdx, r10, r8, r9].into_iter().zip(arguments) {
+            *register = *argument;
+        }
+        let (number, was_before_call) = (call.id() as u64, self.is_before_call);
+        if was_before_call {
+            changed.orig_rax = number;
+        } else {
+            (changed.rip, changed.rax, changed.orig_rax) = (self.syscall_at, number, NO_CALL);
+        }
+        (self.is_before_call, self.is_dirty) = (false, true);
+        let _ = ptrace::setregs(self.tid, changed);
+        tracer.watchdog.restart();
+        if !was_before_call && let gone @ Stop::Gone(_) = self.next_boundary(tracer) {
+            return gone;
+        }
+        self.next_boundary(tracer)
+    }
+
+    /// Waits for the end of a call that [`Tracee::begin`] has left under way.
+    pub(crate) fn finish(&mut self, tracer: &mut Tracer) -> i64 {
+        let stop = self.next_boundary(tracer);
+        self.result(stop)
+    }
+
+    /// The result of a call that has led to this stop.
+    pub(crate) fn result(&self, stop: Stop) -> i64 {
+        let registers = ptrace::getregs(self.tid).ok().filter(|_| stop == Stop::CallBoundary);
+        registers.map_or(-i64::from(libc::EINTR), |registers| registers.rax as i64)
+    }
+
+    /// Runs to the beginning or the end of a system call, or to an event within it.
+    fn next_boundary(&mut self, tracer: &mut Tracer) -> Stop {
+        loop {
+            let _ = ptrace::syscall(self.tid, None);
+            match tracer.wait_for(self.tid) {
+                // No signal of the simulation is under way now.
+                Stop::Call | Stop::Signal(_) | Stop::Interrupted => {}
+                Stop::Exec(leader) => {
+                    (self.tid, self.is_leader) = (leader, true);
+                    return Stop::Exec(leader);
+                }
+                stop => return stop,
+            }
+        }
+    }
+
+    /// The thread that this one has just made. It returns from the call with this one's registers.
+    pub(crate) fn child(
+        &self,
+        tracer: &mut Tracer,
+        tid: Pid,
+        is_leader: bool,
+    ) -> nix::Result<Tracee> {
+        tracer.wait_for(tid);
+        let mut child = Tracee::stopped(tid, self.syscall_at)?;
+        let user_regs_struct { rsp, fs_base, .. } = child.registers;
+        child.registers = user_regs_struct { rsp, fs_base, ..self.registers };
+        child.answer(0);
+        child.is_leader = is_leader;
+        Ok(child)
+    }
+}

@@ -1,0 +1,263 @@
+//! The thread that traces: it waits for the stops of its tracees, and leaves none of them behind.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use nix::libc;
+use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
+use nix::sys::ptrace;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use rustix::process::{WaitOptions, wait, waitpid};
+
+use super::watchdog::{Stuck, Watchdog, state_of};
+
+/// Why a thread has stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stop {
+    /// The thread is about to make a system call that the filter does not let pass.
+    Call,
+    /// A system call begins or has ended, while the tracer follows it.
+    CallBoundary,
+    /// The thread is about to get this signal.
+    Signal(i32),
+    /// The thread has created this thread or process.
+    Spawned(Pid),
+    /// The thread has replaced its program, and has this id from now on.
+    Exec(Pid),
+    /// The tracer has interrupted the thread, or it is new.
+    Interrupted,
+    /// The thread spins in a loop that only another thread can end.
+    Spinning,
+    /// The thread has ended, with this status of `wait`.
+    Gone(i32),
+}
+
+/// For each processor, the number of this program's tracers that use it.
+static TRACERS: Mutex<BTreeMap<usize, usize>> = Mutex::new(BTreeMap::new());
+
+thread_local! {
+    /// The ids of this thread's [`Parked`] processes that are not reaped yet.
+    static PARKED: RefCell<BTreeSet<Pid>> = const { RefCell::new(BTreeSet::new()) };
+}
+
+/// A stopped process that outlives the tracer which has made it. It ends when this is dropped.
+#[derive(Debug)]
+pub(super) struct Parked(Pid);
+
+impl Drop for Parked {
+    fn drop(&mut self) {
+        if PARKED.with_borrow_mut(|parked| parked.remove(&self.0)) {
+            let _ = kill(self.0, Signal::SIGKILL);
+            let options = WaitOptions::from_bits_retain(libc::__WALL as u32);
+            let process = rustix::process::Pid::from_raw(self.0.as_raw());
+            let _ = rustix::io::retry_on_intr(|| waitpid(process, options));
+        }
+    }
+}
+
+/// Traces the threads that the calling thread starts. That thread must have no other children but
+/// parked ones.
+#[derive(Debug)]
+pub(crate) struct Tracer {
+    /// The ids of the threads that are not reaped yet. Only these are ever sent a signal.
+    alive: BTreeSet<Pid>,
+    /// Stops of threads for which nobody has waited yet.
+    unseen: BTreeMap<Pid, Stop>,
+    /// Processes that have ended, and that Linux keeps for a parent which never really waits.
+    zombies: Vec<Pid>,
+    pub(super) watchdog: Watchdog,
+    /// The processor that it keeps to, and those that its thread had before.
+    processor: Option<(usize, CpuSet)>,
+}
+
+impl Tracer {
+    /// A thread that computes for `spin_limit` without a system call is killed, and so is one whose
+    /// process takes more than `memory_bytes`.
+    pub(crate) fn new(spin_limit: Duration, memory_bytes: u64) -> io::Result<Tracer> {
+        let watchdog = Watchdog::start(spin_limit, memory_bytes)?;
+        let (alive, unseen, zombies) = Default::default();
+        Ok(Tracer { alive, unseen, zombies, watchdog, processor: keep_to_one_processor() })
+    }
+
+    /// Why the watchdog has killed a thread, if it has.
+    pub(crate) fn stuck(&self) -> Option<Stuck> {
+        self.watchdog.stuck()
+    }
+
+    /// True about ten times in a real second.
+    pub(crate) fn take_tick(&self) -> bool {
+        self.watchdog.take_tick()
+    }
+
+    /// Whether the run's [`Cancellation`](quorate_engine::Cancellation) was found to be due.
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.watchdog.is_cancelled()
+    }
+
+    pub(super) fn adopt(&mut self, tid: Pid) {
+        self.alive.insert(tid);
+    }
+
+    pub(super) fn park(&mut self, process: Pid) -> Parked {
+        if self.alive.remove(&process) {
+            PARKED.with_borrow_mut(|parked| parked.insert(process));
+        }
+        Parked(process)
+    }
+
+    /// Lets a parked process make calls. Its children get this tracer's processor.
+    pub(super) fn with_parked<T>(
+        &mut self,
+        parked: &Parked,
+        work: impl FnOnce(&mut Tracer) -> io::Result<T>,
+    ) -> io::Result<T> {
+        if !PARKED.with_borrow(|all| all.contains(&parked.0)) {
+            return Err(io::ErrorKind::NotFound.into());
+        }
+        sched_setaffinity(parked.0, &sched_getaffinity(Pid::from_raw(0))?)?;
+        self.alive.insert(parked.0);
+        let result = work(self);
+        self.alive.remove(&parked.0);
+        result
+    }
+
+    /// Waits for a thread's next stop. Other threads may end meanwhile, and Linux reports the end
+    /// of a process's first thread only after they are reaped.
+    pub(super) fn wait_for(&mut self, tid: Pid) -> Stop {
+        if let Some(stop) = self.unseen.remove(&tid) {
+            return stop;
+        }
+        self.watchdog.waits_for(Some(tid));
+        let mut stop = Stop::Gone(libc::SIGKILL);
+        while self.alive.contains(&tid) {
+            match self.next_stop(None) {
+                // Any thread that replaces the program takes the id of the process's first one.
+                Some((leader, exec @ Stop::Exec(_))) if leader != tid => {
+                    self.alive.remove(&tid);
+                    stop = exec;
+                }
+                Some((stopped, next)) if stopped == tid => {
+                    stop = next;
+                    break;
+                }
+                Some((_, Stop::Gone(_))) => {}
+                Some((other, early)) => drop(self.unseen.insert(other, early)),
+                None => self.alive.clear(),
+            }
+        }
+        self.watchdog.waits_for(None);
+        stop
+    }
+
+    /// Waits for the next stop of a thread that is not its process's first, and does not replace
+    /// the program. Linux then need not look at all the others.
+    pub(super) fn wait_only_for(&mut self, tid: Pid) -> Stop {
+        self.watchdog.waits_for(Some(tid));
+        let stop = self.alive.contains(&tid).then(|| self.next_stop(Some(tid))).flatten();
+        self.watchdog.waits_for(None);
+        stop.map_or(Stop::Gone(libc::SIGKILL), |(_, stop)| stop)
+    }
+
+    /// The next stop of this thread, or of any. `None` if there is no such thread any more.
+    fn next_stop(&mut self, of: Option<Pid>) -> Option<(Pid, Stop)> {
+        let own_threads = WaitOptions::from_bits_retain((libc::__WALL | libc::__WNOTHREAD) as u32);
+        let of = of.and_then(|tid| rustix::process::Pid::from_raw(tid.as_raw()));
+        let wait = || if of.is_some() { waitpid(of, own_threads) } else { wait(own_threads) };
+        let (tid, status) = rustix::io::retry_on_intr(wait).ok()??;
+        let (tid, status) = (Pid::from_raw(tid.as_raw_nonzero().get()), status.as_raw());
+        if !libc::WIFSTOPPED(status) {
+            self.alive.remove(&tid);
+            PARKED.with_borrow_mut(|parked| parked.remove(&tid));
+            self.zombies.extend(kill(tid, None).is_ok().then_some(tid));
+            return Some((tid, Stop::Gone(status)));
+        }
+        let stop = match (status >> 16, libc::WSTOPSIG(status)) {
+            (libc::PTRACE_EVENT_SECCOMP, _) => Stop::Call,
+            (libc::PTRACE_EVENT_EXEC, _) => Stop::Exec(tid),
+            (libc::PTRACE_EVENT_STOP, _) => Stop::Interrupted,
+            (0, signal) if signal == libc::SIGTRAP | 0x80 => Stop::CallBoundary,
+            (0, signal) => Stop::Signal(signal),
+            _ => match ptrace::getevent(tid) {
+                Ok(child) => {
+                    let child = Pid::from_raw(child as i32);
+                    self.alive.insert(child);
+                    Stop::Spawned(child)
+                }
+                Err(_) => Stop::Interrupted,
+            },
+        };
+        Some((tid, stop))
+    }
+
+    /// Kills the process that has these threads, and reaps them.
+    pub(crate) fn kill(&mut self, threads: &[Pid]) {
+        if let Some(thread) = threads.iter().find(|thread| self.alive.contains(thread)) {
+            charge_process_of(*thread);
+            let _ = kill(*thread, Signal::SIGKILL);
+        }
+        for thread in threads {
+            while !matches!(self.wait_for(*thread), Stop::Gone(_)) {}
+        }
+    }
+}
+
+impl Drop for Tracer {
+    fn drop(&mut self) {
+        let processes = self.alive.iter().filter(|thread| is_first_of_its_process(**thread));
+        processes.for_each(|process| charge_process_of(*process));
+        for thread in &self.alive {
+            let _ = kill(*thread, Signal::SIGKILL);
+        }
+        while !self.alive.is_empty() && self.next_stop(None).is_some() {}
+        // Their parents have ended, so they are our children now.
+        for zombie in
+            self.zombies.iter().filter_map(|it| rustix::process::Pid::from_raw(it.as_raw()))
+        {
+            let _ = waitpid(Some(zombie), WaitOptions::NOHANG);
+        }
+        let mut tracers = TRACERS.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((processor, before)) = self.processor {
+            tracers.entry(processor).and_modify(|count| *count -= 1);
+            let _ = sched_setaffinity(Pid::from_raw(0), &before);
+        }
+    }
+}
+
+/// Makes this process the parent of the programs' orphans. Linux adds the processor time of a
+/// process only to that of the parent which waits for it, and the programs' own waits are simulated.
+pub fn adopt_orphans() {
+    let _ = rustix::process::set_child_subreaper(Some(rustix::process::getpid()));
+}
+
+/// Campaigns report the processor time of the programs as well.
+fn charge_process_of(thread: Pid) {
+    state_of(thread).into_iter().for_each(|state| quorate_engine::stopwatch::charge(state.used));
+}
+
+/// A process has the id of its first thread.
+fn is_first_of_its_process(thread: Pid) -> bool {
+    std::fs::read_to_string(format!("/proc/{thread}/status"))
+        .is_ok_and(|status| status.contains(&format!("\nTgid:\t{thread}\n")))
+}
+
+/// Keeps the calling thread and its children on one processor. They take turns anyway, and a turn
+/// costs several times as much if it wakes another processor.
+fn keep_to_one_processor() -> Option<(usize, CpuSet)> {
+    let allowed = sched_getaffinity(Pid::from_raw(0)).ok()?;
+    let current = sched_getcpu().ok();
+    let mut tracers = TRACERS.lock().unwrap_or_else(PoisonError::into_inner);
+    let processors =
+        (0..CpuSet::count()).filter(|processor| allowed.is_set(*processor) == Ok(true));
+    let load = |processor: &usize| tracers.get(processor).copied().unwrap_or(0);
+    let chosen =
+        processors.min_by_key(|processor| (load(processor), Some(*processor) != current))?;
+    let mut only = CpuSet::new();
+    only.set(chosen).ok()?;
+    sched_setaffinity(Pid::from_raw(0), &only).ok()?;
+    *tracers.entry(chosen).or_default() += 1;
+    Some((chosen, allowed))
+}

@@ -226,11 +226,11 @@ impl Plan {
             .extend(drawn.map(|at| (at, "threads stall at places that the seed draws".to_owned())));
         let usual = Nanos::from_nanos(self.clients.think.as_nanos() / 20)
             ..self.clients.think.saturating_add(Nanos::from_secs(10));
-        let lives = self
+        let soaks = self
             .branches
             .iter()
             .filter(|it| !usual.contains(&it.think) && self.clients.has_history());
-        entries.extend(lives.map(|it| (it.at, format!("clients pause for up to {}", it.think))));
+        entries.extend(soaks.map(|it| (it.at, format!("clients pause for up to {}", it.think))));
         entries.into_iter().map(|(at, text)| (at, format!("from {at} on: {text}"))).collect()
     }
 

@@ -15,7 +15,9 @@ pub(super) type ByScenario = BTreeMap<String, Search>;
 /// A summary names this many programs, those with the most functions reached.
 const MAX_PROGRAMS: usize = 2;
 
-/// Adds what the campaigns at some paths have learnt about the report's scenarios.
+/// Adds the corpora of the campaigns at some paths to those of the report's scenarios. A corpus
+/// holds only seeds and branch points, which mean other runs in another scenario. So the digests
+/// of the two scenarios have to be equal.
 pub(super) fn pooled(
     own: &Searches,
     report: &Report,
@@ -29,8 +31,8 @@ pub(super) fn pooled(
         })?;
         let mut record = Record::read(&file)?;
         let is_the_same = |name: &String| {
-            let [own, theirs] =
-                [report, &record.report].map(|it| it.scenarios.iter().find(|it| it.name == *name));
+            let own = report.scenarios.iter().find(|it| it.name == *name);
+            let theirs = record.report.scenarios.iter().find(|it| it.name == *name);
             own.zip(theirs).is_some_and(|(own, theirs)| own.digest == theirs.digest)
         };
         record.searches.retain(|name, _| is_the_same(name));
@@ -47,6 +49,7 @@ pub(super) fn pooled(
     Ok(all.into())
 }
 
+/// Pools each search of `other` into that of the same scenario.
 pub(super) fn add(all: &mut ByScenario, other: &ByScenario) {
     other.iter().for_each(|(name, search)| all.entry(name.clone()).or_default().pool(search));
 }

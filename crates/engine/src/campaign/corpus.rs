@@ -1,29 +1,56 @@
-//! What a search has learnt: how rare each feature is, and the moments at which the rare ones
-//! appeared.
+//! The corpus of a search: how rare each feature is, the runs that had rare ones, and the power
+//! schedule that chooses among their branch points.
+//!
+//! The rarer a feature is, the more runs begin where it appeared.
+//! `docs/internals/search.md` has the whole design, and what was measured. The numbers here were
+//! chosen by judgement, and none was measured by itself. Campaign records store these types, so a
+//! field that has been renamed keeps its old name there.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::Subject;
-use super::features::{Feature, FeatureKind, Fork, MAX_VALUES, Moment};
+use super::features::{BranchPoint, Feature, FeatureKind, Fork, MAX_VALUES, ids_of, name_of};
 use crate::{Nanos, Seed, Stream};
 
-/// A feature is common after this many runs, or sooner if a quarter of all runs have it.
-const COMMON_RUNS: u64 = 32;
-const MIN_COMMON_RUNS: u64 = 3;
-/// Each fork makes a schedule longer, and slower to replay.
+/// A feature is common once it has more hits than `MIN_RARE_HITS` and one in `COMMON_ONE_IN` of the
+/// runs since its discovery, or more than `MAX_RARE_HITS`. See [`Rarity::is_common`].
+const MIN_RARE_HITS: u64 = 3;
+const COMMON_ONE_IN: u64 = 4;
+const MAX_RARE_HITS: u64 = 32;
+/// Guided runs begin near rare features, so their hits say less about how rare one is. This many
+/// count as one hit of an unguided run.
+const GUIDED_HITS_PER_HIT: u64 = 4;
+
+/// The energy of a branch point that no run has tried, and whose feature has one hit. It only sets
+/// the precision, since energies are integers.
+const FULL_ENERGY: u64 = 1 << 24;
+/// A branch point keeps one in this many parts of its energy once a fork of it is in the corpus.
+const SUPERSEDED_DIVISOR: u64 = 4;
+/// A branch point of work gains energy with its steps, in this unit and up to this many units. That
+/// is about two million steps, which is more than soak runs reach.
+const SOAK_UNIT_STEPS: u64 = 1 << 10;
+const MAX_SOAK_UNITS: u64 = 1 << 11;
+/// Guided forks beyond this many add no energy, so that one deep lineage cannot take all runs.
+const MAX_REWARDED_DEPTH: u64 = 7;
+
+/// A run with this many forks does not enter the corpus: each fork makes a schedule longer, and
+/// slower to replay.
 const MAX_FORKS: usize = 64;
-const MAX_DEPTH_BONUS: u64 = 7;
-const LED_ON_DIVISOR: u64 = 4;
-const MAX_KEPT_RUNS: usize = 2_000;
+/// Each choice looks at all entries, and each record stores them. A full corpus is culled to three
+/// quarters, so that it is not sorted again after every run.
+const MAX_ENTRIES: usize = 2_000;
+const ENTRIES_AFTER_CULLING: usize = MAX_ENTRIES * 3 / 4;
 
 /// The recipe of a schedule: a seed, and the forks that have led on from its run. It is all that a
 /// campaign has to save of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Lineage {
     pub(super) root: Seed,
-    pub(super) forks: Vec<(Fork, Seed)>,
+    /// Each with the seed that draws what follows its branch point.
+    forks: Vec<(Fork, Seed)>,
 }
 
 impl Lineage {
@@ -38,9 +65,18 @@ impl Lineage {
     /// `None` if the subject refuses a fork.
     pub(super) fn schedule<S: Subject>(&self, subject: &S) -> Option<S::Schedule> {
         let mut forks = self.forks.iter();
-        forks.try_fold(subject.schedule(self.root), |it, (fork, seed)| {
-            subject.fork(&it, fork, *seed)
+        forks.try_fold(subject.schedule(self.root), |parent, (fork, seed)| {
+            subject.fork(&parent, fork, *seed)
         })
+    }
+
+    /// Whether its run starts the system itself, and inherits nothing.
+    pub(super) fn is_new_start(&self) -> bool {
+        self.forks.is_empty()
+    }
+
+    pub(super) fn last_fork(&self) -> Option<&Fork> {
+        self.forks.last().map(|(fork, _)| fork)
     }
 
     /// The number of its guided forks.
@@ -48,92 +84,150 @@ impl Lineage {
         self.forks.iter().filter(|(fork, _)| fork.kind != FeatureKind::Start).count() as u64
     }
 
-    fn seeds(&self) -> impl Iterator<Item = Seed> {
-        std::iter::once(self.root).chain(self.forks.iter().map(|(_, seed)| *seed))
+    /// The seed by which its run is known.
+    fn own_seed(&self) -> Seed {
+        self.forks.last().map_or(self.root, |(_, seed)| *seed)
     }
 
     /// Whether it repeats the run of a seed up to a time.
-    fn repeats(&self, (seed, at): (Seed, Nanos)) -> bool {
-        self.seeds().zip(&self.forks).any(|(own, (fork, _))| own == seed && fork.moment.at >= at)
+    fn repeats(&self, seed: Seed, until: Nanos) -> bool {
+        // Each fork leaves the run of the seed before it.
+        let parents = std::iter::once(self.root).chain(self.forks.iter().map(|(_, seed)| *seed));
+        parents
+            .zip(&self.forks)
+            .any(|(parent, (fork, _))| parent == seed && fork.moment.at >= until)
     }
 }
 
+/// What a search has learnt. A feature is unknown, rare or common, and never becomes rare again.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Corpus {
-    rare: BTreeMap<u64, Rarity>,
-    pub(super) common: BTreeSet<u64>,
-    /// The names with too many values.
+    rare: Rarities,
+    common: BTreeSet<u64>,
+    /// The names with [too many values](MAX_VALUES), whose features are ignored.
     noisy: BTreeSet<u64>,
-    kept: Vec<KeptRun>,
+    #[serde(rename = "kept")]
+    entries: Vec<Entry>,
 }
+
+/// The rare features by their ids.
+type Rarities = BTreeMap<u64, Rarity>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Rarity {
     /// The number of the run that had the feature first.
-    since: u64,
-    /// How many runs have had it without inheriting it from the kept one.
-    runs: u64,
+    #[serde(rename = "since")]
+    first_run: u64,
+    /// How many runs have had it without inheriting it from its entry.
+    #[serde(rename = "runs")]
+    hits: u64,
     /// How many of those were guided.
-    guided: u64,
-    /// The seed of the run that is kept for it, and the time.
-    kept: Option<(Seed, Nanos)>,
+    #[serde(rename = "guided")]
+    guided_hits: u64,
+    /// The seed of the one entry that stands for the feature, and the time of its branch point.
+    #[serde(rename = "kept")]
+    entry: Option<(Seed, Nanos)>,
 }
 
 impl Rarity {
-    fn new(since: u64) -> Rarity {
-        Rarity { since, runs: 0, guided: 0, kept: None }
+    fn new(first_run: u64) -> Rarity {
+        Rarity { first_run, hits: 0, guided_hits: 0, entry: None }
     }
 
-    /// Guided runs begin near rare features, so they say less of how rare one is.
-    fn weighted_runs(&self) -> u64 {
-        self.runs.saturating_sub(self.guided) + self.guided.div_ceil(4)
+    /// Whether so many runs have the feature that it needs no guidance.
+    ///
+    /// What every run does is common after four runs, so even a short campaign soon learns to
+    /// ignore it. The upper limit lets a long campaign finish with a feature too.
+    fn is_common(&self, run_number: u64) -> bool {
+        let runs_since = run_number.saturating_sub(self.first_run);
+        self.hits > (MIN_RARE_HITS + runs_since / COMMON_ONE_IN).min(MAX_RARE_HITS)
+    }
+
+    fn weighted_hits(&self) -> u64 {
+        self.hits.saturating_sub(self.guided_hits) + self.guided_hits.div_ceil(GUIDED_HITS_PER_HIT)
     }
 }
 
+/// A run that was the first to offer a branch point for some rare features.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct KeptRun {
+struct Entry {
     lineage: Lineage,
-    moments: Vec<KeptMoment>,
+    #[serde(rename = "moments")]
+    points: Vec<RarePoint>,
 }
 
+/// A branch point at which rare features of one kind appeared.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct KeptMoment {
+struct RarePoint {
     kind: FeatureKind,
-    moment: Moment,
+    #[serde(rename = "moment")]
+    point: BranchPoint,
     features: Vec<u64>,
-    /// How many runs have gone back to it.
+    /// How many runs have branched off here.
     forks: u64,
-    /// Whether one of them was kept.
-    has_led_on: bool,
+    /// Whether one of them has entered the corpus, for more than its work or age.
+    #[serde(rename = "has_led_on")]
+    is_superseded: bool,
 }
 
-impl KeptMoment {
-    /// In how many runs its rarest feature has appeared.
-    fn runs(&self, rare: &BTreeMap<u64, Rarity>) -> u64 {
-        self.features
-            .iter()
-            .filter_map(|id| rare.get(id))
-            .map(Rarity::weighted_runs)
-            .min()
-            .unwrap_or(u64::MAX)
+impl RarePoint {
+    fn new(kind: FeatureKind, point: BranchPoint) -> RarePoint {
+        RarePoint { kind, point, features: Vec::new(), forks: 0, is_superseded: false }
     }
 
-    /// A step that succeeds in one of twenty forks needs many of them, so they lower the weight
-    /// more slowly than finding the feature elsewhere does.
-    fn weight(&self, rare: &BTreeMap<u64, Rarity>) -> u64 {
-        let cost = self.runs(rare).saturating_pow(2).saturating_mul(self.forks.saturating_add(1));
-        let cost = cost.saturating_mul(if self.has_led_on { LED_ON_DIVISOR } else { 1 });
-        // The longest life is the one to make longer.
-        let length = if self.kind == FeatureKind::Work {
-            (self.moment.step >> 10).clamp(1, 1 << 11).pow(2)
-        } else {
-            1
-        };
-        ((1 << 24) / cost.max(1) + 1) * length
+    /// The hits of its rarest feature.
+    fn hits(&self, rare: &Rarities) -> u64 {
+        let rarities = self.features.iter().filter_map(|id| rare.get(id));
+        rarities.map(Rarity::weighted_hits).min().unwrap_or(u64::MAX)
     }
+
+    /// The power schedule: a branch point is chosen in proportion to its energy, which is about
+    /// `1 / (hits² × (forks + 1))`, and never zero.
+    ///
+    /// Hits show that runs get here without help, so they count squared. Forks that found nothing
+    /// show less: a step that succeeds in one fork of twenty needs many of them. So they lower the
+    /// energy only linearly.
+    fn energy(&self, rare: &Rarities) -> u64 {
+        let superseded = if self.is_superseded { SUPERSEDED_DIVISOR } else { 1 };
+        let divisor = self
+            .hits(rare)
+            .saturating_pow(2)
+            .saturating_mul(self.forks.saturating_add(1))
+            .saturating_mul(superseded);
+        (FULL_ENERGY / divisor.max(1) + 1) * self.soak_bonus()
+    }
+
+    /// Only the run that has done the most work can be extended to a new record, so the square of
+    /// its steps favours it strongly.
+    fn soak_bonus(&self) -> u64 {
+        match self.kind {
+            FeatureKind::Work => {
+                (self.point.step / SOAK_UNIT_STEPS).clamp(1, MAX_SOAK_UNITS).pow(2)
+            }
+            _ => 1,
+        }
+    }
+}
+
+/// What took several guided forks to reach is harder to reach again than its hits say, and is the
+/// likeliest to lie on the way to a deep bug.
+fn depth_bonus(lineage: &Lineage) -> u64 {
+    (1 + lineage.depth().min(MAX_REWARDED_DEPTH)).pow(2)
+}
+
+/// A branch point that the power schedule has chosen.
+#[derive(Debug)]
+pub(super) struct Choice<'a> {
+    pub(super) parent: &'a Lineage,
+    pub(super) point: BranchPoint,
+    /// How often it has been chosen, this time included.
+    pub(super) attempt: u64,
+    /// The hits of its rarest feature.
+    pub(super) hits: u64,
 }
 
 impl Corpus {
+    /// The number of the features that it knows.
     pub(super) fn len(&self) -> u64 {
         (self.rare.len() + self.common.len()) as u64
     }
@@ -142,132 +236,146 @@ impl Corpus {
         self.common.contains(&id) || self.rare.contains_key(&id)
     }
 
+    pub(super) fn common(&self) -> &BTreeSet<u64> {
+        &self.common
+    }
+
+    /// Draws a branch point of a kind, in proportion to its energy.
+    pub(super) fn choose(&mut self, kind: FeatureKind, chance: &mut Stream) -> Option<Choice<'_>> {
+        // This is weighted reservoir sampling: each point replaces the choice so far with its part
+        // of the energy so far.
+        let mut total_energy = 0;
+        let mut chosen = None;
+        for Entry { lineage, points } in &mut self.entries {
+            let bonus = depth_bonus(lineage);
+            for point in points.iter_mut().filter(|point| point.kind == kind) {
+                let energy = point.energy(&self.rare) * bonus;
+                total_energy = energy.saturating_add(total_energy);
+                if chance.below(total_energy) < energy {
+                    chosen = Some((&*lineage, point));
+                }
+            }
+        }
+        let (parent, chosen) = chosen?;
+        chosen.forks = chosen.forks.saturating_add(1);
+        let hits = chosen.hits(&self.rare);
+        Some(Choice { parent, point: chosen.point, attempt: chosen.forks, hits })
+    }
+
     /// Takes in the features of the run with this number. Returns whether any is new.
     pub(super) fn learn(&mut self, number: u64, lineage: &Lineage, features: &[Feature]) -> bool {
-        let (mut moments, mut is_new) = (BTreeMap::new(), false);
-        let seed = lineage.seeds().last().unwrap_or(lineage.root);
-        for &Feature { kind, id, moment } in features {
-            if self.common.contains(&id)
-                || self.noisy.contains(&(id >> 8))
-                || !self.rare.contains_key(&id) && self.drop_if_noisy(id >> 8)
-            {
+        let mut points = BTreeMap::new();
+        let mut has_new_feature = false;
+        for &Feature { kind, id, moment: point } in features {
+            if self.common.contains(&id) || self.noisy.contains(&name_of(id)) {
+                continue;
+            }
+            if !self.rare.contains_key(&id) && self.drop_if_noisy(name_of(id)) {
                 continue;
             }
             let rarity = self.rare.entry(id).or_insert(Rarity::new(number));
-            if rarity.kept.is_some_and(|kept| lineage.repeats(kept)) {
+            // A fork has all that its parent had until then. If that counted, choosing a branch
+            // point would make its features common.
+            if rarity.entry.is_some_and(|(seed, at)| lineage.repeats(seed, at)) {
                 continue;
             }
-            is_new |= rarity.runs == 0;
-            rarity.runs = rarity.runs.saturating_add(1);
-            rarity.guided = rarity.guided.saturating_add((lineage.depth() > 0).into());
-            let usual = MIN_COMMON_RUNS + number.saturating_sub(rarity.since) / 4;
-            if rarity.runs > usual.min(COMMON_RUNS) || moment.is_some_and(|it| it.at == Nanos::ZERO)
-            {
+            has_new_feature |= rarity.hits == 0;
+            rarity.hits = rarity.hits.saturating_add(1);
+            if lineage.depth() > 0 {
+                rarity.guided_hits = rarity.guided_hits.saturating_add(1);
+            }
+            // Unguided runs branch off at the start anyway.
+            let is_part_of_start = point.is_some_and(|point| point.at == Nanos::ZERO);
+            if rarity.is_common(number) || is_part_of_start {
                 self.rare.remove(&id);
                 self.common.insert(id);
-            } else if let (None, Some(moment), ..MAX_FORKS) =
-                (rarity.kept, moment, lineage.forks.len())
+            } else if let Some(point) = point
+                && rarity.entry.is_none()
+                && lineage.forks.len() < MAX_FORKS
             {
-                rarity.kept = Some((seed, moment.at));
-                let new =
-                    KeptMoment { kind, moment, features: Vec::new(), forks: 0, has_led_on: false };
-                moments.entry((kind, moment.at)).or_insert(new).features.push(id);
+                rarity.entry = Some((lineage.own_seed(), point.at));
+                let shared = points.entry((kind, point.at)).or_insert(RarePoint::new(kind, point));
+                shared.features.push(id);
             }
         }
-        if moments.keys().any(|(kind, _)| !kind.is_of_life()) {
-            self.pass_on(lineage);
+        // Any fork may get further in work or age, so that is no sign of progress.
+        if points.keys().any(|(kind, _)| !kind.grows_by_soaking()) {
+            self.supersede_branch_point_of(lineage);
         }
-        let moments = moments.into_values().collect();
-        self.kept.push(KeptRun { lineage: lineage.clone(), moments });
-        self.prune();
-        is_new
+        let points = points.into_values().collect();
+        self.entries.push(Entry { lineage: lineage.clone(), points });
+        self.cull();
+        has_new_feature
     }
 
-    /// A fork has led to something rare, so the search should go on from there, and less from the
-    /// moment of that fork.
-    fn pass_on(&mut self, lineage: &Lineage) {
-        let Some(((last, _), earlier)) = lineage.forks.split_last() else { return };
-        let parents = self
-            .kept
-            .iter_mut()
-            .filter(|it| it.lineage.root == lineage.root && it.lineage.forks == earlier);
-        for kept in
-            parents.flat_map(|it| &mut it.moments).filter(|it| it.moment.at == last.moment.at)
-        {
-            kept.has_led_on = true;
+    /// A fork has found something rare, so the search should go on from there, and less from the
+    /// point at which that fork branched off.
+    fn supersede_branch_point_of(&mut self, lineage: &Lineage) {
+        let Some(((fork, _), earlier_forks)) = lineage.forks.split_last() else { return };
+        let is_parent = |it: &Lineage| it.root == lineage.root && it.forks == earlier_forks;
+        for parent in self.entries.iter_mut().filter(|entry| is_parent(&entry.lineage)) {
+            for point in parent.points.iter_mut().filter(|it| it.point.at == fork.moment.at) {
+                point.is_superseded = true;
+            }
         }
     }
 
-    /// Forgets a name that has no space for another value.
+    /// Forgets the rare features of a name that has no room for another value, and says if it did.
     fn drop_if_noisy(&mut self, name: u64) -> bool {
-        let ids = name << 8..=name << 8 | 0xff;
-        let rare = Vec::from_iter(self.rare.range(ids.clone()).map(|(id, _)| *id));
-        let is_noisy = rare.len() + self.common.range(ids).count() >= MAX_VALUES;
+        let rare = Vec::from_iter(self.rare.range(ids_of(name)).map(|(id, _)| *id));
+        let is_noisy = rare.len() + self.common.range(ids_of(name)).count() >= MAX_VALUES;
         if is_noisy {
             self.noisy.insert(name);
-            rare.iter().for_each(|id| _ = self.rare.remove(id));
+            for id in rare {
+                self.rare.remove(&id);
+            }
         }
         is_noisy
     }
 
-    fn prune(&mut self) {
-        let Corpus { rare, kept, .. } = self;
-        kept.retain_mut(|run| {
-            run.moments.retain_mut(|moment| {
-                moment.features.retain(|id| rare.contains_key(id));
-                !moment.features.is_empty()
+    /// Drops what has no rare feature any more, and from a full corpus the entries with the least
+    /// energy.
+    fn cull(&mut self) {
+        let Corpus { rare, entries, .. } = self;
+        entries.retain_mut(|entry| {
+            entry.points.retain_mut(|point| {
+                point.features.retain(|id| rare.contains_key(id));
+                !point.features.is_empty()
             });
-            !run.moments.is_empty()
+            !entry.points.is_empty()
         });
-        if kept.len() > MAX_KEPT_RUNS {
-            let weight = |run: &KeptRun| run.moments.iter().map(|it| it.weight(rare)).max();
-            kept.sort_by_cached_key(|run| std::cmp::Reverse(weight(run)));
-            kept.truncate(MAX_KEPT_RUNS * 3 / 4);
+        if entries.len() > MAX_ENTRIES {
+            let energy = |entry: &Entry| entry.points.iter().map(|it| it.energy(rare)).max();
+            entries.sort_by_cached_key(|entry| Reverse(energy(entry)));
+            entries.truncate(ENTRIES_AFTER_CULLING);
         }
     }
 
-    /// Draws a moment of a kind to go back to. Returns also in how many runs its rarest feature was.
-    pub(super) fn choose(
-        &mut self,
-        kind: FeatureKind,
-        chance: &mut Stream,
-    ) -> Option<(&Lineage, Fork, u64)> {
-        let (mut total, mut chosen) = (0, None);
-        for KeptRun { lineage, moments } in &mut self.kept {
-            // What took several forks to reach is harder to reach again than its count says.
-            let bonus = (1 + lineage.depth().min(MAX_DEPTH_BONUS)).pow(2);
-            for moment in moments.iter_mut().filter(|moment| moment.kind == kind) {
-                let weight = moment.weight(&self.rare) * bonus;
-                total = weight.saturating_add(total);
-                if weight > 0 && chance.below(total) < weight {
-                    chosen = Some((&*lineage, moment));
-                }
-            }
-        }
-        let (lineage, kept) = chosen?;
-        kept.forks = kept.forks.saturating_add(1);
-        let fork = Fork { kind, moment: kept.moment, attempt: kept.forks, life: None };
-        Some((lineage, fork, kept.runs(&self.rare)))
-    }
-
-    /// Adds what another campaign has learnt. Doing so twice changes nothing more.
+    /// Adds what another campaign has learnt, after this one's run with this number. Doing so twice
+    /// changes nothing more.
     pub(super) fn pool(&mut self, other: &Corpus, number: u64) {
         self.common.extend(&other.common);
         self.noisy.extend(&other.noisy);
         let mut adopted = BTreeSet::new();
         for (id, theirs) in &other.rare {
             let own = self.rare.entry(*id).or_insert(Rarity::new(number));
-            (own.runs, own.guided) = (own.runs, own.guided).max((theirs.runs, theirs.guided));
-            if own.kept.is_none() {
-                own.kept = theirs.kept;
+            // A sum would count the same runs again when two campaigns are pooled repeatedly.
+            if (theirs.hits, theirs.guided_hits) > (own.hits, own.guided_hits) {
+                own.hits = theirs.hits;
+                own.guided_hits = theirs.guided_hits;
+            }
+            if own.entry.is_none() {
+                own.entry = theirs.entry;
                 adopted.insert(*id);
             }
         }
-        self.rare.retain(|id, _| !self.common.contains(id) && !self.noisy.contains(&(id >> 8)));
-        for mut run in other.kept.iter().cloned() {
-            run.moments.iter_mut().for_each(|it| it.features.retain(|id| adopted.contains(id)));
-            self.kept.push(run);
+        self.rare.retain(|id, _| !self.common.contains(id) && !self.noisy.contains(&name_of(*id)));
+        for mut entry in other.entries.iter().cloned() {
+            for point in &mut entry.points {
+                point.features.retain(|id| adopted.contains(id));
+            }
+            self.entries.push(entry);
         }
-        self.prune();
+        self.cull();
     }
 }

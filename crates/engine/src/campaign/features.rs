@@ -1,11 +1,16 @@
 //! What a run tells the [search](super::Search), and what the search asks of a subject in return.
 
+use std::ops::RangeInclusive;
+
 use serde::{Deserialize, Serialize};
 
 use crate::Nanos;
 
-/// A name with more values than these is a counter or a checksum, and guides nothing.
+/// A name with more values than these is a counter or a checksum, and guides nothing: each of its
+/// values would look rare. The number is a guess at how many values a state or a type of record has.
 pub const MAX_VALUES: usize = 16;
+/// The lower bits of a feature's id, which hold its value.
+const VALUE_BITS: u32 = u8::BITS;
 
 /// The kinds of features. Each kind gets its own share of a campaign's steps, so that many
 /// features of one kind do not hide the few of another.
@@ -13,7 +18,7 @@ pub const MAX_VALUES: usize = 16;
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum FeatureKind {
-    /// The system has started, and no fault has struck. Blind runs share this moment.
+    /// The system has started, and no fault has struck. Unguided runs branch off here.
     Start,
     /// Code was executed.
     Code,
@@ -30,8 +35,8 @@ pub enum FeatureKind {
 }
 
 impl FeatureKind {
-    /// Whether a run gets such features just by going on.
-    pub(super) fn is_of_life(self) -> bool {
+    /// Whether a run gets such features just by going on, as a [soak run](Fork::soak_steps) does.
+    pub(super) fn grows_by_soaking(self) -> bool {
         matches!(self, FeatureKind::Work | FeatureKind::Age)
     }
 }
@@ -44,22 +49,33 @@ pub struct Feature {
     pub kind: FeatureKind,
     /// Its name in the upper 56 bits, and below them one of the name's [values](MAX_VALUES).
     pub id: u64,
-    /// When the run first had it; `None` if no other future can begin there. A feature at time zero
-    /// is part of the start, and common at once.
-    pub moment: Option<Moment>,
+    /// The branch point at which the run first had it; `None` if no run can branch off there. A
+    /// feature at time zero is part of the start, and common at once.
+    pub moment: Option<BranchPoint>,
 }
 
 impl Feature {
     /// The feature of a name, of which only the lower 56 bits count, and of a value.
     #[must_use]
-    pub fn new(kind: FeatureKind, name: u64, value: u8, moment: Option<Moment>) -> Feature {
-        Feature { kind, id: name << 8 | u64::from(value), moment }
+    pub fn new(kind: FeatureKind, name: u64, value: u8, point: Option<BranchPoint>) -> Feature {
+        Feature { kind, id: name << VALUE_BITS | u64::from(value), moment: point }
     }
 }
 
-/// A moment of a run.
+/// The name within a feature's [id](Feature::id).
+pub(super) fn name_of(id: u64) -> u64 {
+    id >> VALUE_BITS
+}
+
+/// The ids of all features with a name.
+pub(super) fn ids_of(name: u64) -> RangeInclusive<u64> {
+    let first = name << VALUE_BITS;
+    first..=first | u64::from(u8::MAX)
+}
+
+/// A point in a run at which another run can branch off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Moment {
+pub struct BranchPoint {
     /// The time since the [start](FeatureKind::Start).
     #[serde(rename = "at_ns")]
     pub at: Nanos,
@@ -67,19 +83,40 @@ pub struct Moment {
     pub step: u64,
 }
 
+/// The former name of [`BranchPoint`].
+#[deprecated(note = "use `BranchPoint`")]
+pub type Moment = BranchPoint;
+
 /// Where a run leaves an earlier one, and why.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Fork {
     /// The kind of features that the run is to look for.
     pub kind: FeatureKind,
-    /// The run repeats the earlier one until then.
-    pub moment: Moment,
-    /// It grows by one with each fork at this moment, so that a subject can spread them evenly.
+    /// The branch point, up to which the run repeats the earlier one.
+    pub moment: BranchPoint,
+    /// It grows by one with each fork at this point, so that a subject can spread them evenly.
     pub attempt: u64,
-    /// If set, the run is to lengthen its life by up to this many steps: busy for
-    /// [work](FeatureKind::Work), and idle for [age](FeatureKind::Age).
+    /// The same as [`Fork::soak_steps`], under the name that campaign records have.
     pub life: Option<u64>,
+}
+
+impl Fork {
+    pub(super) fn new(
+        kind: FeatureKind,
+        point: BranchPoint,
+        attempt: u64,
+        soak_steps: Option<u64>,
+    ) -> Fork {
+        Fork { kind, moment: point, attempt, life: soak_steps }
+    }
+
+    /// If set, the run is a soak run: it goes on without faults for up to this many steps, with busy
+    /// clients for [work](FeatureKind::Work), and with idle ones for [age](FeatureKind::Age).
+    #[must_use]
+    pub fn soak_steps(&self) -> Option<u64> {
+        self.life
+    }
 }
 
 /// How much of a program's code a campaign has executed.

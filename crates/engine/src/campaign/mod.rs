@@ -9,6 +9,7 @@
 //! tests.
 
 mod blame;
+mod budget;
 mod corpus;
 mod failure;
 mod failure_files;
@@ -24,6 +25,7 @@ mod run_tally;
 mod search;
 mod seed_queue;
 mod shard;
+mod shared_searches;
 mod shrink;
 mod signature;
 mod subject_traits;
@@ -45,7 +47,9 @@ use crate::stopwatch::Stopwatch;
 pub use failure::{Failure, FailureKind};
 pub use failure_files::{Artifacts, investigate, write, write_repro};
 pub use failure_report::{Failed, FailureReport, Found, Happening, Size};
-pub use features::{Coverage, Feature, FeatureKind, Fork, MAX_VALUES, Moment};
+#[expect(deprecated, reason = "the released name stays")]
+pub use features::Moment;
+pub use features::{BranchPoint, Coverage, Feature, FeatureKind, Fork, MAX_VALUES};
 pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use outcome::{
     ANSWERED, CHECKPOINT_DIFFERED, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, RunOptions,
@@ -55,9 +59,10 @@ pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Sho
 pub use repro::{Expected, Program};
 pub use resume_file::{Plan, Record, RecordError};
 pub use run_tally::Tally;
-pub use search::{Search, Searches};
+pub use search::Search;
 use seed_queue::{Order, Queue, Task};
 pub use shard::{Shard, ShardError};
+pub use shared_searches::Searches;
 pub use shrink::{ShrinkLimits, Shrinker, Shrunk, shrink};
 pub use subject_traits::{Limits, Schedule, Subject};
 use task::{Counted, run_task, schedule_of};

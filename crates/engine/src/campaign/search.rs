@@ -1,51 +1,51 @@
-//! The guided search: runs go back to the moments at which rare [features](Feature) appeared, and
-//! draw another future from there.
+//! The guided search: a coverage-guided fuzzer whose inputs are runs.
+//!
+//! A run reports its [features](Feature). The [corpus](super::corpus) keeps the runs that had rare
+//! ones, with the branch points at which they appeared. A later run repeats such a run up to a
+//! branch point, and goes on from there with another seed. This module plans each run:
+//!
+//! 1. The [budgets](super::budget) say which kind of feature gets the run.
+//! 2. The corpus draws a branch point of that kind, by its power schedule.
+//! 3. A run without one is unguided. It shares only the start of the system with an earlier run,
+//!    or starts the system anew.
 //!
 //! A run is planned from the results of the runs that lie a fixed distance before it, whichever
 //! have ended meanwhile. So the runs do not depend on the number of threads.
+//!
+//! `docs/internals/search.md` has the whole design, and what was measured. The numbers here were
+//! chosen by judgement, and none was measured by itself. Campaign records store these types, so a
+//! field that has been renamed keeps its old name there.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::collections::{BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
+use super::budget::{self, Budgets, PendingRun, RUN_OVERHEAD_STEPS};
 use super::corpus::{Corpus, Lineage};
-use super::features::{Coverage, Feature, FeatureKind, Fork, Moment};
-use super::seed_queue::Task;
-use super::{Failure, Found, NO_CHECK, Outcome, Subject};
-use crate::{Cancellation, Nanos, NoiseSeed, Seed, Stream};
+use super::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork};
+use super::{Failure, NO_CHECK, Outcome, Subject};
+use crate::{Nanos, NoiseSeed, Seed, Stream};
 
-/// This many runs can be under way at first, and twice the root of their number later. More would
-/// delay each step of a bug that lies deep.
-const MIN_RUNS_AHEAD: u64 = 4;
-/// Starts of the system get one in this many steps, and so many beside: a quick one comes often.
-const START_SHARE: u64 = 64;
-const START_STEPS: u64 = 4_000;
-/// What a run costs beside its steps, in steps.
-const RUN_OVERHEAD: u64 = 500;
-/// A step that a run inherits costs one in this many, since some runs are repeated from the start.
-const INHERITED_SHARE: u64 = 16;
-const MAX_PRICE: u64 = 8;
-/// At first all features look rare, so guided runs cost more for a few times this many runs.
-const LEARNING_RUNS: u64 = 16;
-/// A life grows by one part in this many of the steps so far, so a short campaign has short ones.
-const BUSY_SHARE: u64 = 6;
-const IDLE_SHARE: u64 = 16;
-const MAX_LIFE_STEPS: u64 = 400_000;
-/// A blind run looks for a start that suits it among this many.
-const MAX_STARTS: usize = 16;
-const MAX_SAMPLES: usize = 256;
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// A kind's parts of the steps. Those of [`FeatureKind::Start`] go to blind runs.
-fn share(kind: FeatureKind) -> u64 {
-    match kind {
-        FeatureKind::Start => 3,
-        FeatureKind::Age => 1,
-        _ => 2,
-    }
-}
+/// This many runs are planned ahead at the beginning. See [`Search::lookahead`].
+const MIN_LOOKAHEAD_RUNS: u64 = 4;
+/// New starts of the system may use `FREE_START_STEPS`, and one in `STEPS_PER_START_STEP` of the
+/// campaign's steps. See [`Search::can_afford_new_start`].
+const FREE_START_STEPS: u64 = 4_000;
+const STEPS_PER_START_STEP: u64 = 64;
+/// A run looks for a start that suits it among this many, since each try builds a schedule.
+const MAX_STARTS_TRIED: usize = 16;
+/// One in this many runs for work or age is a soak run. The others inject faults into the state
+/// that a soak run has built up.
+const SOAK_ONE_IN: u64 = 3;
+/// A soak run may add the campaign's steps so far, divided by these. So a short campaign has only
+/// short ones. An idle system needs fewer steps than a busy one to grow older.
+const BUSY_SOAK_DIVISOR: u64 = 6;
+const IDLE_SOAK_DIVISOR: u64 = 16;
+/// The most steps that one soak run adds to its parent's. Runs are counted in order, so a long one
+/// holds up those after it. The subject limits the sum over a whole lineage.
+const MAX_STEPS_ADDED_BY_SOAK: u64 = 400_000;
+/// The curve of discoveries has at most this many points, so that a record stays small.
+const MAX_DISCOVERY_SAMPLES: usize = 256;
 
 /// The state of one scenario's search, as plain data that can be saved and pooled.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,40 +53,43 @@ pub struct Search {
     /// The number of runs that were counted.
     runs: u64,
     /// The runs that come after those.
-    planned: VecDeque<Planned>,
+    planned: VecDeque<PlannedRun>,
     corpus: Corpus,
-    /// The seeds whose system has started, and when it had.
-    starts: Vec<(Seed, Moment)>,
-    accounts: BTreeMap<FeatureKind, Account>,
+    /// The seeds that have started the system, each with the point at which it was up.
+    starts: Vec<(Seed, BranchPoint)>,
+    #[serde(rename = "accounts")]
+    budgets: Budgets,
     /// The number of runs, and of the features that were known after them.
     discovered: Vec<(u64, u64)>,
     programs: BTreeSet<String>,
     coverage: Vec<Coverage>,
     /// The last run that has failed, until it is taken.
     #[serde(skip)]
-    failed: Option<(Lineage, Failure)>,
+    pub(super) failed: Option<(Lineage, Failure)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Planned {
+struct PlannedRun {
     lineage: Lineage,
-    /// How often its steps are charged to its kind. So a kind without rare features leaves most of
-    /// its share to the others.
-    price: u64,
+    /// See [`budget::penalty`].
+    #[serde(rename = "price")]
+    penalty: u64,
 }
 
-impl Planned {
-    fn kind(&self) -> FeatureKind {
-        self.lineage.forks.last().map_or(FeatureKind::Start, |(fork, _)| fork.kind)
+impl PlannedRun {
+    fn unguided(lineage: Lineage) -> PlannedRun {
+        PlannedRun { lineage, penalty: 1 }
     }
-}
 
-/// What the runs of one kind have cost.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Account {
-    runs: u64,
-    steps: u64,
-    charged: u64,
+    /// The kind whose budget it uses.
+    fn kind(&self) -> FeatureKind {
+        self.lineage.last_fork().map_or(FeatureKind::Start, |fork| fork.kind)
+    }
+
+    fn as_pending(&self) -> PendingRun {
+        let soak_steps = self.lineage.last_fork().and_then(Fork::soak_steps);
+        PendingRun { kind: self.kind(), soak_steps, penalty: self.penalty }
+    }
 }
 
 /// What the search needs of a run's outcome.
@@ -98,7 +101,8 @@ pub(super) struct Observed {
 }
 
 impl Observed {
-    /// No run goes back into one that has failed, since it would mostly fail in the same way.
+    /// A run that has failed, or has tested nothing, offers no branch points: its forks would mostly
+    /// end in the same way. Its features still count as seen.
     pub(super) fn take(outcome: &mut Outcome, has_failed: bool) -> Observed {
         let mut features = std::mem::take(&mut outcome.features);
         if has_failed || outcome.empty.is_some_and(|why| why != NO_CHECK) {
@@ -153,194 +157,162 @@ impl Search {
         }
     }
 
-    fn count(&mut self, planned: &Planned, Observed { mut features, programs, steps }: Observed) {
-        let lineage = &planned.lineage;
-        let start =
-            features.iter().find(|it| it.kind == FeatureKind::Start).and_then(|it| it.moment);
-        self.starts.extend(start.filter(|_| lineage.forks.is_empty()).map(|it| (lineage.root, it)));
+    /// Goes on after `runs` runs, and plans the next ones. Saved plans hold only if the campaign
+    /// resumes where the search has stopped.
+    pub(super) fn resume_after(
+        &mut self,
+        runs: u64,
+        subject: &impl Subject,
+        seed_of: impl Fn(u64) -> Seed,
+    ) {
+        if self.runs != runs {
+            self.runs = runs;
+            self.planned.clear();
+        }
+        self.plan_ahead(subject, seed_of);
+    }
+
+    /// The number of runs that were counted.
+    pub(super) fn runs(&self) -> u64 {
+        self.runs
+    }
+
+    /// The lineage of the run that comes `ahead` runs after the counted ones, if it is planned.
+    pub(super) fn planned(&self, ahead: u64) -> Option<&Lineage> {
+        self.planned.get(ahead as usize).map(|run| &run.lineage)
+    }
+
+    /// The ids of the features that runs need not report any more.
+    pub(super) fn common_features(&self) -> &BTreeSet<u64> {
+        self.corpus.common()
+    }
+
+    /// Asks the subject which functions the features of all runs cover.
+    pub(super) fn update_coverage(&mut self, subject: &impl Subject) {
+        let of_program = |program: &String| subject.coverage(program, &|id| self.corpus.has(id));
+        self.coverage = self.programs.iter().filter_map(of_program).collect();
+    }
+
+    /// Learns from the first of the planned runs, which has ended. Returns its lineage.
+    pub(super) fn count(&mut self, observed: Observed) -> Option<Lineage> {
+        let run = self.planned.pop_front()?;
+        let Observed { mut features, programs, steps } = observed;
+        if run.lineage.is_new_start() {
+            let start = features.iter().find(|feature| feature.kind == FeatureKind::Start);
+            if let Some(point) = start.and_then(|feature| feature.moment) {
+                self.starts.push((run.lineage.root, point));
+            }
+        }
         features.retain(|feature| feature.kind != FeatureKind::Start);
-        let start = self.starts.iter().rfind(|(root, _)| *root == lineage.root);
         for feature in &features {
-            self.accounts.entry(feature.kind).or_default();
+            self.budgets.open(feature.kind);
         }
-        let inherited = lineage.forks.last().map_or(0, |(fork, _)| {
-            fork.moment.step.max(start.map_or(0, |(_, moment)| moment.step))
-        });
-        let cost = steps.saturating_sub(inherited) + inherited / INHERITED_SHARE + RUN_OVERHEAD;
-        let Account { runs, steps, charged } = self.accounts.entry(planned.kind()).or_default();
-        for (sum, more) in [(runs, 1), (steps, cost), (charged, cost.saturating_mul(planned.price))]
-        {
-            *sum = sum.saturating_add(more);
-        }
+        let cost = budget::cost_of_run(steps, self.inherited_steps(&run.lineage));
+        self.budgets.spend(run.kind(), cost, run.penalty);
         self.programs.extend(programs);
         self.runs += 1;
-        if self.corpus.learn(self.runs, lineage, &features) {
-            if self.discovered.len() == MAX_SAMPLES {
-                self.discovered = self.discovered.iter().copied().step_by(2).collect();
-            }
-            self.discovered.push((self.runs, self.corpus.len()));
+        if self.corpus.learn(self.runs, &run.lineage, &features) {
+            self.note_discovery();
         }
+        Some(run.lineage)
+    }
+
+    /// How many of a run's steps repeat its parent's. The first forks were planned before the
+    /// length of their start was known, so their branch points say 0.
+    fn inherited_steps(&self, lineage: &Lineage) -> u64 {
+        let Some(fork) = lineage.last_fork() else { return 0 };
+        let start = self.starts.iter().rfind(|(root, _)| *root == lineage.root);
+        fork.moment.step.max(start.map_or(0, |(_, point)| point.step))
+    }
+
+    fn note_discovery(&mut self) {
+        if self.discovered.len() == MAX_DISCOVERY_SAMPLES {
+            self.discovered = self.discovered.iter().copied().step_by(2).collect();
+        }
+        self.discovered.push((self.runs, self.corpus.len()));
     }
 
     /// Plans as many runs as may be under way. `seed_of` has the seed of each number.
-    fn plan_ahead(&mut self, subject: &impl Subject, seed_of: impl Fn(u64) -> Seed) {
-        while (self.planned.len() as u64) < MIN_RUNS_AHEAD.max(2 * self.runs.isqrt()) {
+    pub(super) fn plan_ahead(&mut self, subject: &impl Subject, seed_of: impl Fn(u64) -> Seed) {
+        while (self.planned.len() as u64) < self.lookahead() {
             let seed = seed_of(self.runs + self.planned.len() as u64);
-            let next = self
-                .plan(subject, seed)
-                .unwrap_or(Planned { lineage: Lineage::of(seed), price: 1 });
+            let new_start = || PlannedRun::unguided(Lineage::of(seed));
+            let next = self.plan_fork(subject, seed).unwrap_or_else(new_start);
             self.planned.push_back(next);
         }
     }
 
-    /// `None` if the seed is to start the system itself.
-    fn plan(&mut self, subject: &impl Subject, seed: Seed) -> Option<Planned> {
-        let spent = self.accounts.values().fold(0, |sum: u64, it| sum.saturating_add(it.steps));
-        let Some(kind) = self.neediest_kind() else {
-            // Nothing is known yet, not even what a start costs, so all share the first.
-            let moment = Moment { at: Nanos::ZERO, step: 0 };
-            let roots = self.planned.iter().filter(|it| it.lineage.forks.is_empty());
-            let fork = Fork { kind: FeatureKind::Start, moment, attempt: seed.0, life: None };
-            let mut forks = roots.map(|it| it.lineage.forked(fork, seed));
-            let lineage = forks.find(|it| it.schedule(subject).is_some())?;
-            return Some(Planned { lineage, price: 1 });
+    /// How many runs are planned before their predecessors have ended, and so can run in parallel.
+    ///
+    /// A discovery guides only the runs that are planned after it, so each step of a deep bug waits
+    /// for this many runs. Twice the square root lets a long campaign use many processors, while
+    /// the delay becomes an ever smaller part of it.
+    fn lookahead(&self) -> u64 {
+        MIN_LOOKAHEAD_RUNS.max(2 * self.runs.isqrt())
+    }
+
+    /// Plans the run of a seed as a fork of an earlier one; `None` if it has to start the system.
+    fn plan_fork(&mut self, subject: &impl Subject, seed: Seed) -> Option<PlannedRun> {
+        let pending = Vec::from_iter(self.planned.iter().map(PlannedRun::as_pending));
+        let Some(kind) = self.budgets.least_used(&pending) else {
+            return self.share_planned_start(subject, seed).map(PlannedRun::unguided);
         };
         let chance = &mut Stream::new(NoiseSeed(seed.0), "search", 0, 0);
-        let life = match kind {
-            FeatureKind::Work => Some(spent / BUSY_SHARE),
-            FeatureKind::Age => Some(spent / IDLE_SHARE),
-            _ => None,
-        };
-        let life = life.filter(|_| chance.below(3) == 0).map(|steps| steps.min(MAX_LIFE_STEPS));
-        let price = |runs: u64| {
-            let stale = if kind.is_of_life() { 1 } else { runs.div_ceil(2).min(MAX_PRICE) };
-            let early = 1 + 4 * LEARNING_RUNS / (LEARNING_RUNS + self.runs);
-            if kind == FeatureKind::Start { 1 } else { stale * early }
-        };
-        if let Some((lineage, fork, runs)) = self.corpus.choose(kind, chance) {
-            let lineage = lineage.forked(Fork { life, ..fork }, seed);
-            return Some(Planned { lineage, price: price(runs) });
-        } else if kind == FeatureKind::Start && self.needs_start(spent) {
+        let soak_steps = self.draw_soak_steps(kind, chance);
+        if let Some(choice) = self.corpus.choose(kind, chance) {
+            let fork = Fork::new(kind, choice.point, choice.attempt, soak_steps);
+            let lineage = choice.parent.forked(fork, seed);
+            let penalty = budget::penalty(kind, choice.hits, self.runs);
+            return Some(PlannedRun { lineage, penalty });
+        }
+        if kind == FeatureKind::Start && self.can_afford_new_start() {
             return None;
         }
-        // The latest start is the likeliest to have a checkpoint.
-        let fork = |(root, moment): &(Seed, Moment)| {
-            Lineage::of(*root).forked(Fork { kind, moment: *moment, attempt: seed.0, life }, seed)
+        // The run is unguided, or its kind has no rare feature, so it branches off at a start. The
+        // latest start is the likeliest to have a checkpoint.
+        let latest_starts = self.starts.iter().rev().take(MAX_STARTS_TRIED);
+        let mut lineages = latest_starts.map(|&(root, point)| {
+            Lineage::of(root).forked(Fork::new(kind, point, seed.0, soak_steps), seed)
+        });
+        let lineage = lineages.find(|lineage| lineage.schedule(subject).is_some())?;
+        Some(PlannedRun { lineage, penalty: budget::penalty(kind, u64::MAX, self.runs) })
+    }
+
+    /// Until a run has ended, the cost of a start is unknown, and may be most of a short campaign.
+    /// So the first runs share a start that is only planned, if the subject lets them.
+    fn share_planned_start(&self, subject: &impl Subject, seed: Seed) -> Option<Lineage> {
+        let point = BranchPoint { at: Nanos::ZERO, step: 0 };
+        let fork = Fork::new(FeatureKind::Start, point, seed.0, None);
+        self.planned_starts()
+            .map(|start| start.forked(fork, seed))
+            .find(|lineage| lineage.schedule(subject).is_some())
+    }
+
+    fn planned_starts(&self) -> impl Iterator<Item = &Lineage> {
+        self.planned.iter().map(|run| &run.lineage).filter(|lineage| lineage.is_new_start())
+    }
+
+    /// Decides whether a run is a soak run, and returns the limit of its steps if it is.
+    fn draw_soak_steps(&self, kind: FeatureKind, chance: &mut Stream) -> Option<u64> {
+        let divisor = match kind {
+            FeatureKind::Work => BUSY_SOAK_DIVISOR,
+            FeatureKind::Age => IDLE_SOAK_DIVISOR,
+            _ => return None,
         };
-        let lineage = self
-            .starts
-            .iter()
-            .rev()
-            .take(MAX_STARTS)
-            .map(fork)
-            .find(|it| it.schedule(subject).is_some())?;
-        Some(Planned { lineage, price: price(u64::MAX) })
+        let steps = (self.budgets.total_steps() / divisor).min(MAX_STEPS_ADDED_BY_SOAK);
+        (chance.below(SOAK_ONE_IN) == 0).then_some(steps)
     }
 
-    /// The kind that is furthest behind its share. Planned runs count as average ones.
-    fn neediest_kind(&self) -> Option<FeatureKind> {
-        let mean = |account: &Account| account.steps.checked_div(account.runs);
-        let usual = self.accounts.get(&FeatureKind::Start).and_then(mean)?;
-        let load = |(kind, account): &(&FeatureKind, &Account)| {
-            let cost = |planned: &Planned| {
-                let life = planned.lineage.forks.last().and_then(|(fork, _)| fork.life);
-                life.or(mean(account)).unwrap_or(usual).saturating_mul(planned.price)
-            };
-            let planned = self.planned.iter().filter(|it| it.kind() == **kind).map(cost);
-            planned.fold(account.charged, u64::saturating_add) / share(**kind)
-        };
-        self.accounts.iter().min_by_key(load).map(|(kind, _)| *kind)
-    }
-
-    /// Whether there were too few starts. Some of a run's settings differ only between them.
-    fn needs_start(&self, spent: u64) -> bool {
-        let planned = self.planned.iter().filter(|it| it.lineage.forks.is_empty()).count();
-        let count = (self.starts.len() + planned) as u64;
-        let steps =
-            self.starts.last().map_or(0, |(_, moment)| moment.step.saturating_add(RUN_OVERHEAD));
-        count.saturating_mul(steps) < START_STEPS + spent / START_SHARE
-    }
-}
-
-/// The searches of a campaign by the names of their scenarios, which its threads share. Clones are
-/// handles of the same ones.
-#[derive(Clone, Debug, Default)]
-pub struct Searches(Arc<(Mutex<BTreeMap<String, Search>>, Condvar)>);
-
-impl From<BTreeMap<String, Search>> for Searches {
-    fn from(searches: BTreeMap<String, Search>) -> Searches {
-        Searches(Arc::new((Mutex::new(searches), Condvar::new())))
-    }
-}
-
-impl Searches {
-    /// Looks at the searches. The campaign's threads wait meanwhile.
-    pub fn read<T>(&self, look: impl FnOnce(&BTreeMap<String, Search>) -> T) -> T {
-        look(&self.lock())
-    }
-
-    /// Takes the last run of a subject that has failed. Its seed alone may not repeat it.
-    pub fn take_failure<S: Subject>(&self, subject: &S) -> Option<Found<S::Schedule>> {
-        let (lineage, failure) = self.lock().get_mut(subject.name())?.failed.take()?;
-        Some(Found::new(Arc::new(lineage.schedule(subject)?), failure))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Search>> {
-        self.0.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Plans the first runs of a subject that has had `runs` already.
-    pub(super) fn begin(&self, subject: &impl Subject, runs: u64, seed_of: impl Fn(u64) -> Seed) {
-        if subject.is_guided() {
-            let mut all = self.lock();
-            let search = all.entry(subject.name().to_owned()).or_default();
-            if std::mem::replace(&mut search.runs, runs) != runs {
-                search.planned.clear();
-            }
-            search.plan_ahead(subject, seed_of);
-        }
-    }
-
-    /// Waits until a task is planned. Returns its lineage and the features that it need not report,
-    /// or `None` if the wait is cancelled.
-    pub(super) fn wait_for(&self, name: &str, task: Task) -> Option<(Lineage, BTreeSet<u64>)> {
-        let mut all = self.lock();
-        while !Cancellation::current().is_due() {
-            let search = all.get(name)?;
-            if let Some(Planned { lineage, .. }) =
-                search.planned.get(task.index.checked_sub(search.runs)? as usize)
-            {
-                return Some((lineage.clone(), search.corpus.common.clone()));
-            }
-            all =
-                self.0.1.wait_timeout(all, POLL_INTERVAL).unwrap_or_else(PoisonError::into_inner).0;
-        }
-        None
-    }
-
-    /// Counts the next run of a subject, plans further ones, and returns the lineage of the run.
-    pub(super) fn count(
-        &self,
-        subject: &impl Subject,
-        observed: Observed,
-        failure: Option<&Failure>,
-        seed_of: impl Fn(u64) -> Seed,
-    ) -> Option<Lineage> {
-        let mut all = self.lock();
-        let search = all.get_mut(subject.name()).filter(|_| subject.is_guided())?;
-        let planned = search.planned.pop_front()?;
-        search.count(&planned, observed);
-        search.failed = failure.map(|it| (planned.lineage.clone(), it.clone()));
-        search.plan_ahead(subject, seed_of);
-        self.0.1.notify_all();
-        Some(planned.lineage)
-    }
-
-    pub(super) fn end(&self, subject: &impl Subject) {
-        if let Some(Search { programs, corpus, coverage, .. }) = self.lock().get_mut(subject.name())
-        {
-            let of_program = |program: &String| subject.coverage(program, &|id| corpus.has(id));
-            *coverage = programs.iter().filter_map(of_program).collect();
-        }
+    /// Whether an unguided run may start the system anew.
+    ///
+    /// Some settings, such as the clocks, differ only between starts, so more starts test more. But
+    /// booting tests little else. With a fixed part of the steps, a small program starts often, and
+    /// one that is slow to boot seldom. Each start is taken to cost as much as the latest.
+    fn can_afford_new_start(&self) -> bool {
+        let starts = (self.starts.len() + self.planned_starts().count()) as u64;
+        let steps_each =
+            self.starts.last().map_or(0, |(_, up)| up.step.saturating_add(RUN_OVERHEAD_STEPS));
+        let allowed = FREE_START_STEPS + self.budgets.total_steps() / STEPS_PER_START_STEP;
+        starts.saturating_mul(steps_each) < allowed
     }
 }

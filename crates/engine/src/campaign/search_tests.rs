@@ -13,7 +13,7 @@ const STEPS: u64 = 6;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
 struct Chain {
     depth: u8,
-    is_blind: bool,
+    is_unguided: bool,
     /// Its exploring runs say that they began at a checkpoint, and go wrong.
     has_bad_checkpoints: bool,
 }
@@ -42,11 +42,12 @@ impl Subject for Chain {
     }
 
     fn is_guided(&self) -> bool {
-        !self.is_blind
+        !self.is_unguided
     }
 
     fn fork(&self, parent: &Walk, fork: &Fork, seed: Seed) -> Option<Walk> {
-        let (future, inherited) = (self.schedule(seed), fork.moment.step as usize);
+        let future = self.schedule(seed);
+        let inherited = fork.moment.step as usize;
         Some(Walk {
             draws: [&parent.draws[..inherited], &future.draws].concat(),
             inherited,
@@ -63,9 +64,10 @@ impl Schedule for Walk {
     }
 
     fn run(self: &Arc<Self>, _: RunOptions) -> Result<Outcome, String> {
-        let moment = |step| Some(Moment { at: Nanos::from_nanos(step), step });
-        let (mut outcome, mut level) = (Outcome::default(), 0);
-        outcome.features.push(Feature::new(FeatureKind::Start, 0, 0, moment(0)));
+        let point = |step| Some(BranchPoint { at: Nanos::from_nanos(step), step });
+        let mut outcome = Outcome::default();
+        let mut level = 0;
+        outcome.features.push(Feature::new(FeatureKind::Start, 0, 0, point(0)));
         for (draw, step) in self.draws.iter().zip(1..) {
             level = if *draw < 25 { level + 1 } else { 0 };
             outcome.trace_hash.mix((*draw).into());
@@ -73,7 +75,7 @@ impl Schedule for Walk {
             // The level stands among names whose values mean nothing.
             let values = [(0, level), (1, *draw), (2, draw.wrapping_mul(7))];
             for (name, value) in values.into_iter().filter(|_| step as usize > self.inherited) {
-                let feature = Feature::new(FeatureKind::Files, name, value, moment(step));
+                let feature = Feature::new(FeatureKind::Files, name, value, point(step));
                 if outcome.features[1..].iter().all(|known| known.id != feature.id) {
                     outcome.features.push(feature);
                 }
@@ -108,7 +110,7 @@ impl Schedule for Walk {
     }
 }
 
-const DEEP: Chain = Chain { depth: 7, is_blind: false, has_bad_checkpoints: false };
+const DEEP: Chain = Chain { depth: 7, is_unguided: false, has_bad_checkpoints: false };
 
 fn options(chain: Chain, from: u64, seeds: u64, jobs: usize) -> CampaignOptions<Chain> {
     CampaignOptions {
@@ -127,7 +129,8 @@ fn search(
     learnt: BTreeMap<String, Search>,
     options: &CampaignOptions<Chain>,
 ) -> (BTreeMap<String, Search>, Option<Walk>) {
-    let (searches, mut found) = (Searches::from(learnt), None);
+    let searches = Searches::from(learnt);
+    let mut found = None;
     let mut observer = |_: &mut Report, failed| {
         if let Some(Failed::<Walk>::Anew(anew)) = failed {
             found = Some((*anew.schedule).clone());
@@ -142,13 +145,13 @@ fn search_anew(options: &CampaignOptions<Chain>) -> (BTreeMap<String, Search>, O
 }
 
 #[test]
-fn guidance_finds_what_lies_too_deep_for_blind_runs() {
+fn guidance_finds_what_lies_too_deep_for_unguided_runs() {
     for from in [1, 10_000, 20_000] {
         let walk = search_anew(&options(DEEP, from, 3_000, 2)).1.expect("it is found");
         assert!(Arc::new(walk).run(RunOptions::default()).unwrap().failure.is_some());
     }
-    let blind = Chain { depth: 6, is_blind: true, ..DEEP };
-    assert_eq!(search_anew(&options(blind, 1, 3_000, 2)), (BTreeMap::new(), None));
+    let unguided = Chain { depth: 6, is_unguided: true, ..DEEP };
+    assert_eq!(search_anew(&options(unguided, 1, 3_000, 2)), (BTreeMap::new(), None));
 }
 
 #[test]
@@ -175,7 +178,8 @@ fn a_pooled_search_goes_on_from_the_depth_of_the_other() {
         let campaigns = (50..70).map(|thousands| options(DEEP, thousands * 1_000, 120, 2));
         campaigns.filter_map(|it| search(&mut Report::new(&it), learnt.clone(), &it).1).count()
     };
-    let (alone, pooled) = (finds(BTreeMap::new()), finds([("chain".to_owned(), own)].into()));
+    let alone = finds(BTreeMap::new());
+    let pooled = finds([("chain".to_owned(), own)].into());
     assert!(pooled >= alone + 8, "{alone} of 20 campaigns alone, and {pooled} pooled");
 }
 

@@ -54,8 +54,8 @@ pub trait Subject: Send + Sync {
         false
     }
 
-    /// A schedule that repeats `parent` up to the fork's moment, and then has a future that `seed`
-    /// draws. `None` if a blind run of this seed needs another start than the parent's.
+    /// A schedule that repeats `parent` up to the fork's branch point, and then goes on as `seed`
+    /// draws. `None` if an unguided run of this seed needs another start than the parent's.
     fn fork(&self, _parent: &Self::Schedule, _fork: &Fork, _seed: Seed) -> Option<Self::Schedule> {
         None
     }

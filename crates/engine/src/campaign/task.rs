@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use super::corpus::Lineage;
-use super::search::{Observed, Searches};
+use super::search::Observed;
 use super::seed_queue::Task;
+use super::shared_searches::Searches;
 use super::{CHECKPOINT_DIFFERED, Failure, RunOptions, Schedule, Subject, Tally, nondeterminism};
 use crate::stopwatch::CpuStopwatch;
 use crate::{NoiseSeed, Seed, Stream};
@@ -36,17 +37,18 @@ pub(super) fn run_task(
     let planned = subject.is_guided().then(|| searches.wait_for(subject.name(), task));
     let planned = planned.map(|it| it.ok_or("the run was cancelled; run it again")).transpose()?;
     let cpu = CpuStopwatch::start();
-    let schedule = Arc::new(schedule_of(subject, planned.as_ref().map(|it| &it.0), task.seed));
+    let lineage = planned.as_ref().map(|assignment| &assignment.lineage);
+    let schedule = Arc::new(schedule_of(subject, lineage, task.seed));
     let run = || match &planned {
-        Some((_, common)) => schedule.explore(common.clone()),
+        Some(assignment) => schedule.explore(assignment.common_features.clone()),
         None => schedule.run(RunOptions::default()),
     };
     let mut outcome = run()?;
     // The choice depends on the seed, so that shards make no difference, and on the name, so that
     // the seeds differ from subject to subject.
     let purpose = format!("campaign/twice/{}", subject.name());
-    let (mut stream, one_in) =
-        (Stream::new(NoiseSeed(task.seed.0), &purpose, 0, 0), subject.limits().twice_in);
+    let mut stream = Stream::new(NoiseSeed(task.seed.0), &purpose, 0, 0);
+    let one_in = subject.limits().twice_in;
     let twice = outcome.failure.is_some() || one_in > 0 && stream.below(one_in) == 0;
     let mut differs = None;
     if twice {

@@ -3,7 +3,7 @@
 use std::hash::{Hash, Hasher as _};
 use std::path::Path;
 
-use quorate_engine::campaign::{Feature, FeatureKind, MAX_VALUES, Moment};
+use quorate_engine::campaign::{BranchPoint, Feature, FeatureKind, MAX_VALUES};
 use quorate_engine::{DigestHasher, Nanos};
 
 use super::world::World;
@@ -16,8 +16,8 @@ const SHAPE_NUMBERS: usize = 4;
 const HEADER_BYTES: u64 = 256;
 const RECORD_BYTES: usize = 16;
 const WORD_BYTES: usize = 4;
-/// Features that lie closer together share a moment.
-const MOMENT_NANOS: u64 = 100_000;
+/// Features that lie closer together share a branch point.
+const BRANCH_GRID_NANOS: u64 = 100_000;
 
 pub fn name_of(value: impl Hash) -> u64 {
     let mut hasher = DigestHasher::new();
@@ -50,10 +50,11 @@ impl World {
         {
             return;
         }
-        // A fork at this moment has to come after the step that is under way.
-        let after = |began| (self.now.since(began).as_nanos() / MOMENT_NANOS + 1) * MOMENT_NANOS;
+        // A fork at this point has to come after the step that is under way.
+        let after =
+            |began| (self.now.since(began).as_nanos() / BRANCH_GRID_NANOS + 1) * BRANCH_GRID_NANOS;
         let at = Nanos::from_nanos(features.faults_began.map_or(0, after));
-        feature.moment = (!features.is_healed).then_some(Moment { at, step: self.steps });
+        feature.moment = (!features.is_healed).then_some(BranchPoint { at, step: self.steps });
         features.seen.insert(feature.id);
         features.found.push(feature);
     }

@@ -10,13 +10,15 @@ use quorate_engine::{Nanos, ScheduledFault, Seed, Stream};
 
 use super::toml_tables::ClusterFile;
 
+/// The kinds of faults that meet only one operation.
 const KINDS: [FaultKind; 4] =
     [FaultKind::Crash, FaultKind::PowerLoss, FaultKind::WriteError, FaultKind::SyncError];
-/// Each of them may cost a start of a node.
+/// The most faults of a burst, since each may cost a start of a node. The number was chosen by
+/// judgement, and not measured.
 const MAX_FAULTS: u64 = 50;
 
 impl ClusterFile {
-    /// Draws the burst of a run. Half of the runs have none.
+    /// Draws the burst of a run. Half of the runs have none, and keep the plain mixture.
     pub(super) fn draw_burst(
         &self,
         servers: u32,
@@ -31,7 +33,9 @@ impl ClusterFile {
         let others = nemesis.faults.kinds().into_iter().filter(|kind| *kind != chosen);
         others.for_each(|kind| nemesis.faults.leave_out(kind));
         let units = fault_time.as_nanos() / self.time_unit.as_nanos().max(1);
-        let count = Within::new(units.min(MAX_FAULTS) as u32 / 2, units.min(MAX_FAULTS) as u32);
+        // There is one fault for every one or two units, which leaves time for work between them.
+        let max_count = units.min(MAX_FAULTS) as u32;
+        let count = Within::new(max_count / 2, max_count);
         let FaultsSpec { crash, power_loss, write_error, sync_error, .. } = &mut nemesis.faults;
         for table in [write_error, sync_error].into_iter().flatten() {
             table.count = count;

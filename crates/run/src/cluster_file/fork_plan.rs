@@ -1,4 +1,15 @@
-//! Draws another future for a moment of a run.
+//! The mutations of the search: draws how a run goes on from a branch point.
+//!
+//! A fork repeats its parent's plan up to the branch point. What follows, its *future*, begins as
+//! the ordinary plan of the fork's own seed, and is then changed in one of three ways:
+//!
+//! - An unguided run keeps it whole.
+//! - A soak run has no faults, and keeps the clients busy or idle for long.
+//! - Any other guided run is short, and has its first fault soon after the branch point.
+//!
+//! `docs/internals/search.md` has the whole design, and what was measured. The numbers here were
+//! chosen by judgement, and none was measured by itself. The order of the draws is part of every
+//! stored campaign, which saves only seeds and branch points.
 
 use quorate_engine::campaign::{FeatureKind, Fork};
 use quorate_engine::{Nanos, NoiseSeed, ScheduledFault, Seed, Stream, WorldTime};
@@ -7,137 +18,161 @@ use super::Cluster;
 use crate::maelstrom::Workload;
 use crate::plan::{Branch, Plan};
 
-/// A failure has to be replayed from the start.
-const MAX_LIFE_STEPS: u64 = 1_500_000;
-const MAX_LIFE: Nanos = Nanos::from_secs(30 * 24 * 3600);
-const LONGEST_IDLE: Nanos = Nanos::from_secs(4 * 24 * 3600);
+/// No soak run begins after this many steps of a run, or at this age, since a failure has to be
+/// replayed from the start. The search limits the steps that each soak run adds.
+const MAX_STEPS_BEFORE_SOAK: u64 = 1_500_000;
+const MAX_AGE_BEFORE_SOAK: Nanos = Nanos::from_secs(30 * 24 * 3600);
+
+/// An idle soak run lasts this long, halved up to `MAX_IDLE_HALVINGS` times: at least 11 minutes.
+/// A program's timers may be of any size, so each power of two is equally likely.
+const MAX_IDLE_TIME: Nanos = Nanos::from_secs(4 * 24 * 3600);
+const MAX_IDLE_HALVINGS: u64 = 9;
+/// An idle client pauses for up to one in this many parts of that time, so a few operations show
+/// whether the system still works.
+const IDLE_THINK_DIVISOR: u64 = 8;
 /// Busy clients use their steps up long before this time.
-const LONGEST_BUSY: Nanos = Nanos::from_secs(600);
+const MAX_BUSY_TIME: Nanos = Nanos::from_secs(600);
 const BUSY_THINK: Nanos = Nanos::from_micros(100);
+
+/// A rare state is soon over, so the first fault of a short future comes within this many
+/// `time_unit`s. Repeated faults are at most as far apart.
+const FAULT_WINDOW_UNITS: u64 = 4;
+/// Some states last for only microseconds. So in one of this many short futures, the delay of the
+/// first fault is halved up to `MAX_DELAY_HALVINGS` times.
+const EARLY_FAULT_ONE_IN: u64 = 5;
+const MAX_DELAY_HALVINGS: u64 = 15;
+/// A short future is an ordinary one, halved at least once and at most this often.
+const MAX_LENGTH_HALVINGS: u64 = 4;
+/// One short future in this many repeats up to `MAX_REPEATED_FAULTS` of its parent's last faults.
+const REPEAT_ONE_IN: u64 = 3;
 const MAX_REPEATED_FAULTS: u64 = 3;
-/// As a part of 2^64. Its multiples fill an interval evenly.
+/// The fractional part of the golden ratio, times 2^64. Its multiples fill an interval evenly.
 const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 
+/// One in this many runs lets the cluster settle, of those that are free not to.
+const UNGUIDED_SETTLE_ONE_IN: u64 = 2;
+const GUIDED_SETTLE_ONE_IN: u64 = 4;
+
 impl Cluster {
-    /// The parent's plan until the fork, and then a future from the plan of `seed`.
+    /// The parent's plan up to the branch point, and then a future from the plan of `seed`. `None`
+    /// if an unguided run of this seed needs another start than the parent's.
     pub(crate) fn fork_plan(&self, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {
-        if fork.moment.at > MAX_LIFE * 2 {
+        let point = fork.moment;
+        // Soak runs end far earlier. The limit keeps the sums of times below from overflowing.
+        if point.at > MAX_AGE_BEFORE_SOAK * 2 {
             return None;
         }
-        let (mut future, at) = (self.plan(seed), WorldTime::ZERO + fork.moment.at);
         let chance = &mut Stream::new(NoiseSeed(seed.0), "cluster/fork", 0, 0);
-        let mut plan = parent.clone();
-        plan.end_after(fork.moment.at);
-        let mut branch = Branch::of(&future, at);
-        let last_start = plan.branches.iter().rfind(|it| it.command.is_some());
-        if fork.kind == FeatureKind::Start || last_start.is_some_and(|it| it.steps.is_some()) {
+        let mut past = parent.clone();
+        past.end_after(point.at);
+        let mut future = self.plan(seed);
+        let mut branch = Branch::of(&future, WorldTime::ZERO + point.at);
+
+        // A busy soak run has left the built-in client without pauses, and a shared start has left
+        // it with the parent's seed.
+        let last_client_start = past.branches.iter().rfind(|branch| branch.command.is_some());
+        let follows_busy_soak = last_client_start.is_some_and(|branch| branch.steps.is_some());
+        if fork.kind == FeatureKind::Start || follows_busy_soak {
             branch.command = self.own_client(future.clients.think, &future);
         }
-        let may_go_on = fork.moment.step < MAX_LIFE_STEPS && fork.moment.at < MAX_LIFE;
-        match fork.kind {
-            FeatureKind::Start if !self.starts_alike(parent, &future) => return None,
+
+        let may_soak = point.step < MAX_STEPS_BEFORE_SOAK && point.at < MAX_AGE_BEFORE_SOAK;
+        if fork.kind == FeatureKind::Start {
+            if !self.starts_alike(parent, &future) {
+                return None;
+            }
             // Clients that draw their own operations may keep the pauses of their start.
-            FeatureKind::Start => {
-                future.clients.floor = future.clients.floor.min(parent.clients.floor)
-            }
-            _ if fork.life.is_some() && may_go_on => {
-                self.lengthen(&mut future, &mut branch, fork, chance)
-            }
-            _ => self.shorten(&mut future, &plan, fork, chance),
+            future.clients.floor = future.clients.floor.min(parent.clients.floor);
+        } else if fork.soak_steps().is_some() && may_soak {
+            self.soak(&mut future, &mut branch, fork, chance);
+        } else {
+            self.shorten(&mut future, &past, fork, chance);
         }
-        // Heartbeats make settling cost as much as the rest of a run, so only some forks do it.
-        // But a command or a final read may fail only because the cluster has not settled.
-        let is_eventual = future.maelstrom_workload().is_some_and(Workload::has_final_reads);
-        if future.clients.has_history()
-            && future.check.is_none()
-            && !is_eventual
-            && chance.below(if fork.kind == FeatureKind::Start { 2 } else { 4 }) != 0
-        {
+        if skips_settling(&future, fork, chance) {
             future.settle = Nanos::ZERO;
         }
-        // A command of the user's may not be meant to run more often than the file says.
+        Some(self.splice(past, branch, future))
+    }
+
+    /// Appends a future, whose times begin at zero, to a plan that ends where `branch` begins.
+    fn splice(&self, mut plan: Plan, branch: Branch, future: Plan) -> Plan {
+        let shifted = |time: WorldTime| branch.at + time.since(WorldTime::ZERO);
         for mut action in future.actions {
+            // A command of the user's may not be meant to run more often than the file says.
             let count = plan.actions.iter().filter(|it| it.name == action.name).count();
-            if self
-                .file
-                .actions
-                .get(&action.name)
-                .is_none_or(|spec| count < spec.count.most as usize)
-            {
-                action.at = at + action.at.since(WorldTime::ZERO);
+            let spec = self.file.actions.get(&action.name);
+            if spec.is_none_or(|spec| count < spec.count.most as usize) {
+                action.at = shifted(action.at);
                 plan.actions.push(action);
             }
         }
-        let later = |fault: ScheduledFault| ScheduledFault {
-            at: at + fault.at.since(WorldTime::ZERO),
-            ..fault
-        };
-        plan.world.faults.extend(future.world.faults.into_iter().map(later));
-        plan.world.fault_time = fork.moment.at + future.world.fault_time;
+        for fault in future.world.faults {
+            plan.world.faults.push(ScheduledFault { at: shifted(fault.at), ..fault });
+        }
+        plan.world.fault_time = branch.at.since(WorldTime::ZERO) + future.world.fault_time;
+        plan.seed = branch.seed;
+        plan.settle = future.settle;
+        plan.clients.floor = future.clients.floor;
         plan.branches.push(branch);
-        (plan.seed, plan.settle, plan.clients.floor) = (seed, future.settle, future.clients.floor);
-        Some(plan)
+        plan
     }
 
     /// Whether two plans differ in nothing at their start that the file asks to vary.
     fn starts_alike(&self, one: &Plan, other: &Plan) -> bool {
-        let [one, other] = [one, other].map(|it| {
-            let seed = self.text.contains("{seed}").then_some(it.workload_seed);
-            (&it.variables, &it.clients.template, it.clients.parallel, it.machines.processors, seed)
-        });
-        one == other
+        let uses_seed = self.text.contains("{seed}");
+        one.variables == other.variables
+            && one.clients.template == other.clients.template
+            && one.clients.parallel == other.clients.parallel
+            && one.machines.processors == other.machines.processors
+            && (!uses_seed || one.workload_seed == other.workload_seed)
     }
 
-    /// Makes a future without faults, in which the clients are busy or idle.
-    fn lengthen(&self, future: &mut Plan, branch: &mut Branch, fork: &Fork, chance: &mut Stream) {
+    /// Makes a future without faults, in which the clients are busy or idle. It is for bugs that
+    /// need much data or much time, such as a log that rotates or a lease that runs out.
+    fn soak(&self, future: &mut Plan, branch: &mut Branch, fork: &Fork, chance: &mut Stream) {
         future.end_after(Nanos::ZERO);
-        (future.clients.floor, branch.steps) = (0, fork.life);
+        future.clients.floor = 0;
+        branch.steps = fork.soak_steps();
         if fork.kind == FeatureKind::Work {
-            (future.world.fault_time, branch.think) = (LONGEST_BUSY, BUSY_THINK);
+            future.world.fault_time = MAX_BUSY_TIME;
+            branch.think = BUSY_THINK;
             branch.command = self.own_client(BUSY_THINK, future);
+            // Stalls find races under load, but leave fewer steps for work. Half of the runs drop them.
             branch.preemption.take_if(|_| chance.below(2) == 0);
-            // Only changes add to a system's state.
+            // Only changes add to a system's state, so they become three times as likely.
             let is_change = |kind: &&String| !["read", "get"].contains(&kind.as_str());
             let changes = future.clients.operations.iter().filter(is_change);
             branch.operations.extend(changes.clone().chain(changes).cloned());
         } else {
-            let seconds = (LONGEST_IDLE.as_millis() / 1000) >> chance.below(10);
+            let seconds = (MAX_IDLE_TIME.as_millis() / 1000) >> chance.below(MAX_IDLE_HALVINGS + 1);
             future.world.fault_time = Nanos::from_secs(seconds);
-            (branch.think, branch.preemption) = (Nanos::from_secs(seconds / 8), None);
+            branch.think = Nanos::from_secs(seconds / IDLE_THINK_DIVISOR);
+            branch.preemption = None;
         }
     }
 
-    /// Makes a future short, with its first fault near its beginning: a rare state is soon over.
+    /// Makes a future short, with its first fault near its beginning. A rare state is soon over, and
+    /// what comes long after it is no different from an unguided run.
     fn shorten(&self, future: &mut Plan, past: &Plan, fork: &Fork, chance: &mut Stream) {
-        let (unit, whole) = (self.file.time_unit, future.world.fault_time);
-        // Random times would leave gaps between the forks of a moment, and try others twice.
-        let part = fork
-            .attempt
-            .wrapping_add(fork.moment.step << fork.kind as u8)
-            .wrapping_mul(GOLDEN_RATIO);
-        let spread = (u128::from(part) * u128::from((unit * 4).as_nanos())) >> 64;
-        let shift = if chance.below(5) == 0 { chance.below(16) } else { 0 };
-        let begin = WorldTime::from_nanos(spread as u64 >> shift);
-        let length =
-            Nanos::from_nanos(whole.as_nanos() >> (1 + chance.below(4))).max(whole.min(unit * 4));
+        let window = self.file.time_unit * FAULT_WINDOW_UNITS;
+        let first_at = time_of_first_fault(fork, window, chance);
+        let whole = future.world.fault_time;
+        let halved = Nanos::from_nanos(whole.as_nanos() >> (1 + chance.below(MAX_LENGTH_HALVINGS)));
+        // The future has to last until its first fault.
+        let length = halved.max(whole.min(window));
         let faults = &mut future.world.faults;
-        if chance.below(3) == 0 && !past.world.faults.is_empty() {
-            // What has led to this state may lead on from it.
-            let count = 1 + chance.below(MAX_REPEATED_FAULTS) as usize;
-            let last = &past.world.faults[past.world.faults.len().saturating_sub(count)..];
-            let mut at = begin;
-            faults.clear();
-            for fault in last.iter().cycle().take(count + 2) {
-                faults.push(ScheduledFault { at, ..fault.clone() });
-                at = at + chance.between(Nanos::ZERO, unit * 4);
-            }
+        if chance.below(REPEAT_ONE_IN) == 0 && !past.world.faults.is_empty() {
+            *faults = repeat_last_faults(&past.world.faults, first_at, window, chance);
         } else if !faults.is_empty() {
+            // Any fault of the first half may come first. The rest keep their distances from it.
             faults.drain(..chance.below(faults.len() as u64 / 2 + 1) as usize);
-            let first = faults[0].at;
-            faults.iter_mut().for_each(|fault| fault.at = begin + fault.at.since(first));
+            let drawn_at = faults[0].at;
+            for fault in faults {
+                fault.at = first_at + fault.at.since(drawn_at);
+            }
         }
         future.end_after(length);
-        // One fault may last through all of such a future. The blind runs show if clients starve.
+        // One fault may last through all of such a future. The unguided runs show if clients starve.
         future.clients.floor = 0;
     }
 
@@ -146,4 +181,49 @@ impl Cluster {
         let seed = future.workload_seed.0.to_string();
         self.file.clients.built_in_command(think).map(|command| command.replace("{seed}", &seed))
     }
+}
+
+/// A time within `window` of the branch point.
+///
+/// Random times would leave gaps between the forks of one branch point, and try other times twice.
+/// So its forks take consecutive multiples of the golden ratio, each of which falls into one of the
+/// widest gaps so far. The point's step and kind say where in that sequence its forks begin.
+fn time_of_first_fault(fork: &Fork, window: Nanos, chance: &mut Stream) -> WorldTime {
+    let position = fork.attempt.wrapping_add(fork.moment.step << fork.kind as u8);
+    let fraction = position.wrapping_mul(GOLDEN_RATIO);
+    let delay = ((u128::from(fraction) * u128::from(window.as_nanos())) >> u64::BITS) as u64;
+    let is_early = chance.below(EARLY_FAULT_ONE_IN) == 0;
+    let halvings = if is_early { chance.below(MAX_DELAY_HALVINGS + 1) } else { 0 };
+    WorldTime::from_nanos(delay >> halvings)
+}
+
+/// What has led to a rare state may lead on from it, as a second crash does during the recovery from
+/// the first. So the last faults of the past come again in a cycle, which goes on for two more.
+fn repeat_last_faults(
+    past: &[ScheduledFault],
+    first_at: WorldTime,
+    max_gap: Nanos,
+    chance: &mut Stream,
+) -> Vec<ScheduledFault> {
+    let count = 1 + chance.below(MAX_REPEATED_FAULTS) as usize;
+    let last = &past[past.len().saturating_sub(count)..];
+    let mut repeated = Vec::new();
+    let mut at = first_at;
+    for fault in last.iter().cycle().take(count + 2) {
+        repeated.push(ScheduledFault { at, ..fault.clone() });
+        at = at + chance.between(Nanos::ZERO, max_gap);
+    }
+    repeated
+}
+
+/// Heartbeats make settling cost as much as the rest of a run, so only some forks do it. But a
+/// command or a final read may fail only because the cluster has not settled, so those always do.
+fn skips_settling(future: &Plan, fork: &Fork, chance: &mut Stream) -> bool {
+    let has_final_reads = future.maelstrom_workload().is_some_and(Workload::has_final_reads);
+    let must_settle = !future.clients.has_history() || future.check.is_some() || has_final_reads;
+    let settle_one_in = match fork.kind {
+        FeatureKind::Start => UNGUIDED_SETTLE_ONE_IN,
+        _ => GUIDED_SETTLE_ONE_IN,
+    };
+    !must_settle && chance.below(settle_one_in) != 0
 }

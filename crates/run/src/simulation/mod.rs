@@ -342,7 +342,7 @@ impl<'a> Simulation<'a> {
                 next_pause = self.kernel.world.steps + PAUSE_STEPS;
                 continue;
             }
-            self.note_life();
+            self.note_work_and_age();
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! What the plan has for the time of the faults. It stands apart from the agenda, so that a run's
 //! state at any moment depends only on the part of the plan before that moment.
 
-use quorate_engine::campaign::{Feature, FeatureKind, Moment};
+use quorate_engine::campaign::{BranchPoint, Feature, FeatureKind};
 use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, Seed, WorldTime};
 use quorate_linux::kernel::features::{magnitude, name_of};
 use quorate_linux::machine_settings::{Preemption, Stall};
@@ -59,7 +59,7 @@ impl Simulation<'_> {
             Planned::Begin => {
                 self.draw_stalls(self.plan.preemption, self.plan.world.noise_seed);
                 let world = &mut self.kernel.world;
-                let start = Moment { at: Nanos::ZERO, step: world.steps };
+                let start = BranchPoint { at: Nanos::ZERO, step: world.steps };
                 let start = world
                     .features
                     .is_on
@@ -95,7 +95,7 @@ impl Simulation<'_> {
                 .is_some_and(|it| it.is_spared(Stall::KIND) || it.is_spared("pause"))
         };
         let nodes = (0..self.tested_machines()).map(NodeId).filter(|id| !is_spared(id)).collect();
-        // The clients get going before the first stall, but a rare moment may need one at once.
+        // The clients get going before the first stall, but a rare state may need one at once.
         let is_first = self.plan_time() < WorldTime::from_millis(1);
         let quiet = (self.kernel.now(), if is_first { self.kernel.world.steps } else { 0 });
         self.supervisor.breakpoints().stalls.draw(settings, NoiseSeed(seed.0), nodes, quiet);
@@ -133,8 +133,8 @@ impl Simulation<'_> {
         }
     }
 
-    /// Notes how far the run's life has come.
-    pub(super) fn note_life(&mut self) {
+    /// Notes how much work the run has done, and how old it is.
+    pub(super) fn note_work_and_age(&mut self) {
         if self.kernel.world.features.is_on && self.phase == Phase::Faults {
             let seconds = self.plan_time().as_nanos() / 1_000_000_000;
             let work =
@@ -145,7 +145,7 @@ impl Simulation<'_> {
         }
     }
 
-    /// The features of a run that is over. Only its longest life is worth going back to.
+    /// The features of a run that is over. Of work and age, only the last is worth a fork.
     pub(super) fn take_features(&mut self) -> Vec<Feature> {
         let mut features = std::mem::take(&mut self.kernel.world.features.found);
         for kind in [FeatureKind::Work, FeatureKind::Age] {

@@ -1,4 +1,4 @@
-//! Stalls, checkpoints and guidance find what blind runs miss, and change no run.
+//! Stalls, checkpoints and guidance find what unguided runs miss, and change no run.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
@@ -32,8 +32,8 @@ pub(crate) fn tests() -> Vec<Trial> {
         stalls_end_with_the_faults,
         a_run_from_a_checkpoint_is_the_run_from_the_start,
         the_states_of_a_file_guide_to_a_deep_bug_at_any_number_of_jobs,
-        an_idle_life_lasts_for_hours,
-        a_busy_life_has_many_operations,
+        an_idle_soak_run_lasts_for_hours,
+        a_busy_soak_run_has_many_operations,
     ]
 }
 
@@ -146,7 +146,7 @@ fn a_run_from_a_checkpoint_is_the_run_from_the_start() {
     }
 }
 
-/// One blind run in several thousand has enough starts that each lead down.
+/// One unguided run in several thousand has enough starts that each lead down.
 fn the_states_of_a_file_guide_to_a_deep_bug_at_any_number_of_jobs() {
     let [one, other] = [1, 3].map(|jobs| search(&node("descend", CRASHES), 600, jobs));
     assert_eq!(one.2, other.2);
@@ -155,11 +155,11 @@ fn the_states_of_a_file_guide_to_a_deep_bug_at_any_number_of_jobs() {
     assert_eq!(one.schedule, other.schedule);
 }
 
-fn an_idle_life_lasts_for_hours() {
+fn an_idle_soak_run_lasts_for_hours() {
     find(&node("expire", "[faults]"), 300, "has expired");
 }
 
-fn a_busy_life_has_many_operations() {
+fn a_busy_soak_run_has_many_operations() {
     let clients = format!(
         "[faults]\n[clients]\ncount = 1\nkeys = 1\nmodel = 'register'\noperations = ['read', 'write']\ncommand = 'exec {} forget'",
         *PROGRAM

@@ -1,0 +1,110 @@
+//! Shares the [searches](Search) of a campaign among its threads.
+//!
+//! The thread that counts the runs plans the next ones, and a worker waits here until its run is
+//! planned.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use super::corpus::Lineage;
+use super::search::{Observed, Search};
+use super::seed_queue::Task;
+use super::{Failure, Found, Subject};
+use crate::{Cancellation, Seed};
+
+/// A waiting worker looks this often whether it has been cancelled.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The searches of a campaign by the names of their scenarios, which its threads share. Clones are
+/// handles of the same ones.
+#[derive(Clone, Debug, Default)]
+pub struct Searches(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    by_scenario: Mutex<BTreeMap<String, Search>>,
+    /// Wakes the workers when further runs are planned.
+    has_planned: Condvar,
+}
+
+/// What a worker needs for a run of a search.
+#[derive(Debug)]
+pub(super) struct Assignment {
+    pub(super) lineage: Lineage,
+    /// The ids of the features that the run need not report.
+    pub(super) common_features: BTreeSet<u64>,
+}
+
+impl From<BTreeMap<String, Search>> for Searches {
+    fn from(searches: BTreeMap<String, Search>) -> Searches {
+        let by_scenario = Mutex::new(searches);
+        Searches(Arc::new(Shared { by_scenario, has_planned: Condvar::new() }))
+    }
+}
+
+impl Searches {
+    /// Looks at the searches. The campaign's threads wait meanwhile.
+    pub fn read<T>(&self, look: impl FnOnce(&BTreeMap<String, Search>) -> T) -> T {
+        look(&self.lock())
+    }
+
+    /// Takes the last run of a subject that has failed. Its seed alone may not repeat it.
+    pub fn take_failure<S: Subject>(&self, subject: &S) -> Option<Found<S::Schedule>> {
+        let (lineage, failure) = self.lock().get_mut(subject.name())?.failed.take()?;
+        Some(Found::new(Arc::new(lineage.schedule(subject)?), failure))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Search>> {
+        self.0.by_scenario.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Plans the first runs of a subject that has had `runs` already.
+    pub(super) fn begin(&self, subject: &impl Subject, runs: u64, seed_of: impl Fn(u64) -> Seed) {
+        if subject.is_guided() {
+            let mut all = self.lock();
+            let search = all.entry(subject.name().to_owned()).or_default();
+            search.resume_after(runs, subject, seed_of);
+        }
+    }
+
+    /// Waits until a task is planned; `None` if the wait is cancelled.
+    pub(super) fn wait_for(&self, name: &str, task: Task) -> Option<Assignment> {
+        let mut all = self.lock();
+        while !Cancellation::current().is_due() {
+            let search = all.get(name)?;
+            let ahead = task.index.checked_sub(search.runs())?;
+            if let Some(lineage) = search.planned(ahead) {
+                let common_features = search.common_features().clone();
+                return Some(Assignment { lineage: lineage.clone(), common_features });
+            }
+            let woken = self.0.has_planned.wait_timeout(all, POLL_INTERVAL);
+            all = woken.unwrap_or_else(PoisonError::into_inner).0;
+        }
+        None
+    }
+
+    /// Counts the next run of a subject, plans further ones, and returns the lineage of the run.
+    pub(super) fn count(
+        &self,
+        subject: &impl Subject,
+        observed: Observed,
+        failure: Option<&Failure>,
+        seed_of: impl Fn(u64) -> Seed,
+    ) -> Option<Lineage> {
+        let mut all = self.lock();
+        let search = all.get_mut(subject.name()).filter(|_| subject.is_guided())?;
+        let lineage = search.count(observed)?;
+        search.failed = failure.map(|failure| (lineage.clone(), failure.clone()));
+        search.plan_ahead(subject, seed_of);
+        self.0.has_planned.notify_all();
+        Some(lineage)
+    }
+
+    /// Notes what the campaign has covered of a subject.
+    pub(super) fn end(&self, subject: &impl Subject) {
+        if let Some(search) = self.lock().get_mut(subject.name()) {
+            search.update_coverage(subject);
+        }
+    }
+}

@@ -6,6 +6,7 @@ mod collect_toml_errors;
 mod decode;
 mod deserializer;
 mod lookalike;
+mod refusal;
 mod syntax_errors;
 
 use serde::de::DeserializeOwned;
@@ -17,6 +18,7 @@ pub(crate) use decode::decode;
 use decode::normalized;
 pub use lookalike::Lookalike;
 pub use quorate_history::Location;
+pub use refusal::refusal;
 
 /// A mistake in a document, with its location and its remedy.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -58,15 +60,18 @@ fn location_of(file: &str, text: &str, offset: usize) -> Location {
 
 /// Reads a document.
 ///
-/// Errors of our own types are expected in the form `what; remedy`.
+/// A type gives the remedy for a wrong value by a [`refusal()`].
 pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, DocumentError> {
     let text = &normalized(text);
-    let value = deserializer::Value::parse(text).and_then(T::deserialize);
-    value.map_err(|error| locate(file, text, error))
+    deserialize(text).map_err(|error| locate(file, text, error))
+}
+
+fn deserialize<T: DeserializeOwned>(normalized_text: &str) -> Result<T, deserializer::Error> {
+    deserializer::Value::parse(normalized_text).and_then(T::deserialize)
 }
 
 fn locate(file: &str, text: &str, error: deserializer::Error) -> DocumentError {
-    let deserializer::Mistake { what, remedy, offset } = *error.0;
+    let deserializer::Mistake { what, remedy, offset, .. } = *error.0;
     error_in(location_of(file, text, offset.unwrap_or(0)), what, remedy)
 }
 
@@ -102,13 +107,6 @@ fn offset_of(text: &str, path: &str) -> usize {
         }
     }
     offset
-}
-
-const MISSING_FIELD_PREFIX: &str = "the field '";
-
-/// Extracts the field's name from a message about a missing field.
-fn missing_field(what: &str) -> Option<&str> {
-    what.strip_prefix(MISSING_FIELD_PREFIX)?.strip_suffix("' is missing")
 }
 
 /// The remedy for an unknown name.
@@ -181,6 +179,23 @@ mod tests {
             let said = error(text);
             assert!(said.contains(expected), "{text}: {said}");
         }
+    }
+
+    #[test]
+    fn a_semicolon_in_a_value_does_not_begin_the_remedy() {
+        #[derive(Debug, serde::Deserialize)]
+        struct Values {
+            #[serde(rename = "count")]
+            _count: Option<crate::quantity::Within<u32>>,
+            #[serde(rename = "seed")]
+            _seed: Option<crate::Seed>,
+        }
+        let count = read::<Values>("f", "count = '1; 2'").unwrap_err();
+        assert_eq!(count.what, "'1; 2' is not what belongs here");
+        assert_eq!(count.remedy, "write a whole number, like 5");
+        let seed = read::<Values>("f", "seed = '1; 2'").unwrap_err();
+        assert!(seed.what.starts_with("'1; 2' is not a seed"), "{seed:?}");
+        assert_eq!(seed.remedy, "correct the value at this place");
     }
 
     #[test]

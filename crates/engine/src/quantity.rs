@@ -6,9 +6,11 @@
 use std::fmt;
 use std::marker::PhantomData;
 
+use quorate_history::Error;
 use quorate_history::units::{self, Syntax};
-use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Visitor};
+use serde::de::{self, Deserialize, Deserializer, SeqAccess, Visitor};
 
+use crate::document::refusal;
 use crate::{Nanos, Stream};
 
 /// A share in parts per million, from 0 to 1,000,000.
@@ -162,21 +164,24 @@ impl<T: Quantity> Within<T> {
         T::from_u64(from + stream.below(until - from + 1))
     }
 
-    fn read(text: &str) -> Result<Within<T>, String> {
+    fn read(text: &str) -> Result<Within<T>, Error> {
         let value = |part: &str| {
-            T::read(part).ok_or_else(|| {
-                format!("'{}' is not what belongs here; write {}", part.trim(), T::HOW)
-            })
+            T::read(part).ok_or_else(|| not_a_quantity::<T>(format_args!("'{}'", part.trim())))
         };
         let (least, most) = match text.split_once("..") {
             Some((least, most)) => (value(least)?, value(most)?),
             None => (value(text)?, value(text)?),
         };
         if least > most {
-            return Err(format!("the range '{text}' is empty; write the smaller value first"));
+            let what = format!("the range '{text}' is empty");
+            return Err(Error::with_remedy(what, "write the smaller value first"));
         }
         Ok(Within { least, most })
     }
+}
+
+fn not_a_quantity<T: Quantity>(found: impl fmt::Display) -> Error {
+    Error::with_remedy(format!("{found} is not what belongs here"), format!("write {}", T::HOW))
 }
 
 impl Within<Nanos> {
@@ -197,14 +202,13 @@ impl<T: Quantity> Visitor<'_> for TextOrNumber<T> {
         write!(f, "{}, or a range MIN..MAX as a string", T::HOW)
     }
 
-    fn visit_str<E: Error>(self, text: &str) -> Result<Within<T>, E> {
-        Within::read(text).map_err(E::custom)
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Within<T>, E> {
+        Within::read(text).map_err(refusal)
     }
 
-    fn visit_i64<E: Error>(self, number: i64) -> Result<Within<T>, E> {
+    fn visit_i64<E: de::Error>(self, number: i64) -> Result<Within<T>, E> {
         let value = u64::try_from(number).ok().and_then(T::from_number);
-        let wrong = || E::custom(format!("{number} is not what belongs here; write {}", T::HOW));
-        value.map(Within::exactly).ok_or_else(wrong)
+        value.map(Within::exactly).ok_or_else(|| refusal(not_a_quantity::<T>(number)))
     }
 }
 
@@ -221,8 +225,8 @@ impl<'de, T: Quantity> Deserialize<'de> for Within<T> {
 pub fn single<'de, T: Quantity, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
     let within = Within::<T>::deserialize(deserializer)?;
     if within.least != within.most {
-        let error = format!("a range is not possible here; write {}", T::HOW);
-        return Err(D::Error::custom(error));
+        let remedy = format!("write {}", T::HOW);
+        return Err(refusal(Error::with_remedy("a range is not possible here", remedy)));
     }
     Ok(within.least)
 }
@@ -261,12 +265,12 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for OneOrMany<T> {
         f.write_str("one value, or a list to choose from")
     }
 
-    fn visit_i64<E: Error>(self, number: i64) -> Result<Choices<T>, E> {
+    fn visit_i64<E: de::Error>(self, number: i64) -> Result<Choices<T>, E> {
         use serde::de::IntoDeserializer;
         T::deserialize(number.into_deserializer()).map(|one| Choices(vec![one]))
     }
 
-    fn visit_str<E: Error>(self, text: &str) -> Result<Choices<T>, E> {
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Choices<T>, E> {
         use serde::de::IntoDeserializer;
         T::deserialize(text.into_deserializer()).map(|one| Choices(vec![one]))
     }
@@ -277,7 +281,10 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for OneOrMany<T> {
             choices.push(choice);
         }
         if choices.is_empty() {
-            return Err(A::Error::custom("the list is empty; give at least one value"));
+            return Err(refusal(Error::with_remedy(
+                "the list is empty",
+                "give at least one value",
+            )));
         }
         Ok(Choices(choices))
     }
@@ -343,7 +350,7 @@ mod tests {
             );
         }
         assert!(Within::<Nanos>::read("100ms...2s").is_err());
-        assert!(Within::<u32>::read("5..3").unwrap_err().contains("is empty; "));
-        assert!(Within::<Nanos>::read("1s..2").unwrap_err().contains("'2' is not what"));
+        assert!(Within::<u32>::read("5..3").unwrap_err().what.ends_with("is empty"));
+        assert!(Within::<Nanos>::read("1s..2").unwrap_err().what.contains("'2' is not what"));
     }
 }

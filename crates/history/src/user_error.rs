@@ -6,7 +6,8 @@ use std::path::Path;
 
 use crate::user_text::shell_path;
 
-/// Why some work could not be done. It displays as `what; remedy`.
+/// Why some work could not be done. It displays as `what; remedy`, with any further lines of
+/// `what` after that.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Error {
@@ -69,7 +70,8 @@ impl Error {
     }
 
     /// Reads back the displayed form, in which the remedy follows the last semicolon of the first
-    /// line. It is for errors that pass through serde, or through a released signature with `String`.
+    /// line. That is a guess, which is wrong if the remedy or a quoted path has a semicolon.
+    #[deprecated(note = "keep the `Error`, or build one with `Error::with_remedy`")]
     pub fn of_text(message: &str) -> Self {
         let (line, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
         match line.rsplit_once("; ") {
@@ -131,8 +133,13 @@ impl Error {
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.what)?;
-        self.remedy.iter().try_for_each(|remedy| write!(f, "; {remedy}"))
+        // Further lines quote a program's output, and the remedy must not look like a part of that.
+        let end_of_line = self.what.find('\n').unwrap_or(self.what.len());
+        let (first_line, further_lines) = self.what.split_at(end_of_line);
+        match &self.remedy {
+            Some(remedy) => write!(f, "{first_line}; {remedy}{further_lines}"),
+            None => f.write_str(&self.what),
+        }
     }
 }
 

@@ -6,6 +6,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use quorate_history::Error;
+
 use crate::chronicle::{self, Happening};
 use crate::engine::ScheduledFault;
 use crate::engine::campaign::{
@@ -92,8 +94,16 @@ impl campaign::Schedule for Schedule {
     }
 
     fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {
-        let impossible =
-            |reason| format!("the schedule is not possible: {reason}; correct it there");
+        self.try_run(options).map_err(|error| error.to_string())
+    }
+
+    fn try_run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, Error> {
+        let impossible = |reason| {
+            Error::with_remedy(
+                format!("the schedule is not possible: {reason}"),
+                "correct it there",
+            )
+        };
         let outcome = run::run(self, options).map_err(impossible)?;
         let mut common = outcome.without_history();
         common.history = Some(outcome.history);

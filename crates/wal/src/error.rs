@@ -11,22 +11,28 @@ pub enum WalError {
     #[error(transparent)]
     Disk(#[from] DiskError),
     /// There is a log already.
-    #[error("{dir}: holds a write-ahead log already; open it, or choose an empty directory")]
+    #[error(
+        "{dir}: {}; open it, or choose an empty directory",
+        self.problem()
+    )]
     AlreadyExists {
         /// The directory.
         dir: DiskPath,
     },
     /// There is no log.
-    #[error("{dir}: holds no write-ahead log; create one, or point to the right data directory")]
+    #[error(
+        "{dir}: {}; create one, or point to the right data directory",
+        self.problem()
+    )]
     NoLog {
         /// The directory.
         dir: DiskPath,
     },
     /// A segment is missing between others.
     #[error(
-        "{dir}: segment {missing:016x} of the write-ahead log is missing, though later ones are \
-         there; put the file back; otherwise, in a cluster, remove this member, empty its data \
-         directory and add it anew"
+        "{dir}: {}; put the file back; otherwise, in a cluster, remove this member, empty its data \
+         directory and add it anew",
+        self.problem()
     )]
     MissingSegment {
         /// The directory.
@@ -37,10 +43,9 @@ pub enum WalError {
     /// The log has no record of the snapshot, which belongs to another log or is newer than this
     /// one.
     #[error(
-        "{dir}: the write-ahead log knows of no snapshot at entry {} of term {}; start from one that \
-         it has a record of; otherwise, in a cluster, remove this member, empty its data directory and \
-         add it anew",
-        .snapshot.index, .snapshot.term
+        "{dir}: {}; start from one that it has a record of; otherwise, in a cluster, remove this \
+         member, empty its data directory and add it anew",
+        self.problem()
     )]
     UnknownSnapshot {
         /// The directory.
@@ -50,10 +55,9 @@ pub enum WalError {
     },
     /// The log does not reach back to a snapshot.
     #[error(
-        "{dir}: the write-ahead log begins with entry {first}, so entries are missing after \
-         the snapshot at entry {}; put the file of a later snapshot back; otherwise, in a \
-         cluster, remove this member, empty its data directory and add it anew",
-        .snapshot.index
+        "{dir}: {}; put the file of a later snapshot back; otherwise, in a cluster, remove this \
+         member, empty its data directory and add it anew",
+        self.problem()
     )]
     EntriesMissing {
         /// The directory.
@@ -65,8 +69,9 @@ pub enum WalError {
     },
     /// A segment is corrupt in a way that a power loss cannot explain.
     #[error(
-        "{segment}: corrupt at byte {offset}: {found}; {because}, so nothing was changed: in a \
-         cluster, remove this member, empty its data directory and add it anew; alone, restore a backup"
+        "{}, so nothing was changed: in a cluster, remove this member, empty its data directory \
+         and add it anew; alone, restore a backup",
+        self.problem()
     )]
     Corrupt {
         /// The segment's file.
@@ -80,10 +85,10 @@ pub enum WalError {
     },
     /// Entries in the middle of the log are lost, but a seal has the log's state after them.
     #[error(
-        "{damage}{}; entries up to {doubtful_up_to} may have been acknowledged, so nothing was \
-         changed: in a cluster, let the member go on and fetch them from its peers; alone, \
-         restore it from a backup",
-        and_others(*.others)
+        "{}; entries up to {doubtful_up_to} may have been acknowledged, so nothing was changed: in \
+         a cluster, let the member go on and fetch them from its peers; alone, restore it from a \
+         backup",
+        self.problem()
     )]
     Damaged {
         /// The first damage.
@@ -93,6 +98,36 @@ pub enum WalError {
         /// The highest index that may have been acknowledged.
         doubtful_up_to: u64,
     },
+}
+
+impl WalError {
+    /// What is wrong, without the log's directory and the remedy, for a report that shows those by
+    /// themselves.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn problem(&self) -> String {
+        match self {
+            WalError::Disk(error) => error.to_string(),
+            WalError::AlreadyExists { .. } => "holds a write-ahead log already".to_owned(),
+            WalError::NoLog { .. } => "holds no write-ahead log".to_owned(),
+            WalError::MissingSegment { missing, .. } => format!(
+                "segment {missing:016x} of the write-ahead log is missing, though later ones are there"
+            ),
+            WalError::UnknownSnapshot { snapshot, .. } => format!(
+                "the write-ahead log knows of no snapshot at entry {} of term {}",
+                snapshot.index, snapshot.term
+            ),
+            WalError::EntriesMissing { snapshot, first, .. } => format!(
+                "the write-ahead log begins with entry {first}, so entries are missing after the \
+                 snapshot at entry {}",
+                snapshot.index
+            ),
+            WalError::Corrupt { segment, offset, found, because } => {
+                format!("{segment}: corrupt at byte {offset}: {found}; {because}")
+            }
+            WalError::Damaged { damage, others, .. } => format!("{damage}{}", and_others(*others)),
+        }
+    }
 }
 
 fn and_others(others: usize) -> String {

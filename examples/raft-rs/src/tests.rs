@@ -15,7 +15,7 @@ fn each_mistake_is_found_and_made_smaller() {
         let found = campaign::until_failure(RaftRs(Some(*mistake)), Seed(1), 200, None).1;
         let Found { schedule, failure } =
             found.unwrap_or_else(|| panic!("{mistake:?} is not found"));
-        let shrunk = campaign::shrink(&*schedule, &failure, RaftRs(None).limits().shrink);
+        let shrunk = campaign::try_shrink(&*schedule, &failure, RaftRs(None).limits().shrink);
         let mut least = shrunk.expect("it can be run").schedule;
         assert!(least.operations.len() < 10, "{mistake:?}: {:?}", least.operations);
         assert!(

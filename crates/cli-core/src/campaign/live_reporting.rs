@@ -242,7 +242,10 @@ impl<'a, S: Subject> Observer<'a, S> {
             && !found.failure.is_hang()
         {
             self.exit = Exit::Error;
-            self.report_write_error(&error);
+            match error.downcast::<Error>() {
+                Ok(cannot_run) => self.progress.suspend(|| output.error(&cannot_run)),
+                Err(error) => self.report_write_error(&error),
+            }
         }
     }
 

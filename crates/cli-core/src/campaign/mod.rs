@@ -205,9 +205,9 @@ fn run_with<S: Subject + 'static>(
     observer.begin(&report);
     let on_run = &mut |report: &mut _, failed| observer.on_run(report, failed);
     let Campaign { searches, options, .. } = &campaign;
-    let ran = campaign::try_search(&mut report, searches, options, interrupt.flag(), on_run);
+    let ran = campaign::try_run(&mut report, searches, options, interrupt.flag(), on_run);
     if let (Err(error), 0) = (&ran, report.total().seeds) {
-        return Err(Error::of_text(error));
+        return Err(error.clone());
     }
     let (written, resume) = observer.finish(&mut report, repeated);
     // On a terminal, the summary's last lines say the same.
@@ -215,7 +215,7 @@ fn run_with<S: Subject + 'static>(
     if let Some(command) = resume.as_ref().filter(|_| !is_repeated) {
         output.message(format_args!("to go on: {command}"));
     }
-    ran.map_err(|error| Error::of_text(&error))?;
+    ran?;
     show(&report)?;
     searches
         .read(|searches| summary::show(&report, searches, resume.as_deref(), args.verbose, output));

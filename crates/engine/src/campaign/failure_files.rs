@@ -13,7 +13,7 @@ use serde_json::json;
 use super::blame::violation_of;
 use super::{
     Expected, Failure, FailureKind, FailureReport, Found, Happening, Outcome, Program, RunOptions,
-    Schedule, ShrinkLimits, Shrunk, shrink,
+    Schedule, ShrinkLimits, Shrunk, try_shrink,
 };
 use crate::{Cancellation, TraceHash, WorldTime, files, trace};
 
@@ -52,7 +52,8 @@ impl Artifacts {
 ///
 /// # Errors
 /// The operating system's error when a file cannot be written, a time-out for a run that
-/// [hangs](Failure::is_hang), and the reason why a schedule cannot be run.
+/// [hangs](Failure::is_hang), and the reason why a schedule cannot be run. That one holds an
+/// [`Error`](quorate_history::Error), which [`io::Error::downcast`] returns.
 pub fn investigate<S: Schedule>(
     found: &Found<S>,
     out: &Path,
@@ -78,7 +79,7 @@ pub fn investigate<S: Schedule>(
     let undecided = found.failure.kind == FailureKind::Undecided;
     let limits = if undecided { ShrinkLimits { reruns: 1, ..limits } } else { limits };
     let Shrunk { schedule, outcome, mut failure, reruns, passing, lacks_trace, original_hash } =
-        shrink(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
+        try_shrink(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
     write_original(original_hash)?;
     let hash = (!lacks_trace || original_hash.is_some()).then_some(outcome.trace_hash);
     let mut happened =

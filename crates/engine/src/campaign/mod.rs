@@ -39,6 +39,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{process, thread};
 
+use quorate_history::Error;
 use quorate_history::user_text::printable;
 
 use crate::Seed;
@@ -63,7 +64,9 @@ pub use search::Search;
 use seed_queue::{Order, Queue, Task};
 pub use shard::{Shard, ShardError};
 pub use shared_searches::Searches;
-pub use shrink::{ShrinkLimits, Shrinker, Shrunk, shrink};
+#[expect(deprecated, reason = "the released name stays")]
+pub use shrink::shrink;
+pub use shrink::{ShrinkLimits, Shrinker, Shrunk, try_shrink};
 pub use subject_traits::{Limits, Schedule, Subject};
 use task::{Counted, run_task, schedule_of};
 use workers::{Spawn, Workers};
@@ -172,28 +175,49 @@ pub fn resume<S: Subject + 'static>(
     stop: &AtomicBool,
     observer: Observer<'_, S::Schedule>,
 ) -> Report {
-    try_resume(&mut report, options, stop, observer).unwrap_or_else(|error| panic!("{error}"));
+    try_run(&mut report, &Searches::default(), options, stop, observer)
+        .unwrap_or_else(|error| panic!("{error}"));
     report
 }
 
-/// Like [`resume`], for schedules that may not be able to run.
+/// Runs a campaign from where its report ends, for schedules that may not be able to run.
+/// `searches` has what earlier searches have learnt, and the campaign adds to that.
 ///
 /// # Errors
-/// The seed that could not be run, and [why](Schedule::run). The report has the runs before it.
+/// The seed that could not be run, and [why](Schedule::try_run). The report has the runs before it.
+#[expect(clippy::disallowed_methods, reason = "only the campaign starts threads")]
+pub fn try_run<S: Subject + 'static>(
+    report: &mut Report,
+    searches: &Searches,
+    options: &CampaignOptions<S>,
+    stop: &AtomicBool,
+    observer: Observer<'_, S::Schedule>,
+) -> Result<(), Error> {
+    let spawn = |work| drop(thread::spawn(work));
+    let ran = run_batches(report, searches, options, stop, observer, &spawn);
+    options.batches.iter().for_each(|batch| searches.end(&*batch.scenario));
+    ran.map(drop)
+}
+
+/// Like [`try_run`] without earlier searches, and with the error as a text.
+///
+/// # Errors
+/// Like [`try_run`].
+#[deprecated(note = "use `try_run`")]
 pub fn try_resume<S: Subject + 'static>(
     report: &mut Report,
     options: &CampaignOptions<S>,
     stop: &AtomicBool,
     observer: Observer<'_, S::Schedule>,
 ) -> Result<(), String> {
-    try_search(report, &Searches::default(), options, stop, observer)
+    try_run(report, &Searches::default(), options, stop, observer).map_err(|it| it.to_string())
 }
 
-/// Like [`try_resume`], with what earlier searches have learnt. The campaign adds to that.
+/// Like [`try_run`], with the error as a text.
 ///
 /// # Errors
-/// Like [`try_resume`].
-#[expect(clippy::disallowed_methods, reason = "only the campaign starts threads")]
+/// Like [`try_run`].
+#[deprecated(note = "use `try_run`")]
 pub fn try_search<S: Subject + 'static>(
     report: &mut Report,
     searches: &Searches,
@@ -201,10 +225,7 @@ pub fn try_search<S: Subject + 'static>(
     stop: &AtomicBool,
     observer: Observer<'_, S::Schedule>,
 ) -> Result<(), String> {
-    let spawn = |work| drop(thread::spawn(work));
-    let ran = run_batches(report, searches, options, stop, observer, &spawn);
-    options.batches.iter().for_each(|batch| searches.end(&*batch.scenario));
-    ran.map(drop)
+    try_run(report, searches, options, stop, observer).map_err(|error| error.to_string())
 }
 
 /// Runs seeds on all processors until one fails, and begins none after `within`. A hanging run ends
@@ -265,7 +286,7 @@ fn run_batches<'a, S: Subject + 'a>(
     stop: &AtomicBool,
     observer: Observer<'_, S::Schedule>,
     spawn: Spawn<'_, 'a>,
-) -> Result<bool, String> {
+) -> Result<bool, Error> {
     let subjects: Vec<Arc<S>> = options.batches.iter().map(|it| Arc::clone(&it.scenario)).collect();
     assert!(report.scenarios.iter().map(|it| &it.name).eq(subjects.iter().map(|it| it.name())));
     let hang_after = |task: Task, waited| {
@@ -302,7 +323,11 @@ fn run_batches<'a, S: Subject + 'a>(
                 Ok(run) => run,
                 Err(error) => {
                     workers.finish(&hang_after);
-                    return Err(format!("{}, seed {}: {error}", subject.name(), task.seed));
+                    return Err(error.about(format_args!(
+                        "{}, seed {}",
+                        subject.name(),
+                        task.seed
+                    )));
                 }
             };
             hangs = failure.as_ref().is_some_and(Failure::is_hang);

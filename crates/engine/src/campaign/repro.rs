@@ -110,10 +110,10 @@ impl fmt::Display for Program {
 
 /// Why a repro cannot be read or replayed.
 #[derive(Debug, Error)]
+#[error("{}", self.to_user_error())]
 #[non_exhaustive]
 pub enum ReproError {
     /// The file cannot be read.
-    #[error("{file}: the repro file cannot be read: {source}; check the path and its permissions")]
     Unreadable {
         /// The file.
         file: String,
@@ -124,13 +124,28 @@ pub enum ReproError {
     #[error(transparent)]
     Invalid(#[from] DocumentError),
     /// The schedule cannot be run.
-    #[error("{file}: the schedule is not possible: {reason}; correct it there")]
     Impossible {
         /// The file.
         file: String,
         /// The mistake in the schedule.
         reason: String,
     },
+}
+
+impl ReproError {
+    fn to_user_error(&self) -> quorate_history::Error {
+        let (what, remedy) = match self {
+            ReproError::Unreadable { file, source } => (
+                format!("{file}: the repro file cannot be read: {source}"),
+                "check the path and its permissions",
+            ),
+            ReproError::Impossible { file, reason } => {
+                (format!("{file}: the schedule is not possible: {reason}"), "correct it there")
+            }
+            ReproError::Invalid(error) => return error.clone().into(),
+        };
+        quorate_history::Error::with_remedy(what, remedy)
+    }
 }
 
 impl Expected {
@@ -231,14 +246,13 @@ pub(super) fn is_default_subject(subject: &str) -> bool {
 impl From<ReproError> for quorate_history::Error {
     fn from(error: ReproError) -> Self {
         match error {
-            ReproError::Invalid(error) => error.into(),
             ReproError::Unreadable { file, source }
                 if source.kind() == io::ErrorKind::IsADirectory =>
             {
                 let what = format!("the folder {file} has no repro.toml");
                 Self::with_remedy(what, "name the folder of a failure, such as out/swarm-42")
             }
-            other => Self::of_text(&other.to_string()),
+            other => other.to_user_error(),
         }
     }
 }

@@ -55,10 +55,10 @@ pub struct Plan {
 
 /// Why a record cannot be read.
 #[derive(Debug, Error)]
+#[error("{}", self.to_user_error())]
 #[non_exhaustive]
 pub enum RecordError {
     /// The file or directory cannot be read.
-    #[error("{file}: the campaign cannot be read: {source}; check the path and its permissions")]
     Unreadable {
         /// The file or directory.
         file: String,
@@ -66,24 +66,16 @@ pub enum RecordError {
         source: io::Error,
     },
     /// The directory holds no record.
-    #[error(
-        "{directory}: there is no campaign here; name the directory of one, or its campaign.json"
-    )]
     Missing {
         /// The directory.
         directory: String,
     },
     /// The file is not a campaign's record.
-    #[error("{file}: this is no campaign; name a campaign.json, or the directory it is in")]
     Foreign {
         /// The file.
         file: String,
     },
     /// The file is of another version.
-    #[error(
-        "{file}: version {version} is not known to this program, which reads {VERSION}; use the \
-         program that wrote it"
-    )]
     Version {
         /// The file.
         file: String,
@@ -91,13 +83,42 @@ pub enum RecordError {
         version: u32,
     },
     /// The file was cut short or changed.
-    #[error("{file}: the campaign's file is damaged: {reason}; begin the campaign anew")]
     Damaged {
         /// The file.
         file: String,
         /// The parser's error, with its location.
         reason: String,
     },
+}
+
+impl RecordError {
+    fn to_user_error(&self) -> quorate_history::Error {
+        let (what, remedy) = match self {
+            RecordError::Unreadable { file, source } => (
+                format!("{file}: the campaign cannot be read: {source}"),
+                "check the path and its permissions",
+            ),
+            RecordError::Missing { directory } => (
+                format!("{directory}: there is no campaign here"),
+                "name the directory of one, or its campaign.json",
+            ),
+            RecordError::Foreign { file } => (
+                format!("{file}: this is no campaign"),
+                "name a campaign.json, or the directory it is in",
+            ),
+            RecordError::Version { file, version } => (
+                format!(
+                    "{file}: version {version} is not known to this program, which reads {VERSION}"
+                ),
+                "use the program that wrote it",
+            ),
+            RecordError::Damaged { file, reason } => (
+                format!("{file}: the campaign's file is damaged: {reason}"),
+                "begin the campaign anew",
+            ),
+        };
+        quorate_history::Error::with_remedy(what, remedy)
+    }
 }
 
 /// The fields that every version of a record has.
@@ -273,7 +294,7 @@ impl From<RecordError> for quorate_history::Error {
                 format!("{directory}: there is no campaign here"),
                 "name the --out directory of a campaign, or DIR/* to merge several; a single seed that passes leaves nothing",
             ),
-            other => Self::of_text(&other.to_string()),
+            other => other.to_user_error(),
         }
     }
 }

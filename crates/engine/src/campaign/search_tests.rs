@@ -136,7 +136,7 @@ fn search(
             found = Some((*anew.schedule).clone());
         }
     };
-    try_search(report, &searches, options, &AtomicBool::new(false), &mut observer).unwrap();
+    try_run(report, &searches, options, &AtomicBool::new(false), &mut observer).unwrap();
     (serde_json::from_str(&searches.read(serde_json::to_string).unwrap()).unwrap(), found)
 }
 

@@ -8,6 +8,8 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use quorate_history::Error;
+
 use super::{Failure, Outcome, RunOptions, Schedule, nondeterminism};
 use crate::stopwatch::Stopwatch;
 use crate::{Cancellation, Fault, Nanos, TraceHash, minimize};
@@ -70,11 +72,11 @@ pub struct Shrunk<S> {
 ///
 /// # Errors
 /// If the schedule cannot be run.
-pub fn shrink<S: Schedule>(
+pub fn try_shrink<S: Schedule>(
     schedule: &S,
     failure: &Failure,
     limits: ShrinkLimits,
-) -> Result<Shrunk<S>, String> {
+) -> Result<Shrunk<S>, Error> {
     let stop = Cancellation::current();
     let end = end_of_search(stop.clone(), limits.time);
     let mut shrinker = Shrinker {
@@ -106,7 +108,7 @@ pub fn shrink<S: Schedule>(
     let is_original = best == *schedule;
     let schedule = Arc::new(best);
     let timeout = delayed(stop, TRACE_TIMEOUT);
-    let traced = timeout.scope(|| schedule.run(RunOptions { trace: true }));
+    let traced = timeout.scope(|| schedule.try_run(RunOptions { trace: true }));
     let lacks_trace = traced.is_err() && timeout.is_due();
     let outcome = if lacks_trace {
         untraced.unwrap_or_else(|| Outcome { failure: Some(failure.clone()), ..Outcome::default() })
@@ -119,6 +121,19 @@ pub fn shrink<S: Schedule>(
         failure = nondeterminism::explain(&schedule, [Some(&failure), outcome.failure.as_ref()]);
     }
     Ok(Shrunk { schedule, outcome, failure, reruns, passing, lacks_trace, original_hash })
+}
+
+/// Like [`try_shrink`], with the error as a text.
+///
+/// # Errors
+/// If the schedule cannot be run.
+#[deprecated(note = "use `try_shrink`")]
+pub fn shrink<S: Schedule>(
+    schedule: &S,
+    failure: &Failure,
+    limits: ShrinkLimits,
+) -> Result<Shrunk<S>, String> {
+    try_shrink(schedule, failure, limits).map_err(|error| error.to_string())
 }
 
 /// Due with `stop`, or once `time` has passed.

@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 
 use super::{
@@ -109,9 +110,18 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// Runs the schedule, and judges the run.
     ///
     /// # Errors
-    /// Why the schedule cannot be run, as `problem; remedy`. An error ends the campaign. A slow
-    /// run also ends with an error once its [`Cancellation`](crate::Cancellation) is due.
+    /// Why the schedule cannot be run. An error ends the campaign. A slow run also ends with an
+    /// error once its [`Cancellation`](crate::Cancellation) is due.
     fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String>;
+
+    /// Like [`Schedule::run`], with an error that can have a remedy. Campaigns call this method. A
+    /// schedule that implements it lets `run` call it, and display the error.
+    ///
+    /// # Errors
+    /// Like [`Schedule::run`].
+    fn try_run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, Error> {
+        self.run(options).map_err(Error::new)
+    }
 
     /// Like [`Schedule::run`] for a search: it may begin at a checkpoint, and it collects
     /// [features](Outcome::features). It need not report those with the `common` ids.
@@ -120,6 +130,14 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// Like [`Schedule::run`].
     fn explore(self: &Arc<Self>, _common: BTreeSet<u64>) -> Result<Outcome, String> {
         self.run(RunOptions::default())
+    }
+
+    /// Like [`Schedule::explore`], with an error that can have a remedy. Searches call this method.
+    ///
+    /// # Errors
+    /// Like [`Schedule::run`].
+    fn try_explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, Error> {
+        self.explore(common).map_err(Error::new)
     }
 
     /// The schedule's faults.

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use quorate_history::Error;
+
 use super::corpus::Lineage;
 use super::search::Observed;
 use super::seed_queue::Task;
@@ -33,15 +35,16 @@ pub(super) fn run_task(
     subject: &impl Subject,
     searches: &Searches,
     task: Task,
-) -> Result<Counted, String> {
+) -> Result<Counted, Error> {
     let planned = subject.is_guided().then(|| searches.wait_for(subject.name(), task));
-    let planned = planned.map(|it| it.ok_or("the run was cancelled; run it again")).transpose()?;
+    let cancelled = || Error::with_remedy("the run was cancelled", "run it again");
+    let planned = planned.map(|assignment| assignment.ok_or_else(cancelled)).transpose()?;
     let cpu = CpuStopwatch::start();
     let lineage = planned.as_ref().map(|assignment| &assignment.lineage);
     let schedule = Arc::new(schedule_of(subject, lineage, task.seed));
     let run = || match &planned {
-        Some(assignment) => schedule.explore(assignment.common_features.clone()),
-        None => schedule.run(RunOptions::default()),
+        Some(assignment) => schedule.try_explore(assignment.common_features.clone()),
+        None => schedule.try_run(RunOptions::default()),
     };
     let mut outcome = run()?;
     // The choice depends on the seed, so that shards make no difference, and on the name, so that
@@ -52,7 +55,7 @@ pub(super) fn run_task(
     let twice = outcome.failure.is_some() || one_in > 0 && stream.below(one_in) == 0;
     let mut differs = None;
     if twice {
-        let from_start = || schedule.run(RunOptions::default());
+        let from_start = || schedule.try_run(RunOptions::default());
         let is_from_start = outcome.failure.is_some() || stream.below(FROM_START_IN) == 0;
         let mut second = if is_from_start { from_start()? } else { run()? };
         // A checkpoint is only a shortcut, so the runs from the start are those that count.

@@ -126,8 +126,9 @@ fn campaign(toy: Toy) -> (Report, Result<(), String>) {
         max_failures: NonZeroUsize::MAX,
     };
     let mut report = Report::new(&options);
-    let ran = try_resume(&mut report, &options, &AtomicBool::new(false), &mut |_, _| {});
-    (report, ran)
+    let stop = AtomicBool::new(false);
+    let ran = try_run(&mut report, &Searches::default(), &options, &stop, &mut |_, _| {});
+    (report, ran.map_err(|error| error.to_string()))
 }
 
 fn investigated(toy: Toy, out: &tempfile::TempDir) -> FailureReport<ToyRun> {

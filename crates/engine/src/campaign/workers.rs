@@ -14,6 +14,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use quorate_history::Error;
+
 use super::search::Observed;
 use super::seed_queue::{Queue, Task};
 use super::task::Counted;
@@ -28,7 +30,7 @@ const MAX_WAITING_RESULTS: usize = 10_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A run that is to be counted, or the reason why it could not be run.
-type TaskResult = (Task, Result<Counted, String>);
+type TaskResult = (Task, Result<Counted, Error>);
 /// The time after which a run hangs, given how long it has taken so far.
 type HangAfter<'a> = &'a dyn Fn(Task, Duration) -> Duration;
 /// Starts a thread, which may borrow for `'a`.

@@ -9,7 +9,7 @@ use std::ops::Range;
 use serde::de::DeserializeOwned;
 use toml::de::{DeTable, DeValue};
 
-use super::{DocumentError, error_at, missing_field, normalized, read};
+use super::{DocumentError, Location, deserialize, error_at, locate, normalized};
 
 /// A value that parses, but is out of range or conflicts with others.
 #[derive(Debug, PartialEq, Eq)]
@@ -78,7 +78,7 @@ pub fn read_all<T: DeserializeOwned>(
     let mut draft = Draft { text, stand_ins: Vec::new(), changed: Vec::new() };
     let mut found = Vec::new();
     for _ in 0..MAX_PARSE_ATTEMPTS {
-        let (mut error, next) = match read(file, &draft.text) {
+        let (mut error, next) = match deserialize(&draft.text) {
             Ok(value) => match check(&value) {
                 Ok(()) if found.is_empty() => return Ok(value),
                 Ok(()) => break,
@@ -91,7 +91,9 @@ pub fn read_all<T: DeserializeOwned>(
                 }
             },
             Err(error) => {
-                let next = draft.without_mistake(&error);
+                let missing_field = error.0.missing_field;
+                let error = locate(file, &draft.text, error);
+                let next = draft.without_mistake(&error.place, missing_field);
                 (error, next)
             }
         };
@@ -147,8 +149,7 @@ struct Entry {
 }
 
 impl Draft {
-    fn without_mistake(&self, error: &DocumentError) -> Continuation {
-        let place = &error.place;
+    fn without_mistake(&self, place: &Location, missing_field: Option<&str>) -> Continuation {
         let offset = self.offset_of_line(place.line)
             + self
                 .lines(place.line)
@@ -156,7 +157,7 @@ impl Draft {
                 .take(place.column - 1)
                 .map(char::len_utf8)
                 .sum::<usize>();
-        if let Some(name) = missing_field(&error.what) {
+        if let Some(name) = missing_field {
             let table = self.table_at(offset);
             let path =
                 table.as_ref().map_or(name.to_owned(), |table| format!("{}.{name}", table.path));

@@ -14,7 +14,7 @@ use serde::de::{self, DeserializeSeed, Error as _, Expected, Unexpected, Visitor
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::{MISSING_FIELD_PREFIX, remedy_for_unknown, syntax_errors};
+use super::{refusal, remedy_for_unknown, syntax_errors};
 
 #[derive(Debug)]
 pub(super) struct Error(pub(super) Box<Mistake>);
@@ -25,11 +25,18 @@ pub(super) struct Mistake {
     pub(super) remedy: String,
     /// Its offset in the text, once that is known.
     pub(super) offset: Option<usize>,
+    /// The name of a field, if the mistake is that it is missing.
+    pub(super) missing_field: Option<&'static str>,
 }
 
 impl Error {
     fn new(what: impl Into<String>, remedy: impl Into<String>) -> Error {
-        Error(Box::new(Mistake { what: what.into(), remedy: remedy.into(), offset: None }))
+        Error(Box::new(Mistake {
+            what: what.into(),
+            remedy: remedy.into(),
+            offset: None,
+            missing_field: None,
+        }))
     }
 
     /// Places the mistake, unless a value further inside has done so.
@@ -66,7 +73,7 @@ impl std::error::Error for Error {}
 
 impl de::Error for Error {
     fn custom<T: Display>(message: T) -> Error {
-        let error = quorate_history::Error::of_text(&message.to_string());
+        let error = refusal::to_error(&message);
         Error::new(error.what, error.remedy.as_deref().unwrap_or("correct the value at this place"))
     }
 
@@ -96,7 +103,9 @@ impl de::Error for Error {
     }
 
     fn missing_field(name: &'static str) -> Error {
-        Error::new(format!("{MISSING_FIELD_PREFIX}{name}' is missing"), "add it")
+        let mut error = Error::new(format!("the field '{name}' is missing"), "add it");
+        error.0.missing_field = Some(name);
+        error
     }
 }
 

@@ -84,7 +84,7 @@ pub fn find(
         say(test, &report.summary());
     }
     let campaign::Found { schedule, failure } = found?;
-    let shrunk = campaign::shrink(&*schedule, &failure, test.limits().shrink).ok()?;
+    let shrunk = campaign::try_shrink(&*schedule, &failure, test.limits().shrink).ok()?;
     Some(Found {
         seed: schedule.seed.0,
         faults: schedule.faults().len(),

@@ -133,86 +133,90 @@ impl From<DiskError> for RecoveryError {
     }
 }
 
-impl fmt::Display for RecoveryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl RecoveryError {
+    /// What is wrong, without the remedy, for a report that shows the remedy by itself.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn problem(&self) -> String {
         match self {
-            RecoveryError::Wal(error) => error.fmt(f),
+            RecoveryError::Wal(error) => error.problem(),
             RecoveryError::Metadata(error) => {
-                write!(f, "the log does not begin with a member's metadata: {error}")
+                format!("the log does not begin with a member's metadata: {error}")
             }
-            RecoveryError::OfEtcd => write!(
-                f,
-                "this is a data directory of etcd's own, which no member starts from; nothing was \
-                 changed"
-            ),
-            RecoveryError::Foreign { found, expected } => write!(
-                f,
-                "the disk belongs to member {:x} of cluster {:x}, not to member {:x} of cluster \
-                 {:x}: start the member with its own data directory",
+            RecoveryError::OfEtcd => {
+                "this is a data directory of etcd's own, which no member starts from".to_owned()
+            }
+            RecoveryError::Foreign { found, expected } => format!(
+                "the disk belongs to member {:x} of cluster {:x}, not to member {:x} of cluster {:x}",
                 found.1, found.0, expected.1, expected.0
             ),
-            RecoveryError::LogMissing { found, directory } => write!(
-                f,
-                "{found} is there, but {directory} has no file of a log: bring the log's files \
-                 back; if they are lost, remove the member from its cluster, and add it anew with \
-                 an empty data directory"
-            ),
-            RecoveryError::Gap { expected, found } => {
-                write!(f, "the log has entry {found} where entry {expected} belongs")
+            RecoveryError::LogMissing { found, directory } => {
+                format!("{found} is there, but {directory} has no file of a log")
             }
-            RecoveryError::TermGoesBack { index, term, last_term } => write!(
-                f,
+            RecoveryError::Gap { expected, found } => {
+                format!("the log has entry {found} where entry {expected} belongs")
+            }
+            RecoveryError::TermGoesBack { index, term, last_term } => format!(
                 "the log has entry {index} of term {term} after one of term {last_term}: it was \
-                 not written by consensus; restore the member from its peers"
+                 not written by consensus"
             ),
-            RecoveryError::NotAFounder(id) => write!(
-                f,
-                "member {id} is not among the founders of the cluster: name it there, or let it \
-                 join the cluster"
-            ),
-            RecoveryError::EntryType { index, kind } => write!(
-                f,
+            RecoveryError::NotAFounder(id) => {
+                format!("member {id} is not among the founders of the cluster")
+            }
+            RecoveryError::EntryType { index, kind } => format!(
                 "entry {index} of the log has type {kind}, which no member of this version writes"
             ),
             RecoveryError::Change { index, error } => {
-                write!(f, "entry {index} of the log changes the membership, but it is {error}")
+                format!("entry {index} of the log changes the membership, but it is {error}")
             }
-            RecoveryError::Manifest { index, error } => write!(
-                f,
+            RecoveryError::Manifest { index, error } => format!(
                 "the snapshot at entry {index} is intact, but what it holds is not what this \
                  version keeps there: {error}"
             ),
             RecoveryError::Store { index, error } => {
-                write!(f, "the store as of entry {index} cannot be opened: {error}")
+                format!("the store as of entry {index} cannot be opened: {error}")
             }
             RecoveryError::Alone { damage, doubtful_up_to } => {
-                write!(
-                    f,
-                    "the log has lost entries that may have been acknowledged, up to entry "
-                )?;
-                write!(f, "{doubtful_up_to}")?;
-                for damage in damage {
-                    write!(f, "; {damage}")?;
-                }
-                write!(
-                    f,
-                    "; there is no other member to get them from, so nothing was changed: restore \
-                     a backup"
+                let ranges = String::from_iter(damage.iter().map(|damage| format!("; {damage}")));
+                format!(
+                    "the log has lost entries that may have been acknowledged, up to entry \
+                     {doubtful_up_to}{ranges}"
                 )
             }
-            RecoveryError::NothingLeft(why) => write!(
-                f,
-                "{why}; there is no other member to get everything from, so nothing was changed: \
-                 restore a backup"
-            ),
-            RecoveryError::RecordLost(damage) => write!(
-                f,
+            RecoveryError::NothingLeft(why) => why.to_string(),
+            RecoveryError::RecordLost(damage) => format!(
                 "the store is damaged ({damage}): neither the log nor an older snapshot has it, \
-                 and there is no other member to repair it from; restore the data directory from a \
-                 backup"
+                 and there is no other member to repair it from"
             ),
-            RecoveryError::State(error) => error.fmt(f),
+            RecoveryError::State(error) => error.to_string(),
         }
+    }
+}
+
+impl fmt::Display for RecoveryError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let advice = match self {
+            RecoveryError::Wal(error) => return error.fmt(f),
+            RecoveryError::OfEtcd => "; nothing was changed",
+            RecoveryError::Foreign { .. } => ": start the member with its own data directory",
+            RecoveryError::LogMissing { .. } => {
+                ": bring the log's files back; if they are lost, remove the member from its \
+                 cluster, and add it anew with an empty data directory"
+            }
+            RecoveryError::TermGoesBack { .. } => "; restore the member from its peers",
+            RecoveryError::NotAFounder(_) => ": name it there, or let it join the cluster",
+            RecoveryError::Alone { .. } => {
+                "; there is no other member to get them from, so nothing was changed: restore a \
+                 backup"
+            }
+            RecoveryError::NothingLeft(_) => {
+                "; there is no other member to get everything from, so nothing was changed: \
+                 restore a backup"
+            }
+            RecoveryError::RecordLost(_) => "; restore the data directory from a backup",
+            _ => "",
+        };
+        write!(f, "{}{advice}", self.problem())
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{RunOptions, Schedule as _, Subject as _, repro, shrink};
+use quorate_engine::campaign::{RunOptions, Schedule as _, Subject as _, repro, try_shrink};
 use quorate_run::{Cluster, Plan};
 use serde_json::{Value, json};
 
@@ -52,7 +52,7 @@ fn transactions_with_write_skew_shrink_and_replay() {
             .find(|(_, failure)| failure.to_string().contains("G2-item"))
             .expect("a seed shows write skew");
         let plan = cluster.schedule(Seed(seed));
-        let shrunk = shrink(&plan, &failure, cluster.limits().shrink).unwrap();
+        let shrunk = try_shrink(&plan, &failure, cluster.limits().shrink).unwrap();
         assert!(shrunk.failure.to_string().contains("G2-item"), "{}", shrunk.failure);
         assert!(shrunk.schedule.faults().is_empty());
 

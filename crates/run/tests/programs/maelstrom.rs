@@ -5,7 +5,7 @@ use std::sync::Arc;
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::{
-    Failure, FailureKind, Outcome, RunOptions, Schedule as _, Subject as _, repro, shrink,
+    Failure, FailureKind, Outcome, RunOptions, Schedule as _, Subject as _, repro, try_shrink,
 };
 use quorate_history::{EventKind, Step};
 use quorate_run::{Cluster, Plan};
@@ -78,7 +78,7 @@ fn first_failure(cluster: &Cluster) -> (Seed, Failure) {
 fn maelstrom_failures_shrink_and_replay() {
     let cluster = nodes("broadcast", &format!("{PARTITIONS}\ntopology = 'total'"), "no-retry");
     let (seed, failure) = first_failure(&cluster);
-    let shrunk = shrink(&cluster.schedule(seed), &failure, cluster.limits().shrink).unwrap();
+    let shrunk = try_shrink(&cluster.schedule(seed), &failure, cluster.limits().shrink).unwrap();
     assert_eq!(shrunk.schedule.faults().len(), 1);
     let hash = shrunk.outcome.trace_hash;
     let expected = repro::Expected::new(Some(&shrunk.failure), hash, &Default::default());

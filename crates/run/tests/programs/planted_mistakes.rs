@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{FailureKind, RunOptions, Schedule as _, Subject as _, shrink};
+use quorate_engine::campaign::{FailureKind, RunOptions, Schedule as _, Subject as _, try_shrink};
 use quorate_run::Cluster;
 
 use crate::{assert_replays_from_its_file, cluster, run, test, tests};
@@ -104,7 +104,8 @@ fn a_failure_shrinks_and_replays_from_its_file() {
     let (seed, failure) = (0..MAX_SEEDS)
         .find_map(|seed| Some((seed, run(&cluster, seed).unwrap().failure?)))
         .unwrap();
-    let shrunk = shrink(&cluster.schedule(Seed(seed)), &failure, cluster.limits().shrink).unwrap();
+    let shrunk =
+        try_shrink(&cluster.schedule(Seed(seed)), &failure, cluster.limits().shrink).unwrap();
     let kinds: Vec<_> =
         shrunk.schedule.faults().iter().map(|planned| planned.fault.kind()).collect();
     assert!(kinds.contains(&"crash") && kinds.len() <= 3, "{kinds:?}");

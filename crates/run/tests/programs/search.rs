@@ -9,7 +9,7 @@ use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::{
     Batch, CHECKPOINT_DIFFERED, CampaignOptions, Failed, Found, Report, Schedule as _, Search,
-    Searches, Shard, Subject as _, shrink, try_search,
+    Searches, Shard, Subject as _, try_run, try_shrink,
 };
 use quorate_run::{Cluster, Plan};
 
@@ -64,7 +64,7 @@ fn search(
             found = Some(anew);
         }
     };
-    try_search(&mut report, &searches, &options, &AtomicBool::new(false), &mut observer).unwrap();
+    try_run(&mut report, &searches, &options, &AtomicBool::new(false), &mut observer).unwrap();
     assert!(!report.total().faults.contains_key(CHECKPOINT_DIFFERED));
     (found, report, searches.read(Clone::clone))
 }
@@ -86,7 +86,7 @@ fn line_of(function: &str, comment: &str) -> String {
 fn a_race_shrinks_to_a_stall_at_its_line_and_replays_from_its_file() {
     let cluster = node("sell", "[faults]");
     let found = find(&cluster, 300, "sold twice");
-    let shrunk = shrink(&*found.schedule, &found.failure, cluster.limits().shrink).unwrap();
+    let shrunk = try_shrink(&*found.schedule, &found.failure, cluster.limits().shrink).unwrap();
     let stalls =
         Vec::from_iter(shrunk.schedule.describe().into_iter().filter(|it| it.contains("stalls")));
     assert!(

@@ -17,6 +17,7 @@ mod watches;
 
 use std::path::Path;
 
+use quorate_history::user_text::shell_path;
 use thiserror::Error;
 
 use crate::document::{self, DocumentError};
@@ -53,10 +54,10 @@ pub struct Scenario {
 
 /// Why a scenario cannot be found or read.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
+#[error("{}", self.to_user_error())]
 #[non_exhaustive]
 pub enum ScenarioError {
     /// No shipped scenario has this name.
-    #[error("there is no scenario '{name}'; {hint} {known}, or the path of a .toml file")]
     Unknown {
         /// The name that was asked for.
         name: String,
@@ -66,7 +67,6 @@ pub enum ScenarioError {
         known: String,
     },
     /// The file cannot be read.
-    #[error("{file}: the scenario cannot be read: {reason}; check the path and its permissions")]
     Unreadable {
         /// The file.
         file: String,
@@ -74,10 +74,6 @@ pub enum ScenarioError {
         reason: String,
     },
     /// The file is a repro file: it describes a single run.
-    #[error(
-        "{file}: this is a repro file, not a scenario; run it again with: quorate replay {}",
-        quorate_history::user_text::shell_path(.file)
-    )]
     Repro {
         /// The file.
         file: String,
@@ -85,6 +81,27 @@ pub enum ScenarioError {
     /// The file has a mistake.
     #[error(transparent)]
     Invalid(#[from] DocumentError),
+}
+
+impl ScenarioError {
+    fn to_user_error(&self) -> quorate_history::Error {
+        let (what, remedy) = match self {
+            ScenarioError::Unknown { name, hint, known } => (
+                format!("there is no scenario '{name}'"),
+                format!("{hint} {known}, or the path of a .toml file"),
+            ),
+            ScenarioError::Unreadable { file, reason } => (
+                format!("{file}: the scenario cannot be read: {reason}"),
+                "check the path and its permissions".to_owned(),
+            ),
+            ScenarioError::Repro { file } => (
+                format!("{file}: this is a repro file, not a scenario"),
+                format!("run it again with: quorate replay {}", shell_path(file)),
+            ),
+            ScenarioError::Invalid(error) => return error.clone().into(),
+        };
+        quorate_history::Error::with_remedy(what, remedy)
+    }
 }
 
 impl Scenario {
@@ -178,10 +195,7 @@ fn hash(text: &str) -> TraceHash {
 
 impl From<ScenarioError> for quorate_history::Error {
     fn from(error: ScenarioError) -> Self {
-        match error {
-            ScenarioError::Invalid(error) => error.into(),
-            other => Self::of_text(&other.to_string()),
-        }
+        error.to_user_error()
     }
 }
 

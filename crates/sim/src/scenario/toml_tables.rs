@@ -188,7 +188,8 @@ impl<'de> Deserialize<'de> for Reachable {
             Some(close) => format!("did you mean '{close}'?"),
             None => format!("known are {}", known.collect::<Vec<_>>().join(", ")),
         };
-        Err(serde::de::Error::custom(format!("there is no mark or count '{name}'; {hint}")))
+        let what = format!("there is no mark or count '{name}'");
+        Err(quorate_engine::document::refusal(quorate_history::Error::with_remedy(what, hint)))
     }
 }
 

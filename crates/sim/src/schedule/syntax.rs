@@ -62,9 +62,15 @@ macro_rules! action_syntax {
     };
 }
 
-/// Implements `Serialize` and `Deserialize` through `Display` and `FromStr`.
+/// Implements `Serialize` and `Deserialize` through `Display` and a function that parses a text
+/// with an [`Error`](quorate_history::Error). Without one it uses `FromStr`.
 macro_rules! serde_as_string {
     ($type:ident) => {
+        serde_as_string!($type, |text: &str| {
+            text.parse::<$type>().map_err(|error| quorate_history::Error::new(error.to_string()))
+        });
+    };
+    ($type:ident, $parse:expr) => {
         impl serde::Serialize for $type {
             fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 serializer.collect_str(self)
@@ -73,7 +79,8 @@ macro_rules! serde_as_string {
 
         impl<'de> serde::Deserialize<'de> for $type {
             fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
+                let text = String::deserialize(deserializer)?;
+                ($parse)(&text).map_err(quorate_engine::document::refusal)
             }
         }
     };

@@ -116,10 +116,17 @@ impl FromStr for PlannedWatch {
     type Err = String;
 
     fn from_str(text: &str) -> Result<PlannedWatch, String> {
+        PlannedWatch::parse(text).map_err(|error| error.to_string())
+    }
+}
+
+impl PlannedWatch {
+    fn parse(text: &str) -> Result<PlannedWatch, quorate_history::Error> {
         let wrong = |what: &str| {
-            format!(
-                "'{text}' is not a watch: {what}; write it like 'k1..k4 back 12 prev_kv no_put', with \
-                 one key, two of them or 'all', and 'now', 'back' or 'ahead'"
+            quorate_history::Error::with_remedy(
+                format!("'{text}' is not a watch: {what}"),
+                "write it like 'k1..k4 back 12 prev_kv no_put', with one key, two of them or 'all', \
+                 and 'now', 'back' or 'ahead'",
             )
         };
         let key = |text: &str| {
@@ -154,7 +161,7 @@ impl FromStr for PlannedWatch {
     }
 }
 
-serde_as_string!(PlannedWatch);
+serde_as_string!(PlannedWatch, PlannedWatch::parse);
 
 #[cfg(test)]
 mod tests {

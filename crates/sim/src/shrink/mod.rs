@@ -1,6 +1,6 @@
 //! Shrinks a failing schedule to a smaller one that fails in the same way.
 //!
-//! The [engine](campaign::shrink) runs the candidates, and this module chooses them. The search
+//! The [engine](campaign::try_shrink) runs the candidates, and this module chooses them. The search
 //! first removes the special settings of the run, as many at once as it can, and lowers those that
 //! stay. It removes most operations while the faults are still there, since the runs get cheaper,
 //! and since faults give a failure more chances. Then it removes faults, the plans of the operator,
@@ -69,7 +69,8 @@ pub fn shrink(
     failure: &Failure,
     limits: ShrinkLimits,
 ) -> Result<Shrunk, String> {
-    let shrunk = campaign::shrink(schedule, failure, limits)?;
+    let shrunk =
+        campaign::try_shrink(schedule, failure, limits).map_err(|error| error.to_string())?;
     if shrunk.failure.is_nondeterminism() {
         return Err(format!(
             "the schedule of {} with seed {} does not fail with {} when it is run again",

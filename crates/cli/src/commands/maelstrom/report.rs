@@ -42,8 +42,8 @@ pub(super) fn show(
     let seed = report.failures.first().map_or(*first, |failure| failure.seed);
     if (logs.log_stderr || logs.log_net_send || logs.log_net_recv) && report.ended != Ended::Stopped
     {
-        let run = Arc::new(cluster.schedule(seed)).run(RunOptions { trace: true });
-        logs.print(&run.map_err(|reason| Error::of_text(&reason))?.trace, output);
+        let run = Arc::new(cluster.schedule(seed)).try_run(RunOptions { trace: true });
+        logs.print(&run?.trace, output);
     }
     if output.is_json() {
         figures.iter().for_each(|(seed, it)| output.json(&json!({ "seed": seed, "figures": it })));

@@ -323,9 +323,7 @@ fn cannot_write(out: &Path, error: &io::Error) -> Error {
 }
 
 fn run_schedule(schedule: &Arc<impl Schedule>, path: &Path, trace: bool) -> Result<Outcome, Error> {
-    schedule
-        .run(RunOptions { trace })
-        .map_err(|reason| Error::of_text(&reason).about(path.display()))
+    schedule.try_run(RunOptions { trace }).map_err(|error| error.about(path.display()))
 }
 
 fn to_json(comparison: &Comparison<'_>) -> serde_json::Value {
@@ -426,7 +424,10 @@ fn shrink_file<S: Subject>(args: &ShrinkArgs, output: &Output) -> Result<Exit, E
     let written =
         interrupt.cancelling(|| investigate(&found, &args.out, limits, &build_info::current()));
     drop(progress);
-    let report = written.map_err(|error| cannot_write(&args.out, &error))?;
+    let report = written.map_err(|error| match error.downcast::<Error>() {
+        Ok(cannot_run) => cannot_run,
+        Err(error) => cannot_write(&args.out, &error),
+    })?;
     if output.is_json() {
         output.json(&report.to_json());
     } else {

@@ -101,7 +101,7 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
         && run.is_dir()
         && let Ok(file) = Record::find(run)
     {
-        let record = Record::read(&file).map_err(|error| Error::new(error.to_string()))?;
+        let record = Record::read(&file)?;
         let from = out.parent().unwrap_or(Path::new(""));
         write(&file, out, campaign_page::page(&record, from).as_bytes(), output)?;
         return Ok(Exit::Success);

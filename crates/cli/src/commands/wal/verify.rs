@@ -102,7 +102,7 @@ impl Verdict {
                 what: format!("{found}; {because}"),
                 lost: None,
             },
-            error => Span::of_refusal(&data_dir.wal, &error.to_string()),
+            error => Span::of_file(&data_dir.wal, error.problem()),
         });
     }
 
@@ -153,12 +153,12 @@ impl Verdict {
             // The log's error then says which entries it lacks.
             Ok(StartFrom::Peers) => SnapshotId::BEGINNING,
             Err(error) => {
-                let message = error.to_string();
-                return self.damage.push(match error {
-                    RecoveryError::Store { .. } => Span::of_file(store, message),
-                    RecoveryError::Manifest { .. } => Span::of_file(snapshots, message),
-                    _ => Span::of_refusal(&data_dir.wal, &message),
-                });
+                let file = match error {
+                    RecoveryError::Store { .. } => store,
+                    RecoveryError::Manifest { .. } => snapshots,
+                    _ => &data_dir.wal,
+                };
+                return self.damage.push(Span::of_file(file, error.problem()));
             }
         };
         match contents.preview_open(start) {
@@ -203,12 +203,6 @@ impl Verdict {
 impl Span {
     fn of_file(file: &DiskPath, what: String) -> Span {
         Span { file: file.to_string(), start: 0, end: None, what, lost: None }
-    }
-
-    /// Leaves out the message's path and remedy, which the verdict shows by themselves.
-    fn of_refusal(wal: &DiskPath, message: &str) -> Span {
-        let what = Error::of_text(message).what;
-        Span::of_file(wal, what.strip_prefix(&format!("{wal}: ")).unwrap_or(&what).to_owned())
     }
 
     fn to_text(&self) -> String {

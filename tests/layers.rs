@@ -36,7 +36,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("judge", &["checker", "history", "page", "verifier"]),
     ("engine", &["checker", "history", "judge", "page", "vfs"]),
     ("tokio", &["engine"]),
-    ("linux", &["engine", "vfs"]),
+    ("linux", &["engine", "history", "vfs"]),
     ("run", &["checker", "engine", "history", "linux"]),
     (
         "sim",

@@ -14,6 +14,7 @@ use quorate_engine::campaign::{
 };
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
+use quorate_history::Error;
 use quorate_history::user_text::printable;
 
 use crate::early_exit::{ASSERTION_FAILED, NAMED_BY_THEIR_WORDS};
@@ -83,6 +84,10 @@ impl Schedule for Plan {
     }
 
     fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {
+        self.try_run(options).map_err(|error| error.to_string())
+    }
+
+    fn try_run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, Error> {
         self.check()?;
         let mut outcome =
             simulate(self, Options { is_traced: options.trace, until: None })?.outcome;
@@ -95,6 +100,10 @@ impl Schedule for Plan {
     }
 
     fn explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, String> {
+        self.try_explore(common).map_err(|error| error.to_string())
+    }
+
+    fn try_explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, Error> {
         self.check()?;
         Ok(simulate_from_checkpoint(self, Some(common))?.outcome)
     }
@@ -162,8 +171,8 @@ impl Schedule for Plan {
     }
 
     fn rerun(self: &Arc<Self>) -> Result<Outcome, String> {
-        self.check()?;
-        Ok(simulate_from_checkpoint(self, None)?.outcome)
+        let run = self.check().and_then(|()| simulate_from_checkpoint(self, None));
+        run.map(|run| run.outcome).map_err(|error| error.to_string())
     }
 
     fn without_one_entry(&self) -> impl Iterator<Item = (String, Plan)> {
@@ -239,12 +248,12 @@ impl Plan {
     /// core file.
     ///
     /// # Errors
-    /// Why the plan cannot be run or the folder cannot be written, and after `; ` what to do.
-    pub fn run_until(
+    /// Why the plan cannot be run or the folder cannot be written, and what to do.
+    pub fn try_run_until(
         &self,
         time: WorldTime,
         folder: &Path,
-    ) -> Result<(Outcome, Vec<(PathBuf, PathBuf)>), String> {
+    ) -> Result<(Outcome, Vec<(PathBuf, PathBuf)>), Error> {
         self.check()?;
         let options = Options { is_traced: true, until: Some((time, folder.to_owned())) };
         let mut run = simulate(&Arc::new(self.clone()), options)?;

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use quorate_engine::campaign::{Failure, FailureKind};
 use quorate_engine::trace::excerpt;
+use quorate_history::Error;
 use regex_lite::Regex;
 
 pub(crate) const NODE_ENDED: &str = "NodeEnded";
@@ -42,12 +43,16 @@ pub(crate) enum EarlyExit {
     /// The run passes, but has tested nothing, for this reason.
     Void(&'static str),
     /// The run says nothing about the system: a command is wrong, or does what is not simulated.
-    CannotRun(String),
+    CannotRun(Error),
 }
 
 impl EarlyExit {
+    pub(crate) fn cannot_run(what: impl Into<String>, remedy: impl Into<String>) -> EarlyExit {
+        EarlyExit::CannotRun(Error::with_remedy(what, remedy))
+    }
+
     /// The error is why the plan cannot be run.
-    pub(crate) fn into_failure(self) -> Result<Option<Failure>, String> {
+    pub(crate) fn into_failure(self) -> Result<Option<Failure>, Error> {
         let (kind, violation, statement, message) = match self {
             EarlyExit::NodeEnded(text) => (
                 FailureKind::Panic,
@@ -87,7 +92,7 @@ impl EarlyExit {
             }
             EarlyExit::Storm(text) => return Ok(Some(Failure::of_storm(text))),
             EarlyExit::Void(_) => return Ok(None),
-            EarlyExit::CannotRun(text) => return Err(text),
+            EarlyExit::CannotRun(error) => return Err(error),
         };
         Ok(Some(Failure::new(kind, violation, statement, message)))
     }

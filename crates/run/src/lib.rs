@@ -26,6 +26,7 @@ pub mod archive;
 mod campaign_adapter;
 mod cluster_file;
 mod command_placeholders;
+mod deprecated;
 mod early_exit;
 mod ext4_reruns;
 mod maelstrom;
@@ -38,10 +39,12 @@ mod test_template;
 mod validate_plan;
 
 pub use cluster_file::Cluster;
+#[expect(deprecated, reason = "the released names stay")]
+pub use deprecated::{check_machine, debug};
 pub use maelstrom::{FiguresLog, RunFigures};
 pub use plan::Plan;
 pub use project_folder::way_between;
-pub use simulation::{check_machine, debug};
+pub use simulation::{try_check_machine, try_debug};
 
 /// The names of the system calls that the supervisor answers, for the tests that compare them with
 /// Linux.

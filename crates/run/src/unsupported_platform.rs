@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use quorate_engine::campaign::{Coverage, Outcome};
 use quorate_engine::{Nanos, WorldTime};
+use quorate_history::Error;
 use quorate_linux::machine_settings::Stall;
 
 use crate::Plan;
@@ -27,31 +28,32 @@ impl Run {
     }
 }
 
-fn reason() -> String {
-    let (system, processor) = (std::env::consts::OS, std::env::consts::ARCH);
-    format!(
-        "programs run under a seed only in Linux on x86-64, whose system calls quorate simulates, and this is \
-         {system} on {processor}; use such a machine, real or virtual"
-    )
+fn unsupported() -> Error {
+    use std::env::consts::{ARCH, OS};
+    let what = format!(
+        "programs run under a seed only in Linux on x86-64, whose system calls quorate simulates, \
+         and this is {OS} on {ARCH}"
+    );
+    Error::with_remedy(what, "use such a machine, real or virtual")
 }
 
 /// Checks that this machine can run plans.
 ///
 /// # Errors
 /// Always, on this system.
-pub fn check_machine() -> Result<(), String> {
-    Err(reason())
+pub fn try_check_machine() -> Result<(), Error> {
+    Err(unsupported())
 }
 
-pub(crate) fn simulate(_: &Arc<Plan>, _: Options) -> Result<Run, String> {
-    Err(reason())
+pub(crate) fn simulate(_: &Arc<Plan>, _: Options) -> Result<Run, Error> {
+    Err(unsupported())
 }
 
 pub(crate) fn simulate_from_checkpoint(
     _: &Arc<Plan>,
     _: Option<BTreeSet<u64>>,
-) -> Result<Run, String> {
-    Err(reason())
+) -> Result<Run, Error> {
+    Err(unsupported())
 }
 
 pub(crate) fn drop_checkpoints() {}
@@ -64,11 +66,11 @@ pub(crate) fn coverage_of(_: &Path, _: &dyn Fn(u64) -> bool) -> Option<Coverage>
 ///
 /// # Errors
 /// Always, on this system.
-pub fn debug(
+pub fn try_debug(
     _: &Plan,
     _: Option<WorldTime>,
     _: Option<&str>,
-    _: impl FnOnce(WorldTime, &[String]) -> Result<std::os::unix::net::UnixStream, String>,
-) -> Result<Option<Outcome>, String> {
-    Err(reason())
+    _: impl FnOnce(WorldTime, &[String]) -> Result<std::os::unix::net::UnixStream, Error>,
+) -> Result<Option<Outcome>, Error> {
+    Err(unsupported())
 }

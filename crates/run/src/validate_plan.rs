@@ -1,7 +1,7 @@
 //! Refuses plans that cannot be run.
 
 use quorate_engine::{Fault, Nanos, WorldConfig};
-use quorate_history::Model;
+use quorate_history::{Error, Model};
 
 use crate::command_placeholders::is_host_name;
 use crate::plan::{NodePlan, Plan, Protocol};
@@ -11,9 +11,9 @@ const MAX_STALL: Nanos = Nanos::from_secs(1 << 20);
 
 impl Plan {
     /// Validates a repro file, which a user may have edited.
-    pub(crate) fn check(&self) -> Result<(), String> {
+    pub(crate) fn check(&self) -> Result<(), Error> {
         let (nodes, machines) = (self.nodes.len(), self.world.nodes.len());
-        let mistake = |what: &str| Err(format!("{what}; correct it in the file"));
+        let mistake = |what: &str| Err(Error::with_remedy(what, "correct it in the file"));
         let programs = self.nodes.iter().flat_map(NodePlan::programs);
         let mut patterns = programs.filter_map(|it| it.1.ready).chain(self.fails_on.clone());
         let is_client = |id: &u32| nodes + (*id as usize) < machines;
@@ -65,10 +65,10 @@ impl Plan {
             return mistake(&format!("a stall is longer than {MAX_STALL}"));
         }
         if !self.host.locate(self.directory.clone()).is_dir() {
-            Err(format!(
-                "there is no folder {}, in which the commands start; name the folder of the cluster \
-                 file with --directory",
-                self.directory.display()
+            let folder = self.directory.display();
+            Err(Error::with_remedy(
+                format!("there is no folder {folder}, in which the commands start"),
+                "name the folder of the cluster file with --directory",
             ))
         } else if nodes == 0
             || !(nodes..=500).contains(&machines)

@@ -12,7 +12,7 @@ use quorate_cli_core::output::Output;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_run::Plan;
-use quorate_run::archive::{Packed, pack};
+use quorate_run::archive::{Packed, try_pack};
 use quorate_sim::engine::campaign::repro;
 use serde_json::json;
 
@@ -61,8 +61,8 @@ pub(crate) fn run(args: &PackArgs, output: &Output) -> Result<Exit, Error> {
         let what = format!("{} exists", archive.display());
         return Err(Error::with_remedy(what, "remove it, or name another file with --out"));
     }
-    let work = || pack(&plan, expected.violation.as_deref(), &build_info::current(), &archive);
-    let packed = Interrupt::listen()?.cancelling(work).map_err(|it| Error::of_text(&it))?;
+    let work = || try_pack(&plan, expected.violation.as_deref(), &build_info::current(), &archive);
+    let packed = Interrupt::listen()?.cancelling(work)?;
     let bytes = archive.metadata().map_err(|error| Error::unreadable(&archive, &error))?.len();
     if packed.outcome.trace_hash.to_string() != expected.trace_hash {
         output.warning("the run ends as it did, but by another trace; the archive has the new one");

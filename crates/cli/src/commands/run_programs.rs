@@ -60,7 +60,7 @@ fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
 pub(crate) fn read_cluster(path: &Path) -> Result<Cluster, Error> {
     let text = files::read(path).map_err(|error| Error::unreadable(path, &error))?;
     let cluster = Cluster::from_text(path, &text)?;
-    quorate_run::check_machine().map_err(|reason| Error::of_text(&reason))?;
+    quorate_run::try_check_machine()?;
     Ok(cluster)
 }
 

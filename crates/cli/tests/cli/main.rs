@@ -23,6 +23,7 @@ mod pack;
 mod porcupine;
 mod prerequisites;
 mod record;
+mod remedies;
 mod restore_and_migrate;
 mod run_programs;
 mod run_user_files;

@@ -14,7 +14,7 @@ pub(crate) fn has_tools(tools: &[&str]) -> bool {
 
 /// Whether the machine allows `quorate run`.
 pub(crate) fn may_trace() -> bool {
-    quorate_run::check_machine().inspect_err(|reason| not_run(&reason.to_string())).is_ok()
+    quorate_run::try_check_machine().inspect_err(|reason| not_run(&reason.to_string())).is_ok()
 }
 
 /// Says why a test does nothing.

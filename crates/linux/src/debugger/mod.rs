@@ -16,6 +16,7 @@ use std::sync::{Arc, mpsc};
 
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Cancellation, NodeId, WorldTime};
+use quorate_history::Error;
 
 use self::replay::Replay;
 pub use crate::supervisor::probe::Link;
@@ -32,8 +33,8 @@ pub fn serve(
     name_of: impl Fn(NodeId) -> String,
     time: Option<WorldTime>,
     process: Option<&str>,
-    connect: impl FnOnce(WorldTime, &[String]) -> Result<UnixStream, String>,
-) -> Result<Option<Outcome>, String> {
+    connect: impl FnOnce(WorldTime, &[String]) -> Result<UnixStream, Error>,
+) -> Result<Option<Outcome>, Error> {
     let (to_run, requests) = mpsc::channel();
     let (replies, from_run) = mpsc::channel();
     let shared = Arc::<Shared>::default();
@@ -90,7 +91,7 @@ fn processes(name_of: impl Fn(NodeId) -> String, turns: &Turns, step: u64) -> Ve
     spans.into_iter().map(describe).collect()
 }
 
-fn choose<'a>(processes: &'a [Process], wanted: Option<&str>) -> Result<&'a Process, String> {
+fn choose<'a>(processes: &'a [Process], wanted: Option<&str>) -> Result<&'a Process, Error> {
     let is_meant = |process: &&Process| {
         wanted.is_none_or(|wanted| {
             let node = process.name.split('/').next().unwrap_or_default();
@@ -99,11 +100,15 @@ fn choose<'a>(processes: &'a [Process], wanted: Option<&str>) -> Result<&'a Proc
     };
     processes.iter().find(is_meant).ok_or_else(|| {
         match &without_repeats(processes.iter().map(|it| it.name.clone()).collect())[..] {
-            [] => "no process has run by then; name a later time with --until".to_owned(),
-            names => format!(
-                "'{}' is no node or process that has run by then; name a node, a process's id, or one of {}",
-                wanted.unwrap_or_default(),
-                names.join(", ")
+            [] => {
+                Error::with_remedy("no process has run by then", "name a later time with --until")
+            }
+            names => Error::with_remedy(
+                format!(
+                    "'{}' is no node or process that has run by then",
+                    wanted.unwrap_or_default()
+                ),
+                format!("name a node, a process's id, or one of {}", names.join(", ")),
             ),
         }
     })

@@ -28,6 +28,7 @@ use gdbstub::target::ext::thread_extra_info::{ThreadExtraInfo, ThreadExtraInfoOp
 use gdbstub::target::{Target, TargetError, TargetResult};
 use nix::sys::signal::Signal as LinuxSignal;
 use quorate_engine::campaign::Outcome;
+use quorate_history::Error;
 
 use super::connection::{Socket, has_input};
 use super::registers::{Amd64Linux, Registers};
@@ -58,9 +59,12 @@ struct Move {
 }
 
 /// Serves one gdb. Returns the run's outcome unless gdb kills it.
-pub(super) fn serve(mut replay: Replay, stream: UnixStream) -> Result<Option<Outcome>, String> {
+pub(super) fn serve(mut replay: Replay, stream: UnixStream) -> Result<Option<Outcome>, Error> {
     let broken = |error: &dyn std::fmt::Display| {
-        format!("the connection to gdb has failed: {error}; use gdb 9 or later")
+        Error::with_remedy(
+            format!("the connection to gdb has failed: {error}"),
+            "use gdb 9 or later",
+        )
     };
     let socket = Socket::new(&stream).map_err(|error| broken(&error))?;
     let stub = GdbStub::builder(socket).packet_buffer_size(PACKET_BYTES).build();
@@ -73,15 +77,17 @@ pub(super) fn serve(mut replay: Replay, stream: UnixStream) -> Result<Option<Out
         // gdb has gone without a word.
         Err(error) if error.is_connection_error() => Ok(None),
         Err(error) => {
-            let text = broken(&error);
-            Err(error.into_target_error().unwrap_or(text))
+            let otherwise = broken(&error);
+            Err(error.into_target_error().unwrap_or(otherwise))
         }
     }
 }
 
-fn inspect(replay: &mut Replay) -> Result<ProcessState, String> {
+fn inspect(replay: &mut Replay) -> Result<ProcessState, Error> {
     let state = replay.inspect().filter(|state| !state.threads.is_empty());
-    state.ok_or_else(|| "the process has ended; name an earlier time with --until".to_owned())
+    state.ok_or_else(|| {
+        Error::with_remedy("the process has ended", "name an earlier time with --until")
+    })
 }
 
 fn to_gdb(thread: ThreadId) -> Tid {
@@ -97,7 +103,7 @@ impl RemoteTarget {
         &self.state.threads.values().next().expect("a process has a thread").0
     }
 
-    fn carry_out_move(&mut self) -> Result<MultiThreadStopReason<u64>, String> {
+    fn carry_out_move(&mut self) -> Result<MultiThreadStopReason<u64>, Error> {
         let (Move { is_back, stepped, is_locked }, breakpoints) = (self.next, &self.breakpoints);
         let arrival = match (is_back, stepped) {
             (true, Some(thread)) => self.replay.step_back(thread),
@@ -155,7 +161,7 @@ impl BlockingEventLoop for RemoteTarget {
     fn wait_for_stop_reason(
         target: &mut RemoteTarget,
         socket: &mut Socket,
-    ) -> Result<Event<Self::StopReason>, WaitForStopReasonError<String, io::Error>> {
+    ) -> Result<Event<Self::StopReason>, WaitForStopReasonError<Error, io::Error>> {
         gdbstub::conn::Connection::flush(socket).map_err(WaitForStopReasonError::Connection)?;
         match target.carry_out_move().map_err(WaitForStopReasonError::Target)? {
             MultiThreadStopReason::SignalWithThread { signal: Signal::SIGINT, .. } => {
@@ -166,7 +172,7 @@ impl BlockingEventLoop for RemoteTarget {
         }
     }
 
-    fn on_interrupt(target: &mut RemoteTarget) -> Result<Option<Self::StopReason>, String> {
+    fn on_interrupt(target: &mut RemoteTarget) -> Result<Option<Self::StopReason>, Error> {
         let tid = target.current_thread();
         Ok(Some(MultiThreadStopReason::SignalWithThread { tid, signal: Signal::SIGINT }))
     }
@@ -174,9 +180,9 @@ impl BlockingEventLoop for RemoteTarget {
 
 impl Target for RemoteTarget {
     type Arch = Amd64Linux;
-    type Error = String;
+    type Error = Error;
 
-    fn base_ops(&mut self) -> BaseOps<'_, Amd64Linux, String> {
+    fn base_ops(&mut self) -> BaseOps<'_, Amd64Linux, Error> {
         BaseOps::MultiThread(self)
     }
 
@@ -230,7 +236,7 @@ impl MultiThreadBase for RemoteTarget {
     }
 
     /// gdb begins with the first one.
-    fn list_active_threads(&mut self, add: &mut dyn FnMut(Tid)) -> Result<(), String> {
+    fn list_active_threads(&mut self, add: &mut dyn FnMut(Tid)) -> Result<(), Error> {
         let current = self.current_thread();
         let others = self.state.threads.keys().map(|it| to_gdb(*it)).filter(|it| *it != current);
         [current].into_iter().chain(others).for_each(add);
@@ -249,16 +255,16 @@ impl MultiThreadBase for RemoteTarget {
 /// A move is only noted here, and is carried out when `gdbstub` waits for its end. The signals that
 /// threads get are those of the run, whatever gdb says.
 impl MultiThreadResume for RemoteTarget {
-    fn resume(&mut self) -> Result<(), String> {
+    fn resume(&mut self) -> Result<(), Error> {
         Ok(())
     }
 
-    fn clear_resume_actions(&mut self) -> Result<(), String> {
+    fn clear_resume_actions(&mut self) -> Result<(), Error> {
         self.next = Move::default();
         Ok(())
     }
 
-    fn set_resume_action_continue(&mut self, _: Tid, _: Option<Signal>) -> Result<(), String> {
+    fn set_resume_action_continue(&mut self, _: Tid, _: Option<Signal>) -> Result<(), Error> {
         Ok(())
     }
 
@@ -280,28 +286,28 @@ impl MultiThreadResume for RemoteTarget {
 }
 
 impl MultiThreadSingleStep for RemoteTarget {
-    fn set_resume_action_step(&mut self, thread: Tid, _: Option<Signal>) -> Result<(), String> {
+    fn set_resume_action_step(&mut self, thread: Tid, _: Option<Signal>) -> Result<(), Error> {
         self.next.stepped = Some(from_gdb(thread));
         Ok(())
     }
 }
 
 impl MultiThreadSchedulerLocking for RemoteTarget {
-    fn set_resume_action_scheduler_lock(&mut self) -> Result<(), String> {
+    fn set_resume_action_scheduler_lock(&mut self) -> Result<(), Error> {
         self.next.is_locked = true;
         Ok(())
     }
 }
 
 impl ReverseStep<Tid> for RemoteTarget {
-    fn reverse_step(&mut self, thread: Tid) -> Result<(), String> {
+    fn reverse_step(&mut self, thread: Tid) -> Result<(), Error> {
         self.next = Move { is_back: true, stepped: Some(from_gdb(thread)), is_locked: false };
         Ok(())
     }
 }
 
 impl ReverseCont<Tid> for RemoteTarget {
-    fn reverse_cont(&mut self) -> Result<(), String> {
+    fn reverse_cont(&mut self) -> Result<(), Error> {
         self.next = Move { is_back: true, ..Move::default() };
         Ok(())
     }
@@ -325,7 +331,7 @@ impl SwBreakpoint for RemoteTarget {
 }
 
 impl ThreadExtraInfo for RemoteTarget {
-    fn thread_extra_info(&self, thread: Tid, to: &mut [u8]) -> Result<usize, String> {
+    fn thread_extra_info(&self, thread: Tid, to: &mut [u8]) -> Result<usize, Error> {
         let thread = self.state.threads.get(&from_gdb(thread));
         let name = thread.and_then(|(it, _)| std::fs::read(format!("/proc/{}/comm", it.tid)).ok());
         Ok(copy_part(name.unwrap_or_default().trim_ascii_end(), 0, to))
@@ -337,7 +343,7 @@ impl MonitorCmd for RemoteTarget {
         &mut self,
         command: &[u8],
         mut out: ConsoleOutput<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         match command {
             b"time" => outputln!(out, "{}, step {}", self.replay.time(), self.replay.step()),
             _ => outputln!(out, "'monitor time' shows the simulated time, as in output.log"),

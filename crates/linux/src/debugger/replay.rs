@@ -12,6 +12,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::Outcome;
+use quorate_history::Error;
 
 use crate::kernel::ids::ThreadId;
 use crate::supervisor::probe::{
@@ -53,7 +54,7 @@ enum Cut {
     Interrupted,
     /// The debuggee has ended, or the whole run.
     Over,
-    Failed(String),
+    Failed(Error),
 }
 
 pub(super) struct Replay {
@@ -76,7 +77,7 @@ impl Replay {
         replies: Receiver<Reply>,
         shared: Arc<Shared>,
         time: Option<WorldTime>,
-    ) -> Result<Replay, String> {
+    ) -> Result<Replay, Error> {
         let (debuggee, position, outcome) = Default::default();
         let (now, wants_stop) = (WorldTime::ZERO, Box::new(|| false));
         let mut replay = Replay {
@@ -98,7 +99,7 @@ impl Replay {
     }
 
     /// Chooses the process, and goes back to its last moment if it has ended.
-    pub(super) fn attach(&mut self, debuggee: Debuggee) -> Result<(), String> {
+    pub(super) fn attach(&mut self, debuggee: Debuggee) -> Result<(), Error> {
         self.debuggee = Some(debuggee);
         match self.outcome.is_none() && self.inspect().is_some() {
             true => Ok(()),
@@ -127,7 +128,7 @@ impl Replay {
     }
 
     /// Lets the run go to its end.
-    pub(super) fn finish(mut self) -> Result<Outcome, String> {
+    pub(super) fn finish(mut self) -> Result<Outcome, Error> {
         (self.debuggee, self.wants_stop) = (None, Box::new(|| false));
         match (self.go(Goal::default()), self.outcome) {
             (_, Some(outcome)) => Ok(outcome),
@@ -141,7 +142,7 @@ impl Replay {
         &mut self,
         breakpoints: Option<&BTreeSet<u64>>,
         stepped: Option<ThreadId>,
-    ) -> Result<Arrival, String> {
+    ) -> Result<Arrival, Error> {
         let goal = Goal {
             breakpoints: breakpoints.cloned().unwrap_or_default(),
             stepped,
@@ -170,7 +171,7 @@ impl Replay {
         self.conclude(arrival)
     }
 
-    pub(super) fn back_to(&mut self, breakpoints: &BTreeSet<u64>) -> Result<Arrival, String> {
+    pub(super) fn back_to(&mut self, breakpoints: &BTreeSet<u64>) -> Result<Arrival, Error> {
         let (mut end, first) = (self.position.clone(), self.debuggee.map_or(0, |it| it.first));
         let mut search = || loop {
             match self.replay_to(&end, breakpoints)? {
@@ -189,7 +190,7 @@ impl Replay {
     }
 
     /// Goes back to before a thread's last instruction.
-    pub(super) fn step_back(&mut self, thread: ThreadId) -> Result<Arrival, String> {
+    pub(super) fn step_back(&mut self, thread: ThreadId) -> Result<Arrival, Error> {
         let mut from = self.position.clone();
         let last = from.legs.as_mut().filter(|_| self.thread() == Some(thread)).and_then(Vec::pop);
         if last.is_none() {
@@ -223,7 +224,7 @@ impl Replay {
     }
 
     /// A debugger can look only at a process that exists, so the run goes back if that has ended.
-    fn conclude(&mut self, arrival: Result<Arrival, Cut>) -> Result<Arrival, String> {
+    fn conclude(&mut self, arrival: Result<Arrival, Cut>) -> Result<Arrival, Error> {
         let arrival = match (arrival, self.last_turn(u64::MAX, None)) {
             (Err(Cut::Over), Some((step, _))) => {
                 // The process may have ended within that turn.
@@ -352,8 +353,9 @@ fn arrivals(legs: &[Leg]) -> impl Iterator<Item = u64> {
     })
 }
 
-fn lost() -> String {
-    "the run has not repeated itself under the debugger; check with 'quorate replay' that it does \
-     without one"
-        .to_owned()
+fn lost() -> Error {
+    Error::with_remedy(
+        "the run has not repeated itself under the debugger",
+        "check with 'quorate replay' that it does without one",
+    )
 }

@@ -67,16 +67,10 @@ pub struct Execution {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
     pub node: NodeId,
-    pub(crate) program: String,
+    pub program: String,
     /// The program's action, as the rest of a sentence that begins with its name.
-    pub(crate) action: String,
-    pub(crate) remedy: &'static str,
-}
-
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "`{}` {}; {}", self.program, self.action, self.remedy)
-    }
+    pub action: String,
+    pub remedy: &'static str,
 }
 
 /// How a process has ended, as `wait` reports it.

@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use nix::sys::signal::Signal;
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{NodeId, WorldTime};
+use quorate_history::Error;
 
 use super::tracees::Tracees;
 use crate::kernel::Kernel;
@@ -56,7 +57,7 @@ pub(crate) enum Reply {
     Halted(Halt),
     /// `None` if the process has ended, or runs another program.
     Inspected(Option<ProcessState>),
-    Ended(Box<Result<Outcome, String>>),
+    Ended(Box<Result<Outcome, Error>>),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -128,7 +129,7 @@ impl Link {
 
     /// Reports the end of a run, unless the debugger has abandoned that run. Returns the step up to
     /// which the next one may begin at a checkpoint, or `None` once the debugger has gone.
-    pub fn end_run(&self, result: Result<Outcome, String>) -> Option<u64> {
+    pub fn end_run(&self, result: Result<Outcome, Error>) -> Option<u64> {
         self.restart.take().or_else(|| {
             self.replies.send(Reply::Ended(Box::new(result))).ok()?;
             match self.requests.recv() {

@@ -9,11 +9,12 @@ use std::sync::Arc;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use quorate_engine::campaign::{Expected, Outcome, Program, RunOptions, Schedule as _};
+use quorate_history::Error;
 use quorate_linux::host_files::{Attributes, HostFiles, MAX_LINKS, Use};
 
 use super::machine::Machine;
 use super::manifest::{Entry, FORMAT, Manifest};
-use super::{CONTENTS, MANIFEST, REPRO, unpack};
+use super::{CONTENTS, MANIFEST, REPRO, try_unpack};
 use crate::Plan;
 
 /// What an archive holds.
@@ -33,24 +34,26 @@ pub struct Packed {
 /// Writes the archive `to`, once it has seen it replay. `violation` is how the plan has to fail.
 ///
 /// # Errors
-/// Why the plan cannot be run or packed, and after `; ` what to do.
-pub fn pack(
+/// Why the plan cannot be run or packed, and what to do.
+pub fn try_pack(
     plan: &Plan,
     violation: Option<&str>,
     program: &Program,
     to: &Path,
-) -> Result<Packed, String> {
-    let cannot =
-        |error: io::Error| format!("cannot write {}: {error}; name another file", to.display());
+) -> Result<Packed, Error> {
+    let cannot = |error: io::Error| {
+        Error::with_remedy(format!("cannot write {}: {error}", to.display()), "name another file")
+    };
     let (host, path) = (HostFiles::Recorded(Arc::default()), Some(plan.search_path()));
     let plan = Arc::new(Plan { host, path, ..plan.clone() });
-    let outcome = plan.run(RunOptions::default())?;
+    let outcome = plan.try_run(RunOptions::default())?;
     let expected = Expected::new(outcome.failure.as_ref(), outcome.trace_hash, program);
     if expected.violation.as_deref() != violation {
         let in_words = |it: Option<&str>| it.map_or("passes".into(), |it| format!("violates {it}"));
         let [is, was] = [expected.violation.as_deref(), violation].map(in_words);
-        return Err(format!(
-            "the recorded run {was}, but here it {is}; pack it where 'quorate replay' repeats it"
+        return Err(Error::with_remedy(
+            format!("the recorded run {was}, but here it {is}"),
+            "pack it where 'quorate replay' repeats it",
         ));
     }
     let (entries, listed) = entries(plan.host.take_uses());
@@ -66,20 +69,38 @@ pub fn pack(
     let folder = to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let file = tempfile::NamedTempFile::new_in(folder).map_err(cannot)?;
     write(file.as_file(), &manifest, &plan.to_text(&expected)).map_err(cannot)?;
-    let trial =
-        tempfile::tempdir().map_err(|it| format!("cannot try the archive: {it}; check TMPDIR"))?;
-    let again = Arc::new(unpack(file.path(), trial.path())?.plan).run(RunOptions::default())?;
+    let trial = tempfile::tempdir().map_err(|it| {
+        Error::with_remedy(format!("cannot try the archive: {it}"), "check TMPDIR")
+    })?;
+    let again =
+        Arc::new(try_unpack(file.path(), trial.path())?.plan).try_run(RunOptions::default())?;
     if again.trace_hash != outcome.trace_hash {
-        return Err(format!(
-            "the archive gives the trace {}, and not {}; check that 'quorate replay' repeats the \
-             run, and that none of its files changes meanwhile",
-            again.trace_hash, outcome.trace_hash
+        return Err(Error::with_remedy(
+            format!(
+                "the archive gives the trace {}, and not {}",
+                again.trace_hash, outcome.trace_hash
+            ),
+            "check that 'quorate replay' repeats the run, and that none of its files changes meanwhile",
         ));
     }
     file.persist(to).map_err(|failed| cannot(failed.error))?;
     let with_contents = manifest.files.iter().filter(|it| it.has_contents);
     let files = Vec::from_iter(with_contents.map(|it| (it.path.path(), it.attributes.len)));
     Ok(Packed { outcome, names: manifest.files.len() - files.len(), files, listed })
+}
+
+/// Like [`try_pack`], with the error as a text.
+///
+/// # Errors
+/// Like [`try_pack`].
+#[deprecated(note = "use `try_pack`")]
+pub fn pack(
+    plan: &Plan,
+    violation: Option<&str>,
+    program: &Program,
+    to: &Path,
+) -> Result<Packed, String> {
+    try_pack(plan, violation, program, to).map_err(|error| error.to_string())
 }
 
 /// All that lies on the way to the paths that were used, and the folders that were listed.

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use flate2::read::GzDecoder;
 use quorate_engine::campaign::{Expected, repro};
+use quorate_history::Error;
 use quorate_linux::host_files::{CopiedHost, HostFiles};
 use serde::Deserialize;
 
@@ -37,8 +38,8 @@ pub struct Unpacked {
 /// `folder` has to be empty, and to stay for as long as the plan runs.
 ///
 /// # Errors
-/// Why the archive cannot be unpacked, and after `; ` what to do.
-pub fn unpack(archive: &Path, folder: &Path) -> Result<Unpacked, String> {
+/// Why the archive cannot be unpacked, and what to do.
+pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
     let name = archive.display();
     let failed = |error: io::Error| {
         let remedy = match error.kind() {
@@ -46,11 +47,10 @@ pub fn unpack(archive: &Path, folder: &Path) -> Result<Unpacked, String> {
             _ if error.raw_os_error().is_some() => "check its permissions, and the space in TMPDIR",
             _ => "ask for another copy of what 'quorate pack' wrote",
         };
-        format!("cannot unpack {name}: {error}; {remedy}")
+        Error::with_remedy(format!("cannot unpack {name}: {error}"), remedy)
     };
     let (manifest, text, host) = extract(archive, folder).map_err(failed)?;
-    let (plan, expected) =
-        repro::parse::<Plan>(&format!("{name}/{REPRO}"), &text).map_err(|it| it.to_string())?;
+    let (plan, expected) = repro::parse::<Plan>(&format!("{name}/{REPRO}"), &text)?;
     let host = HostFiles::Copied(Arc::new(host));
     let differences = Machine::this().differences_from(&manifest.machine);
     Ok(Unpacked {
@@ -58,6 +58,15 @@ pub fn unpack(archive: &Path, folder: &Path) -> Result<Unpacked, String> {
         expected,
         differences,
     })
+}
+
+/// Like [`try_unpack`], with the error as a text.
+///
+/// # Errors
+/// Like [`try_unpack`].
+#[deprecated(note = "use `try_unpack`")]
+pub fn unpack(archive: &Path, folder: &Path) -> Result<Unpacked, String> {
+    try_unpack(archive, folder).map_err(|error| error.to_string())
 }
 
 fn extract(archive: &Path, folder: &Path) -> io::Result<(Manifest, String, CopiedHost)> {

@@ -8,7 +8,7 @@ use quorate_engine::nemesis::{
     WorldsSpec,
 };
 use quorate_engine::quantity::{Bytes, Choices, Within, single};
-use quorate_history::{Consistency, Model};
+use quorate_history::{Consistency, Error, Model};
 use quorate_linux::machine_settings::{
     FileSystem, Moment, User, default_disk_bytes, default_memory_bytes,
 };
@@ -137,19 +137,18 @@ pub(super) struct FloorsSpec {
 }
 
 /// The `ID` of `[node.ID]`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
-#[serde(try_from = "String")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct NodeNumber(pub(super) u32);
 
-impl TryFrom<String> for NodeNumber {
-    type Error = String;
-
-    fn try_from(text: String) -> Result<NodeNumber, String> {
+impl<'de> Deserialize<'de> for NodeNumber {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<NodeNumber, D::Error> {
+        let text = String::deserialize(deserializer)?;
         let number = text.parse().ok().filter(|number: &u32| number.to_string() == text);
         number.map(NodeNumber).ok_or_else(|| {
-            format!(
-                "there is no node '{text}'; write [nodes] for all nodes, or [node.0] for the first"
-            )
+            quorate_engine::document::refusal(Error::with_remedy(
+                format!("there is no node '{text}'"),
+                "write [nodes] for all nodes, or [node.0] for the first",
+            ))
         })
     }
 }

@@ -76,11 +76,13 @@ impl Simulation<'_> {
     pub(super) fn handle_sdk_line(&mut self, job: JobId, node: NodeId, line: &str) -> RunResult {
         let name = self.plan.name_of(node);
         let refuse = |why: &str| {
-            EarlyExit::CannotRun(format!(
-                "a program on {name} has written `{}` to the file of assertions, but {why}; write \
-                 one object a line, as docs/testing/assertions.md shows",
-                quote(line)
-            ))
+            let line = quote(line);
+            EarlyExit::cannot_run(
+                format!(
+                    "a program on {name} has written `{line}` to the file of assertions, but {why}"
+                ),
+                "write one object a line, as docs/testing/assertions.md shows",
+            )
         };
         for message in serde_json::Deserializer::from_str(line).into_iter::<Map<String, Value>>() {
             for (key, fields) in message.map_err(|_| refuse("it is no JSON object"))? {

@@ -279,12 +279,12 @@ impl Simulation<'_> {
             // An excerpt leaves out the codes of colors, which may be the cause here.
             let line = line.replace('\u{1b}', "\\u{1b}");
             let (name, line) = (self.plan.name_of(node), excerpt(&line, QUOTED_CHARACTERS));
-            let text = format!(
-                "the client {name} has printed `{line}`, but {why}; a client answers each line of its input with one line \
-                 such as {{\"type\":\"ok\",\"result\":{{\"value\":1}}}} or {{\"type\":\"info\",\"error\":\"timeout\"}}, \
-                 and prints all else to standard error"
-            );
-            EarlyExit::CannotRun(text)
+            EarlyExit::cannot_run(
+                format!("the client {name} has printed `{line}`, but {why}"),
+                "a client answers each line of its input with one line such as \
+                 {\"type\":\"ok\",\"result\":{\"value\":1}} or {\"type\":\"info\",\"error\":\"timeout\"}, \
+                 and prints all else to standard error",
+            )
         })
     }
 
@@ -362,11 +362,10 @@ impl Simulation<'_> {
         });
         if !client.has_printed && client.starts >= MAX_SILENT_STARTS {
             let name = self.plan.name_of(node);
-            let text = format!(
-                "the client {name} keeps ending with {status}, and never answers; correct its command{}",
-                lines.quoted()
-            );
-            return Err(EarlyExit::CannotRun(text));
+            let lines = lines.quoted();
+            let what =
+                format!("the client {name} keeps ending with {status}, and never answers{lines}");
+            return Err(EarlyExit::cannot_run(what, "correct its command"));
         }
         if client.is_done || (is_finished && self.plan.clients.protocol == Protocol::Events) {
             return self.set_done(index);
@@ -386,10 +385,8 @@ impl Simulation<'_> {
         let lines =
             printed.filter(|lines| !lines.is_empty()).unwrap_or(&client.last_lines).quoted();
         if !client.has_printed {
-            let text = format!(
-                "the client {name} has never answered; let it flush its output after each line{lines}"
-            );
-            return Err(EarlyExit::CannotRun(text));
+            let what = format!("the client {name} has never answered{lines}");
+            return Err(EarlyExit::cannot_run(what, "let it flush its output after each line"));
         }
         Ok((format!("the client {name} had not got its last answers"), lines))
     }

@@ -78,9 +78,10 @@ impl Simulation<'_> {
         };
         let expand = |template: &str| {
             values.expand(template).map_err(|name| {
-                EarlyExit::CannotRun(format!(
-                    "there is no placeholder {{{name}}}; correct its name"
-                ))
+                EarlyExit::cannot_run(
+                    format!("there is no placeholder {{{name}}}"),
+                    "correct its name",
+                )
             })
         };
         let mut environment: BTreeMap<_, _> =
@@ -109,10 +110,10 @@ impl Simulation<'_> {
             || role == Role::Node && self.messages.is_some();
         let job = self.supervisor.spawn(&mut self.kernel, node, &program, has_input).map_err(
             |error| {
-                EarlyExit::CannotRun(format!(
-                    "cannot start a command in {}: {error}; check the permissions of the folder, and the length of the command",
-                    plan.directory.display()
-                ))
+                EarlyExit::cannot_run(
+                    format!("cannot start a command in {}: {error}", plan.directory.display()),
+                    "check the permissions of the folder, and the length of the command",
+                )
             },
         )?;
         let is_boot = match role {
@@ -179,7 +180,7 @@ impl Simulation<'_> {
         };
         let fails = |what: &str| {
             let lines = job.last_lines.quoted();
-            EarlyExit::CannotRun(format!("{what} has ended with {status}; {remedy}{lines}"))
+            EarlyExit::cannot_run(format!("{what} has ended with {status}{lines}"), remedy)
         };
         match job.role {
             _ if status.code().is_some_and(|code| EXEC_FAILURE_CODES.contains(&code)) => {

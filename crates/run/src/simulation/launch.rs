@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use quorate_engine::campaign::Outcome;
 use quorate_engine::{Nanos, WorldTime};
+use quorate_history::Error;
 use quorate_linux::debugger::{self, Link};
 
 use super::checkpoints::Checkpoints;
@@ -17,7 +18,7 @@ use crate::plan::Plan;
 
 /// Runs a plan from its start. No process is left when it returns. The error says why the plan
 /// cannot be run.
-pub(crate) fn simulate(plan: &Arc<Plan>, options: Options) -> Result<Run, String> {
+pub(crate) fn simulate(plan: &Arc<Plan>, options: Options) -> Result<Run, Error> {
     let plan = Arc::clone(plan);
     let run = move || {
         Simulation::new(&plan, &options).map_err(cannot_trace)?.run(&options, &mut |_, _| {})
@@ -30,7 +31,7 @@ pub(crate) fn simulate(plan: &Arc<Plan>, options: Options) -> Result<Run, String
 pub(crate) fn simulate_from_checkpoint(
     plan: &Arc<Plan>,
     common: Option<BTreeSet<u64>>,
-) -> Result<Run, String> {
+) -> Result<Run, Error> {
     if plan.maelstrom.is_some() {
         return simulate(plan, Options::default());
     }
@@ -66,13 +67,13 @@ pub(crate) fn simulate_from_checkpoint(
 /// the names of that process and then of others. Returns the run's outcome if gdb lets it go on.
 ///
 /// # Errors
-/// Why the plan cannot be run or gdb cannot be served, and after `; ` what to do.
-pub fn debug(
+/// Why the plan cannot be run or gdb cannot be served, and what to do.
+pub fn try_debug(
     plan: &Plan,
     time: Option<WorldTime>,
     process: Option<&str>,
-    connect: impl FnOnce(WorldTime, &[String]) -> Result<UnixStream, String>,
-) -> Result<Option<Outcome>, String> {
+    connect: impl FnOnce(WorldTime, &[String]) -> Result<UnixStream, Error>,
+) -> Result<Option<Outcome>, Error> {
     plan.check()?;
     let own = Arc::new(plan.clone());
     let run = move |link| drop(on_own_thread(move || simulate_for_debugger(&own, link)));
@@ -107,16 +108,17 @@ fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
 /// Checks that this machine can run plans.
 ///
 /// # Errors
-/// Why it cannot, and after `; ` what to do.
-pub fn check_machine() -> Result<(), String> {
+/// Why it cannot, and what to do.
+pub fn try_check_machine() -> Result<(), Error> {
     on_own_thread(quorate_linux::supervisor::try_tracing)
         .and_then(|tried| tried)
         .map_err(cannot_trace)
 }
 
-fn cannot_trace(error: io::Error) -> String {
-    format!(
-        "this machine does not let quorate trace its own child processes ({error}); allow ptrace, seccomp and \
-         personality, in Docker with --security-opt seccomp=unconfined, and set kernel.yama.ptrace_scope to 0 or 1"
+fn cannot_trace(error: io::Error) -> Error {
+    Error::with_remedy(
+        format!("this machine does not let quorate trace its own child processes ({error})"),
+        "allow ptrace, seccomp and personality, in Docker with --security-opt seccomp=unconfined, \
+         and set kernel.yama.ptrace_scope to 0 or 1",
     )
 }

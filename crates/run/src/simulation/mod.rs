@@ -28,6 +28,7 @@ use std::sync::Arc;
 use quorate_engine::campaign::{NO_CHECK, Outcome, STAYED_DOWN, owned_names};
 use quorate_engine::trace::Kind;
 use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
+use quorate_history::Error;
 use quorate_linux::binary::Binary;
 use quorate_linux::kernel::{Config, JobId, Kernel, MachineConfig, Notice};
 use quorate_linux::machine_settings::Stall;
@@ -39,8 +40,8 @@ use self::command_execution::Job;
 use self::drivers::Drivers;
 use self::faults::PendingTrigger;
 use self::history::HistoryLines;
-pub use self::launch::{check_machine, debug};
 pub(crate) use self::launch::{simulate, simulate_from_checkpoint};
+pub use self::launch::{try_check_machine, try_debug};
 use self::maelstrom::{MessageEvent, MessageNetwork};
 use self::node_lifecycle::Node;
 use self::operator_actions::StepId;
@@ -240,19 +241,20 @@ impl<'a> Simulation<'a> {
         })
     }
 
-    fn run(mut self, options: &Options, pause: Pause<'_>) -> Result<Run, String> {
+    fn run(mut self, options: &Options, pause: Pause<'_>) -> Result<Run, Error> {
         let until =
             options.until.as_ref().map_or(WorldTime::from_nanos(u64::MAX), |(time, _)| *time);
         let ended = self.go_until(until, pause);
         // Whatever the end of a cancelled run looks like, it says nothing about the programs.
         if self.supervisor.is_cancelled() {
-            return Err("the run was cancelled; run it again".to_owned());
+            return Err(Error::with_remedy("the run was cancelled", "run it again"));
         }
         let void = if let Err(EarlyExit::Void(why)) = ended { Some(why) } else { None };
         let failure = ended.err().map_or(Ok(None), EarlyExit::into_failure)?;
         let mut leave = |folder: &Path| {
             let cannot = |error| {
-                format!("cannot write below {}: {error}; name another folder", folder.display())
+                let what = format!("cannot write below {}: {error}", folder.display());
+                Error::with_remedy(what, "name another folder")
             };
             self.leave_nodes_in(folder).map_err(cannot)
         };
@@ -260,8 +262,11 @@ impl<'a> Simulation<'a> {
             options.until.as_ref().map_or(Ok(Vec::new()), |(_, folder)| leave(folder))?;
         let mut trace = self.kernel.world.trace.take();
         let has_history = self.plan.clients.has_history() || self.messages.is_some();
-        let history = (has_history.then(|| self.history.read(&mut trace)).transpose())
-            .map_err(|error| format!("the clients' events are no history: {error}; let them print the events of docs/formats.md"))?;
+        let history =
+            (has_history.then(|| self.history.read(&mut trace)).transpose()).map_err(|error| {
+                let what = format!("the clients' events are no history: {error}");
+                Error::with_remedy(what, "let them print the events of docs/formats.md")
+            })?;
         let mut outcome = Outcome::default();
         (outcome.features, outcome.empty) = (self.take_features(), void);
         let (kernel, breakpoints) = (&mut self.kernel, self.supervisor.breakpoints());
@@ -394,10 +399,11 @@ impl<'a> Simulation<'a> {
             }
             Notice::Starved => Err(EarlyExit::Void(STARVED)),
             Notice::Moment { node, moment } => self.reach(node, |waiting| waiting.is_for(moment)),
-            Notice::Refused(refusal) => Err(EarlyExit::CannotRun(format!(
-                "on {}, {refusal}",
-                self.plan.name_of(refusal.node)
-            ))),
+            Notice::Refused(refusal) => {
+                let name = self.plan.name_of(refusal.node);
+                let what = format!("on {name}, `{}` {}", refusal.program, refusal.action);
+                Err(EarlyExit::cannot_run(what, refusal.remedy))
+            }
         }
     }
 

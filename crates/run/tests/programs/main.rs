@@ -53,7 +53,7 @@ fn main() {
         ["@queue-client", mistake] => maelstrom_node::queue_client(mistake),
         ["@probe", name] => syscall_probes::run(name),
         _ => {
-            let forbidden = quorate_run::check_machine().err();
+            let forbidden = quorate_run::try_check_machine().err();
             if let Some(reason) = &forbidden {
                 let is_ci = std::env::var_os("CI").is_some_and(|value| value == "true");
                 assert!(!is_ci, "CI=true leaves nothing out, but {reason}");

@@ -46,11 +46,12 @@ pub(super) fn run(
             }
         }
     };
-    let result = quorate_run::debug(plan, time, process, |time, processes| {
-        connect(time, processes)
-            .map_err(|error| format!("cannot wait for gdb: {error}; check TMPDIR"))
+    let result = quorate_run::try_debug(plan, time, process, |time, processes| {
+        connect(time, processes).map_err(|error| {
+            Error::with_remedy(format!("cannot wait for gdb: {error}"), "check TMPDIR")
+        })
     });
-    result.or_else(|reason| interrupt.is_raised().then_some(None).ok_or(Error::of_text(&reason)))
+    result.or_else(|error| interrupt.is_raised().then_some(None).ok_or(error))
 }
 
 fn announce(

@@ -29,8 +29,7 @@ pub(super) fn run(
     folder: &Path,
     output: &Output,
 ) -> Result<Exit, Error> {
-    let (outcome, cores) =
-        plan.run_until(time, folder).map_err(|reason| Error::of_text(&reason))?;
+    let (outcome, cores) = plan.try_run_until(time, folder)?;
     engine::write(folder, plan, &outcome, &build_info::current())
         .map_err(|error| Error::unwritable(folder, &error))?;
     let stopped = WorldTime::ZERO + outcome.lived;

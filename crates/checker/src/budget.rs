@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use crate::verdict::Verdict;
+use crate::ruling::Ruling;
 
 /// Limits of one check.
 #[derive(Clone, Copy)]
@@ -149,8 +149,8 @@ impl<'a> Budget<'a> {
     pub(crate) fn in_turn<T>(
         &mut self,
         mut parts: Vec<T>,
-        mut judge: impl FnMut(&mut T, &mut Self) -> Verdict,
-    ) -> Verdict {
+        mut judge: impl FnMut(&mut T, &mut Self) -> Ruling,
+    ) -> Ruling {
         for part in [FIRST_ROUND_DIVISOR, SECOND_ROUND_DIVISOR, 0] {
             let share = self.limit.checked_div(part * parts.len() as u64);
             // A single part has nothing to share with.
@@ -158,13 +158,13 @@ impl<'a> Budget<'a> {
             let mut open = Vec::new();
             for mut part in parts {
                 match self.attempt(share, |budget| judge(&mut part, budget)) {
-                    (Verdict::Valid, _) => {}
-                    (Verdict::Unknown { .. }, true) => open.push(part),
+                    (Ruling::Valid, _) => {}
+                    (Ruling::Unknown { .. }, true) => open.push(part),
                     (verdict, _) => return verdict,
                 }
             }
             if open.is_empty() {
-                return Verdict::Valid;
+                return Ruling::Valid;
             }
             parts = open;
         }

@@ -5,12 +5,13 @@ use std::convert::Infallible;
 
 use quorate_history::{Event, History, Model, OperationId, Time};
 
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::{Budget, Options};
 use crate::dispatch_by_model::judge;
 use crate::etcd;
 use crate::linearizability::streaming;
 use crate::operation_intervals::Operations;
-use crate::verdict::{Guarantee, Report, Verdict};
+use crate::verdict::{Guarantee, Report, Verdict, VerdictPerGuarantee};
 use crate::window_buffer::NeedsWholeHistory;
 
 /// Gives each guarantee its own verdict, given the overall `verdict` of [`check`]. So a report can
@@ -29,8 +30,19 @@ pub fn check_each(
     verdict: &Verdict,
     options: &Options<'_>,
 ) -> Vec<(Guarantee, Verdict)> {
+    check_each_guarantee(history, verdict, options).each
+}
+
+/// Like [`check_each`], and says which checks another violation has prevented.
+#[doc(hidden)]
+#[must_use]
+pub fn check_each_guarantee(
+    history: &History,
+    verdict: &Verdict,
+    options: &Options<'_>,
+) -> VerdictPerGuarantee {
     match history.model() {
-        Model::Register | Model::Kv => Vec::new(),
+        Model::Register | Model::Kv => VerdictPerGuarantee::default(),
         Model::Etcd => etcd::judge_each(&Operations::of(history), verdict, options),
     }
 }
@@ -38,14 +50,28 @@ pub fn check_each(
 /// Judges a history against the guarantees of its model.
 #[must_use]
 pub fn check(history: &History, options: &Options<'_>) -> Report {
-    if let Some(report) = crate::workloads::check(history, options) {
-        return report;
+    check_and_classify(history, options).0
+}
+
+/// Like [`check`], with the class of the anomaly if the history is invalid.
+#[doc(hidden)]
+#[must_use]
+pub fn check_and_classify(
+    history: &History,
+    options: &Options<'_>,
+) -> (Report, Option<AnomalyClass>) {
+    if let Some(checked) = crate::workloads::check(history, options) {
+        return checked;
     }
     check_events(history.model(), history.events(), options)
 }
 
-/// Like [`check`], for any prefix of a history.
-pub(crate) fn check_events(model: Model, events: &[Event], options: &Options<'_>) -> Report {
+/// Like [`check_and_classify`], for any prefix of a history.
+pub(crate) fn check_events(
+    model: Model,
+    events: &[Event],
+    options: &Options<'_>,
+) -> (Report, Option<AnomalyClass>) {
     // Most operations have two events.
     if model == Model::Etcd && events.len() / 2 > 2 * options.window {
         let events = events.iter().map(|event| Ok::<_, Infallible>(Cow::Borrowed(event)));
@@ -54,14 +80,13 @@ pub(crate) fn check_events(model: Model, events: &[Event], options: &Options<'_>
         if let Ok(found) = added.and_then(|()| windows.finish())
             && found.wrong.is_empty()
         {
-            return Report::of_valid(found.operations, found.steps);
+            return (Report::of_valid(found.operations, found.steps), None);
         }
     }
     let operations = Operations::of_events(events);
     let count = operations.0.len();
     let mut budget = Budget::new(options, count);
-    let verdict = judge(model, &operations, &mut budget);
-    Report { verdict, operations: count, steps: budget.spent() }
+    judge(model, &operations, &mut budget).into_report(count, budget.spent())
 }
 
 /// The result of [`check_while_reading`].

@@ -12,6 +12,7 @@
 //! | modules | job |
 //! | --- | --- |
 //! | `entry_points`, `dispatch_by_model`, `verdict` | the entry points and their results |
+//! | `anomaly_class`, `ruling` | the kind of an anomaly as data, by which campaigns group failures |
 //! | `linearizability` | registers, counters and texts |
 //! | `linearization_search`, [`object`] | the linearizability search, and its interface for your own models |
 //! | `etcd` | stores with revisions, leases, watches, locks and permissions |
@@ -23,6 +24,7 @@
 //! | `operation_intervals`, `window_buffer` | events paired into operations, in memory or streamed |
 //! | `budget`, `delta_debugging`, `hash_table` | shared tools |
 
+mod anomaly_class;
 mod budget;
 mod delta_debugging;
 mod deprecated;
@@ -37,21 +39,30 @@ mod linearizability;
 mod linearization_search;
 pub mod object;
 mod operation_intervals;
+mod ruling;
 mod transactions;
 mod verdict;
 mod window_buffer;
 mod workloads;
 mod wrong_answer_reasons;
 
+#[doc(hidden)]
+pub use anomaly_class::AnomalyClass;
 pub use budget::Options;
 pub use deprecated::*;
 pub use entry_points::{StreamingReport, check, check_each, check_while_reading};
+#[doc(hidden)]
+pub use entry_points::{check_and_classify, check_each_guarantee};
 pub use evidence::certify::certify;
 pub use evidence::minimize::minimize;
+#[doc(hidden)]
+pub use evidence::valid_prefix::longest_valid_prefix_and_class;
 pub use evidence::valid_prefix::{ValidPrefix, longest_valid_prefix};
 #[doc(hidden)]
 pub use generate::Random;
 pub use generate::{Generated, TransactionKind, Workload};
+#[doc(hidden)]
+pub use verdict::VerdictPerGuarantee;
 pub use verdict::{Counterexample, Guarantee, Report, Verdict, Violation};
 pub use workloads::set_figures::SetFigures;
 pub use wrong_answer_reasons::{Cause, Late, Reasons, reasons};

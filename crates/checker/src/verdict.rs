@@ -58,6 +58,16 @@ impl fmt::Display for Violation {
     }
 }
 
+/// The result of [`check_each_guarantee`](crate::check_each_guarantee).
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct VerdictPerGuarantee {
+    /// The verdicts, as from [`check_each`](crate::check_each).
+    pub each: Vec<(Guarantee, Verdict)>,
+    /// The guarantees that are unknown because another violation prevents their check.
+    pub prevented: Vec<Guarantee>,
+}
+
 /// Operations whose answers no correct store could give together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counterexample {

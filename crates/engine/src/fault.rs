@@ -3,6 +3,8 @@
 //! A fault is one entry with a start and mostly a duration, so removing the entry removes the whole
 //! fault. This module defines, describes and validates faults; the world executes them.
 
+mod words;
+
 use std::fmt;
 
 use quorate_vfs::DiskPath;
@@ -539,80 +541,6 @@ fn has_duplicates(nodes: &[NodeId]) -> bool {
     let mut sorted = nodes.to_vec();
     sorted.sort_unstable();
     sorted.windows(2).any(|pair| pair[0] == pair[1])
-}
-
-impl fmt::Display for ScheduledFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ScheduledFault { at, on, fault } = self;
-        let Some(trigger) = on else { return write!(f, "at {at}: {fault}") };
-        write!(f, "from {at} on, {trigger}: ")?;
-        match fault.nodes()[..] {
-            [] => fault.fmt(f),
-            [only] => {
-                let (text, only) = (fault.to_string(), only.to_string());
-                let words =
-                    text.split(' ').map(|word| if word == only { "that node" } else { word });
-                f.write_str(&Vec::from_iter(words).join(" "))
-            }
-            [first, ..] => write!(f, "{fault}, with that node and {first} swapped"),
-        }
-    }
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Fault::Crash { node, .. } => write!(f, "crash {node}")?,
-            Fault::PowerLoss { nodes, .. } => write!(f, "cut the power of {}", list(nodes))?,
-            Fault::Pause { node, .. } => write!(f, "pause {node}")?,
-            Fault::Partition { groups, .. } => {
-                let groups: Vec<String> = groups.iter().map(|group| list(group)).collect();
-                write!(f, "partition {}", groups.join(" | "))?;
-            }
-            Fault::OneWay { from, to, .. } => {
-                write!(f, "block messages from {} to {}", list(from), list(to))?;
-            }
-            Fault::SlowLink { from, to, extra, .. } => {
-                write!(f, "slow the link {from} to {to} by {extra}")?;
-            }
-            Fault::Intercept { messages, to, holds, .. } => {
-                let verb = if *holds { "hold back" } else { "lose" };
-                write!(f, "{verb} each {messages} to {}", list(to))?;
-            }
-            Fault::Noise { noise, .. } => write!(f, "network noise ({noise})")?,
-            Fault::ClockJump { node, by } => write!(f, "set the clock of {node} by {by}")?,
-            Fault::ClockDrift { node, ppm, .. } => {
-                write!(f, "let the clock of {node} drift by {:+} ppm", ppm.0)?;
-            }
-            Fault::WriteError { node } => write!(f, "fail a write on the disk of {node}")?,
-            Fault::SyncError { node } => write!(f, "fail a sync of the disk of {node}")?,
-            Fault::DiskFull { node, .. } => write!(f, "fill the disk of {node}")?,
-            Fault::BitRot { node, files, bits } => {
-                write!(f, "flip {bits} bits in the {files} of {node}")?;
-            }
-            Fault::MisdirectedWrite { node, files, into } => {
-                write!(f, "misdirect a write to the {files} of {node}")?;
-                if let Some(into) = into {
-                    write!(f, " into its {into}")?;
-                }
-            }
-            Fault::MisdirectedRead { node, files } => {
-                write!(f, "misdirect a read of the {files} of {node}")?;
-            }
-            Fault::SlowDisk { node, factor, .. } => {
-                write!(f, "slow the disk of {node} {factor} times")?;
-            }
-        }
-        match self.duration() {
-            Some(duration) => write!(f, " for {duration}"),
-            None => Ok(()),
-        }
-    }
-}
-
-fn list(nodes: &[NodeId]) -> String {
-    let names: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
-    names.join(" ")
 }
 
 #[cfg(test)]

@@ -1,14 +1,36 @@
 //! Catches panics of the code under test, which count as violations.
 
 use std::cell::{Cell, RefCell};
+use std::fmt;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Once;
 
 thread_local! {
     /// Whether this thread is in [`catch`], where a panic is a result and not an accident.
     static CATCHING: Cell<bool> = const { Cell::new(false) };
-    /// The message and the location of the last panic that was caught.
-    static MESSAGE: RefCell<Option<String>> = const { RefCell::new(None) };
+    /// The last panic that was caught.
+    static CAUGHT: RefCell<Option<Panic>> = const { RefCell::new(None) };
+}
+
+const NO_TEXT: &str = "a panic without a text";
+
+/// A panic that was caught.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Panic {
+    /// Its message.
+    pub message: String,
+    /// Its file, line and column.
+    pub place: Option<String>,
+}
+
+impl fmt::Display for Panic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.place {
+            Some(place) => write!(f, "{} ({place})", self.message),
+            None => f.write_str(&self.message),
+        }
+    }
 }
 
 /// Runs `body`, and catches a panic without printing it.
@@ -16,6 +38,15 @@ thread_local! {
 /// # Errors
 /// The panic's message and its source location.
 pub fn catch<T>(body: impl FnOnce() -> T) -> Result<T, String> {
+    catch_with_place(body).map_err(|panic| panic.to_string())
+}
+
+/// Like [`catch`], but keeps the message and the place apart.
+///
+/// # Errors
+/// The panic.
+#[doc(hidden)]
+pub fn catch_with_place<T>(body: impl FnOnce() -> T) -> Result<T, Panic> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let inherited = panic::take_hook();
@@ -24,9 +55,9 @@ pub fn catch<T>(body: impl FnOnce() -> T) -> Result<T, String> {
                 let payload = info.payload();
                 let text = payload.downcast_ref::<&str>().copied();
                 let text = text.or_else(|| payload.downcast_ref::<String>().map(String::as_str));
-                let message = text.unwrap_or("a panic without a text");
-                let location = info.location().map_or(String::new(), |at| format!(" ({at})"));
-                MESSAGE.set(Some(format!("{message}{location}")));
+                let message = text.unwrap_or(NO_TEXT).to_owned();
+                CAUGHT
+                    .set(Some(Panic { message, place: info.location().map(ToString::to_string) }));
             } else {
                 inherited(info);
             }
@@ -36,7 +67,9 @@ pub fn catch<T>(body: impl FnOnce() -> T) -> Result<T, String> {
     // After a panic, the half-finished state is only looked at, never run again.
     let result = panic::catch_unwind(AssertUnwindSafe(body));
     CATCHING.set(false);
-    result.map_err(|_| MESSAGE.take().unwrap_or_else(|| "a panic without a text".to_owned()))
+    result.map_err(|_| {
+        CAUGHT.take().unwrap_or_else(|| Panic { message: NO_TEXT.to_owned(), place: None })
+    })
 }
 
 #[cfg(test)]

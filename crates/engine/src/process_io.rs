@@ -190,4 +190,11 @@ impl<'a, M: Clone> Io<'a, M> {
             recorder.current().notes.push(describe());
         }
     }
+
+    /// The step's event, while a trace is recorded. quorate's own systems add their notes to it
+    /// together with what these are about.
+    #[doc(hidden)]
+    pub fn traced_step(&mut self) -> Option<&mut crate::trace::TraceEvent> {
+        self.state.recorder.as_mut().map(|recorder| recorder.current())
+    }
 }

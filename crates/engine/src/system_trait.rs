@@ -118,6 +118,13 @@ pub trait System: Sized {
         None
     }
 
+    /// What the message is about. Without it, an explanation searches the message's text for names.
+    /// Called only while a trace is recorded.
+    #[doc(hidden)]
+    fn message_entities(&self, _message: &Self::Message) -> Vec<quorate_page::trace::Entity> {
+        Vec::new()
+    }
+
     /// A node's name in explanations and pages, instead of `n` and its number. Called only while a
     /// trace is recorded.
     fn node_name(&self, _node: NodeId) -> Option<String> {

@@ -543,8 +543,12 @@ impl<S: System> World<S> {
         let Some(recorder) = &mut self.state.recorder else { return };
         let system = &self.system;
         let state = self.nodes[node.index()].as_ref().map(|process| system.describe_node(process));
-        recorder
-            .end(|message| (system.describe_message(message), system.message_text(message)), state);
+        let describe = |message: &S::Message, sent: &mut crate::trace::Sent| {
+            sent.message = system.describe_message(message);
+            sent.text = system.message_text(message);
+            sent.about = system.message_entities(message);
+        };
+        recorder.end(describe, state);
     }
 
     #[cold]

@@ -63,13 +63,14 @@ pub(crate) fn judge(
         return (verdict.into(), Support::default());
     }
     let (level, certificate) = (found.level, found.certificate.take());
+    let class = found.anomalies.first().map(isolation::Anomaly::class);
     let levels = Levels::new(history, found);
     // For single operations, the JSON also has the values that the wrong read could have returned.
     let is_of_model = levels.lacks_example()
         || matches!(&verdict, Verdict::Invalid(it) if it.guarantee == Guarantee::Linearizability);
     let (diagnosis, valid_events) = limits.phase(|options| match is_of_model {
-        true => by_model::diagnose(history, verdict, options),
-        false => (diagnose(history, verdict, level, &levels, options), None),
+        true => by_model::diagnose(history, verdict, class, options),
+        false => (Diagnosis { class, ..diagnose(history, verdict, level, &levels, options) }, None),
     });
     let verdict = &diagnosis.verdict;
     let support = limits.phase(|options| match certificate {

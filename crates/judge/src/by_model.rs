@@ -2,7 +2,8 @@
 //! and its explanation, and then the evidence that was asked for.
 
 use quorate_checker::{
-    Options, Verdict, Violation, check, check_each, longest_valid_prefix, minimize,
+    AnomalyClass, Options, Verdict, VerdictPerGuarantee, Violation, check_and_classify,
+    check_each_guarantee, longest_valid_prefix_and_class, minimize,
 };
 use quorate_history::{Certificate, Consistency, History};
 
@@ -29,10 +30,10 @@ pub(crate) fn judge(
     wanted: WantedEvidence,
 ) -> (Diagnosis, Support) {
     let (diagnosis, valid_events) = limits.phase(|options| {
-        let report = check(history, options);
+        let (report, class) = check_and_classify(history, options);
         let mut verdict = scope.decide(report.verdict);
         limits.advise(&mut verdict, report.steps > options.steps);
-        diagnose(history, verdict, options)
+        diagnose(history, verdict, class, options)
     });
     let verdict = &diagnosis.verdict;
     let support = limits.phase(|options| support(history, verdict, valid_events, wanted, options));
@@ -44,26 +45,34 @@ pub(crate) fn judge(
 pub(crate) fn diagnose(
     history: &History,
     mut verdict: Verdict,
+    mut class: Option<AnomalyClass>,
     options: &Options<'_>,
 ) -> (Diagnosis, Option<usize>) {
-    let (mut valid_events, mut suspects) = (None, Vec::new());
+    let mut valid_events = None;
+    let mut suspects = Vec::new();
     if let Verdict::Invalid(violation) = &mut verdict
-        && let Some(prefix) = longest_valid_prefix(history, violation, options)
+        && let Some(class) = &mut class
+        && let Some((prefix, first)) =
+            longest_valid_prefix_and_class(history, violation, *class, options)
     {
+        *class = first;
         *violation = prefix.violation;
         valid_events = Some(prefix.valid_events);
         suspects = prefix.suspects;
     }
     let valid_until = valid_events.and_then(|events| ValidUntil::of(history, events));
     // All guarantees together may take no more time than the check as a whole.
-    let each =
-        if options.is_out_of_time() { Vec::new() } else { check_each(history, &verdict, options) };
+    let guarantees = if options.is_out_of_time() {
+        VerdictPerGuarantee::default()
+    } else {
+        check_each_guarantee(history, &verdict, options)
+    };
     let wrong = valid_until.as_ref().map(|until| until.operation);
     let explanation = match &verdict {
         Verdict::Invalid(it) => Some(Explanation::new(history, it, wrong, &suspects, options)),
         _ => None,
     };
-    (Diagnosis { verdict, valid_until, explanation, each, levels: None }, valid_events)
+    (Diagnosis { verdict, class, valid_until, explanation, guarantees, levels: None }, valid_events)
 }
 
 pub(crate) fn support(

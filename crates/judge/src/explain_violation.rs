@@ -10,7 +10,7 @@ use quorate_history::{
     Data, Event, EventKind, History, KvOp, KvResult, Model, Op, OpResult, OperationId, RegisterOp,
     RegisterResult, Step, Value,
 };
-use quorate_page::{NO_ANSWER, Wording, format_of};
+use quorate_page::{Ending, Wording, format_of};
 use serde::Serialize;
 
 use crate::text::{Paint, plural, sentence, wrapped};
@@ -22,6 +22,8 @@ const MAX_ROWS: usize = 12;
 /// An explanation of one violation.
 #[derive(Debug)]
 pub(crate) struct Explanation {
+    /// The wrong answer and the reason in one line, if a single answer has been explained.
+    pub(crate) headline: Option<String>,
     /// A few sentences.
     pub(crate) sentences: Vec<String>,
     /// The answers that would have been right.
@@ -60,11 +62,17 @@ impl Explanation {
             Some(_) if has_ids && !suspects.is_empty() => suspects.to_vec(),
             wrong => wrong.into_iter().collect(),
         };
+        let mut headline = None;
         let (sentences, possible) = match found {
             Some((wrong, reasons)) => {
                 let wording = Wording::of(history);
-                let sentences =
-                    Explainer { history, rows: &rows, wrong, wording }.explain(&reasons);
+                let explainer = Explainer { history, rows: &rows, wrong, wording };
+                let clauses = explainer.explain(&reasons);
+                let sentences = explainer.sentences(&clauses);
+                // The clauses about several answers together name none of them.
+                if !matches!(reasons.cause, Cause::Together(_)) {
+                    headline = Some(clauses[..2].join(": "));
+                }
                 if history.model() == Model::Kv {
                     // The initial values of registers are no transaction, so they get no row.
                     rows.retain(|row| !row.is_start);
@@ -79,7 +87,7 @@ impl Explanation {
         };
         let left_out = rows.len().saturating_sub(MAX_ROWS);
         rows.drain(..left_out);
-        Self { sentences, possible, rows, wrong, left_out, has_ids }
+        Self { headline, sentences, possible, rows, wrong, left_out, has_ids }
     }
 
     /// The sentences and transactions of an anomaly. No single answer is the wrong one.
@@ -89,6 +97,7 @@ impl Explanation {
         let sentences = std::iter::once(summary).chain(edges).collect();
         let rows = rows(history, &anomaly.operations);
         Self {
+            headline: None,
             sentences,
             possible: Vec::new(),
             rows,
@@ -143,13 +152,19 @@ struct Explainer<'h> {
 }
 
 impl Explainer<'_> {
+    /// Makes a sentence of each clause. The first begins with the line of the wrong answer.
+    fn sentences(&self, clauses: &[String]) -> Vec<String> {
+        let mut line = self.row(self.wrong).answer_line.map(|line| format!("Line {line}: "));
+        clauses.iter().map(|clause| sentence(&line.take().unwrap_or_default(), clause)).collect()
+    }
+
+    /// A clause about the wrong answer, and then those that give the reason.
     fn explain(&self, reasons: &Reasons) -> Vec<String> {
         let wrong = self.row(self.wrong);
-        let line = wrong.answer_line.map_or_else(String::new, |line| format!("Line {line}: "));
         if let (Cause::Together(others), Op::Kv(KvOp::Txn { ops })) =
             (&reasons.cause, self.op(self.wrong))
         {
-            return self.explain_transaction(&line, ops, others);
+            return self.explain_transaction(ops, others);
         }
         let (what, it) = match self.op(self.wrong) {
             Op::Register(RegisterOp::Cas { key, .. })
@@ -159,10 +174,9 @@ impl Explainer<'_> {
             }
             Op::Register(RegisterOp::Cas { .. }) => {
                 let on = self.key().map_or_else(String::new, |key| format!(" on {key}"));
-                let (requested, outcome) = match wrong.text.strip_suffix(" failed") {
-                    Some(requested) => (requested, "failed"),
-                    None => (&wrong.text[..], "succeeded"),
-                };
+                let requested = wrong.phrase.action();
+                let outcome =
+                    if wrong.phrase.ending == Ending::Failed { "failed" } else { "succeeded" };
                 let it = match self.wording {
                     Wording::Locks => "the lock",
                     Wording::Queues => "the element",
@@ -172,7 +186,7 @@ impl Explainer<'_> {
             }
             _ => {
                 let from = self.key().map_or_else(String::new, |key| format!(" from {key}"));
-                (format!("client {} {}{from}", wrong.client, wrong.text), "it")
+                (format!("client {} {}{from}", wrong.client, wrong.phrase), "it")
             }
         };
         let either = |values: &[Value]| {
@@ -194,34 +208,32 @@ impl Explainer<'_> {
                 either(late)
             ),
         };
-        let first = sentence(&line, &format!("{what}, {could}"));
-        let mut sentences = vec![first, sentence("", &self.why(&reasons.cause))];
+        let mut clauses = vec![format!("{what}, {could}"), self.why(&reasons.cause)];
         if let Cause::Replaced { late, failed, .. } = &reasons.cause {
-            sentences.extend(late.iter().map(|late| sentence("", &self.why_not_late(late))));
-            let failed = failed.map(|id| {
+            clauses.extend(late.iter().map(|late| self.why_not_late(late)));
+            clauses.extend(failed.map(|id| {
                 format!("{}{} was to write it, and failed", self.operation_of(id), self.at(id))
-            });
-            sentences.extend(failed.map(|text| sentence("", &text)));
+            }));
         }
-        sentences
+        clauses
     }
 
     /// Explains why a transaction's answer is impossible together with the `others`.
-    fn explain_transaction(&self, line: &str, ops: &[KvOp], others: &[OperationId]) -> Vec<String> {
+    fn explain_transaction(&self, ops: &[KvOp], others: &[OperationId]) -> Vec<String> {
         let client = self.row(self.wrong).client;
         if let Some((key, part)) = self.unwritten(ops) {
             let (key, part) = (self.wording.key(key), self.wording.part(&Value::Data(part)));
             let what = format!("client {client} read {part} from {key}, and nobody had begun to");
             let verb = if self.wording == Wording::Lists { "append" } else { "write" };
-            return vec![sentence(line, &format!("{what} {verb} that by then"))];
+            return vec![format!("{what} {verb} that by then")];
         }
         if others.is_empty() {
             let what = "transaction cannot have been answered so, whatever became of the others";
-            return vec![sentence(line, &format!("client {client}'s {what}"))];
+            return vec![format!("client {client}'s {what}")];
         }
         let what = format!("no order of these transactions explains what client {client} read");
         let rule = "each takes effect at one moment between its beginning and its end";
-        vec![sentence(line, &what), sentence("", rule)]
+        vec![what, rule.to_owned()]
     }
 
     /// The first value that the wrong transaction read and that no client had begun to write, with
@@ -286,12 +298,16 @@ impl Explainer<'_> {
     }
 
     /// The value that the answer says the register held, or did not hold.
-    fn value(&self) -> String {
-        let value = match self.op(self.wrong) {
+    fn claimed(&self) -> Option<&Value> {
+        match self.op(self.wrong) {
             Op::Register(RegisterOp::Cas { old, .. }) => Some(old),
             _ => self.read(),
-        };
-        value.map_or_else(String::new, |value| self.wording.value(value))
+        }
+    }
+
+    /// The [claimed](Self::claimed) value in words.
+    fn value(&self) -> String {
+        self.claimed().map_or_else(String::new, |value| self.wording.value(value))
     }
 
     fn why(&self, cause: &Cause) -> String {
@@ -319,7 +335,7 @@ impl Explainer<'_> {
             Cause::Apart(other) => format!(
                 "{} {}{}: neither can have become the other",
                 self.client_of(*other),
-                self.row(*other).text,
+                self.row(*other).phrase,
                 self.at(*other)
             ),
             Cause::Together(_) => "together, these answers leave nothing else".to_owned(),
@@ -338,7 +354,8 @@ impl Explainer<'_> {
             ),
             Cause::Outdated { since, by } => {
                 let described = |id: OperationId| {
-                    let (_, what) = self.row(id).text.split_once(' ').unwrap_or_default();
+                    let phrase = &self.row(id).phrase;
+                    let what = phrase.object.as_deref().unwrap_or_default();
                     format!("{} had {} {what}{}", self.client_of(id), self.did(id), self.at(id))
                 };
                 let missing = match self.op(*by) {
@@ -379,17 +396,25 @@ impl Explainer<'_> {
         let shown = match by {
             None => format!("it was {value} from the beginning"),
             Some(by) if self.row(by).is_start => {
-                format!("it was {} from the beginning", self.row(by).text.replace("write ", ""))
+                format!("it was {} from the beginning", self.written_by(by))
             }
             Some(by) => {
                 let (client, at) = (self.client_of(by), self.at(by));
-                let text = &self.row(by).text;
-                match text.split_once(' ') {
-                    Some(("read", read)) => format!("{client} had read {read} before{at}"),
-                    Some(("write", written)) => {
+                let text = &self.row(by).phrase;
+                match (self.op(by), &text.object) {
+                    (
+                        Op::Register(RegisterOp::Read { .. }) | Op::Kv(KvOp::Get { .. }),
+                        Some(read),
+                    ) => {
+                        format!("{client} had read {read} before{at}")
+                    }
+                    (
+                        Op::Register(RegisterOp::Write { .. }) | Op::Kv(KvOp::Put { .. }),
+                        Some(written),
+                    ) => {
                         format!("{client} had written {written} before{at}")
                     }
-                    _ if text.ends_with("failed") => {
+                    _ if text.ending == Ending::Failed => {
                         format!("{client}'s {text} before{at}, so it was not {value} any more")
                     }
                     _ => format!("{client}'s {text} had succeeded before{at}"),
@@ -404,6 +429,12 @@ impl Explainer<'_> {
             (_, true) => format!("{shown}, and nobody else {} after that", self.wrote()),
             (_, false) => format!("{shown}, and nobody {} after that", self.wrote()),
         }
+    }
+
+    /// The values that an operation before the history has written.
+    fn written_by(&self, id: OperationId) -> String {
+        let phrase = &self.row(id).phrase;
+        phrase.object.clone().unwrap_or_else(|| phrase.action())
     }
 
     /// Adds that dequeues without an answer may have taken other elements.
@@ -438,12 +469,11 @@ impl Explainer<'_> {
 
     /// The action that would have brought about the value that the wrong answer needs.
     fn wrote(&self) -> String {
-        let value = self.value();
-        match (self.wording, &value[..]) {
-            (Wording::Locks, "free") => "released it".to_owned(),
+        match (self.wording, self.claimed()) {
+            (Wording::Locks, Some(Value::Null)) => "released it".to_owned(),
             (Wording::Locks, _) => "acquired it".to_owned(),
-            (Wording::Queues, "queued") => "enqueued it".to_owned(),
-            _ => format!("wrote {value}"),
+            (Wording::Queues, Some(value)) if *value == "queued".into() => "enqueued it".to_owned(),
+            _ => format!("wrote {}", self.value()),
         }
     }
 
@@ -470,17 +500,16 @@ impl Explainer<'_> {
 
     /// The operation with its client.
     fn operation_of(&self, id: OperationId) -> String {
-        let text = self.row(id).text.trim_end_matches(" failed").trim_end_matches(NO_ANSWER);
-        format!("{}'s {text}", self.client_of(id))
+        format!("{}'s {}", self.client_of(id), self.row(id).phrase.action())
     }
 
     /// The location of the operation's answer in the file.
     fn at(&self, id: OperationId) -> String {
         let row = self.row(id);
         let line = row.answer_line.or(row.line).map(|line| format!("line {line}"));
-        let is_open = row.text.ends_with(NO_ANSWER);
+        let is_open = row.phrase.ending == Ending::NoAnswer;
         let places: Vec<String> =
-            line.into_iter().chain(is_open.then(|| NO_ANSWER[2..].into())).collect();
+            line.into_iter().chain(is_open.then(|| "no answer".to_owned())).collect();
         if places.is_empty() { String::new() } else { format!(" ({})", places.join(", ")) }
     }
 

@@ -1,6 +1,6 @@
 //! Reports each guarantee's verdict for `quorate check`. It judges none of them.
 
-use quorate_checker::{Guarantee, Verdict};
+use quorate_checker::{Guarantee, Verdict, VerdictPerGuarantee};
 use serde::Serialize;
 
 /// One guarantee in a line of `--format json`.
@@ -30,12 +30,13 @@ fn reason(verdict: &Verdict) -> Option<&str> {
     }
 }
 
-/// The prefix of the reason for a guarantee that another violation keeps from being judged.
+/// The reason for a guarantee that another violation keeps from being judged.
 const DEPENDENT_REASON: &str = "another violation prevents this check";
 
 /// Several lines, each after a line break: first the other guarantees that were broken, then those
 /// that were kept. Empty if all were kept. A reason that several guarantees share is printed once.
-pub(crate) fn in_words(each: &[(Guarantee, Verdict)], whole: &Verdict) -> String {
+pub(crate) fn in_words(guarantees: &VerdictPerGuarantee, whole: &Verdict) -> String {
+    let VerdictPerGuarantee { each, prevented } = guarantees;
     let main_reason = reason(whole);
     let mut lines: Vec<(String, String)> = Vec::new();
     // Another violation of the verdict's own guarantee would only blame a second operation.
@@ -45,7 +46,7 @@ pub(crate) fn in_words(each: &[(Guarantee, Verdict)], whole: &Verdict) -> String
             continue;
         };
         // The violation itself is printed with the verdict.
-        let reason = if reason.starts_with(DEPENDENT_REASON) { DEPENDENT_REASON } else { reason };
+        let reason = if prevented.contains(guarantee) { DEPENDENT_REASON } else { reason };
         let line = format!("{}: {reason}", verdict.name());
         match lines.iter_mut().find(|(_, other)| *other == line) {
             Some((names, _)) => *names += &format!(", {guarantee}"),
@@ -68,16 +69,16 @@ mod tests {
 
     #[test]
     fn a_reason_shared_by_several_guarantees_is_printed_once() {
-        let reason =
-            format!("{DEPENDENT_REASON}: operation 7 (range \"a\") answered something else");
+        let reason = "operation 7 (range \"a\") stands in the way".to_owned();
         let unknown = Verdict::Unknown { reason };
-        let each = [
+        let each = vec![
             (Guarantee::Watches, unknown.clone()),
             (Guarantee::Leases, Verdict::Valid),
             (Guarantee::MonotonicReads, unknown),
         ];
+        let prevented = vec![Guarantee::Watches, Guarantee::MonotonicReads];
         assert_eq!(
-            in_words(&each, &Verdict::Valid),
+            in_words(&VerdictPerGuarantee { each, prevented }, &Verdict::Valid),
             "\n  watches, monotonic reads: unknown: another violation prevents this check\n  kept:       leases"
         );
     }

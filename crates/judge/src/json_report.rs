@@ -79,6 +79,7 @@ impl<'a> Fields<'a> {
             witness: judged.support.witness.as_deref(),
             guarantees: judged
                 .diagnosis
+                .guarantees
                 .each
                 .iter()
                 .map(guarantee_report::GuaranteeVerdict::new)

@@ -3,7 +3,7 @@
 use std::fmt::{self, Display};
 
 use quorate_checker::isolation::IsolationReport;
-use quorate_checker::{Guarantee, Verdict};
+use quorate_checker::{AnomalyClass, Verdict, VerdictPerGuarantee};
 use quorate_history::units::ExactNanos;
 use quorate_history::{Effect, EventKind, EventLocation, History, Model, OperationId, Time};
 use quorate_page::Finding;
@@ -32,19 +32,28 @@ pub struct Judgement {
 #[derive(Debug)]
 pub(crate) struct Diagnosis {
     pub(crate) verdict: Verdict,
+    /// The class of the violation, unless it was found while the history was read.
+    pub(crate) class: Option<AnomalyClass>,
     /// The end of an invalid history's valid prefix, if it was found.
     pub(crate) valid_until: Option<ValidUntil>,
     /// Why an invalid history is invalid, in words.
     pub(crate) explanation: Option<Explanation>,
     /// The verdict for each guarantee.
-    pub(crate) each: Vec<(Guarantee, Verdict)>,
+    pub(crate) guarantees: VerdictPerGuarantee,
     /// Set if the history was judged at a consistency level.
     pub(crate) levels: Option<Levels>,
 }
 
 impl From<Verdict> for Diagnosis {
     fn from(verdict: Verdict) -> Self {
-        Self { verdict, valid_until: None, explanation: None, each: Vec::new(), levels: None }
+        Self {
+            verdict,
+            class: None,
+            valid_until: None,
+            explanation: None,
+            guarantees: VerdictPerGuarantee::default(),
+            levels: None,
+        }
     }
 }
 
@@ -74,6 +83,22 @@ impl Judgement {
     /// Valid, invalid with the violation, or unknown with the reason.
     pub fn verdict(&self) -> &Verdict {
         &self.diagnosis.verdict
+    }
+
+    /// The class of the violation, if the history is invalid and was judged in memory.
+    #[doc(hidden)]
+    pub fn class(&self) -> Option<AnomalyClass> {
+        self.diagnosis.class
+    }
+
+    /// The violation in one line, which names the same operations as the report does.
+    #[doc(hidden)]
+    pub fn headline(&self) -> Option<&str> {
+        let Verdict::Invalid(violation) = &self.diagnosis.verdict else { return None };
+        let explained = self.diagnosis.explanation.as_ref().and_then(|it| it.headline.as_deref());
+        // A report that shows anomalies of transactions leaves the explanation out.
+        let is_shown = self.diagnosis.levels.as_ref().is_none_or(Levels::lacks_example);
+        Some(explained.filter(|_| is_shown).unwrap_or(&violation.message))
     }
 
     /// Whether the verdict is neither invalid nor unknown.
@@ -176,7 +201,7 @@ impl Judgement {
             (Verdict::Unknown { reason }, _) => text += &format!("\n  {reason}{levels}"),
             _ => text += &levels,
         }
-        text + &guarantee_report::in_words(&self.diagnosis.each, &self.diagnosis.verdict)
+        text + &guarantee_report::in_words(&self.diagnosis.guarantees, &self.diagnosis.verdict)
             + &self.scope.coverage.in_words()
             + &unchecked_input_notes::in_words(&self.scope.remarks)
     }

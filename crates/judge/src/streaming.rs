@@ -3,7 +3,9 @@
 use std::cell::RefCell;
 use std::path::Path;
 
-use quorate_checker::{Options, StreamingReport, Verdict, Violation, check_while_reading};
+use quorate_checker::{
+    Options, StreamingReport, Verdict, VerdictPerGuarantee, Violation, check_while_reading,
+};
 use quorate_history::{EventKind, Header, History, Model, Step};
 
 use crate::explain_violation::Explanation;
@@ -40,7 +42,8 @@ pub(crate) fn judge(
         let wrong = valid_until.as_ref().map(|until| until.operation);
         explanation = Some(Explanation::new(&named, violation, wrong, &[], options));
     }
-    let diagnosis = Diagnosis { verdict, valid_until, explanation, each, levels: None };
+    let guarantees = VerdictPerGuarantee { each, prevented: Vec::new() };
+    let diagnosis = Diagnosis { valid_until, explanation, guarantees, ..verdict.into() };
     Ok(Some(Judgement::without_history(scope, diagnosis)))
 }
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_history::units::TimeUnit;
 use quorate_history::{EventKind, EventLocation, History, Op, OperationId, Step};
-use quorate_page::Wording;
+use quorate_page::{Phrase, Wording};
 use serde::Serialize;
 
 use crate::text::Paint;
@@ -32,6 +32,9 @@ pub(crate) struct Row {
     #[serde(skip_serializing_if = "Option::is_none")]
     answer_index: Option<u32>,
     pub(crate) text: String,
+    /// The operation in the parts from which sentences are built.
+    #[serde(skip)]
+    pub(crate) phrase: Phrase,
     /// Its reads and writes in Elle's notation.
     #[serde(skip)]
     pub(crate) micro_ops: Vec<String>,
@@ -94,6 +97,7 @@ pub(crate) fn rows(history: &History, chosen: &[OperationId]) -> Vec<Row> {
     for (operation, OperationEvents { start, op, end }) in found {
         let event = |at: usize| &history.events()[at];
         let EventKind::Operation { client, .. } = event(start).kind else { continue };
+        let phrase = wording.phrase(op, end.map(|(_, step)| step));
         let place = history.location(start);
         let answered = end.filter(|(_, step)| !matches!(step, Step::Info(_)));
         let answer_place = answered.and_then(|(at, _)| history.location(at));
@@ -109,7 +113,8 @@ pub(crate) fn rows(history: &History, chosen: &[OperationId]) -> Vec<Row> {
             answer_line: answer_place.map(|place| place.line),
             index: index(place),
             answer_index: index(answer_place),
-            text: wording.operation(op, end.map(|(_, step)| step)),
+            text: phrase.to_string(),
+            phrase,
             micro_ops: wording.micro_ops(op, end.map(|(_, step)| step)),
             has_failed: matches!(end, Some((_, Step::Fail(_)))),
             is_timed: place.is_none_or(|place| place.is_timed),

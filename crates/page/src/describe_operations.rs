@@ -3,6 +3,7 @@
 
 mod etcd;
 mod logs;
+mod phrase;
 mod shorten_values;
 
 use quorate_history::{
@@ -10,14 +11,12 @@ use quorate_history::{
     RegisterOp, RegisterResult, Step, Value, WatchResponse, WorkloadKind,
 };
 
+pub use self::phrase::{Ending, NO_ANSWER, Phrase};
 use self::shorten_values::short;
 
 /// An anomaly shows this many elements of a list: all that Elle's workload appends to a key by
 /// default.
 const MAX_ELEMENTS: usize = 32;
-
-/// This text follows an operation whose outcome is unknown.
-pub const NO_ANSWER: &str = ", no answer";
 
 /// The data type of a history's workload, which decides how its operations are described.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,9 +101,13 @@ impl Wording {
     /// Describes a value that one operation writes: for a list or a set, a single element.
     #[must_use]
     pub fn part(self, value: &Value) -> String {
-        let text = self.value(value);
-        let inner = text.strip_prefix(['[', '{']).and_then(|text| text.strip_suffix([']', '}']));
-        inner.filter(|_| self.has_elements()).map_or(text.clone(), str::to_owned)
+        if let Value::Data(data) = value
+            && self.has_elements()
+            && let Ok(text) = str::from_utf8(data)
+        {
+            return short(text.trim_end());
+        }
+        self.value(value)
     }
 
     /// Whether the workload has lists or sets, which only grow.
@@ -138,18 +141,19 @@ impl Wording {
     /// Describes a request with its key and options: `put k1 = v7 if version(k1) > 2`.
     #[must_use]
     pub fn request(self, op: &Op) -> String {
-        let text = || self.operation(op, Some(&Step::Invoke(op.clone())));
+        let phrase = || self.phrase(op, Some(&Step::Invoke(op.clone())));
         match (op, key_of(op)) {
             (Op::Etcd(op), _) => etcd::request(op),
             (_, Some(key)) if self != Self::Queues => {
-                let (text, key) = (text(), etcd::data(key));
-                match text.split_once(' ') {
-                    Some(("write", value)) => format!("write {key} = {value}"),
-                    Some((verb, rest)) => format!("{verb} {key} {rest}"),
-                    None => format!("{text} {key}"),
+                let key = etcd::data(key);
+                match op {
+                    Op::Register(RegisterOp::Write { .. }) | Op::Kv(KvOp::Put { .. }) => {
+                        phrase().with_key(&format!("{key} ="))
+                    }
+                    _ => phrase().with_key(&key),
                 }
             }
-            _ => text(),
+            _ => phrase().to_string(),
         }
     }
 
@@ -241,36 +245,50 @@ impl Wording {
     /// operation.
     #[must_use]
     pub fn operation(self, op: &Op, end: Option<&Step>) -> String {
-        let answer = match end {
-            Some(Step::Ok(answer)) => Some(answer),
-            _ => None,
-        };
-        let text = match (op, answer) {
-            (Op::Kv(call), answer) if self == Self::Queues => {
-                logs::operation(op, answer).unwrap_or_else(|| named_by_key(call, answer))
+        self.phrase(op, end).to_string()
+    }
+
+    /// The parts of [`Wording::operation`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn phrase(self, op: &Op, end: Option<&Step>) -> Phrase {
+        match end {
+            Some(Step::Ok(answer)) => self.action(op, Some(answer)),
+            Some(Step::Fail(_)) => Phrase { ending: Ending::Failed, ..self.action(op, None) },
+            None | Some(Step::Info(_)) => {
+                Phrase { ending: Ending::NoAnswer, ..self.action(op, None) }
             }
+            Some(_) => self.action(op, None),
+        }
+    }
+
+    fn action(self, op: &Op, answer: Option<&OpResult>) -> Phrase {
+        match (op, answer) {
+            (Op::Kv(call), answer) if self == Self::Queues => Phrase::whole(
+                logs::operation(op, answer).unwrap_or_else(|| named_by_key(call, answer)),
+            ),
             (_, Some(OpResult::Register(RegisterResult::Read { value: Some(value) }))) => {
-                format!("read {}", self.value(value))
+                Phrase::new("read", self.value(value))
             }
             (_, Some(OpResult::Kv(KvResult::Get { value: Some(value) }))) => {
-                format!("read {}", self.text(value))
+                Phrase::new("read", self.text(value))
             }
             (Op::Register(RegisterOp::Read { .. }) | Op::Kv(KvOp::Get { .. }), _) => {
-                "read".to_owned()
+                Phrase::whole("read")
             }
             (Op::Register(RegisterOp::Write { value, .. }), _) => {
-                format!("write {}", self.value(value))
+                Phrase::new("write", self.value(value))
             }
             (Op::Register(RegisterOp::Cas { old, .. }), _) if self == Self::Locks => {
-                if *old == Value::Null { "acquire" } else { "release" }.to_owned()
+                Phrase::whole(if *old == Value::Null { "acquire" } else { "release" })
             }
             (Op::Register(RegisterOp::Cas { key, old, new }), _) if self == Self::Queues => {
-                let key = short(&key.to_string());
-                match old {
-                    Value::Null => format!("enqueue {key}"),
-                    _ if old == new => format!("drain without {key}"),
-                    _ => format!("dequeue {key}"),
-                }
+                let verb = match old {
+                    Value::Null => "enqueue",
+                    _ if old == new => "drain without",
+                    _ => "dequeue",
+                };
+                Phrase::new(verb, short(&key.to_string()))
             }
             (Op::Register(RegisterOp::Add { value, .. }), answer) => {
                 let after = match answer {
@@ -278,20 +296,21 @@ impl Wording {
                     _ => None,
                 };
                 let after = after.map_or_else(String::new, |value| format!(", now {value}"));
-                format!("add {value}{after}")
+                Phrase::new("add", format!("{value}{after}"))
             }
             (Op::Register(RegisterOp::Cas { old, new, .. }), answer) => {
                 let is_refused = matches!(
                     answer,
                     Some(OpResult::Register(RegisterResult::Cas { succeeded: Some(false) }))
                 );
-                let failed = if is_refused { " failed" } else { "" };
-                format!("cas {} → {}{failed}", self.value(old), self.value(new))
+                let ending = if is_refused { Ending::Failed } else { Ending::Plain };
+                let change = format!("{} → {}", self.value(old), self.value(new));
+                Phrase { ending, ..Phrase::new("cas", change) }
             }
-            (Op::Kv(KvOp::Put { value, .. }), _) => format!("write {}", self.text(value)),
+            (Op::Kv(KvOp::Put { value, .. }), _) => Phrase::new("write", self.text(value)),
             (Op::Kv(KvOp::Append { value, .. }), _) => {
                 let verb = if self == Self::Sets { "add" } else { "append" };
-                format!("{verb} {}", self.part(&Value::Data(value.clone())))
+                Phrase::new(verb, self.part(&Value::Data(value.clone())))
             }
             (Op::Kv(KvOp::Txn { ops }), answer) => {
                 let responses = match answer {
@@ -299,21 +318,14 @@ impl Wording {
                     _ => &[],
                 };
                 let part = |(at, op): (usize, &KvOp)| {
-                    let answer = responses.get(at).map(|answer| Step::Ok(answer.clone().into()));
-                    let text = self.operation(&op.clone().into(), answer.as_ref());
-                    let text = text.strip_suffix(NO_ANSWER).unwrap_or(&text);
+                    let answer = responses.get(at).map(|answer| answer.clone().into());
                     // Jepsen's notation, like `append x 1`.
-                    let (verb, value) = text.split_once(' ').unwrap_or((text, ""));
-                    format!("{verb} {} {value}", self.key(op.key())).trim_end().to_owned()
+                    let action = self.action(&op.clone().into(), answer.as_ref());
+                    action.with_key(&self.key(op.key())).trim_end().to_owned()
                 };
-                ops.iter().enumerate().map(part).collect::<Vec<_>>().join(", ")
+                Phrase::whole(ops.iter().enumerate().map(part).collect::<Vec<_>>().join(", "))
             }
-            (Op::Etcd(op), answer) => etcd(op, answer),
-        };
-        match end {
-            Some(Step::Fail(_)) => text + " failed",
-            None | Some(Step::Info(_)) => text + NO_ANSWER,
-            _ => text,
+            (Op::Etcd(op), answer) => Phrase::whole(etcd(op, answer)),
         }
     }
 }

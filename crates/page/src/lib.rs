@@ -18,6 +18,7 @@
 //! | `perfetto_and_mermaid` | exports for other tools |
 
 mod describe_operations;
+mod entity;
 mod excerpt;
 mod explanation;
 mod page_data;
@@ -37,6 +38,8 @@ use flate2::write::GzEncoder;
 use quorate_history::{History, OperationId};
 use serde_json::Value as Json;
 
+#[doc(hidden)]
+pub use describe_operations::{Ending, Phrase};
 pub use describe_operations::{NO_ANSWER, Wording, format_of};
 pub use explanation::{ExplainedStep, Explanation, message_in_words};
 use trace::TraceEvent;

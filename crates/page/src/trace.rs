@@ -19,6 +19,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+#[doc(hidden)]
+pub use crate::entity::{Annotation, Entity};
 pub use crate::excerpt::excerpt;
 
 #[deprecated(note = "use `DiskOutcome`")]
@@ -64,9 +66,17 @@ pub struct TraceEvent {
     /// The system's own description of the step. An explanation quotes it after the node's name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<Value>,
+    /// What the notes that quorate has written are about. Other notes are searched for names.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub annotations: Vec<Annotation>,
     /// The marks that the step reached.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub marks: Vec<String>,
+    /// In the last event of a run that has failed, what the failure is about.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failure: Vec<Entity>,
 }
 
 /// The kind of an event. Those from `Dropped` on belong to the world, the others to a node.
@@ -198,6 +208,10 @@ pub struct Sent {
     /// A description of the message, which explanations prefer to the fields of `message`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
+    /// What the message is about, if quorate has written its text.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub about: Vec<Entity>,
 }
 
 /// What the network does with a message.
@@ -305,6 +319,14 @@ impl TraceEvent {
         TraceEvent { time, kind, ..TraceEvent::default() }
     }
 
+    /// Adds a note of quorate's own, with what it is about. Returns its annotation.
+    #[doc(hidden)]
+    pub fn note(&mut self, text: String, about: Vec<Entity>) -> &mut Annotation {
+        self.annotations.push(Annotation { note: self.notes.len(), about, short: None });
+        self.notes.push(text.into());
+        self.annotations.last_mut().expect("it was just added")
+    }
+
     /// A field of the process's state; null if there is none.
     #[must_use]
     pub fn field(&self, name: &str) -> &Value {
@@ -330,7 +352,7 @@ impl Sent {
     /// A message, whose contents are a short text or any JSON.
     #[must_use]
     pub fn new(to: u32, number: u64, fate: SendOutcome, message: impl Into<Value>) -> Sent {
-        Sent { to, number, fate, message: message.into(), text: None }
+        Sent { to, number, fate, message: message.into(), text: None, about: Vec::new() }
     }
 }
 

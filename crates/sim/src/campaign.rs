@@ -104,8 +104,9 @@ impl campaign::Schedule for Schedule {
                 "correct it there",
             )
         };
-        let outcome = run::run(self, options).map_err(impossible)?;
+        let (outcome, failure) = run::run_and_classify(self, options).map_err(impossible)?;
         let mut common = outcome.without_history();
+        common.set_failure(failure);
         common.history = Some(outcome.history);
         Ok(common)
     }

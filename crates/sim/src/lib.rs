@@ -19,6 +19,7 @@ pub mod consensus;
 mod etcd_model;
 mod generate;
 mod invariants;
+mod mention;
 mod nodes;
 pub mod repro;
 mod run;
@@ -27,6 +28,7 @@ pub mod scenario;
 pub mod schedule;
 mod sent_requests;
 pub mod shrink;
+mod symptom;
 mod time_bounds;
 
 /// Quorate's members and their clients in a simulated world, run by a schedule.

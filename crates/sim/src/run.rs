@@ -21,7 +21,8 @@ use quorate_history::History;
 use serde_json::Value;
 
 use crate::check_exceptions::Exception;
-use crate::consensus::Violation;
+use crate::consensus::Breach;
+use crate::engine::campaign::{Case, ClassifiedFailure};
 pub use crate::engine::campaign::{Failure, FailureKind, RunOptions};
 use crate::engine::{
     Counters, Nanos, NodeConfig, NodeId, NoiseSeed, ScheduledFault, Stop, TraceHash, World,
@@ -31,6 +32,7 @@ use crate::invariants::{self, Invariants, fault_model};
 use crate::nodes::ClientCounts;
 use crate::panics;
 use crate::schedule::Schedule;
+use crate::symptom::Symptom;
 
 use self::engine_adapter::Cluster;
 pub use self::state_at_step::rewind;
@@ -95,6 +97,14 @@ impl Outcome {
 /// # Errors
 /// If the schedule is invalid, for example with a fault of an unknown member or a rate above one.
 pub fn run(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Outcome, String> {
+    run_and_classify(schedule, options).map(|(outcome, _)| outcome)
+}
+
+/// Like [`run`], with the classified failure, for which the released [`Outcome`] has no field.
+pub(crate) fn run_and_classify(
+    schedule: &Arc<Schedule>,
+    options: RunOptions,
+) -> Result<(Outcome, Option<ClassifiedFailure>), String> {
     let mut world = build(schedule, u64::MAX)?;
     if options.trace {
         world.record_trace();
@@ -103,17 +113,17 @@ pub fn run(schedule: &Arc<Schedule>, options: RunOptions) -> Result<Outcome, Str
     Ok(into_outcome(world, failure, schedule))
 }
 
-fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<Failure> {
-    Failure::of_phase(world, from_violation, |world| {
+fn run_phases(world: &mut World<Cluster>, schedule: &Schedule) -> Option<ClassifiedFailure> {
+    ClassifiedFailure::of_phase(world, from_breach, |world| {
         let healed = WorldTime::ZERO + schedule.phases.heal_at;
         run_with_faults(world, schedule, healed)?;
         if let Some(missing) = liveness::run(world, schedule)? {
-            return Ok(Some(liveness_failure(world.now().since(healed), &missing)));
+            return Ok(Some(liveness_failure(world.now().since(healed), missing)));
         }
         Cluster::check(world, invariants::Event::End)?;
         let invariant = invariants::store::corruption_alarm::NAME;
         let unnoticed = corruption_phase::run(world, schedule)?;
-        Ok(unnoticed.map(|message| from_violation(Violation { invariant, message })))
+        Ok(unnoticed.map(|symptom| from_breach(Breach { invariant, symptom: symptom.into() })))
     })
 }
 
@@ -127,12 +137,17 @@ pub(crate) fn run_prefix(
 ) -> Result<campaign::Outcome, String> {
     let mut world = build(schedule, u64::MAX)?;
     let prefix = |world: &mut _| run_with_faults(world, schedule, until).map(|()| None);
-    let failure = Failure::of_phase(&mut world, from_violation, prefix);
-    Ok(campaign::Outcome::of_world(&mut world, failure))
+    let failure = ClassifiedFailure::of_phase(&mut world, from_breach, prefix);
+    let mut outcome = campaign::Outcome::of_world(&mut world, None);
+    outcome.set_failure(failure);
+    Ok(outcome)
 }
 
-fn from_violation(Violation { invariant, message }: Violation) -> Failure {
-    Failure::new(FailureKind::Invariant, invariant, invariants::statement(invariant), message)
+fn from_breach(Breach { invariant, symptom }: Breach) -> ClassifiedFailure {
+    let statement = invariants::statement(invariant);
+    Failure::new(FailureKind::Invariant, invariant, statement, symptom.text)
+        .in_case(Case::Named(symptom.case))
+        .about(symptom.about)
 }
 
 fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, String> {
@@ -161,9 +176,9 @@ fn build(schedule: &Arc<Schedule>, max_steps: u64) -> Result<World<Cluster>, Str
 }
 
 /// Why a run ended early.
-pub(super) type Stopped = Stop<Violation>;
+pub(super) type Stopped = Stop<Breach>;
 /// The result of a phase: a description of what was missing at its deadline, if anything.
-type PhaseResult = Result<Option<String>, Stopped>;
+type PhaseResult = Result<Option<Symptom>, Stopped>;
 
 /// Runs the world up to a time, with the faults that begin until then.
 fn run_with_faults(
@@ -181,18 +196,20 @@ fn run_with_faults(
     world.run_until(until)
 }
 
-fn liveness_failure(waited: Nanos, missing: &str) -> Failure {
+fn liveness_failure(waited: Nanos, missing: Symptom) -> ClassifiedFailure {
     let statement = "once the faults are over, every member serves every kind of request, and all \
                      reach the same state, within a bound";
     let message = format!("after {waited} without faults, {missing}");
     Failure::new(FailureKind::Liveness, "Liveness", statement, message)
+        .in_case(Case::Named(missing.case))
+        .about(missing.about)
 }
 
 fn into_outcome(
     mut world: World<Cluster>,
-    failure: Option<Failure>,
+    mut failure: Option<ClassifiedFailure>,
     schedule: &Schedule,
-) -> Outcome {
+) -> (Outcome, Option<ClassifiedFailure>) {
     let mut marks = world.marks();
     for (mark, count) in world.system().shadow().exceptions.marks() {
         *marks.entry(mark).or_default() += count;
@@ -200,7 +217,7 @@ fn into_outcome(
     marks.append(&mut world.system().pairs.marks().collect());
     let (history, invariants);
     let mut outcome = Outcome {
-        failure,
+        failure: None,
         trace_hash: world.trace_hash(),
         events: world.steps(),
         lived: world.now().since(WorldTime::ZERO),
@@ -219,17 +236,22 @@ fn into_outcome(
         },
     };
     outcome.empty = missed_floor(schedule, &outcome);
-    if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Liveness) {
-        let judged = panics::catch(|| decide_history(&mut outcome, schedule, &invariants));
-        let judged = judged.unwrap_or_else(|panic| Some(Failure::of_panic(panic)));
+    if failure.as_ref().is_none_or(|it| it.failure.kind == FailureKind::Liveness) {
+        let judged =
+            panics::catch_with_place(|| decide_history(&mut outcome, schedule, &invariants));
+        let judged = judged.unwrap_or_else(|panic| Some(ClassifiedFailure::of_panic(panic)));
         let judged = judged.map(|it| it.at(WorldTime::ZERO + outcome.lived, outcome.events));
         // An invalid history outranks a liveness failure, which outranks an undecided history.
-        let undecided = |failure: &Failure| failure.kind == FailureKind::Undecided;
-        if outcome.failure.is_none() || judged.as_ref().is_some_and(|failure| !undecided(failure)) {
-            outcome.failure = judged.or(outcome.failure);
+        let is_decided = |it: &ClassifiedFailure| it.failure.kind != FailureKind::Undecided;
+        if failure.is_none() || judged.as_ref().is_some_and(is_decided) {
+            failure = judged;
         }
     }
-    outcome
+    if let Some((last, failure)) = outcome.trace.last_mut().zip(failure.as_ref()) {
+        last["failure"] = serde_json::json!(failure.about);
+    }
+    outcome.failure = failure.as_ref().map(|it| it.failure.clone());
+    (outcome, failure)
 }
 
 /// Judges the history, with the help of the [log](committed_log_as_watch) if the checker cannot decide without.
@@ -237,10 +259,10 @@ fn decide_history(
     outcome: &mut Outcome,
     schedule: &Schedule,
     invariants: &Invariants,
-) -> Option<Failure> {
-    let failure = judge_history(outcome, schedule)?;
-    if failure.kind != FailureKind::Undecided {
-        return Some(failure);
+) -> Option<ClassifiedFailure> {
+    let judged = judge_history(outcome, schedule)?;
+    if judged.failure.kind != FailureKind::Undecided {
+        return Some(judged);
     }
     outcome.marks.insert("history-judged-with-the-log", 1);
     let changes = invariants.committed_changes();
@@ -248,11 +270,11 @@ fn decide_history(
     judge_history(outcome, schedule)
 }
 
-fn judge_history(outcome: &mut Outcome, schedule: &Schedule) -> Option<Failure> {
-    let failure = Failure::of_history(&outcome.history)?.0;
+fn judge_history(outcome: &mut Outcome, schedule: &Schedule) -> Option<ClassifiedFailure> {
+    let first = ClassifiedFailure::of_history(&outcome.history)?.0;
     let jumps = fault_model::unnoticed_jumps(schedule).as_nanos();
     if jumps == 0 {
-        return Some(failure);
+        return Some(first);
     }
     // The events keep their order, and the jumps may lie between any two of them.
     let (mut events, mut shift) = (outcome.history.events().to_vec(), 0);
@@ -261,9 +283,15 @@ fn judge_history(outcome: &mut Outcome, schedule: &Schedule) -> Option<Failure> 
         same_time.iter_mut().for_each(|event| event.time.0 += shift);
     }
     let stretched = History::new(outcome.history.header().clone(), events);
-    if let Some((other, _)) = Failure::of_history(&stretched.expect("only its times differ")) {
+    if let Some((other, _)) =
+        ClassifiedFailure::of_history(&stretched.expect("only its times differ"))
+    {
         // Only the first message has the true times.
-        return Some(if other.violation == failure.violation { failure } else { other });
+        return Some(if other.failure.violation == first.failure.violation {
+            first
+        } else {
+            other
+        });
     }
     outcome.marks.insert(Exception::LeaseShortenedByClock.mark(), 1);
     None

@@ -16,11 +16,11 @@ use super::report::findings::CheckError;
 use super::report::messages;
 use crate::budget::Budget;
 use crate::operation_intervals::Operations;
-use crate::verdict::Verdict;
+use crate::ruling::Ruling;
 
 /// Judges a history of an etcd store.
-pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Verdict {
-    messages::verdict(judge(operations, budget))
+pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ruling {
+    messages::ruling(judge(operations, budget))
 }
 
 /// An order in which everything may have taken effect; `None` if there is none, or none was found.

@@ -169,7 +169,7 @@ impl Minimizer<'_, '_> {
         // A try that searches nothing still reads every operation.
         let spent = budget.spent();
         self.steps_left = self.steps_left.saturating_sub(spent.max(count as u64));
-        match verdict {
+        match verdict.into() {
             Verdict::Invalid(found) if self.is_same(&found) => {
                 self.guarantee.get_or_insert(found.guarantee);
                 Some(spent)

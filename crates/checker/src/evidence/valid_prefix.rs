@@ -9,10 +9,12 @@ use std::borrow::Cow;
 
 use quorate_history::{Event, EventKind, History, Model, OperationId, Step};
 
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::Options;
 use crate::entry_points::check_events;
 use crate::etcd::blame;
 use crate::operation_intervals::Operations;
+use crate::ruling::Refutation;
 use crate::verdict::{Verdict, Violation};
 
 /// After this many probes at a violation's last answer, a binary search is faster.
@@ -44,15 +46,32 @@ pub fn longest_valid_prefix(
     violation: &Violation,
     options: &Options<'_>,
 ) -> Option<ValidPrefix> {
+    // The class does not steer the search, so any will do where it is dropped.
+    let found = longest_valid_prefix_and_class(history, violation, AnomalyClass::NoOrder, options);
+    found.map(|(prefix, _)| prefix)
+}
+
+/// Like [`longest_valid_prefix`] for a violation of this class. Also returns the class of the
+/// violation that ends the prefix.
+#[doc(hidden)]
+#[must_use]
+pub fn longest_valid_prefix_and_class(
+    history: &History,
+    violation: &Violation,
+    class: AnomalyClass,
+    options: &Options<'_>,
+) -> Option<(ValidPrefix, AnomalyClass)> {
     // Under such rules a valid history may have an invalid prefix, as with a stale read.
     if history.header().own_rules().is_some() {
         return None;
     }
     let options = &Options { steps: options.steps.min(Options::default().steps), ..*options };
     let events = history.events();
-    let (mut valid, mut invalid) = (0, events.len());
-    let mut violation = violation.clone();
-    let (mut probes, mut left) = (0, MAX_TOTAL_EVENTS);
+    let mut valid = 0;
+    let mut invalid = events.len();
+    let mut violation = Refutation::of(violation.clone(), class);
+    let mut probes = 0;
+    let mut left = MAX_TOTAL_EVENTS;
     let mut steps_left = options.steps * MAX_FULL_SEARCHES;
     while valid + 1 < invalid {
         let until = valid + until_last_answer(&events[valid..invalid], &violation.operations);
@@ -67,12 +86,15 @@ pub fn longest_valid_prefix(
         probes += 1;
         left = left.checked_sub(next).filter(|_| !options.is_out_of_time())?;
         let limits = Options { steps: options.steps.min(steps_left), ..*options };
-        let report = check_events(history.model(), &prefix(history, next), &limits);
+        let (report, class) = check_events(history.model(), &prefix(history, next), &limits);
         let searched = report.steps.saturating_sub(2 * report.operations as u64);
         steps_left = steps_left.saturating_sub(searched);
         match report.verdict {
             Verdict::Valid => valid = next,
-            Verdict::Invalid(found) => (invalid, violation) = (next, found),
+            Verdict::Invalid(found) => {
+                invalid = next;
+                violation = Refutation::of(found, class?);
+            }
             Verdict::Unknown { .. } => return None,
         }
     }
@@ -82,9 +104,11 @@ pub fn longest_valid_prefix(
     {
         let prefix = Operations::of_events(&events[..=valid]);
         let found = blame(&prefix, &Operations::of(history), *last, violation, options);
-        (violation, suspects) = (found.violation, found.suspects);
+        violation = found.violation;
+        suspects = found.suspects;
     }
-    Some(ValidPrefix { valid_events: valid, violation, suspects })
+    let class = violation.class;
+    Some((ValidPrefix { valid_events: valid, violation: violation.into(), suspects }, class))
 }
 
 /// The first `events` events, and all invocations at the time of the last one, which are concurrent

@@ -7,11 +7,13 @@ use quorate_history::{Data, KvOp, KvResult, Op, OpResult};
 
 use super::append_order::{AppendOrder, OrderError};
 use super::garbage_reads;
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::Budget;
 use crate::hash_table::{Table, entry_bytes};
 use crate::linearization_search::{Object, SearchResult, State, entries, search, undecided};
 use crate::operation_intervals::{Operation, Operations, Outcome};
-use crate::verdict::{Guarantee, Verdict, Violation};
+use crate::ruling::{Refutation, Ruling};
+use crate::verdict::Guarantee;
 
 /// A call on one key, with interned texts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -146,7 +148,7 @@ impl Object for Text {
 }
 
 /// Judges each key of a history without transactions.
-pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Verdict {
+pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ruling {
     let mut append_order = AppendOrder::default();
     let mut ambiguous = Vec::new();
     for (key, operations) in operations.by_key() {
@@ -154,28 +156,28 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
             Ok(()) => {}
             Err(OrderError::Ambiguous) => ambiguous.push((key, operations)),
             Err(error) => {
-                return Verdict::Invalid(contradictory(key, &operations, &append_order, error));
+                return Ruling::Invalid(contradictory(key, &operations, &append_order, error));
             }
         }
     }
     budget.in_turn(ambiguous, |(key, operations), budget| check_key(key, operations, budget))
 }
 
-fn check_key(key: &Data, operations: &[&Operation<'_>], budget: &mut Budget<'_>) -> Verdict {
+fn check_key(key: &Data, operations: &[&Operation<'_>], budget: &mut Budget<'_>) -> Ruling {
     let mut text = Text::with_capacity(operations.len());
     let entries = entries(operations, |operation| text.call(operation));
     match search(&mut text, &entries, budget) {
-        SearchResult::Linearizable(_) => Verdict::Valid,
+        SearchResult::Linearizable(_) => Ruling::Valid,
         SearchResult::Stuck { entry, states } => {
             let stuck = operations.iter().find(|operation| operation.id == entries[entry].id);
             let stuck = stuck.expect("the entries are of these operations");
-            Verdict::Invalid(explain(&text, key, stuck, &states))
+            Ruling::Invalid(explain(&text, key, stuck, &states))
         }
         SearchResult::Exhausted { limit, furthest } => {
             match garbage_reads::find_garbage_read(operations) {
                 Some(read) => {
                     let error = OrderError::GarbageRead(read);
-                    Verdict::Invalid(contradictory(key, operations, &AppendOrder::default(), error))
+                    Ruling::Invalid(contradictory(key, operations, &AppendOrder::default(), error))
                 }
                 None => undecided(key, &entries, limit, furthest),
             }
@@ -206,7 +208,7 @@ pub(crate) fn contradictory(
     operations: &[&Operation<'_>],
     append_order: &AppendOrder<'_>,
     error: OrderError,
-) -> Violation {
+) -> Refutation {
     let words = |index: usize| describe(key, operations[index]);
     let (mut message, mut named) = match error {
         OrderError::Ambiguous => unreachable!("an ambiguous history goes to the search"),
@@ -228,14 +230,21 @@ pub(crate) fn contradictory(
         shown.iter().for_each(|&read| message += &format!(", while {}", words(read)));
         named.extend(shown);
     }
-    Violation {
+    let class = match error {
+        OrderError::GarbageRead(_) => AnomalyClass::GarbageRead,
+        OrderError::IncompatibleOrder(..) => AnomalyClass::IncompatibleOrder,
+        OrderError::ZoneConflict(contradiction) => contradiction.class(),
+        OrderError::RealTimeInversion(..) | OrderError::Ambiguous => AnomalyClass::NoOrder,
+    };
+    Refutation {
         guarantee: Guarantee::Linearizability,
+        class,
         message,
         operations: named.into_iter().map(|index| operations[index].id).collect(),
     }
 }
 
-fn explain(text: &Text, key: &Data, operation: &Operation<'_>, states: &[State]) -> Violation {
+fn explain(text: &Text, key: &Data, operation: &Operation<'_>, states: &[State]) -> Refutation {
     let what = describe(key, operation);
     let message = if matches!(operation.op, Op::Kv(KvOp::Get { .. })) {
         let current = states.iter().map(|&state| text.texts[state as usize].to_string());
@@ -251,5 +260,10 @@ fn explain(text: &Text, key: &Data, operation: &Operation<'_>, states: &[State])
              {what}"
         )
     };
-    Violation { guarantee: Guarantee::Linearizability, message, operations: vec![operation.id] }
+    Refutation {
+        guarantee: Guarantee::Linearizability,
+        class: AnomalyClass::NoOrder,
+        message,
+        operations: vec![operation.id],
+    }
 }

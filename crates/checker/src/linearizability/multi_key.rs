@@ -11,12 +11,14 @@ use super::append_order::{AppendOrder, OrderError};
 use super::garbage_reads;
 use super::kv::{Call as MicroOp, Text, contradictory};
 use super::state_interning::StateVectors;
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::Budget;
 use crate::hash_table::{Set, Table};
 use crate::linearization_search::{Object, SearchResult, State, entries, search};
 use crate::operation_intervals::{Operation, Operations, Outcome};
+use crate::ruling::{Refutation, Ruling};
 use crate::transactions::{Decision, decide_strict};
-use crate::verdict::{Guarantee, Verdict, Violation};
+use crate::verdict::Guarantee;
 
 /// The micro-operations of a transaction, each with its key, in order. Unobserved reads are left
 /// out.
@@ -251,12 +253,13 @@ impl Object for Texts<'_> {
 }
 
 /// Judges all texts of a history together.
-pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Verdict {
+pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ruling {
     let all: Vec<&Operation<'_>> = operations.0.iter().collect();
     match decide_strict(&all, budget) {
-        Decision::Holds(_) => return Verdict::Valid,
+        Decision::Holds(_) => return Ruling::Valid,
         Decision::Refuted(anomaly) => {
-            return Verdict::Invalid(anomaly.violation(Guarantee::StrictSerializability));
+            let violation = anomaly.violation(Guarantee::StrictSerializability);
+            return Ruling::Invalid(Refutation::of(violation, anomaly.class()));
         }
         Decision::Open(_) => {}
     }
@@ -269,13 +272,13 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
         })
     });
     if let Some(violation) = found {
-        return Verdict::Invalid(violation);
+        return Ruling::Invalid(violation);
     }
     let mut texts = Texts::of(&all);
     let entries = entries(&all, |operation| texts.call(operation));
     match search(&mut texts, &entries, budget) {
-        SearchResult::Linearizable(_) => Verdict::Valid,
-        SearchResult::Stuck { entry, .. } => Verdict::Invalid(explain(entries[entry].id)),
+        SearchResult::Linearizable(_) => Ruling::Valid,
+        SearchResult::Stuck { entry, .. } => Ruling::Invalid(explain(entries[entry].id)),
         SearchResult::Exhausted { limit, furthest } => {
             let found = by_keys(&operations.0, |keys| {
                 keys.iter().find_map(|(key, operations)| {
@@ -285,12 +288,12 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
                 })
             });
             if let Some(violation) = found {
-                return Verdict::Invalid(violation);
+                return Ruling::Invalid(violation);
             }
             let progress = furthest.map_or_else(String::new, |entry| {
                 format!("; all is explained up to operation {}'s completion", entries[entry].id)
             });
-            Verdict::Unknown { reason: format!("{limit}{progress}") }
+            Ruling::Unknown { reason: format!("{limit}{progress}") }
         }
     }
 }
@@ -298,8 +301,8 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
 /// Looks for a contradiction on a single key, which takes no search to find.
 fn by_keys(
     operations: &[Operation<'_>],
-    find: impl FnOnce(&[(&Data, Vec<&Operation<'_>>)]) -> Option<Violation>,
-) -> Option<Violation> {
+    find: impl FnOnce(&[(&Data, Vec<&Operation<'_>>)]) -> Option<Refutation>,
+) -> Option<Refutation> {
     let mut all: Vec<(&Operation<'_>, Op, Option<OpResult>)> = Vec::new();
     for operation in operations {
         all.extend(parts(operation).into_iter().map(|(op, answer)| {
@@ -324,10 +327,15 @@ fn by_keys(
 }
 
 /// The message names no states of the keys, since they differ from order to order.
-fn explain(id: OperationId) -> Violation {
+fn explain(id: OperationId) -> Refutation {
     let message = format!(
         "no order of all transactions explains all answers: none gets further than to when operation {id} \
          completed"
     );
-    Violation { guarantee: Guarantee::StrictSerializability, message, operations: vec![id] }
+    Refutation {
+        guarantee: Guarantee::StrictSerializability,
+        class: AnomalyClass::NoOrder,
+        message,
+        operations: vec![id],
+    }
 }

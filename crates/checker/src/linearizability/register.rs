@@ -8,11 +8,13 @@ use quorate_history::{Data, Op, OpResult, OperationId, RegisterOp, RegisterResul
 
 use super::counter_bounds::{self, Additions, Bound, CounterOp, OutOfBounds};
 use super::register_zones::{self, Access, Contradiction};
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::Budget;
 use crate::hash_table::{Table, entry_bytes};
 use crate::linearization_search::{Entry, Object, SearchResult, State, entries, search, undecided};
 use crate::operation_intervals::{NEVER, Operation, Operations, Outcome};
-use crate::verdict::{Guarantee, Verdict, Violation};
+use crate::ruling::{Refutation, Ruling};
+use crate::verdict::Guarantee;
 
 /// A call on one register, with interned values. `None` means that the answer was not observed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -270,7 +272,7 @@ fn after(state: State, call: &Call) -> Option<State> {
 }
 
 /// Judges each register of a history.
-pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Verdict {
+pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ruling {
     let mut ambiguous = Vec::new();
     for (key, operations) in operations.by_key() {
         let mut register = Register::default();
@@ -279,20 +281,20 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
         match register_zones::judge(&entries, access, null) {
             Some(Ok(())) => {}
             Some(Err(contradiction @ Contradiction::ZoneConflict(_))) => {
-                return Verdict::Invalid(contradictory(&register, key, &entries, contradiction));
+                return Ruling::Invalid(contradictory(&register, key, &entries, contradiction));
             }
             Some(Err(Contradiction::GarbageRead { read })) => {
-                return Verdict::Invalid(garbage_read(&register, key, &entries, read, &operations));
+                return Ruling::Invalid(garbage_read(&register, key, &entries, read, &operations));
             }
             None => {
                 if let Some(wrong) = counter_bounds::refute(&entries, |call| register.count(call)) {
-                    return Verdict::Invalid(out_of_bounds(&register, key, &entries, &wrong));
+                    return Ruling::Invalid(out_of_bounds(&register, key, &entries, &wrong));
                 }
                 // With additions this test is slow, so it runs only if the search reaches a limit.
                 if register.additions.is_none()
                     && let Some(read) = register.find_garbage_read(&entries)
                 {
-                    return Verdict::Invalid(garbage_read(
+                    return Ruling::Invalid(garbage_read(
                         &register,
                         key,
                         &entries,
@@ -306,14 +308,14 @@ pub(crate) fn check(operations: &Operations<'_>, budget: &mut Budget<'_>) -> Ver
     }
     budget.in_turn(ambiguous, |(key, register, entries, operations), budget| {
         match search(register, entries, budget) {
-            SearchResult::Linearizable(_) => Verdict::Valid,
+            SearchResult::Linearizable(_) => Ruling::Valid,
             SearchResult::Stuck { entry, states } => {
-                Verdict::Invalid(explain(register, key, entries, entry, &states))
+                Ruling::Invalid(explain(register, key, entries, entry, &states))
             }
             SearchResult::Exhausted { limit, furthest } => {
                 match register.find_garbage_read(entries) {
                     Some(read) => {
-                        Verdict::Invalid(garbage_read(register, key, entries, read, operations))
+                        Ruling::Invalid(garbage_read(register, key, entries, read, operations))
                     }
                     None => undecided(key, entries, limit, furthest),
                 }
@@ -329,13 +331,14 @@ fn garbage_read(
     entries: &[Entry<Call>],
     read: usize,
     operations: &[&Operation<'_>],
-) -> Violation {
+) -> Refutation {
     let what = register.describe(key, &entries[read]);
     let mut violation =
         of_a_failed_write(&what, entries[read].id, operations).unwrap_or_else(|| {
             contradictory(register, key, entries, Contradiction::GarbageRead { read })
         });
     if let Call::Cas { old, .. } = entries[read].call {
+        violation.class = AnomalyClass::GarbageCompared;
         violation.message = format!("{what}, but nobody had begun to write {}", register.show(old));
     }
     violation
@@ -355,7 +358,7 @@ fn of_a_failed_write(
     what: &str,
     read: OperationId,
     operations: &[&Operation<'_>],
-) -> Option<Violation> {
+) -> Option<Refutation> {
     let found = operations.iter().find(|operation| operation.id == read)?;
     let Outcome::Ok(OpResult::Register(RegisterResult::Read { value: Some(value) })) =
         found.outcome
@@ -377,7 +380,12 @@ fn of_a_failed_write(
     let message =
         format!("{what}, which only operation {id} was to write, and that failed: {error}");
     let operations = vec![read, id];
-    Some(Violation { guarantee: Guarantee::Linearizability, message, operations })
+    Some(Refutation {
+        guarantee: Guarantee::Linearizability,
+        class: AnomalyClass::AbortedRead,
+        message,
+        operations,
+    })
 }
 
 fn contradictory(
@@ -385,10 +393,15 @@ fn contradictory(
     key: &Data,
     entries: &[Entry<Call>],
     contradiction: Contradiction,
-) -> Violation {
+) -> Refutation {
     let (message, operations) = contradiction.explain(|at| register.describe(key, &entries[at]));
     let operations = operations.into_iter().map(|at| entries[at].id).collect();
-    Violation { guarantee: Guarantee::Linearizability, message, operations }
+    Refutation {
+        guarantee: Guarantee::Linearizability,
+        class: contradiction.class(),
+        message,
+        operations,
+    }
 }
 
 fn out_of_bounds(
@@ -396,7 +409,7 @@ fn out_of_bounds(
     key: &Data,
     entries: &[Entry<Call>],
     wrong: &OutOfBounds,
-) -> Violation {
+) -> Refutation {
     let what = register.describe(key, &entries[wrong.read]);
     let message = match wrong.bound {
         Bound::AtLeast(sum) => {
@@ -406,9 +419,13 @@ fn out_of_bounds(
             format!("{what}, but all that anybody had begun to add to {key} comes to {sum} at most")
         }
     };
+    let class = match wrong.bound {
+        Bound::AtLeast(_) => AnomalyClass::CounterTooLow,
+        Bound::AtMost(_) => AnomalyClass::CounterTooHigh,
+    };
     let operations = [wrong.read].into_iter().chain(wrong.writes.iter().copied());
     let operations = operations.map(|at| entries[at].id).collect();
-    Violation { guarantee: Guarantee::Linearizability, message, operations }
+    Refutation { guarantee: Guarantee::Linearizability, class, message, operations }
 }
 
 fn explain(
@@ -417,7 +434,7 @@ fn explain(
     entries: &[Entry<Call>],
     entry: usize,
     states: &[State],
-) -> Violation {
+) -> Refutation {
     let current: Vec<String> = states.iter().map(|&state| register.show(state)).collect();
     let what = register.describe(key, &entries[entry]);
     let message = if matches!(
@@ -453,5 +470,10 @@ fn explain(
             ids.push(id);
         }
     }
-    Violation { guarantee: Guarantee::Linearizability, message, operations: ids }
+    Refutation {
+        guarantee: Guarantee::Linearizability,
+        class: AnomalyClass::NoOrder,
+        message,
+        operations: ids,
+    }
 }

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::anomaly_class::AnomalyClass;
 use crate::linearization_search::{Entry, State};
 use crate::operation_intervals::NEVER;
 
@@ -29,6 +30,13 @@ pub(crate) enum Contradiction {
 }
 
 impl Contradiction {
+    pub(crate) const fn class(self) -> AnomalyClass {
+        match self {
+            Self::GarbageRead { .. } => AnomalyClass::GarbageRead,
+            Self::ZoneConflict(_) => AnomalyClass::NoOrder,
+        }
+    }
+
     /// The message, and the distinct operations that it names. `words` describes one operation.
     pub(crate) fn explain(self, words: impl Fn(usize) -> String) -> (String, Vec<usize>) {
         let (message, mut operations) = match self {

@@ -22,7 +22,7 @@ use quorate_history::{Data, OperationId};
 
 use crate::budget::{Budget, Exhausted};
 use crate::operation_intervals::Operation;
-use crate::verdict::Verdict;
+use crate::ruling::Ruling;
 use dead_end_cache::DeadEnds;
 use real_time_order::{Index, PendingList, RealTimeOrder};
 
@@ -125,12 +125,12 @@ pub(crate) fn undecided<C>(
     entries: &[Entry<C>],
     limit: Exhausted,
     furthest: Option<usize>,
-) -> Verdict {
+) -> Ruling {
     let progress = furthest.map_or_else(String::new, |entry| {
         let id = entries[entry].id;
         format!("; key {key} is explained up to operation {id}'s completion")
     });
-    Verdict::Unknown { reason: format!("{limit}{progress}") }
+    Ruling::Unknown { reason: format!("{limit}{progress}") }
 }
 
 /// Searches an order of the entries that explains all answers.

@@ -2,6 +2,8 @@
 
 use quorate_history::{Consistency, Data, Isolation, OperationId, Precedence};
 
+use crate::anomaly_class::AnomalyClass;
+
 /// A few transactions whose answers rule out a consistency level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -32,12 +34,14 @@ impl Anomaly {
     /// The kind's name, with `-process` or `-realtime` if the anomaly has such an edge.
     #[must_use]
     pub fn name(&self) -> String {
-        let suffix = match self.precedence() {
-            Precedence::Unordered => "",
-            Precedence::Session => "-process",
-            Precedence::RealTime => "-realtime",
-        };
-        format!("{}{suffix}", self.kind.name())
+        self.class().to_string()
+    }
+
+    /// The anomaly without its particulars.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn class(&self) -> AnomalyClass {
+        AnomalyClass::Transactions(self.kind.name(), self.precedence())
     }
 
     /// The order that its edges take from the clients or the clock.

@@ -5,6 +5,7 @@
 //! of the transfers, and the total is the earliest one that two reads show.
 
 use super::{Call, Checked, invalid, misfit, pass, unknown};
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::Budget;
 use crate::hash_table::{Set, Table};
 use crate::verdict::Guarantee;
@@ -27,21 +28,26 @@ pub(super) fn check(calls: &[Call<'_>], allows_negative: bool, budget: &mut Budg
             pass(budget)?;
             let (account, balance) =
                 entry.rsplit_once('=').ok_or_else(|| misfit(read.operation))?;
-            let wrong = |guarantee, remark: &str| {
+            let wrong = |guarantee, class, remark: &str| {
                 let message =
                     format!("{read} read a balance of {balance} in account {account}{remark}");
-                invalid(guarantee, message, &[read])
+                invalid(guarantee, class, message, &[read])
             };
             if !accounts.contains(account) {
                 return Err(wrong(
                     Guarantee::ConstantTotal,
+                    AnomalyClass::SurplusKey,
                     ", which neither the first read nor a transfer names",
                 ));
             }
-            let balance: i64 = balance.parse().map_err(|_| wrong(Guarantee::ConstantTotal, ""))?;
+            let balance: i64 = balance
+                .parse()
+                .map_err(|_| wrong(Guarantee::ConstantTotal, AnomalyClass::GarbageRead, ""))?;
             if balance < 0 && !allows_negative {
                 let remark = " (the model bank-allow-negative permits that)";
-                overdraft.get_or_insert_with(|| wrong(Guarantee::NoNegativeBalances, remark));
+                overdraft.get_or_insert_with(|| {
+                    wrong(Guarantee::NoNegativeBalances, AnomalyClass::NegativeBalance, remark)
+                });
             }
             total += i128::from(balance);
         }
@@ -66,5 +72,5 @@ fn check_totals(totals: &[(i128, &Call<'_>)]) -> Checked {
         totals.len() - counts[usual],
         totals.len()
     );
-    Err(invalid(Guarantee::ConstantTotal, message, &[read, witness]))
+    Err(invalid(Guarantee::ConstantTotal, AnomalyClass::WrongTotal, message, &[read, witness]))
 }

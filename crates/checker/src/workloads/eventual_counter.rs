@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::{Call, Checked, invalid, misfit, pass, unknown};
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::Budget;
 use crate::verdict::Guarantee;
 
@@ -51,7 +52,7 @@ pub(super) fn check(calls: &[Call<'_>], budget: &mut Budget<'_>) -> Checked {
         1 + wrong.count(),
         reads.len()
     );
-    Err(invalid(Guarantee::Convergence, message, &[read]))
+    Err(invalid(Guarantee::Convergence, AnomalyClass::WrongTotal, message, &[read]))
 }
 
 /// The sums of `certain` and any of the `optional` deltas, each of which comes with its count, as

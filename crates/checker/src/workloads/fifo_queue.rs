@@ -12,10 +12,12 @@
 //! A drain dequeues one element after another until it finds the queue empty.
 
 use super::{Call, Checked, invalid, pass, unknown};
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::Budget;
 use crate::hash_table::Table;
 use crate::operation_intervals::NEVER;
-use crate::verdict::{Guarantee, Verdict};
+use crate::ruling::Ruling;
+use crate::verdict::Guarantee;
 
 /// Limits the elements in a message.
 const MAX_LISTED: usize = 8;
@@ -90,24 +92,30 @@ impl<'a> Queue<'a> {
 
     fn take(&mut self, dequeue: &'a Call<'a>) -> Checked {
         for name in dequeue.elements() {
-            let wrong = |how: &str, other| {
+            let wrong = |class, how: &str, other| {
                 let message = format!("{dequeue} dequeued {name}{how}");
-                Err(invalid(Guarantee::Linearizability, message, &[dequeue, other]))
+                Err(invalid(Guarantee::Linearizability, class, message, &[dequeue, other]))
             };
             let Some(element) = self.by_name.get(name).map(|at| &mut self.elements[*at]) else {
                 return wrong(
+                    AnomalyClass::GarbageRead,
                     ", which nobody enqueued, or only in an operation that failed",
                     dequeue,
                 );
             };
             if dequeue.completed() < element.enqueue.invoked() {
                 return wrong(
+                    AnomalyClass::FutureRead,
                     &format!(" before {} began to enqueue it", element.enqueue),
                     element.enqueue,
                 );
             }
             if let Some(other) = element.dequeue.replace(dequeue) {
-                return wrong(&format!(", which {other} dequeued as well"), other);
+                return wrong(
+                    AnomalyClass::Duplicate,
+                    &format!(", which {other} dequeued as well"),
+                    other,
+                );
             }
         }
         Ok(())
@@ -175,16 +183,21 @@ impl<'a> Queue<'a> {
             if held.len() > MAX_LISTED { ", then others" } else { "" }
         );
         let calls = std::iter::once(dequeue).chain(held.iter().flat_map(|element| element.calls()));
-        Err(invalid(Guarantee::Linearizability, message, &calls.collect::<Vec<_>>()))
+        Err(invalid(
+            Guarantee::Linearizability,
+            AnomalyClass::FalselyEmpty,
+            message,
+            &calls.collect::<Vec<_>>(),
+        ))
     }
 }
 
-fn overtaken(dequeue: &Call<'_>, newer: &Element<'_>, older: &Element<'_>) -> Verdict {
+fn overtaken(dequeue: &Call<'_>, newer: &Element<'_>, older: &Element<'_>) -> Ruling {
     let (new, old) = (newer.name, older.name);
     let message = format!(
         "{dequeue} dequeued {new} while {old} was still in the queue, though {} had enqueued {old} before {} began to enqueue {new}",
         older.enqueue, newer.enqueue
     );
     let calls: Vec<_> = [dequeue, newer.enqueue].into_iter().chain(older.calls()).collect();
-    invalid(Guarantee::FifoOrder, message, &calls)
+    invalid(Guarantee::FifoOrder, AnomalyClass::Reordered, message, &calls)
 }

@@ -5,10 +5,12 @@
 use quorate_history::{Data, KvOp, KvResult, Op, OpResult, OperationId};
 
 use super::{Checked, misfit, pass, unknown};
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::Budget;
 use crate::hash_table::{Set, Table};
 use crate::operation_intervals::{Operation, Outcome};
-use crate::verdict::{Guarantee, Verdict, Violation};
+use crate::ruling::{Refutation, Ruling};
+use crate::verdict::Guarantee;
 
 /// The order of the fields sorts reads by group, and then by how much they see.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -47,8 +49,12 @@ pub(super) fn check(operations: &[Operation<'_>], budget: &mut Budget<'_>) -> Ch
                  and not that of key {x}",
                 late.id, early.id
             );
-            let (guarantee, operations) = (Guarantee::NoLongFork, vec![late.id, early.id]);
-            return Err(Verdict::Invalid(Violation { guarantee, message, operations }));
+            return Err(Ruling::Invalid(Refutation {
+                guarantee: Guarantee::NoLongFork,
+                class: AnomalyClass::LongFork,
+                message,
+                operations: vec![late.id, early.id],
+            }));
         }
     }
     Ok(())

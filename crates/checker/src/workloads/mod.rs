@@ -16,20 +16,25 @@ use std::fmt;
 
 use quorate_history::{History, KvOp, KvResult, Op, OpResult, OperationId, WorkloadKind};
 
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::{Budget, Options};
 use crate::operation_intervals::{Operation, Operations, Outcome};
-use crate::verdict::{Counterexample, Guarantee, Report, Verdict, Violation};
+use crate::ruling::{Refutation, Ruling};
+use crate::verdict::{Counterexample, Guarantee, Report, Violation};
 
 /// Ends a check early with any verdict but `valid`.
-type Checked<T = ()> = Result<T, Verdict>;
+type Checked<T = ()> = Result<T, Ruling>;
 
 /// Judges a history by the rules of its workload, if that has its own.
-pub(crate) fn check(history: &History, options: &Options<'_>) -> Option<Report> {
+pub(crate) fn check(
+    history: &History,
+    options: &Options<'_>,
+) -> Option<(Report, Option<AnomalyClass>)> {
     let workload = history.header().own_rules()?;
     let operations = Operations::of(history).0;
     let mut budget = Budget::new(options, operations.len());
-    let verdict = judge(workload, &operations, &mut budget).err().unwrap_or(Verdict::Valid);
-    Some(Report { verdict, operations: operations.len(), steps: budget.spent() })
+    let ruling = judge(workload, &operations, &mut budget).err().unwrap_or(Ruling::Valid);
+    Some(ruling.into_report(operations.len(), budget.spent()))
 }
 
 /// The operations that a violation names, which are few already.
@@ -111,11 +116,11 @@ fn independent<'a>(
             String::new()
         };
         match check(part) {
-            Err(Verdict::Invalid(mut violation)) => {
+            Err(Ruling::Invalid(mut violation)) => {
                 violation.message.insert_str(0, &prefix);
-                return Err(Verdict::Invalid(violation));
+                return Err(Ruling::Invalid(violation));
             }
-            Err(Verdict::Unknown { reason }) => result = result.and(Err(unknown(prefix + &reason))),
+            Err(Ruling::Unknown { reason }) => result = result.and(Err(unknown(prefix + &reason))),
             _ => {}
         }
     }
@@ -185,24 +190,40 @@ impl fmt::Display for Call<'_> {
 }
 
 /// `calls`: those that the message is about, the one at fault first.
-fn invalid(guarantee: Guarantee, message: String, calls: &[&Call<'_>]) -> Verdict {
-    Verdict::Invalid(violation(guarantee, message, calls.iter().map(|call| call.operation.id)))
+fn invalid(
+    guarantee: Guarantee,
+    class: AnomalyClass,
+    message: String,
+    calls: &[&Call<'_>],
+) -> Ruling {
+    Ruling::Invalid(violation(
+        guarantee,
+        class,
+        message,
+        calls.iter().map(|call| call.operation.id),
+    ))
 }
 
 fn violation(
     guarantee: Guarantee,
+    class: AnomalyClass,
     message: String,
     ids: impl Iterator<Item = OperationId>,
-) -> Violation {
+) -> Refutation {
     let mut named = std::collections::BTreeSet::new();
-    Violation { guarantee, message, operations: ids.filter(|id| named.insert(*id)).collect() }
+    Refutation {
+        guarantee,
+        class,
+        message,
+        operations: ids.filter(|id| named.insert(*id)).collect(),
+    }
 }
 
-fn unknown(reason: impl Into<String>) -> Verdict {
-    Verdict::Unknown { reason: reason.into() }
+fn unknown(reason: impl Into<String>) -> Ruling {
+    Ruling::Unknown { reason: reason.into() }
 }
 
-fn misfit(operation: &Operation<'_>) -> Verdict {
+fn misfit(operation: &Operation<'_>) -> Ruling {
     unknown(format!("operation {} does not fit the workload that the header names", operation.id))
 }
 

@@ -3,6 +3,7 @@
 //! are `set-full` with a final read at every node.
 
 use super::{Call, Checked, invalid, pass, unknown};
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::Budget;
 use crate::hash_table::Table;
 use crate::verdict::Guarantee;
@@ -118,22 +119,30 @@ impl<'a> Elements<'a> {
     ) -> Checked {
         for name in read.elements() {
             pass(budget)?;
-            let wrong = |how: &str, calls: &[&Call<'_>]| {
+            let wrong = |class, how: &str, calls: &[&Call<'_>]| {
                 let message = format!("{read} read the element {name}{how}");
-                Err(invalid(Guarantee::NoUnexpectedElements, message, calls))
+                Err(invalid(Guarantee::NoUnexpectedElements, class, message, calls))
             };
             let Some(element) = self.by_name.get(name).map(|at| &mut self.all[*at]) else {
-                return wrong(", which nobody added", &[read]);
+                return wrong(AnomalyClass::GarbageRead, ", which nobody added", &[read]);
             };
             let add = element.add;
             if add.has_failed() {
-                return wrong(&format!(", which {add} failed to add"), &[read, add]);
+                return wrong(
+                    AnomalyClass::AbortedRead,
+                    &format!(", which {add} failed to add"),
+                    &[read, add],
+                );
             }
             if read.completed() < add.invoked() {
-                return wrong(&format!(" before {add} began to add it"), &[read, add]);
+                return wrong(
+                    AnomalyClass::FutureRead,
+                    &format!(" before {add} began to add it"),
+                    &[read, add],
+                );
             }
             if element.is_in(read) && !allows_duplicates {
-                return wrong(" twice", &[read]);
+                return wrong(AnomalyClass::Duplicate, " twice", &[read]);
             }
             element.read_by = Some(read);
             element.confirm(read);
@@ -157,6 +166,6 @@ impl<'a> Elements<'a> {
             1 + lost.count(),
             self.all.len()
         );
-        Err(invalid(Guarantee::NoLostElements, message, &[last, known]))
+        Err(invalid(Guarantee::NoLostElements, AnomalyClass::LostElement, message, &[last, known]))
     }
 }

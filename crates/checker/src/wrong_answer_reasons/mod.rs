@@ -23,7 +23,7 @@ use crate::dispatch_by_model::judge;
 use crate::hash_table::Set;
 use crate::linearizability::multi_key::has_transactions;
 use crate::operation_intervals::{NEVER, Operation, Operations, Outcome, key_of};
-use crate::verdict::Verdict;
+use crate::ruling::Ruling;
 
 /// Limits all searches for alternative answers together.
 const MAX_SEARCH_STEPS: u64 = 50_000;
@@ -204,9 +204,9 @@ impl Recheck<'_, '_> {
         let searched = budget.spent().saturating_sub(every);
         self.options.steps = self.options.steps.saturating_sub(searched);
         match verdict {
-            Verdict::Valid => Some(true),
-            Verdict::Invalid(_) => Some(false),
-            Verdict::Unknown { .. } => None,
+            Ruling::Valid => Some(true),
+            Ruling::Invalid(_) => Some(false),
+            Ruling::Unknown { .. } => None,
         }
     }
 

@@ -292,7 +292,11 @@ fn runs_that_are_written_down_have_the_fields_of_the_page() {
     let out = workdir.path("run");
     workdir.run(&["replay", "storm.toml", "--seed", "5", "--out", "run"]).expect_code(1);
     let repro = || toml::from_str(&read(&out.join("repro.toml"))).expect("it is TOML");
-    let (mut repros, mut trace) = (vec![repro()], Vec::<Value>::new());
+    let mut repros = vec![repro()];
+    // Only the last line of a run that has failed says what the failure is about.
+    let failed = read(&out.join("trace.jsonl"));
+    let last = failed.lines().last().expect("the run has steps");
+    let mut trace: Vec<Value> = vec![serde_json::from_str(last).expect("it is JSON")];
     // No single run has all fields.
     for seed in 5..25 {
         for scenario in ["auth", "disk-faults"] {

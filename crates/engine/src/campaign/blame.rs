@@ -1,34 +1,46 @@
 //! Finds the answer that is to blame for an invalid history, so that a failure's headline, its
 //! steps, its page and `quorate check` speak of the same one.
 
-use quorate_checker::{Options, Verdict, Violation, check, isolation};
+use quorate_checker::{AnomalyClass, Options, Verdict, Violation, check_and_classify, isolation};
 use quorate_history::{Consistency, History, OperationId};
 use quorate_judge::{Judge, Judgement};
 use quorate_page::Finding;
 
-use super::{Failure, FailureKind};
+use super::{Case, ClassifiedFailure, Failure, FailureKind};
+
+const STATEMENT: &str = "the clients' history is one that a single, correct store may give";
+
+impl ClassifiedFailure {
+    /// Like [`Failure::of_history`].
+    pub fn of_history(history: &History) -> Option<(ClassifiedFailure, Vec<OperationId>)> {
+        let (mut violation, mut class) = match verdict(history) {
+            (Verdict::Valid, _) => return None,
+            (Verdict::Invalid(violation), class) => (violation, class),
+            (Verdict::Unknown { reason }, _) => {
+                let failure =
+                    Failure::new(FailureKind::Undecided, "UndecidedHistory", STATEMENT, reason);
+                return Some((failure.in_case(Case::Any), Vec::new()));
+            }
+        };
+        // The checker stops at any violation, and the judge goes back to the first one.
+        if let Ok(judgement) = Judge::new().history(history)
+            && let Some((first, headline)) = violation_of(&judgement).zip(judgement.headline())
+            && first.guarantee == violation.guarantee
+        {
+            violation = Violation { message: headline.to_owned(), ..first.clone() };
+            class = judgement.class();
+        }
+        let name = name_of(&violation, history);
+        let failure = Failure::new(FailureKind::History, &name, STATEMENT, violation.message);
+        Some((failure.in_case(class.map_or(Case::Any, Case::Anomaly)), violation.operations))
+    }
+}
 
 impl Failure {
     /// Judges a history, at the level that its header names if it does. A failure comes with the
     /// operations that show it.
     pub fn of_history(history: &History) -> Option<(Failure, Vec<OperationId>)> {
-        let (kind, violation, message, refuting) = match verdict(history) {
-            Verdict::Valid => return None,
-            Verdict::Invalid(any) => {
-                // The checker stops at any violation, and the judge goes back to the first one.
-                let judgement = Judge::new().history(history).ok();
-                let first = judgement.as_ref().and_then(violation_of);
-                let it = first.filter(|first| first.guarantee == any.guarantee).unwrap_or(&any);
-                let level = weak_level(history);
-                let name = level.map_or_else(|| it.guarantee.to_string(), |it| it.to_string());
-                (FailureKind::History, name, it.message.clone(), it.operations.clone())
-            }
-            Verdict::Unknown { reason } => {
-                (FailureKind::Undecided, "UndecidedHistory".to_owned(), reason, Vec::new())
-            }
-        };
-        let statement = "the clients' history is one that a single, correct store may give";
-        Some((Failure::new(kind, &violation, statement, message), refuting))
+        ClassifiedFailure::of_history(history).map(|(it, refuting)| (it.failure, refuting))
     }
 
     /// The failure as a page shows it, with the answer that is to blame if it is one of `history`.
@@ -41,27 +53,33 @@ impl Failure {
             return finding;
         }
         let judgement = Judge::new().history(history).ok();
-        if let Some(judgement) = judgement.filter(|it| self.is_explained_by(it)) {
+        if let Some(judgement) = judgement.filter(|it| self.is_explained_by(it, history)) {
             let Finding { wrong, valid_until, .. } = judgement.finding();
             let mut operations = judgement.counterexample().unwrap_or_default().to_vec();
             operations.extend(wrong.filter(|wrong| !operations.contains(wrong)));
             return Finding { operations, wrong, valid_until, ..finding };
         }
         // An earlier answer breaks another guarantee, or only a user's judge rejects the history.
-        let Verdict::Invalid(Violation { message, operations, .. }) = verdict(history) else {
-            return finding;
+        let (Verdict::Invalid(violation), class) = verdict(history) else { return finding };
+        let is_refuted_alike = |length: usize| match verdict(&history.beginning(length)) {
+            (Verdict::Invalid(found), found_class) => {
+                found.guarantee == violation.guarantee
+                    && found_class == class
+                    && found.operations == violation.operations
+            }
+            _ => false,
         };
         let lengths = Vec::from_iter(1..=history.events().len());
-        let completing = lengths.partition_point(|length| {
-            !matches!(verdict(&history.beginning(*length)), Verdict::Invalid(it) if it.message == message)
-        });
+        let completing = lengths.partition_point(|length| !is_refuted_alike(*length));
         let at = history.events().get(completing).map(|event| event.time.0).or(at);
+        let operations = violation.operations;
         Finding { wrong: operations.first().copied(), operations, at, ..finding }
     }
 
-    /// Whether the judgement is about this very failure.
-    pub(super) fn is_explained_by(&self, judgement: &Judgement) -> bool {
-        violation_of(judgement).is_some_and(|violation| violation.message == self.message)
+    /// Whether the judgement of the failure's history is about this very failure. It is whenever
+    /// both name the same guarantee, since [`Failure::of_history`] then takes the judge's violation.
+    pub(super) fn is_explained_by(&self, judgement: &Judgement, history: &History) -> bool {
+        violation_of(judgement).is_some_and(|it| name_of(it, history) == self.violation)
     }
 }
 
@@ -72,16 +90,23 @@ pub(super) fn violation_of(judgement: &Judgement) -> Option<&Violation> {
     }
 }
 
+/// The name of the violated level or guarantee.
+fn name_of(violation: &Violation, history: &History) -> String {
+    weak_level(history).map_or_else(|| violation.guarantee.to_string(), |level| level.to_string())
+}
+
 fn weak_level(history: &History) -> Option<Consistency> {
     let level = history.header().consistency();
     level.filter(|level| !level.is_strict() && isolation::applies_to(history))
 }
 
-fn verdict(history: &History) -> Verdict {
-    match weak_level(history) {
-        Some(level) => isolation::check(history, level, &Options::default()).report.verdict,
-        None => check(history, &Options::default()).verdict,
-    }
+fn verdict(history: &History) -> (Verdict, Option<AnomalyClass>) {
+    let Some(level) = weak_level(history) else {
+        let (report, class) = check_and_classify(history, &Options::default());
+        return (report.verdict, class);
+    };
+    let found = isolation::check(history, level, &Options::default());
+    (found.report.verdict, found.anomalies.first().map(isolation::Anomaly::class))
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Seed, Stop, System, World, WorldTime, panics};
+use crate::{Seed, WorldTime};
 
 const HANG: &str = "Hang";
 const PANIC: &str = "Panic";
@@ -74,7 +74,7 @@ impl Failure {
         Failure::new(FailureKind::Invariant, Failure::INVARIANT, statement, message)
     }
 
-    /// A panic, with the text of [`panics::catch`].
+    /// A panic, with the text of [`panics::catch`](crate::panics::catch).
     pub fn of_panic(message: String) -> Failure {
         Failure::new(FailureKind::Panic, PANIC, "no input makes the code panic", message)
     }
@@ -87,26 +87,6 @@ impl Failure {
             "a run ends within its event budget",
             message,
         )
-    }
-
-    /// Runs `phase` in a world. Returns the phase's own failure, a panic, a storm, or a violation
-    /// as converted by `name`.
-    pub fn of_phase<S: System>(
-        world: &mut World<S>,
-        name: impl FnOnce(S::Violation) -> Failure,
-        phase: impl FnOnce(&mut World<S>) -> Result<Option<Failure>, Stop<S::Violation>>,
-    ) -> Option<Failure> {
-        let failure = match panics::catch(|| phase(world)) {
-            Ok(Ok(failure)) => failure?,
-            Ok(Err(Stop::Violation { step, violation })) => {
-                return Some(name(violation).at(step.time, step.index));
-            }
-            Ok(Err(Stop::EventBudget { budget, .. })) => Failure::of_storm(format!(
-                "{budget} steps were not enough: a message storm or an endless loop"
-            )),
-            Err(panic) => Failure::of_panic(panic),
-        };
-        Some(failure.at(world.now(), world.steps()))
     }
 
     pub(super) fn of_hang(limit: Duration) -> Failure {

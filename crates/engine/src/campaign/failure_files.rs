@@ -207,7 +207,9 @@ fn write_run<S: Schedule>(
     }
     let step = |it: ExplainedStep| Happening { at: WorldTime::from_nanos(it.time), text: it.text };
     let verdict = judgement.zip(failure).map(|(judgement, failure)| {
-        let text = match violation_of(&judgement).filter(|_| !failure.is_explained_by(&judgement)) {
+        let text = match violation_of(&judgement)
+            .filter(|_| !failure.is_explained_by(&judgement, history))
+        {
             None => format!("history.jsonl is invalid:\n{}", judgement.details(Paint::new(false))),
             Some(other) => format!(
                 "history.jsonl has another violation too ({}), which 'quorate check' explains",

@@ -10,11 +10,13 @@
 
 mod blame;
 mod budget;
+mod classified_failure;
 mod corpus;
 mod failure;
 mod failure_files;
 mod failure_report;
 mod features;
+mod foreign_text;
 mod merge;
 mod nondeterminism;
 mod outcome;
@@ -28,6 +30,8 @@ mod shard;
 mod shared_searches;
 mod shrink;
 mod signature;
+#[cfg(test)]
+mod signature_tests;
 mod subject_traits;
 mod task;
 mod workers;
@@ -45,12 +49,16 @@ use quorate_history::user_text::printable;
 use crate::Seed;
 use crate::stopwatch::Stopwatch;
 
+#[doc(hidden)]
+pub use classified_failure::ClassifiedFailure;
 pub use failure::{Failure, FailureKind};
 pub use failure_files::{Artifacts, investigate, write, write_repro};
 pub use failure_report::{Failed, FailureReport, Found, Happening, Size};
 #[expect(deprecated, reason = "the released name stays")]
 pub use features::Moment;
 pub use features::{BranchPoint, Coverage, Feature, FeatureKind, Fork, MAX_VALUES};
+#[doc(hidden)]
+pub use foreign_text::Source;
 pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use outcome::{
     ANSWERED, CHECKPOINT_DIFFERED, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, RunOptions,
@@ -67,6 +75,8 @@ pub use shared_searches::Searches;
 #[expect(deprecated, reason = "the released name stays")]
 pub use shrink::shrink;
 pub use shrink::{ShrinkLimits, Shrinker, Shrunk, try_shrink};
+#[doc(hidden)]
+pub use signature::{Case, Signature};
 pub use subject_traits::{Limits, Schedule, Subject};
 use task::{Counted, run_task, schedule_of};
 use workers::{Spawn, Workers};
@@ -319,7 +329,7 @@ fn run_batches<'a, S: Subject + 'a>(
             && let Some((task, result)) = workers.next(stop, &hang_after)
         {
             let subject = &subjects[task.batch];
-            let Counted { tally, failure, observed } = match result {
+            let Counted { tally, failure, group, observed } = match result {
                 Ok(run) => run,
                 Err(error) => {
                     workers.finish(&hang_after);
@@ -334,11 +344,10 @@ fn run_batches<'a, S: Subject + 'a>(
             report.count(task, &tally);
             let lineage = searches.count(&**subject, observed, failure.as_ref(), seed_of);
             let schedule = || Arc::new(schedule_of(&**subject, lineage.as_ref(), task.seed));
-            let failed =
-                failure.map(|it| match report.note(task, &it, S::Schedule::signature(&it)) {
-                    Some(index) => Failed::Again(index),
-                    None => Failed::Anew(Found::new(schedule(), it)),
-                });
+            let failed = failure.map(|it| match report.note(task, &it, group) {
+                Some(index) => Failed::Again(index),
+                None => Failed::Anew(Found::new(schedule(), it)),
+            });
             report.wall_ns = took();
             report.note_pace();
             if is_full(report) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_history::{EventKind, History, OperationId, Step};
 
-use super::{Failure, Feature};
+use super::{ClassifiedFailure, Failure, Feature, Signature};
 use crate::trace::TraceEvent;
 use crate::{Nanos, System, TraceHash, World, WorldTime};
 
@@ -68,6 +68,8 @@ pub struct Outcome {
     pub programs: Vec<String>,
     /// Whether the run began at a checkpoint.
     pub is_from_checkpoint: bool,
+    /// The signature that was set with the failure.
+    pub(crate) signature: Option<Signature>,
 }
 
 impl Outcome {
@@ -86,6 +88,28 @@ impl Outcome {
         }
     }
 
+    /// Replaces the run's failure, and its signature. The last event of the trace says from now on
+    /// what the failure is about, so the trace has to be complete.
+    #[doc(hidden)]
+    pub fn set_failure(&mut self, failure: Option<ClassifiedFailure>) {
+        self.signature = failure.as_ref().map(ClassifiedFailure::signature);
+        let (failure, about) = failure.map(|it| (it.failure, it.about)).unzip();
+        self.failure = failure;
+        if let Some(last) = self.trace.last_mut() {
+            last.failure = about.unwrap_or_default();
+        }
+    }
+
+    /// The signature of the run's failure.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn signature(&self) -> Option<Signature> {
+        let failure = self.failure.as_ref()?;
+        // A subject may have put a failure of its own into the field.
+        let set = self.signature.clone().filter(|it| it.violation == failure.violation);
+        Some(set.unwrap_or_else(|| ClassifiedFailure::of_user(failure.clone()).signature()))
+    }
+
     /// Takes in the clients' history, and judges it unless the run has failed already. Without an
     /// answer after `faults_end` the run is [empty](NO_ANSWER).
     pub fn judge(&mut self, history: History, faults_end: WorldTime) {
@@ -100,9 +124,9 @@ impl Outcome {
         }
         self.operations = history.operations() as u64;
         if self.failure.is_none()
-            && let Some((failure, refuting)) = Failure::of_history(&history)
+            && let Some((failure, refuting)) = ClassifiedFailure::of_history(&history)
         {
-            self.failure = Some(failure.at(WorldTime::ZERO + self.lived, self.events));
+            self.set_failure(Some(failure.at(WorldTime::ZERO + self.lived, self.events)));
             self.refuting = refuting;
         }
         self.history = Some(history);

@@ -76,8 +76,8 @@ pub struct ScenarioReport {
 /// A failure of one run or of many.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
-    /// The part that the failures of these runs have in common: the violation, and the message
-    /// without its values.
+    /// The part that the failures of these runs have in common: the violation, and its case,
+    /// such as the kind of anomaly or the place of a panic.
     pub signature: String,
     /// The scenario of the first failing run, which was investigated.
     pub scenario: String,

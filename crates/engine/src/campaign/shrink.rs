@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use quorate_history::Error;
 
+use super::subject_traits::group_of;
 use super::{Failure, Outcome, RunOptions, Schedule, nondeterminism};
 use crate::stopwatch::Stopwatch;
 use crate::{Cancellation, Fault, Nanos, TraceHash, minimize};
@@ -82,7 +83,7 @@ pub fn try_shrink<S: Schedule>(
     let mut shrinker = Shrinker {
         best: schedule.clone(),
         failure: failure.clone(),
-        signature: S::signature(failure),
+        group: None,
         outcome: None,
         limits,
         reruns: 0,
@@ -158,8 +159,8 @@ pub struct Shrinker<S> {
     pub best: S,
     /// The failure of `best`.
     pub failure: Failure,
-    /// The signature of the original failure.
-    signature: String,
+    /// The key of the original failure's group, once a run has repeated it.
+    group: Option<String>,
     /// The outcome of `best`, once it has run.
     outcome: Option<Outcome>,
     limits: ShrinkLimits,
@@ -197,10 +198,17 @@ impl<S: Schedule> Shrinker<S> {
         // A schedule that cannot be run does not fail, so it is no candidate.
         let Ok(outcome) = run(&candidate, &self.failure) else { return false };
         self.steps += outcome.events;
+        let group = group_of::<S>(&outcome);
         let is_the_same = |other: &Failure| {
-            other.violation == self.failure.violation && S::signature(other) == self.signature
+            other.violation == self.failure.violation
+                && match self.group {
+                    Some(_) => group == self.group,
+                    // The caller has given only the failure, which this first run has to repeat.
+                    None => S::signature(other) == S::signature(&self.failure),
+                }
         };
         let Some(failure) = outcome.failure.clone().filter(is_the_same) else { return false };
+        self.group = group;
         self.failure = failure;
         self.outcome = Some(outcome);
         self.best = Arc::unwrap_or_clone(candidate);
@@ -261,7 +269,8 @@ impl<S: Schedule> Shrinker<S> {
 fn longest_passing<S: Schedule>(schedule: &S) -> Option<(String, Arc<S>)> {
     let without_fault = (0..schedule.faults().len()).rev().map(|at| {
         let mut less = schedule.clone();
-        let text = less.faults_mut().remove(at).to_string();
+        let text = less.faults_mut().remove(at).describe(&|node| schedule.node_name(node));
+        #[expect(deprecated, reason = "released schedules implement it")]
         (less.with_node_names(&text), less)
     });
     let candidates = without_fault.chain(schedule.without_one_entry()).take(MAX_PASSING_CANDIDATES);

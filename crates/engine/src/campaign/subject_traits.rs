@@ -16,7 +16,7 @@ use super::{
     Shrinker, Size,
 };
 use crate::trace::TraceEvent;
-use crate::{ScheduledFault, Seed};
+use crate::{NodeId, ScheduledFault, Seed};
 
 /// A source of schedules: a scenario, a fuzzed system, a cluster of programs.
 pub trait Subject: Send + Sync {
@@ -169,10 +169,16 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
 
     /// Describes the schedule's entries, one per line.
     fn describe(&self) -> Vec<String> {
-        self.faults().iter().map(ToString::to_string).collect()
+        self.faults().iter().map(|fault| fault.describe(&|node| self.node_name(node))).collect()
+    }
+
+    /// The name of a node in the descriptions of faults.
+    fn node_name(&self, node: NodeId) -> String {
+        node.to_string()
     }
 
     /// Replaces `n0`, `n1` and so on in a text, for a schedule whose nodes have other names.
+    #[deprecated(note = "implement `node_name`")]
     fn with_node_names(&self, text: &str) -> String {
         text.to_owned()
     }
@@ -231,7 +237,8 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     }
 
     /// The key that groups the failures of one bug. A campaign investigates only the first of them,
-    /// and shrinking keeps the key.
+    /// and shrinking keeps the key. Unless a schedule overrides this, the failures that quorate
+    /// finds itself, such as panics and invalid histories, are grouped by their place or anomaly.
     fn signature(failure: &Failure) -> String {
         failure.signature()
     }
@@ -240,4 +247,12 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     fn replay_command(&self, file: &Path) -> String {
         format!("quorate replay {}", shell_path(file))
     }
+}
+
+/// The key under which a campaign groups the failure of a run, and which shrinking keeps.
+pub(super) fn group_of<S: Schedule>(outcome: &Outcome) -> Option<String> {
+    let failure = outcome.failure.as_ref()?;
+    // A key that differs from the default's shows an override, which has the last word.
+    let own = Some(S::signature(failure)).filter(|own| *own != failure.signature());
+    own.or_else(|| Some(outcome.signature()?.to_string()))
 }

@@ -8,7 +8,10 @@ use super::corpus::Lineage;
 use super::search::Observed;
 use super::seed_queue::Task;
 use super::shared_searches::Searches;
-use super::{CHECKPOINT_DIFFERED, Failure, RunOptions, Schedule, Subject, Tally, nondeterminism};
+use super::subject_traits::group_of;
+use super::{
+    CHECKPOINT_DIFFERED, Case, Failure, RunOptions, Schedule, Subject, Tally, nondeterminism,
+};
 use crate::stopwatch::CpuStopwatch;
 use crate::{NoiseSeed, Seed, Stream};
 
@@ -20,6 +23,8 @@ const FROM_START_IN: u64 = 5;
 pub(super) struct Counted {
     pub(super) tally: Tally,
     pub(super) failure: Option<Failure>,
+    /// The key under which the failure is grouped; empty if there is none.
+    pub(super) group: String,
     pub(super) observed: Observed,
 }
 
@@ -31,8 +36,8 @@ pub(super) fn schedule_of<S: Subject>(
     lineage.and_then(|it| it.schedule(subject)).unwrap_or_else(|| subject.schedule(seed))
 }
 
-pub(super) fn run_task(
-    subject: &impl Subject,
+pub(super) fn run_task<S: Subject>(
+    subject: &S,
     searches: &Searches,
     task: Task,
 ) -> Result<Counted, Error> {
@@ -53,7 +58,6 @@ pub(super) fn run_task(
     let mut stream = Stream::new(NoiseSeed(task.seed.0), &purpose, 0, 0);
     let one_in = subject.limits().twice_in;
     let twice = outcome.failure.is_some() || one_in > 0 && stream.below(one_in) == 0;
-    let mut differs = None;
     if twice {
         let from_start = || schedule.try_run(RunOptions::default());
         let is_from_start = outcome.failure.is_some() || stream.below(FROM_START_IN) == 0;
@@ -66,12 +70,15 @@ pub(super) fn run_task(
             second = from_start()?;
             outcome.faults.insert(CHECKPOINT_DIFFERED.to_owned(), 1);
         }
-        let ends = [outcome.failure.as_ref(), second.failure.as_ref()];
-        differs = (!nondeterminism::are_equal(&outcome, &second))
-            .then(|| nondeterminism::explain(&schedule, ends));
+        if !nondeterminism::are_equal(&outcome, &second) {
+            let ends = [outcome.failure.as_ref(), second.failure.as_ref()];
+            let differs = nondeterminism::explain(&schedule, ends);
+            outcome.set_failure(Some(differs.in_case(Case::Any)));
+        }
     }
-    let failure = differs.or_else(|| outcome.failure.clone());
+    let failure = outcome.failure.clone();
+    let group = group_of::<S::Schedule>(&outcome).unwrap_or_default();
     let observed = Observed::take(&mut outcome, failure.is_some());
     let tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
-    Ok(Counted { tally, failure, observed })
+    Ok(Counted { tally, failure, group, observed })
 }

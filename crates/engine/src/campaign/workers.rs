@@ -115,8 +115,13 @@ impl Workers {
             // interval. Threads that share a processor get only a part of its time.
             waited += poll.elapsed().min(POLL_INTERVAL) / self.sharing;
         }
-        let (tally, failure) = (Tally::of_hang(waited), Failure::of_hang(hang_after(task, waited)));
-        Some((task, Ok(Counted { tally, failure: Some(failure), observed: Observed::default() })))
+        let tally = Tally::of_hang(waited);
+        let failure = Failure::of_hang(hang_after(task, waited));
+        let group = failure.violation.clone();
+        Some((
+            task,
+            Ok(Counted { tally, failure: Some(failure), group, observed: Observed::default() }),
+        ))
     }
 
     /// Waits for the runs that were begun and do not count, so that they can clean up after

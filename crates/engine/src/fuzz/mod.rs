@@ -48,7 +48,7 @@ pub use self::campaign_adapter::{Failure, Found, Kind, Plan, Subject};
 pub use self::deprecated::Outcome;
 pub use self::faults::{FaultMix, draw as draw_faults};
 pub use self::test_runner::{find, run};
-use crate::campaign::{self, FailureKind, RunOptions};
+use crate::campaign::{self, ClassifiedFailure, FailureKind, RunOptions};
 use crate::nemesis::EVENT_BUDGET;
 pub use crate::nemesis::FaultKind;
 use crate::{
@@ -247,8 +247,10 @@ impl<S: System<Violation: Display>> Fuzz<S> {
         let world = World::with_faults(&config, (self.build)(self), &plan.faults, wants_trace);
         let mut world = world.unwrap_or_else(|error| panic!("the plan does not fit: {error}"));
         let mut has_booted = false;
-        let name = |violation: S::Violation| campaign::Failure::of_invariant(violation.to_string());
-        let failure = campaign::Failure::of_phase(&mut world, name, |world| {
+        let name = |violation: S::Violation| {
+            ClassifiedFailure::of_user(campaign::Failure::of_invariant(violation.to_string()))
+        };
+        let failure = ClassifiedFailure::of_phase(&mut world, name, |world| {
             let end = FaultMix::end(self.lasts);
             for until in [WorldTime::ZERO, end, WorldTime::ZERO + self.lasts] {
                 world.run_until(until)?;
@@ -260,7 +262,8 @@ impl<S: System<Violation: Display>> Fuzz<S> {
             }
             Ok(None)
         });
-        let mut outcome = campaign::Outcome::of_world(&mut world, failure);
+        let mut outcome = campaign::Outcome::of_world(&mut world, None);
+        outcome.set_failure(failure);
         outcome.empty = (!has_booted).then_some(campaign::NO_SERVER);
         (outcome, world.into_system())
     }
@@ -290,11 +293,16 @@ impl<S: System<Violation: Display>> Subject for Fuzz<S> {
         if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Undecided) {
             let wrong = self.judges.iter().find_map(|judge| {
                 let system = system();
-                let judged = panics::catch(|| judge(system).err().map(campaign_adapter::of_judge));
-                judged.unwrap_or_else(|panic| Some(campaign::Failure::of_panic(panic)))
+                match panics::catch_with_place(|| judge(system)) {
+                    Ok(judged) => {
+                        judged.err().map(campaign_adapter::of_judge).map(ClassifiedFailure::of_user)
+                    }
+                    Err(panic) => Some(ClassifiedFailure::of_panic(panic)),
+                }
             });
-            let wrong = wrong.map(|wrong| wrong.at(WorldTime::ZERO + self.lasts, outcome.events));
-            outcome.failure = wrong.or(outcome.failure);
+            if let Some(wrong) = wrong {
+                outcome.set_failure(Some(wrong.at(WorldTime::ZERO + self.lasts, outcome.events)));
+            }
         }
         outcome
     }

@@ -234,7 +234,7 @@ fn a_failure_that_does_not_repeat_is_called_nondeterminism() {
 #[test]
 fn judges_add_to_each_other_in_any_order() {
     let message = |fuzz: Fuzz<Reader>| fuzz.find(1, 1).expect("it fails").failure.message;
-    assert!(message(reader(Flaw::AnswersWrongly).judged_by(|_| Ok(()))).contains("answered 7"));
+    assert!(message(reader(Flaw::AnswersWrongly).judged_by(|_| Ok(()))).contains(" read 7 "));
     let refusing = || reader(Flaw::None).judged_by(|_| Err("mine".to_owned()));
     assert_eq!(message(refusing().judged_by(|_| Ok(()))), "mine");
     assert_eq!(message(refusing().judging(|it| it.seen.into_history())), "mine");

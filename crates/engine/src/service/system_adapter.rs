@@ -10,6 +10,7 @@ use super::client::{Client, Clients};
 use super::server_context::Effect;
 use super::{Context, Event, Files, Request, Server};
 use crate::fuzz::Fuzz;
+use crate::trace::Entity;
 use crate::workload::Workload;
 use crate::{Input, Io, NoStart, NodeId, NoiseSeed, Stream, System, TimerId};
 
@@ -182,9 +183,17 @@ impl<S: Server> System for Service<S> {
             Input::Timer(CONNECTIONS) => {
                 let changes = io.take_connection_changes().into_iter();
                 for (peer, is_up) in changes.filter(|(peer, _)| peer.0 < self.clients.servers) {
-                    io.note(|| {
-                        format!("{} {peer}", if is_up { "connects to" } else { "loses" }).into()
-                    });
+                    if let Some(step) = io.traced_step() {
+                        let (topic, verb) = if is_up {
+                            ("connect", "connects to")
+                        } else {
+                            ("disconnect", "loses")
+                        };
+                        step.note(
+                            format!("{verb} {peer}"),
+                            vec![Entity::topic(topic), Entity::Node(peer.0)],
+                        );
+                    }
                     let event = if is_up { Event::Connected } else { Event::Disconnected };
                     running.inbox.push_back(event(peer));
                 }

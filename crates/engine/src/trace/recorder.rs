@@ -124,15 +124,10 @@ impl<M> Recorder<M> {
 
     /// Completes the current event with the outcome of the step.
     #[cold]
-    pub(crate) fn end(
-        &mut self,
-        describe: impl Fn(&M) -> (Value, Option<String>),
-        state: Option<Value>,
-    ) {
+    pub(crate) fn end(&mut self, describe: impl Fn(&M, &mut Sent), state: Option<Value>) {
         let described = self.sent.drain(..).map(|SentMessage { to, number, delivery, message }| {
-            let (json, text) = describe(&message);
-            let mut sent = Sent::new(to.0, number, to_trace(delivery), json);
-            sent.text = text;
+            let mut sent = Sent::new(to.0, number, to_trace(delivery), Value::Null);
+            describe(&message, &mut sent);
             sent
         });
         let (sent, marks) = (described.collect(), std::mem::take(&mut self.marks));

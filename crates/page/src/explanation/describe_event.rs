@@ -6,10 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_history::{EtcdOp, Op, OperationId, Step};
 use serde_json::Value;
 
-use super::causal_links::CausalLinks;
+use super::causal_links::{CausalLinks, nodes_of};
 use super::stack_traces::{self, LineId, StackTrace};
 use crate::Wording;
-use crate::trace::{DiskAction, DiskOperation, DiskOutcome, Kind, Sent, TraceEvent, excerpt};
+use crate::trace::{
+    DiskAction, DiskOperation, DiskOutcome, Entity, Kind, Sent, TraceEvent, excerpt,
+};
 
 /// Longer quotations from a system or a client are shortened.
 const MAX_QUOTE_CHARS: usize = 160;
@@ -25,37 +27,66 @@ pub(crate) struct Sentence {
     pub(crate) subject: String,
     /// The node's input, then its actions, then the lines that it printed. None if the event only
     /// continues a stack trace.
-    pub(crate) clauses: Vec<String>,
+    pub(crate) clauses: Vec<Clause>,
     /// How many of the clauses are printed lines.
     printed: usize,
     /// The marks that the step reached.
-    pub(crate) marks: String,
+    pub(crate) marks: Option<Clause>,
+}
+
+/// A part of a sentence. The text is only shown; the search for a failure's steps uses the entities.
+#[derive(Debug)]
+pub(crate) struct Clause {
+    text: String,
+    pub(crate) about: Vec<Entity>,
+}
+
+impl Clause {
+    fn new(text: impl Into<String>, about: impl IntoIterator<Item = Entity>) -> Clause {
+        Clause { text: text.into(), about: about.into_iter().collect() }
+    }
+
+    fn of_topic(topic: &str, text: impl Into<String>) -> Clause {
+        Clause::new(text, [Entity::topic(topic)])
+    }
+
+    fn and(mut self, about: impl IntoIterator<Item = Entity>) -> Clause {
+        self.about.extend(about);
+        self
+    }
+
+    /// Whether the clause has all the keys and values among these entities, and so quotes their
+    /// request.
+    fn quotes(&self, request: &[Entity]) -> bool {
+        let mut texts = request.iter().filter(|it| matches!(it, Entity::Text(_))).peekable();
+        texts.peek().is_some() && texts.all(|text| self.about.contains(text))
+    }
 }
 
 impl Sentence {
     /// The sentence with its first clause, and the others that `weight` prefers.
-    pub(crate) fn to_text(&self, weight: impl Fn(&str) -> usize) -> String {
+    pub(crate) fn to_text(&self, weight: impl Fn(&[Entity]) -> usize) -> String {
         let mut kept: Vec<usize> = (0..self.clauses.len()).collect();
         if kept.len() > MAX_CLAUSES {
-            kept[1..].sort_by_cached_key(|at| std::cmp::Reverse(weight(&self.clauses[*at])));
+            kept[1..].sort_by_cached_key(|at| std::cmp::Reverse(weight(&self.clauses[*at].about)));
             kept.truncate(MAX_CLAUSES);
             kept.sort_unstable();
         }
-        let clauses: Vec<&str> = kept.iter().map(|at| self.clauses[*at].as_str()).collect();
+        let clauses: Vec<&str> = kept.iter().map(|at| self.clauses[*at].text.as_str()).collect();
         self.join(&clauses, clauses.len() < self.clauses.len())
     }
 
     /// The sentence without the printed lines; `None` if no clause is left.
     pub(crate) fn without_output(&self) -> Option<String> {
         let clauses = self.clauses[..self.clauses.len() - self.printed].iter();
-        let clauses: Vec<&str> = clauses.map(String::as_str).collect();
+        let clauses: Vec<&str> = clauses.map(|it| it.text.as_str()).collect();
         (!clauses.is_empty()).then(|| self.join(&clauses, false))
     }
 
     fn join(&self, clauses: &[&str], is_cut: bool) -> String {
         let mut text = if is_cut { clauses.join(", ") + ", …" } else { list(clauses, ", and ") };
-        if !self.marks.is_empty() {
-            text += &format!(" ({})", self.marks);
+        if let Some(marks) = &self.marks {
+            text += &format!(" ({})", marks.text);
         }
         // A terminal would interpret control characters.
         let text = format!("{} {text}", self.subject).replace(['\t', '\n'], " ");
@@ -97,7 +128,7 @@ impl Writer<'_> {
     fn sentence(&mut self, position: usize) -> Sentence {
         let event = &self.links.events[position];
         let Some(node) = event.node else {
-            return Sentence { clauses: self.of_world(position), ..Sentence::default() };
+            return Sentence { clauses: vec![self.of_world(position)], ..Sentence::default() };
         };
         let mut clauses = self.of_operations(position, node);
         let has_operations = !clauses.is_empty();
@@ -105,11 +136,8 @@ impl Writer<'_> {
             clauses.extend(self.of_input(position));
         }
         clauses.extend(self.of_disk(event.disk.iter().filter(|it| it.fate.is_some())));
-        for note in event.notes.iter().map(message_in_words) {
-            // Omits a quotation at the note's end if an earlier clause has it.
-            let quoted = note.strip_suffix('”').and_then(|note| note.split_once(" “"));
-            let said = quoted.filter(|(_, quote)| clauses.iter().any(|it| it.contains(quote)));
-            clauses.push(said.map_or(note.as_str(), |(words, _)| words).to_owned());
+        for note in 0..event.notes.len() {
+            clauses.push(of_note(event, note, &clauses));
         }
         if self.links.is_server(node) && !self.explained.contains(&node) {
             clauses.extend(self.links.changes[position].iter().map(|it| of_change(event, it)));
@@ -118,12 +146,13 @@ impl Writer<'_> {
         if let (Some(last), Some((_, fate))) =
             (submitted.last_mut(), self.links.undone.get(&position))
         {
-            *last += match fate {
+            last.text += match fate {
                 DiskOutcome::Lost => " (lost with the power, since no sync completes)",
                 DiskOutcome::Cancelled => " (which the disk never finishes)",
                 DiskOutcome::Failed => " (which fails)",
                 DiskOutcome::Damaged => " (which is damaged later)",
             };
+            last.about.push(topic_of(fate));
         }
         clauses.extend(submitted);
         if !has_operations {
@@ -134,89 +163,99 @@ impl Writer<'_> {
         clauses.extend(output);
         match (&event.kind, &clauses[..]) {
             (Kind::Message { .. }, [_]) if !has_operations && self.links.is_server(node) => {
-                clauses.push("shows no reaction".to_owned());
+                clauses.push(Clause::of_topic("no-reaction", "shows no reaction"));
             }
-            (_, []) if event.output.is_empty() => clauses.push("runs".to_owned()),
+            (_, []) if event.output.is_empty() => clauses.push(Clause::of_topic("run", "runs")),
             _ => {}
         }
         // A step that answers a client omits its marks, which only count such answers.
         let answers = event.sent.iter().any(|sent| !self.links.is_server(sent.to));
-        let marks: BTreeSet<String> =
-            event.marks.iter().filter(|_| !answers).map(|mark| mark.replace('-', " ")).collect();
-        Sentence {
-            subject: self.links.name(node),
-            clauses,
-            printed,
-            marks: Vec::from_iter(marks).join(", "),
-        }
+        let marks: BTreeSet<&String> = event.marks.iter().filter(|_| !answers).collect();
+        let words: BTreeSet<String> = marks.iter().map(|mark| mark.replace('-', " ")).collect();
+        let marks = (!marks.is_empty()).then(|| {
+            Clause::new(Vec::from_iter(words).join(", "), marks.iter().map(|it| Entity::topic(it)))
+        });
+        Sentence { subject: self.links.name(node), clauses, printed, marks }
     }
 
     /// A clause for each printed line, and one for a whole stack trace.
-    fn of_output(&self, position: usize) -> Vec<String> {
+    fn of_output(&self, position: usize) -> Vec<Clause> {
         let lines = self.links.events[position].output.iter().enumerate();
         let clauses = lines.filter_map(|(index, line)| {
             let Some(trace) = self.stack_traces.get(&(position, index)) else {
-                return Some(format!("prints “{}”", cut_line(line.text())));
+                let line = cut_line(line.text());
+                return Some(
+                    Clause::of_topic("print", format!("prints “{line}”")).and([Entity::Text(line)]),
+                );
             };
             let StackTrace { error, cause, frame } = trace.as_ref()?;
-            let mut clause = format!("prints a stack trace: “{}”", cut_line(error));
-            clause.extend(frame.iter().map(|frame| format!(" at {}", cut(frame))));
-            clause.extend(cause.iter().map(|cause| format!(", caused by “{}”", cut_line(cause))));
-            Some(clause)
+            let mut text = format!("prints a stack trace: “{}”", cut_line(error));
+            text.extend(frame.iter().map(|frame| format!(" at {}", cut(frame))));
+            text.extend(cause.iter().map(|cause| format!(", caused by “{}”", cut_line(cause))));
+            let quoted = [error].into_iter().chain(frame).chain(cause);
+            Some(
+                Clause::of_topic("stack-trace", text)
+                    .and(quoted.map(|it| Entity::Text(cut_line(it)))),
+            )
         });
         clauses.collect()
     }
 
-    fn of_world(&self, position: usize) -> Vec<String> {
-        vec![match &self.links.events[position].kind {
-            Kind::Fault { text, .. } => format!("fault: {text}{}", self.of_dropped(position)),
-            Kind::FaultOver { text, .. } => format!("over: {text}"),
-            Kind::Dropped { from, to, .. } => {
-                format!(
-                    "a message from {} does not reach {}",
-                    self.links.name(*from),
-                    self.links.name(*to)
-                )
+    fn of_world(&self, position: usize) -> Clause {
+        match &self.links.events[position].kind {
+            Kind::Fault { fault, text } => {
+                let dropped = self.of_dropped(position);
+                Clause::of_topic("fault", format!("fault: {text}{}", dropped.text))
+                    .and(entities_of_fault(fault, text))
+                    .and(dropped.about)
             }
-            Kind::Healed { .. } => "the faults are over".to_owned(),
-            Kind::Note { text } => cut(text),
-            _ => "an event of a later version".to_owned(),
-        }]
+            Kind::FaultOver { fault, text } => Clause::of_topic("over", format!("over: {text}"))
+                .and(entities_of_fault(fault, text)),
+            Kind::Dropped { from, to, .. } => {
+                let names = [from, to].map(|node| self.links.name(*node));
+                let text = format!("a message from {} does not reach {}", names[0], names[1]);
+                Clause::of_topic("dropped", text)
+            }
+            Kind::Healed { .. } => Clause::of_topic("healed", "the faults are over"),
+            Kind::Note { text } => Clause::of_topic("note", cut(text)),
+            _ => Clause::of_topic("unknown", "an event of a later version"),
+        }
     }
 
     /// Describes the messages that a fault dropped, with one of the rarest kind as an example.
-    fn of_dropped(&self, fault: usize) -> String {
-        let Some(dropped) = self.dropped.get(&fault) else { return String::new() };
+    fn of_dropped(&self, fault: usize) -> Clause {
+        let Some(dropped) = self.dropped.get(&fault) else { return Clause::new("", []) };
         let mut kinds: BTreeMap<String, Vec<(usize, usize)>> = BTreeMap::new();
         for (step, index) in dropped {
-            let text = text_of(&self.links.events[*step].sent[*index]);
-            kinds
-                .entry(text.replace(|it: char| it.is_ascii_digit(), ""))
-                .or_default()
-                .push((*step, *index));
+            let kind = kind_of(&self.links.events[*step].sent[*index]);
+            kinds.entry(kind).or_default().push((*step, *index));
         }
         let (step, index) =
             kinds.values().min_by_key(|all| all.len()).map_or(dropped[0], |all| all[0]);
-        let (event, name) = (&self.links.events[step], |node| self.links.name(node));
-        let (sent, from) = (&event.sent[index], name(event.node.unwrap_or_default()));
-        let example = format!("{} from {from} to {}", quote(&text_of(sent)), name(sent.to));
-        match dropped.len() {
+        let event = &self.links.events[step];
+        let sent = &event.sent[index];
+        let from = self.links.name(event.node.unwrap_or_default());
+        let example =
+            format!("{} from {from} to {}", quote(&text_of(sent)), self.links.name(sent.to));
+        let text = match dropped.len() {
             1 => format!("; it takes {example}"),
             count => format!("; it takes {count} messages, among them {example}"),
-        }
+        };
+        Clause::new(text, entities_of(sent))
     }
 
     /// Describes the invocations and completions in a client's step.
-    fn of_operations(&mut self, position: usize, node: u32) -> Vec<String> {
-        let (links, event) = (self.links, &self.links.events[position]);
+    fn of_operations(&mut self, position: usize, node: u32) -> Vec<Clause> {
+        let links = self.links;
+        let event = &links.events[position];
         let mut clauses = Vec::new();
         for (id, step) in links.observed.get(&position).into_iter().flatten() {
-            let request = self.request(*id);
+            let Clause { text: request, about } = self.request(*id);
             let from = match event.kind {
                 Kind::Message { from, .. } => format!(" from {}", links.name(from)),
                 _ => String::new(),
             };
-            clauses.push(match (step, event.sent.last()) {
+            let text = match (step, event.sent.last()) {
                 (Step::Invoke(op), Some(sent)) => {
                     if !matches!(op, Op::Etcd(EtcdOp::Watch(_))) {
                         self.open.entry((node, sent.to)).or_default().push(*id);
@@ -239,7 +278,15 @@ impl Writer<'_> {
                 (Step::Info(error), _) => {
                     format!("learns no outcome of its {request}: {}", cut_line(error))
                 }
-            });
+            };
+            let peer = match (step, &event.kind) {
+                (Step::Invoke(_), _) => event.sent.last().map(|sent| sent.to),
+                (_, Kind::Message { from, .. }) => Some(*from),
+                _ => None,
+            };
+            clauses.push(
+                Clause::new(text, about).and(entities_of_step(step)).and(peer.map(Entity::Node)),
+            );
             if matches!(step, Step::Ok(_) | Step::Fail(_) | Step::Info(_)) {
                 let submitted = self.open.range_mut((node, 0)..=(node, u32::MAX));
                 submitted.for_each(|(_, open)| open.retain(|open| open != id));
@@ -248,48 +295,61 @@ impl Writer<'_> {
         clauses
     }
 
-    fn request(&self, id: OperationId) -> String {
-        let op = self.links.requests.get(&id);
-        op.map_or_else(|| format!("operation {}", id.0), |op| quote(&self.wording.request(op)))
+    fn request(&self, id: OperationId) -> Clause {
+        match self.links.requests.get(&id) {
+            Some(op) => Clause::new(quote(&self.wording.request(op)), Entity::of_operation(op)),
+            None => Clause::of_topic("operation", format!("operation {}", id.0)),
+        }
     }
 
-    fn of_input(&self, position: usize) -> Option<String> {
-        let (links, event) = (self.links, &self.links.events[position]);
+    fn of_input(&self, position: usize) -> Option<Clause> {
+        let links = self.links;
+        let event = &links.events[position];
         let cause = links.causes[position].map(|cause| &links.events[cause]);
-        let text = match &event.kind {
-            Kind::Boot { .. } if event.error.is_some() => "does not start".to_owned(),
-            Kind::Boot { incarnation: 2.., .. } => "starts again".to_owned(),
-            Kind::Boot { .. } => "starts".to_owned(),
+        let error = event.error.as_deref().map(cut_line);
+        let mut clause = match &event.kind {
+            Kind::Boot { .. } if error.is_some() => Clause::of_topic("start", "does not start"),
+            Kind::Boot { incarnation: 2.., .. } => Clause::of_topic("start-again", "starts again"),
+            Kind::Boot { .. } => Clause::of_topic("start", "starts"),
             Kind::Message { from, message, .. } => {
-                let text =
-                    links.arrival(position).map_or_else(|| message_in_words(message), text_of);
-                format!("gets {} from {}", quote(&text), links.name(*from))
+                let sent = links.arrival(position);
+                let text = sent.map_or_else(|| message_in_words(message), text_of);
+                let about = sent.map_or_else(|| vec![Entity::text(&text)], entities_of);
+                let text = format!("gets {} from {}", quote(&text), links.name(*from));
+                Clause::new(text, about).and([Entity::Node(*from)])
             }
-            Kind::Timer { name: Some(name), .. } => format!("wakes on its {name} timer"),
-            Kind::Timer { timer, .. } => format!("wakes on timer {timer}"),
-            Kind::Disk { .. } if event.error.is_some() => {
-                "hears that its disk has failed".to_owned()
+            Kind::Timer { name: Some(name), .. } => {
+                Clause::of_topic("timer", format!("wakes on its {name} timer"))
+                    .and([Entity::topic(name)])
+            }
+            Kind::Timer { timer, .. } => {
+                Clause::of_topic("timer", format!("wakes on timer {timer}"))
+            }
+            Kind::Disk { .. } if error.is_some() => {
+                Clause::of_topic("disk-failed", "hears that its disk has failed")
             }
             Kind::Disk { .. } => of_batch(cause.map_or(&[], |cause| &cause.disk)),
-            Kind::Crash => "crashes".to_owned(),
-            Kind::PowerLoss => "loses power".to_owned(),
-            Kind::Replaced => "gets an empty disk".to_owned(),
-            Kind::Halt => "stops".to_owned(),
+            Kind::Crash => Clause::of_topic("crash", "crashes"),
+            Kind::PowerLoss => Clause::of_topic("power-loss", "loses power"),
+            Kind::Replaced => Clause::of_topic("empty-disk", "gets an empty disk"),
+            Kind::Halt => Clause::of_topic("stop", "stops"),
             Kind::Damage { files } => {
-                format!("has its {} damaged by a fault", files.replace('-', " "))
+                let text = format!("has its {} damaged by a fault", files.replace('-', " "));
+                Clause::of_topic("damage", text).and([Entity::topic(files)])
             }
-            _ => return event.error.as_ref().map(|error| format!("fails: {}", cut_line(error))),
+            _ => {
+                let error = error?;
+                return Some(
+                    Clause::of_topic("fail", format!("fails: {error}")).and([Entity::Text(error)]),
+                );
+            }
         };
-        Some(
-            event
-                .error
-                .as_ref()
-                .map_or(text.clone(), |error| format!("{text} ({})", cut_line(error))),
-        )
+        clause.text.extend(error.iter().map(|error| format!(" ({error})")));
+        Some(clause.and(error.map(Entity::Text)))
     }
 
     /// A clause for each pair of file and outcome.
-    fn of_disk<'e>(&self, operations: impl Iterator<Item = &'e DiskOperation>) -> Vec<String> {
+    fn of_disk<'e>(&self, operations: impl Iterator<Item = &'e DiskOperation>) -> Vec<Clause> {
         type FileAndOutcome<'a> = (&'a str, Option<DiskOutcome>);
         let mut files: Vec<(FileAndOutcome<'_>, Vec<&DiskOperation>)> = Vec::new();
         for operation in operations {
@@ -301,13 +361,18 @@ impl Writer<'_> {
             }
         }
         let clause = |((path, fate), all): ((&str, Option<DiskOutcome>), Vec<&DiskOperation>)| {
-            let (path, first) = (file_name(path), all[0]);
+            let files = [path].into_iter().chain(all.iter().find_map(|it| it.to.as_deref()));
+            let about = files.map(|path| Entity::File(path.to_owned()));
+            let about =
+                about.chain(all.iter().map(|it| topic_of(it.action))).chain(fate.map(topic_of));
+            let path = file_name(path);
+            let first = all[0];
             let join = |word: fn(DiskAction) -> &'static str| {
                 list(&Vec::from_iter(all.iter().map(|it| word(it.action))), " and ")
             };
             let to = all.iter().find_map(|it| it.to.as_deref()).map(file_name);
             let to = to.map_or_else(String::new, |to| format!(" to {to}"));
-            match (fate, first.offset.zip(first.bytes)) {
+            let text = match (fate, first.offset.zip(first.bytes)) {
                 (None, _) => format!("{} {path}{to}", join(verb)),
                 (Some(DiskOutcome::Damaged), Some((offset, 1))) => {
                     format!("has byte {offset} of {path} changed")
@@ -328,18 +393,25 @@ impl Writer<'_> {
                     format!("never finishes the {} of {path}", join(noun))
                 }
                 (Some(_), _) => format!("fails in the {} of {path}", join(noun)),
-            }
+            };
+            Clause::new(text, about)
         };
         files.into_iter().map(clause).collect()
     }
 
     /// A clause for each different message, with all its receivers.
-    fn of_messages(&self, position: usize, node: u32, earlier: &[String]) -> Vec<String> {
+    fn of_messages(&self, position: usize, node: u32, earlier: &[Clause]) -> Vec<Clause> {
         let links = self.links;
-        let (mut clauses, mut groups) = (Vec::new(), Vec::<(String, Vec<String>)>::new());
+        let mut clauses = Vec::new();
+        // Each message as a quotation, and its receivers.
+        let mut groups: Vec<(Clause, Vec<String>)> = Vec::new();
         for (index, sent) in links.events[position].sent.iter().enumerate() {
             let is_lost = links.undelivered.contains_key(&(position, index));
-            let (text, to) = (quote(&text_of(sent)), links.name(sent.to));
+            let text = quote(&text_of(sent));
+            let to = links.name(sent.to);
+            let receiver = [Entity::Node(sent.to)]
+                .into_iter()
+                .chain(is_lost.then(|| Entity::topic("never-arrives")));
             let lost = if is_lost { " (never arrives)" } else { "" };
             let answered = match links.arrived.get(&(position, index)) {
                 Some(arrival) => links
@@ -358,41 +430,115 @@ impl Writer<'_> {
             };
             if let Some(id) = answered {
                 let request = self.request(*id);
-                let bare = request.trim_matches(['“', '”']);
-                clauses.push(match earlier.iter().any(|clause| clause.contains(bare)) {
-                    true => format!("answers {to} with {text}{lost}"),
-                    false => format!("answers {to}'s {request} with {text}{lost}"),
-                });
+                let is_quoted = earlier.iter().any(|clause| clause.quotes(&request.about));
+                let clause = match is_quoted {
+                    true => Clause::new(format!("answers {to} with {text}{lost}"), []),
+                    false => Clause::new(
+                        format!("answers {to}'s {} with {text}{lost}", request.text),
+                        request.about,
+                    ),
+                };
+                clauses.push(
+                    clause.and([Entity::topic("answer")]).and(entities_of(sent)).and(receiver),
+                );
                 continue;
             }
-            match groups.iter_mut().find(|(other, _)| *other == text) {
-                Some((_, receivers)) => receivers.push(to + lost),
-                None => groups.push((text, vec![to + lost])),
+            match groups.iter_mut().find(|(other, _)| other.text == text) {
+                Some((message, receivers)) => {
+                    message.about.extend(receiver);
+                    receivers.push(to + lost);
+                }
+                None => groups
+                    .push((Clause::new(text, entities_of(sent)).and(receiver), vec![to + lost])),
             }
         }
-        let sends =
-            groups.iter().map(|(text, to)| format!("sends {text} to {}", list(to, " and ")));
-        clauses.extend(sends);
+        clauses.extend(groups.into_iter().map(|(Clause { text, about }, to)| {
+            Clause::new(format!("sends {text} to {}", list(&to, " and ")), about)
+        }));
         clauses
     }
 }
 
-/// Describes the completion of a batch of disk operations.
-fn of_batch(operations: &[DiskOperation]) -> String {
-    let last = |action| operations.iter().rfind(|it| it.action == action && it.fate.is_none());
-    match (last(DiskAction::Sync).or(last(DiskAction::SyncDir)), last(DiskAction::Write)) {
-        (Some(sync), _) => format!("has synced {}", file_name(&sync.path)),
-        (None, Some(write)) => format!("has written {} without a sync", file_name(&write.path)),
-        (None, None) => "hears that its disk is done".to_owned(),
+/// A note without an annotation is the system's own, so its text has to say what it is about.
+fn of_note(event: &TraceEvent, note: usize, earlier: &[Clause]) -> Clause {
+    let text = message_in_words(&event.notes[note]);
+    let Some(annotation) = event.annotations.iter().find(|it| it.note == note) else {
+        return Clause::new(&text, [Entity::text(&text)]);
+    };
+    let is_quoted = earlier.iter().any(|clause| clause.quotes(&annotation.about));
+    match annotation.short.as_ref().filter(|_| is_quoted) {
+        Some(short) => {
+            let about = annotation.about.iter().filter(|it| !matches!(it, Entity::Text(_)));
+            Clause::new(short, about.cloned())
+        }
+        None => Clause::new(text, annotation.about.clone()),
     }
 }
 
-fn of_change(event: &TraceEvent, (field, before): &(&str, &Value)) -> String {
+/// Describes the completion of a batch of disk operations.
+fn of_batch(operations: &[DiskOperation]) -> Clause {
+    let last = |action| operations.iter().rfind(|it| it.action == action && it.fate.is_none());
+    match (last(DiskAction::Sync).or(last(DiskAction::SyncDir)), last(DiskAction::Write)) {
+        (Some(DiskOperation { path, .. }), _) => {
+            Clause::of_topic("sync", format!("has synced {}", file_name(path)))
+                .and([Entity::File(path.clone())])
+        }
+        (None, Some(DiskOperation { path, .. })) => {
+            let text = format!("has written {} without a sync", file_name(path));
+            Clause::of_topic("written-without-sync", text).and([Entity::File(path.clone())])
+        }
+        (None, None) => Clause::of_topic("disk-done", "hears that its disk is done"),
+    }
+}
+
+fn of_change(event: &TraceEvent, (field, before): &(&str, &Value)) -> Clause {
     let (name, now) = match *field {
         "" => ("its state".to_owned(), event.state.as_ref().unwrap_or(&Value::Null)),
         _ => (field.replace('_', " "), event.field(field)),
     };
-    format!("changes {name} from {} to {}", message_in_words(before), message_in_words(now))
+    let before = message_in_words(before);
+    let now = message_in_words(now);
+    Clause::of_topic("change", format!("changes {name} from {before} to {now}")).and([
+        Entity::topic(field),
+        Entity::Text(before),
+        Entity::Text(now),
+    ])
+}
+
+/// The entities of a message. One that names none is the system's own, and its text has to do.
+fn entities_of(sent: &Sent) -> Vec<Entity> {
+    if sent.about.is_empty() { vec![Entity::Text(text_of(sent))] } else { sent.about.clone() }
+}
+
+/// What messages of one kind have in common: their topics, and their texts without digits.
+fn kind_of(sent: &Sent) -> String {
+    let parts = entities_of(sent).into_iter().filter_map(|entity| match entity {
+        Entity::Topic(text) | Entity::Text(text) => Some(text),
+        _ => None,
+    });
+    String::from_iter(parts).replace(|it: char| it.is_ascii_digit(), "")
+}
+
+/// The kind of a fault and its nodes. Only a fault without data is known by its text.
+fn entities_of_fault(fault: &Value, text: &str) -> Vec<Entity> {
+    let kind = fault["kind"].as_str().map_or_else(|| Entity::text(text), Entity::topic);
+    [kind].into_iter().chain(nodes_of(fault).into_iter().map(Entity::Node)).collect()
+}
+
+/// The entities that an event of an operation adds to those of its request.
+fn entities_of_step(step: &Step) -> Vec<Entity> {
+    match step {
+        Step::Invoke(_) => Vec::new(),
+        Step::Ok(result) => Entity::of_operation(result),
+        Step::Watch(response) => Entity::of_operation(response),
+        Step::Fail(error) => vec![Entity::topic("error"), Entity::Text(cut_line(error))],
+        Step::Info(error) => vec![Entity::topic("no-outcome"), Entity::Text(cut_line(error))],
+    }
+}
+
+/// The topic of a disk's action or outcome is the name of its variant.
+fn topic_of(variant: impl std::fmt::Debug) -> Entity {
+    Entity::Topic(format!("{variant:?}"))
 }
 
 const fn verb(action: DiskAction) -> &'static str {

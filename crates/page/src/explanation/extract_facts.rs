@@ -1,11 +1,15 @@
-//! Extracts the facts that a sentence mentions: `entry 7`, `k1`, a file, `vote`.
+//! Turns the entities of events and failures into facts that can be compared: `entry 7`, `k1`, a
+//! file, `vote`.
 //!
-//! A violation and the steps of a run are both described in words, so their shared facts connect
-//! them without any knowledge of the system.
+//! quorate's own events and failures name their entities. Text that is not ours, such as a program's
+//! output or a user's invariant, is searched for names, numbers and words, which connect it with
+//! other events without any knowledge of the system.
 
 use serde_json::Value;
 
+use super::causal_links::CausalLinks;
 use super::describe_event::file_name;
+use crate::trace::Entity;
 
 /// A range such as `entries 5 to 9` yields at most this many numbers, the last ones.
 const MAX_RANGE: u64 = 64;
@@ -20,7 +24,7 @@ const STOP_WORDS: [&str; 44] = [
     "this", "though", "was", "were", "what", "which", "who", "with",
 ];
 
-/// A number, name or word that a sentence mentions.
+/// A number, name or word that an event or a failure mentions.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fact {
     /// A number with the word before it: `entry 7`.
@@ -33,7 +37,28 @@ pub(super) enum Fact {
     Word(String),
 }
 
-/// The facts of a text, each once.
+/// The facts of entities, each once.
+pub(super) fn of_entities(entities: &[Entity], links: &CausalLinks<'_>) -> Vec<Fact> {
+    let mut facts = Vec::new();
+    for entity in entities {
+        facts.extend(match entity {
+            Entity::Entries(first, last) => of_counted("entry", *first, *last),
+            Entity::Term(term) => of_counted("term", *term, *term),
+            Entity::Revision(revision) => of_counted("revision", *revision, *revision),
+            Entity::Lease(id) => of_counted("lease", *id, *id),
+            Entity::Number(number) => vec![Fact::Number(*number)],
+            Entity::File(path) => vec![Fact::Name(file_name(path))],
+            // Names and identifiers become the facts that a user's text about them would have.
+            Entity::Node(node) => of_text(&links.name(*node)),
+            Entity::Topic(text) | Entity::Text(text) => of_text(text),
+        });
+    }
+    facts.sort_unstable();
+    facts.dedup();
+    facts
+}
+
+/// The facts of an identifier or of text that is not ours, each once.
 pub(super) fn of_text(text: &str) -> Vec<Fact> {
     let mut facts = Vec::new();
     // `noun` is the last word that may qualify numbers; `from` is the number before a `to`.
@@ -81,6 +106,12 @@ pub(super) fn of_change(field: &str, before: &Value, now: &Value) -> Vec<Fact> {
         facts.extend(of_numbers(Some(&noun), now.min(before.saturating_add(1)), now));
     }
     facts
+}
+
+/// The facts that a text such as `entries 5 to 9` would have.
+fn of_counted(noun: &str, first: u64, last: u64) -> Vec<Fact> {
+    let noun = stem(noun);
+    of_numbers(Some(&noun), first, last).chain([Fact::Word(noun.clone())]).collect()
 }
 
 /// The facts of the numbers from `first` to `last`, limited by `MAX_RANGE`.

@@ -9,12 +9,18 @@ mod stack_traces;
 
 use std::fmt;
 
+use quorate_history::Step;
 use quorate_history::units::TimeUnit;
 
 use self::causal_links::CausalLinks;
 use self::describe_event::Sentence;
 pub use self::describe_event::message_in_words;
+use crate::trace::Entity;
 use crate::{Finding, TracedRun, Wording};
+
+/// A failure is about the requests of at most this many of its operations. A long cycle of
+/// transactions would otherwise be about every key.
+const MAX_OPERATIONS: usize = 4;
 
 /// The steps that led to a failure. `Display` writes a line for each.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -60,17 +66,39 @@ pub(crate) fn of_finding(
     let Some(finding) = finding.filter(|finding| !finding.is_sound) else {
         return Explanation::default();
     };
-    let named = extract_facts::of_text(&finding.sentences.join(" "));
-    let shared = |clause: &str| {
-        extract_facts::of_text(clause).iter().filter(|it| named.contains(it)).count()
+    let about = entities_of(finding, links);
+    let named = extract_facts::of_entities(&about, links);
+    let shared = |clause: &[Entity]| {
+        extract_facts::of_entities(clause, links).iter().filter(|it| named.contains(it)).count()
     };
-    let steps =
-        relevance::choose(links, sentences, finding).into_iter().map(|(position, times)| {
-            let (event, mut text) = (&links.events[position], sentences[position].to_text(shared));
+    let steps = relevance::choose(links, sentences, finding, &about).into_iter().map(
+        |(position, times)| {
+            let event = &links.events[position];
+            let mut text = sentences[position].to_text(shared);
             text.extend(times.map(|times| format!(" [{times} times]")));
             ExplainedStep { position, step: event.step, time: event.time, text }
-        });
+        },
+    );
     Explanation { steps: steps.collect() }
+}
+
+/// What a failure is about. A trace that quorate has judged says so. Of any other failure there are
+/// only the words of whoever has found it.
+fn entities_of(finding: &Finding, links: &CausalLinks<'_>) -> Vec<Entity> {
+    let Some(last) = links.events.iter().rfind(|event| !event.failure.is_empty()) else {
+        return finding.sentences.iter().take(1).map(Entity::text).collect();
+    };
+    let mut about = last.failure.clone();
+    let requests = finding.operations.iter().filter_map(|id| links.requests.get(id));
+    about.extend(requests.take(MAX_OPERATIONS).flat_map(Entity::of_operation));
+    for (id, step) in links.observed.values().flatten() {
+        if let Step::Ok(answer) = step
+            && finding.wrong == Some(*id)
+        {
+            about.extend(Entity::of_operation(answer));
+        }
+    }
+    about
 }
 
 #[cfg(test)]

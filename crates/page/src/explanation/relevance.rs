@@ -23,7 +23,7 @@ use super::extract_facts::{self, Fact};
 #[allow(clippy::wildcard_imports, reason = "the module holds only the numbers of this search")]
 use super::relevance_weights::*;
 use crate::Finding;
-use crate::trace::Kind;
+use crate::trace::{Entity, Kind};
 
 /// An explanation has at most this many events.
 pub(super) const MAX_STEPS: usize = 15;
@@ -34,6 +34,7 @@ pub(super) fn choose(
     links: &CausalLinks<'_>,
     sentences: &[Sentence],
     finding: &Finding,
+    about: &[Entity],
 ) -> Vec<(usize, Option<usize>)> {
     let shown = steps_of(links, finding).map(|(position, ..)| position + 1).max();
     let at = finding.at.unwrap_or(u64::MAX);
@@ -49,7 +50,7 @@ pub(super) fn choose(
         credits: BTreeMap::new(),
         chosen: BTreeSet::new(),
     };
-    search.start(finding);
+    search.start(finding, about);
     while search.chosen.len() < MAX_STEPS
         && let Some((position, score)) = search.best().filter(|(_, score)| *score > MIN_SCORE)
     {
@@ -68,8 +69,8 @@ struct Index {
     facts: Vec<Vec<Fact>>,
     /// For each fact and node, the steps that name it.
     mentions: BTreeMap<Fact, BTreeMap<u32, Vec<usize>>>,
-    /// For each event, its pattern: the first event with the same sentence, apart from numbers and
-    /// names.
+    /// For each event, its pattern: the first event with the same topics and words, apart from
+    /// numbers and names.
     patterns: Vec<usize>,
     /// For each event, how unusual it is: from 0 to 1.
     surprise: Vec<f64>,
@@ -87,10 +88,9 @@ impl Index {
             (BTreeMap::new(), BTreeMap::new(), Vec::new());
         for (position, sentence) in sentences.iter().enumerate() {
             let event = &links.events[position];
+            let parts = sentence.clauses.iter().chain(&sentence.marks);
             let parts =
-                sentence.clauses.iter().chain(Some(&sentence.marks).filter(|it| !it.is_empty()));
-            let parts: Vec<Vec<Fact>> =
-                parts.map(|clause| extract_facts::of_text(clause)).collect();
+                Vec::from_iter(parts.map(|it| extract_facts::of_entities(&it.about, links)));
             let words = |facts: &Vec<Fact>| {
                 Vec::from_iter(facts.iter().filter(|it| matches!(it, Fact::Word(_))).cloned())
             };
@@ -202,27 +202,18 @@ struct Search<'a> {
 
 impl Search<'_> {
     /// Chooses the steps in which the failure shows, and weights the others by the finding's facts.
-    fn start(&mut self, finding: &Finding) {
-        let (links, end) = (self.links, self.weights.len());
-        let [headline, rule] =
-            [0, 1].map(|at| finding.sentences.get(at).map_or("", String::as_str));
-        // The rule ends with its name, which says as much as the headline.
-        let (rule, name) = rule.rsplit_once('(').unwrap_or((rule, ""));
-        let [violation, rule] = [&format!("{name}: {headline}"), rule].map(|text| {
-            let mut facts = extract_facts::of_text(text);
-            // `revision 4` is not about entry 4, if the run speaks of revisions at all.
-            let known: Vec<Fact> = facts
-                .iter()
-                .filter_map(|fact| match fact {
-                    Fact::Numbered(_, number) if self.index.mentions.contains_key(fact) => {
-                        Some(Fact::Number(*number))
-                    }
-                    _ => None,
-                })
-                .collect();
-            facts.retain(|fact| !known.contains(fact));
-            facts
-        });
+    fn start(&mut self, finding: &Finding, about: &[Entity]) {
+        let links = self.links;
+        let end = self.weights.len();
+        let mut violation = extract_facts::of_entities(about, links);
+        // `revision 4` is not about entry 4, if the run speaks of revisions at all.
+        let known = Vec::from_iter(violation.iter().filter_map(|fact| match fact {
+            Fact::Numbered(_, number) if self.index.mentions.contains_key(fact) => {
+                Some(Fact::Number(*number))
+            }
+            _ => None,
+        }));
+        violation.retain(|fact| !known.contains(fact));
         let is_named = |node: &u32| {
             let mut name = extract_facts::of_text(&links.name(*node)).into_iter();
             name.any(|it| {
@@ -244,10 +235,11 @@ impl Search<'_> {
                 earlier = BEFORE_REPETITION_FACTOR;
             }
         }
-        anchors.extend(self.quoted_output(headline));
+        if finding.operations.is_empty() {
+            anchors.extend(self.quoted_output(about));
+        }
         let suspects = self.suspects.clone();
         self.follow(&violation, end, &suspects, earlier * VIOLATION_WEIGHT);
-        self.follow(&rule, end, &suspects, earlier * RULE_WEIGHT);
         for node in &links.nodes {
             self.look_back(*node, end, earlier * RECENT_STEP_WEIGHT * self.suspicion(*node));
         }
@@ -292,10 +284,11 @@ impl Search<'_> {
         anchors
     }
 
-    /// The step that printed the words which the headline quotes after its colon, as the last words
-    /// of a node.
-    fn quoted_output(&self, headline: &str) -> Option<usize> {
-        let quoted = extract_facts::of_text(headline.split_once(": ")?.1);
+    /// The step that printed the text which the failure quotes, as the last words of a node.
+    fn quoted_output(&self, about: &[Entity]) -> Option<usize> {
+        let texts =
+            Vec::from_iter(about.iter().filter(|it| matches!(it, Entity::Text(_))).cloned());
+        let quoted = extract_facts::of_entities(&texts, self.links);
         let shared =
             |at: &usize| quoted.iter().filter(|it| self.index.facts[*at].contains(it)).count();
         let printing = (0..self.weights.len()).filter(|at| {

@@ -40,10 +40,8 @@ pub(super) const IDLE_EFFECT: f64 = 0.2;
 
 // Weights that come from the failure.
 
-/// The weight of the facts in the violation's message.
+/// The weight of the facts that the failure is about.
 pub(super) const VIOLATION_WEIGHT: f64 = 1.0;
-/// The weight of the facts in the violated rule.
-pub(super) const RULE_WEIGHT: f64 = 0.3;
 /// The weight of a node's last step.
 pub(super) const RECENT_STEP_WEIGHT: f64 = 0.5;
 /// How much `RECENT_STEP_WEIGHT` decays at each unusual step, going back in time.

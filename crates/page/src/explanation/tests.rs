@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::extract_facts::{Fact, of_text};
 use crate::trace::{
-    DiskAction, DiskOperation, DiskOutcome, Kind, Output, SendOutcome, Sent, TraceEvent,
+    DiskAction, DiskOperation, DiskOutcome, Entity, Kind, Output, SendOutcome, Sent, TraceEvent,
 };
 use crate::{Finding, TracedRun};
 
@@ -154,6 +154,34 @@ fn the_numbers_of_a_violation_lead_to_the_steps_that_changed_them() {
             "n0 gets “want lock 40” from n2, changes holder from 2 to 1, and sends “take lock 40” to n2",
             "n2 gets “take lock 40” from n0, and changes lock from 199 to 40",
         ],
+    );
+}
+
+/// The positions of the steps that explain a failure about entry 40. `words` words each note and
+/// the failure.
+fn steps_about_an_entry(words: fn(u64) -> String) -> Vec<usize> {
+    let mut script = Script::new(3);
+    for entry in 0..100 {
+        script.ping(1, 2, 10);
+        let about = vec![Entity::topic("append"), Entity::Entries(entry, entry)];
+        script.step(0, Kind::Run).note(words(entry), about);
+    }
+    let last = script.events.last_mut().expect("there are steps");
+    last.failure = vec![Entity::topic("LogMatching"), Entity::Node(0), Entity::Entries(40, 40)];
+    let finding = Finding::of_violation("LogMatching", &words(40), Some(last.time));
+    let history = script.recorder.into_history();
+    let steps = TracedRun::new("test", &history, &script.events, Some(finding)).explain().steps;
+    let is_shown = |text: &String| steps.iter().any(|step| step.text.ends_with(text));
+    assert!(is_shown(&words(40)), "{steps:#?}");
+    steps.iter().map(|step| step.position).collect()
+}
+
+#[test]
+fn the_entities_of_notes_and_failures_choose_the_steps_whatever_their_words_are() {
+    let plain = steps_about_an_entry(|entry| format!("appends entry {entry}"));
+    assert_eq!(
+        steps_about_an_entry(|entry| format!("takes {} in", "x".repeat(entry as usize))),
+        plain
     );
 }
 

@@ -16,7 +16,7 @@ pub(super) fn check(change: &Change<'_>) -> Checked {
     }
     let (commit, term) = (change.after.commit, change.after.ballot.term);
     let found = slot_at(change.log, commit).map(|slot| slot.term);
-    ensure(found == Some(term), NAME, || {
+    ensure(found == Some(term), NAME, "earlier-term", &[&change.node, &term, &commit], || {
         format!(
             "{}, leading term {term}, committed up to {commit}, an entry of term {}",
             change.node,

@@ -25,6 +25,8 @@ impl ElectionSafety {
     pub(super) fn check(&mut self, change: &Change<'_>) -> Checked {
         let (node, term) = (change.node, change.after.ballot.term);
         let leader = *self.leaders.entry(term).or_insert(node);
-        ensure(leader == node, NAME, || format!("{node} and {leader} both lead in term {term}"))
+        ensure(leader == node, NAME, "two-leaders", &[&node, &leader, &term], || {
+            format!("{node} and {leader} both lead in term {term}")
+        })
     }
 }

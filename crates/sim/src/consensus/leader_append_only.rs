@@ -9,10 +9,16 @@ pub(crate) const STATEMENT: &str = "a leader never truncates or overwrites its l
 
 pub(super) fn check(change: &Change<'_>, first_changed: LogIndex) -> Checked {
     // The step in which the node wins counts too: it must lead with the log of its campaign.
-    ensure(!change.leads() || first_changed > change.last_before, NAME, || {
-        format!(
-            "{} leads term {} and changed its entry {first_changed}, though its log went up to {}",
-            change.node, change.after.ballot.term, change.last_before
-        )
-    })
+    ensure(
+        !change.leads() || first_changed > change.last_before,
+        NAME,
+        "entry-changed",
+        &[&change.node, &change.after.ballot.term, &first_changed],
+        || {
+            format!(
+                "{} leads term {} and changed its entry {first_changed}, though its log went up to {}",
+                change.node, change.after.ballot.term, change.last_before
+            )
+        },
+    )
 }

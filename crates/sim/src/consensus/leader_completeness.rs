@@ -28,11 +28,17 @@ impl LeaderCompleteness {
         let term = change.after.ballot.term;
         let needed = self.committed_in.range(..term).map(|(_, index)| *index).max();
         let needed = needed.unwrap_or_default();
-        ensure(slot_at(change.log, needed) == slot_at(committed, needed), NAME, || {
-            format!(
-                "{} leads term {term} without entry {needed}, which was committed in an earlier term",
-                change.node
-            )
-        })
+        ensure(
+            slot_at(change.log, needed) == slot_at(committed, needed),
+            NAME,
+            "entry-missing",
+            &[&change.node, &term, &needed],
+            || {
+                format!(
+                    "{} leads term {term} without entry {needed}, which was committed in an earlier term",
+                    change.node
+                )
+            },
+        )
     }
 }

@@ -25,9 +25,13 @@ impl LogMatching {
             let seen = &mut self.seen[position];
             match seen.iter().find(|other| other.term == slot.term) {
                 None => seen.push(*slot),
-                Some(other) => ensure(other.chain == slot.chain, NAME, || {
-                    violated(change.node, LogIndex(position as u64 + 1), slot.term)
-                })?,
+                Some(other) => ensure(
+                    other.chain == slot.chain,
+                    NAME,
+                    "logs-differ",
+                    &[&change.node, &LogIndex(position as u64 + 1), &slot.term],
+                    || violated(change.node, LogIndex(position as u64 + 1), slot.term),
+                )?,
             }
         }
         Ok(())
@@ -39,9 +43,13 @@ pub(crate) fn check_fully(logs: &[(NodeId, &[Slot])]) -> Checked {
     for (position, (node, log)) in logs.iter().enumerate() {
         for (_, other) in &logs[position + 1..] {
             for (index, (one, two)) in (1..).zip(log.iter().zip(*other)) {
-                ensure(one.term != two.term || one == two, NAME, || {
-                    violated(*node, LogIndex(index), one.term)
-                })?;
+                ensure(
+                    one.term != two.term || one == two,
+                    NAME,
+                    "logs-differ",
+                    &[&node, &LogIndex(index), &one.term],
+                    || violated(*node, LogIndex(index), one.term),
+                )?;
             }
         }
     }

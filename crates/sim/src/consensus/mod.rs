@@ -25,6 +25,8 @@ use std::fmt;
 pub use quorate_raft::{LogIndex, Role, Term};
 
 use crate::engine::NodeId;
+use crate::mention::About;
+use crate::symptom::Symptom;
 
 pub(crate) use check_all_invariants::{Change, GroupId, Judge, Slot, common_prefix, slot_at};
 
@@ -43,15 +45,51 @@ impl fmt::Display for Violation {
     }
 }
 
-pub(crate) type Checked = Result<(), Violation>;
+/// A [`Violation`] with the condition that did not hold. Programs construct and destructure a
+/// `Violation`, so it cannot get another field.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Breach {
+    pub(crate) invariant: &'static str,
+    /// Boxed, since every check of every step returns a result that has room for it.
+    pub(crate) symptom: Box<Symptom>,
+}
 
-/// Fails with a violation unless the condition holds.
+impl Breach {
+    pub(crate) fn new(
+        invariant: &'static str,
+        case: &str,
+        about: About<'_>,
+        message: String,
+    ) -> Breach {
+        Breach { invariant, symptom: Symptom::new(case, message).about(about).into() }
+    }
+}
+
+impl From<Breach> for Violation {
+    fn from(Breach { invariant, symptom }: Breach) -> Violation {
+        Violation { invariant, message: symptom.text }
+    }
+}
+
+impl fmt::Display for Breach {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Violation::from(self.clone()).fmt(f)
+    }
+}
+
+pub(crate) type Checked = Result<(), Breach>;
+
+/// Fails unless the condition holds. `case` names the condition among those of its invariant, and
+/// campaigns tell failures apart by it. `about` has the nodes, entries and other values that the
+/// message names, from which the explanation of the failure starts.
 pub(crate) fn ensure(
     holds: bool,
     invariant: &'static str,
+    case: &str,
+    about: About<'_>,
     message: impl FnOnce() -> String,
 ) -> Checked {
-    if holds { Ok(()) } else { Err(Violation { invariant, message: message() }) }
+    if holds { Ok(()) } else { Err(Breach::new(invariant, case, about, message())) }
 }
 
 /// A term, and the node's vote in it.
@@ -188,10 +226,15 @@ impl Consensus {
             durable: seen.durable,
         };
         self.judge.check(&change, &self.committed)?;
-        let (commit, last) = (seen.state.commit, known.log.len());
-        ensure(commit.0 <= last as u64, state_machine_safety::NAME, || {
-            format!("{node} takes {commit} for committed, but its log ends with {last}")
-        })?;
+        let commit = seen.state.commit;
+        let last = known.log.len();
+        ensure(
+            commit.0 <= last as u64,
+            state_machine_safety::NAME,
+            "commit-beyond-log",
+            &[&node, &commit],
+            || format!("{node} takes {commit} for committed, but its log ends with {last}"),
+        )?;
         if commit.0 as usize > self.committed.len() {
             self.committed.extend_from_slice(&known.log[self.committed.len()..commit.0 as usize]);
         }
@@ -225,7 +268,7 @@ impl ShadowNode {
         node: NodeId,
         change: &LogChange,
         committed: &[Slot],
-    ) -> Result<LogIndex, Violation> {
+    ) -> Result<LogIndex, Breach> {
         match change {
             LogChange::Restored { last, term } => {
                 let prefix =

@@ -11,11 +11,15 @@ pub(crate) const STATEMENT: &str =
 pub(super) fn check(change: &Change<'_>, first_changed: LogIndex) -> Checked {
     let (node, log, term) = (change.node, change.log, change.after.ballot.term);
     let from = (first_changed.previous().0 as usize).saturating_sub(1).min(log.len());
-    ensure(log[from..].is_sorted_by_key(|slot| slot.term), NAME, || {
-        format!("terms decrease in {node}'s log after entry {from}")
-    })?;
+    ensure(
+        log[from..].is_sorted_by_key(|slot| slot.term),
+        NAME,
+        "terms-decrease",
+        &[&node, &LogIndex(from as u64)],
+        || format!("terms decrease in {node}'s log after entry {from}"),
+    )?;
     let last_term = log.last().map_or(term, |slot| slot.term);
-    ensure(last_term <= term, NAME, || {
+    ensure(last_term <= term, NAME, "entry-of-later-term", &[&node, &term, &last_term], || {
         format!("{node} is in term {term} and has an entry of term {last_term}")
     })
 }

@@ -21,26 +21,40 @@ pub(super) struct MonotonicTermAndVote {
 impl MonotonicTermAndVote {
     pub(super) fn check(&mut self, change: &Change<'_>) -> Checked {
         let (node, before, after) = (change.node, change.before.ballot, change.after.ballot);
-        ensure(after.term >= before.term, NAME, || {
-            format!("{node} went from term {} to {}", before.term, after.term)
-        })?;
-        ensure(keeps_vote(before, after), NAME, || {
+        ensure(
+            after.term >= before.term,
+            NAME,
+            "term-went-back",
+            &[&node, &before.term, &after.term],
+            || format!("{node} went from term {} to {}", before.term, after.term),
+        )?;
+        ensure(keeps_vote(before, after), NAME, "vote-changed", &[&node, &after.term], || {
             format!("{node} changed its vote in term {}", after.term)
         })?;
         for (term, candidate) in change.granted {
             let first = *self.granted.entry((node, *term)).or_insert(*candidate);
-            ensure(first == *candidate, NAME, || {
-                format!("{node} voted for {first} and for {candidate} in term {term}")
-            })?;
+            ensure(
+                first == *candidate,
+                NAME,
+                "two-votes",
+                &[&node, &first, &candidate, &term],
+                || format!("{node} voted for {first} and for {candidate} in term {term}"),
+            )?;
             let is_durable = |durable: Ballot| {
                 durable.term > *term || (durable.term == *term && durable.vote == Some(*candidate))
             };
-            ensure(change.durable.is_none_or(is_durable), NAME, || {
-                format!(
-                    "{node} let others know of its vote for {candidate} in term {term}, which is not \
+            ensure(
+                change.durable.is_none_or(is_durable),
+                NAME,
+                "vote-not-durable",
+                &[&node, &candidate, &term],
+                || {
+                    format!(
+                        "{node} let others know of its vote for {candidate} in term {term}, which is not \
                      on its disk"
-                )
-            })?;
+                    )
+                },
+            )?;
         }
         Ok(())
     }
@@ -53,10 +67,10 @@ impl MonotonicTermAndVote {
 /// The term and the vote that a node recovers are not older than those that were on its disk.
 pub(crate) fn check_recovery(node: NodeId, durable: Ballot, recovered: Ballot) -> Checked {
     let term = recovered.term;
-    ensure(term >= durable.term, NAME, || {
+    ensure(term >= durable.term, NAME, "term-lost", &[&node, &term, &durable.term], || {
         format!("{node} restarts in term {term}, though {} was on its disk", durable.term)
     })?;
-    ensure(keeps_vote(durable, recovered), NAME, || {
+    ensure(keeps_vote(durable, recovered), NAME, "vote-lost", &[&node, &term], || {
         format!("{node} restarts without its vote in term {term}, which was on its disk")
     })
 }

@@ -9,8 +9,11 @@ use std::iter::successors;
 
 use bytes::Bytes;
 use prost::Message;
+use quorate_page::trace::Entity;
 use quorate_proto::raftpb::{ConfChangeTransition, ConfChangeType, ConfChangeV2};
 use quorate_raft::{Configuration, NodeId as RaftId};
+
+use crate::mention::Mention;
 
 use crate::engine::NodeId;
 
@@ -253,6 +256,12 @@ fn can_share(kinds: &[u32; 16], kind: usize, missing: [u32; 4]) -> bool {
 fn node_of(id: RaftId) -> Option<usize> {
     let node = usize::try_from(id.0.checked_sub(1)?).ok()?;
     (node < Members::LIMIT).then_some(node)
+}
+
+impl Mention for Members {
+    fn entities(&self) -> Vec<Entity> {
+        self.nodes().flat_map(|node| node.entities()).collect()
+    }
 }
 
 impl fmt::Display for Members {

@@ -2,7 +2,7 @@
 
 use quorate_raft::{LogIndex, Term};
 
-use super::{Slot, Violation, ensure, slot_at};
+use super::{Breach, Slot, ensure, slot_at};
 use crate::engine::NodeId;
 
 pub(crate) const NAME: &str = "SnapshotConsistent";
@@ -13,12 +13,12 @@ pub(crate) fn replaced_entries(
     node: NodeId,
     last: LogIndex,
     term: Term,
-) -> Result<&[Slot], Violation> {
+) -> Result<&[Slot], Breach> {
     let Some(prefix) = committed.get(..last.0 as usize) else {
         return Err(beyond(node, last, committed.len()));
     };
     let found = slot_at(prefix, last).map_or(Term(0), |slot| slot.term);
-    ensure(found == term, NAME, || {
+    ensure(found == term, NAME, "wrong-term", &[&node, &last, &term, &found], || {
         format!(
             "{node}'s log begins after entry {last} of term {term}, but of term {found} is what was \
              committed there"
@@ -27,8 +27,8 @@ pub(crate) fn replaced_entries(
     Ok(prefix)
 }
 
-pub(crate) fn beyond(node: NodeId, index: LogIndex, committed: usize) -> Violation {
+pub(crate) fn beyond(node: NodeId, index: LogIndex, committed: usize) -> Breach {
     let message =
         format!("{node} has a snapshot of entry {index}, but only {committed} are committed");
-    Violation { invariant: NAME, message }
+    Breach::new(NAME, "beyond-commit", &[&node, &index], message)
 }

@@ -69,7 +69,7 @@ use quorate_vfs::{DiskPath, MemDisk, ReadDisk};
 
 use self::{disk::*, membership::*, raft::*, reads::*, store::*};
 use crate::consensus::{
-    Checked, Judge, Violation, commit_current_term, committed_append_only, election_safety, ensure,
+    Breach, Checked, Judge, commit_current_term, committed_append_only, election_safety, ensure,
     leader_append_only, leader_completeness, log_matching, monotonic_log, monotonic_term_and_vote,
     state_machine_safety,
 };

@@ -71,7 +71,7 @@ impl NoEarlyExpiry {
 impl Lifetime {
     fn check(self, id: LeaseId, allowance: Nanos) -> Checked {
         let Lifetime { lives_until, expired: Some(expired) } = self else { return Ok(()) };
-        ensure(expired + allowance >= lives_until, NAME, || {
+        ensure(expired + allowance >= lives_until, NAME, "early", &[&id], || {
             let id = LeaseId::to_wire(Some(id));
             format!("lease {id} expired at {expired}, but was to live until {lives_until} at least")
         })

@@ -42,12 +42,18 @@ fn compare(
     let mut members = members.into_iter();
     let keeper = members.find(|(_, revision, has_lease)| *has_lease && *revision >= loss.revision);
     let Some((node, ..)) = keeper else { return Ok(()) };
-    ensure(exceptions.allow(Exception::LockKeyDeleted, may_be_deleted(loss, history)), NAME, || {
-        let (lease, lost_at) = (LeaseId::to_wire(Some(loss.lease)), loss.revision);
-        format!(
-            "a client has lost its place by revision {lost_at} without giving it up, and {node} still has its lease {lease}"
-        )
-    })
+    ensure(
+        exceptions.allow(Exception::LockKeyDeleted, may_be_deleted(loss, history)),
+        NAME,
+        "place-lost",
+        &[&node, &loss.lease, &loss.revision],
+        || {
+            let (lease, lost_at) = (LeaseId::to_wire(Some(loss.lease)), loss.revision);
+            format!(
+                "a client has lost its place by revision {lost_at} without giving it up, and {node} still has its lease {lease}"
+            )
+        },
+    )
 }
 
 /// Whether a range with the key may have been deleted since the locker asked for its place.

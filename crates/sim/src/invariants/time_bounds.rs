@@ -1,6 +1,6 @@
 //! TimeBounds: reports what a member's [monitor](crate::time_bounds) has found.
 
-use super::{Checked, Context, Invariant, MemberStep, Violation};
+use super::{Breach, Checked, Context, Invariant, MemberStep};
 
 pub(super) const NAME: &str = "TimeBounds";
 pub(super) const STATEMENT: &str = "a member acts neither earlier nor later than its settings say";
@@ -11,6 +11,11 @@ impl Invariant for TimeBounds {
     #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
         let Some(violation) = step.node.monitor.violation() else { return Ok(()) };
-        Err(Violation { invariant: NAME, message: format!("{} {violation}", run.step.node) })
+        Err(Breach::new(
+            NAME,
+            &violation.case,
+            &[&run.step.node, &violation.about],
+            format!("{} {violation}", run.step.node),
+        ))
     }
 }

@@ -107,7 +107,7 @@ impl WatchPrefix {
             let Some(position) = open.position(*stream, *watch) else { continue };
             let through = Revision(position.0 - 1);
             let missing = watched.expected(all_events, through).next().is_some();
-            ensure(!missing, NAME, || {
+            ensure(!missing, NAME, "position-ahead", &[&member, &position, &watched.next], || {
                 format!(
                     "n{member} takes watch {} of stream {} to be at revision {position}, but has sent only the events before \
                      revision {}, and more of them match",
@@ -156,13 +156,19 @@ impl WatchState {
                 let sent = std::mem::take(&mut self.part);
                 let revisions: Vec<_> = sent.iter().map(|event| event.kv.mod_revision.0).collect();
                 let last = Revision(revisions.last().copied().unwrap_or_default());
-                ensure(revisions.is_sorted() && last >= self.next, NAME, || {
-                    format!(
-                        "{} of revisions {revisions:?}, where revision {} was next",
-                        who(),
-                        self.next
-                    )
-                })?;
+                ensure(
+                    revisions.is_sorted() && last >= self.next,
+                    NAME,
+                    "events-out-of-order",
+                    &[&last, &self.next],
+                    || {
+                        format!(
+                            "{} of revisions {revisions:?}, where revision {} was next",
+                            who(),
+                            self.next
+                        )
+                    },
+                )?;
                 let mut expected: Vec<_> = self.expected(all_events, last).cloned().collect();
                 let keeps = self.request.prev_kv;
                 for (sent, expected) in sent.iter().zip(&mut expected) {
@@ -172,7 +178,7 @@ impl WatchState {
                         expected.prev_kv = None;
                     }
                 }
-                ensure(sent == expected, NAME, || {
+                ensure(sent == expected, NAME, "wrong-events", &[&self.next, &last], || {
                     format!("{} of {}, not of {}", who(), list(&sent), list(&expected))
                 })?;
                 self.next = last.next();
@@ -180,12 +186,21 @@ impl WatchState {
             WatchNews::Progress => {
                 let through = response.revision;
                 let early = self.request.start.filter(|start| *start > through);
-                ensure(early.is_none(), NAME, || {
-                    let start = early.unwrap_or_default();
-                    format!("{} that it is at revision {through}, and asked from {start} on", who())
-                })?;
+                ensure(
+                    early.is_none(),
+                    NAME,
+                    "progress-before-start",
+                    &[&through, &early],
+                    || {
+                        let start = early.unwrap_or_default();
+                        format!(
+                            "{} that it is at revision {through}, and asked from {start} on",
+                            who()
+                        )
+                    },
+                )?;
                 let left: Vec<_> = self.expected(all_events, through).cloned().collect();
-                ensure(left.is_empty(), NAME, || {
+                ensure(left.is_empty(), NAME, "progress-ahead", &[&through, &self.next], || {
                     let left = list(&left);
                     format!(
                         "{} that it is at revision {through}, and was not told of {left}",
@@ -195,15 +210,21 @@ impl WatchState {
                 self.next = self.next.max(through.next());
             }
             WatchNews::Canceled(CancelReason::Compacted(oldest)) => {
-                ensure(self.next < *oldest && compacted.contains(oldest), NAME, || {
-                    format!(
-                        "{} that revision {oldest} is the oldest, where it needs revision {} and \
+                ensure(
+                    self.next < *oldest && compacted.contains(oldest),
+                    NAME,
+                    "needless-cancel",
+                    &[&oldest, &self.next],
+                    || {
+                        format!(
+                            "{} that revision {oldest} is the oldest, where it needs revision {} and \
                          {} was compacted",
-                        who(),
-                        self.next,
-                        compacted.last().copied().unwrap_or_default()
-                    )
-                })?;
+                            who(),
+                            self.next,
+                            compacted.last().copied().unwrap_or_default()
+                        )
+                    },
+                )?;
             }
             WatchNews::Canceled(_) => {}
         }

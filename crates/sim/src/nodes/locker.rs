@@ -31,6 +31,7 @@ use crate::nodes::request_translation::{header, lease, to_watch, to_watch_respon
 use crate::nodes::watch_streams::ClientStream;
 use crate::nodes::{QUIET_POLL_INTERVAL, SharedState, world_time};
 use crate::schedule::{Ending, LockerPlan, ROOT, Schedule, Turn, Wants};
+use crate::symptom::Symptom;
 
 const ADVANCE: TimerId = TimerId(0);
 const TIMEOUT: TimerId = TimerId(1);
@@ -198,18 +199,23 @@ impl LockerNode {
     }
 
     /// Describes the turn in progress, if any. In a quiet phase every turn has to end.
-    pub(crate) fn unfinished_turn(&self) -> Option<String> {
-        let what = match self.state {
+    pub(crate) fn unfinished_turn(&self) -> Option<Symptom> {
+        let (case, what) = match self.state {
             TurnState::Idle => return None,
-            TurnState::Acquiring(_) => "still waits for",
-            _ => "has not released",
+            TurnState::Acquiring(_) => ("locker-waits", "still waits for"),
+            _ => ("locker-holds", "has not released"),
         };
-        Some(format!("locker {} {what} lock{}", self.index, self.plan().name))
+        Some(Symptom::new(case, format!("locker {} {what} lock{}", self.index, self.plan().name)))
     }
 
     /// Describes what the locker still has to do after the faults: acquire, write, and release.
-    pub(crate) fn missing_progress(&self) -> Option<String> {
-        let never = || format!("locker {} has not acquired lock{}", self.index, self.plan().name);
+    pub(crate) fn missing_progress(&self) -> Option<Symptom> {
+        let never = || {
+            Symptom::new(
+                "locker-unserved",
+                format!("locker {} has not acquired lock{}", self.index, self.plan().name),
+            )
+        };
         self.unfinished_turn().or_else(|| (!self.held_since_heal).then(never))
     }
 

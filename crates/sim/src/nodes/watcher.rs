@@ -19,6 +19,7 @@ use crate::nodes::request_translation::{header, key_range, to_watch, to_watch_re
 use crate::nodes::watch_streams::ClientStream;
 use crate::nodes::{SharedState, world_time};
 use crate::schedule::{PlannedWatch, ROOT, Schedule, WatchStart, WatcherPlan};
+use crate::symptom::Symptom;
 
 const CONNECT: TimerId = TimerId(0);
 const CHECK_CONNECTION: TimerId = TimerId(1);
@@ -148,7 +149,7 @@ impl WatcherNode {
     }
 
     /// Describes a watch that has not reached `through`. `quiet`: nothing was written since.
-    pub(crate) fn missing_progress(&self, through: Revision, quiet: bool) -> Option<String> {
+    pub(crate) fn missing_progress(&self, through: Revision, quiet: bool) -> Option<Symptom> {
         // A user may lack a permission, so only the watches that a member has confirmed count.
         let is_confirmed =
             |at| self.connection.iter().any(|it| it.ids.values().any(|of| *of == at));
@@ -167,9 +168,12 @@ impl WatcherNode {
             let next = self.watches[at].next.map_or("nothing".to_owned(), |next| {
                 format!("only what is before revision {next}")
             });
-            format!(
-                "watch {at} of watcher {} has received {next}, not all up to {through}",
-                self.index
+            Symptom::new(
+                "watch-behind",
+                format!(
+                    "watch {at} of watcher {} has received {next}, not all up to {through}",
+                    self.index
+                ),
             )
         })
     }

@@ -11,6 +11,7 @@ use crate::invariants::store::corruption_alarm::{has_vanished, is_noticed};
 use crate::nodes::{to_node, to_raft_id};
 use crate::run_phase::Phase;
 use crate::schedule::Schedule;
+use crate::symptom::Symptom;
 
 /// A cap on the time in which writes are altered, since `live_within` may be hours.
 const MAX_ALTERING_TIME: Nanos = Nanos::from_secs(30);
@@ -37,9 +38,9 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
             world.mark(Exception::AlterationVanished.mark());
             return None;
         }
-        Some(format!(
+        Some(Symptom::new("unnoticed", format!(
             "{node} differs from the others since {until} at the latest, and no alarm named it within {within}"
-        ))
+        )).about(&[&node]))
     })
 }
 

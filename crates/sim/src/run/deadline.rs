@@ -7,6 +7,7 @@ use super::PhaseResult;
 use super::engine_adapter::Cluster;
 use crate::check_exceptions::Exception;
 use crate::engine::{Nanos, World, WorldTime};
+use crate::symptom::Symptom;
 
 const POLL_INTERVAL: Nanos = Nanos::from_millis(50);
 
@@ -46,7 +47,7 @@ impl Deadline {
     pub(super) fn wait(
         mut self,
         world: &mut World<Cluster>,
-        mut missing: impl FnMut(&mut World<Cluster>, &mut Deadline) -> Option<String>,
+        mut missing: impl FnMut(&mut World<Cluster>, &mut Deadline) -> Option<Symptom>,
     ) -> PhaseResult {
         let backlog = |world: &World<Cluster>| world.system().planned_changes(&world.view()).len();
         let (mut left, mut counted) = (backlog(world), Vec::new());

@@ -15,7 +15,7 @@ use super::Stopped;
 use super::altered_entries;
 use super::state_at_step::RewindRequest;
 use crate::check_exceptions::Exception;
-use crate::consensus::Violation;
+use crate::consensus::Breach;
 use crate::engine::{
     Cause, Exposed, FileKind, Input, Io, NoStart, NodeId, Step, Stop, System, TimerId, View, World,
     WorldTime,
@@ -273,7 +273,7 @@ impl Cluster {
 impl System for Cluster {
     type Node = ClusterNode;
     type Message = Message;
-    type Violation = Violation;
+    type Violation = Breach;
 
     fn boot(&mut self, io: &mut Io<'_, Message>) -> Result<ClusterNode, NoStart> {
         let (node, schedule) = (io.node(), &self.schedule);
@@ -283,13 +283,13 @@ impl System for Cluster {
                 let member =
                     MemberNode::boot(schedule, founds, io).map_err(|(failed, reason)| {
                         if failed == NoStart::Refused {
-                            io.note(|| format!("says: {reason}").into());
+                            step_descriptions::note_refusal(&reason, io);
                             self.refusals.insert(node, reason);
                         }
                         failed
                     })?;
                 self.aim(&member, io);
-                io.note(|| step_descriptions::of_start(&member.member).into());
+                step_descriptions::note_start(&member.member, io);
                 ClusterNode::Member(member.into())
             }
             NodeKind::Client(at) => ClusterNode::Client(ClientNode::boot(schedule, at, io).into()),
@@ -361,7 +361,7 @@ impl System for Cluster {
         }
     }
 
-    fn observe(&mut self, step: &Step, view: &View<'_, Cluster>) -> Result<(), Violation> {
+    fn observe(&mut self, step: &Step, view: &View<'_, Cluster>) -> Result<(), Breach> {
         if let Some(rewound) = &mut self.rewound {
             rewound.look(step, view);
         }
@@ -423,7 +423,11 @@ impl System for Cluster {
     }
 
     fn message_text(&self, message: &Message) -> Option<String> {
-        Some(step_descriptions::of_message(message))
+        Some(step_descriptions::of_message(message).text)
+    }
+
+    fn message_entities(&self, message: &Message) -> Vec<quorate_page::trace::Entity> {
+        step_descriptions::of_message(message).about
     }
 
     fn node_name(&self, node: NodeId) -> Option<String> {

@@ -22,6 +22,7 @@ use crate::engine::{Nanos, NodeId, World};
 use crate::nodes::{ClusterNode, rot_to_repair, to_node};
 use crate::run_phase::Phase;
 use crate::schedule::Schedule;
+use crate::symptom::Symptom;
 
 /// The minimum length of [`Phase::Recovery`], so that the schedule's clients work in it.
 const MIN_RECOVERY: Nanos = Nanos::from_millis(1_500);
@@ -43,7 +44,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
     if schedule.phases.quiet
         && let Some(missing) = quiet_phases::come_to_rest(world, schedule)?
     {
-        return Ok(Some(format!("and without a write, {missing}")));
+        return Ok(Some(missing.within("quiet", |text| format!("and without a write, {text}"))));
     }
     world.system_mut().enter(Phase::Recovery);
     let mut deadline = Deadline::new(world, schedule.phases.live_within, Nanos::ZERO);
@@ -56,7 +57,9 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
             missing_at_members(world, Some(LogIndex::ZERO))
         })?;
         if let Some(missing) = missing {
-            return Ok(Some(format!("and while the disk of {node} hangs, {missing}")));
+            return Ok(Some(missing.within("hung-disk", |text| {
+                format!("and while the disk of {node} hangs, {text}")
+            })));
         }
         world.resume_disk(node);
         let now = world.now();
@@ -69,7 +72,11 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
     if !absent.is_empty() {
         if let Some(missing) = wait_until_recovered(world, deadline)? {
             let names: Vec<String> = absent.iter().map(ToString::to_string).collect();
-            return Ok(Some(format!("and without {}, {missing}", names.join(" and "))));
+            return Ok(Some(
+                missing.within("absent", |text| {
+                    format!("and without {}, {text}", names.join(" and "))
+                }),
+            ));
         }
         world.mark("live-without-some");
         heal(world, &[]);
@@ -139,7 +146,7 @@ fn wait_until_recovered(world: &mut World<Cluster>, deadline: Deadline) -> Phase
 
 /// Names rot in a segment that a repaired store no longer uses. Such a file stays until two new
 /// snapshots have released it, and RotRepaired would report it if the run ended before that.
-fn rot_in_replaced_segment(world: &World<Cluster>) -> Option<String> {
+fn rot_in_replaced_segment(world: &World<Cluster>) -> Option<Symptom> {
     let group = leader(world)?.view().configuration;
     running(world).find_map(|(node, member)| {
         let is_damaged = world.system().shadow().members[node.index()].damage.is_some();
@@ -149,20 +156,30 @@ fn rot_in_replaced_segment(world: &World<Cluster>) -> Option<String> {
         let is_replaced = |id| member.store().segments().iter().all(|segment| segment.id != id);
         let (file, byte) = rot_to_repair(member, world.view().disk(node)?)
             .find(|(file, _)| SegmentId::of_file(file.name()).is_some_and(is_replaced))?;
-        Some(format!("{node} still keeps the replaced file {file}, whose byte {byte} has rotted"))
+        Some(
+            Symptom::new(
+                "replaced-file-kept",
+                format!(
+                    "{node} still keeps the replaced file {file}, whose byte {byte} has rotted"
+                ),
+            )
+            .about(&[&node, &file]),
+        )
     })
 }
 
-fn missing_at_lockers(world: &World<Cluster>) -> Option<String> {
-    world.view().running().find_map(|(_, node)| match node {
-        ClusterNode::Locker(locker) => locker.missing_progress(),
+fn missing_at_lockers(world: &World<Cluster>) -> Option<Symptom> {
+    world.view().running().find_map(|(node, state)| match state {
+        ClusterNode::Locker(locker) => Some(locker.missing_progress()?.about(&[&node])),
         _ => None,
     })
 }
 
-fn missing_at_watchers(world: &World<Cluster>, newest: Revision) -> Option<String> {
-    world.view().running().find_map(|(_, node)| match node {
-        ClusterNode::Watcher(watcher) => watcher.missing_progress(newest, false),
+fn missing_at_watchers(world: &World<Cluster>, newest: Revision) -> Option<Symptom> {
+    world.view().running().find_map(|(node, state)| match state {
+        ClusterNode::Watcher(watcher) => {
+            Some(watcher.missing_progress(newest, false)?.about(&[&node]))
+        }
         _ => None,
     })
 }

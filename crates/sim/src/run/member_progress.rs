@@ -7,6 +7,7 @@ use super::engine_adapter::Cluster;
 use crate::engine::{NodeId, World};
 use crate::nodes::member_settings::attributes;
 use crate::nodes::{ClusterNode, to_node};
+use crate::symptom::Symptom;
 
 /// The running members, also those outside the group.
 pub(super) fn running(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &Member)> {
@@ -25,19 +26,30 @@ pub(super) fn leader(world: &World<Cluster>) -> Option<&Member> {
 pub(super) fn missing_at_members(
     world: &World<Cluster>,
     applied: Option<LogIndex>,
-) -> Option<String> {
+) -> Option<Symptom> {
     let view = world.view();
     let system = world.system();
     if let Some(present) = system.planned_changes(&view).first() {
-        return Some(format!("the operator is still at '{present}'"));
+        return Some(Symptom::new(
+            "operator-busy",
+            format!("the operator is still at '{present}'"),
+        ));
     }
-    let Some(leader) = leader(world) else { return Some("there is no leader".to_owned()) };
+    let Some(leader) = leader(world) else {
+        return Some(Symptom::new("no-leader", "there is no leader"));
+    };
     let state = leader.view();
     if state.membership.current_index() > state.commit {
-        return Some(format!("the configuration {} is not committed", state.configuration));
+        return Some(Symptom::new(
+            "configuration-uncommitted",
+            format!("the configuration {} is not committed", state.configuration),
+        ));
     }
     if state.configuration.is_joint() && state.configuration.auto_leave {
-        return Some(format!("the joint configuration {} is not left", state.configuration));
+        return Some(Symptom::new(
+            "still-joint",
+            format!("the joint configuration {} is not left", state.configuration),
+        ));
     }
     state.configuration.members().into_iter().map(to_node).find_map(|node| {
         if system.absent.contains(&node) || system.refusals.contains_key(&node) {
@@ -47,7 +59,9 @@ pub(super) fn missing_at_members(
             Some(ClusterNode::Member(member)) => {
                 missing_at_member(system, node, &member.member, leader, applied)
             }
-            _ => Some(format!("{node} is not running")),
+            _ => {
+                Some(Symptom::new("member-down", format!("{node} is not running")).about(&[&node]))
+            }
         }
     })
 }
@@ -58,19 +72,40 @@ fn missing_at_member(
     member: &Member,
     leader: &Member,
     applied: Option<LogIndex>,
-) -> Option<String> {
+) -> Option<Symptom> {
     if !system.shared.counts.probers_done[node.index()] {
-        return Some(format!("the prober of {node} has not got all its answers"));
+        return Some(
+            Symptom::new(
+                "prober-unserved",
+                format!("the prober of {node} has not got all its answers"),
+            )
+            .about(&[&node]),
+        );
     }
     if !member.is_caught_up() {
-        return Some(format!("{node} has not caught up since its start"));
+        return Some(
+            Symptom::new("not-caught-up", format!("{node} has not caught up since its start"))
+                .about(&[&node]),
+        );
     }
     let (own, leaders) = (member.applied(), leader.applied());
     if applied.map_or(own != leaders, |applied| own < applied) {
-        return Some(format!("{node} has applied {own}, its leader {leaders}"));
+        return Some(
+            Symptom::new(
+                "follower-behind",
+                format!("{node} has applied {own}, its leader {leaders}"),
+            )
+            .about(&[&node, &own, &leaders]),
+        );
     }
     if !is_listed(leader, member.view().id, &attributes(&system.schedule, node)) {
-        return Some(format!("the list of members lacks what {node} publishes about itself"));
+        return Some(
+            Symptom::new(
+                "not-listed",
+                format!("the list of members lacks what {node} publishes about itself"),
+            )
+            .about(&[&node]),
+        );
     }
     None
 }

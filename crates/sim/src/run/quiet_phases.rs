@@ -24,6 +24,7 @@ use crate::invariants::store::frees_space;
 use crate::nodes::{ClusterNode, MemberNode, rot_to_repair, to_raft_id};
 use crate::run_phase::Phase;
 use crate::schedule::{Action, LeaseAction, Schedule};
+use crate::symptom::Symptom;
 
 /// The time in which a member scrubs one of its store's files twice.
 const SCRUB_TIME_PER_FILE: Nanos = Nanos::from_secs(1);
@@ -60,7 +61,11 @@ pub(super) fn come_to_rest(world: &mut World<Cluster>, schedule: &Schedule) -> P
     }
     let missing = wait_until_at_rest(world, schedule, Phase::QuietAgain)?;
     world.mark("came-to-rest-again");
-    Ok(missing.map(|missing| format!("after {} at rest, {missing}", struck.join(" and "))))
+    Ok(missing.map(|missing| {
+        missing.within("struck-again", |text| {
+            format!("after {} at rest, {text}", struck.join(" and "))
+        })
+    }))
 }
 
 fn wait_until_at_rest(
@@ -100,7 +105,13 @@ fn wait_until_at_rest(
             .or_else(|| {
                 let last = leader(world)?.view().log.last_index();
                 let grows = now < log.advanced_at(last, now) + REST_PERIOD;
-                grows.then(|| format!("the log still grows: its last entry is {last}"))
+                grows.then(|| {
+                    Symptom::new(
+                        "log-grows",
+                        format!("the log still grows: its last entry is {last}"),
+                    )
+                    .about(&[&last])
+                })
             })
             .or_else(|| leaked_space(world, schedule))?;
         instruct_probers(world);
@@ -162,18 +173,25 @@ fn members(world: &World<Cluster>) -> impl Iterator<Item = (NodeId, &Member)> {
 }
 
 /// Names work that the cluster has not finished, if there is any.
-fn pending_work(world: &World<Cluster>, newest: Revision, within: Nanos) -> Option<String> {
+fn pending_work(world: &World<Cluster>, newest: Revision, within: Nanos) -> Option<Symptom> {
     let leader = leader(world);
     let busy = missing_at_members(world, None).or_else(|| {
         let view = leader?.view();
         let (last, commit) = (view.log.last_index(), view.commit);
-        (last > commit)
-            .then(|| format!("the leader's log ends at {last}, and {commit} is committed"))
+        (last > commit).then(|| {
+            Symptom::new(
+                "log-uncommitted",
+                format!("the leader's log ends at {last}, and {commit} is committed"),
+            )
+            .about(&[&last, &commit])
+        })
     });
     let busy = busy.or_else(|| {
         world.view().running().find_map(|(node, state)| match state {
-            ClusterNode::Watcher(watcher) => watcher.missing_progress(newest, true),
-            ClusterNode::Locker(locker) => locker.unfinished_turn(),
+            ClusterNode::Watcher(watcher) => {
+                Some(watcher.missing_progress(newest, true)?.about(&[&node]))
+            }
+            ClusterNode::Locker(locker) => Some(locker.unfinished_turn()?.about(&[&node])),
             ClusterNode::Member(member) if belongs(world, node) => pending_work_of(node, member),
             _ => None,
         })
@@ -182,71 +200,111 @@ fn pending_work(world: &World<Cluster>, newest: Revision, within: Nanos) -> Opti
     busy.or_else(|| {
         let mut leases = leader?.store().leases().after(None);
         let (id, lease) = leases.find(|(_, lease)| is_awaited(lease.ttl.0, within))?;
-        Some(format!(
-            "lease {} of {} s has not ended, which nobody renews",
-            LeaseId::to_wire(Some(id)),
-            lease.ttl.0
-        ))
+        Some(
+            Symptom::new(
+                "lease-outlives",
+                format!(
+                    "lease {} of {} s has not ended, which nobody renews",
+                    LeaseId::to_wire(Some(id)),
+                    lease.ttl.0
+                ),
+            )
+            .about(&[&id]),
+        )
     })
 }
 
 /// Names a lease whose checkpoint is stale, so that each new leader would extend it.
-fn stale_checkpoint(leader: &Member) -> Option<String> {
+fn stale_checkpoint(leader: &Member) -> Option<Symptom> {
     leader.store().leases().after(None).find_map(|(id, lease)| {
         let (left, known) = (leader.lease_time_left(id)?.0, lease.remaining.unwrap_or(lease.ttl).0);
         (known > left + MAX_CHECKPOINT_LAG).then(|| {
             let id = LeaseId::to_wire(Some(id));
-            format!(
-                "lease {id} has {left} s left, and {known} s by what the leader told the others"
+            Symptom::new(
+                "stale-checkpoint",
+                format!(
+                    "lease {id} has {left} s left, and {known} s by what the leader told the others"
+                ),
             )
         })
     })
 }
 
 /// Names the revisions that automatic compaction has yet to remove from an idle store.
-fn old_history(world: &World<Cluster>, schedule: &Schedule) -> Option<String> {
+fn old_history(world: &World<Cluster>, schedule: &Schedule) -> Option<Symptom> {
     let retention = schedule.cluster.retention?;
     let store = leader(world)?.store();
     let (compacted, newest) = (store.compact_revision(), store.revision());
     (compacted < newest).then(|| {
-        format!("revisions from {compacted} to {newest} are there, though members keep {retention}")
+        Symptom::new(
+            "uncompacted",
+            format!(
+                "revisions from {compacted} to {newest} are there, though members keep {retention}"
+            ),
+        )
+        .about(&[&compacted, &newest])
     })
 }
 
 /// Says what a member still has to do, if anything.
-fn pending_work_of(node: NodeId, state: &MemberNode) -> Option<String> {
+fn pending_work_of(node: NodeId, state: &MemberNode) -> Option<Symptom> {
     let member = &state.member;
     let waiting = member.waiting();
     if waiting > 0 {
-        return Some(format!("{waiting} requests still wait at {node}"));
+        return Some(
+            Symptom::new("requests-wait", format!("{waiting} requests still wait at {node}"))
+                .about(&[&node]),
+        );
     }
     if member.is_writing() {
-        return Some(format!("the disk of {node} is still at work"));
+        return Some(
+            Symptom::new("disk-busy", format!("the disk of {node} is still at work"))
+                .about(&[&node]),
+        );
     }
     if member.store().is_in_long_write() {
-        return Some(format!("{node} is still deleting keys"));
+        return Some(
+            Symptom::new("still-deleting", format!("{node} is still deleting keys"))
+                .about(&[&node]),
+        );
     }
     if member.store().is_at_work() {
-        return Some(format!("{node} is still carrying out a compaction"));
+        return Some(
+            Symptom::new("still-compacting", format!("{node} is still carrying out a compaction"))
+                .about(&[&node]),
+        );
     }
-    state
-        .is_full_without_alarm()
-        .then(|| format!("{node} refuses writes for lack of space, and raises no alarm"))
+    state.is_full_without_alarm().then(|| {
+        Symptom::new(
+            "full-without-alarm",
+            format!("{node} refuses writes for lack of space, and raises no alarm"),
+        )
+        .about(&[&node])
+    })
 }
 
-fn leaked_space(world: &World<Cluster>, schedule: &Schedule) -> Option<String> {
+fn leaked_space(world: &World<Cluster>, schedule: &Schedule) -> Option<Symptom> {
     let wal_segment_bytes = schedule.cluster.wal_segment_bytes;
     members(world).find_map(|(node, member)| {
         let kept = frees_space::leaked_space(member, world.view().disk(node)?, wal_segment_bytes)?;
-        Some(format!("{node} keeps {kept}"))
+        Some(kept.within("leak", |text| format!("{node} keeps {text}")).about(&[&node]))
     })
 }
 
 /// Names a byte that has rotted on a member's disk and is not repaired.
-fn unrepaired_rot(world: &World<Cluster>, node: NodeId, member: &Member) -> Option<String> {
+fn unrepaired_rot(world: &World<Cluster>, node: NodeId, member: &Member) -> Option<Symptom> {
     let disk = world.view().disk(node)?;
     let (file, byte) = rot_to_repair(member, disk).next()?;
     let known = member.damage().next().map(ToString::to_string);
+    let case = if known.is_some() { "rot-unrepaired" } else { "rot-unnoticed" };
     let known = known.unwrap_or_else(|| format!("none in {} rounds", member.health().scrubs));
-    Some(format!("byte {byte} of {file} has rotted at {node}, which knows of this damage: {known}"))
+    Some(
+        Symptom::new(
+            case,
+            format!(
+                "byte {byte} of {file} has rotted at {node}, which knows of this damage: {known}"
+            ),
+        )
+        .about(&[&node, &file]),
+    )
 }

@@ -55,6 +55,16 @@ pub(super) struct Bounds {
 }
 
 impl Promise {
+    /// The name of the promise, without the lease or the number that it is about.
+    pub(super) fn name(self) -> String {
+        match self {
+            Self::KeepLease(_) => "KeepLease".to_owned(),
+            Self::ExpireLease(_) | Self::ExpireRenewedLease(_) => "ExpireLease".to_owned(),
+            Self::AdoptLease(_) => "AdoptLease".to_owned(),
+            plain => format!("{plain:?}"),
+        }
+    }
+
     // Callers pass a constant, so inlining reduces the table to one row.
     #[inline(always)]
     pub(super) fn bounds(self, settings: &Settings) -> Bounds {

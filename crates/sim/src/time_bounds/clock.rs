@@ -9,6 +9,7 @@ use quorate_member::{Time, Timer};
 
 use super::bounds_table::{Bounds, Promise, SECOND, Settings};
 use crate::engine::Nanos;
+use crate::symptom::Symptom;
 
 /// A point in time, in nanoseconds since the member's start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,7 +23,7 @@ pub(super) struct Clock {
     pub(super) now: Instant,
     pub(super) settings: Settings,
     /// The first promise that the member broke, in words.
-    pub(super) violation: Option<String>,
+    pub(super) violation: Option<Symptom>,
     reading: Time,
     /// The elapsed time at which each timer is due.
     deadlines: [u64; 7],
@@ -83,14 +84,21 @@ impl Clock {
         }
     }
 
+    /// `how` is `early` or `late`.
     #[cold]
     pub(super) fn report(&mut self, promise: Promise, how: &str) {
+        self.report_in_detail(promise, Symptom::new(how, how));
+    }
+
+    #[cold]
+    pub(super) fn report_in_detail(&mut self, promise: Promise, how: Symptom) {
         let Bounds { min, max, action } = promise.bounds(&self.settings);
         let when = match [min, max].map(Nanos::from_nanos) {
             [_, Nanos::ZERO] => "at once".to_owned(),
             [Nanos::ZERO, max] => format!("within {max}"),
             [min, max] => format!("after {min} to {max}"),
         };
-        self.violation.get_or_insert(format!("is {how}: it has to {action} {when}"));
+        let describe = |how| format!("is {how}: it has to {action} {when}");
+        self.violation.get_or_insert(how.within(&promise.name(), describe));
     }
 }

@@ -6,6 +6,7 @@ use quorate_raft::{Body, Configuration, LogIndex, Message, NodeId};
 use super::bounds_table::Promise;
 use super::clock::{Clock, Instant};
 use crate::schedule::MessageKind as Kind;
+use crate::symptom::Symptom;
 
 /// A message's receiver and kind, and whether it grants a vote or a pre-vote.
 type Summary = (NodeId, Kind, bool);
@@ -51,7 +52,8 @@ impl Messages {
         }
         if let Some((to, kind, grants)) = expected.first().filter(|_| !*is_writing) {
             let granted = if *grants { "a granted " } else { "" };
-            clock.report(Promise::Send, &format!("late with {granted}{kind:?} to n{}", to.0 - 1));
+            let text = format!("late with {granted}{kind:?} to n{}", to.0 - 1);
+            clock.report_in_detail(Promise::Send, Symptom::new(&format!("{kind:?}"), text));
         }
     }
 }

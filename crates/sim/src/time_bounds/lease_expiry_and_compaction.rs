@@ -8,10 +8,12 @@ use std::collections::BTreeMap;
 
 use quorate_member::{AlarmKind, Input, LeaseMessage, LeaseRequest, Member, PeerMessage, Request};
 use quorate_mvcc::{GrantNumber, LeaseId, Revision, Ttl};
+use quorate_page::trace::Entity;
 use quorate_raft::{LogIndex, Role};
 
 use super::bounds_table::Promise;
 use super::clock::{Clock, Instant};
+use crate::symptom::Symptom;
 
 /// The first byte of an entry about an alarm: field 10 of `InternalRaftRequest`.
 const ALARM_TAG: u8 = 10 << 3 | 2;
@@ -72,9 +74,9 @@ impl Expiry {
                 && self.alive.get(&revoke.id).is_some_and(|(.., commit)| *commit > member.applied())
             {
                 let id = LeaseId::to_wire(Some(revoke.id));
-                clock.violation.get_or_insert(format!(
+                clock.violation.get_or_insert(Symptom::new("revokes-before-renewal", format!(
                     "revokes lease {id} before it has applied the entries that a renewal waits for"
-                ));
+                )).about(&[&revoke.id]));
             }
         }
     }
@@ -126,7 +128,9 @@ impl Expiry {
                 && (since > leads_since || clock.is_late(adoption(), since))
             {
                 let id = LeaseId::to_wire(Some(id));
-                clock.report(Promise::ExpireLease(left), &format!("late with lease {id}"));
+                let late = Symptom::new("late", format!("late with lease {id}"))
+                    .about(&[&Entity::Lease(id.unsigned_abs())]);
+                clock.report_in_detail(Promise::ExpireLease(left), late);
             }
         }
         let config = &clock.settings.config;

@@ -16,6 +16,7 @@ mod requests;
 mod tests;
 mod watches;
 
+use crate::symptom::Symptom;
 use quorate_member::{Input, Member, Output, PeerMessage, Time, Timer};
 use quorate_raft::NodeId;
 
@@ -64,8 +65,8 @@ impl Monitor {
     }
 
     /// The first promise that the member broke, as a sentence without its subject.
-    pub(crate) fn violation(&self) -> Option<&str> {
-        self.clock.violation.as_deref()
+    pub(crate) fn violation(&self) -> Option<&Symptom> {
+        self.clock.violation.as_ref()
     }
 
     /// The followers that a leader may still consider alive.

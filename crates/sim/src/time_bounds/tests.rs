@@ -130,7 +130,7 @@ impl Cluster {
         let Node { member, monitor, .. } = self.node(id);
         monitor.check(member);
         let violation = monitor.clock.violation.take();
-        self.violations.extend(violation);
+        self.violations.extend(violation.map(|it| it.text));
     }
 
     fn run(&mut self, millis: u64) {

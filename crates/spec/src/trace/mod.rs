@@ -64,8 +64,23 @@ impl fmt::Display for Divergence {
     }
 }
 
-fn diverges(did: String, allowed: impl Into<String>) -> Result<(), Divergence> {
-    Err(Divergence { did, allowed: allowed.into() })
+/// A [`Divergence`], and the name of the rule that it breaks. Programs construct and destructure a
+/// `Divergence`, so it cannot get another field.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BrokenRule {
+    /// The rule's name, by which campaigns tell failures apart.
+    pub rule: &'static str,
+    /// What the server did, and what the rule allows.
+    pub divergence: Divergence,
+}
+
+fn diverges<T>(
+    rule: &'static str,
+    did: String,
+    allowed: impl Into<String>,
+) -> Result<T, BrokenRule> {
+    Err(BrokenRule { rule, divergence: Divergence { did, allowed: allowed.into() } })
 }
 
 /// A run up to the latest checked event.
@@ -109,6 +124,22 @@ impl Run {
         sent: &[(ServerId, Message)],
         details: Option<(Detail, &[Detail])>,
     ) -> Result<(), Divergence> {
+        self.step_by_rules(id, event, after, sent, details).map_err(|broken| broken.divergence)
+    }
+
+    /// Like [`Run::step_in_detail`].
+    ///
+    /// # Errors
+    /// The divergence, with the name of its rule.
+    #[doc(hidden)]
+    pub fn step_by_rules(
+        &mut self,
+        id: ServerId,
+        event: &Event,
+        after: Option<(&ServerState, &dyn Group)>,
+        sent: &[(ServerId, Message)],
+        details: Option<(Detail, &[Detail])>,
+    ) -> Result<(), BrokenRule> {
         if self.servers.len() <= id as usize {
             self.servers.resize_with(id as usize + 1, || None);
         }
@@ -143,7 +174,7 @@ impl Run {
         (after, group): (&ServerState, &dyn Group),
         sent: &[(ServerId, Message)],
         details: Option<(Detail, &[Detail])>,
-    ) -> Result<(), Divergence> {
+    ) -> Result<(), BrokenRule> {
         let starts = matches!(event, Event::Start);
         let before = self.servers[id as usize].take().filter(|server| server.runs || starts);
         let mut decision = Ok(());
@@ -182,13 +213,13 @@ impl Run {
     }
 
     /// Records the server's leadership and its commits, if they do not contradict earlier ones.
-    fn record(&mut self, id: ServerId, server: &mut Server) -> Result<(), Divergence> {
+    fn record(&mut self, id: ServerId, server: &mut Server) -> Result<(), BrokenRule> {
         if server.state.role == Role::Leader {
             let (leader, log) =
                 self.leaders.entry(server.state.term).or_insert_with(|| (id, server.log.clone()));
             if *leader != id {
                 let did = format!("n{id} leads in term {}, which n{leader} led", server.state.term);
-                return diverges(did, "one leader a term");
+                return diverges("one-leader", did, "one leader a term");
             }
             log.extend_from_slice(&server.log[log.len().min(server.log.len())..]);
         }
@@ -198,13 +229,17 @@ impl Run {
         }
         if commit > server.log.len() {
             let did = format!("n{id} has {commit} entries committed");
-            return diverges(did, format!("those of its log, {}", server.log.len()));
+            return diverges(
+                "commit-within-log",
+                did,
+                format!("those of its log, {}", server.log.len()),
+            );
         }
         let shared = commit.min(self.committed.len());
         let unchecked = server.agreed.min(shared)..shared;
         if server.log.get(unchecked.clone()) != Some(&self.committed[unchecked]) {
             let did = format!("n{id} has committed something else up to {commit} than others");
-            return diverges(did, "one committed log");
+            return diverges("one-committed-log", did, "one committed log");
         }
         if commit > shared {
             self.committed.extend_from_slice(&server.log[shared..commit]);
@@ -220,11 +255,12 @@ impl Run {
         server: &Server,
         to: ServerId,
         message: &Message,
-    ) -> Result<(), Divergence> {
+    ) -> Result<(), BrokenRule> {
         let Message { term, body } = message;
         let describe = |what: String| format!("n{id} told n{to} in term {term} {what}");
         if *term > server.state.term {
             return diverges(
+                "term-of-message",
                 describe("something".into()),
                 format!("up to term {}", server.state.term),
             );
@@ -233,19 +269,22 @@ impl Run {
         let is_current = *term == server.state.term;
         let leader_log = || match self.leaders.get(term) {
             Some((leader, log)) if *leader == id => Ok(log),
-            _ => Err(Divergence {
-                did: describe("something that only a leader may send".into()),
-                allowed: "such a message only from that term's leader".into(),
-            }),
+            _ => diverges(
+                "leader-only",
+                describe("something that only a leader may send".into()),
+                "such a message only from that term's leader",
+            ),
         };
         match body {
             Body::RequestVote { end } if is_current && server.state.vote != Some(id) => diverges(
+                "votes-for-itself",
                 describe(format!("that it stands, its log ending {end}")),
                 "after a vote for itself",
             ),
             Body::Vote { granted: true } if is_current && server.state.vote != Some(to) => {
                 let vote = server::name(server.state.vote);
                 diverges(
+                    "reports-its-vote",
                     describe("that it votes for it".into()),
                     format!("to report its actual vote, for {vote}"),
                 )
@@ -259,7 +298,7 @@ impl Run {
                     return Ok(());
                 }
                 let did = describe(format!("of entries of terms {terms:?} after {previous}"));
-                diverges(did, "to send entries of its own log")
+                diverges("sends-own-entries", did, "to send entries of its own log")
             }
             Body::Commit { commit } | Body::Heartbeat { commit } => {
                 leader_log()?;
@@ -267,13 +306,14 @@ impl Run {
                     return Ok(());
                 }
                 let did = describe(format!("that {commit} is committed"));
-                diverges(did, format!("up to {}", self.committed.len()))
+                diverges("announces-commit", did, format!("up to {}", self.committed.len()))
             }
             Body::Accepted { matched } if is_current => {
                 let Some((leader, log)) =
                     self.leaders.get(term).filter(|(leader, _)| *leader == to)
                 else {
                     return diverges(
+                        "acknowledges-to-leader",
                         describe("that it has its entries".into()),
                         "to acknowledge only to the leader",
                     );
@@ -286,6 +326,7 @@ impl Run {
                 let did = describe(format!("that it has its entries up to {matched}"));
                 let on_disk = server.state.durable;
                 diverges(
+                    "acknowledges-durable",
                     did,
                     format!("its durable entries, up to {on_disk}, that match those of n{leader}"),
                 )
@@ -297,7 +338,11 @@ impl Run {
                     return Ok(());
                 }
                 let did = describe(format!("the read index {index}"));
-                diverges(did, "a read index once an entry of its own term is committed")
+                diverges(
+                    "read-index",
+                    did,
+                    "a read index once an entry of its own term is committed",
+                )
             }
             _ => Ok(()),
         }

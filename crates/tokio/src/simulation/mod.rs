@@ -36,7 +36,7 @@ use std::time::Duration;
 use madsim::runtime::{Handle, Runtime};
 use madsim::task::NodeId as Machine;
 use madsim::time::{TimeHandle, sleep};
-use quorate_engine::campaign::{self, Failure, RunOptions};
+use quorate_engine::campaign::{self, ClassifiedFailure, RunOptions};
 use quorate_engine::fuzz::{FaultMix, Plan, Subject};
 use quorate_engine::history::Model;
 use quorate_engine::{Nanos, NoiseSeed, Seed, WorldTime, fuzz, panics};
@@ -203,12 +203,13 @@ impl Simulation {
                 Runtime::with_seed_and_config(plan.noise_seed.0, madsim::Config::default());
             runtime.add_simulator::<Disks>();
             let clock = runtime.block_on(async { TimeHandle::current() });
-            let ended =
-                panics::catch(|| runtime.block_on(self.run_plan(plan, &recording, options.trace)));
+            let ended = panics::catch_with_place(|| {
+                runtime.block_on(self.run_plan(plan, &recording, options.trace))
+            });
             let noticed = detector.end();
             let lived = nanos(clock.elapsed());
             // The program's destructors run here, and may panic too.
-            let dropped = panics::catch(|| drop(runtime));
+            let dropped = panics::catch_with_place(|| drop(runtime));
             (ended.and_then(|is_running| dropped.map(|()| is_running)), lived, noticed)
         };
         // Each run has a thread of its own: the order of a hash map depends on the maps that its
@@ -221,7 +222,8 @@ impl Simulation {
         outcome.events = history.events().len() as u64;
         outcome.empty = (ended == Ok(false)).then_some(campaign::NO_SERVER);
         let end = WorldTime::ZERO + lived;
-        outcome.failure = ended.err().map(|panic| Failure::of_panic(panic).at(end, outcome.events));
+        let panic = ended.err().map(ClassifiedFailure::of_panic);
+        outcome.set_failure(panic.map(|panic| panic.at(end, outcome.events)));
         for begun in plan.faults.iter().filter(|fault| fault.at <= end) {
             *outcome.faults.entry(begun.fault.kind().to_owned()).or_default() += 1;
         }

@@ -18,7 +18,7 @@ use crate::budget::Options;
 use crate::etcd::report::findings::{Finding, OpRef};
 use crate::etcd::report::messages;
 use crate::operation_intervals::{Operations, may_be_excused};
-use crate::verdict::Violation;
+use crate::ruling::Refutation;
 
 /// The number of answers that are excused together at first. More would make the search too hard.
 const INITIAL_GROUP_SIZE: usize = 16;
@@ -28,7 +28,7 @@ const MAX_ROUNDS: usize = 8;
 
 /// A violation that names the answers to blame.
 pub(crate) struct Blame {
-    pub(crate) violation: Violation,
+    pub(crate) violation: Refutation,
     /// Excusing any one of these answers makes the history valid. Empty if none was found.
     pub(crate) suspects: Vec<OperationId>,
 }
@@ -39,7 +39,7 @@ pub(crate) fn blame(
     operations: &Operations<'_>,
     full_history: &Operations<'_>,
     last: OperationId,
-    mut violation: Violation,
+    mut violation: Refutation,
     options: &Options<'_>,
 ) -> Blame {
     let mut recheck = Recheck { operations, options, steps_left: options.steps };
@@ -48,7 +48,7 @@ pub(crate) fn blame(
         suspects.iter().map(|&at| operations.0[at].id).collect()
     };
     if let Some(end) = wrong_lease_expiry::find(&mut recheck, full_history, last, &ids(&suspects)) {
-        violation = messages::violation(&Finding::WrongExpiry(end));
+        violation = messages::refutation(&Finding::WrongExpiry(end));
     } else {
         recheck.name_suspects(&mut violation, &suspects);
     }
@@ -97,7 +97,7 @@ impl Recheck<'_, '_> {
 
     /// Replaces a violation that names no suspect. The history stays invalid without the answers
     /// that such a violation names, so a recheck finds another violation.
-    fn name_suspects(&mut self, violation: &mut Violation, suspects: &[usize]) {
+    fn name_suspects(&mut self, violation: &mut Refutation, suspects: &[usize]) {
         let operations = self.operations;
         let all = &operations.0;
         let mut excused: Vec<usize> = Vec::new();

@@ -7,7 +7,7 @@ use crate::etcd::pipeline;
 use crate::etcd::prepare::lease_operations::op_of;
 use crate::etcd::report::findings::OpRef;
 use crate::operation_intervals::{Operation, Operations};
-use crate::verdict::{Verdict, Violation};
+use crate::ruling::{Refutation, Ruling};
 
 /// A history, and the budget for all rechecks of it.
 pub(crate) struct Recheck<'t, 'a> {
@@ -19,7 +19,7 @@ pub(crate) struct Recheck<'t, 'a> {
 
 impl<'a> Recheck<'_, 'a> {
     /// The verdict on a variant of the history; `None` if a limit was reached.
-    pub(crate) fn judge(&mut self, operations: &Operations<'_>) -> Option<Result<(), Violation>> {
+    pub(crate) fn judge(&mut self, operations: &Operations<'_>) -> Option<Result<(), Refutation>> {
         let count = operations.0.len();
         self.steps_left = self.steps_left.checked_sub(count as u64)?;
         let steps = self.steps_left.min(10_000 + count as u64);
@@ -28,9 +28,9 @@ impl<'a> Recheck<'_, 'a> {
         let verdict = pipeline::check(operations, &mut budget);
         self.steps_left = self.steps_left.saturating_sub(budget.spent());
         match verdict {
-            Verdict::Valid => Some(Ok(())),
-            Verdict::Invalid(violation) => Some(Err(violation)),
-            Verdict::Unknown { .. } => None,
+            Ruling::Valid => Some(Ok(())),
+            Ruling::Invalid(violation) => Some(Err(violation)),
+            Ruling::Unknown { .. } => None,
         }
     }
 

@@ -11,7 +11,7 @@ use crate::etcd::constraints::{permissions, session_guarantees};
 use crate::etcd::pipeline::judge;
 use crate::etcd::report::messages;
 use crate::operation_intervals::{Operation, Operations};
-use crate::verdict::{Guarantee, Verdict, Violation};
+use crate::verdict::{Guarantee, Verdict, VerdictPerGuarantee, Violation};
 
 /// Guarantees that have answers of their own, in the order of the report.
 const GUARANTEES: [Guarantee; 6] = [
@@ -54,30 +54,35 @@ pub(crate) fn judge_each(
     operations: &Operations<'_>,
     overall: &Verdict,
     options: &Options<'_>,
-) -> Vec<(Guarantee, Verdict)> {
+) -> VerdictPerGuarantee {
     let concerns = |part| operations.0.iter().any(|operation| part_of(operation) == Some(part));
     let is_there = |part: &Guarantee| *part == Guarantee::Linearizability || concerns(*part);
     let mut judged: Vec<(Guarantee, Verdict)> = Vec::new();
+    let mut prevented = Vec::new();
     for part in GUARANTEES.into_iter().filter(is_there) {
         let verdict = match overall {
-            Verdict::Valid => Verdict::Valid,
+            Verdict::Valid => Ok(Verdict::Valid),
             Verdict::Invalid(violation) if belongs_to(violation.guarantee) == part => {
-                overall.clone()
+                Ok(overall.clone())
             }
             Verdict::Invalid(violation) if violation.guarantee == Guarantee::Leases => {
                 // A wrong expiry also leaves a revision without a possible writer.
                 match judge_part(operations, part, options) {
-                    Verdict::Invalid(found) if found.guarantee == Guarantee::Revisions => {
-                        resting_on(violation)
+                    Ok(Verdict::Invalid(found)) if found.guarantee == Guarantee::Revisions => {
+                        Err(violation.clone())
                     }
                     verdict => verdict,
                 }
             }
             _ => judge_part(operations, part, options),
         };
+        prevented.extend(verdict.is_err().then_some(part));
+        let verdict = verdict.unwrap_or_else(resting_on);
         let others = match &verdict {
             Verdict::Invalid(first) if part == Guarantee::Watches => {
-                watch_violations::others(operations, first, |left| judge_part(left, part, options))
+                watch_violations::others(operations, first, |left| {
+                    judge_part(left, part, options).unwrap_or_else(resting_on)
+                })
             }
             _ => Vec::new(),
         };
@@ -89,13 +94,18 @@ pub(crate) fn judge_each(
         let broken = broken.as_ref().map(messages::violation);
         (guarantee, broken.map_or(Verdict::Valid, Verdict::Invalid))
     }));
-    judged
+    VerdictPerGuarantee { each: judged, prevented }
 }
 
-fn judge_part(operations: &Operations<'_>, part: Guarantee, options: &Options<'_>) -> Verdict {
+/// The error is a violation of another guarantee, which prevents the check of this one.
+fn judge_part(
+    operations: &Operations<'_>,
+    part: Guarantee,
+    options: &Options<'_>,
+) -> Result<Verdict, Violation> {
     let mut budget = Budget::new(options, operations.0.len());
     if part == Guarantee::Permissions {
-        return messages::verdict(permissions::check(operations, &mut budget));
+        return Ok(messages::ruling(permissions::check(operations, &mut budget)).into());
     }
     let of_others = |operation: &Operation<'_>| part_of(operation).is_some_and(|it| it != part);
     let mut own = Vec::with_capacity(operations.0.len());
@@ -109,22 +119,20 @@ fn judge_part(operations: &Operations<'_>, part: Guarantee, options: &Options<'_
         }
         own.push(operation);
     }
-    match messages::verdict(judge(&Operations(own), &mut budget)) {
+    match messages::ruling(judge(&Operations(own), &mut budget)).into() {
         Verdict::Invalid(violation) if belongs_to(violation.guarantee) != part => {
             if part == Guarantee::Watches
                 && let Some(fault) = watch_violations::by_itself(operations)
             {
-                return Verdict::Invalid(messages::violation(&fault));
+                return Ok(Verdict::Invalid(messages::violation(&fault)));
             }
-            resting_on(&violation)
+            Err(violation)
         }
-        verdict => verdict,
+        verdict => Ok(verdict),
     }
 }
 
 /// The verdict for a guarantee that cannot be checked, because the writes have no valid order.
-fn resting_on(violation: &Violation) -> Verdict {
-    Verdict::Unknown {
-        reason: format!("another violation prevents this check: {}", violation.message),
-    }
+fn resting_on(Violation { message, .. }: Violation) -> Verdict {
+    Verdict::Unknown { reason: format!("another violation prevents this check: {message}") }
 }

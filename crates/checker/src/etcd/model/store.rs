@@ -10,7 +10,7 @@ use quorate_history::{
 use smallvec::SmallVec;
 
 use super::ranked_requests::{Call, Span, TxnCall};
-use crate::etcd::report::findings::Difference;
+use crate::etcd::report::findings::{Difference, Impossibility};
 
 /// One version of a key.
 #[derive(Clone, Copy, Debug)]
@@ -225,7 +225,7 @@ impl<'p, 'a> Store<'p, 'a> {
             }
             (Call::Lock(_), None) | (Call::Other, _) => Ok(()),
             (_, Some(_)) => {
-                let why = "it is the answer to another kind of operation";
+                let why = Impossibility::AnswerOfAnotherKind;
                 Err(Mismatch::of_call(Difference::Impossible(why)))
             }
         }
@@ -256,7 +256,7 @@ impl<'p, 'a> Store<'p, 'a> {
         let before = self.at(rank, base + 1).copied();
         let key = self.keys[rank as usize];
         if before.is_none() && (put.ignore_value || put.ignore_lease) {
-            let why = "it keeps a value or lease of a key that did not exist";
+            let why = Impossibility::KeptNothing;
             let difference = Difference::Impossible(why);
             return Err(Mismatch::of_key(rank, difference));
         }
@@ -447,7 +447,7 @@ impl<'p, 'a> Store<'p, 'a> {
     ) -> MatchResult<'a> {
         let at = range.at.map_or(0, |at| at.0);
         if at > base {
-            let why = "it asked for a revision that did not exist yet";
+            let why = Impossibility::FutureRevision;
             return Err(Mismatch::of_call(Difference::Impossible(why)));
         }
         let at = if at == 0 { self.current(base) } else { at };

@@ -27,7 +27,7 @@ use super::model::revision_indexed_list::ByRevision;
 use super::model::store::{Checkpoint, Mismatch, Store};
 use super::prepare::indexed_history::{IndexedHistory, Item};
 use super::report::findings::{
-    CheckError, Difference, Finding, RevisionFault, UnknownReason, WrongAnswer,
+    CheckError, Difference, Finding, Impossibility, RevisionFault, UnknownReason, WrongAnswer,
 };
 use crate::budget::{Budget, Exhausted};
 
@@ -209,7 +209,7 @@ impl<'p, 'a> Replay<'p, 'a> {
         let run = self.store.run(&item.call, revision - 1, item.response);
         run.map_err(fail)?;
         if self.store.written(revision).next().is_none() {
-            let why = "it changed nothing, so that it made no revision";
+            let why = Impossibility::RevisionWithoutChange;
             return Err(fail(Mismatch::of_call(Difference::Impossible(why))));
         }
         self.chain.push(Some(writer));
@@ -228,7 +228,7 @@ impl<'p, 'a> Replay<'p, 'a> {
             let run = self.store.run(&operation.call, revision, operation.response);
             run.map_err(fail)?;
             if self.store.written(revision + 1).next().is_some() {
-                let why = "it changed something, but another operation made its revision";
+                let why = Impossibility::ChangeWithoutRevision;
                 return Err(fail(Mismatch::of_call(Difference::Impossible(why))));
             }
         }

@@ -383,7 +383,18 @@ pub(crate) enum Difference<'a> {
         holder: Option<(&'a Data, u64)>,
     },
     /// The request could not have been carried out, or not with this effect.
-    Impossible(&'static str),
+    Impossible(Impossibility),
+}
+
+/// Why a request cannot have had its answer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Impossibility {
+    AnswerOfAnotherKind,
+    /// A put keeps the value or lease of a key that did not exist.
+    KeptNothing,
+    FutureRevision,
+    RevisionWithoutChange,
+    ChangeWithoutRevision,
 }
 
 impl Difference<'_> {

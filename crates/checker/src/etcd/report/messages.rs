@@ -9,18 +9,20 @@ use quorate_history::{
     Compare, CompareTarget, Data, EtcdOp, KeyValue, LeaseId, OperationId, Relation, Watch,
 };
 
+use super::classes;
 use super::findings::{
-    CheckError, CompactionFault, Difference, EarlierOp, ExpiryFault, Finding, LeaseFault, OpRef,
-    OrderedOp, PermissionFault, RevisionFault, UnknownReason, WatchFault, WriteMismatch,
-    WrongAnswer, WrongExpiry,
+    CheckError, CompactionFault, Difference, EarlierOp, ExpiryFault, Finding, Impossibility,
+    LeaseFault, OpRef, OrderedOp, PermissionFault, RevisionFault, UnknownReason, WatchFault,
+    WriteMismatch, WrongAnswer, WrongExpiry,
 };
-use crate::verdict::{Guarantee, Verdict, Violation};
+use crate::ruling::{Refutation, Ruling};
+use crate::verdict::{Guarantee, Violation};
 
-pub(crate) fn verdict(judged: Result<(), CheckError<'_>>) -> Verdict {
+pub(crate) fn ruling(judged: Result<(), CheckError<'_>>) -> Ruling {
     match judged {
-        Ok(()) => Verdict::Valid,
-        Err(CheckError::Unknown(unknown)) => Verdict::Unknown { reason: reason(&unknown) },
-        Err(CheckError::Invalid(finding)) => Verdict::Invalid(violation(&finding)),
+        Ok(()) => Ruling::Valid,
+        Err(CheckError::Unknown(unknown)) => Ruling::Unknown { reason: reason(&unknown) },
+        Err(CheckError::Invalid(finding)) => Ruling::Invalid(refutation(&finding)),
     }
 }
 
@@ -50,6 +52,10 @@ fn reason(unknown: &UnknownReason<'_>) -> String {
              fits"
         ),
     }
+}
+
+pub(crate) fn refutation(finding: &Finding<'_>) -> Refutation {
+    Refutation::of(violation(finding), classes::of(finding))
 }
 
 pub(crate) fn violation(finding: &Finding<'_>) -> Violation {
@@ -438,7 +444,21 @@ fn differs(difference: &Difference<'_>, by: impl Fn(&u64) -> String) -> String {
         Difference::Holder { key, holder: None } => {
             format!("answered that {key} holds the lock, but nobody did")
         }
-        Difference::Impossible(why) => format!("cannot have been answered so: {why}"),
+        Difference::Impossible(why) => {
+            format!("cannot have been answered so: {}", describe_impossibility(*why))
+        }
+    }
+}
+
+const fn describe_impossibility(why: Impossibility) -> &'static str {
+    match why {
+        Impossibility::AnswerOfAnotherKind => "it is the answer to another kind of operation",
+        Impossibility::KeptNothing => "it keeps a value or lease of a key that did not exist",
+        Impossibility::FutureRevision => "it asked for a revision that did not exist yet",
+        Impossibility::RevisionWithoutChange => "it changed nothing, so that it made no revision",
+        Impossibility::ChangeWithoutRevision => {
+            "it changed something, but another operation made its revision"
+        }
     }
 }
 
@@ -580,8 +600,8 @@ fn of_wrong_expiry(end: &WrongExpiry<'_>) -> Violation {
 }
 
 /// Appends all suspects to the violation.
-pub(crate) fn with_suspects(violation: Violation, suspects: &[OpRef<'_>]) -> Violation {
-    let Violation { guarantee, mut message, operations } = violation;
+pub(crate) fn with_suspects(refutation: Refutation, suspects: &[OpRef<'_>]) -> Refutation {
+    let Refutation { guarantee, class, mut message, operations } = refutation;
     let descriptions = suspects.iter().map(|suspect| match suspect.revision {
         _ if operations.contains(&suspect.id) => format!("operation {}", suspect.id),
         0 => name(suspect),
@@ -593,7 +613,8 @@ pub(crate) fn with_suspects(violation: Violation, suspects: &[OpRef<'_>]) -> Vio
         "; the rest fits without the answer of {}",
         descriptions.join(", or without that of ")
     );
-    about(guarantee, message, operations.into_iter().chain(suspects.iter().map(|it| it.id)))
+    let operations = operations.into_iter().chain(suspects.iter().map(|it| it.id));
+    Refutation::of(about(guarantee, message, operations), class)
 }
 
 fn of_compactions(fault: &CompactionFault<'_>) -> Violation {

@@ -13,9 +13,11 @@ use quorate_history::log_calls::{self, LogCall, Message};
 
 use self::contents::Logs;
 use super::{Checked, misfit, pass, unknown, violation};
+use crate::anomaly_class::AnomalyClass;
 use crate::budget::Budget;
 use crate::operation_intervals::{Operation, Outcome};
-use crate::verdict::{Guarantee, Verdict, Violation};
+use crate::ruling::{Refutation, Ruling};
+use crate::verdict::Guarantee;
 
 pub(super) fn check(operations: &[Operation<'_>], budget: &mut Budget<'_>) -> Checked {
     let mut transactions = Vec::with_capacity(operations.len());
@@ -125,14 +127,15 @@ impl Anomaly {
 
 /// The first case of each anomaly, and the number of its cases.
 #[derive(Default)]
-struct Findings(BTreeMap<Anomaly, (Violation, usize)>);
+struct Findings(BTreeMap<Anomaly, (Refutation, usize)>);
 
 impl Findings {
     /// `involved` has the operation at fault first.
     fn add(&mut self, anomaly: Anomaly, involved: &[&Transaction<'_>], text: fmt::Arguments<'_>) {
         let first = || {
             let operations = involved.iter().map(|it| it.operation.id);
-            (violation(anomaly.name_and_guarantee().1, text.to_string(), operations), 0)
+            let (name, guarantee) = anomaly.name_and_guarantee();
+            (violation(guarantee, AnomalyClass::Log(name), text.to_string(), operations), 0)
         };
         self.0.entry(anomaly).or_insert_with(first).1 += 1;
     }
@@ -144,6 +147,6 @@ impl Findings {
         let counts: Vec<String> = self.0.iter().map(count).collect();
         let Some((mut violation, _)) = self.0.into_values().next() else { return Ok(()) };
         violation.message += &format!(" ({})", counts.join(", "));
-        Err(Verdict::Invalid(violation))
+        Err(Ruling::Invalid(violation))
     }
 }

@@ -19,13 +19,19 @@ pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
             continue;
         }
         let (group, copies) = shadow.vouched_for(change, answer.applied);
-        ensure(group.has_quorum(copies), NAME, || {
-            format!(
-                "n{} told a client of entry {}, which is on the disks of [{copies}], no quorum of \
+        ensure(
+            group.has_quorum(copies),
+            NAME,
+            "no-quorum-of-copies",
+            &[&change.member, &answer.applied, &copies],
+            || {
+                format!(
+                    "n{} told a client of entry {}, which is on the disks of [{copies}], no quorum of \
                  {group}",
-                change.member, answer.applied
-            )
-        })?;
+                    change.member, answer.applied
+                )
+            },
+        )?;
     }
     Ok(())
 }
@@ -47,14 +53,20 @@ pub(crate) fn check_recovery(
         && shadow.exceptions.allow(Exception::EntriesLostToDamage, damaged && recovered.abstains)
     {
         let LogIndex(doubtful) = recovered.doubtful;
-        return ensure(doubtful >= untouched as u64, NAME, || {
-            format!(
-                "n{member} has lost entries to damage and takes those up to {doubtful} to be in \
+        return ensure(
+            doubtful >= untouched as u64,
+            NAME,
+            "too-little-doubt",
+            &[&member, &doubtful],
+            || {
+                format!(
+                    "n{member} has lost entries to damage and takes those up to {doubtful} to be in \
                  doubt, but it had {untouched}"
-            )
-        });
+                )
+            },
+        );
     }
-    ensure(kept, NAME, || {
+    ensure(kept, NAME, "entries-lost", &[&member, &LogIndex(untouched as u64)], || {
         format!(
             "n{member} restarts with {} entries, but {untouched} others were on its disk",
             recovered.log.len()
@@ -64,7 +76,11 @@ pub(crate) fn check_recovery(
 
 /// A member with an undamaged disk never abstains: no leader counts on entries that it lacks.
 fn check_doubt(shadow: &ShadowCluster, member: usize, abstains: bool) -> Checked {
-    ensure(shadow.members[member].damage.is_some() || !abstains, NAME, || {
-        format!("n{member} abstains from elections, though nothing has damaged its disk")
-    })
+    ensure(
+        shadow.members[member].damage.is_some() || !abstains,
+        NAME,
+        "abstains-undamaged",
+        &[&member],
+        || format!("n{member} abstains from elections, though nothing has damaged its disk"),
+    )
 }

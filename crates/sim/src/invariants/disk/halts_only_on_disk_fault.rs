@@ -29,7 +29,7 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
             .exceptions
             .allow(Exception::StopsForDamage, shadow.members[member].damage.is_some()),
     };
-    ensure(is_disks, NAME, || {
+    ensure(is_disks, NAME, "halts", &[&member, &reason.to_string()], || {
         format!("n{member} stops, though its disk neither failed nor is damaged: {reason}")
     })
 }

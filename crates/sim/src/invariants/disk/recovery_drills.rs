@@ -12,7 +12,7 @@ use super::starts_after_faults;
 use crate::consensus::{common_prefix, state_machine_safety};
 use crate::engine::{Exposed, FileKind, NodeId, NoiseSeed, Stream};
 use crate::invariants::shadow_logs::{Change, ShadowCluster};
-use crate::invariants::{Checked, Violation, check_recovery, ensure};
+use crate::invariants::{Breach, Checked, check_recovery, ensure};
 use crate::nodes::{exposed, is_set_aside};
 
 /// A drill follows the rare event within this many disk batches.
@@ -79,11 +79,11 @@ impl Drills {
         disk.set_full(false);
         let (member, stream) = (node.index(), &mut self.stream);
         let mut drill = Drill { shadow, member, config, disk, stream, events: Vec::new() };
-        let mut held = drill.run();
-        if let Err(Violation { message, .. }) = &mut held {
-            *message +=
-                &format!(" (in a drill on a copy of its disk: {})", drill.events.join(", "));
-        }
+        let held = drill.run().map_err(|Breach { invariant, symptom }| {
+            let events = drill.events.join(", ");
+            let describe = |text| format!("{text} (in a drill on a copy of its disk: {events})");
+            Breach { invariant, symptom: symptom.within("drill", describe).into() }
+        });
         shadow.members[member] = replica;
         held
     }
@@ -157,9 +157,13 @@ impl Drill<'_> {
         check_recovery(self.shadow, member, &recovered)?;
         let commit = recovered.hard.commit;
         let right = common_prefix(&recovered.log, &self.shadow.committed);
-        ensure(commit.0 <= right as u64, state_machine_safety::NAME, || {
-            format!("n{member} takes {commit} entries for committed, of which {right} are")
-        })?;
+        ensure(
+            commit.0 <= right as u64,
+            state_machine_safety::NAME,
+            "wrong-entries-committed",
+            &[&member, &commit],
+            || format!("n{member} takes {commit} entries for committed, of which {right} are"),
+        )?;
         let damage = &mut self.shadow.members[member].damage;
         *damage = damage.map(crate::invariants::shadow_logs::Damage::after_start);
         starts_after_faults::check_repairs(member, &self.disk)

@@ -9,9 +9,10 @@ use quorate_raft::Body;
 use quorate_vfs::MemDisk;
 
 use crate::engine::{Cause, NodeId, NoiseSeed, Stream};
-use crate::invariants::{Checked, Context, Invariant, MemberStep, Violation, ensure};
+use crate::invariants::{Breach, Checked, Context, Invariant, MemberStep, ensure};
 use crate::nodes::{member_settings, to_node};
 use crate::schedule::Schedule;
+use crate::symptom::Symptom;
 
 pub(crate) const NAME: &str = "RefusesLostDisk";
 pub(crate) const STATEMENT: &str =
@@ -73,19 +74,23 @@ impl LostDisk {
         copy.set_full(false);
 
         let swapped = start(victim, founds, &mut copy);
-        ensure(matches!(swapped, Err(RecoveryError::Foreign { .. })), NAME, || {
-            format!("{victim} does not refuse the disk of {witness} as another member's")
-        })?;
+        ensure(
+            matches!(swapped, Err(RecoveryError::Foreign { .. })),
+            NAME,
+            "takes-foreign-disk",
+            &[&victim, &witness],
+            || format!("{victim} does not refuse the disk of {witness} as another member's"),
+        )?;
 
         let mut empty = MemDisk::new();
         let started = [start(witness, false, &mut copy), start(victim, founds, &mut empty)];
         // StartsAgain judges a refusal to start.
         let [Ok((candidate, _)), Ok((wiped, _))] = started else { return Ok(()) };
-        elect([(candidate, copy), (wiped, empty)]).map_err(|what| Violation {
-            invariant: NAME,
-            message: format!(
-                "{victim} {what} with an empty disk, though {witness} knows that it has run"
-            ),
+        elect([(candidate, copy), (wiped, empty)]).map_err(|Symptom { case, text, .. }| {
+            let message = format!(
+                "{victim} {text} with an empty disk, though {witness} knows that it has run"
+            );
+            Breach::new(NAME, &case, &[&victim, &witness], message)
         })
     }
 
@@ -99,7 +104,7 @@ impl LostDisk {
 
 /// The first member stands for election, and the two exchange messages until the second one halts.
 /// An error says what the second one does instead.
-fn elect(mut pair: [(Member, MemDisk); 2]) -> Result<(), &'static str> {
+fn elect(mut pair: [(Member, MemDisk); 2]) -> Result<(), Symptom> {
     let ids = pair.each_ref().map(|(member, _)| member.view().id);
     let mut inputs = vec![(0, Input::Timer(Timer::Jitter)), (0, Input::Timer(Timer::Election))];
     while let Some((at, input)) = inputs.pop() {
@@ -112,7 +117,7 @@ fn elect(mut pair: [(Member, MemDisk); 2]) -> Result<(), &'static str> {
                     if at == 1
                         && matches!(message.body, Body::PreVoteReply { granted: true, .. }) =>
                 {
-                    return Err("promises its vote");
+                    return Err(Symptom::new("votes", "promises its vote"));
                 }
                 Output::Send(message) if message.to() == ids[1 - at] => {
                     inputs.push((1 - at, Input::Peer(message)));
@@ -121,5 +126,5 @@ fn elect(mut pair: [(Member, MemDisk); 2]) -> Result<(), &'static str> {
             }
         }
     }
-    Err("runs on")
+    Err(Symptom::new("runs-on", "runs on"))
 }

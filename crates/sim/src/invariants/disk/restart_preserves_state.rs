@@ -15,7 +15,7 @@ use super::scrubber_finds_rot::{self, IsolatedMember};
 use super::sole_member_repairs::{self, Original};
 use crate::engine::{FileKind, NodeId};
 use crate::invariants::shadow_logs::StoreState;
-use crate::invariants::{Checked, Context, Violation, ensure};
+use crate::invariants::{Breach, Checked, Context, ensure};
 use crate::nodes::{MemberNode, member_settings, to_time};
 
 pub(crate) const NAME: &str = "ComesBack";
@@ -54,9 +54,13 @@ fn check(
     let config = Config { scrub_bytes: scrubber_finds_rot::WHOLE_FILE_BYTES, ..config };
     let now = to_time(run.cluster.local_time(node));
     let started = Member::start(config.clone(), &mut disk, now);
-    let (mut again, _) = started.map_err(|error| Violation {
-        invariant: NAME,
-        message: format!("{node} is at rest and would not start again: {error}"),
+    let (mut again, _) = started.map_err(|error| {
+        Breach::new(
+            NAME,
+            "refuses-to-start",
+            &[&node, &error.to_string()],
+            format!("{node} is at rest and would not start again: {error}"),
+        )
     })?;
     let mut batches = Vec::new();
     scrubber_finds_rot::carry_out(&mut again, &mut disk, &mut batches);
@@ -66,9 +70,13 @@ fn check(
     compare(node, &before, &after, running.view().configuration.voters == [running.view().id])?;
     check_space(node, running.store(), again.store())?;
     let store = StoreState::of(again.store());
-    ensure(is_agreed(again.applied(), &store, again.cluster_state()), NAME, || {
-        format!("{node} holds another state at {} after a restart", again.applied())
-    })?;
+    ensure(
+        is_agreed(again.applied(), &store, again.cluster_state()),
+        NAME,
+        "state",
+        &[&node, &again.applied()],
+        || format!("{node} holds another state at {} after a restart", again.applied()),
+    )?;
     let Some(rot_seed) = rot_seed else { return Ok(()) };
     let steps = scrubber_finds_rot::steps(&disk);
     let alone = IsolatedMember { member: &mut again, disk: &mut disk, now };
@@ -92,12 +100,18 @@ fn check_space(node: NodeId, now: &Store, then: &Store) -> Checked {
         let Some(again) = then.iter().find(is_same) else { continue };
         // Both numbers of live bytes are estimates, each wrong by less than one part in 64.
         let tolerated = segment.data_bytes / 32;
-        ensure(segment.live_bytes <= again.live_bytes + tolerated, NAME, || {
-            format!(
-                "{node} takes {} bytes of segment {} of its store for alive, of which {} are after a restart",
-                segment.live_bytes, segment.id, again.live_bytes
-            )
-        })?;
+        ensure(
+            segment.live_bytes <= again.live_bytes + tolerated,
+            NAME,
+            "live-bytes",
+            &[&node],
+            || {
+                format!(
+                    "{node} takes {} bytes of segment {} of its store for alive, of which {} are after a restart",
+                    segment.live_bytes, segment.id, again.live_bytes
+                )
+            },
+        )?;
     }
     Ok(())
 }
@@ -128,18 +142,22 @@ pub(crate) fn compare(
     then: &DurableState,
     is_alone: bool,
 ) -> Checked {
-    ensure(is_alone || now.ballot == then.ballot, NAME, || {
+    ensure(is_alone || now.ballot == then.ballot, NAME, "ballot", &[&node], || {
         let [now, then] = [now.ballot, then.ballot];
         format!("{node} has the term and vote {now:?}, and {then:?} after a restart")
     })?;
-    ensure(is_alone || now.last == then.last, NAME, || {
+    ensure(is_alone || now.last == then.last, NAME, "log-end", &[&node], || {
         let [now, then] = [now.last, then.last];
         format!("the log of {node} ends with {now:?}, and with {then:?} after a restart")
     })?;
     let left: Vec<&str> = now.files.difference(&then.files).map(String::as_str).collect();
-    ensure(left.is_empty(), NAME, || {
-        format!("{node} keeps files that it would remove at a restart: {}", left.join(", "))
-    })
+    ensure(
+        left.is_empty(),
+        NAME,
+        "files-left",
+        &[&node, &left.first().map(ToString::to_string)],
+        || format!("{node} keeps files that it would remove at a restart: {}", left.join(", ")),
+    )
 }
 
 fn files(disk: &MemDisk) -> BTreeSet<String> {

@@ -64,8 +64,8 @@ impl RotRepaired {
         }
         let before = std::mem::replace(known, file.map(|file| (count, file.clone())));
         let again = before.map(|(_, before)| before).filter(|before| Some(before) == file);
-        ensure(again.is_none(), NAME, || {
-            let file = again.expect("it was found again");
+        ensure(again.is_none(), NAME, "damaged-again", &[&member, &again], || {
+            let file = again.as_ref().expect("it was found again");
             format!("n{member} has reported its log renewed, and finds {file} damaged again")
         })
     }

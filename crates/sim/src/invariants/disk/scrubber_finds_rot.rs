@@ -132,7 +132,7 @@ pub(crate) fn check(
         }
         alone.scrub(1);
     }
-    ensure(is_noticed(&alone), NAME, || {
+    ensure(is_noticed(&alone), NAME, "unnoticed", &[&node, &file], || {
         format!(
             "{node} searched its disk twice, and did not find that byte {byte} of {file} had rotted meanwhile"
         )

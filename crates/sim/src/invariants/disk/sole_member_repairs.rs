@@ -17,8 +17,9 @@ use super::recovery_drills::late_bit;
 use super::scrubber_finds_rot::{self, IsolatedMember};
 use crate::check_exceptions::{Exception, Exceptions};
 use crate::engine::{FileKind, NodeId, NoiseSeed, Stream};
-use crate::invariants::{Checked, Violation};
+use crate::invariants::{Breach, Checked};
 use crate::nodes::{exposed, log_segments};
+use crate::symptom::Symptom;
 
 pub(crate) const NAME: &str = "RepairsAlone";
 pub(crate) const STATEMENT: &str = "a member without others sets a flipped bit right, and \
@@ -69,24 +70,31 @@ pub(crate) fn check(original: Original<'_>, chance: u64) -> Checked {
         let wrong = match outcome {
             Ok(found) => differs(found, &expected),
             Err(error) if allow(copy.is_beyond_repair(rot, &error, store)) => None,
-            Err(error) => Some(format!("does not start: {error}")),
+            Err(error) => {
+                Some(Symptom::new("refuses-to-start", format!("does not start: {error}")))
+            }
         };
         if let Some(wrong) = wrong {
             let message = format!("in a copy of {}, {}, and it {wrong}", original.node, rot.text);
-            return Err(Violation { invariant: NAME, message });
+            return Err(Breach::new(NAME, &wrong.case, &[&original.node], message));
         }
     }
     Ok(())
 }
 
 /// Says what is wrong with the hash of a repaired store.
-fn differs(found: Result<KvHash, String>, expected: &KvHash) -> Option<String> {
+fn differs(found: Result<KvHash, String>, expected: &KvHash) -> Option<Symptom> {
     match found {
-        Err(error) => Some(format!("cannot read its store afterwards: {error}")),
+        Err(error) => {
+            Some(Symptom::new("unreadable", format!("cannot read its store afterwards: {error}")))
+        }
         // The copy has compacted automatically, so the hashes are not comparable.
         Ok(found) if found.compact_revision > expected.compact_revision => None,
         Ok(found) if found == *expected => None,
-        Ok(_) => Some(format!("has another history up to revision {}", expected.hash_revision)),
+        Ok(_) => Some(Symptom::new(
+            "other-history",
+            format!("has another history up to revision {}", expected.hash_revision),
+        )),
     }
 }
 

@@ -12,7 +12,7 @@ use crate::check_exceptions::Exception;
 use crate::consensus::slot_at;
 use crate::engine::FileKind;
 use crate::invariants::shadow_logs::ShadowCluster;
-use crate::invariants::{Checked, Context, Event, Invariant, MemberStep, Violation, ensure, files};
+use crate::invariants::{Breach, Checked, Context, Event, Invariant, MemberStep, ensure, files};
 use crate::nodes::{directory, is_set_aside};
 
 pub(crate) const NAME: &str = "StartsAgain";
@@ -56,15 +56,25 @@ pub(crate) fn check(
         return Ok(());
     }
     let mut groups = shadow.groups_after(&shadow.members[member].durable, LogIndex::ZERO);
-    ensure(damage.may_be_alone && groups.any(|group| group.is_only(member)), NAME, || {
-        format!("n{member} does not start, though nothing has damaged its log: {reason}")
-    })?;
+    ensure(
+        damage.may_be_alone && groups.any(|group| group.is_only(member)),
+        NAME,
+        "refuses-undamaged",
+        &[&member, &reason.to_string()],
+        || format!("n{member} does not start, though nothing has damaged its log: {reason}"),
+    )?;
     let is_alone = !names_another_member(shadow, member, disk);
-    ensure(shadow.exceptions.allow(Exception::RefusesAsSoleMember, is_alone), NAME, || {
-        format!(
-            "n{member} does not start, though its log names a member that can repair it: {reason}"
-        )
-    })
+    ensure(
+        shadow.exceptions.allow(Exception::RefusesAsSoleMember, is_alone),
+        NAME,
+        "refuses-repairable",
+        &[&member, &reason.to_string()],
+        || {
+            format!(
+                "n{member} does not start, though its log names a member that can repair it: {reason}"
+            )
+        },
+    )
 }
 
 /// Whether an intact record of the log names another member that has stayed since: a snapshot's
@@ -96,10 +106,16 @@ pub(crate) fn check_snapshots(
     member: usize,
     unreadable: &[DiskPath],
 ) -> Checked {
-    ensure(unreadable.is_empty() || shadow.members[member].had_damaged_snapshots, NAME, || {
-        let file = &unreadable[0];
-        format!("n{member} takes {file} for damaged, though nothing has damaged its snapshots")
-    })
+    ensure(
+        unreadable.is_empty() || shadow.members[member].had_damaged_snapshots,
+        NAME,
+        "snapshot-taken-for-damaged",
+        &[&member, &unreadable.first()],
+        || {
+            let file = &unreadable[0];
+            format!("n{member} takes {file} for damaged, though nothing has damaged its snapshots")
+        },
+    )
 }
 
 /// A start must repair the log fully, or new records would follow damaged ones.
@@ -112,10 +128,12 @@ pub(crate) fn check_repairs(member: usize, disk: &MemDisk) -> Checked {
             (None, None) => return Ok(()),
         },
     };
-    Err(Violation {
-        invariant: NAME,
-        message: format!("n{member} has started, and its log still needs repair: {left}"),
-    })
+    Err(Breach::new(
+        NAME,
+        "log-unrepaired",
+        &[&member, &left],
+        format!("n{member} has started, and its log still needs repair: {left}"),
+    ))
 }
 
 /// Checks at the end of a run that a member has set files aside as damaged only if a fault had
@@ -125,8 +143,8 @@ pub(crate) fn check_set_aside(shadow: &ShadowCluster, member: usize, disk: &MemD
         return Ok(());
     }
     let aside = files(disk, &[FileKind::Log, FileKind::Snapshot]).find(is_set_aside);
-    ensure(aside.is_none(), NAME, || {
-        let file = aside.expect("one was found");
+    ensure(aside.is_none(), NAME, "file-set-aside", &[&member, &aside], || {
+        let file = aside.as_ref().expect("one was found");
         format!("n{member} has set {file} aside, though nothing on its disk was damaged")
     })
 }

@@ -41,10 +41,16 @@ impl ConfigurationFromLog {
 
 fn compare(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let (claimed, in_force) = (Group::of(change.configuration), shadow.groups.get(change.group));
-    ensure(claimed == in_force.group, NAME, || {
-        format!(
-            "n{} uses the group {claimed}, but its log says {} since entry {}",
-            change.member, in_force.group, in_force.since
-        )
-    })
+    ensure(
+        claimed == in_force.group,
+        NAME,
+        "other-group",
+        &[&change.member, &in_force.since],
+        || {
+            format!(
+                "n{} uses the group {claimed}, but its log says {} since entry {}",
+                change.member, in_force.group, in_force.since
+            )
+        },
+    )
 }

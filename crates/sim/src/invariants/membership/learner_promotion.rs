@@ -28,12 +28,18 @@ pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         let held = learner.durable.len() as u64;
         let has_lost = learner.durable_hard.term > change.after.term || learner.doubtful.0 > 0;
         let excused = || shadow.exceptions.allow(Exception::LearnerLostEntries, has_lost);
-        ensure(held * 10 >= last * MIN_LOG_TENTHS || excused(), NAME, || {
-            format!(
-                "n{} gives n{member} a vote, which has {held} of its {last} entries",
-                change.member
-            )
-        })?;
+        ensure(
+            held * 10 >= last * MIN_LOG_TENTHS || excused(),
+            NAME,
+            "promoted-early",
+            &[&change.member, &member],
+            || {
+                format!(
+                    "n{} gives n{member} a vote, which has {held} of its {last} entries",
+                    change.member
+                )
+            },
+        )?;
     }
     Ok(())
 }

@@ -47,7 +47,9 @@ pub(crate) fn check(shadow: &ShadowCluster) -> Checked {
         for other in &candidates[position + 1..] {
             let apart = one.group != other.group
                 && can_be_disjoint((one.group, one.willing), (other.group, other.willing));
-            ensure(!apart, NAME, || violated(one, other))?;
+            ensure(!apart, NAME, "disjoint", &[&one.member, &other.member], || {
+                violated(one, other)
+            })?;
         }
     }
     Ok(())

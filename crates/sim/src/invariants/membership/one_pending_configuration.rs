@@ -28,27 +28,45 @@ pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         }
         let (before, after) = (shadow.groups.get(before), shadow.groups.get(id).group);
         let commit = change.after.commit;
-        ensure(before.since <= commit, NAME, || {
-            format!(
-                "n{} changes the group with entry {index}, though {commit} is committed and the \
+        ensure(
+            before.since <= commit,
+            NAME,
+            "earlier-change-pending",
+            &[&change.member, &index, &commit, &before.since],
+            || {
+                format!(
+                    "n{} changes the group with entry {index}, though {commit} is committed and the \
                  change of entry {} is not",
-                change.member, before.since
-            )
-        })?;
-        ensure(slot_at(log, commit).is_some_and(|slot| slot.term == term), NAME, || {
-            format!(
-                "n{} changes the group with entry {index}, though no entry of its term {term} is \
+                    change.member, before.since
+                )
+            },
+        )?;
+        ensure(
+            slot_at(log, commit).is_some_and(|slot| slot.term == term),
+            NAME,
+            "own-term-uncommitted",
+            &[&change.member, &index, &term],
+            || {
+                format!(
+                    "n{} changes the group with entry {index}, though no entry of its term {term} is \
                  committed",
-                change.member
-            )
-        })?;
-        ensure(overlap(before.group, after), NAME, || {
-            format!(
-                "n{} changes the group with entry {index} from {} to {after}, of which quorums can \
+                    change.member
+                )
+            },
+        )?;
+        ensure(
+            overlap(before.group, after),
+            NAME,
+            "disjoint-quorums",
+            &[&change.member, &index],
+            || {
+                format!(
+                    "n{} changes the group with entry {index} from {} to {after}, of which quorums can \
                  do without each other",
-                change.member, before.group
-            )
-        })?;
+                    change.member, before.group
+                )
+            },
+        )?;
     }
     Ok(())
 }

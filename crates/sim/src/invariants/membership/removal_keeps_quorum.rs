@@ -56,7 +56,11 @@ pub(crate) fn check(
     }
     let leader = change.member;
     let gone = before.voters.without(after.voters).and(live.with(leader));
-    ensure(gone.is_empty() || after.has_quorum(heard.with(leader)), NAME, || {
-        format!("n{leader} takes the vote from [{gone}], though it hears no quorum of {after}")
-    })
+    ensure(
+        gone.is_empty() || after.has_quorum(heard.with(leader)),
+        NAME,
+        "no-quorum-left",
+        &[&leader, &gone],
+        || format!("n{leader} takes the vote from [{gone}], though it hears no quorum of {after}"),
+    )
 }

@@ -20,10 +20,16 @@ impl Invariant for RemovedIfCommitted {
             return Ok(());
         }
         step.node.member.admission().removed().map(to_node).try_for_each(|removed| {
-            ensure(run.shadow.last_removal(removed.index()).is_some(), NAME, || {
-                let member = step.change.member;
-                format!("n{member} takes {removed} for removed, which no committed entry says")
-            })
+            ensure(
+                run.shadow.last_removal(removed.index()).is_some(),
+                NAME,
+                "not-committed",
+                &[&step.change.member, &removed],
+                || {
+                    let member = step.change.member;
+                    format!("n{member} takes {removed} for removed, which no committed entry says")
+                },
+            )
         })
     }
 }

@@ -41,12 +41,18 @@ pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
             true => may_vote,
             false => may_vote.and(shadow.willing_voters(replica)),
         };
-        ensure(!group.has_quorum(may_vote), NAME, || {
-            format!(
-                "n{} has an entry of term {written}, in which [{may_vote}] may still elect {}",
-                change.member, replica.node
-            )
-        })?;
+        ensure(
+            !group.has_quorum(may_vote),
+            NAME,
+            "may-still-be-elected",
+            &[&change.member, &written, &may_vote, &replica.node],
+            || {
+                format!(
+                    "n{} has an entry of term {written}, in which [{may_vote}] may still elect {}",
+                    change.member, replica.node
+                )
+            },
+        )?;
     }
     Ok(())
 }

@@ -15,11 +15,17 @@ pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     }
     // An entry that is missing even in the member's own log counts as being on no disk.
     let (group, copies) = shadow.vouched_for(change, commit);
-    ensure(group.has_quorum(copies), NAME, || {
-        format!(
-            "n{} takes entry {commit} for committed, which is on the disks of [{copies}], no quorum \
+    ensure(
+        group.has_quorum(copies),
+        NAME,
+        "no-quorum-of-copies",
+        &[&change.member, &commit, &copies],
+        || {
+            format!(
+                "n{} takes entry {commit} for committed, which is on the disks of [{copies}], no quorum \
              of {group}",
-            change.member
-        )
-    })
+                change.member
+            )
+        },
+    )
 }

@@ -7,7 +7,7 @@ use quorate_raft as raft;
 use quorate_spec::trace::{self, End, Group, Run, ServerId, ServerState};
 
 use crate::consensus::quorum;
-use crate::invariants::{Checked, Context, Event, Invariant, MemberStep, Violation};
+use crate::invariants::{Breach, Checked, Context, Event, Invariant, MemberStep};
 use crate::nodes::to_node;
 
 pub(crate) const NAME: &str = "Specification";
@@ -26,7 +26,7 @@ impl Invariant for Specification {
         let group: &dyn Group = &groups.get(step.change.decided_by(groups)).group;
         let after = (&shown(&step.node.member), group);
         let (id, details) = (run.step.node.0, Some((activity.details.0, &activity.details.1[..])));
-        self.0.step_in_detail(id, event, Some(after), &activity.sent, details).map_err(violation)
+        self.0.step_by_rules(id, event, Some(after), &activity.sent, details).map_err(violation)
     }
 
     fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
@@ -36,12 +36,12 @@ impl Invariant for Specification {
             Event::Damaged => trace::Event::Damage,
             _ => return Ok(()),
         };
-        self.0.step(run.step.node.0, &event, None, &[]).map_err(violation)
+        self.0.step_by_rules(run.step.node.0, &event, None, &[], None).map_err(violation)
     }
 }
 
-fn violation(divergence: impl ToString) -> Violation {
-    Violation { invariant: NAME, message: divergence.to_string() }
+fn violation(trace::BrokenRule { rule, divergence }: trace::BrokenRule) -> Breach {
+    Breach::new(NAME, rule, &[], divergence.to_string())
 }
 
 fn shown(member: &Member) -> ServerState {

@@ -62,10 +62,16 @@ impl Invariant for Judge {
 /// A member whose disk was replaced has forgotten its votes, so it may not belong to the group.
 pub(crate) fn check_replacement(shadow: &ShadowCluster, member: usize) -> Checked {
     let GroupInForce { since, group } = shadow.groups.get(shadow.committed_group());
-    ensure(!group.contains(member), monotonic_term_and_vote::NAME, || {
-        format!(
-            "n{member} gets an empty disk, with which it forgets its votes, though it belongs to \
+    ensure(
+        !group.contains(member),
+        monotonic_term_and_vote::NAME,
+        "voter-loses-disk",
+        &[&member, &since],
+        || {
+            format!(
+                "n{member} gets an empty disk, with which it forgets its votes, though it belongs to \
              the group {group} of entry {since}"
-        )
-    })
+            )
+        },
+    )
 }

@@ -77,7 +77,7 @@ fn check_append(
     let SentAppend { to, entries, bytes } = *append;
     let fits = entries <= limits.entries_per_message as usize
         && (bytes <= limits.bytes_per_message || entries == 1);
-    ensure(fits, NAME, || {
+    ensure(fits, NAME, "message-size", &[&leader, &to], || {
         let (max, max_bytes) = (limits.entries_per_message, limits.bytes_per_message);
         format!(
             "n{leader} sends n{to} {entries} entries of {bytes} bytes in one message, where {max} entries \
@@ -86,7 +86,7 @@ fn check_append(
     })?;
     let fits_window = inflight.messages < limits.inflight_messages
         && (inflight.bytes < limits.inflight_bytes || inflight.messages == 0);
-    ensure(fits_window, NAME, || {
+    ensure(fits_window, NAME, "window", &[&leader, &to], || {
         let Inflight { messages, bytes } = inflight;
         let (max, max_bytes) = (limits.inflight_messages, limits.inflight_bytes);
         format!(
@@ -103,10 +103,16 @@ fn check_uncommitted(change: &Change<'_>, first: LogIndex, log: &Log, max: u64) 
         return Ok(());
     }
     let (all, before) = (log.bytes(next, last), log.bytes(next, first.previous()));
-    ensure(all <= max || before == 0 || all == before, NAME, || {
-        format!(
-            "n{} takes a proposal, so that {all} bytes wait to be committed, and {max} are allowed",
-            change.member
-        )
-    })
+    ensure(
+        all <= max || before == 0 || all == before,
+        NAME,
+        "uncommitted-bytes",
+        &[&change.member],
+        || {
+            format!(
+                "n{} takes a proposal, so that {all} bytes wait to be committed, and {max} are allowed",
+                change.member
+            )
+        },
+    )
 }

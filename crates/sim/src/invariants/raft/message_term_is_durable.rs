@@ -10,12 +10,12 @@ pub(crate) const STATEMENT: &str = "the term of a message or an answer is on its
 pub(crate) fn check(change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
     let durable = shadow.members[change.member].durable_hard.term;
     let sent = change.activity.sent.iter().map(|(_, message)| message.term).max().unwrap_or(0);
-    ensure(sent <= durable.0, NAME, || {
+    ensure(sent <= durable.0, NAME, "to-peer", &[&change.member, &durable], || {
         format!("n{} sent a message of term {sent}, but {durable} is on its disk", change.member)
     })?;
     let answered =
         change.activity.answers.iter().map(|answer| answer.term).max().unwrap_or_default();
-    ensure(answered <= durable, NAME, || {
+    ensure(answered <= durable, NAME, "to-client", &[&change.member, &answered, &durable], || {
         format!("n{} told a client of term {answered}, but {durable} is on its disk", change.member)
     })
 }

@@ -35,9 +35,13 @@ impl Invariant for MonotonicMatch {
         for progress in change.progress {
             let (matched, next) = (progress.matched, progress.next);
             let peer = to_node(progress.id).index();
-            ensure(matched < next, NAME, || {
-                format!("n{} has n{peer} at match {matched} and next {next}", change.member)
-            })?;
+            ensure(
+                matched < next,
+                NAME,
+                "match-beyond-next",
+                &[&change.member, &peer, &matched],
+                || format!("n{} has n{peer} at match {matched} and next {next}", change.member),
+            )?;
             let seen = &mut self.matched[change.member][peer];
             if *seen == (term, matched) {
                 continue;
@@ -46,22 +50,34 @@ impl Invariant for MonotonicMatch {
             *seen = (term, matched);
             let forgot = earlier <= shadow.members[peer].doubtful;
             let excused = || shadow.exceptions.allow(Exception::MatchLostToDamage, forgot);
-            ensure(matched >= earlier || excused(), NAME, || {
-                format!(
-                    "n{}, leading term {term}, has n{peer} at match {matched} after {earlier}",
-                    change.member
-                )
-            })?;
+            ensure(
+                matched >= earlier || excused(),
+                NAME,
+                "match-went-back",
+                &[&change.member, &peer, &term, &matched],
+                || {
+                    format!(
+                        "n{}, leading term {term}, has n{peer} at match {matched} after {earlier}",
+                        change.member
+                    )
+                },
+            )?;
             let follower = &shadow.members[peer];
             // Another leader may have changed the follower's log since.
             let current = follower.durable_hard.term <= term;
             let holds = is_on_disk(follower, &shadow.members[change.member], matched);
-            ensure(!current || holds, NAME, || {
-                format!(
-                    "n{}, leading term {term}, counts on n{peer} up to {matched}, which is not on its disk",
-                    change.member
-                )
-            })?;
+            ensure(
+                !current || holds,
+                NAME,
+                "match-not-durable",
+                &[&change.member, &peer, &term, &matched],
+                || {
+                    format!(
+                        "n{}, leading term {term}, counts on n{peer} up to {matched}, which is not on its disk",
+                        change.member
+                    )
+                },
+            )?;
         }
         Ok(())
     }
@@ -108,12 +124,18 @@ fn check_acknowledgements(change: &Change<'_>, shadow: &ShadowCluster) -> Checke
         if *term < change.after.term.0 {
             continue;
         }
-        ensure(is_on_disk(replica, replica, LogIndex(matched)), NAME, || {
-            format!(
-                "n{} acknowledged entries up to {matched} in term {term}, which are not on its disk",
-                change.member
-            )
-        })?;
+        ensure(
+            is_on_disk(replica, replica, LogIndex(matched)),
+            NAME,
+            "acknowledged-not-durable",
+            &[&change.member, &term, &LogIndex(matched)],
+            || {
+                format!(
+                    "n{} acknowledged entries up to {matched} in term {term}, which are not on its disk",
+                    change.member
+                )
+            },
+        )?;
     }
     Ok(())
 }

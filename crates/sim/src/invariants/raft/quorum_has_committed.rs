@@ -42,12 +42,18 @@ pub(crate) fn check(shadow: &ShadowCluster, member: usize) -> Checked {
     let lacking = shadow
         .members_where(|other| !other.abstains() && slot_at(other.current_log(), commit) != slot);
     let group = shadow.group(member);
-    ensure(!group.has_quorum(lacking), NAME, || {
-        format!(
-            "[{lacking}] are a quorum of {group} and lack entry {commit}, which n{member} takes for \
+    ensure(
+        !group.has_quorum(lacking),
+        NAME,
+        "quorum-lacks-entry",
+        &[&member, &lacking, &commit],
+        || {
+            format!(
+                "[{lacking}] are a quorum of {group} and lack entry {commit}, which n{member} takes for \
              committed"
-        )
-    })
+            )
+        },
+    )
 }
 
 /// Checks all running members, after some log has become shorter.

@@ -34,13 +34,19 @@ impl Invariant for SnapshotConsistent {
         };
         let (claimed, committed) =
             (Group::of(&snapshot.configuration), shadow.groups.get(slot.group).group);
-        ensure(snapshot.term == slot.term && claimed == committed, NAME, || {
-            format!(
-                "n{}'s snapshot of entry {} has term {} and the group {claimed}, but the \
+        ensure(
+            snapshot.term == slot.term && claimed == committed,
+            NAME,
+            "term-or-group",
+            &[&change.member, &snapshot.index, &snapshot.term, &slot.term],
+            || {
+                format!(
+                    "n{}'s snapshot of entry {} has term {} and the group {claimed}, but the \
                  committed log has term {} and {committed} there",
-                change.member, snapshot.index, snapshot.term, slot.term
-            )
-        })
+                    change.member, snapshot.index, snapshot.term, slot.term
+                )
+            },
+        )
     }
 
     #[inline]
@@ -70,7 +76,7 @@ pub(crate) fn check_store<'a>(
         let revision = restored.revision().min(store.revision());
         let own = hashes.entry(revision).or_insert_with(|| restored.hash_kv(Some(revision)).ok());
         let (Some(one), Ok(two)) = (own, store.hash_kv(Some(revision))) else { continue };
-        ensure(one.hash == two.hash, NAME, || {
+        ensure(one.hash == two.hash, NAME, "store", &[&member, &revision, &other], || {
             format!(
                 "n{member} has restored a snapshot, and up to revision {} it holds another store \
                  than {other}",

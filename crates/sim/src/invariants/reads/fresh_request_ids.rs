@@ -60,9 +60,13 @@ impl Invariant for FreshIds {
 impl FreshIds {
     fn note(&mut self, member: usize, kind: MessageKind, id: u64) -> Checked {
         let UsedIds { earlier, now } = self.0.entry((member, kind)).or_default();
-        ensure(!earlier.iter().any(|ids| ids.contains(&id)), NAME, || {
-            format!("n{member} sends a {kind} with the number {id}, as it did before a restart")
-        })?;
+        ensure(
+            !earlier.iter().any(|ids| ids.contains(&id)),
+            NAME,
+            kind.name(),
+            &[&member, &id],
+            || format!("n{member} sends a {kind} with the number {id}, as it did before a restart"),
+        )?;
         let (first, last) = now.take().map_or((id, id), RangeInclusive::into_inner);
         *now = Some(first.min(id)..=last.max(id));
         Ok(())

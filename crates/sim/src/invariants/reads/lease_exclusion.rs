@@ -43,14 +43,26 @@ impl LeaseExclusion {
             // own steps.
             for other in (0..members).filter(|&other| other != member) {
                 let lease = lease_of(other).filter(|held| *held < term);
-                ensure(lease.is_none(), NAME, || violated(other, lease, term, member))?;
+                ensure(
+                    lease.is_none(),
+                    NAME,
+                    "lease-of-earlier-term",
+                    &[&other, &member, &term],
+                    || violated(other, lease, term, member),
+                )?;
             }
             self.latest = self.latest.max(Some((term, member)));
         }
         match self.latest {
             Some((latest, leader)) if is_leader(change.after.role) && latest > term => {
                 let lease = lease_of(member);
-                ensure(lease.is_none(), NAME, || violated(member, lease, latest, leader))
+                ensure(
+                    lease.is_none(),
+                    NAME,
+                    "lease-of-earlier-term",
+                    &[&member, &leader, &latest],
+                    || violated(member, lease, latest, leader),
+                )
             }
             _ => Ok(()),
         }

@@ -9,13 +9,19 @@ pub(crate) const STATEMENT: &str =
 
 pub(crate) fn check(change: &Change<'_>, _: &ShadowCluster) -> Checked {
     for answer in change.activity.answers.iter().filter(|it| it.is_linearizable_read) {
-        ensure(answer.applied >= answer.acknowledged, NAME, || {
-            format!(
-                "n{} answered a linearizable read from entry {}, though entry {} had been \
+        ensure(
+            answer.applied >= answer.acknowledged,
+            NAME,
+            "stale",
+            &[&change.member, &answer.applied, &answer.acknowledged],
+            || {
+                format!(
+                    "n{} answered a linearizable read from entry {}, though entry {} had been \
                  acknowledged before the read arrived",
-                change.member, answer.applied, answer.acknowledged
-            )
-        })?;
+                    change.member, answer.applied, answer.acknowledged
+                )
+            },
+        )?;
     }
     Ok(())
 }

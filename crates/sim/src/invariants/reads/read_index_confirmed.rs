@@ -91,12 +91,18 @@ impl ReadsConfirmed {
                     let (next, commit) =
                         rounds.requests.get(&(*peer, id)).unwrap_or(&(usize::MAX, 0));
                     let confirmed = rounds.answered_from(*next).with(leader);
-                    ensure(is_quorum(confirmed) && index >= *commit, NAME, || {
-                        format!(
-                            "n{leader} gives n{peer} the read index {index}; it had committed {commit} when the \
+                    ensure(
+                        is_quorum(confirmed) && index >= *commit,
+                        NAME,
+                        "unconfirmed-index",
+                        &[&leader, &(*peer as usize), &index, &commit],
+                        || {
+                            format!(
+                                "n{leader} gives n{peer} the read index {index}; it had committed {commit} when the \
                              request arrived, and since then only [{confirmed}] have confirmed its leadership"
-                        )
-                    })?;
+                            )
+                        },
+                    )?;
                 }
                 _ => {}
             }
@@ -116,11 +122,17 @@ impl ReadsConfirmed {
         for call in served {
             let lease =
                 if rounds.handed_over_at.is_some_and(|at| at < call.time) { 0 } else { self.lease };
-            ensure(rounds.confirmed_at.is_some_and(|at| at + lease >= call.time), NAME, || {
-                format!(
-                    "n{leader} serves a read without a lease, or a quorum's answers since it arrived"
-                )
-            })?;
+            ensure(
+                rounds.confirmed_at.is_some_and(|at| at + lease >= call.time),
+                NAME,
+                "unconfirmed-read",
+                &[&leader],
+                || {
+                    format!(
+                        "n{leader} serves a read without a lease, or a quorum's answers since it arrived"
+                    )
+                },
+            )?;
         }
         Ok(())
     }

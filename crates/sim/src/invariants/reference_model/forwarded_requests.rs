@@ -13,6 +13,7 @@ use super::log_entries::becomes;
 use super::{MemberRecord, Verdict};
 use crate::invariants::Change;
 use crate::nodes::MemberNode;
+use crate::symptom::Symptom;
 
 impl MemberRecord {
     /// The network may deliver a forwarded change of the membership twice.
@@ -25,7 +26,9 @@ impl MemberRecord {
         let refuses = |it: &PeerMessage| matches!(it, PeerMessage::Refuse { .. });
         let acts =
             change.group != change.group_before || change.activity.forwarded.iter().any(refuses);
-        (!acts).then_some(()).ok_or_else(|| format!("acts on a second copy of {asked:?}"))
+        (!acts).then_some(()).ok_or_else(|| {
+            Symptom::new("acts-twice", format!("acts on a second copy of {asked:?}"))
+        })
     }
 
     pub(super) fn check_forwarded(&self, message: &PeerMessage, node: &MemberNode) -> Verdict {
@@ -41,7 +44,9 @@ impl MemberRecord {
             }
             _ => return Ok(()),
         };
-        let forwarded = forwarded.ok_or("passes a message on that is no request")?;
+        let forwarded = forwarded.ok_or_else(|| {
+            Symptom::new("forwards-garbage", "passes a message on that is no request")
+        })?;
         let is_asked = node.requests().any(|asked| match (asked, &forwarded) {
             // The member reads a lease's keys from its own store.
             (&Request::Lease(LeaseRequest::TimeToLive { id, .. }), _) => {
@@ -50,9 +55,13 @@ impl MemberRecord {
             _ => becomes(&self.as_proposed(asked), &forwarded),
         });
         let is_right = is_asked || self.may_propose(&forwarded);
-        is_right
-            .then_some(())
-            .ok_or_else(|| format!("passes on what no client waits for: {forwarded:?}"))
+        is_right.then_some(()).ok_or_else(|| {
+            Symptom::new(
+                "forwards-unasked",
+                format!("passes on what no client waits for: {forwarded:?}"),
+            )
+            .about(&[&format!("{forwarded:?}")])
+        })
     }
 }
 

@@ -24,6 +24,7 @@ use crate::etcd_model::validation::validate;
 use crate::etcd_model::{Outcome, Route};
 use crate::invariants::ShadowCluster;
 use crate::nodes::Call;
+use crate::symptom::Symptom;
 
 /// A client's entry, and its outcome in the model.
 #[derive(Debug)]
@@ -50,7 +51,9 @@ impl AsDocumented {
         shadow: &ShadowCluster,
     ) -> Verdict {
         let index = self.model.last_index().next();
-        let entry = member.entry(index).ok_or("has applied an entry that no member had")?;
+        let entry = member.entry(index).ok_or_else(|| {
+            Symptom::new("unknown-entry", "has applied an entry that no member had")
+        })?;
         if entry.kind == EntryKind::Change {
             let slot = slot_at(&shadow.members[node].log, index).expect("its log has the entry");
             let context = ConfChangeV2::decode(&entry.payload[..]).ok().and_then(|it| it.context);
@@ -61,7 +64,9 @@ impl AsDocumented {
             self.model.skip();
         } else {
             let decoded = Envelope::decode(&entry.payload[..]).ok().zip(entry.request());
-            let (envelope, request) = decoded.ok_or("has applied an entry that is no request")?;
+            let (envelope, request) = decoded.ok_or_else(|| {
+                Symptom::new("garbage-entry", "has applied an entry that is no request")
+            })?;
             self.follow_request(envelope.header, request, entry.payload.len())?;
         }
         Ok(())
@@ -75,15 +80,21 @@ impl AsDocumented {
     ) -> Verdict {
         let (index, revision) =
             (self.model.last_index().next(), AuthRevision(header.auth_revision));
-        let wrong = |what| format!("has applied entry {index}, which {what}: {request:?}");
+        let wrong = |case, what| {
+            Symptom::new(case, format!("has applied entry {index}, which {what}: {request:?}"))
+                .about(&[&index, &format!("{request:?}")])
+        };
         let requester = self.members.get_mut(header.requester_member_id.wrapping_sub(1) as usize);
-        let requester = requester.ok_or_else(|| wrong("no member proposed"))?;
+        let requester = requester.ok_or_else(|| wrong("unproposed-entry", "no member proposed"))?;
         let is_own = revision.0 == u64::MAX && requester.may_propose(&request);
         if !is_own && !requester.take_proposed(&request) {
-            return Err(wrong("no client sent, or was refused, or was applied before"));
+            return Err(wrong(
+                "unsent-entry",
+                "no client sent, or was refused, or was applied before",
+            ));
         }
         if !is_own && (validate(&request).is_err() || bytes > requester.config.max_request_bytes) {
-            return Err(wrong("is invalid or too large"));
+            return Err(wrong("invalid-entry", "is invalid or too large"));
         }
         let sender = (revision.0 > 0).then_some(Identity { user: header.username, revision });
         let outcome = self.model.apply(sender.as_ref(), &request);

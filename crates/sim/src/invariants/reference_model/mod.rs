@@ -33,11 +33,12 @@ use quorate_raft::Term;
 use super::fault_model::unnoticed_jumps;
 use super::no_early_expiry::NoEarlyExpiry;
 use super::watch_prefix::WatchPrefix;
-use super::{Checked, Context, Event, Invariant, MemberStep, Violation};
+use super::{Breach, Checked, Context, Event, Invariant, MemberStep};
 use crate::engine::NodeId;
 use crate::etcd_model::Model;
 use crate::nodes::member_settings;
 use crate::schedule::Schedule;
+use crate::symptom::Symptom;
 use log_entries::ClientEntry;
 use response_checks::Responder;
 use token_lifetimes::TokenLifetimes;
@@ -47,7 +48,7 @@ pub(super) const STATEMENT: &str = "every answer, every refusal and every member
     a sequential model of etcd makes of the committed log";
 
 /// The error describes a member's mistake, as a sentence without its subject.
-type Verdict = Result<(), String>;
+type Verdict = Result<(), Symptom>;
 
 #[derive(Debug)]
 pub(super) struct AsDocumented {
@@ -82,7 +83,7 @@ struct MemberRecord {
 impl Invariant for AsDocumented {
     #[inline]
     fn inspect(&mut self, step: &MemberStep<'_>, run: &Context<'_>) -> Checked {
-        self.judge(step, run).map_err(|wrong| violation(run.step.node, &wrong))?;
+        self.judge(step, run).map_err(|wrong| violation(run.step.node, wrong))?;
         self.no_early_expiry.check(run.step.time, &step.change.activity.replies)?;
         self.members[run.member()].watch_prefix.check(step, &self.model)
     }
@@ -91,7 +92,7 @@ impl Invariant for AsDocumented {
         let Event::End = event else { return Ok(()) };
         run.cluster.members().try_for_each(|(node, member, disk)| {
             let compared = self.compare_keys(member, disk, false);
-            compared.map_err(|wrong| violation(node, &wrong))
+            compared.map_err(|wrong| violation(node, wrong))
         })
     }
 
@@ -100,8 +101,8 @@ impl Invariant for AsDocumented {
     }
 }
 
-fn violation(node: NodeId, wrong: &str) -> Violation {
-    Violation { invariant: NAME, message: format!("{node} {wrong}") }
+fn violation(node: NodeId, wrong: Symptom) -> Breach {
+    Breach::new(NAME, &wrong.case, &[&node, &wrong.about], format!("{node} {wrong}"))
 }
 
 impl AsDocumented {

@@ -16,6 +16,7 @@ use crate::etcd_model::validation::{encoded_bytes, validate};
 use crate::etcd_model::{Kind, Outcome, Route, needs_space};
 use crate::invariants::{Change, ShadowCluster};
 use crate::nodes::{Call, Reply};
+use crate::symptom::Symptom;
 
 /// No run has a backlog of this size, so a higher limit cannot justify a refusal.
 const MAX_BACKLOG_BYTES: u64 = 64 << 20;
@@ -71,23 +72,37 @@ impl AsDocumented {
         let answer = reply.result.as_ref().map(|it| &it.body).map_err(|error| *error);
         match &reply.result {
             Ok(response) if response.member != by.id() => {
-                return Err(format!("answers in the name of member {}", response.member));
+                return Err(Symptom::new(
+                    "wrong-member",
+                    format!("answers in the name of member {}", response.member),
+                ));
             }
             // Clients rely on `is_definite` to record `fail` or `info` in the history.
             Err(error) if error.is_definite() == is_timeout(*error) => {
-                return Err(format!("is wrong about whether '{error}' may have had an effect"));
+                return Err(Symptom::new(
+                    "wrong-certainty",
+                    format!("is wrong about whether '{error}' may have had an effect"),
+                ));
             }
             _ => {}
         }
         if !self.is_right(call, answer, by) {
-            return Err(self.describe(call, answer, by));
+            let case = match answer {
+                Ok(_) => format!("wrong-answer/{:?}", Kind::of(&call.request)),
+                Err(error) => format!("wrong-refusal/{:?}/{error:?}", Kind::of(&call.request)),
+            };
+            return Err(Symptom::new(&case, self.describe(call, answer, by))
+                .about(&[&by.applied, &format!("{:?}", call.request)]));
         }
         let Some(token) = &call.credential else { return Ok(()) };
         let tokens = &mut self.members[by.member].tokens;
         if tokens.note_answer(token, (call.time, by.now), answer.is_ok())
             && window(call.applied, by.applied).all(|at| self.model.state(at).auth.enabled)
         {
-            return Err(format!("accepts the token {token}, which has expired"));
+            return Err(Symptom::new(
+                "expired-token",
+                format!("accepts the token {token}, which has expired"),
+            ));
         }
         Ok(())
     }
@@ -100,7 +115,12 @@ impl AsDocumented {
         let user = self.model.identify(call.applied, call.credential.as_deref());
         let admit = |like| self.model.admit(call.applied, user.clone()?.as_ref(), &like);
         let expected = [Request::Members(MembersRequest::List), Request::Hash].map(admit).map(Some);
-        expect(format_args!("for {user:?} the authorization"), call.authorized, expected)
+        expect(
+            "authorization",
+            format_args!("for {user:?} the authorization"),
+            call.authorized,
+            expected,
+        )
     }
 
     fn is_right(&mut self, call: &Call, answer: Answer<'_>, by: &Responder<'_>) -> bool {

@@ -14,6 +14,7 @@ use quorate_vfs::MemDisk;
 
 use super::{AsDocumented, Verdict};
 use crate::invariants::{Change, every_key};
+use crate::symptom::Symptom;
 
 /// How far the full comparison has come.
 #[derive(Debug, Default)]
@@ -28,23 +29,30 @@ pub(super) struct ComparedState {
     borders: BTreeSet<Bytes>,
 }
 
-pub(super) fn expect<T: PartialEq + Debug>(what: impl Display, found: T, expected: T) -> Verdict {
+pub(super) fn expect<T: PartialEq + Debug>(
+    case: &str,
+    what: impl Display,
+    found: T,
+    expected: T,
+) -> Verdict {
     if found == expected {
         Ok(())
     } else {
-        Err(format!("has {what} {found:?} instead of {expected:?}"))
+        Err(Symptom::new(case, format!("has {what} {found:?} instead of {expected:?}"))
+            .about(&[&format!("{found:?} {expected:?}")]))
     }
 }
 
 /// Names the first item that differs.
 fn expect_all<T: PartialEq + Debug>(
+    case: &str,
     what: &str,
     found: impl IntoIterator<Item = T>,
     expected: impl IntoIterator<Item = T>,
 ) -> Verdict {
     let mut expected = expected.into_iter();
-    found.into_iter().try_for_each(|item| expect(what, Some(item), expected.next()))?;
-    expect(what, None, expected.next())
+    found.into_iter().try_for_each(|item| expect(case, what, Some(item), expected.next()))?;
+    expect(case, what, None, expected.next())
 }
 
 impl AsDocumented {
@@ -52,18 +60,28 @@ impl AsDocumented {
     pub(super) fn compare_state(&mut self, change: &Change<'_>, member: &Member) -> Verdict {
         let (at, store, cluster) = (change.after.applied, member.store(), change.cluster);
         let (state, compared) = (self.model.state(at), self.model.state(self.compared.index));
-        expect("the revision", store.revision(), state.revision)?;
-        expect("the compacted revision", store.compact_revision(), state.compacted)?;
-        expect("a key count of", store.key_count(), state.key_count)?;
+        expect("revision", "the revision", store.revision(), state.revision)?;
+        expect(
+            "compacted-revision",
+            "the compacted revision",
+            store.compact_revision(),
+            state.compacted,
+        )?;
+        expect("key-count", "a key count of", store.key_count(), state.key_count)?;
         if at <= self.compared.index && !change.booted && !change.restored() {
             return Ok(());
         }
         if std::mem::take(&mut self.compared.leases_are_due) {
             self.compare_leases(member)?;
         }
-        expect_all("the alarm", cluster.alarms().list(None), state.alarms.iter().copied())?;
-        expect_all("the member", cluster.members(), state.members.known.values())?;
-        expect("the cluster version", cluster.version(), state.members.version)?;
+        expect_all(
+            "alarms",
+            "the alarm",
+            cluster.alarms().list(None),
+            state.alarms.iter().copied(),
+        )?;
+        expect_all("members", "the member", cluster.members(), state.members.known.values())?;
+        expect("cluster-version", "the cluster version", cluster.version(), state.members.version)?;
         if !Arc::ptr_eq(&state.auth, &compared.auth) || *cluster.auth() != self.compared.auth {
             self.compare_auth(at, cluster.auth())?;
             if at > self.compared.index {
@@ -76,12 +94,13 @@ impl AsDocumented {
 
     fn compare_leases(&self, member: &Member) -> Verdict {
         let (at, leases) = (member.applied(), member.store().leases());
-        expect_all("the lease", leases.after(None), self.model.leases(at))?;
+        expect_all("leases", "the lease", leases.after(None), self.model.leases(at))?;
         // A long write detaches keys before reads see them go.
         let mut all = leases.after(None).filter(|_| !member.store().is_in_long_write());
         all.try_for_each(|(id, _)| {
             let found = leases.keys(id).map(|key| (id, key));
             expect_all(
+                "attached-keys",
                 "the attached key",
                 found,
                 self.model.attached(id, at).map(|kv| (id, &kv.key[..])),
@@ -99,11 +118,17 @@ impl AsDocumented {
             let found = member.store().reader(disk).range(&all);
             match (found, self.model.answer(member.applied(), &Request::Range(all))) {
                 (Ok(found), Ok(ResponseBody::Range(all))) => {
-                    expect_all("the key", found.kvs, all.kvs)?
+                    expect_all("keys", "the key", found.kvs, all.kvs)?
                 }
                 // Other invariants judge whether a member repairs its store.
                 (Err(Failure::Damaged(_)), _) => {}
-                (found, _) => return Err(format!("reads {found:?} at revision {revision}")),
+                (found, _) => {
+                    return Err(Symptom::new(
+                        "unreadable",
+                        format!("reads {found:?} at revision {revision}"),
+                    )
+                    .about(&[&revision]));
+                }
             }
         }
         self.compare_leases(member)
@@ -124,11 +149,21 @@ impl AsDocumented {
             let found = store.read(Some(&identity("root")), &query).map_err(Error::Auth);
             let found = found.map(|response| ResponseBody::Auth { revision, response });
             let query = Request::Auth(query);
-            expect(format_args!("for {query:?}"), found, model.answer(at, &query))?;
+            expect(
+                "users-and-roles",
+                format_args!("for {query:?}"),
+                found,
+                model.answer(at, &query),
+            )?;
         }
         for (token, (_, login)) in model.tokens.iter().filter(|(_, (made, _))| *made <= at) {
             let found = store.honours(&login.user, login.revision);
-            expect(format_args!("for the token {token} the validity"), found, auth.honours(login))?;
+            expect(
+                "tokens",
+                format_args!("for the token {token} the validity"),
+                found,
+                auth.honours(login),
+            )?;
         }
         let ends = auth.roles.values().flatten().flat_map(|it| [&it.key, &it.range_end]);
         borders.extend(ends.filter(|end| !matches!(end[..], [] | [0])).cloned());
@@ -141,6 +176,7 @@ impl AsDocumented {
                         access.map(|it| [it.read(key, end).is_ok(), it.write(key, end).is_ok()]);
                     let may = [Read, Write].map(|need| auth.permits(user, need, (key, end)));
                     expect(
+                        "rights",
                         format_args!("for {user} from {key:?} to {end:?} the rights"),
                         found,
                         Ok(may),

@@ -8,6 +8,7 @@ use quorate_mvcc::RangeRequest;
 
 use super::{AsDocumented, Verdict};
 use crate::invariants::Change;
+use crate::symptom::Symptom;
 
 impl AsDocumented {
     pub(super) fn check_watches(&mut self, change: &Change<'_>, member: &Member) -> Verdict {
@@ -46,9 +47,12 @@ impl AsDocumented {
             let admitted =
                 user.and_then(|user| model.admit(at, user.as_ref(), &Request::Range(read)));
             admitted.map_err(|refusal| {
-                format!(
-                    "goes on with watch {} of stream {} in spite of '{refusal}'",
-                    id.0, stream.0
+                Symptom::new(
+                    "forbidden-watch",
+                    format!(
+                        "goes on with watch {} of stream {} in spite of '{refusal}'",
+                        id.0, stream.0
+                    ),
                 )
             })
         })

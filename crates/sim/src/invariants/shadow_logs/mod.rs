@@ -22,7 +22,7 @@ use crate::check_exceptions::Exceptions;
 use crate::consensus::quorum::{Group, Members};
 use crate::consensus::{Ballot, Entry, GroupId, Slot, common_prefix, slot_at};
 use crate::engine::{Cause, DigestHasher, NodeId, Step};
-use crate::invariants::{Checked, Violation};
+use crate::invariants::{Breach, Checked};
 use crate::nodes::{Activity, MemberNode, doubtful, to_node};
 pub(crate) use disk_damage::Damage;
 
@@ -425,7 +425,7 @@ impl ShadowCluster {
         member: usize,
         started: &Member,
         disk: &MemDisk,
-    ) -> Result<Recovered, Violation> {
+    ) -> Result<Recovered, Breach> {
         let view = started.view();
         let base = view.log.base();
         let node = self.members[member].node;
@@ -502,7 +502,7 @@ impl ShadowCluster {
         &mut self,
         step: &Step,
         node: &'a MemberNode,
-    ) -> Result<Change<'a>, Violation> {
+    ) -> Result<Change<'a>, Breach> {
         let member = step.node.index();
         let view = node.member.view();
         let booted = matches!(step.cause, Cause::Boot { .. });
@@ -538,7 +538,7 @@ impl ShadowCluster {
         member: usize,
         node: &MemberNode,
         view: &ProtocolView<'_>,
-    ) -> Result<Option<LogIndex>, Violation> {
+    ) -> Result<Option<LogIndex>, Breach> {
         let ShadowCluster { members, groups, committed, .. } = self;
         let replica = &mut members[member];
         let mut first_changed = node.activity.changed_from;

@@ -5,7 +5,7 @@ use quorate_vfs::{DiskPath, MemDisk};
 
 use crate::consensus::{Slot, slot_at, snapshot_is_committed};
 use crate::engine::{FileKind, NodeId};
-use crate::invariants::{Checked, Violation, ensure};
+use crate::invariants::{Breach, Checked, ensure};
 use crate::nodes::{directory, harmful_rot};
 
 pub(crate) const CONFIGURATION_FROM_LOG: &str = "ConfigurationFromLog";
@@ -16,7 +16,7 @@ pub(crate) fn replaced_entries<'a>(
     committed: &'a [Slot],
     member: NodeId,
     view: &ProtocolView<'_>,
-) -> Result<&'a [Slot], Violation> {
+) -> Result<&'a [Slot], Breach> {
     let base = view.log.base();
     snapshot_is_committed::replaced_entries(
         committed,
@@ -33,12 +33,12 @@ pub(crate) fn has_base(log: &[Slot], view: &ProtocolView<'_>) -> bool {
 }
 
 /// The violation for an entry whose membership change is invalid in the preceding group.
-pub(crate) fn impossible_change(member: usize, index: LogIndex) -> Violation {
+pub(crate) fn impossible_change(member: usize, index: LogIndex) -> Breach {
     let message = format!(
         "entry {index} of n{member}'s log changes the membership as is not possible after what \
          the entries before it say"
     );
-    Violation { invariant: CONFIGURATION_FROM_LOG, message }
+    Breach::new(CONFIGURATION_FROM_LOG, "impossible-change", &[&member, &index], message)
 }
 
 /// Checks the log when a member considers its disk repaired. Repairs of the store may not be
@@ -49,8 +49,14 @@ pub(crate) fn check_log_repaired(member: usize, disk: &MemDisk) -> Checked {
 }
 
 pub(crate) fn refuse_rot(member: usize, left: Option<(&DiskPath, u64)>) -> Checked {
-    ensure(left.is_none(), ROT_REPAIRED, || {
-        let (file, byte) = left.expect("one was found");
-        format!("n{member} considers its disk repaired, but byte {byte} of {file} has rotted")
-    })
+    ensure(
+        left.is_none(),
+        ROT_REPAIRED,
+        "rot-left",
+        &[&member, &left.as_ref().map(|(file, _)| file)],
+        || {
+            let (file, byte) = left.expect("one was found");
+            format!("n{member} considers its disk repaired, but byte {byte} of {file} has rotted")
+        },
+    )
 }

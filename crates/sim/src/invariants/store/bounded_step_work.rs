@@ -95,7 +95,7 @@ impl BoundedSteps {
         let bound = MAX_BUDGETS * (limit + record) + CHUNK_WORK + upkeep;
         let is_bounded =
             work <= bound || operations().is_none_or(|count| work <= bound + count * 2 * record);
-        ensure(is_bounded, NAME, || {
+        ensure(is_bounded, NAME, "too-much-work", &[&member], || {
             format!(
                 "n{member} did {work} units of work in one step, where its limit of {limit} allows {bound}"
             )

@@ -11,6 +11,7 @@ use quorate_wal::snap::{self, SnapshotId};
 use crate::engine::FileKind;
 use crate::invariants::files;
 use crate::nodes::{directory, is_set_aside, log_segments, store_segment_bytes};
+use crate::symptom::Symptom;
 
 /// The bytes of a record beside its value and two copies of its key.
 const MAX_RECORD_OVERHEAD: usize = 64;
@@ -28,15 +29,18 @@ pub(crate) fn leaked_space(
     member: &Member,
     disk: &MemDisk,
     wal_segment_bytes: u64,
-) -> Option<String> {
+) -> Option<Symptom> {
     snapshots_and_log(disk).or_else(|| store(member, disk, store_segment_bytes(wal_segment_bytes)))
 }
 
 /// Looks for snapshots before the last two, and for segments of the log that only those need.
-fn snapshots_and_log(disk: &MemDisk) -> Option<String> {
+fn snapshots_and_log(disk: &MemDisk) -> Option<Symptom> {
     let files = files(disk, &[FileKind::Snapshot]).filter(|file| !is_set_aside(file)).count();
     if files > MAX_SNAPSHOTS {
-        return Some(format!("{files} files of snapshots, of which it needs two"));
+        return Some(Symptom::new(
+            "snapshots",
+            format!("{files} files of snapshots, of which it needs two"),
+        ));
     }
     let dir = directory(FileKind::Snapshot);
     let snapshots = snap::later_than(disk, dir, SnapshotId::BEGINNING).ok()?;
@@ -45,12 +49,15 @@ fn snapshots_and_log(disk: &MemDisk) -> Option<String> {
     let needed = segments.iter().rposition(|segment| segment.first_index <= older)?;
     (needed > 0).then(|| {
         let file = segments[0].file.name();
-        format!("the file {file} of its log, though its older snapshot is of entry {older}")
+        Symptom::new(
+            "log",
+            format!("the file {file} of its log, though its older snapshot is of entry {older}"),
+        )
     })
 }
 
 /// Compares the size of the store's files with that of its readable history.
-fn store(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<String> {
+fn store(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<Symptom> {
     let in_use = files(disk, &[FileKind::Store]).filter(|file| !is_set_aside(file));
     let held: u64 = in_use.filter_map(|file| disk.data_end(&file).ok()).sum();
     // Skip reading the history where the files are small anyway.
@@ -58,8 +65,9 @@ fn store(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<String> 
         return None;
     }
     let live = live_bytes(member, disk)?;
-    (held > MAX_AMPLIFICATION * live + NEW_FILES * segment_bytes)
-        .then(|| format!("{held} bytes of its store, of which {live} are alive"))
+    (held > MAX_AMPLIFICATION * live + NEW_FILES * segment_bytes).then(|| {
+        Symptom::new("store", format!("{held} bytes of its store, of which {live} are alive"))
+    })
 }
 
 /// An upper bound on the size of the readable history; `None` if a read fails.

@@ -57,7 +57,7 @@ impl KeepsHistory {
         let since = self.created_at[compacted.0 as usize];
         let is_old = now.since(since) >= self.retention;
         let is_asked = self.requested.contains(&compacted);
-        ensure(is_old || is_asked, NAME, || {
+        ensure(is_old || is_asked, NAME, "compacted-unasked", &[&change.member, &compacted], || {
             format!(
                 "n{} has compacted up to revision {compacted}, which is from {since}, and nobody asked \
                  for that",

@@ -38,25 +38,35 @@ impl Invariant for RevisionMonotonic {
     #[inline]
     fn check(&mut self, change: &Change<'_>, shadow: &ShadowCluster) -> Checked {
         let (replica, applied) = (&shadow.members[change.member], change.after.applied);
-        ensure(replica.holds_durably(applied, slot_at(&replica.log, applied)), NAME, || {
-            format!("n{} has applied entry {applied}, which is not on its disk", change.member)
-        })?;
+        ensure(
+            replica.holds_durably(applied, slot_at(&replica.log, applied)),
+            NAME,
+            "applied-not-durable",
+            &[&change.member, &applied],
+            || format!("n{} has applied entry {applied}, which is not on its disk", change.member),
+        )?;
         let highest = &mut self.highest[change.member];
         if change.booted {
             highest.store = NEW_STORE;
         }
         for revision in &change.activity.scans_begun {
-            ensure(revision.0 >= highest.revision, NAME, || {
-                format!(
-                    "n{} began to read at revision {revision}, after it answered with revision {}",
-                    change.member, highest.revision
-                )
-            })?;
+            ensure(
+                revision.0 >= highest.revision,
+                NAME,
+                "read-went-back",
+                &[&change.member, &revision],
+                || {
+                    format!(
+                        "n{} began to read at revision {revision}, after it answered with revision {}",
+                        change.member, highest.revision
+                    )
+                },
+            )?;
         }
         for answer in &change.activity.answers {
             let goes_on = answer.term >= highest.term
                 && (answer.ends_scan || answer.revision >= highest.revision);
-            ensure(goes_on, NAME, || {
+            ensure(goes_on, NAME, "answer-went-back", &[&change.member, &answer.term], || {
                 format!(
                     "n{} answered with revision {} and term {}, after revision {} and term {}",
                     change.member, answer.revision, answer.term, highest.revision, highest.term
@@ -65,12 +75,18 @@ impl Invariant for RevisionMonotonic {
             (highest.term, highest.revision) = (answer.term, answer.revision.max(highest.revision));
         }
         let now = (change.store.revision, change.store.compacted);
-        ensure(now.0 >= highest.store.0 && now.1 >= highest.store.1, NAME, || {
-            format!(
-                "n{}'s store went from revision {} to {}",
-                change.member, highest.store.0, now.0
-            )
-        })?;
+        ensure(
+            now.0 >= highest.store.0 && now.1 >= highest.store.1,
+            NAME,
+            "store-went-back",
+            &[&change.member, &highest.store.0, &now.0],
+            || {
+                format!(
+                    "n{}'s store went from revision {} to {}",
+                    change.member, highest.store.0, now.0
+                )
+            },
+        )?;
         highest.store = now;
         Ok(())
     }

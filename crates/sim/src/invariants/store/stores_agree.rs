@@ -33,7 +33,9 @@ impl Invariant for StoresAgree {
         let mut corrupt = change.cluster.alarms().list(Some(AlarmKind::Corrupt));
         if let Some(alarm) = corrupt.find(|alarm| *alarm != FALSE_ALARM) {
             let whose = alarm.member;
-            return ensure(false, NAME, || format!("members say that member {whose} is corrupt"));
+            return ensure(false, NAME, "false-alarm", &[], || {
+                format!("members say that member {whose} is corrupt")
+            });
         }
         let applied = change.after.applied;
         if applied == change.before.applied {
@@ -50,12 +52,18 @@ impl Invariant for StoresAgree {
             self.states[position] = Some((change.store.digest, self.cluster_states.len() - 1));
             return Ok(());
         }
-        ensure(self.allows(applied, &change.store, change.cluster), NAME, || {
-            format!(
-                "n{} has applied {applied} and holds another state than another member did",
-                change.member
-            )
-        })
+        ensure(
+            self.allows(applied, &change.store, change.cluster),
+            NAME,
+            "states-differ",
+            &[&change.member, &applied],
+            || {
+                format!(
+                    "n{} has applied {applied} and holds another state than another member did",
+                    change.member
+                )
+            },
+        )
     }
 
     fn on(&mut self, event: Event<'_>, run: &Context<'_>) -> Checked {
@@ -92,9 +100,13 @@ pub(crate) fn compare<'a>(stores: impl IntoIterator<Item = (NodeId, Reader<'a>)>
         let Ok(hash) = store.hash_kv(None) else { continue };
         let history = (hash.compact_revision, hash.hash_revision);
         let (other, expected) = *hashes.entry(history).or_insert((node, hash.hash));
-        ensure(hash.hash == expected, NAME, || {
-            format!("{node} and {other} hash differently at revision {}", hash.hash_revision)
-        })?;
+        ensure(
+            hash.hash == expected,
+            NAME,
+            "hashes-differ",
+            &[&node, &other, &hash.hash_revision],
+            || format!("{node} and {other} hash differently at revision {}", hash.hash_revision),
+        )?;
     }
     Ok(())
 }

@@ -23,7 +23,7 @@ use quorate_spec::trace::{Body, Detail, Message};
 
 pub(super) use self::sole_member_fixture::lone_member;
 use super::shadow_logs::{Change, FOUNDING_INDEX, Recovered, ShadowCluster, StoreState};
-use super::{Invariant, Violation, statement};
+use super::{Breach, Invariant, statement};
 use crate::consensus::quorum::Group;
 use crate::consensus::{GroupId, Slot};
 use crate::engine::{NodeId, WorldTime};
@@ -203,9 +203,9 @@ pub(super) fn call(request: Request) -> Call {
 
 /// The invariant reports a violation, and its message has these words.
 #[track_caller]
-pub(super) fn assert_reports(checked: Result<(), Violation>, invariant: &str, saying: &str) {
+pub(super) fn assert_reports(checked: Result<(), Breach>, invariant: &str, saying: &str) {
     let violation = checked.expect_err("it has to be reported");
     assert_eq!(violation.invariant, invariant, "{violation}");
-    assert!(violation.message.contains(saying), "{violation}");
+    assert!(violation.symptom.text.contains(saying), "{violation}");
     assert!(!statement(invariant).is_empty());
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Server, end_at};
 use crate::trace::message::{Body, Detail, End, Message};
-use crate::trace::{Divergence, Group, Role, ServerId, ServerState, diverges};
+use crate::trace::{BrokenRule, Group, Role, ServerId, ServerState, diverges};
 
 /// A message that has arrived or left, with the other server.
 pub(in crate::trace) type Sent<'a> = (ServerId, &'a Message, Detail);
@@ -79,7 +79,7 @@ impl Server {
         received: Option<Sent<'_>>,
         after: &ServerState,
         group: &dyn Group,
-    ) -> Result<(), Divergence> {
+    ) -> Result<(), BrokenRule> {
         let early_end = (!self.has_announced(self.state.term)).then(|| self.end());
         let exchange = &mut self.exchange;
         exchange.early_ends.extend(early_end);
@@ -97,7 +97,11 @@ impl Server {
             after.vote.is_some() && (after.term, after.vote) != (self.state.term, self.state.vote);
         if let Some(lost) = self.lost().filter(|_| has_voted) {
             let did = format!("n{id} takes part in the election of term {}", after.term);
-            return diverges(did, format!("to abstain, since it has lost entries up to {lost}"));
+            return diverges(
+                "abstain",
+                did,
+                format!("to abstain, since it has lost entries up to {lost}"),
+            );
         }
         if !has_voted || after.vote != Some(id) {
             return Ok(());
@@ -111,7 +115,11 @@ impl Server {
             return Ok(());
         }
         let did = format!("n{id} stands in term {}", after.term);
-        diverges(did, "to stand with the pre-votes of a quorum, or when its leader asks it to")
+        diverges(
+            "stand",
+            did,
+            "to stand with the pre-votes of a quorum, or when its leader asks it to",
+        )
     }
 
     fn note_received(&mut self, (from, message, detail): Sent<'_>, after: &ServerState) {
@@ -152,7 +160,7 @@ impl Server {
         id: ServerId,
         (to, Message { term, body }, detail): Sent<'_>,
         may_have_lost: bool,
-    ) -> Result<(), Divergence> {
+    ) -> Result<(), BrokenRule> {
         let allowed = match Reply::of(body, detail) {
             Some(reply) => self.check_reply(to, *term, reply, may_have_lost),
             // The message has waited for the disk, and the state has moved on.
@@ -165,7 +173,11 @@ impl Server {
                 (Body::Other, _) => format!("{detail:?}"),
                 _ => format!("{body:?} with {detail:?}"),
             };
-            diverges(format!("n{id} told n{to} in term {term} {fields}"), allowed)
+            diverges(
+                rule_of_fields(body, detail),
+                format!("n{id} told n{to} in term {term} {fields}"),
+                allowed,
+            )
         })
     }
 
@@ -274,5 +286,27 @@ impl Exchange {
             (_, Detail::Lost { .. }) => drop(self.acknowledged.insert(from, None)),
             _ => {}
         }
+    }
+}
+
+/// The name of the rule for the fields of such a message.
+fn rule_of_fields(body: &Body, detail: Detail) -> &'static str {
+    match (body, detail) {
+        (Body::RequestVote { .. }, _) => "fields-of-request-vote",
+        (Body::Vote { .. }, _) => "fields-of-vote",
+        (Body::Append { .. }, _) => "fields-of-append",
+        (Body::Accepted { .. }, _) => "fields-of-accepted",
+        (Body::Snapshot { .. }, _) => "fields-of-snapshot",
+        (Body::Commit { .. }, _) => "fields-of-commit",
+        (Body::Heartbeat { .. }, _) => "fields-of-heartbeat",
+        (Body::ReadIndex { .. }, _) => "fields-of-read-index",
+        (_, Detail::PreVote(_)) => "fields-of-pre-vote",
+        (_, Detail::PreVoteReply { .. }) => "fields-of-pre-vote-reply",
+        (_, Detail::Transfer | Detail::TimeoutNow) => "fields-of-transfer",
+        (_, Detail::Rejected { .. }) => "fields-of-rejected",
+        (_, Detail::Lost { .. }) => "fields-of-lost",
+        (_, Detail::Round(_) | Detail::Confirms(_)) => "fields-of-round",
+        (_, Detail::Asks(_) | Detail::Answers(_)) => "fields-of-read",
+        (_, Detail::None) => "fields",
     }
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::exchange::Exchange;
 use super::message::{Body, End, Message};
-use super::{Divergence, Event, ServerId, diverges};
+use super::{BrokenRule, Event, ServerId, diverges};
 
 /// The role of a server in its term. During PreVote a server counts as a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -162,7 +162,7 @@ impl Server {
         id: ServerId,
         after: &ServerState,
         committed: &[u64],
-    ) -> (Server, Result<(), Divergence>) {
+    ) -> (Server, Result<(), BrokenRule>) {
         let (term, vote, end) = self.promised;
         let may_be_kept = |log: &&Vec<u64>| has(log, after.end);
         let logs = [&self.log].into_iter().chain(&self.former_logs);
@@ -173,10 +173,15 @@ impl Server {
         {
             let voted = name(after.vote);
             let did = format!("n{id} starts in term {} with a vote for {voted}", after.term);
-            diverges(did, format!("to keep the term and vote that it announced in term {term}"))
+            diverges(
+                "keeps-ballot",
+                did,
+                format!("to keep the term and vote that it announced in term {term}"),
+            )
         } else if kept.is_none() {
             let did = format!("n{id} starts with a log that ends {}", after.end);
             diverges(
+                "keeps-acknowledged",
                 did,
                 format!("an earlier log of its own with all that it acknowledged, ending {end}"),
             )
@@ -218,7 +223,7 @@ impl Server {
         after: &ServerState,
         group: &dyn Group,
         committed: &[u64],
-    ) -> Result<(), Divergence> {
+    ) -> Result<(), BrokenRule> {
         let received = match event {
             Event::Receive { from, message } => Some((*from, message)),
             _ => None,
@@ -240,7 +245,7 @@ impl Server {
         id: ServerId,
         received: Option<(ServerId, &Message)>,
         after: &ServerState,
-    ) -> Result<(), Divergence> {
+    ) -> Result<(), BrokenRule> {
         let before = self.state.term;
         if after.term == before {
             return Ok(());
@@ -260,7 +265,7 @@ impl Server {
             return Ok(());
         }
         let did = format!("n{id} went from term {before} to {}", after.term);
-        diverges(did, format!("Stand in term {}, or to hear of term {heard}", before + 1))
+        diverges("term", did, format!("Stand in term {}, or to hear of term {heard}", before + 1))
     }
 
     fn vote(
@@ -268,7 +273,7 @@ impl Server {
         id: ServerId,
         received: Option<(ServerId, &Message)>,
         after: &ServerState,
-    ) -> Result<(), Divergence> {
+    ) -> Result<(), BrokenRule> {
         if after.vote == self.state.vote {
             return Ok(());
         }
@@ -285,7 +290,7 @@ impl Server {
             Some(vote) => format!("its one vote, for n{vote}"),
             None => format!("Vote, for a candidate whose log ends {end} or later"),
         };
-        diverges(did, allowed)
+        diverges("vote", did, allowed)
     }
 
     pub(super) fn end(&self) -> End {
@@ -298,7 +303,7 @@ impl Server {
         received: Option<(ServerId, &Message)>,
         after: &ServerState,
         committed: &[u64],
-    ) -> Result<(), Divergence> {
+    ) -> Result<(), BrokenRule> {
         if after.role == Role::Leader {
             let is_longer = after.end.index > self.log.len() as u64;
             let appended = after.end.index.saturating_sub(self.log.len() as u64) as usize;
@@ -312,7 +317,7 @@ impl Server {
             );
             let end = self.end();
             let what = if is_longer { "Propose, of its own term" } else { "to keep its log" };
-            return diverges(did, format!("{what}: an end {end}"));
+            return diverges("propose", did, format!("{what}: an end {end}"));
         }
         let current = received.filter(|(_, message)| message.term == after.term);
         match current.map(|(_, message)| &message.body) {
@@ -359,7 +364,7 @@ impl Server {
         }
         let did = format!("n{id} has a log that ends {}", after.end);
         let end = self.end();
-        diverges(did, format!("Accept, or to keep its log, which ended {end}"))
+        diverges("accept", did, format!("Accept, or to keep its log, which ended {end}"))
     }
 
     /// Truncates its log. The disk may still have the old entries.
@@ -378,7 +383,7 @@ impl Server {
         received: Option<(ServerId, &Message)>,
         after: &ServerState,
         group: &dyn Group,
-    ) -> Result<(), Divergence> {
+    ) -> Result<(), BrokenRule> {
         if let Some((from, Message { term, body })) = received
             && *term == after.term
         {
@@ -403,7 +408,7 @@ impl Server {
             return Ok(());
         }
         let did = format!("n{id} leads in term {} with the votes of {:?}", after.term, self.votes);
-        diverges(did, "Win, with those of a quorum")
+        diverges("win", did, "Win, with those of a quorum")
     }
 
     fn commit(
@@ -412,7 +417,7 @@ impl Server {
         received: Option<(ServerId, &Message)>,
         after: &ServerState,
         group: &dyn Group,
-    ) -> Result<(), Divergence> {
+    ) -> Result<(), BrokenRule> {
         if let Some((_, Message { term, body })) = received
             && *term == after.term
         {
@@ -442,7 +447,7 @@ impl Server {
                 return Ok(());
             }
             let allowed = "Commit, up to an entry of its own term that a quorum has on its disks";
-            return diverges(did(), allowed);
+            return diverges("commit", did(), allowed);
         }
         let accepted = self.accepted.get(&after.term).copied().unwrap_or_default();
         let known = self.heard.min(self.same.max(accepted));
@@ -452,7 +457,7 @@ impl Server {
         if commit > before && (commit <= known || is_offered) {
             return Ok(());
         }
-        diverges(did(), format!("Learn, up to {known}"))
+        diverges("learn", did(), format!("Learn, up to {known}"))
     }
 
     /// Records the state that these messages promise, which the server must not lose.

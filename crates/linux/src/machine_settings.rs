@@ -1,7 +1,5 @@
 //! Settings of the simulated machines. Stored files hold them, so their serialised form has to stay.
 
-use std::fmt;
-
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use serde::{Deserialize, Serialize};
 
@@ -140,10 +138,9 @@ impl Stall {
         let others = if self.hands_over { ", and ends the stalls of others" } else { "" };
         format!("stalls for {} {when} {place}{others}", self.lasts)
     }
-}
 
-impl fmt::Display for Stall {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a thread of {} {}", self.node, self.action(&self.place))
+    /// The stall in words. `node` is the name of its node.
+    pub fn describe(&self, node: &str) -> String {
+        format!("a thread of {node} {}", self.action(&self.place))
     }
 }

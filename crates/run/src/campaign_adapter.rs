@@ -9,15 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::campaign::{
-    Coverage, Expected, Failure, FailureKind, Fork, Limits, Outcome, Program, RunOptions, Schedule,
-    ShrinkLimits, Shrinker, Size, Subject, repro,
+    Coverage, Expected, Fork, Limits, Outcome, Program, RunOptions, Schedule, ShrinkLimits,
+    Shrinker, Size, Subject, repro,
 };
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
 use quorate_history::Error;
 use quorate_history::user_text::printable;
 
-use crate::early_exit::{ASSERTION_FAILED, NAMED_BY_THEIR_WORDS};
 use crate::simulation::{
     Options, coverage_of, drop_checkpoints, simulate, simulate_from_checkpoint,
 };
@@ -25,8 +24,6 @@ use crate::test_template::success_mark;
 use crate::{Cluster, Plan, ext4_reruns, shrinking};
 
 const OUTPUT_FILE: &str = "output.log";
-/// How many words at each end of a long message distinguish its failure from others.
-const SIGNATURE_WORDS: usize = 8;
 const MAX_LISTED_STALLS: usize = 12;
 
 impl Subject for Cluster {
@@ -133,9 +130,17 @@ impl Schedule for Plan {
     }
 
     fn describe(&self) -> Vec<String> {
-        let faults = self.world.faults.iter().map(|fault| (fault.at, fault.to_string()));
-        let actions =
-            self.actions.iter().map(|action| (action.at, format!("at {}: {action}", action.at)));
+        let faults = self
+            .world
+            .faults
+            .iter()
+            .map(|fault| (fault.at, fault.describe(&|node| self.name_of(node))));
+        let actions = self.actions.iter().map(|action| {
+            (
+                action.at,
+                format!("at {}: {}", action.at, action.describe(&self.name_of(action.node))),
+            )
+        });
         let mut entries: Vec<_> = faults.chain(actions).chain(self.stalls_and_lives()).collect();
         entries.sort_by_key(|(at, _)| *at);
         let built_in = self.maelstrom.as_ref().map_or(0, |it| it.concurrency as usize);
@@ -154,12 +159,12 @@ impl Schedule for Plan {
             format!("{who} for {time}{variables}; these times count from when all are ready");
         let template = &self.clients.template;
         let commands = (!template.is_empty()).then(|| format!("commands: {}", template.join(", ")));
-        let entries = entries.into_iter().map(|(_, text)| self.with_names(&text));
+        let entries = entries.into_iter().map(|(_, text)| text);
         [workload].into_iter().chain(commands).chain(entries).collect()
     }
 
-    fn with_node_names(&self, text: &str) -> String {
-        self.with_names(text)
+    fn node_name(&self, node: NodeId) -> String {
+        self.name_of(node)
     }
 
     fn shrink(shrinker: &mut Shrinker<Plan>) {
@@ -178,11 +183,13 @@ impl Schedule for Plan {
     fn without_one_entry(&self) -> impl Iterator<Item = (String, Plan)> {
         let without_action = (0..self.actions.len()).rev().map(|at| {
             let mut less = self.clone();
-            (self.with_names(&less.actions.remove(at).to_string()), less)
+            let action = less.actions.remove(at);
+            (action.describe(&self.name_of(action.node)), less)
         });
         without_action.chain((0..self.stalls.len()).rev().map(|at| {
             let mut less = self.clone();
-            (self.with_names(&less.stalls.remove(at).to_string()), less)
+            let stall = less.stalls.remove(at);
+            (stall.describe(&self.name_of(stall.node)), less)
         }))
     }
 
@@ -195,27 +202,6 @@ impl Schedule for Plan {
     ) -> io::Result<Option<String>> {
         ext4_reruns::report(self, outcome, limits, folder, program)
     }
-
-    fn signature(failure: &Failure) -> String {
-        let line = failure.message.lines().next().unwrap_or_default();
-        if failure.kind == FailureKind::History {
-            return failure.signature();
-        } else if failure.violation == ASSERTION_FAILED {
-            return format!("{ASSERTION_FAILED}: {line}");
-        } else if !NAMED_BY_THEIR_WORDS.contains(&failure.violation.as_str()) {
-            return failure.violation.clone();
-        }
-        // Words with digits are times, ids and places, which differ from run to run.
-        let words = line
-            .split(|it: char| !it.is_alphanumeric())
-            .filter(|word| word.len() > 1 && !word.contains(char::is_numeric));
-        let mut words: Vec<_> = words.collect();
-        // So do the words at which a long line was cut.
-        if line.contains('…') && words.len() > 2 * SIGNATURE_WORDS {
-            words.drain(SIGNATURE_WORDS..words.len() - SIGNATURE_WORDS);
-        }
-        format!("{}: {}", failure.violation, words.join(" "))
-    }
 }
 
 impl Plan {
@@ -223,7 +209,8 @@ impl Plan {
     fn stalls_and_lives(&self) -> Vec<(WorldTime, String)> {
         let (earlier, last) =
             self.stalls.split_at(self.stalls.len().saturating_sub(MAX_LISTED_STALLS));
-        let mut entries = Vec::from_iter(last.iter().map(|it| (it.from, it.to_string())));
+        let mut entries =
+            Vec::from_iter(last.iter().map(|it| (it.from, it.describe(&self.name_of(it.node)))));
         entries.extend(
             earlier.first().map(|it| {
                 (it.from, format!("{} stalls, which the repro file lists", earlier.len()))
@@ -296,21 +283,5 @@ impl Plan {
             }
         }
         log
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::early_exit::NODE_ENDED;
-
-    #[test]
-    fn nodes_that_end_are_told_apart_by_the_end_of_a_long_error() {
-        let signature = |cut: &str, error: &str| {
-            let message = format!("n0 has ended: {0} {cut}…{0} {error}", "some field ".repeat(20));
-            Plan::signature(&Failure::new(FailureKind::Panic, NODE_ENDED, "", message))
-        };
-        assert_eq!(signature("fie", "no entry 7"), signature("field", "no entry 12"));
-        assert_ne!(signature("fie", "no entry 7"), signature("fie", "bad checksum"));
     }
 }

@@ -3,17 +3,16 @@
 use std::collections::VecDeque;
 use std::sync::LazyLock;
 
-use quorate_engine::campaign::{Failure, FailureKind};
-use quorate_engine::trace::excerpt;
+use quorate_engine::NodeId;
+use quorate_engine::campaign::{Case, ClassifiedFailure, Failure, FailureKind};
+use quorate_engine::trace::{Entity, excerpt};
 use quorate_history::Error;
 use regex_lite::Regex;
 
-pub(crate) const NODE_ENDED: &str = "NodeEnded";
-pub(crate) const ASSERTION_FAILED: &str = "AssertionFailed";
+const NODE_ENDED: &str = "NodeEnded";
+const ASSERTION_FAILED: &str = "AssertionFailed";
 const COMMAND_FAILED: &str = "CommandFailed";
 const FORBIDDEN_OUTPUT: &str = "ForbiddenOutput";
-/// The words that programs have printed tell failures of these kinds apart.
-pub(crate) const NAMED_BY_THEIR_WORDS: [&str; 3] = [NODE_ENDED, COMMAND_FAILED, FORBIDDEN_OUTPUT];
 /// How much of a program's output a message quotes.
 const QUOTED_LINES: usize = 8;
 const QUOTED_ERRORS: usize = 4;
@@ -30,20 +29,56 @@ static FATAL_ERROR_PATTERN: LazyLock<Regex> = LazyLock::new(|| {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum EarlyExit {
-    NodeEnded(String),
-    NotReady(String),
-    NoRecovery(String),
-    CheckFailed(String),
-    AssertionFailed(String),
-    CommandFailed(String),
-    ForbiddenOutput(String),
+    NodeEnded(Symptom),
+    NotReady(Symptom),
+    NoRecovery(Symptom),
+    CheckFailed(Symptom),
+    AssertionFailed(Symptom),
+    CommandFailed(Symptom),
+    ForbiddenOutput(Symptom),
     MalformedMessage(String),
     Storm(String),
-    Deadlock(String),
+    Deadlock(Symptom),
     /// The run passes, but has tested nothing, for this reason.
     Void(&'static str),
     /// The run says nothing about the system: a command is wrong, or does what is not simulated.
     CannotRun(Error),
+}
+
+/// What was seen to be wrong: words for people, and data for campaigns and explanations.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Symptom {
+    pub(crate) message: String,
+    pub(crate) case: Case,
+    pub(crate) about: Vec<Entity>,
+}
+
+impl Symptom {
+    /// A symptom that counts as the same bug as all others of its kind of exit.
+    pub(crate) fn new(message: String) -> Symptom {
+        Symptom { message, case: Case::Any, about: Vec::new() }
+    }
+
+    /// The end of a program, which its name, its signal and its last error tell from others.
+    pub(crate) fn of_exit(
+        message: String,
+        program: &str,
+        signal: Option<i32>,
+        output: &LastLines,
+    ) -> Symptom {
+        let error = output.reason().unwrap_or_default();
+        Symptom {
+            message,
+            case: Case::of_exit(program, signal, &error),
+            about: vec![Entity::Text(error)],
+        }
+    }
+
+    /// The same symptom, seen on these machines.
+    pub(crate) fn on(mut self, nodes: impl IntoIterator<Item = NodeId>) -> Symptom {
+        self.about.extend(nodes.into_iter().map(|node| Entity::Node(node.0)));
+        self
+    }
 }
 
 impl EarlyExit {
@@ -52,49 +87,53 @@ impl EarlyExit {
     }
 
     /// The error is why the plan cannot be run.
-    pub(crate) fn into_failure(self) -> Result<Option<Failure>, Error> {
-        let (kind, violation, statement, message) = match self {
-            EarlyExit::NodeEnded(text) => (
+    pub(crate) fn into_failure(self) -> Result<Option<ClassifiedFailure>, Error> {
+        let (kind, violation, statement, symptom) = match self {
+            EarlyExit::NodeEnded(symptom) => (
                 FailureKind::Panic,
                 NODE_ENDED,
                 "a node ends by itself only if its disk has failed",
-                text,
+                symptom,
             ),
-            EarlyExit::NotReady(text) => {
-                (FailureKind::Liveness, "NotReady", "without faults all nodes get ready", text)
+            EarlyExit::NotReady(symptom) => {
+                (FailureKind::Liveness, "NotReady", "without faults all nodes get ready", symptom)
             }
-            EarlyExit::NoRecovery(text) => (
+            EarlyExit::NoRecovery(symptom) => (
                 FailureKind::Liveness,
                 "NoRecovery",
                 "after the faults all clients get answers",
-                text,
+                symptom,
             ),
-            EarlyExit::CheckFailed(text) => {
-                (FailureKind::Invariant, "CheckFailed", "the cluster's own check succeeds", text)
+            EarlyExit::CheckFailed(symptom) => {
+                (FailureKind::Invariant, "CheckFailed", "the cluster's own check succeeds", symptom)
             }
-            EarlyExit::AssertionFailed(text) => {
-                (FailureKind::Invariant, ASSERTION_FAILED, "the programs' assertions hold", text)
+            EarlyExit::AssertionFailed(symptom) => {
+                (FailureKind::Invariant, ASSERTION_FAILED, "the programs' assertions hold", symptom)
             }
-            EarlyExit::CommandFailed(text) => {
-                (FailureKind::Invariant, COMMAND_FAILED, "the clients' commands succeed", text)
+            EarlyExit::CommandFailed(symptom) => {
+                (FailureKind::Invariant, COMMAND_FAILED, "the clients' commands succeed", symptom)
             }
-            EarlyExit::ForbiddenOutput(text) => {
-                (FailureKind::Invariant, FORBIDDEN_OUTPUT, "no line matches `fails_on`", text)
+            EarlyExit::ForbiddenOutput(symptom) => {
+                (FailureKind::Invariant, FORBIDDEN_OUTPUT, "no line matches `fails_on`", symptom)
             }
             EarlyExit::MalformedMessage(text) => (
                 FailureKind::Invariant,
                 "MalformedMessage",
                 "nodes keep Maelstrom's protocol",
-                text,
+                Symptom::new(text),
             ),
-            EarlyExit::Deadlock(text) => {
-                (FailureKind::Liveness, "Deadlock", "a thread that waits for a lock gets it", text)
-            }
-            EarlyExit::Storm(text) => return Ok(Some(Failure::of_storm(text))),
+            EarlyExit::Deadlock(symptom) => (
+                FailureKind::Liveness,
+                "Deadlock",
+                "a thread that waits for a lock gets it",
+                symptom,
+            ),
+            EarlyExit::Storm(text) => return Ok(Some(Failure::of_storm(text).in_case(Case::Any))),
             EarlyExit::Void(_) => return Ok(None),
             EarlyExit::CannotRun(error) => return Err(error),
         };
-        Ok(Some(Failure::new(kind, violation, statement, message)))
+        let Symptom { message, case, about } = symptom;
+        Ok(Some(Failure::new(kind, violation, statement, message).in_case(case).about(about)))
     }
 }
 
@@ -227,6 +266,25 @@ mod tests {
         let ruby = "node.rb:7:in `main': No handler (RuntimeError)";
         assert_eq!(reason(&format!("{ruby}\n\tfrom a.rb:1:in `<main>'")), ruby);
         assert_eq!(reason("started\nbye\n\n"), "bye");
+    }
+
+    #[test]
+    fn exits_are_told_apart_by_program_signal_and_error_whatever_their_messages_say() {
+        let signature = |message: &str, program: &str, signal: Option<i32>, printed: &str| {
+            let mut output = LastLines::default();
+            printed.lines().for_each(|line| output.push(line));
+            let symptom = Symptom::of_exit(message.to_owned(), program, signal, &output);
+            EarlyExit::NodeEnded(symptom).into_failure().unwrap().unwrap().signature()
+        };
+        let first = signature("n0 has ended", "store", None, "panic: no entry 7\nbye");
+        assert_eq!(signature("n2 is gone", "store", None, "up\npanic: no entry 12"), first);
+        for other in [
+            signature("n0 has ended", "store", None, "panic: bad checksum"),
+            signature("n0 has ended", "monitor", None, "panic: no entry 7"),
+            signature("n0 has ended", "store", Some(11), "panic: no entry 7"),
+        ] {
+            assert_ne!(other, first);
+        }
     }
 
     #[test]

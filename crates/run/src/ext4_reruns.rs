@@ -29,8 +29,7 @@ pub(crate) fn report(
     let losses = [Count::DirectoryEntryLost, Count::UnsyncedWriteLost];
     let has_lost = losses.iter().any(|count| outcome.faults.contains_key(count.name()));
     let is_in_doubt = has_lost && plan.machines.file_system == FileSystem::Posix;
-    let Some(failure) = outcome.failure.as_ref().filter(|_| is_in_doubt) else { return Ok(None) };
-    let signature = Some(Plan::signature(failure));
+    let Some(signature) = outcome.signature().filter(|_| is_in_doubt) else { return Ok(None) };
     // The first run that the limits allow only repeats the failure.
     let allowed = MAX_RERUNS.min(limits.reruns.saturating_sub(1));
     let (mut reruns, mut steps) = (0, 0);
@@ -39,7 +38,7 @@ pub(crate) fn report(
         (variant.machines.file_system, variant.machines.loss_seed) = (FileSystem::Ext4, reruns);
         let variant = Arc::new(variant);
         let Ok(rerun) = variant.run(RunOptions { trace: true }) else { break };
-        if rerun.failure.as_ref().map(Plan::signature) == signature {
+        if rerun.signature().as_ref() == Some(&signature) {
             campaign::write(&folder.join("ext4"), &*variant, &rerun, program)?;
             let text = "It fails on ext4 too: the folder `ext4` beside the repro has such a run.";
             return Ok(Some(text.to_owned()));

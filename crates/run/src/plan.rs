@@ -398,17 +398,6 @@ impl Plan {
     pub(crate) fn name_of(&self, node: NodeId) -> String {
         self.machine(node).name(&self.nodes)
     }
-
-    /// Gives the nodes of groups their names in a text of the engine, which only has numbers.
-    pub(crate) fn with_names(&self, text: &str) -> String {
-        let named = |word: &str| {
-            let end = word.trim_end_matches(|it: char| !it.is_alphanumeric()).len();
-            let number: usize = word[..end].strip_prefix('n')?.parse().ok()?;
-            Some(self.nodes.get(number)?.name.clone()? + &word[end..])
-        };
-        let words = text.split_inclusive(|it: char| !it.is_alphanumeric());
-        words.map(|word| named(word).unwrap_or_else(|| word.to_owned())).collect()
-    }
 }
 
 impl ClientsPlan {
@@ -429,13 +418,12 @@ impl ClientsPlan {
     }
 }
 
-impl fmt::Display for ScheduledAction {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl ScheduledAction {
+    /// The action in words. `node` is the name of its node.
+    pub(crate) fn describe(&self, node: &str) -> String {
         match &self.steps[..] {
-            [step] if step.on == StepNodes::One => {
-                write!(f, "{} of {}: {step}", self.name, self.node)
-            }
-            _ => write!(f, "{} of {}: a procedure", self.name, self.node),
+            [step] if step.on == StepNodes::One => format!("{} of {node}: {step}", self.name),
+            _ => format!("{} of {node}: a procedure", self.name),
         }
     }
 }

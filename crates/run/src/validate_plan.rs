@@ -47,6 +47,7 @@ impl Plan {
             }
         }
         if let Some(stall) = self.stalls.iter().find(|stall| stall.node.index() >= machines) {
+            let stall = stall.describe(&stall.node.to_string());
             return mistake(&format!("the stall '{stall}' does not fit the nodes"));
         }
         #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -85,6 +86,7 @@ impl Plan {
         } else if let Some(action) =
             self.actions.iter().find(|it| it.node.index() >= nodes || it.steps.is_empty())
         {
+            let action = action.describe(&action.node.to_string());
             mistake(&format!("the action '{action}' names no node, or has no step"))
         } else if self.clients.template.iter().any(|path| CommandKind::of(path).is_none())
             || self.clients.parallel > 64

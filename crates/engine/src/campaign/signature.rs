@@ -33,11 +33,27 @@ pub enum Case {
     Place(String),
     /// The tested program's assertion of this name.
     Assertion(String),
+    /// A tested program has ended.
+    Exit {
+        /// The name of the program or the command.
+        program: String,
+        /// The signal that ended it, unless it exited.
+        signal: Option<i32>,
+        /// The error that it printed, without its values.
+        error: String,
+    },
     /// Only text that is not ours says more. Its values have been removed.
     Foreign(String),
 }
 
 impl Case {
+    /// The case of a program that has ended with this last error of its own.
+    #[must_use]
+    pub fn of_exit(program: &str, signal: Option<i32>, error: &str) -> Case {
+        let error = foreign_text::normalise(error, Source::Output);
+        Case::Exit { program: program.to_owned(), signal, error }
+    }
+
     /// The case of a failure that only this text from outside quorate describes.
     #[must_use]
     pub fn of_foreign_text(text: &str, source: Source) -> Case {
@@ -52,6 +68,12 @@ impl fmt::Display for Signature {
         match &self.case {
             Case::Any => f.write_str(violation),
             Case::Anomaly(class) => write!(f, "{violation}: {class}"),
+            Case::Exit { program, signal: Some(signal), error } => {
+                write!(f, "{violation}: {program} gets signal {signal}: {error}")
+            }
+            Case::Exit { program, signal: None, error } => {
+                write!(f, "{violation}: {program} exits: {error}")
+            }
             Case::Named(case) | Case::Place(case) | Case::Assertion(case) | Case::Foreign(case) => {
                 write!(f, "{violation}: {case}")
             }

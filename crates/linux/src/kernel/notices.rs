@@ -96,6 +96,11 @@ impl ExitStatus {
         [libc::SIGKILL, libc::SIGTERM, libc::SIGINT, libc::SIGHUP].contains(&self.0)
     }
 
+    /// The signal that has ended the process, if one has.
+    pub fn signal(self) -> Option<i32> {
+        self.code().is_none().then_some(self.0)
+    }
+
     /// `None` if a signal has ended the process.
     pub fn code(self) -> Option<i32> {
         libc::WIFEXITED(self.0).then(|| libc::WEXITSTATUS(self.0))

@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
-use quorate_engine::trace::Kind;
+use quorate_engine::trace::{Entity, Kind};
 use quorate_engine::{Nanos, NodeId, WorldTime};
 
 use self::answer::{NoResult, OnSignal};
@@ -271,7 +271,10 @@ fn record_stall(world: &mut World, id: ThreadId, stall: &Stall, binary: &Binary)
     let (action, node) = (stall.action(&binary.describe(stall.offset)), stall.node);
     if stall.place.is_empty() {
         let note = format!("thread {} {action}", id.0);
-        return world.trace.step(world.now, node, Kind::Run, |step| step.notes.push(note.into()));
+        let about = vec![Entity::topic(Stall::KIND), Entity::Text(binary.describe(stall.offset))];
+        return world.trace.step(world.now, node, Kind::Run, |step| {
+            step.note(note, about);
+        });
     }
     let text = format!("thread {} of {} {action}", id.0, world.config.machines[node.index()].name);
     let fault = serde_json::json!({ "kind": Stall::KIND, "node": node });

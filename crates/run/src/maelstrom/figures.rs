@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quorate_checker::SetFigures;
-use quorate_engine::campaign::{Failure, FailureKind, Outcome};
+use quorate_engine::campaign::{Case, Failure, FailureKind, Outcome};
 use quorate_engine::{Count, Seed, WorldTime};
 use serde::Serialize;
 
@@ -108,7 +108,8 @@ pub(super) fn conclude(
     if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Undecided)
         && let Some(failure) = check_availability(plan, counts, unserved, &figures)
     {
-        outcome.failure = Some(failure.at(WorldTime::ZERO + outcome.lived, outcome.events));
+        let failure = failure.at(WorldTime::ZERO + outcome.lived, outcome.events);
+        outcome.set_failure(Some(failure.in_case(Case::Any)));
     }
     plan.figures.lock().entry(seed).or_insert(figures);
 }

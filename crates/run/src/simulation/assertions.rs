@@ -1,15 +1,16 @@
 //! The messages of Antithesis' SDKs: assertions, the end of the setup, and events.
 
 use quorate_engine::NodeId;
+use quorate_engine::campaign::Case;
 use quorate_engine::campaign::FeatureKind;
-use quorate_engine::trace::Kind;
+use quorate_engine::trace::{Entity, Kind};
 use quorate_history::user_text::printable;
 use quorate_linux::kernel::JobId;
 use quorate_linux::kernel::features::{magnitude, name_of};
 use serde_json::{Map, Value, json};
 
 use super::{RunResult, Simulation};
-use crate::early_exit::{EarlyExit, quote};
+use crate::early_exit::{EarlyExit, Symptom, quote};
 use crate::project_folder::SHOWN_FOLDER;
 
 /// The SDKs write to the file that this variable names.
@@ -91,7 +92,8 @@ impl Simulation<'_> {
                         self.judge(node, Assertion::read(&fields).map_err(refuse)?, &fields)?;
                     }
                     "antithesis_setup" if fields["status"] == "complete" => {
-                        self.note_step(node, "says that the setup is complete".to_owned());
+                        let about = vec![Entity::topic("setup-complete")];
+                        self.note_step(node, "says that the setup is complete".to_owned(), about);
                         self.complete_setup(job)?;
                     }
                     "antithesis_guidance" => self.note_guidance(&fields),
@@ -101,7 +103,14 @@ impl Simulation<'_> {
                         ));
                     }
                     _ if key.starts_with("antithesis_") => {}
-                    _ => self.note_step(node, quote(&format!("event {key}: {fields}"))),
+                    _ => {
+                        let event = format!("{key}: {fields}");
+                        self.note_step(
+                            node,
+                            quote(&format!("event {event}")),
+                            vec![Entity::Text(quote(&event))],
+                        );
+                    }
                 }
             }
         }
@@ -126,7 +135,11 @@ impl Simulation<'_> {
     fn judge(&mut self, node: NodeId, assertion: Assertion, fields: &Value) -> RunResult {
         let Assertion { message, is_required, is_satisfied, violation } = assertion;
         if let Some(violation) = violation {
-            let kind = if violation == "is false" { "assertion" } else { "unreachable code" };
+            let kind = if fields["assert_type"] != "reachability" {
+                "assertion"
+            } else {
+                "unreachable code"
+            };
             let headline = format!("the {kind} \"{message}\" {violation}");
             let mut text = format!(
                 "{headline}\n  on {}{}",
@@ -140,7 +153,9 @@ impl Simulation<'_> {
                 // The message has only an excerpt of the details.
                 step.notes.extend(details.cloned());
             });
-            return Err(EarlyExit::AssertionFailed(text));
+            let about = vec![Entity::text(&message)];
+            let symptom = Symptom { message: text, case: Case::Assertion(message), about };
+            return Err(EarlyExit::AssertionFailed(symptom.on([node])));
         }
         // That something was reached shows nothing to be right.
         self.has_checked |= is_satisfied && fields["assert_type"] == "always"

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_engine::trace::Entity;
 use quorate_engine::trace::{Kind, excerpt};
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream};
 use quorate_linux::kernel::{ExitStatus, JobId};
@@ -194,7 +195,8 @@ impl Simulation<'_> {
         (client.final_round, client.misses) = (Some(0), Some(0));
         let node = client.node;
         self.kernel.confine(node, next);
-        self.note_step(node, format!("reaches only {} from now on", self.plan.name_of(next)));
+        let text = format!("reaches only {} from now on", self.plan.name_of(next));
+        self.note_step(node, text, vec![Entity::topic("reach"), Entity::Node(next.0)]);
         self.wake_after(index, BACK_OFF);
         Ok(())
     }

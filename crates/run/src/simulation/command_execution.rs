@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use quorate_engine::NodeId;
-use quorate_engine::campaign::FeatureKind;
-use quorate_engine::trace::{Kind, Output};
+use quorate_engine::campaign::{Case, FeatureKind, Source};
+use quorate_engine::trace::{Entity, Kind, Output};
 use quorate_linux::kernel::{ExitStatus, JobId, OutputStream};
 use quorate_linux::supervisor::Program;
 
 use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, is_chatter};
 use super::{Phase, RunResult, Simulation};
 use crate::command_placeholders::Values;
-use crate::early_exit::{EarlyExit, LastLines, quote};
+use crate::early_exit::{EarlyExit, LastLines, Symptom, quote};
 use crate::plan::Machine;
 
 /// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
@@ -127,7 +127,8 @@ impl Simulation<'_> {
         let boot = || Kind::Boot { incarnation: start + 1, name: Some(plan.name_of(node)) };
         let kind = if is_boot { boot() } else { Kind::Run };
         self.kernel.world.trace.step(self.kernel.now(), node, kind, |step| {
-            step.notes.push(format!("runs {}", program.command).into())
+            let about = vec![Entity::topic("run"), Entity::text(&program.command)];
+            step.note(format!("runs {}", program.command), about);
         });
         self.jobs.insert(job, Job { node, role, last_lines: LastLines::default() });
         Ok(job)
@@ -160,9 +161,15 @@ impl Simulation<'_> {
             step.output.push(output(line.clone()))
         });
         if self.fails_on.as_ref().is_some_and(|pattern| pattern.is_match(&line)) {
-            let (name, line) = (self.plan.name_of(node), quote(&line));
+            let name = self.plan.name_of(node);
+            let line = quote(&line);
             let lines = self.jobs[&id].last_lines.quoted();
-            return Err(EarlyExit::ForbiddenOutput(format!("{name} has printed: {line}{lines}")));
+            let symptom = Symptom {
+                message: format!("{name} has printed: {line}{lines}"),
+                case: Case::of_foreign_text(&line, Source::Output),
+                about: vec![Entity::Text(line)],
+            };
+            return Err(EarlyExit::ForbiddenOutput(symptom.on([node])));
         }
         self.handle_line_of_node(id, &line)?;
         self.reach(node, |waiting| waiting.is_for_line(&line))
@@ -189,13 +196,19 @@ impl Simulation<'_> {
             Role::Prepare if !status.is_success() => Err(fails(&format!("`prepare` on {name}"))),
             Role::Setup if !status.is_success() && self.phase > Phase::Setup => {
                 let lines = job.last_lines.explanation();
-                Err(EarlyExit::CommandFailed(format!("`setup` has ended with {status}{lines}")))
+                let text = format!("`setup` has ended with {status}{lines}");
+                Err(EarlyExit::CommandFailed(Symptom::of_exit(
+                    text,
+                    "setup",
+                    status.signal(),
+                    &job.last_lines,
+                )))
             }
             Role::Setup if !status.is_success() => Err(fails("`setup`")),
-            Role::Check if !status.is_success() => Err(EarlyExit::CheckFailed(format!(
-                "`check` has ended with {status}{}",
-                job.last_lines.quoted()
-            ))),
+            Role::Check if !status.is_success() => {
+                let text = format!("`check` has ended with {status}{}", job.last_lines.quoted());
+                Err(EarlyExit::CheckFailed(Symptom::new(text)))
+            }
             Role::Check => {
                 (self.phase, self.has_checked) = (Phase::Over, true);
                 Ok(())

@@ -9,7 +9,7 @@ use quorate_linux::kernel::{ExitStatus, JobId};
 use super::clients::FINISH;
 use super::command_execution::{Job, Role};
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
-use crate::early_exit::EarlyExit;
+use crate::early_exit::{EarlyExit, Symptom};
 use crate::plan::Plan;
 use crate::test_template::{CommandKind, success_mark};
 
@@ -191,7 +191,13 @@ impl Simulation<'_> {
             self.kernel.world.trace.step(self.kernel.now(), job.node, Kind::Run, |step| {
                 step.error = Some(text.clone());
             });
-            return Err(EarlyExit::CommandFailed(text + &job.last_lines.explanation()));
+            let command = match job.role {
+                Role::Template(number) => &self.plan.clients.template[number],
+                _ => "client",
+            };
+            let text = text + &job.last_lines.explanation();
+            let symptom = Symptom::of_exit(text, command, status.signal(), &job.last_lines);
+            return Err(EarlyExit::CommandFailed(symptom.on([job.node])));
         }
         if let Role::Template(number) = job.role {
             *self.marks.entry(success_mark(&self.plan.clients.template[number])).or_default() += 1;

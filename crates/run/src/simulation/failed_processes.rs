@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use quorate_engine::trace::Entity;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{Execution, ExitStatus, JobId};
 
 use super::{RunResult, ScheduledEvent, Simulation};
-use crate::early_exit::{EarlyExit, LastLines};
+use crate::early_exit::{EarlyExit, LastLines, Symptom};
 
 /// Scripts let short commands fail all the time.
 const MIN_LIFE: Nanos = Nanos::from_secs(1);
@@ -49,7 +50,8 @@ impl Simulation<'_> {
         if !is_server && now.since(program.began) < MIN_LIFE || self.stopping_step(id).is_some() {
             return;
         }
-        self.note_step(id, format!("its process `{}` ends with {status}", program.name));
+        let about = vec![Entity::topic("process-ends"), Entity::text(&*program.name)];
+        self.note_step(id, format!("its process `{}` ends with {status}", program.name), about);
         let disk = &self.kernel.storage[id.index()].disk;
         let is_excused = disk.excuses_end(now) && !status.is_requested();
         self.after(GRACE, ScheduledEvent::Abandoned(job));
@@ -107,13 +109,16 @@ impl Simulation<'_> {
 
     fn server_ended(&self, node: NodeId, failed: &FailedProcess) -> EarlyExit {
         let FailedProcess { program, status, at, last_lines, .. } = failed;
-        EarlyExit::NodeEnded(format!(
+        let text = format!(
             "the process `{}` of {} has ended with {status}{}\n  That was at {at}. The rest of the \
              node's command went on.",
             program.name,
             self.plan.name_of(node),
             last_lines.explanation()
-        ))
+        );
+        EarlyExit::NodeEnded(
+            Symptom::of_exit(text, &program.name, status.signal(), last_lines).on([node]),
+        )
     }
 
     /// Further lines for the message of a cluster that does not work.

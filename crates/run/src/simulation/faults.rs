@@ -133,14 +133,13 @@ impl Simulation<'_> {
 
     fn record_scheduled(&mut self, planned: &ScheduledFault, begins: bool) {
         let fault = serde_json::to_value(planned).expect("a fault is data");
-        self.record_fault(fault, planned.fault.to_string(), begins);
+        self.record_fault(fault, planned.fault.describe(&|node| self.plan.name_of(node)), begins);
     }
 
     pub(super) fn record_fault(&mut self, fault: Value, text: String, begins: bool) {
         if begins {
             self.history.fault(self.kernel.now(), &fault);
         }
-        let text = self.plan.with_names(&text);
         let kind =
             || if begins { Kind::Fault { fault, text } } else { Kind::FaultOver { fault, text } };
         self.kernel.world.trace.event(self.kernel.now(), kind);

@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorate_engine::campaign::{NO_CHECK, Outcome, STAYED_DOWN, owned_names};
-use quorate_engine::trace::Kind;
+use quorate_engine::trace::{Entity, Kind};
 use quorate_engine::{EventQueue, Nanos, NodeId, NoiseSeed, WorldTime};
 use quorate_history::Error;
 use quorate_linux::binary::Binary;
@@ -282,7 +282,7 @@ impl<'a> Simulation<'a> {
             kernel.now() + Nanos::from_millis(1)
         };
         let fault_time = end.since(self.began);
-        outcome.failure = failure.map(|failure| failure.at(kernel.now(), kernel.world.steps));
+        let failure = failure.map(|failure| failure.at(kernel.now(), kernel.world.steps));
         (outcome.trace_hash, outcome.events) = (kernel.world.hash, kernel.world.steps);
         outcome.lived = kernel.now().since(WorldTime::ZERO);
         let lost = self.nodes.iter().filter(|node| node.is_lost).count() as u64;
@@ -293,6 +293,7 @@ impl<'a> Simulation<'a> {
             .map(|number| kernel.world.faults.has_had_effect(number))
             .collect();
         outcome.trace = trace;
+        outcome.set_failure(failure);
         outcome.files.extend(self.history.into_file().filter(|_| options.is_traced));
         // The programs end before the checker takes its memory.
         drop((self.supervisor, self.kernel));
@@ -377,9 +378,11 @@ impl<'a> Simulation<'a> {
         self.kernel.world.trace.event(self.kernel.now(), || Kind::Note { text: text() });
     }
 
-    fn note_step(&mut self, node: NodeId, text: String) {
+    fn note_step(&mut self, node: NodeId, text: String, about: Vec<Entity>) {
         let trace = &mut self.kernel.world.trace;
-        trace.step(self.kernel.world.now, node, Kind::Run, |step| step.notes.push(text.into()));
+        trace.step(self.kernel.world.now, node, Kind::Run, |step| {
+            step.note(text, about);
+        });
     }
 
     fn handle_notice(&mut self, notice: Notice) -> RunResult {

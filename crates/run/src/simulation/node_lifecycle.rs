@@ -11,7 +11,7 @@ use super::command_execution::{Job, Role};
 use super::failed_processes::FailedProcess;
 use super::operator_actions::StepId;
 use super::{Phase, RunResult, ScheduledEvent, Simulation};
-use crate::early_exit::EarlyExit;
+use crate::early_exit::{EarlyExit, Symptom};
 use crate::plan::{Kill, NodePlan, NodeProgram};
 
 /// How long a service manager waits before it starts a node again whose disk has failed.
@@ -160,6 +160,7 @@ impl Simulation<'_> {
             1 => self.plan.name_of(id),
             _ => format!("the program '{}' of {}", program.name, self.plan.name_of(id)),
         };
+        let name = if node.programs.len() == 1 { "node".to_owned() } else { program.name.clone() };
         let disk = &self.kernel.storage[id.index()].disk;
         let now = self.kernel.now();
         let is_excused =
@@ -194,6 +195,8 @@ impl Simulation<'_> {
         if self.phase == Phase::Starting {
             text += "\n  No fault has struck yet. If all seeds fail like this, correct the node's command.";
         }
-        Err(EarlyExit::NodeEnded(text))
+        Err(EarlyExit::NodeEnded(
+            Symptom::of_exit(text, &name, status.signal(), &job.last_lines).on([id]),
+        ))
     }
 }

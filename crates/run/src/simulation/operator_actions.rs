@@ -160,7 +160,7 @@ impl<'a> Simulation<'a> {
 
     fn record_step(&mut self, id: StepId, at: NodeId, begins: bool) {
         let name = &self.plan.actions[id.action].name;
-        let text = format!("{name} of {at}: {}", self.step(id));
+        let text = format!("{name} of {}: {}", self.plan.name_of(at), self.step(id));
         self.record_fault(serde_json::json!({ "kind": name, "node": at }), text, begins);
     }
 }

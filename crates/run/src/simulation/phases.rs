@@ -6,7 +6,7 @@ use quorate_linux::kernel::ids::ThreadId;
 
 use super::command_execution::Role;
 use super::{RunResult, ScheduledEvent, Simulation};
-use crate::early_exit::EarlyExit;
+use crate::early_exit::{EarlyExit, Symptom};
 use crate::maelstrom::Maelstrom;
 
 /// A server mostly listens before it has made its files.
@@ -176,11 +176,14 @@ impl Simulation<'_> {
     }
 
     /// `what` is the rest of a sentence about the threads.
-    pub(super) fn deadlock(&self, threads: &[ThreadId], what: &str) -> String {
+    pub(super) fn deadlock(&self, threads: &[ThreadId], what: &str) -> Symptom {
         let process = &self.kernel.processes[self.kernel.processes[threads[0]].process];
-        let (count, name, node) = (threads.len(), &process.name, self.plan.name_of(process.node));
+        let count = threads.len();
+        let name = &process.name;
+        let node = self.plan.name_of(process.node);
         let stacks = self.supervisor.stacks(&self.kernel, threads);
-        format!("{count} threads of `{name}` on {node} {what}{stacks}")
+        Symptom::new(format!("{count} threads of `{name}` on {node} {what}{stacks}"))
+            .on([process.node])
     }
 
     fn no_recovery(&self) -> EarlyExit {
@@ -210,10 +213,11 @@ impl Simulation<'_> {
         let halfway = self.kernel.now().as_nanos().saturating_sub(timeout.as_nanos() / 2);
         match self.supervisor.long_waits(&self.kernel, WorldTime::from_nanos(halfway)) {
             Some(threads) => {
-                let threads = self.deadlock(&threads, "wait for locks that nobody releases");
-                EarlyExit::Deadlock(format!("{threads}\n  {text}"))
+                let mut symptom = self.deadlock(&threads, "wait for locks that nobody releases");
+                symptom.message += &format!("\n  {text}");
+                EarlyExit::Deadlock(symptom)
             }
-            None => EarlyExit::NoRecovery(text),
+            None => EarlyExit::NoRecovery(Symptom::new(text).on(self.late_node())),
         }
     }
 

@@ -7,7 +7,7 @@ use regex_lite::Regex;
 use super::command_execution::Role;
 use super::node_lifecycle::Node;
 use super::{Phase, RunResult, Simulation};
-use crate::early_exit::EarlyExit;
+use crate::early_exit::{EarlyExit, Symptom};
 
 /// As the value of `ready`, it stands for the SDKs' message and for no line of output.
 const SETUP_COMPLETE: &str = "setup_complete";
@@ -108,12 +108,11 @@ impl Simulation<'_> {
             }
         };
         let (timeout, ended) = (self.plan.machines.start_timeout, self.failed_processes());
-        if self.messages.is_some() {
-            return EarlyExit::NotReady(format!("{what} within {timeout}{lines}{ended}"));
+        let mut text = format!("{what} within {timeout}{lines}{ended}");
+        if self.messages.is_none() {
+            text += "\n  No fault has struck yet. If all seeds fail like this, correct the cluster \
+                     file, or raise its `start_timeout`.";
         }
-        EarlyExit::NotReady(format!(
-            "{what} within {timeout}{lines}{ended}\n  No fault has struck yet. If all seeds fail like \
-             this, correct the cluster file, or raise its `start_timeout`."
-        ))
+        EarlyExit::NotReady(Symptom::new(text).on(self.late_node()))
     }
 }

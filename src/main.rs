@@ -9,7 +9,7 @@ use clap::Parser;
 use quorate_cli_core::Error;
 use quorate_cli_core::exit_codes::conclude;
 use quorate_cli_core::output::{ColorWhen, Format, GlobalArgs, Output, exit_with_usage};
-use quorate_cli_core::sim::{self, SimArgs};
+use quorate_cli_sim::SimArgs;
 
 /// The allocator of the whole program, so that a campaign is as fast here as there.
 #[global_allocator]
@@ -41,7 +41,7 @@ fn main() -> ExitCode {
     let Cli { global, command: Subcommand::Sim(args) } =
         Cli::try_parse().unwrap_or_else(|error| exit_with_usage(&error));
     let output = Output::new(global.format, global.color);
-    conclude(&output, &|| sim::run(&args, &output))
+    conclude(&output, &|| quorate_cli_sim::run(&args, &output))
 }
 
 /// Runs `quorate` with the profile and the target directory of this program.

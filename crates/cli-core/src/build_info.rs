@@ -1,6 +1,6 @@
 //! The program's identity, which reports and files record so that a replay can compare it.
 
-use quorate_sim::repro::Program;
+use quorate_engine::campaign::Program;
 
 /// The version and commit of this binary, for files and reports.
 pub fn current() -> Program {

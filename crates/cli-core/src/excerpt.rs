@@ -3,9 +3,9 @@
 use std::fmt;
 use std::path::Path;
 
+use quorate_engine::files;
 use quorate_history::Location;
 use quorate_history::user_text::printable;
-use quorate_sim::engine::files;
 
 /// A line of a file, with the column of an error.
 #[derive(Debug)]

@@ -3,8 +3,8 @@
 use std::panic::{self, AssertUnwindSafe};
 use std::process::ExitCode;
 
-use quorate_sim::campaign::{Ended, Report, Shortcoming};
-use quorate_sim::cluster::FailureKind;
+use quorate_engine::campaign::FailureKind;
+use quorate_engine::campaign::{Ended, Report, Shortcoming};
 
 use crate::output::Output;
 use quorate_history::Error;

@@ -5,10 +5,10 @@ use std::net::{SocketAddr, ToSocketAddrs};
 use std::str::FromStr;
 use std::time::Duration;
 
+use quorate_engine::{Seed, SeedError};
 pub use quorate_history::units::RoundedNanos;
 use quorate_history::units::{self, Syntax};
 pub use quorate_judge::text::{count, plural};
-use quorate_sim::{Seed, SeedError};
 
 /// Reads a positive duration whose nanoseconds fit a `u64`.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {

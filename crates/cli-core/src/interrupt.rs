@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use quorate_sim::engine::Cancellation;
+use quorate_engine::Cancellation;
 
 use quorate_history::Error;
 

@@ -1,6 +1,5 @@
-//! What the commands of `quorate` share, and the command [`sim`]. It is a crate so that `cargo run
-//! -- sim` builds neither the server nor the supervisor. Only quorate's own programs use it, and its
-//! API may change with any release.
+//! What the commands of `quorate` share. It knows nothing of the store. Only quorate's own programs
+//! use it, and its API may change with any release.
 //!
 //! [`output`] and [`progress`] print; [`exit_codes`] and [`interrupt`] end a command;
 //! [`flag_value_parsers`] parses arguments; [`campaign`] serves `sim` and `run`; [`build_info`]
@@ -16,6 +15,5 @@ pub mod flag_value_parsers;
 pub mod interrupt;
 pub mod output;
 pub mod progress;
-pub mod sim;
 
 pub use quorate_history::Error;

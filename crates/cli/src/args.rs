@@ -6,25 +6,17 @@ use std::path::PathBuf;
 use clap::{Args, CommandFactory as _, Parser, Subcommand};
 use clap_complete::Shell;
 use quorate_cli_core::output::{Format, GlobalArgs};
-use quorate_cli_core::sim::SimArgs;
 
 use crate::commands::check::CheckArgs;
 use crate::commands::convert_history::ConvertArgs;
 use crate::commands::generate_history::GenerateArgs;
-use crate::commands::inspect_store::StoreArgs;
 use crate::commands::maelstrom::MaelstromArgs;
-use crate::commands::model::ModelArgs;
 use crate::commands::pack::PackArgs;
-use crate::commands::record::RecordArgs;
-use crate::commands::record::etcd_client::EtcdClientArgs;
 use crate::commands::replay_and_shrink::{ReplayArgs, ShrinkArgs};
-use crate::commands::restore_and_migrate::{MigrateArgs, RestoreArgs};
 use crate::commands::run_programs::RunArgs;
-use crate::commands::serve::ServeArgs;
-use crate::commands::validate_trace::TraceArgs;
+use crate::commands::store;
 use crate::commands::verify_certificate::VerifyArgs;
 use crate::commands::view::ViewArgs;
-use crate::commands::wal::WalArgs;
 
 const EXIT_CODES: &str = "\
 Exit codes:
@@ -49,15 +41,22 @@ pub(crate) fn grammar() -> clap::Command {
     let bold = *grammar.get_styles().get_literal();
     let mut template = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
     for (heading, names) in GROUPS {
-        template += &format!("\n{style}{heading}:{style:#}\n");
-        for name in names {
-            let about = grammar.find_subcommand(name).and_then(clap::Command::get_about);
-            template +=
-                &format!("  {bold}{name:<11}{bold:#}  {}\n", about.expect("it is described"));
+        // A build without the store lacks some commands, and one whole group.
+        let mut commands = names.iter().filter_map(|name| shown_command(&grammar, name)).peekable();
+        if commands.peek().is_some() {
+            template += &format!("\n{style}{heading}:{style:#}\n");
+        }
+        for command in commands {
+            let about = command.get_about().expect("it is described");
+            template += &format!("  {bold}{:<11}{bold:#}  {about}\n", command.get_name());
         }
     }
     grammar
         .help_template(template + &format!("\n{style}Options:{style:#}\n{{options}}{{after-help}}"))
+}
+
+fn shown_command<'a>(grammar: &'a clap::Command, name: &str) -> Option<&'a clap::Command> {
+    grammar.find_subcommand(name).filter(|command| !command.is_hide_set())
 }
 
 /// Deterministic simulation for systems that have to survive crashes, and an etcd-compatible store.
@@ -80,7 +79,7 @@ pub(crate) struct Cli {
 impl Cli {
     pub(crate) fn format(&self) -> Format {
         match &self.command {
-            Command::Record(args) if args.json => Format::Json,
+            Command::OfStore(command) if command.asks_for_json() => Format::Json,
             _ => self.global.format,
         }
     }
@@ -88,7 +87,6 @@ impl Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    Sim(SimArgs),
     /// Run unchanged Linux programs under seeded faults, and judge what clients see
     Run(RunArgs),
     /// Test nodes that speak Maelstrom's protocol, with Maelstrom's flags
@@ -101,8 +99,6 @@ pub(crate) enum Command {
     Pack(PackArgs),
     /// Check recorded histories: could a correct store have given these answers?
     Check(CheckArgs),
-    /// Run clients against a running etcd or quorate cluster, and check what they saw
-    Record(Box<RecordArgs>),
     /// Draw a history or a simulated run as an HTML page
     View(ViewArgs),
     /// Check the proofs that 'check --certificate' wrote, with an independent verifier
@@ -111,25 +107,10 @@ pub(crate) enum Command {
     Convert(ConvertArgs),
     /// Generate a valid history of any size
     Generate(GenerateArgs),
-    /// Search a model of the protocol or the shipped core; without a name, list the models
-    Model(ModelArgs),
-    /// Check the trace of a simulated run against the specification of the protocol
-    Trace(TraceArgs),
-    /// Serve etcd's v3 API, as one member of a cluster
-    Serve(Box<ServeArgs>),
-    /// Create a data directory from a snapshot of etcd or quorate
-    Restore(RestoreArgs),
-    /// Create a data directory from the data directory of a stopped etcd
-    Migrate(MigrateArgs),
-    /// Show or verify a member's store, without changing it
-    Store(StoreArgs),
-    /// Show or verify a member's write-ahead log, without changing it
-    Wal(WalArgs),
+    #[command(flatten)]
+    OfStore(store::Command),
     /// Print a completion script for a shell
     Completions(CompletionsArgs),
-    /// Run one etcd client for a supervisor: print its events until the line 'finish' is read
-    #[command(hide = true)]
-    EtcdClient(Box<EtcdClientArgs>),
     /// Write the manual pages that packages contain
     #[command(hide = true)]
     Manual {
@@ -153,6 +134,7 @@ pub(crate) struct CompletionsArgs {
     pub(crate) shell: Shell,
 }
 
+#[cfg(feature = "store")]
 #[test]
 fn each_command_that_is_not_hidden_is_in_one_group() {
     let grammar = grammar();

@@ -7,16 +7,16 @@ use std::path::Path;
 
 use clap::ValueEnum;
 use quorate_cli_core::output::Output;
+use quorate_engine::WorldTime;
+use quorate_engine::campaign::repro::Head;
+use quorate_engine::campaign::{Failure, FailureKind};
+use quorate_engine::files;
 use quorate_history::Error;
 use quorate_history::History;
 use quorate_judge::input::{name_of, read};
 use quorate_judge::{Judge, Judgement};
 use quorate_page::trace::TraceEvent;
 use quorate_page::{Finding, TracedRun};
-use quorate_sim::engine::WorldTime;
-use quorate_sim::engine::campaign::repro::Head;
-use quorate_sim::engine::campaign::{Failure, FailureKind};
-use quorate_sim::engine::files;
 use serde_json::{Value, json};
 
 use crate::history_args::{self, FormatName};

@@ -8,12 +8,12 @@ use std::mem;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use quorate_history::user_text::shell_path;
-use quorate_sim::engine::campaign::{
+use quorate_engine::campaign::{
     CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Schedule, Searches,
     ShrinkLimits, Subject, investigate, write_repro,
 };
-use quorate_sim::engine::stopwatch::{Stopwatch, process_time};
+use quorate_engine::stopwatch::{Stopwatch, process_time};
+use quorate_history::user_text::shell_path;
 
 use super::searches;
 use crate::build_info;

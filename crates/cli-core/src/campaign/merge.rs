@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use quorate_engine::campaign::{Ended, MergeError, Merged, Overlap, Record, merge, uneven_shards};
 use quorate_history::user_text::shell_path;
-use quorate_sim::campaign::{Ended, MergeError, Merged, Overlap, Record, merge, uneven_shards};
 
-use super::{searches, summary};
+use super::searches;
+use super::summary::{self, Detail};
 use crate::exit_codes::Exit;
 use crate::output::Output;
 use quorate_history::Error;
 
 /// Merges the campaigns at these paths.
-pub(crate) fn run(paths: &[PathBuf], is_verbose: bool, output: &Output) -> Result<Exit, Error> {
+pub(crate) fn run(paths: &[PathBuf], detail: Detail, output: &Output) -> Result<Exit, Error> {
     let (mut files, mut records) = (Vec::new(), Vec::new());
     for path in paths {
         let file = Record::find(path)?;
@@ -60,7 +61,7 @@ pub(crate) fn run(paths: &[PathBuf], is_verbose: bool, output: &Output) -> Resul
     summary::failed_runs(&report, output);
     let mut learnt = searches::ByScenario::new();
     records.iter().for_each(|record| searches::add(&mut learnt, &record.searches));
-    summary::show(&report, &learnt, None, is_verbose, output);
+    summary::show(&report, &learnt, None, detail, output);
     Ok(Exit::of_campaign(&report))
 }
 

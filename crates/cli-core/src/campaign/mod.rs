@@ -17,14 +17,16 @@ use std::thread;
 use std::time::Duration;
 
 use clap::Args;
-use quorate_sim::Seed;
-use quorate_sim::engine::campaign::{
+use quorate_engine::Seed;
+use quorate_engine::campaign::{
     self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Searches, Shard,
     ShardError, Subject,
 };
 
 use self::live_reporting::{Campaign, Observer};
 pub use self::live_reporting::{format_failure, shrink_further};
+use self::summary::Detail;
+pub use self::tables::Pairs;
 use crate::build_info;
 use crate::exit_codes::Exit;
 use crate::flag_value_parsers::{parse_count, parse_duration, parse_seed, plural};
@@ -113,64 +115,37 @@ pub struct CampaignArgs {
 /// Turns a name on the command line into a subject. It also gets the campaign's output directory.
 type Finder<'a, S> = &'a dyn Fn(&str, &Path) -> Result<S, Error>;
 
+/// What only some commands add to a campaign.
+#[derive(Clone, Copy)]
+pub struct Extras<'a> {
+    /// The options that `--resume` needs again, each after a space.
+    pub repeated: &'a str,
+    /// Prints more about the runs, before the summary.
+    pub show: &'a dyn Fn(&Report) -> Result<(), Error>,
+    /// The search begins with what the campaigns at these paths have learnt.
+    pub pool: &'a [PathBuf],
+    pub pairs: Pairs,
+}
+
+impl Default for Extras<'_> {
+    fn default() -> Self {
+        Extras { repeated: "", show: &|_| Ok(()), pool: &[], pairs: |_| Vec::new() }
+    }
+}
+
 /// Runs a campaign and prints its summary, or merges campaigns. Without `--seeds` and `--for`, each
-/// subject gets `default_seeds`. `repeated` has the options that `--resume` needs again, each after
-/// a space.
+/// subject gets `default_seeds`.
 pub fn run<S: Subject + 'static>(
     names: Vec<String>,
     default_seeds: u64,
     find: Finder<'_, S>,
     args: &CampaignArgs,
-    repeated: &str,
+    Extras { repeated, show, pool, pairs }: Extras<'_>,
     output: &Output,
 ) -> Result<Exit, Error> {
-    run_and_show(names, default_seeds, find, args, repeated, &|_| Ok(()), output)
-}
-
-/// Like [`run`], and lets `show` print more about the runs before the summary.
-pub fn run_and_show<S: Subject + 'static>(
-    names: Vec<String>,
-    default_seeds: u64,
-    find: Finder<'_, S>,
-    args: &CampaignArgs,
-    repeated: &str,
-    show: &dyn Fn(&Report) -> Result<(), Error>,
-    output: &Output,
-) -> Result<Exit, Error> {
-    let extras = Extras { repeated, show, pool: &[] };
-    run_with(names, default_seeds, find, args, extras, output)
-}
-
-/// Like [`run`], and the search begins with what the campaigns at the paths of `pool` have learnt.
-pub fn run_pooled<S: Subject + 'static>(
-    names: Vec<String>,
-    default_seeds: u64,
-    find: Finder<'_, S>,
-    args: &CampaignArgs,
-    repeated: &str,
-    pool: &[PathBuf],
-    output: &Output,
-) -> Result<Exit, Error> {
-    run_with(names, default_seeds, find, args, Extras { repeated, show: &|_| Ok(()), pool }, output)
-}
-
-#[derive(Clone, Copy)]
-struct Extras<'a> {
-    repeated: &'a str,
-    show: &'a dyn Fn(&Report) -> Result<(), Error>,
-    pool: &'a [PathBuf],
-}
-
-fn run_with<S: Subject + 'static>(
-    names: Vec<String>,
-    default_seeds: u64,
-    find: Finder<'_, S>,
-    args: &CampaignArgs,
-    Extras { repeated, show, pool }: Extras<'_>,
-    output: &Output,
-) -> Result<Exit, Error> {
+    let detail = Detail { is_verbose: args.verbose, pairs };
     if !args.merge.is_empty() {
-        return merge::run(&args.merge, args.verbose, output);
+        return merge::run(&args.merge, detail, output);
     }
     let mut campaign = match &args.resume {
         Some(path) => resume(path, find, args)?,
@@ -217,8 +192,7 @@ fn run_with<S: Subject + 'static>(
     }
     ran?;
     show(&report)?;
-    searches
-        .read(|searches| summary::show(&report, searches, resume.as_deref(), args.verbose, output));
+    searches.read(|searches| summary::show(&report, searches, resume.as_deref(), detail, output));
     Ok(Exit::of_campaign(&report).and(written))
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use quorate_sim::engine::campaign::{Coverage, Record, Report, Search, Searches};
+use quorate_engine::campaign::{Coverage, Record, Report, Search, Searches};
 use serde_json::{Value, json};
 
 use crate::flag_value_parsers::{count, plural};

@@ -3,14 +3,16 @@
 
 use std::fmt::Write;
 
+use quorate_engine::campaign::{
+    ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, NO_CHECK, Report, STAYED_DOWN, Shard,
+    Shortcoming, Tally,
+};
+use quorate_engine::trace::excerpt;
 use quorate_history::user_text::{printable, shell_path};
 use quorate_judge::text::wrapped;
-use quorate_sim::campaign::{Ended, Finding, Report, Shard, Shortcoming, Tally, pairs};
-use quorate_sim::engine::campaign::{ANSWERED, CHECKPOINT_DIFFERED, NO_CHECK, STAYED_DOWN};
-use quorate_sim::engine::trace::excerpt;
 
 use super::searches::{self, ByScenario};
-use super::tables;
+use super::tables::{self, Pairs};
 use crate::exit_codes::shortcomings;
 use crate::flag_value_parsers::{RoundedNanos, count, plural};
 use crate::output::{Output, Paint};
@@ -25,6 +27,13 @@ const MAX_FAILURES_LISTED: usize = 5;
 const MAX_MISSING_LINES: usize = 3;
 /// The summary mentions empty runs if more than one in this many are.
 const NOTABLE_SHARE: u64 = 50;
+
+/// How much a summary says.
+#[derive(Clone, Copy)]
+pub(crate) struct Detail {
+    pub(crate) is_verbose: bool,
+    pub(crate) pairs: Pairs,
+}
 
 /// Prints a JSON line for each run that failed earlier or on another machine. The text summary
 /// lists these runs anyway.
@@ -41,7 +50,7 @@ pub(crate) fn show(
     report: &Report,
     searches: &ByScenario,
     resume: Option<&str>,
-    is_verbose: bool,
+    detail: Detail,
     output: &Output,
 ) {
     if output.is_json() {
@@ -52,21 +61,22 @@ pub(crate) fn show(
         return output.json(&line);
     }
     let paint = output.paint();
-    let tables = if is_verbose { tables::format(report, paint) } else { String::new() };
-    output.data(tables + &format(report, searches, resume, is_verbose, paint));
+    let tables =
+        if detail.is_verbose { tables::format(report, detail.pairs, paint) } else { String::new() };
+    output.data(tables + &format(report, searches, resume, detail, paint));
 }
 
 fn format(
     report: &Report,
     searches: &ByScenario,
     resume: Option<&str>,
-    is_verbose: bool,
+    Detail { is_verbose, pairs }: Detail,
     paint: Paint,
 ) -> String {
     let mut summary =
         Summary { report, total: report.total(), is_verbose, paint, lines: Vec::new() };
     summary.add_runs();
-    summary.add_search(searches);
+    summary.add_search(searches, pairs);
     summary.add_missing();
     summary.add_failures();
     summary.add_next_steps(resume);
@@ -116,8 +126,9 @@ impl Summary<'_> {
         self.add("ran", Paint::bold, lines);
     }
 
-    fn add_search(&mut self, searches: &ByScenario) {
+    fn add_search(&mut self, searches: &ByScenario, pairs: Pairs) {
         let (all, seen) = pairs(&self.total.reached)
+            .into_iter()
             .fold((0, 0), |(all, seen), (.., runs)| (all + 1, seen + runs.min(1)));
         let met = (seen > 0).then(|| {
             format!(

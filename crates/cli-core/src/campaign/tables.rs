@@ -3,16 +3,20 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use quorate_engine::campaign::{Finding, PAIR_PREFIX, Report, ScenarioReport, Tally};
 use quorate_judge::text::wrapped;
-use quorate_sim::campaign::{Finding, PAIR_PREFIX, Report, ScenarioReport, Tally, pairs};
 
 use crate::flag_value_parsers::{count, plural};
 use crate::output::Paint;
 
 const INPUTS_WIDTH: usize = 75;
 
+/// Lists each pair of a transient state and a kind of input that a subject knows, with the number of
+/// runs that have reached its mark.
+pub type Pairs = fn(&BTreeMap<String, u64>) -> Vec<(&'static str, &'static str, u64)>;
+
 /// The scenarios, faults, marks and exceptions, and the campaign's speed.
-pub(super) fn format(report: &Report, paint: Paint) -> String {
+pub(super) fn format(report: &Report, pairs: Pairs, paint: Paint) -> String {
     let mut text = String::new();
     let total = report.total();
     scenarios(&mut text, report, &total, paint);
@@ -28,7 +32,7 @@ pub(super) fn format(report: &Report, paint: Paint) -> String {
     }
     section(&mut text, &paint.bold("Marks reached"), &marks);
     section(&mut text, &paint.bold("Exceptions that checks made"), &exceptions);
-    unseen_pairs(&mut text, &total, paint);
+    unseen_pairs(&mut text, &pairs(&total.reached), paint);
     speed(&mut text, report, &total);
     text
 }
@@ -108,12 +112,12 @@ fn section(text: &mut String, title: &str, entries: &[(String, String)]) {
 }
 
 /// Writes, for each transient state of a member, the kinds of inputs that have never met it.
-fn unseen_pairs(text: &mut String, total: &Tally, paint: Paint) {
+fn unseen_pairs(text: &mut String, pairs: &[(&str, &str, u64)], paint: Paint) {
     let mut unseen: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (state, input, _) in pairs(&total.reached).filter(|(.., runs)| *runs == 0) {
+    for (state, input, _) in pairs.iter().filter(|(.., runs)| *runs == 0) {
         unseen.entry(state).or_default().push(input);
     }
-    if pairs(&total.reached).any(|(.., runs)| runs > 0) {
+    if pairs.iter().any(|(.., runs)| *runs > 0) {
         let _ = writeln!(
             text,
             "\n{}",

@@ -14,9 +14,9 @@ use quorate_cli_core::flag_value_parsers::{
     parse_count, parse_number, parse_ppm, parse_seed, plural,
 };
 use quorate_cli_core::output::Output;
+use quorate_engine::Seed;
 use quorate_history::Error;
 use quorate_history::{Consistency, Header, Model, write_event, write_header};
-use quorate_sim::Seed;
 
 /// The size of a write to standard output.
 const CHUNK_BYTES: usize = 1 << 16;

@@ -9,11 +9,11 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
+use quorate_engine::campaign::repro;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_run::Plan;
 use quorate_run::archive::{Packed, try_pack};
-use quorate_sim::engine::campaign::repro;
 use serde_json::json;
 
 use super::replay_and_shrink::{ProjectArgs, refuse_archive, repro_file};

@@ -6,10 +6,10 @@ use clap::Args;
 use quorate_cli_core::campaign::{self, CampaignArgs};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
+use quorate_engine::files;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run::Cluster;
-use quorate_sim::engine::files;
 
 const DEFAULT_SEEDS: u64 = 100;
 
@@ -86,7 +86,8 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     let words = args.set.iter().map(|(name, value)| shell_word(format!("{name}={value}")));
     let repeated = words.fold(String::new(), |text, word| text + " --set " + &word);
     let RunArgs { clusters, campaign, pool, .. } = args;
-    campaign::run_pooled(clusters.clone(), DEFAULT_SEEDS, &find, campaign, &repeated, pool, output)
+    let extras = campaign::Extras { repeated: &repeated, pool, ..Default::default() };
+    campaign::run(clusters.clone(), DEFAULT_SEEDS, &find, campaign, extras, output)
 }
 
 /// Whether a file is a cluster file rather than a scenario.

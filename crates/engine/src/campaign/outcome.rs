@@ -10,6 +10,9 @@ use crate::{Nanos, System, TraceHash, World, WorldTime};
 
 /// The mark that counts the operations which were answered.
 pub const ANSWERED: &str = "operation-answered";
+/// The beginning of the marks that name a transient state and a kind of input that met it.
+#[doc(hidden)]
+pub const PAIR_PREFIX: &str = "during:";
 /// [`Outcome::empty`] of a run in which no server has started.
 pub const NO_SERVER: &str = "no server booted";
 /// [`Outcome::empty`] of a run whose clients never heard from the system again.

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, value_parser};
+use quorate_engine::files;
 use quorate_history::Consistency;
 use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
-use quorate_sim::engine::files;
 use toml::{Table, Value};
 
 const WORKLOADS: [&str; 10] = [

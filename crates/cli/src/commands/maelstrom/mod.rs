@@ -10,10 +10,10 @@ use clap::{Args, Subcommand};
 use quorate_cli_core::campaign::{self, CampaignArgs};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
+use quorate_engine::campaign::Report;
+use quorate_engine::files;
 use quorate_history::Error;
 use quorate_run::Cluster;
-use quorate_sim::engine::campaign::Report;
-use quorate_sim::engine::files;
 
 use self::flags::Flags;
 use self::report::Logs;
@@ -98,7 +98,8 @@ fn test(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
         Some((file, cluster)) => report::show(campaign, file, cluster, args.logs, output),
         None => Ok(()),
     };
-    let exit = campaign::run_and_show(names, 1, &find, &args.campaign, "", &show, output)?;
+    let extras = campaign::Extras { show: &show, ..Default::default() };
+    let exit = campaign::run(names, 1, &find, &args.campaign, extras, output)?;
     // Maelstrom has one code for all failures.
     Ok(if exit == Exit::Liveness { Exit::Violation } else { exit })
 }

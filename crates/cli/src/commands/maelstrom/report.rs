@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use clap::Args;
 use quorate_cli_core::output::Output;
+use quorate_engine::campaign::{Ended, Report, RunOptions, Schedule as _, Subject as _};
+use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_history::Error;
 use quorate_history::user_text::{shell_path, shell_word};
 use quorate_run::{Cluster, RunFigures};
-use quorate_sim::engine::campaign::{Ended, Report, RunOptions, Schedule as _, Subject as _};
-use quorate_sim::engine::trace::{Kind, TraceEvent};
 use serde_json::json;
 
 #[derive(Clone, Copy, Debug, Args)]

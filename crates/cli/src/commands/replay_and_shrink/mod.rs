@@ -22,25 +22,26 @@ use quorate_cli_core::flag_value_parsers::{
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
+use quorate_engine::Seed;
+use quorate_engine::WorldTime;
+use quorate_engine::campaign::repro::{self, Head};
+use quorate_engine::campaign::{
+    self, Expected, Found, Outcome, RunOptions, Schedule, ShrinkLimits, investigate,
+};
+use quorate_engine::stopwatch::Stopwatch;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_run::archive::{is_archive, is_extracted};
 use quorate_run::{Cluster, Plan};
-use quorate_sim::Seed;
-use quorate_sim::engine::WorldTime;
-use quorate_sim::engine::campaign::repro::{self, Head};
-use quorate_sim::engine::campaign::{
-    self, Expected, Found, Outcome, RunOptions, Schedule, ShrinkLimits, investigate,
-};
-use quorate_sim::engine::stopwatch::Stopwatch;
+#[cfg(feature = "store")]
 use quorate_sim::scenario::Scenario;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
 pub(super) use self::archive::refuse_archive;
 pub(super) use self::project_args::ProjectArgs;
-use crate::commands::model::counterexample::CounterexampleFile;
 use crate::commands::run_programs::{is_cluster_file, read_cluster};
+use crate::commands::store;
 
 const REPLAY_EXAMPLES: &str = "\
 Examples:
@@ -109,6 +110,7 @@ trait Subject: campaign::Subject<Schedule: DeserializeOwned> + Sized {
     }
 }
 
+#[cfg(feature = "store")]
 impl Subject for Scenario {
     fn find(name: &Path) -> Result<Scenario, Error> {
         Ok(Scenario::find(&name.to_string_lossy())?)
@@ -130,7 +132,10 @@ impl Subject for Cluster {
 macro_rules! with_subject {
     ($name:expr, $function:ident $arguments:tt) => {
         match subject_of($name).as_str() {
+            #[cfg(feature = "store")]
             "sim" => $function::<Scenario> $arguments,
+            #[cfg(not(feature = "store"))]
+            "sim" => Err(store::is_needed_by("a run of 'quorate sim'").about($name.display())),
             "run" => $function::<Cluster> $arguments,
             other => Err(Error::with_remedy(
                 format!("{} is a run of '{other}', which this program does not know", $name.display()),
@@ -141,7 +146,8 @@ macro_rules! with_subject {
 }
 
 fn subject_of(name: &Path) -> String {
-    let other = || if is_cluster_file(name) { "run" } else { "sim" }.to_owned();
+    let may_be_scenario = || cfg!(feature = "store") && !is_cluster_file(name);
+    let other = || if may_be_scenario() { "sim" } else { "run" }.to_owned();
     Head::read(&repro_file(name)).map_or_else(other, |head| head.subject)
 }
 
@@ -157,8 +163,10 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     } else if is_extracted(&repro_file(&args.what)) {
         let what = format!("{} was taken out of an archive", args.what.display());
         return Err(Error::with_remedy(what, "name the archive itself"));
-    } else if args.seed.is_none()
-        && let Some(trail) = CounterexampleFile::read(&args.what)?
+    }
+    #[cfg(feature = "store")]
+    if args.seed.is_none()
+        && let Some(trail) = store::CounterexampleFile::read(&args.what)?
     {
         if let Some(out) = &args.out {
             let what =
@@ -384,9 +392,10 @@ fn format_text(comparison: &Comparison<'_>, paint: Paint) -> String {
 
 /// Finds a smaller schedule that fails in the same way, and writes its files.
 pub(crate) fn shrink(args: &ShrinkArgs, output: &Output) -> Result<Exit, Error> {
-    let name = args.repro.display();
     refuse_archive(&args.repro)?;
-    if CounterexampleFile::read(&args.repro)?.is_some() {
+    #[cfg(feature = "store")]
+    if store::CounterexampleFile::read(&args.repro)?.is_some() {
+        let name = args.repro.display();
         let what = format!("{name} is a model's counterexample, not a schedule of the simulator");
         return Err(Error::with_remedy(what, "it is already minimal"));
     }

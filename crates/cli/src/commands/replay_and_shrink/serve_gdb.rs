@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
+use quorate_engine::WorldTime;
+use quorate_engine::campaign::Outcome;
 use quorate_history::Error;
 use quorate_history::user_text::{printable, shell_word};
 use quorate_run::Plan;
-use quorate_sim::engine::WorldTime;
-use quorate_sim::engine::campaign::Outcome;
 use serde_json::json;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);

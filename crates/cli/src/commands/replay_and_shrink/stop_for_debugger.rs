@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use quorate_cli_core::build_info;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
+use quorate_engine::WorldTime;
+use quorate_engine::campaign::{self as engine};
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_run::Plan;
-use quorate_sim::engine::WorldTime;
-use quorate_sim::engine::campaign::{self as engine};
 use serde_json::json;
 
 /// The folder for the nodes' files, if no other run has used it.

@@ -5,9 +5,9 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
+use quorate_engine::campaign::Search;
+use quorate_engine::campaign::{Finding, Record, Tally};
 use quorate_history::user_text::shell_path;
-use quorate_sim::campaign::{Finding, Record, Tally};
-use quorate_sim::engine::campaign::Search;
 
 const STYLE: &str = ":root{color-scheme:light dark}body{font:14px/1.5 system-ui,sans-serif;max-width:70rem;margin:1rem auto;\
     padding:0 1rem}table{border-collapse:collapse;margin:.3rem 0 1rem}td,th{padding:.1rem .8rem .1rem 0;text-align:left}\
@@ -230,7 +230,7 @@ fn pace(text: &mut String, pace: &[(u64, u64)]) {
 /// Draws a bar chart, largest count first. The scale is logarithmic, since small counts matter as
 /// much as large ones.
 fn bars(text: &mut String, counts: &std::collections::BTreeMap<String, u64>) {
-    let is_pair = |name: &str| name.starts_with(quorate_sim::campaign::PAIR_PREFIX);
+    let is_pair = |name: &str| name.starts_with(quorate_engine::campaign::PAIR_PREFIX);
     let mut sorted: Vec<_> = counts.iter().filter(|(name, _)| !is_pair(name)).collect();
     sorted.sort_by_key(|(_, number)| std::cmp::Reverse(**number));
     *text += "<table>";

@@ -2,7 +2,6 @@
 //! run to step through.
 
 mod campaign_page;
-mod step_through_server;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -12,12 +11,13 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::parse_address;
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
+use quorate_engine::campaign::Record;
 use quorate_history::Error;
 use quorate_history::WorkloadKind;
 use quorate_history::user_text::shell_path;
 use quorate_judge::{Consistency, Judge, input};
-use quorate_sim::campaign::Record;
 
+use crate::commands::store;
 use crate::history_args::{FormatName, workload_parser};
 use crate::render_history::{OutputKind, RunFiles, draw_as, write};
 
@@ -88,7 +88,7 @@ fn nothing_to_show(folder: &Path) -> Error {
 pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
     let run = folder_of(&args.run);
     if let Some(address) = args.serve {
-        return step_through_server::serve(run, address, output);
+        return store::step_through(run, address, output);
     }
     let usual = match args.kind {
         OutputKind::Page => "page.html",

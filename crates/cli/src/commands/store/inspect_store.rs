@@ -14,7 +14,7 @@ use quorate_vfs::DiskError;
 use quorate_wal::{SnapshotId, WalError};
 use serde::Serialize;
 
-use crate::data_dir::{DataDir, DirArgs, TextVerdict};
+use super::data_dir::{DataDir, DirArgs, TextVerdict};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -10,7 +10,7 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
 
-use crate::data_dir::{DataDir, DirArgs};
+use crate::commands::store::data_dir::{DataDir, DirArgs};
 
 const EXAMPLES: &str = "\
 Examples:

@@ -8,10 +8,10 @@ use std::path::Path;
 
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::{Output, Paint};
+use quorate_engine::document;
+use quorate_engine::files;
 use quorate_history::Error;
 use quorate_models::{Outcome, Parameter, Report, RunOptions, Trail, Verdict, replay};
-use quorate_sim::document;
-use quorate_sim::engine::files;
 use serde::{Deserialize, Serialize};
 
 /// The version of the file format. A change of meaning raises it.

@@ -25,7 +25,7 @@ use quorate_server::{
 use serde_json::json;
 
 use self::network_flags::{ConnectionArgs, TlsArgs};
-use crate::logging::{self, LogFormat, LogLevel};
+use super::logging::{self, LogFormat, LogLevel};
 
 const EXAMPLES: &str = "\
 Examples:

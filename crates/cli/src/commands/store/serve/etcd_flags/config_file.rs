@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use quorate_engine::document::Lookalike;
+use quorate_engine::files;
 use quorate_history::Error;
-use quorate_sim::document::Lookalike;
-use quorate_sim::engine::files;
 use serde_json::{Map, Value};
 
 use super::table::{self, Handling};

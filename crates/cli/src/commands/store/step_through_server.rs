@@ -30,7 +30,7 @@ struct CachedRun {
     changes: String,
 }
 
-pub(super) fn serve(repro: &Path, address: SocketAddr, output: &Output) -> Result<Exit, Error> {
+pub(crate) fn serve(repro: &Path, address: SocketAddr, output: &Output) -> Result<Exit, Error> {
     let file = repro.join("repro.toml");
     let file = if file.is_file() { &file } else { repro };
     let repro = Repro::read(file).map_err(|error| {
@@ -75,7 +75,7 @@ fn answer(
     match path {
         "/" => return Ok(("text/html; charset=utf-8", include_bytes!("debugger.html").to_vec())),
         "/faults" => {
-            let fault = |fault: &quorate_sim::engine::ScheduledFault| json!({ "text": fault.fault.to_string(), "at": fault.at.as_nanos() });
+            let fault = |fault: &quorate_engine::ScheduledFault| json!({ "text": fault.fault.to_string(), "at": fault.at.as_nanos() });
             return in_json(&schedule.faults.iter().map(fault).collect());
         }
         _ => {}
@@ -122,8 +122,7 @@ fn variant<'r>(
             let number: usize = number.parse().map_err(|_| "a fault has a number")?;
             let fault = changed.faults.get_mut(number).ok_or("there is no such fault")?;
             let time: u64 = time.parse().map_err(|_| "a time is a number of nanoseconds")?;
-            fault.at =
-                quorate_sim::engine::WorldTime::ZERO + quorate_sim::engine::Nanos::from_nanos(time);
+            fault.at = quorate_engine::WorldTime::ZERO + quorate_engine::Nanos::from_nanos(time);
         }
         let mut number = 0;
         changed.faults.retain(|_| {

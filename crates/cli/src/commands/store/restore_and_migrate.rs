@@ -17,7 +17,7 @@ use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use serde_json::json;
 
-use crate::commands::serve::{FoundingArgs, founding_options};
+use super::serve::{FoundingArgs, founding_options};
 
 const RESTORE_EXAMPLES: &str = "\
 Examples:

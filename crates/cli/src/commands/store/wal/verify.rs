@@ -11,7 +11,7 @@ use quorate_wal::{Contents, OpenPreview, SnapshotId, TornTail, WalError, inspect
 use serde::Serialize;
 
 use super::describe;
-use crate::data_dir::{DataDir, TextVerdict};
+use crate::commands::store::data_dir::{DataDir, TextVerdict};
 
 /// Judges the log, and prints the verdict.
 pub(super) fn run(data_dir: &DataDir, output: &Output) -> Result<Exit, Error> {

@@ -7,7 +7,7 @@ use quorate_wal::inspect::{self, ItemKind, Seal, Segment, SegmentItem};
 use serde::Serialize;
 
 use super::{describe, verify};
-use crate::data_dir::DataDir;
+use crate::commands::store::data_dir::DataDir;
 
 pub(super) fn run(data_dir: &DataDir, output: &Output) -> Result<Exit, Error> {
     let (segments, aside) =

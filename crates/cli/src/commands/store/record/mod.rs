@@ -15,10 +15,10 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::{parse_duration, parse_seed, plural};
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::Output;
+use quorate_engine::Seed;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_record::{Feature, Recorder, Recording};
-use quorate_sim::Seed;
 
 use self::client_args::{AccessArgs, WorkloadArgs};
 use self::etcd_client::print_status;

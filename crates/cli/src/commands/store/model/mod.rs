@@ -24,13 +24,13 @@ use quorate_cli_core::flag_value_parsers::{
 use quorate_cli_core::interrupt::Interrupt;
 use quorate_cli_core::output::{Output, Paint};
 use quorate_cli_core::progress::Progress;
+use quorate_engine::Seed;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_models::{
     Bounds, Expectation, ModelInfo, Outcome, Parameter, PropertyReport, Report, RunOptions,
     Verdict, explore, registry, run as search,
 };
-use quorate_sim::Seed;
 use serde::Serialize;
 
 use self::counterexample::{CounterexampleFile, name_of};

@@ -1,12 +1,16 @@
 //! `quorate sim`: campaigns of scenarios.
+//!
+//! It is a crate so that `cargo run -- sim` builds neither the server nor the simulated Linux. Only
+//! quorate's own programs use it, and its API may change with any release.
+#![doc(hidden)]
 
 use clap::Args;
+use quorate_cli_core::Error;
+use quorate_cli_core::campaign::{self, CampaignArgs, Extras};
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::output::Output;
+use quorate_sim::campaign::pairs;
 use quorate_sim::scenario::Scenario;
-
-use crate::campaign::{self, CampaignArgs};
-use crate::exit_codes::Exit;
-use crate::output::Output;
-use quorate_history::Error;
 
 /// A campaign of this size has to reach every mark, and all shipped scenarios together take a few
 /// minutes.
@@ -33,17 +37,19 @@ pub struct SimArgs {
     campaign: CampaignArgs,
 }
 
+/// Runs the campaign, and prints its summary.
 pub fn run(args: &SimArgs, output: &Output) -> Result<Exit, Error> {
     let names = match &args.scenarios[..] {
         [] => Scenario::shipped_names().map(str::to_owned).collect(),
         named => named.to_vec(),
     };
+    let extras = Extras { pairs: |reached| pairs(reached).collect(), ..Extras::default() };
     campaign::run(
         names,
         DEFAULT_SEEDS,
         &|name, _| Ok(Scenario::find(name)?),
         &args.campaign,
-        "",
+        extras,
         output,
     )
 }

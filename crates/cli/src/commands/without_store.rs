@@ -1,0 +1,59 @@
+//! Stands in for the module `store` in a build without that feature. Its commands are known by name,
+//! so that their error can say how to get them.
+
+use std::ffi::OsString;
+use std::net::SocketAddr;
+use std::path::Path;
+
+use clap::Subcommand;
+use quorate_cli_core::exit_codes::Exit;
+use quorate_cli_core::output::Output;
+use quorate_history::Error;
+
+use crate::command_line::CommandLine;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    #[command(
+        name = "sim",
+        aliases = [
+            "record", "model", "trace", "serve", "restore", "migrate", "store", "wal", "etcd-client"
+        ],
+        hide = true,
+        disable_help_flag = true
+    )]
+    Missing {
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
+}
+
+impl Command {
+    pub(crate) fn asks_for_json(&self) -> bool {
+        false
+    }
+
+    pub(crate) fn run(&self, _: &Output) -> Result<Exit, Error> {
+        Err(is_needed_by("this command"))
+    }
+}
+
+pub(crate) fn read_command_line(line: Vec<OsString>) -> CommandLine {
+    CommandLine { words: Ok(line), warnings: Vec::new(), json_log: None }
+}
+
+pub(crate) fn etcd_version(_: &[OsString]) -> Option<String> {
+    None
+}
+
+pub(crate) fn step_through(_: &Path, _: SocketAddr, _: &Output) -> Result<Exit, Error> {
+    Err(is_needed_by("--serve"))
+}
+
+/// The error for something that only the whole program can do.
+pub(crate) fn is_needed_by(what: &str) -> Error {
+    Error::with_remedy(
+        format!("{what} needs the store, and this program was built without it"),
+        "install the whole program: cargo install --locked --path crates/cli",
+    )
+}

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_mvcc::{ChunkId, CompactRequest, DeleteRangeRequest, Revision};
+use quorate_mvcc::{ChunkId, CompactRequest, DeleteRangeRequest, Revision, SegmentId};
 use quorate_raft::{LogIndex, NodeId, Role};
 use quorate_vfs::{DiskOp, DiskPath, ReadDisk};
 use quorate_wal::inspect::{self, ItemKind};
@@ -179,33 +179,62 @@ fn a_follower_fetches_a_snapshot_no_faster_than_its_disk_writes_it() {
     assert_eq!(group.members[2].applied(), group.members[0].applied());
 }
 
-/// A leader whose follower was sent a snapshot and asks for what these fetches make of its first
-/// one, again and again. Says between which two snapshots.
-fn asked_again(fetches: impl Fn(&ChunkId) -> Vec<ChunkId>) -> (LogIndex, LogIndex) {
-    let mut group = led(3);
+/// Lets the leader send a snapshot to its last follower, and holds back that follower's request for
+/// the first chunk. Returns the snapshot's index and that chunk.
+fn begin_transfer(group: &mut Group) -> (LogIndex, ChunkId) {
     group.power_loss(2);
-    write_without(&mut group, 2);
+    write_without(group, 2);
     group.fire(0, Timer::Heartbeat);
-    let mut fetch = None;
+    let mut request = None;
     while let Some(message) = group.messages.pop_front() {
         match message {
-            PeerMessage::Store { message: StoreMessage::Fetch { .. }, .. } => fetch = Some(message),
+            PeerMessage::Store { message: StoreMessage::Fetch { index, chunk }, .. } => {
+                request = Some((index, chunk));
+            }
             other => group.deliver(other),
         }
         while let Some(index) = group.batches.iter().position(|batches| !batches.is_empty()) {
             group.sync(index);
         }
     }
+    request.expect("the follower asks for the first chunk")
+}
+
+/// The last follower's request to the leader.
+fn fetch(index: LogIndex, chunk: ChunkId) -> PeerMessage {
+    let message = StoreMessage::Fetch { index, chunk };
+    PeerMessage::Store { from: NodeId(3), to: NodeId(1), message }
+}
+
+#[test]
+fn requests_for_the_chunks_of_another_manifest_do_not_keep_a_transfer_alive() {
+    let mut group = led(3);
+    let (index, chunk) = begin_transfer(&mut group);
+    let foreign = ChunkId { segment: SegmentId(1_000), ..chunk };
+    // Twice the time after which an idle transfer expires.
+    for _ in 0..60 {
+        group.now.0 += 1_000_000_000;
+        group.deliver(fetch(index, foreign));
+        group.fire(0, Timer::Upkeep);
+    }
+    group.fire(0, Timer::Heartbeat);
+    let mut is_sent_again = false;
+    while let Some(message) = group.messages.pop_front() {
+        is_sent_again |= is_snapshot(&message);
+        group.deliver(message);
+    }
+    assert!(is_sent_again);
+}
+
+/// A leader whose follower was sent a snapshot and asks for what these fetches make of its first
+/// one, again and again. Says between which two snapshots.
+fn asked_again(fetches: impl Fn(&ChunkId) -> Vec<ChunkId>) -> (LogIndex, LogIndex) {
+    let mut group = led(3);
+    let (index, chunk) = begin_transfer(&mut group);
     let before = group.members[0].view().snapshot.index;
-    let Some(PeerMessage::Store { from, to, message: StoreMessage::Fetch { index, chunk } }) =
-        fetch
-    else {
-        panic!("the follower asks for the first chunk")
-    };
     for _ in 0..10 {
         for chunk in fetches(&chunk) {
-            let message = StoreMessage::Fetch { index, chunk };
-            group.deliver(PeerMessage::Store { from, to, message });
+            group.deliver(fetch(index, chunk));
         }
     }
     group.settle();

@@ -20,7 +20,8 @@ pub(super) const MAX_CHUNK_RETRIES: u32 = 4;
 pub(super) struct OutgoingSnapshot {
     to: NodeId,
     state: StoredSnapshot,
-    /// When the manifest was sent, or the peer last requested a chunk.
+    /// When the manifest was sent, or the peer last requested one of its chunks. Each such request
+    /// either gets further or counts as a repeat, so no peer keeps a transfer alive for ever.
     last_activity: Time,
     /// The farthest requested position (segment number in the manifest, offset), and the number of
     /// requests since then that did not go beyond it. A damaged record may span two chunks, which
@@ -86,11 +87,14 @@ impl Snapshots {
             outgoing.to == to && outgoing.state.snapshot.index == index
         };
         let Some(outgoing) = self.outgoing.iter_mut().find(is_match) else { return };
-        outgoing.last_activity = core.now;
         let is_named = |info: &SegmentInfo| info.id == chunk.segment;
         let Some(position) = outgoing.state.manifest.segments.iter().position(is_named) else {
+            // The peer has missed this manifest, and is fetching an earlier one of the same index.
+            // Its requests must not keep the transfer alive: only its expiry sends the manifest
+            // again.
             return;
         };
+        outgoing.last_activity = core.now;
         let position = (position, chunk.offset);
         let (farthest, repeats) = match outgoing.farthest_request {
             Some((farthest, repeats)) if position <= farthest => (farthest, repeats + 1),

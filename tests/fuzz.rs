@@ -1,9 +1,8 @@
-//! Fuzzing: at least 5,000 fresh schedules over all shipped scenarios, on all cores.
+//! Fuzzing: at least 5,000 schedules over all shipped scenarios, on all cores.
 //!
-//! The first seed is another one each time, and printed; `QUORATE_SEED` sets it.
+//! The first seed is a hash of the sources, so each change explores new schedules.
+//! `QUORATE_SEED=random` draws a fresh one, and a number repeats an earlier run.
 #![expect(clippy::disallowed_methods, reason = "a test that reads the kept schedules")]
-
-mod seed;
 
 use std::io::Write as _;
 use std::num::NonZeroUsize;
@@ -21,7 +20,9 @@ use quorate_sim::repro::{Program, Repro};
 use quorate_sim::scenario::Scenario;
 use quorate_sim::shrink::ShrinkLimits;
 
-use seed::first_seed;
+/// The program's allocator, with which schedules take a tenth less time.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Seeds of each scenario: 5,000 in all at least.
 const SEEDS_EACH: u64 = 265;
@@ -40,9 +41,8 @@ fn fuzz(from: Seed, observer: Observer<'_>) -> Report {
 }
 
 #[test]
-fn five_thousand_fresh_schedules_hold_every_guarantee() {
-    let from = first_seed();
-    println!("the first seed is {from}; QUORATE_SEED={from} runs the same schedules again");
+fn five_thousand_schedules_hold_every_guarantee() {
+    let from = Seed(quorate_testing::seed());
     // The test harness does not capture this, so the user sees the progress.
     let say = |line: String| drop(writeln!(std::io::stderr(), "{line}"));
     say(format!("fuzzing {SEEDS_EACH} schedules of each scenario, from seed {from} on"));
@@ -66,7 +66,11 @@ fn five_thousand_fresh_schedules_hold_every_guarantee() {
     // than one in a thousand would say that the workload is no longer fit to be judged.
     let undecided = |finding: &&Finding| finding.kind == FailureKind::Undecided;
     let left_open = report.failures.iter().filter(undecided).count();
-    assert_eq!(report.failures.len(), left_open, "schedules failed, see above");
+    assert_eq!(
+        report.failures.len(),
+        left_open,
+        "schedules failed, see above. Cargo stops here; `cargo test --no-fail-fast` runs the other tests too"
+    );
     assert!(left_open <= 2, "{left_open} histories were left open");
     assert_eq!(report.ended, Ended::Complete);
     let total = report.total();

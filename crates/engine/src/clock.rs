@@ -161,6 +161,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(quorate_testing::proptest_config())]
+
         #[test]
         fn the_inverse_is_the_first_instant_that_shows_the_reading(
             drift in -500_000i32..=1_000_000,

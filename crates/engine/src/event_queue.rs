@@ -89,6 +89,8 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
+        #![proptest_config(quorate_testing::proptest_config())]
+
         #[test]
         fn events_come_by_time_and_then_in_the_order_they_were_pushed(
             steps in proptest::collection::vec((0u64..50, proptest::bool::ANY), 0..400),

@@ -208,6 +208,8 @@ fn round_trip<M: prost::Message + Default + PartialEq + Debug>(
 }
 
 proptest! {
+    #![proptest_config(quorate_testing::proptest_config())]
+
     #[test]
     fn entries_records_and_messages_round_trip(
         kind in 0..3_i32,

@@ -150,6 +150,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(quorate_testing::proptest_config())]
+
         #[test]
         fn the_latest_configuration_in_the_log_is_in_force(steps in prop::collection::vec(any_step(), 0..40)) {
             let first = Configuration::of_voters([1, 2, 3].map(NodeId));

@@ -289,6 +289,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(quorate_testing::proptest_config())]
+
         #[test]
         fn the_log_of_runs_equals_the_log_of_entries(
             steps in steps(), probe in 0u64..70, probe_term in 0u64..40, limit in 1usize..9, bytes in 0u64..120,

@@ -223,6 +223,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(quorate_testing::proptest_config())]
+
         #[test]
         fn a_message_waits_for_the_first_write_that_covers_its_need(
             steps in prop::collection::vec(any_step(), 0..40), first_entries in 0u64..4,

@@ -98,6 +98,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(quorate_testing::proptest_config())]
+
         #[test]
         fn reached_by_majority_equals_its_definition(mut values in prop::collection::vec(0u64..20, 0..9)) {
             let expected = naive_reached(&values);

@@ -25,6 +25,8 @@ mod tests {
     use std::collections::BTreeMap;
 
     proptest! {
+        #![proptest_config(quorate_testing::proptest_config())]
+
         #[test]
         fn the_first_answer_of_each_voter_counts(
             answers in prop::collection::vec((0u64..5, any::<bool>()), 0..12),

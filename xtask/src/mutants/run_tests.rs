@@ -10,19 +10,18 @@ use serde_json::Value;
 
 use super::building;
 use super::runtime_switches::CHOICE_VARIABLE;
+use crate::Error;
 use crate::resource_limits::{self, End};
-use crate::{Error, cargo_build};
 
-/// The programs of tests that run against the mutants of each crate, the quickest first.
+/// The programs of tests that run against the mutants of each crate, the quickest first. The first
+/// has the crate's unit tests, and its library's name.
 const PROGRAMS: [(&str, &[&str]); 5] = [
-    ("auth", &["auth-unit", "auth", "member"]),
-    ("member", &["member-unit", "member"]),
-    ("mvcc", &["mvcc-unit", "mvcc", "member"]),
-    ("raft", &["raft-unit", "rules", "member"]),
-    ("wal", &["wal-unit", "wal", "member"]),
+    ("auth", &["quorate_auth", "auth", "member"]),
+    ("member", &["quorate_member", "member"]),
+    ("mvcc", &["quorate_mvcc", "mvcc", "member"]),
+    ("raft", &["quorate_raft", "rules", "member"]),
+    ("wal", &["quorate_wal", "wal", "member"]),
 ];
-/// The packages that have nothing but tests to optimise.
-const TEST_PACKAGES: [&str; 2] = ["quorate-workspace", "tests-without-raft"];
 /// No program of tests takes this much processor time, unless it hangs.
 const MAX_TEST_CPU_S: u64 = 300;
 
@@ -45,12 +44,9 @@ impl Tests {
     /// mutant, or their failures would mean nothing.
     pub(crate) fn build(root: &Path, work: &Path, out: PathBuf) -> Result<Tests, Error> {
         eprintln!("builds the core's tests with the mutants in them");
-        let names = PROGRAMS.iter().flat_map(|(_, names)| *names);
-        let output = building::cargo(root, work, &["test", "--no-run"])
-            .args(["--package", "quorate-raft"])
-            .args(TEST_PACKAGES.iter().flat_map(|package| ["--package", package]))
-            .args(TEST_PACKAGES.iter().flat_map(|package| cargo_build::optimised(package, 0)))
-            .args(names.flat_map(|name| ["--test", name]))
+        let packages = PROGRAMS.map(|(name, _)| format!("--package=quorate-{name}"));
+        let output = building::cargo(root, work, &["test", "--no-run", "--tests"])
+            .args(packages)
             // The switches draw thousands of warnings, which nobody has to see.
             .args(["--message-format", "json"])
             .stderr(Stdio::inherit())
@@ -88,9 +84,7 @@ impl Tests {
         command.current_dir(&program.folder).env(CHOICE_VARIABLE, number.to_string()).envs([
             ("RUST_TEST_THREADS", "1"),
             ("QUORATE_SEED", "1"),
-            ("PROPTEST_RNG_SEED", "1"),
             ("PROPTEST_MAX_SHRINK_ITERS", "0"),
-            ("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1"),
         ]);
         let name = &program.name;
         let output = self.out.join(format!("mutant-{number}.{name}"));

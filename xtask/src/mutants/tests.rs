@@ -258,13 +258,13 @@ fn the_tests_of_a_mutants_crate_run_until_one_fails() {
         std::fs::set_permissions(&file, executable).expect("it is ours");
         Program { name: name.to_owned(), file, folder: folder.path().to_owned() }
     };
-    let programs = [("raft-unit", 0), ("wal-unit", 3), ("member", 2)].map(program).into();
+    let programs = [("quorate_raft", 0), ("quorate_wal", 3), ("member", 2)].map(program).into();
     let tests = Tests { programs, out: folder.path().to_owned() };
     let failure =
         |number| tests.first_failure(number, "crates/wal/src/batch_reader.rs").expect("they run");
     assert_eq!(failure(1), None);
     assert_eq!(failure(2).as_deref(), Some("member log::torn"));
-    assert_eq!(failure(3).as_deref(), Some("wal-unit log::torn"));
+    assert_eq!(failure(3).as_deref(), Some("quorate_wal log::torn"));
 }
 
 #[test]

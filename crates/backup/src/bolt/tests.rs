@@ -110,7 +110,7 @@ fn a_file_is_hardly_larger_than_its_entries_whatever_their_size() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(quorate_testing::proptest_config())]
 
     #[test]
     fn keys_and_values_of_any_size_give_a_sound_tree(

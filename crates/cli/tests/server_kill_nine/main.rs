@@ -72,8 +72,9 @@ fn a_cluster_stays_linearizable_while_members_are_replaced() {
 }
 
 fn survives(members: usize, nemesis: Nemesis) {
-    let (kills, seed) = (number("QUORATE_KILLS", u64::from(KILLS)) as u32, number_or_fresh());
-    println!("{kills} kills of {members} members; QUORATE_SEED={seed} asks the same again");
+    let kills = number("QUORATE_KILLS", u64::from(KILLS)) as u32;
+    let seed = quorate_testing::seed();
+    println!("{kills} kills of {members} members");
     let folder =
         Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("kill-nine-{members}-{nemesis:?}"));
     let _ = std::fs::remove_dir_all(&folder);
@@ -183,8 +184,4 @@ fn number(name: &str, otherwise: u64) -> u64 {
         Ok(text) => text.parse().unwrap_or_else(|error| panic!("{name}: {error}")),
         Err(_) => otherwise,
     }
-}
-
-fn number_or_fresh() -> u64 {
-    number("QUORATE_SEED", rand::random())
 }

@@ -26,6 +26,11 @@ use crate::{Seed, document, files};
 /// it. And if the seeds [prove nothing](Report::proves_nothing).
 #[track_caller]
 pub fn run(subject: &impl Subject, seeds: u64, within: Option<Duration>) {
+    run_from(subject, first_seed(), seeds, within);
+}
+
+#[track_caller]
+pub(super) fn run_from(subject: &impl Subject, first: Seed, seeds: u64, within: Option<Duration>) {
     let (program, name) = (program(), thread::current().name().map(str::to_owned));
     // The harness names a test's thread after the test.
     let name = name.filter(|name| name != "main");
@@ -36,7 +41,6 @@ pub fn run(subject: &impl Subject, seeds: u64, within: Option<Duration>) {
         (out, limits) = (out.join("replayed"), ShrinkLimits { reruns: 1, ..limits });
         replay(test, &file)
     } else {
-        let first = first_seed();
         say(
             test,
             &format!("{seeds} seeds from {first} on; QUORATE_SEED={first} runs the same again"),
@@ -111,11 +115,11 @@ fn say(test: Test<'_>, text: &str) {
     let _ = writeln!(io::stdout(), "{}: {}", test.name, printable(text));
 }
 
-/// The seed in `QUORATE_SEED`, else a fresh one.
+/// The seed in `QUORATE_SEED`, or a fresh one if that variable is missing, empty or `random`.
 fn first_seed() -> Seed {
-    match env::var("QUORATE_SEED") {
-        Ok(text) => text.parse().unwrap_or_else(|error| panic!("QUORATE_SEED: {error}")),
-        Err(_) => Seed(RandomState::new().hash_one("quorate") >> 16),
+    match env::var("QUORATE_SEED").unwrap_or_default().as_str() {
+        "" | "random" => Seed(RandomState::new().hash_one("quorate") >> 16),
+        text => text.parse().unwrap_or_else(|error| panic!("QUORATE_SEED: {error}")),
     }
 }
 

@@ -96,9 +96,14 @@ fn a_plan_with_a_mistyped_field_is_refused() {
     assert!(error.contains("unknown field `faults`"), "{error}");
 }
 
+/// [`Fuzz::run`], from the seed of our own tests instead of a fresh one.
+fn run_seeds<S: System<Violation: Display>>(fuzz: &Fuzz<S>, seeds: u64) {
+    test_runner::run_from(fuzz, Seed(quorate_testing::seed()), seeds, fuzz.within);
+}
+
 /// The message with which a test would fail.
 fn complaint<S: System<Violation: Display>>(fuzz: &Fuzz<S>, seeds: u64) -> String {
-    let said = catch_unwind(AssertUnwindSafe(|| fuzz.run(seeds))).expect_err("it fails");
+    let said = catch_unwind(AssertUnwindSafe(|| run_seeds(fuzz, seeds))).expect_err("it fails");
     said.downcast_ref::<String>().expect("it says how").clone()
 }
 
@@ -172,7 +177,7 @@ fn reader(flaw: Flaw) -> Fuzz<Reader> {
 
 #[test]
 fn a_campaign_that_tested_nothing_fails_and_says_why() {
-    reader(Flaw::None).run(50);
+    run_seeds(&reader(Flaw::None), 50);
     for (fuzz, seeds, why) in [
         (reader(Flaw::NeverBoots), 1, campaign::NO_SERVER),
         (reader(Flaw::NeverAnswers), 1, campaign::NO_ANSWER),

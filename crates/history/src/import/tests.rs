@@ -666,7 +666,7 @@ fn a_report_that_cannot_be_read_is_refused_with_file_and_place() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2000))]
+    #![proptest_config(ProptestConfig { cases: 2000, ..quorate_testing::proptest_config() })]
 
     #[test]
     fn no_text_makes_an_import_panic(which: prop::sample::Index, at: prop::sample::Index, new in ".{0,3}") {

@@ -274,7 +274,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig { cases: 64, ..quorate_testing::proptest_config() })]
 
     /// Abandoned sweeps followed by a complete one drop and keep the same changes as a single sweep
     /// at the last revision.

@@ -288,6 +288,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(quorate_testing::proptest_config())]
+
         /// Against a list that is walked.
         #[test]
         fn a_key_finds_exactly_its_watchers(

@@ -96,6 +96,8 @@ fn subsets(of: &[NodeId]) -> Vec<BTreeSet<NodeId>> {
 }
 
 proptest! {
+    #![proptest_config(quorate_testing::proptest_config())]
+
     #[test]
     fn reached_equals_its_definition(
         configuration in any_configuration(), values in prop::collection::vec(0u64..10, 8),

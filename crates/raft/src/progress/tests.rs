@@ -248,7 +248,7 @@ impl Naive {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(quorate_testing::proptest_config())]
 
     #[test]
     fn progress_equals_a_list_of_all_messages(

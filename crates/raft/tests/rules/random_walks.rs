@@ -155,9 +155,8 @@ fn walks() -> u32 {
 proptest! {
     #![proptest_config(ProptestConfig {
         cases: walks(),
-        failure_persistence: None,
         max_shrink_iters: 20_000,
-        ..ProptestConfig::default()
+        ..quorate_testing::proptest_config()
     })]
 
     #[test]

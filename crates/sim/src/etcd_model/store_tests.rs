@@ -582,9 +582,8 @@ impl Run {
 fn store_and_model_answer_alike() {
     let config = ProptestConfig {
         cases: CASES,
-        failure_persistence: None,
         max_shrink_iters: 20_000,
-        ..ProptestConfig::default()
+        ..quorate_testing::proptest_config()
     };
     let total = std::cell::RefCell::new(RunCounts::default());
     let steps = std::cell::Cell::new(0_usize);

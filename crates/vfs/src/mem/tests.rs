@@ -203,6 +203,8 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 proptest! {
+    #![proptest_config(quorate_testing::proptest_config())]
+
     /// Compares with a model that keeps a file twice: as programs see it, and as of the last sync.
     #[test]
     fn a_loss_of_power_that_spares_nothing_restores_the_last_sync(

@@ -238,6 +238,8 @@ fn snapshots_that_the_log_does_not_know_do_not_displace_older_ones() {
 }
 
 proptest! {
+    #![proptest_config(quorate_testing::proptest_config())]
+
     #[test]
     fn arbitrary_bytes_are_refused_and_flipped_ones_too(
         data in prop::collection::vec(any::<u8>(), 0..200),

@@ -19,7 +19,7 @@ fn record(key: &[u8], change: &Change) -> Record {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(256))]
+    #![proptest_config(ProptestConfig { cases: 256, ..quorate_testing::proptest_config() })]
 
     /// Whichever dead records remain, loading gives a swept index and reports each of them once.
     #[test]

@@ -102,8 +102,7 @@ fn the_other_calls_have_fixed_answers() {
 }
 
 fn compare_sequences(area: &Area) {
-    let mut config =
-        Config { failure_persistence: None, max_shrink_iters: 400, ..Config::default() };
+    let mut config = Config { max_shrink_iters: 400, ..quorate_testing::proptest_config() };
     if std::env::var_os("PROPTEST_CASES").is_none() {
         config.cases = CASES;
     }

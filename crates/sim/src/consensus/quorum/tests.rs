@@ -70,6 +70,8 @@ fn any_change() -> impl Strategy<Value = MembershipChange> {
 }
 
 proptest! {
+    #![proptest_config(quorate_testing::proptest_config())]
+
     #[test]
     fn a_quorum_is_more_than_half_of_each_half(group in any_group(), some in any_members()) {
         let more_than_half = |(there, all): (usize, usize)| 2 * there > all;

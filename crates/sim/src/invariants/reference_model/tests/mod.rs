@@ -163,6 +163,8 @@ fn requests() -> impl Strategy<Value = AuthRequest> {
 }
 
 proptest! {
+    #![proptest_config(quorate_testing::proptest_config())]
+
     /// The sender is any user, or none, and logged in now or a few revisions ago.
     #[test]
     fn the_real_store_of_users_agrees_with_the_model(

@@ -1,0 +1,351 @@
+//! The layers of ARCHITECTURE.md, held: who may depend on whom, and what the core may not touch.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use cargo_metadata::{DependencyKind, MetadataCommand};
+
+use quorate_testing::rust_files;
+
+/// Crate → the crates of ours that it may name in `[dependencies]`.
+const ALLOWED: &[(&str, &[&str])] = &[
+    ("proto", &[]),
+    ("raft", &[]),
+    ("history", &[]),
+    ("vfs", &[]),
+    ("wal", &["proto", "vfs"]),
+    ("disk", &["vfs"]),
+    ("mvcc", &["vfs", "wal"]),
+    ("auth", &["proto"]),
+    ("backup", &["auth", "mvcc", "proto"]),
+    ("checker", &["history"]),
+    ("member", &["proto", "raft", "vfs", "wal", "mvcc", "auth"]),
+    ("spec", &[]),
+    ("models", &["raft", "spec"]),
+    // The server uses only `history::units`.
+    (
+        "server",
+        &["auth", "backup", "disk", "history", "member", "mvcc", "proto", "raft", "vfs", "wal"],
+    ),
+    ("page", &["history"]),
+    ("record", &["history", "proto"]),
+    ("embed", &["disk", "server"]),
+    ("judge", &["checker", "history", "page", "verifier"]),
+    ("engine", &["checker", "history", "judge", "page", "vfs"]),
+    ("tokio", &["engine"]),
+    ("linux", &["engine", "history", "vfs"]),
+    ("run", &["checker", "engine", "history", "linux"]),
+    (
+        "sim",
+        &[
+            "auth", "member", "mvcc", "raft", "wal", "proto", "history", "checker", "engine",
+            "page", "spec", "vfs",
+        ],
+    ),
+    ("verifier", &["history"]),
+    ("testing", &[]),
+    ("cli-core", &["engine", "history", "judge"]),
+    ("cli-sim", &["cli-core", "sim"]),
+    (
+        "cli",
+        &[
+            "backup", "checker", "cli-core", "cli-sim", "disk", "engine", "history", "judge",
+            "member", "models", "mvcc", "page", "proto", "record", "run", "server", "sim", "spec",
+            "vfs", "wal",
+        ],
+    ),
+];
+
+/// The store, with its simulation, its models and its clients. All other libraries are the
+/// workbench, which simulates and checks any system.
+const STORE: &[&str] = &[
+    "auth", "backup", "cli-sim", "disk", "embed", "member", "models", "mvcc", "proto", "raft",
+    "record", "server", "sim", "spec", "wal",
+];
+
+/// The deterministic core: what was simulated is what runs.
+const CORE: &[&str] = &["proto", "raft", "vfs", "wal", "mvcc", "auth", "member"];
+
+/// The crates that use tokio. Any other crate reaches it only through one of these.
+const WITH_TOKIO: &[&str] = &["embed", "record", "server", "tokio"];
+
+/// Crates that bring clocks, randomness, threads or I/O, and so may not be reached from the core.
+const BANNED_IN_CORE: &[&str] = &[
+    "tokio",
+    "rand",
+    "rand_core",
+    "rand_chacha",
+    "getrandom",
+    "mio",
+    "async-std",
+    "smol",
+    "rayon",
+    "tempfile",
+    "libc",
+];
+
+/// Dependencies that the compiler drops where we run: on other processors than x86 `cpufeatures` asks
+/// the C library what they can, once, so that hashes of passwords are faster. Nothing else comes of it.
+const HARMLESS: &[(&str, &str)] = &[("cpufeatures", "libc")];
+
+/// The module of the core that hashes passwords. It is there for drivers: members see hashes alone.
+const PASSWORDS: &str = "auth/src/passwords.rs";
+
+/// What no line of the core may name. `clippy.toml` bans most of it as well; this test also sees
+/// paths that a lint would resolve away.
+const BANNED_TEXT: &[&str] = &[
+    "std::fs",
+    "std::net",
+    "std::thread",
+    "std::env",
+    "std::time::Instant",
+    "SystemTime",
+    "HashMap",
+    "HashSet",
+    "f64",
+    "f32",
+];
+
+struct Graph {
+    /// Direct normal dependencies of each package, by name.
+    normal: BTreeMap<String, BTreeSet<String>>,
+}
+
+impl Graph {
+    fn load() -> Graph {
+        let metadata = MetadataCommand::new()
+            .manifest_path(root().join("Cargo.toml"))
+            .exec()
+            .expect("cargo metadata runs");
+        let names: BTreeMap<_, _> = metadata
+            .packages
+            .iter()
+            .map(|package| (package.id.clone(), package.name.to_string()))
+            .collect();
+        let resolve = metadata.resolve.expect("cargo metadata resolves dependencies");
+        let mut normal: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for node in resolve.nodes {
+            let of = normal.entry(names[&node.id].clone()).or_default();
+            for dependency in node.deps {
+                if dependency.dep_kinds.iter().any(|kind| kind.kind == DependencyKind::Normal) {
+                    of.insert(names[&dependency.pkg].clone());
+                }
+            }
+        }
+        Graph { normal }
+    }
+
+    fn reached_from(&self, package: &str) -> BTreeSet<String> {
+        let mut reached = BTreeSet::new();
+        let mut open = vec![package.to_owned()];
+        while let Some(name) = open.pop() {
+            for dependency in self.normal.get(&name).into_iter().flatten() {
+                if HARMLESS.contains(&(name.as_str(), dependency.as_str())) {
+                    continue;
+                }
+                if reached.insert(dependency.clone()) {
+                    open.push(dependency.clone());
+                }
+            }
+        }
+        reached
+    }
+}
+
+fn root() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
+}
+
+#[test]
+fn each_crate_depends_only_on_the_layers_below_it() {
+    let graph = Graph::load();
+    for (name, allowed) in ALLOWED {
+        let package = format!("quorate-{name}");
+        let direct =
+            graph.normal.get(&package).unwrap_or_else(|| panic!("{package} is a workspace member"));
+        for dependency in direct.iter().filter_map(|dependency| dependency.strip_prefix("quorate-"))
+        {
+            assert!(
+                allowed.contains(&dependency),
+                "quorate-{name} must not depend on quorate-{dependency}; allowed: {allowed:?}"
+            );
+        }
+    }
+    let listed: BTreeSet<_> = ALLOWED.iter().map(|(name, _)| (*name).to_owned()).collect();
+    let present: BTreeSet<_> = graph
+        .normal
+        .keys()
+        .filter_map(|package| package.strip_prefix("quorate-"))
+        .map(str::to_owned)
+        .collect();
+    assert_eq!(listed, present, "every crate has its row in ALLOWED, and every row its crate");
+}
+
+#[test]
+fn the_workbench_knows_nothing_of_the_store() {
+    let graph = Graph::load();
+    // The program has both, unless it is built without its default features.
+    let names = ALLOWED.iter().map(|(name, _)| name).filter(|name| **name != "cli");
+    for name in names.filter(|name| !STORE.contains(name)) {
+        let reached = graph.reached_from(&format!("quorate-{name}"));
+        for part in STORE {
+            assert!(!reached.contains(&format!("quorate-{part}")), "{name} reaches {part}");
+        }
+    }
+}
+
+#[test]
+fn consensus_depends_on_nothing() {
+    let graph = Graph::load();
+    assert_eq!(graph.reached_from("quorate-raft"), BTreeSet::new());
+}
+
+#[test]
+fn the_core_reaches_no_clock_randomness_or_io() {
+    let graph = Graph::load();
+    for name in CORE {
+        let reached = graph.reached_from(&format!("quorate-{name}"));
+        for banned in BANNED_IN_CORE {
+            assert!(!reached.contains(*banned), "quorate-{name} reaches {banned}");
+        }
+    }
+}
+
+#[test]
+fn only_the_server_embed_record_and_the_simulation_of_tokio_use_tokio() {
+    let graph = Graph::load();
+    let uses_tokio = |name: &&str| {
+        let direct = &graph.normal[&format!("quorate-{name}")];
+        let mut others = direct.iter().filter(|package| !package.starts_with("quorate-"));
+        others.any(|package| package == "tokio" || graph.reached_from(package).contains("tokio"))
+    };
+    let users: BTreeSet<&str> = ALLOWED.iter().map(|(name, _)| *name).filter(uses_tokio).collect();
+    assert_eq!(users, WITH_TOKIO.iter().copied().collect());
+}
+
+#[test]
+fn the_checker_reaches_only_the_history_among_ours() {
+    let graph = Graph::load();
+    let ours: Vec<_> = graph
+        .reached_from("quorate-checker")
+        .into_iter()
+        .filter(|package| package.starts_with("quorate-"))
+        .collect();
+    assert_eq!(ours, ["quorate-history"]);
+}
+
+#[test]
+fn no_source_of_the_core_names_what_is_not_deterministic() {
+    let mut seen = 0;
+    for name in CORE {
+        for file in rust_files(&root().join("crates").join(name).join("src")) {
+            seen += 1;
+            let text = std::fs::read_to_string(&file).expect("a source file is readable");
+            for (number, line) in text.lines().enumerate() {
+                let code = line.split("//").next().unwrap_or_default();
+                for banned in BANNED_TEXT {
+                    assert!(
+                        !code.contains(banned),
+                        "{}:{}: {banned} does not belong in the core: {line}",
+                        file.display(),
+                        number + 1
+                    );
+                }
+            }
+        }
+    }
+    assert!(seen >= CORE.len(), "the test looked at {seen} files only");
+}
+
+#[test]
+fn no_member_hashes_a_password() {
+    for name in CORE {
+        let folder = root().join("crates").join(name).join("src");
+        for file in rust_files(&folder).into_iter().filter(|file| !file.ends_with(PASSWORDS)) {
+            let text = std::fs::read_to_string(&file).expect("a source file is readable");
+            let code = text.lines().map(|line| line.split("//").next().unwrap_or_default());
+            let uses = code.filter(|code| code.contains("passwords::") || code.contains("argon2"));
+            assert_eq!(uses.count(), 0, "{} hashes passwords", file.display());
+        }
+    }
+}
+
+#[test]
+fn no_module_imports_one_that_imports_it() {
+    // By crate and parent module: the siblings that each child imports.
+    let mut imports: BTreeMap<Vec<String>, BTreeMap<String, BTreeSet<String>>> = BTreeMap::new();
+    for file in rust_files(&root().join("crates")) {
+        let path =
+            file.strip_prefix(root().join("crates")).expect("it is there").with_extension("");
+        let parts = path.iter().map(|part| part.to_string_lossy().into_owned());
+        let module =
+            Vec::from_iter(parts.filter(|it| !["mod", "lib", "main"].contains(&it.as_str())));
+        if module[1..].first().is_none_or(|it| it != "src")
+            || module.iter().any(|it| it.ends_with("tests"))
+        {
+            continue;
+        }
+        let text = std::fs::read_to_string(&file).expect("a source file is readable");
+        for other in imported(&module, &text) {
+            if let Some(depth) = module.iter().zip(&other).position(|(own, other)| own != other) {
+                let siblings = imports.entry(module[..depth].to_vec()).or_default();
+                siblings.entry(module[depth].clone()).or_default().insert(other[depth].clone());
+            }
+        }
+    }
+    assert!(imports.len() > 50, "the test looked at {imports:?} only");
+    for (parent, mut imports) in imports {
+        // Modules go that import only what is gone.
+        loop {
+            let left: BTreeSet<_> = imports.keys().cloned().collect();
+            imports.retain(|_, of| !of.is_disjoint(&left));
+            if imports.len() == left.len() {
+                break;
+            }
+        }
+        assert!(imports.is_empty(), "{}: these import each other: {imports:#?}", parent.join("/"));
+    }
+}
+
+/// The paths that a module names outside of its tests. Like `module`, they begin with the crate and
+/// `src`. They end before the first type.
+fn imported(module: &[String], text: &str) -> Vec<Vec<String>> {
+    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+    let code: Vec<_> =
+        code.lines().map(|line| line.split("//").next().unwrap_or_default()).collect();
+    let code = code.join(" ").replace("super::super::", "grandparent::");
+    let above = |levels: usize| &module[..module.len().saturating_sub(levels)];
+    let starts = [("crate::", &module[..2]), ("super::", above(1)), ("grandparent::", above(2))];
+    let paths = |(word, start): (&str, &[String])| {
+        Vec::from_iter(code.split(word).skip(1).flat_map(names).map(|path| [start, &path].concat()))
+    };
+    starts.into_iter().flat_map(paths).collect()
+}
+
+/// The paths that begin here: several of them if it is a group.
+fn names(code: &str) -> Vec<Vec<String>> {
+    if let Some(group) = code.strip_prefix('{') {
+        let mut depth = 0;
+        let parts = group.split_inclusive(|letter| {
+            depth += i32::from(letter == '{') - i32::from(letter == '}');
+            depth < 0 || depth == 0 && letter == ','
+        });
+        let mut found = Vec::new();
+        for part in parts {
+            found.extend(names(part.trim_start()));
+            if part.ends_with('}') {
+                break;
+            }
+        }
+        return found;
+    }
+    let end = code.find(|letter: char| {
+        !letter.is_ascii_lowercase() && !letter.is_ascii_digit() && letter != '_'
+    });
+    let (name, rest) = code.split_at(end.unwrap_or(code.len()));
+    if name.is_empty() {
+        return vec![Vec::new()];
+    }
+    let within = rest.strip_prefix("::").map_or_else(|| vec![Vec::new()], names);
+    within.into_iter().map(|path| [vec![name.to_owned()], path].concat()).collect()
+}

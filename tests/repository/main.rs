@@ -1,0 +1,9 @@
+//! Tests that read the repository: its layers, its names, its manual and its generated code.
+#![expect(clippy::disallowed_methods, reason = "tests that read the source tree")]
+
+mod banned_words_in_names;
+mod docs_cite_existing_tests;
+mod generated_protobuf_is_current;
+mod layers;
+mod seeded_tests;
+mod shared_builds;

@@ -4,6 +4,35 @@
 # The last release: 0.3.0.
 release=10da813d
 
+# The seed of the steps that run campaigns comes from the commit, so a commit's run can be repeated and each commit
+# explores other schedules. `cargo test` has its own from the sources. QUORATE_SEED sets both.
+if [ "${QUORATE_SEED:-}" = random ]; then
+    QUORATE_SEED=$((RANDOM << 30 | RANDOM << 15 | RANDOM))
+fi
+# shellcheck disable=SC2034 # The scripts use it.
+seed=$((${QUORATE_SEED:-16#$(git rev-parse HEAD | cut -c 1-12)}))
+
+build_tests() {
+    cargo test --locked --quiet --no-run
+}
+
+# Sets `quorate` to an optimised program: the one in QUORATE, or else the one with the canaries in it, which makes
+# a mistake only if it is told to. So one release build serves all steps.
+build_optimised_program() {
+    [ -n "${QUORATE:-}" ] || .ci/xtask program
+    # shellcheck disable=SC2034 # The scripts use it.
+    quorate=${QUORATE:-$PWD/target/canaries/release/quorate}
+}
+
+# The tutorial's files are its blocks of code that begin with their file's name.
+write_tutorial_files() {
+    awk -v folder="$1" '
+        /^```/ { file = "" }
+        previous ~ /^```(python|toml)$/ && /^# [a-z]+\.(py|toml)$/ { file = folder "/" $2 }
+        file { print >file }
+        { previous = $0 }' docs/tutorial.md
+}
+
 # not_run REASON: ends a script that cannot do its work. That passes, except with CI=true.
 not_run() {
     if [ "${CI:-}" = true ]; then

@@ -10,41 +10,32 @@ permissions:
   contents: read
 
 jobs:
-  run:
-    runs-on: ubuntu-latest
-    timeout-minutes: 90
-    # The scripts install the packages of Debian 12, and `quorate run` needs ptrace and `personality`.
-    container:
-      image: rust:1.95-bookworm
-      options: --init --security-opt seccomp=unconfined
-    env:
-      QUORATE_PORCUPINE_DATA: target/porcupine/test_data
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          # The upgrade, the public API and the linters start from earlier releases.
-          fetch-depth: 0
-      - uses: actions/checkout@v4
-        with:
-          repository: anishathalye/porcupine
-          ref: v1.3.1
-          path: target/porcupine
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: benches/peers/etcd/go.mod
-          cache: false
-      - uses: actions/setup-node@v4
-        with:
-          node-version: 20
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: rustup component add clippy rustfmt
-      - run: .ci/run
+  # Together these are `.ci/run --all`, and a test holds that. The first two are the gate.
+  steps:
+    name: ${{ matrix.steps }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { cache: lints, steps: fmt lock-files clippy docs scripts }
+          - { cache: tests, steps: test }
+          - { cache: workbench, steps: workbench }
+          - { cache: tests, steps: public-histories kill-nine upgrade packages }
+          - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }
+          - { cache: canaries, steps: canaries models debug-equals-release }
+          - { cache: canaries, steps: programs antithesis postgres debian pages }
+          - { cache: peers, steps: peers }
+    uses: ./.github/workflows/steps.yml
+    with:
+      steps: ${{ matrix.steps }}
+      cache: ${{ matrix.cache }}
 
   rust-version:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
+      - uses: Swatinem/rust-cache@v2
       - name: Check with the oldest Rust that Cargo.toml allows
         run: |
           version=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)

@@ -4,6 +4,7 @@
 mod banned_words_in_names;
 mod docs_cite_existing_tests;
 mod generated_protobuf_is_current;
+mod hosted_workflow;
 mod layers;
 mod seeded_tests;
 mod shared_builds;

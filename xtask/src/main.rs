@@ -41,6 +41,8 @@ use clap::Parser;
 enum Task {
     /// Plants each mistake of canaries/ in a copy of the code and requires that it is reported
     Canaries(canaries::Options),
+    /// Builds target/canaries/release/quorate, which has all mistakes of canaries/ in it
+    Program,
     /// Requires that searches of the models find the mistakes of the specification, and the canaries
     /// that name a model
     Models {
@@ -122,6 +124,7 @@ impl Error {
 fn main() -> ExitCode {
     let outcome = match Task::parse() {
         Task::Canaries(options) => canaries::run(&options),
+        Task::Program => program::Program::with_canaries(&root(), false).map(|_| true),
         Task::Models { record } => models::run(record),
         Task::Independent(options) => independent::run(&options),
         Task::Mutants(options) => mutants::run(&options),

@@ -1,0 +1,38 @@
+# The seeds of a commit's checks are fixed, so that they pass or fail for everybody alike. Fresh seeds run here.
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  fresh-seeds:
+    name: ${{ matrix.steps }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { cache: tests, steps: test kill-nine }
+          - { cache: canaries, steps: programs antithesis postgres }
+    uses: ./.github/workflows/steps.yml
+    with:
+      steps: ${{ matrix.steps }}
+      cache: ${{ matrix.cache }}
+      seed: random
+
+  fuzz:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+      - uses: Swatinem/rust-cache@v2
+      - run: cargo run --locked --release -- sim --for 90m
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: failing schedules
+          path: out

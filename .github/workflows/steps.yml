@@ -1,0 +1,67 @@
+# Runs steps of `.ci/run`, with a cache of their builds. The other workflows call it.
+name: Steps
+
+on:
+  workflow_call:
+    inputs:
+      steps:
+        description: The arguments of .ci/run
+        type: string
+        required: true
+      cache:
+        description: Jobs with the same name here build the same things
+        type: string
+        required: true
+      seed:
+        description: The value of QUORATE_SEED
+        type: string
+        default: ""
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    # The scripts install the packages of Debian 12, and `quorate run` needs ptrace and `personality`.
+    container:
+      image: rust:1.95-bookworm
+      options: --init --security-opt seccomp=unconfined
+    env:
+      QUORATE_PORCUPINE_DATA: target/porcupine/test_data
+      QUORATE_SEED: ${{ inputs.seed }}
+      STEPS: ${{ inputs.steps }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The upgrade, the public API and the linters start from earlier releases.
+          fetch-depth: 0
+      - uses: Swatinem/rust-cache@v2
+        with:
+          shared-key: ${{ inputs.cache }}
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      - uses: actions/checkout@v4
+        if: contains(inputs.steps, 'public-histories')
+        with:
+          repository: anishathalye/porcupine
+          ref: v1.3.1
+          path: target/porcupine
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: benches/peers/etcd/go.mod
+          cache-dependency-path: .ci/**/go.sum
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup component add clippy rustfmt
+      - run: echo "$STEPS" | xargs .ci/run
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: failures of ${{ inputs.steps }}
+          path: |
+            out
+            target/tmp/fuzz
+          if-no-files-found: ignore

@@ -4,13 +4,15 @@
 use std::io::{BufRead, BufReader, Read};
 use std::process::Stdio;
 
+use insta::assert_snapshot;
 use serde_json::{Value, json};
 
-use crate::common::{Run, write};
-use crate::sim_replay_and_shrink::{Workdir, end, read, storm};
+use crate::common::{Run, Workdir};
+use crate::sim_replay_and_shrink::{end, storm};
+use crate::transcript::{outline, transcript};
 
 /// One scenario whose runs pass, and one whose runs fail.
-const TWO_SCENARIOS: [&str; 7] = ["sim", "smoke", "storm.toml", "--from", "1", "--seeds", "7"];
+const TWO_SCENARIOS: &str = "sim smoke storm.toml --from 1 --seeds 7";
 
 /// The JSON lines without times and paths.
 fn said(run: &Run) -> Vec<Value> {
@@ -23,15 +25,15 @@ fn said(run: &Run) -> Vec<Value> {
     lines
 }
 
-fn run_both(workdir: &Workdir, more: &[&str]) -> Run {
-    workdir.run(&[&TWO_SCENARIOS[..], &["--format", "json"], more].concat()).expect_code(1)
+fn run_both(workdir: &Workdir, more: &str) -> Run {
+    workdir.run(&format!("{TWO_SCENARIOS} --format json {more}")).expect_code(1)
 }
 
 #[test]
 fn failures_are_reported_while_a_campaign_runs_and_it_resumes_after_an_interrupt() {
     let workdir = storm();
     let mut child = workdir
-        .command(&["sim", "smoke", "storm.toml", "--from", "1", "--for", "1h", "--shard", "1/1"])
+        .command("sim smoke storm.toml --from 1 --for 1h --shard 1/1")
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
@@ -55,34 +57,42 @@ fn failures_are_reported_while_a_campaign_runs_and_it_resumes_after_an_interrupt
         let record: Value = serde_json::from_str(text).expect("it is JSON");
         record["report"]["scenarios"][0]["runs"]["seeds"].as_u64().expect("it is a number")
     };
-    let before = runs(&read(&workdir.path("out/campaign.json")));
-    let resumed = workdir.run(&["sim", "--resume", "--for", "1s"]).expect_code(1);
+    let before = runs(&workdir.read("out/campaign.json"));
+    let resumed = workdir.run("sim --resume --for 1s").expect_code(1);
     assert!(resumed.stderr.starts_with("going on with out/campaign.json after "), "{resumed:?}");
     assert!(resumed.stdout.contains("from seed 1 on, until the time was over\n"), "{resumed:?}");
-    assert!(runs(&read(&workdir.path("out/campaign.json"))) > before);
-    let again = workdir.run(&["sim", "--resume"]).expect_code(1);
+    assert!(runs(&workdir.read("out/campaign.json")) > before);
+    let again = workdir.run("sim --resume").expect_code(1);
     assert!(again.stderr.starts_with("out/campaign.json has used up its time"), "{again:?}");
 }
 
 #[test]
 fn a_campaign_can_be_viewed_however_short_it_was() {
     let workdir = storm();
-    let refused = |args: &[&str], expected: &str| {
-        let said = workdir.run(args).expect_code(2).stderr;
-        assert!(said.contains(expected), "{said}");
-    };
-    refused(&["view", "out"], "run a campaign first: quorate sim --out out");
-    workdir.run(&["sim", "smoke", "--seed", "1"]).expect_code(0);
-    assert!(!workdir.path("out").exists(), "one seed that passes leaves nothing");
+    assert_snapshot!(workdir.run("view out").expect_refusal(), @"
+    $ quorate view out
+    --- stderr
+    error: there is no file or folder out
+    help:  check the path for a typo, or run a campaign first: quorate sim --out out
+    --- exit code 2
+    ");
+    workdir.run("sim smoke --seed 1").expect_code(0);
+    assert!(!workdir.join("out").exists(), "one seed that passes leaves nothing");
     for (scenario, title) in [("smoke", "0 failures in 2"), ("storm.toml", "1 failure in 2")] {
-        workdir.run(&["sim", scenario, "--seeds", "2", "--from", "1"]);
-        workdir.run(&["view", "out"]).expect_code(0);
-        let page = read(&workdir.path("page.html"));
+        workdir.run(&format!("sim {scenario} --seeds 2 --from 1"));
+        workdir.run("view out").expect_code(0);
+        let page = workdir.read("page.html");
         assert!(page.contains(title), "{page}");
     }
-    refused(&["view", "out", "--out", "no/such/page.html"], "there is no folder no/such");
-    workdir.run(&["sim", "storm.toml", "--seed", "1", "--out", "one"]).expect_code(1);
-    workdir.run(&["view", "one"]).expect_code(0);
+    assert_snapshot!(workdir.run("view out --out no/such/page.html").expect_refusal(), @"
+    $ quorate view out --out no/such/page.html
+    --- stderr
+    error: cannot write no/such/page.html: there is no folder no/such
+    help:  name another one, or make it: mkdir -p no/such
+    --- exit code 2
+    ");
+    workdir.run("sim storm.toml --seed 1 --out one").expect_code(1);
+    workdir.run("view one").expect_code(0);
 }
 
 #[test]
@@ -90,7 +100,7 @@ fn a_shard_that_is_killed_can_be_merged_and_resumed_however_young_it_is() {
     let workdir = storm();
     // Nothing but the signal ends this campaign, however late it comes.
     let mut child = workdir
-        .command(&["sim", "smoke", "storm.toml", "--from", "1", "--for", "1h", "--shard", "1/1"])
+        .command("sim smoke storm.toml --from 1 --for 1h --shard 1/1")
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()
@@ -99,124 +109,153 @@ fn a_shard_that_is_killed_can_be_merged_and_resumed_however_young_it_is() {
     child.stdout.take().expect("it was piped").read_exact(&mut first).expect("a failure is told");
     child.kill().expect("it runs");
     child.wait().expect("it has ended");
-    let merged = workdir.run(&["sim", "--merge", "out"]);
+    let merged = workdir.run("sim --merge out");
     // The saved campaign may or may not include the reported failure.
     assert!(matches!(merged.code, 1 | 3), "{merged:?}");
     assert!(merged.stdout.contains("until it was stopped\n"), "{merged:?}");
-    let resumed = workdir.run(&["sim", "--resume", "--for", "1s"]).expect_code(1);
+    let resumed = workdir.run("sim --resume --for 1s").expect_code(1);
     assert!(resumed.stdout.contains("first storm 1: "), "{resumed:?}");
 }
 
 #[test]
 fn a_resumed_campaign_reports_the_same_as_an_uninterrupted_one() {
     let workdir = storm();
-    let whole = said(&run_both(&workdir, &["--out", "whole"]));
-    let first = said(&run_both(&workdir, &["--shard", "1/1", "--max-failures", "1"]));
+    let whole = said(&run_both(&workdir, "--out whole"));
+    let first = said(&run_both(&workdir, "--shard 1/1 --max-failures 1"));
     // The scenarios take turns: a run of smoke, which passes, and one of the other scenario.
     assert_eq!(first.last().map(|summary| &summary["seeds"]), Some(&json!(2)));
-    let args = ["sim", "--resume", "--max-failures", "10", "--format", "json"];
-    assert_eq!(said(&workdir.run(&args).expect_code(1)), whole);
-    assert_eq!(said(&workdir.run(&args).expect_code(1)), whole, "nothing is left to run");
+    let args = "sim --resume --max-failures 10 --format json";
+    assert_eq!(said(&workdir.run(args).expect_code(1)), whole);
+    assert_eq!(said(&workdir.run(args).expect_code(1)), whole, "nothing is left to run");
 }
 
 #[test]
 fn merged_shards_report_the_same_as_the_whole_campaign() {
     let workdir = storm();
-    let whole = said(&run_both(&workdir, &["--out", "whole"]));
+    let whole = said(&run_both(&workdir, "--out whole"));
     for (shard, out) in [("1/3", "one"), ("2/3", "two"), ("3/3", "three")] {
-        run_both(&workdir, &["--shard", shard, "--out", out]);
+        run_both(&workdir, &format!("--shard {shard} --out {out}"));
     }
-    let merge = |directories: &[&str], more: &[&str]| {
-        workdir.run(&[&["sim", "--merge"], directories, more].concat())
-    };
-    let all = ["two", "three", "one"];
-    let merged = merge(&all, &["--format", "json"]).expect_code(1);
-    assert_eq!((said(&merged), &merged.stderr[..]), (whole, ""));
-    let text = merge(&all, &[]).expect_code(1).stdout;
-    let row = "\n    7 runs, first storm 1: quorate replay one/storm-1/repro.toml\n";
-    assert!(text.contains(row), "{text}");
-
-    let some = merge(&["one", "two", "one/campaign.json"], &[]).expect_code(1);
-    assert!(some.stdout.contains(", in a part of the shards\n"), "{some:?}");
-    assert!(some.stderr.contains("shards are missing, like 3/3\n"), "{some:?}");
-    let twice =
-        "one/campaign.json: its runs of smoke, storm are not counted, since one/campaign.json";
-    assert!(some.stderr.contains(twice), "{some:?}");
+    let merged = workdir.run("sim --merge two three one --format json").expect_code(1);
+    assert_eq!(said(&merged), whole);
+    assert_eq!(merged.stderr, "");
+    let all = workdir.run("sim --merge two three one").expect_code(1);
+    let some = workdir.run("sim --merge one two one/campaign.json").expect_code(1);
+    assert_snapshot!(outline([all, some]));
 }
 
 #[test]
 fn a_shard_without_seeds_succeeds_and_can_be_merged() {
-    let workdir = storm();
-    let run = |shard, out| {
-        let args = ["sim", "smoke", "--from", "1", "--seeds", "1", "--shard", shard, "--out", out];
-        workdir.run(&args).expect_code(0).stdout
-    };
-    run("1/2", "all/one");
-    let empty = run("2/2", "all/two");
-    assert!(empty.contains("shard 2/2 has none of the seeds"), "{empty}");
-    workdir.run(&["sim", "--merge", "all/one", "all/two"]).expect_code(0);
-    workdir.run(&["sim", "--merge", "all/two"]).expect_code(3);
-    let parent = workdir.run(&["sim", "--merge", "all"]).expect_code(2);
-    assert!(parent.stderr.contains("DIR/*"), "{parent:?}");
+    let workdir = Workdir::new();
+    workdir.run("sim smoke --from 1 --seeds 1 --shard 1/2 --out all/one").expect_code(0);
+    let runs = [
+        workdir.run("sim smoke --from 1 --seeds 1 --shard 2/2 --out all/two").expect_code(0),
+        workdir.run("sim --merge all/two").expect_code(3),
+        workdir.run("sim --merge all").expect_refusal(),
+    ];
+    assert_snapshot!(outline(runs), @"
+    $ quorate sim smoke --from 1 --seeds 1 --shard 2/2 --out all/two
+    ran          0 schedules of smoke: [N] operations, [N] events, [N] run twice
+                 [TIME] simulated in [TIME] ([TIME] of processor time)
+    next         try more seeds, as with --for 1h; --verbose has the tables
+    nothing to run: shard 2/2 has none of the seeds
+    --- exit code 0
+
+    $ quorate sim --merge all/two
+    ran          0 schedules of smoke: [N] operations, [N] events, [N] run twice
+                 [TIME] simulated in [TIME] ([TIME] of processor time)
+    warning      tested too little: no schedule was run
+    next         run the seeds that are missing; --verbose has the tables
+    nothing was run, in a part of the shards
+    --- stderr
+    shards are missing, like 1/2
+    --- exit code 3
+
+    $ quorate sim --merge all
+    --- stderr
+    error: all: there is no campaign here
+    help:  name the --out directory of a campaign, or DIR/* to merge several; a single seed that passes leaves nothing
+    --- exit code 2
+    ");
+    workdir.run("sim --merge all/one all/two").expect_code(0);
 }
 
 #[test]
 fn a_merge_says_why_shards_do_not_add_up() {
-    let workdir = storm();
-    let run = |scenario, seeds, shard, out| {
-        let args =
-            ["sim", scenario, "--from", "1", "--seeds", seeds, "--shard", shard, "--out", out];
-        workdir.run(&args).expect_code(0);
+    let workdir = Workdir::new();
+    let sim = |args: &str| workdir.run(&format!("sim --from 1 {args}")).expect_code(0);
+    let mut merges = Vec::new();
+    let mut merge = |folders: &str, code| {
+        let merged = workdir.run(&format!("sim --merge {folders}")).expect_code(code);
+        // The reasons are on standard error. Other tests have the summary.
+        merges.push(Run { stdout: String::new(), ..merged });
     };
-    let says = |directories: &[&str], code, said| {
-        let merged = workdir.run(&[&["sim", "--merge"], directories].concat()).expect_code(code);
-        assert!(merged.stderr.contains(said), "{merged:?}");
-    };
-    run("smoke", "2", "1/2", "one");
-    run("smoke", "4", "2/2", "longer");
-    says(&["one", "longer"], 3, "are shards with different --seeds");
-    run("alone", "2", "2/2", "other");
-    says(&["one", "other"], 3, "the campaigns ran different scenarios, 'alone', 'smoke'");
-    run("smoke", "2", "1/1", "whole");
-    says(&["whole", "one"], 0, "its runs of smoke are not counted");
-    run("smoke", "2", "2/2", "one");
-    says(&["one"], 3, "one has several campaigns, and only one/campaign-2.json was read");
-    says(&["one/campaign.json", "one/campaign-2.json"], 0, "");
-    run("smoke", "2", "1/2", "first");
-    run("smoke", "2", "2/2", "second");
-    run("smoke", "3", "1/3", "stray");
-    says(
-        &["stray", "first", "second"],
-        0,
-        "stray/campaign.json: its runs of smoke are not counted",
-    );
+    sim("smoke --seeds 2 --shard 1/2 --out one");
+    sim("smoke --seeds 4 --shard 2/2 --out longer");
+    merge("one longer", 3);
+    sim("alone --seeds 2 --shard 2/2 --out other");
+    merge("one other", 3);
+    sim("smoke --seeds 2 --shard 1/1 --out whole");
+    merge("whole one", 0);
+    sim("smoke --seeds 2 --shard 2/2 --out one");
+    merge("one", 3);
+    merge("one/campaign.json one/campaign-2.json", 0);
+    sim("smoke --seeds 2 --shard 1/2 --out first");
+    sim("smoke --seeds 2 --shard 2/2 --out second");
+    sim("smoke --seeds 3 --shard 1/3 --out stray");
+    merge("stray first second", 0);
 
-    let copy = read(&workdir.path("first/campaign.json")).replace("\"complete\"", "\"stopped\"");
-    write(&workdir.path(""), "early.json", &copy);
-    says(&["early.json", "second"], 3, "early.json has not ended; to go on: quorate sim --resume");
-    says(&["first", "early.json", "second"], 0, "early.json: its runs of smoke are not counted");
+    let stopped = workdir.read("first/campaign.json").replace("\"complete\"", "\"stopped\"");
+    workdir.write("early.json", &stopped);
+    merge("early.json second", 3);
+    merge("first early.json second", 0);
+    assert_snapshot!(transcript(merges));
 }
 
 #[test]
 fn an_impossible_resume_is_refused_with_a_reason_and_a_remedy() {
     let workdir = storm();
-    let refused = |said: &str| {
-        let run = workdir.run(&["sim", "--resume"]).expect_code(2);
-        assert!(run.stderr.contains(said) && run.stderr.contains("help:"), "{}", run.stderr);
-        assert_eq!(run.stdout, "");
-    };
-    refused("out: there is no campaign here");
-    run_both(&workdir, &["--shard", "1/2"]);
-    let write = |name, text: &str| drop(write(&workdir.path(""), name, text));
-    let (text, storm) =
-        (read(&workdir.path("out/campaign.json")), read(&workdir.path("storm.toml")));
-    write("storm.toml", &storm.replace("1500", "1600"));
-    refused("storm.toml: the scenario has changed since out/campaign.json was written");
-    write("storm.toml", &storm);
-    write("out/campaign.json", &text[..text.len() - 9]);
-    refused("out/campaign.json: the campaign's file is damaged: EOF");
-    let commit = text.split_once("\"commit\":\"").expect("it is there").1;
-    let commit = commit.split_once('"').expect("it ends").0;
-    write("out/campaign.json", &text.replace(commit, "0123456"));
-    refused("out/campaign.json: the campaign was started by quorate at commit 0123456");
+    let resume = || workdir.run("sim --resume").expect_refusal();
+    assert_snapshot!(resume(), @"
+    $ quorate sim --resume
+    --- stderr
+    error: out: there is no campaign here
+    help:  name the --out directory of a campaign, or DIR/* to merge several; a single seed that passes leaves nothing
+    --- exit code 2
+    ");
+
+    run_both(&workdir, "--shard 1/2");
+    let scenario = workdir.read("storm.toml");
+    workdir.write("storm.toml", &scenario.replace("300", "400"));
+    assert_snapshot!(resume(), @"
+    $ quorate sim --resume
+    --- stderr
+    error: storm.toml: the scenario has changed since out/campaign.json was written
+    help:  restore the file, or begin a new campaign
+    --- exit code 2
+    ");
+    workdir.write("storm.toml", &scenario);
+
+    let record = workdir.read("out/campaign.json");
+    workdir.write("out/campaign.json", &record[..100]);
+    assert_snapshot!(resume(), @"
+    $ quorate sim --resume
+    --- stderr
+    error: out/campaign.json: the campaign's file is damaged: EOF while parsing a string at line 1 column 100
+    help:  begin the campaign anew
+    --- exit code 2
+    ");
+
+    let mut record: Value = serde_json::from_str(&record).expect("it is JSON");
+    record["program"]["commit"] = json!("0123456");
+    workdir.write("out/campaign.json", &record.to_string());
+    let of_another_program = resume();
+    assert!(of_another_program.stderr.contains("at commit 0123456"), "{of_another_program:?}");
+    assert_snapshot!(of_another_program, @"
+    $ quorate sim --resume
+    --- stderr
+    error: out/campaign.json: the campaign was started by quorate at commit [COMMIT] (quorate [VERSION]), this is [COMMIT] (quorate [VERSION])
+    help:  go on with that program, or begin anew: runs of two programs prove nothing together
+    --- exit code 2
+    ");
 }

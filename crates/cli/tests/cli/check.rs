@@ -1,14 +1,12 @@
 //! Tests `quorate check`: verdicts, exit codes, and messages about files that are no histories.
 
-use std::path::Path;
-
-use crate::common::{run, run_with_input, write};
+use insta::assert_snapshot;
 use serde_json::json;
-use tempfile::TempDir;
+
+use crate::common::{Workdir, run_in_corpus, run_with_input};
+use crate::transcript::{refusals, transcript};
 
 const HEADER: &str = r#"{"format":"quorate-history","version":1,"model":"register","source":{}}"#;
-
-const HISTORIES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../histories/");
 
 /// A register that is written with 1 and then read as `read`.
 fn write_then_read(read: u64) -> String {
@@ -61,65 +59,63 @@ fn hard(values: u64) -> String {
     lines.join("\n") + "\n"
 }
 
-fn folder() -> TempDir {
-    tempfile::tempdir().expect("there is room for a folder")
-}
-
-fn text(path: &Path) -> String {
-    path.display().to_string()
-}
-
 #[test]
 fn a_valid_history_exits_with_0() {
-    let dir = folder();
-    let file = text(&write(dir.path(), "a.jsonl", &write_then_read(1)));
-    let run = run(["check", &file]).expect_code(0);
-    assert!(run.stdout.starts_with(&format!("valid    {file}  (register, 2 operations, ")));
-    assert_eq!(run.stderr, "");
+    let workdir = Workdir::with("a.jsonl", &write_then_read(1));
+    assert_snapshot!(workdir.run("check a.jsonl").expect_code(0), @"
+    $ quorate check a.jsonl
+    valid    a.jsonl  (register, 2 operations, [TIME])
+    --- exit code 0
+    ");
 }
 
 #[test]
 fn an_invalid_history_exits_with_1_and_names_line_client_and_key() {
-    let dir = folder();
-    let file = write(dir.path(), "a.jsonl", &write_then_read(2));
-    let run = run(["check", &text(&file)]).expect_code(1);
-    assert!(run.stdout.starts_with("invalid  "), "{}", run.stdout);
-    let told = "\n  Line 5: client 2 read 2 from \"x\", but it can only have been 1.\n  \
-                Nobody had begun to write 2 by then.\n";
-    assert!(run.stdout.contains(told), "{}", run.stdout);
-    assert!(run.stdout.contains("linearizability"), "{}", run.stdout);
+    let workdir = Workdir::with("a.jsonl", &write_then_read(2));
+    assert_snapshot!(workdir.run("check a.jsonl").expect_code(1), @r#"
+    $ quorate check a.jsonl
+    invalid  a.jsonl  (register, 2 operations, [TIME])
+      Line 5: client 2 read 2 from "x", but it can only have been 1.
+      Nobody had begun to write 2 by then.
+
+        line  time  client
+      ✗ 4–5   6 ns  2       read 2
+
+      guarantee:  linearizability
+      valid for:  3 events, before line 5, at 8 ns
+    --- exit code 1
+    "#);
 }
 
 #[test]
 fn an_undecided_history_exits_with_3_and_says_which_limit() {
-    let dir = folder();
-    let file = write(dir.path(), "a.jsonl", &hard(6));
-    let run = run(["check", &text(&file), "--memory", "1kB", "--timeout", "10m"]).expect_code(3);
-    assert!(run.stdout.starts_with("unknown  "), "{}", run.stdout);
-    assert!(run.stdout.contains("1000 bytes of memory"), "{}", run.stdout);
+    let workdir = Workdir::with("a.jsonl", &hard(6));
+    assert_snapshot!(workdir.run("check a.jsonl --memory 1kB --timeout 10m").expect_code(3), @r#"
+    $ quorate check a.jsonl --memory 1kB --timeout 10m
+    unknown  a.jsonl  (register, 32 operations, [TIME])
+      the limit of 1000 bytes of memory was reached; key "x" is explained up to operation 27's completion
+    --- exit code 3
+    "#);
 }
 
 #[test]
 fn time_that_is_up_leaves_a_history_undecided() {
-    let dir = folder();
-    let file = write(dir.path(), "a.jsonl", &hard(7));
-    let limits = ["--timeout", "50ms", "--memory", "4GiB"];
-    let run = run(["check", &text(&file)].into_iter().chain(limits)).expect_code(3);
-    assert!(run.stdout.contains("time was up"), "{}", run.stdout);
+    let workdir = Workdir::with("a.jsonl", &hard(7));
+    let run = workdir.run("check a.jsonl --timeout 50ms --memory 4GiB").expect_code(3);
+    // The report goes on with how far the search came, which depends on the machine.
+    assert!(run.stdout.contains("\n  the time was up"), "{run}");
 }
 
 #[test]
 fn json_lines_have_the_fields_of_the_contract() {
-    let dir = folder();
-    let valid = text(&write(dir.path(), "valid.jsonl", &write_then_read(1)));
-    let invalid = text(&write(dir.path(), "invalid.jsonl", &write_then_read(2)));
-    let unknown = text(&write(dir.path(), "unknown.jsonl", &hard(6)));
-    let args = ["check", "--format", "json", "--memory", "1kB", &valid, &invalid, &unknown];
-    let run = run(args).expect_code(1);
-    let lines = run.json_lines();
+    let workdir = Workdir::with("valid", &write_then_read(1));
+    workdir.write("invalid", &write_then_read(2));
+    workdir.write("unknown", &hard(6));
+    let run = workdir.run("check --format json --memory 1kB valid invalid unknown");
+    let lines = run.expect_code(1).json_lines();
     let verdicts: Vec<_> = lines.iter().map(|line| line["verdict"].clone()).collect();
     assert_eq!(verdicts, [json!("valid"), json!("invalid"), json!("unknown")]);
-    for (line, file) in lines.iter().zip([&valid, &invalid, &unknown]) {
+    for (line, file) in lines.iter().zip(["valid", "invalid", "unknown"]) {
         assert_eq!(line["file"], json!(file));
         assert_eq!(line["model"], json!("register"));
         assert!(line["operations"].as_u64().is_some_and(|n| n >= 2), "{line}");
@@ -152,85 +148,130 @@ fn stale_read() -> String {
 
 #[test]
 fn minimize_lists_the_operations_that_refute_a_history_and_no_others() {
-    let dir = folder();
-    let file = text(&write(dir.path(), "a.jsonl", &stale_read()));
-    let shown = run(["check", "--minimize", &file]).expect_code(1).stdout;
-    assert!(shown.contains("refuted by these 3 of 5 answers, whatever became"), "{shown}");
-    for line in ["write 1", "write 2", "read 1"] {
-        assert!(shown.contains(&format!("  {line}  ")), "no {line} in {shown}");
-    }
-    assert!(!shown.contains("read null") && !shown.contains("write 5"), "{shown}");
+    let workdir = Workdir::with("a.jsonl", &stale_read());
+    assert_snapshot!(workdir.run("check --minimize a.jsonl").expect_code(1), @r#"
+    $ quorate check --minimize a.jsonl
+    invalid  a.jsonl  (register, 5 operations, [TIME])
+      Line 11: client 5 read 1 from "x", but it can only have been 2.
+      Client 4 had written 2 before (line 9), and nobody wrote 1 after that.
+
+        line   time   client
+        2–3    10 ns  1       write 1  ├───┤
+        8–9    40 ns  4       write 2          ├───┤
+      ✗ 10–11  50 ns  5       read 1                   ├━━━┤
+
+      guarantee:  linearizability
+      valid for:  9 events, before line 11, at 55 ns
+      refuted by these 3 of 5 answers, whatever became of the others
+    --- exit code 1
+    "#);
     // The output also shows the operations that explain the wrong answer.
-    let log = format!("{HISTORIES}foreign/samples/register-unanswered-write.log");
-    let shown = run(["check", "--minimize", &log]).expect_code(1).stdout;
-    assert!(shown.contains("\n  refuted by the answers of 3 of 30, whatever"), "{shown}");
-    assert_eq!(shown.matches('✗').count(), 2, "{shown}");
+    let run = run_in_corpus("check --minimize foreign/samples/register-unanswered-write.log");
+    assert_snapshot!(run.expect_code(1), @"
+    $ quorate check --minimize foreign/samples/register-unanswered-write.log
+    invalid  foreign/samples/register-unanswered-write.log  (register, 30 operations, [TIME])
+      Line 53: client 2 read 4, but it can only have been 2 or 5.
+      Client 0 had written 2 before (line 36), and nobody else wrote 4 after that.
+      Client 3's write 4 (line 11, no answer) had taken effect before: client 2 had
+      read 4 (line 13).
+
+        line   client
+        6–13   2       read 4              ├───────────┤
+        9–20   0       read null               ├───────────┤
+        11–    3       write 4, no answer          ├───────────────────────→
+        25–36  0       write 2                                 ├───┤
+      ✗ 47–53  2       read 4                                          ├━━━┤
+
+      guarantee:  linearizability
+      valid for:  52 events, before line 53
+      refuted by the answers of 3 of 30, whatever became of the others:
+        line   client
+        11–    3       write 4, no answer  ├───────────────→
+        21–24  0       cas 4 → 2               ├───┤
+      ✗ 47–53  2       read 4                          ├━━━┤
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn minimize_puts_the_operations_into_the_json_line() {
-    let dir = folder();
-    let file = text(&write(dir.path(), "a.jsonl", &stale_read()));
-    let valid = text(&write(dir.path(), "valid.jsonl", &write_then_read(1)));
-    let args = ["check", "--format", "json", "--minimize", &file, &valid];
-    let lines = run(args).expect_code(1).json_lines();
+    let workdir = Workdir::with("invalid", &stale_read());
+    workdir.write("valid", &write_then_read(1));
+    let run = workdir.run("check --format json --minimize invalid valid");
+    let lines = run.expect_code(1).json_lines();
     assert_eq!(lines[0]["counterexample"], json!([1, 4, 5]));
     assert_eq!(lines[1].get("counterexample"), None, "a valid history has none");
 }
 
 #[test]
 fn check_reports_how_far_a_history_is_valid() {
-    let dir = folder();
     // The events after the stale read are wrong as well, but say less.
     let later = [
         r#"{"time":60,"client":5,"id":6,"type":"invoke","op":{"f":"read","key":"a"}}"#,
         r#"{"time":65,"client":5,"id":6,"type":"ok","result":{"value":"never written"}}"#,
     ];
-    let file = text(&write(dir.path(), "a.jsonl", &(stale_read() + &later.join("\n") + "\n")));
-    let shown = run(["check", &file]).expect_code(1).stdout;
-    assert!(shown.contains("\n  Line 11: client 5 read 1 from \"x\", but "), "{shown}");
-    assert!(shown.contains("valid for:  9 events, before line 11, at 55 ns"), "{shown}");
-    let lines = run(["check", "--format", "json", &file]).expect_code(1).json_lines();
+    let workdir = Workdir::with("a.jsonl", &(stale_read() + &later.join("\n") + "\n"));
+    assert_snapshot!(workdir.run("check a.jsonl").expect_code(1), @r#"
+    $ quorate check a.jsonl
+    invalid  a.jsonl  (register, 6 operations, [TIME])
+      Line 11: client 5 read 1 from "x", but it can only have been 2.
+      Client 4 had written 2 before (line 9), and nobody wrote 1 after that.
+
+        line   time   client
+        2–3    10 ns  1       write 1  ├───┤
+        8–9    40 ns  4       write 2          ├───┤
+      ✗ 10–11  50 ns  5       read 1                   ├━━━┤
+
+      guarantee:  linearizability
+      valid for:  9 events, before line 11, at 55 ns
+    --- exit code 1
+    "#);
+    let lines = workdir.run("check --format json a.jsonl").expect_code(1).json_lines();
     assert_eq!(lines[0]["valid_until"], json!({ "events": 9, "operation": 5, "time": 55 }));
 }
 
 #[test]
 fn json_gives_a_valid_history_its_witness_and_a_bad_file_its_error() {
-    let dir = folder();
-    let valid = text(&write(dir.path(), "valid.jsonl", &write_then_read(1)));
-    let bad = text(&write(dir.path(), "bad.jsonl", "hello\n"));
-    let args = ["check", "--format", "json", "--minimize", &valid, &bad];
-    let lines = run(args).expect_code(2).json_lines();
+    let workdir = Workdir::with("valid", &write_then_read(1));
+    workdir.write("bad", "hello\n");
+    let lines = workdir.run("check --format json --minimize valid bad").expect_code(2).json_lines();
     assert_eq!(lines[0]["witness"], json!([1, 2]));
-    assert_eq!(lines[1]["file"], json!(bad));
-    assert!(lines[1]["error"].as_str().is_some_and(|error| error.contains(":1: ")), "{lines:?}");
+    assert_snapshot!(lines[1], @r#"{"error":"bad:1: the history's format is unknown: it has neither a header like {\"format\":\"quorate-history\",\"version\":1,\"model\":\"etcd\",\"source\":{}}, nor lines like 'jepsen.util - 0 :invoke :read nil' (Jepsen's log), nor maps like {:process 0, :type :invoke, :f :read, :value nil} (Jepsen's history.edn, Porcupine's kv)","file":"bad"}"#);
 }
 
 #[test]
 fn a_bad_file_exits_with_2_names_its_line_and_does_not_keep_the_others_from_being_checked() {
-    let dir = folder();
-    let garbage = text(&write(dir.path(), "garbage.jsonl", "hello\n"));
-    let empty = text(&write(dir.path(), "empty.jsonl", ""));
     let whole = write_then_read(1);
-    let cut = text(&write(dir.path(), "cut.jsonl", &whole[..whole.len() - 10]));
+    let workdir = Workdir::with("valid.jsonl", &whole);
+    workdir.write("invalid.jsonl", &write_then_read(2));
+    workdir.write("garbage.jsonl", "hello\n");
+    workdir.write("empty.jsonl", "");
+    workdir.write("cut.jsonl", &whole[..whole.len() - 10]);
     let mut lines: Vec<_> = whole.lines().collect();
     lines[2] = "}{";
-    let broken = text(&write(dir.path(), "broken.jsonl", &(lines.join("\n") + "\n")));
-    let invalid = text(&write(dir.path(), "invalid.jsonl", &write_then_read(2)));
-    let valid = text(&write(dir.path(), "valid.jsonl", &whole));
-    let run = run(["check", &garbage, &empty, &cut, &broken, &invalid, &valid]).expect_code(2);
-    for place in [
-        format!("{garbage}:1:"),
-        format!("{empty}:1:"),
-        format!("{cut}:5:"),
-        format!("{broken}:3:"),
-    ] {
-        assert!(run.stderr.contains(&place), "{place} in {}", run.stderr);
-    }
-    assert!(run.stdout.contains(&format!("invalid  {invalid}")), "{}", run.stdout);
-    assert!(run.stdout.contains(&format!("valid    {valid}")), "{}", run.stdout);
-    let summary = "6 files: 1 valid, 1 invalid, 4 unreadable\n";
-    assert!(run.stdout.ends_with(summary), "{}", run.stdout);
+    workdir.write("broken.jsonl", &(lines.join("\n") + "\n"));
+    let args = "check garbage.jsonl empty.jsonl cut.jsonl broken.jsonl invalid.jsonl valid.jsonl";
+    assert_snapshot!(workdir.run(args).expect_code(2), @r#"
+    $ quorate check garbage.jsonl empty.jsonl cut.jsonl broken.jsonl invalid.jsonl valid.jsonl
+    invalid  invalid.jsonl  (register, 2 operations, [TIME])
+      Line 5: client 2 read 2 from "x", but it can only have been 1.
+      Nobody had begun to write 2 by then.
+
+        line  time  client
+      ✗ 4–5   6 ns  2       read 2
+
+      guarantee:  linearizability
+      valid for:  3 events, before line 5, at 8 ns
+    valid    valid.jsonl  (register, 2 operations, [TIME])
+    6 files: 1 valid, 1 invalid, 4 unreadable
+    --- stderr
+    error: garbage.jsonl:1: the history's format is unknown: it has neither a header like {"format":"quorate-history","version":1,"model":"etcd","source":{}}, nor lines like 'jepsen.util - 0 :invoke :read nil' (Jepsen's log), nor maps like {:process 0, :type :invoke, :f :read, :value nil} (Jepsen's history.edn, Porcupine's kv)
+    help:  if it is one of them, say which with --from
+    error: empty.jsonl:1: the input is empty: a history starts with a header line, {"format":"quorate-history","version":1,"model":"etcd","source":{}}
+    error: cut.jsonl:5:52: the file ends in the middle of this line: copy it again, or remove the line
+    error: broken.jsonl:3:1: expected value
+    --- exit code 2
+    "#);
 }
 
 #[test]
@@ -240,9 +281,15 @@ fn events_out_of_order_are_sorted_and_the_remark_comes_once() {
     lines.swap(1, 4);
     lines.swap(2, 3);
     let text = lines.join("\n").replace(":5,", ":5.5,");
-    let run = run_with_input(["check", "-"], &text).expect_code(0);
-    assert_eq!(run.stderr.matches("the events were sorted by time").count(), 1, "{run:?}");
-    assert_eq!(run.stderr.matches("the time is no whole number").count(), 1, "{run:?}");
+    assert_snapshot!(run_with_input(["check", "-"], &text).expect_code(0), @"
+    $ quorate check -
+    valid    standard input  (register, 2 operations, [TIME])
+      order:      3 events, from line 3: the times contradict the file's order; sorted by time
+    --- stderr
+    standard input:3: this event happened before that of an earlier line, so the events were sorted by time
+    standard input:4: the time is no whole number; times are taken as nanoseconds
+    --- exit code 0
+    ");
 }
 
 #[test]
@@ -262,30 +309,36 @@ fn answers_that_contradict_each_other_are_all_marked() {
     };
     let header = HEADER.replace("register", "etcd");
     let text = [header, put(1), put(2), read(3, 1), read(4, 2)].join("\n");
-    let run = run_with_input(["check", "-"], &text).expect_code(1);
-    assert!(run.stdout.contains("Answers contradict each other"), "{}", run.stdout);
-    assert_eq!(run.stdout.matches('✗').count(), 2, "{}", run.stdout);
+    assert_snapshot!(run_with_input(["check", "-"], &text).expect_code(1), @r#"
+    $ quorate check -
+    invalid  standard input  (etcd, 4 operations, [TIME])
+      Answers contradict each other about what revision 2 wrote: operation 3 (range
+      "a") shows key "a" with value "1"; operation 4 (range "a") shows key "a" with
+      value "2".
+
+        operation  line  time   client
+      ✗ 3          4–5   30 ns  3       range "a", revision 2  ├━━━┤
+      ✗ 4          6–7   40 ns  4       range "a", revision 2          ├━━━┤
+
+      guarantee:  revisions
+      valid for:  5 events, before line 7, at 45 ns
+      kept:       read your writes, monotonic reads, monotonic writes, writes follow reads
+    --- exit code 1
+    "#);
 }
 
 #[test]
 fn a_folder_and_a_missing_file_are_refused_with_a_hint() {
-    let dir = folder();
-    let run_folder = run(["check", &text(dir.path())]).expect_code(2);
-    assert!(run_folder.stderr.contains("is a folder"), "{}", run_folder.stderr);
-    assert!(run_folder.stderr.contains("no history in it"), "{}", run_folder.stderr);
     // Jepsen's folder of a test has its history among other files, and its store a link to the last
     // one.
-    std::fs::create_dir(dir.path().join("latest")).expect("there is room for a folder");
-    write(dir.path(), "latest/history.edn", "");
-    let store = run(["check", &text(dir.path())]).expect_code(2).stderr;
-    assert!(store.contains("latest/history.edn\n"), "{store}");
-    write(dir.path(), "jepsen.log", "");
-    write(dir.path(), "history.edn", "");
-    let run_folder = run(["check", &text(dir.path())]).expect_code(2);
-    let history = text(&dir.path().join("history.edn"));
-    assert!(run_folder.stderr.contains(&format!("quorate check {history}\n")), "{run_folder:?}");
-    let missing = run(["check", &text(&dir.path().join("nothing.jsonl"))]).expect_code(2);
-    assert!(missing.stderr.contains("there is no file"), "{}", missing.stderr);
+    let workdir = Workdir::new();
+    for folder in ["empty", "store", "store/latest"] {
+        std::fs::create_dir(workdir.join(folder)).expect("there is room for a folder");
+    }
+    workdir.write("store/latest/history.edn", "");
+    workdir.write("store/latest/jepsen.log", "");
+    let commands = ["check empty", "check store", "check store/latest", "check nothing.jsonl"];
+    assert_snapshot!(refusals(&workdir, &commands));
 }
 
 #[test]
@@ -293,44 +346,68 @@ fn standard_input_is_read_for_a_dash() {
     let run = run_with_input(["check", "-", "--format", "json"], &write_then_read(2));
     let run = run.expect_code(1);
     assert_eq!(run.json_lines()[0]["file"], json!("-"));
-    let garbage = run_with_input(["check", "-"], "nonsense\n").expect_code(2);
-    assert!(garbage.stderr.contains("standard input:1:"), "{}", garbage.stderr);
+    assert_snapshot!(run_with_input(["check", "-"], "nonsense\n").expect_refusal(), @r#"
+    $ quorate check -
+    --- stderr
+    error: standard input:1: the history's format is unknown: it has neither a header like {"format":"quorate-history","version":1,"model":"etcd","source":{}}, nor lines like 'jepsen.util - 0 :invoke :read nil' (Jepsen's log), nor maps like {:process 0, :type :invoke, :f :read, :value nil} (Jepsen's history.edn, Porcupine's kv)
+    help:  if it is one of them, say which with --from
+    --- exit code 2
+    "#);
 }
 
 #[test]
 fn another_model_than_the_one_asked_for_is_refused() {
-    let dir = folder();
-    let file = text(&write(dir.path(), "a.jsonl", &write_then_read(1)));
-    run(["check", "--model", "register", &file]).expect_code(0);
-    let refused = run(["check", "--model", "etcd", &file]).expect_code(2);
-    assert!(refused.stderr.contains(&format!("{file}:1: ")), "{}", refused.stderr);
-    assert!(refused.stderr.contains("use --model register"), "{}", refused.stderr);
+    let workdir = Workdir::with("a.jsonl", &write_then_read(1));
+    workdir.run("check --model register a.jsonl").expect_code(0);
+    assert_snapshot!(workdir.run("check --model etcd a.jsonl").expect_refusal(), @"
+    $ quorate check --model etcd a.jsonl
+    --- stderr
+    error: a.jsonl:1: the history is of model register, not etcd
+    help:  use --model register, or leave it out
+    --- exit code 2
+    ");
 }
 
 #[test]
 fn certificates_are_written_for_both_verdicts_and_verified_against_the_history_alone() {
-    let dir = folder();
-    let valid = text(&write(dir.path(), "valid.jsonl", &write_then_read(1)));
-    let invalid = text(&write(dir.path(), "invalid.jsonl", &stale_read()));
-    let proof = text(&dir.path().join("proof.jsonl"));
-    run(["check", &valid, &invalid, "--certificate", &proof]).expect_code(1);
-    let shown = run(["verify", &proof]).expect_code(0).stdout;
-    assert_eq!(shown, format!("proved    {valid} is valid\nproved    {invalid} is invalid\n"));
+    let workdir = Workdir::with("valid.jsonl", &write_then_read(1));
+    workdir.write("invalid.jsonl", &stale_read());
+    workdir.run("check valid.jsonl invalid.jsonl --certificate proof.jsonl").expect_code(1);
+    assert_snapshot!(workdir.run("verify proof.jsonl").expect_code(0), @"
+    $ quorate verify proof.jsonl
+    proved    valid.jsonl is valid
+    proved    invalid.jsonl is invalid
+    --- exit code 0
+    ");
     // The same claims about another history prove nothing.
-    write(dir.path(), "valid.jsonl", &write_then_read(2));
-    let lines = run(["verify", "--format", "json", &proof]).expect_code(1).json_lines();
-    assert_eq!((&lines[0]["verified"], &lines[1]["verified"]), (&json!(false), &json!(true)));
-    assert!(lines[0]["reason"].as_str().is_some_and(|reason| reason.contains("operation 2")));
-    run(["verify", &valid]).expect_code(2);
+    workdir.write("valid.jsonl", &write_then_read(2));
+    assert_snapshot!(workdir.run("verify --format json proof.jsonl").expect_code(1), @r#"
+    $ quorate verify --format json proof.jsonl
+    {"certificate":"proof.jsonl:1","history":"valid.jsonl","verdict":"valid","verified":false,"reason":"operation 2 would have been answered otherwise"}
+    {"certificate":"proof.jsonl:2","history":"invalid.jsonl","verdict":"invalid","verified":true}
+    --- exit code 1
+    "#);
+    assert_snapshot!(workdir.run("verify valid.jsonl").expect_code(2), @"
+    $ quorate verify valid.jsonl
+    --- stderr
+    error: valid.jsonl:1: no certificate: missing field `history` at line 1 column 71
+    help:  certificates are written by: quorate check HISTORY --certificate FILE
+    --- exit code 2
+    ");
 }
 
 #[test]
 fn each_guarantee_has_a_verdict_of_its_own() {
-    let file = format!("{HISTORIES}valid/etcd-serializable-not-monotonic.jsonl");
-    let shown = run(["check", &file]).expect_code(0).stdout;
-    assert!(shown.contains("\n  monotonic reads: invalid: operation 4 "), "{shown}");
-    let file = format!("{HISTORIES}invalid/etcd-watch-missing.jsonl");
-    let lines = run(["check", "--format", "json", &file]).expect_code(1).json_lines();
+    let run = run_in_corpus("check valid/etcd-serializable-not-monotonic.jsonl");
+    assert_snapshot!(run.expect_code(0), @r#"
+    $ quorate check valid/etcd-serializable-not-monotonic.jsonl
+    valid    valid/etcd-serializable-not-monotonic.jsonl  (etcd, 4 operations, [TIME])
+      monotonic reads: invalid: operation 4 (serializable range "a") was answered at revision 2, after operation 3 (serializable range "a") of the same client had been answered at revision 3
+      kept:       linearizability, serializable reads, read your writes, monotonic writes, writes follow reads
+    --- exit code 0
+    "#);
+    let run = run_in_corpus("check --format json invalid/etcd-watch-missing.jsonl");
+    let lines = run.expect_code(1).json_lines();
     let each = lines[0]["guarantees"].as_array().expect("they are listed");
     let verdict = |name: &str| {
         let one = each.iter().find(|one| one["guarantee"] == json!(name));
@@ -342,52 +419,62 @@ fn each_guarantee_has_a_verdict_of_its_own() {
 
 #[test]
 fn a_certificate_never_takes_the_place_of_its_history() {
-    let dir = folder();
-    let file = text(&write(dir.path(), "a.jsonl", &stale_read()));
-    let refused = run(["check", &file, "--certificate", &file]).expect_code(2).stderr;
-    assert!(refused.contains("both an input and the output"), "{refused}");
-    run(["check", &file]).expect_code(1);
-    let empty = text(&write(dir.path(), "empty", ""));
-    let refused = run(["verify", &empty]).expect_code(2).stderr;
-    assert!(refused.contains("holds no certificate"), "{refused}");
+    let workdir = Workdir::with("a.jsonl", &stale_read());
+    workdir.write("empty", "");
+    let commands = ["check a.jsonl --certificate a.jsonl", "verify empty"];
+    assert_snapshot!(refusals(&workdir, &commands), @"
+    $ quorate check a.jsonl --certificate a.jsonl
+    --- stderr
+    error: a.jsonl is both an input and the output
+    help:  pass another file to --certificate
+    --- exit code 2
+
+    $ quorate verify empty
+    --- stderr
+    error: empty holds no certificate
+    help:  certificates are written by: quorate check HISTORY --certificate FILE
+    --- exit code 2
+    ");
+    workdir.run("check a.jsonl").expect_code(1);
 }
 
 #[test]
 fn a_file_without_an_operation_in_the_format_that_was_named_is_refused() {
-    let dir = folder();
-    let prose = text(&write(dir.path(), "prose.txt", "nothing\nto see\n"));
-    let refused = run(["check", &prose, "--from", "jepsen-log"]).expect_code(2).stderr;
-    assert!(refused.contains("holds no operation"), "{refused}");
+    let workdir = Workdir::with("prose.txt", "nothing\nto see\n");
+    assert_snapshot!(workdir.run("check prose.txt --from jepsen-log").expect_refusal(), @"
+    $ quorate check prose.txt --from jepsen-log
+    --- stderr
+    error: prose.txt holds no operation, read as jepsen-log
+    help:  leave --from out, and the content shows the format
+    --- exit code 2
+    ");
 }
 
 #[test]
 fn a_history_of_which_nothing_was_observed_is_unknown() {
     let silent = write_then_read(1).replace(r#"{"value":1}}"#, "{}}");
-    let run = run_with_input(["check", "-"], &silent).expect_code(3);
-    assert!(
-        run.stdout.contains("no answer says anything, so there is nothing to judge"),
-        "{run:?}"
-    );
+    assert_snapshot!(run_with_input(["check", "-"], &silent).expect_code(3), @"
+    $ quorate check -
+    unknown  standard input  (register, 2 operations, [TIME])
+      no answer says anything, so there is nothing to judge
+      skipped:    1 event, in line 5: the answer has no value
+    --- stderr
+    standard input: 1 of 1 answers say nothing that could be judged
+    --- exit code 3
+    ");
 }
 
 #[test]
 fn an_inferred_initial_value_is_reported_and_can_be_overridden() {
-    let file = format!("{HISTORIES}foreign/samples/transactions-on-registers.edn");
-    let taken = run(["check", &file]).expect_code(0);
-    assert!(taken.stderr.contains("registers are taken to start with 0"), "{taken:?}");
-    assert!(
-        taken.stdout.contains("(kv, 3 operations"),
-        "it is no operation of the file: {taken:?}"
-    );
-    let lines = run(["check", &file, "--format", "json"]).expect_code(0).json_lines();
-    assert_eq!(lines[0]["initial"], json!(0));
-    let null = run(["check", &file, "--initial", "null"]).expect_code(1);
-    assert_eq!(null.stderr, "");
-    let lists = format!("{HISTORIES}foreign/samples/transactions-on-lists.edn");
-    let refused = run(["check", &lists, "--initial", "0"]).expect_code(2).stderr;
-    assert!(refused.contains("--initial is for registers"), "{refused}");
-
+    let registers = "check foreign/samples/transactions-on-registers.edn";
+    let json = run_in_corpus(&format!("{registers} --format json")).expect_code(0);
+    assert_eq!(json.json_lines()[0]["initial"], json!(0));
     let phantom = "jepsen.util - 0 :invoke :read nil\njepsen.util - 0 :ok :read 77\n";
-    let phantom = run_with_input(["check", "-"], phantom).expect_code(1);
-    assert!(phantom.stderr.contains("say so with --initial 77"), "{phantom:?}");
+    let runs = [
+        run_in_corpus(registers).expect_code(0),
+        run_in_corpus(&format!("{registers} --initial null")).expect_code(1),
+        run_in_corpus("check foreign/samples/transactions-on-lists.edn --initial 0").expect_code(2),
+        run_with_input(["check", "-"], phantom).expect_code(1),
+    ];
+    assert_snapshot!(transcript(runs));
 }

@@ -1,9 +1,10 @@
 //! Tests `--consistency`: verdicts, reports, evidence and refusals.
 
+use insta::assert_snapshot;
 use serde_json::json;
 
-use crate::common::{Run, run, run_with_input, write};
-use crate::sim_replay_and_shrink::read;
+use crate::common::{Run, Workdir, run, run_with_input};
+use crate::transcript::transcript;
 
 /// Transactions that all run at the same time.
 fn concurrent(transactions: &[&str]) -> String {
@@ -23,20 +24,31 @@ fn check(history: &str, level: &str, more: &[&str]) -> Run {
 
 #[test]
 fn write_skew_keeps_snapshot_isolation_and_is_named_at_serializable() {
-    let shown = check(&concurrent(&SKEW), "snapshot-isolation", &[]).expect_code(0).stdout;
-    assert!(shown.contains("  level:      snapshot-isolation, proved valid\n"), "{shown}");
-    assert!(shown.contains("  allowed:    G2-item (not at serializable)\n"), "{shown}");
-    let shown = check(&concurrent(&SKEW), "serializable", &[]).expect_code(1).stdout;
-    for part in [
-        "\n  G2-item: ",
-        "    T1  [[:r 1 []] [:append 2 7]]\n        client 0, line 1–4, :index 0–3\n",
-        "    T1 ─rw→ T2  T1 read key 1 without the 8 that T2 appended.\n",
-        "    T2 ─rw→ T1  ",
-        "  level:      serializable, violated by G2-item\n",
-        "  strongest:  strong-snapshot-isolation\n",
-    ] {
-        assert!(shown.contains(part), "{part} in {shown}");
-    }
+    assert_snapshot!(check(&concurrent(&SKEW), "snapshot-isolation", &[]).expect_code(0), @"
+    $ quorate check - --consistency snapshot-isolation
+    valid    standard input  (kv, 3 operations, [TIME])
+      level:      snapshot-isolation, proved valid
+      strongest:  strong-snapshot-isolation
+      allowed:    G2-item (not at serializable)
+    --- exit code 0
+    ");
+    assert_snapshot!(check(&concurrent(&SKEW), "serializable", &[]).expect_code(1), @"
+    $ quorate check - --consistency serializable
+    invalid  standard input  (kv, 3 operations, [TIME])
+      G2-item: Each of T1 and T2 has to come before the other.
+
+        T1  [[:r 1 []] [:append 2 7]]
+            client 0, line 1–4, :index 0–3
+        T2  [[:r 2 []] [:append 1 8]]
+            client 1, line 2–5, :index 1–4
+
+        T1 ─rw→ T2  T1 read key 1 without the 8 that T2 appended.
+        T2 ─rw→ T1  T2 read key 2 without the 7 that T1 appended.
+
+      level:      serializable, violated by G2-item
+      strongest:  strong-snapshot-isolation
+    --- exit code 1
+    ");
 }
 
 #[test]
@@ -62,33 +74,63 @@ fn a_stale_read_of_another_client_is_sequential() {
                  {:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value nil}";
     check(stale, "sequential", &[]).expect_code(0);
     check(stale, "linearizable", &[]).expect_code(1);
-    let shown =
-        check(&stale.replace(":process 1", ":process 0"), "sequential", &[]).expect_code(1).stdout;
-    assert!(shown.contains("T1 ─process→ T2"), "{shown}");
+    let own = stale.replace(":process 1", ":process 0");
+    assert_snapshot!(check(&own, "sequential", &[]).expect_code(1), @"
+    $ quorate check - --consistency sequential
+    invalid  standard input  (register, 2 operations, [TIME])
+      G-single-process: Each of T2 and T1 has to come before the other.
+
+        T2  [[:r register nil]]
+            client 0, line 2
+        T1  [[:w register 4]]
+            client 0, line 1
+
+        T2 ─rw→ T1       T2 read null from key register, which T1 overwrote with 4.
+        T1 ─process→ T2  Client 0 ran T1 before T2.
+
+      level:      sequential, violated by G-single-process
+      strongest:  none is proved
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn a_certificate_proves_its_own_level_and_no_other() {
-    let dir = tempfile::tempdir().expect("there is room for a folder");
-    let file = write(dir.path(), "skew.edn", &concurrent(&SKEW)).display().to_string();
-    let path = dir.path().join("proof.jsonl");
-    let proof = path.display().to_string();
+    let workdir = Workdir::with("skew.edn", &concurrent(&SKEW));
+    let mut runs = Vec::new();
     for (level, code, other) in
         [("snapshot-isolation", 0, "serializable"), ("serializable", 1, "snapshot-isolation")]
     {
-        run(["check", &file, "--consistency", level, "--certificate", &proof]).expect_code(code);
-        let shown = run(["verify", &proof]).expect_code(0).stdout;
-        assert!(shown.ends_with(&format!("valid at {level}\n")), "{shown}");
-        write(dir.path(), "proof.jsonl", &read(&path).replace(level, other));
-        run(["verify", &proof]).expect_code(1);
+        let args = format!("check skew.edn --consistency {level} --certificate proof.jsonl");
+        workdir.run(&args).expect_code(code);
+        runs.push(workdir.run("verify proof.jsonl").expect_code(0));
+        workdir.write("changed.jsonl", &workdir.read("proof.jsonl").replace(level, other));
+        runs.push(workdir.run("verify changed.jsonl").expect_code(1));
     }
+    assert_snapshot!(transcript(runs), @"
+    $ quorate verify proof.jsonl
+    proved    skew.edn is valid at snapshot-isolation
+    --- exit code 0
+
+    $ quorate verify changed.jsonl
+    unproved  skew.edn is valid at serializable, says changed.jsonl:1: in this order serializable does not allow operation 2
+    --- exit code 1
+
+    $ quorate verify proof.jsonl
+    proved    skew.edn is invalid at serializable
+    --- exit code 0
+
+    $ quorate verify changed.jsonl
+    unproved  skew.edn is invalid at snapshot-isolation, says changed.jsonl:1: no contradiction to snapshot-isolation is seen in these answers
+    --- exit code 1
+    ");
     // Without a level, a certificate is about strict serializability.
     let plain = json!({
-        "format": "quorate-certificate", "version": 1, "history": file,
+        "format": "quorate-certificate", "version": 1, "history": "skew.edn",
         "verdict": "invalid", "operations": [1, 2],
     });
-    write(dir.path(), "proof.jsonl", &plain.to_string());
-    run(["verify", &proof]).expect_code(0);
+    workdir.write("proof.jsonl", &plain.to_string());
+    workdir.run("verify proof.jsonl").expect_code(0);
 }
 
 #[test]
@@ -102,18 +144,31 @@ fn the_level_in_a_header_is_the_default() {
 
 #[test]
 fn a_level_that_does_not_exist_or_does_not_apply_is_refused() {
-    let said = check("", "serialisable", &[]).expect_code(2).stderr;
-    assert!(said.contains("did you mean serializable?"), "{said}");
+    assert_snapshot!(check("", "serialisable", &[]).expect_refusal(), @r#"
+    $ quorate check - --consistency serialisable
+    --- stderr
+    error: invalid value 'serialisable' for '--consistency <LEVEL>': "serialisable" is not a consistency level: did you mean serializable?
+
+    For more information, try '--help'.
+    --- exit code 2
+    "#);
     let etcd = run(["generate", "etcd", "--operations", "20"]).expect_code(0).stdout;
     check(&etcd, "linearizable", &[]).expect_code(0);
-    for command in ["check", "view"] {
-        let said =
-            run_with_input([command, "-", "--consistency", "causal"], &etcd).expect_code(2).stderr;
-        assert!(
-            said.contains("history of etcd") && said.contains("leave --consistency out"),
-            "{said}"
-        );
-    }
+    let causal = |command| run_with_input([command, "-", "--consistency", "causal"], &etcd);
+    let runs = ["check", "view"].map(|command| causal(command).expect_refusal());
+    assert_snapshot!(transcript(runs), @"
+    $ quorate check - --consistency causal
+    --- stderr
+    error: standard input: causal is a level of registers, lists and their transactions, and this is a history of etcd
+    help:  leave --consistency out, and it is judged by its own rules
+    --- exit code 2
+
+    $ quorate view - --consistency causal
+    --- stderr
+    error: standard input: causal is a level of registers, lists and their transactions, and this is a history of etcd
+    help:  leave --consistency out, and it is judged by its own rules
+    --- exit code 2
+    ");
 }
 
 #[test]

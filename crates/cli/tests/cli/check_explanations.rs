@@ -1,20 +1,17 @@
 //! Tests how `quorate check` explains an invalid history: the wrong answer, why it is wrong, and a
 //! drawing of the few operations that show it.
 
+use insta::assert_snapshot;
 use serde_json::{Value, json};
 
-use crate::common::{run, run_with_input};
+use crate::common::{Run, run, run_in_corpus, run_with_input};
+use crate::transcript::transcript;
 
 const HISTORIES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../histories/");
 
-/// The explanation of a history, without its first line, which contains the time that the check
-/// took.
-fn explained(file: &str) -> String {
-    without_head(&run(["check", &format!("{HISTORIES}{file}")]).expect_code(1).stdout)
-}
-
-fn without_head(shown: &str) -> String {
-    shown.split_once('\n').expect("there is more than one line").1.to_owned()
+/// Checks an invalid history among the samples of foreign formats.
+fn check_sample(name: &str) -> Run {
+    run_in_corpus(&format!("check foreign/samples/{name}")).expect_code(1)
 }
 
 /// A history of the model, in which each operation is written in two events: time, client and the
@@ -46,115 +43,129 @@ fn answer(result: Value) -> Value {
     json!({"type": "ok", "result": result})
 }
 
-fn check(text: &str) -> String {
-    without_head(&run_with_input(["check", "-"], text).expect_code(1).stdout)
+fn check(text: &str) -> Run {
+    run_with_input(["check", "-"], text).expect_code(1)
 }
 
 #[test]
 fn a_stale_read_is_explained_by_what_replaced_its_value() {
-    let expected = "  Line 44: client 3 read 4, but it can only have been 6.
-  Client 1 had read 6 before (line 38), and nobody wrote 4 after that.
+    assert_snapshot!(check_sample("register-stale-read.log"), @"
+    $ quorate check foreign/samples/register-stale-read.log
+    invalid  foreign/samples/register-stale-read.log  (register, 30 operations, [TIME])
+      Line 44: client 3 read 4, but it can only have been 6.
+      Client 1 had read 6 before (line 38), and nobody wrote 4 after that.
 
-    line   client
-    13–17  1       write 4  ├───┤
-    37–38  1       read 6           ├───┤
-  ✗ 42–44  3       read 4                   ├━━━┤
+        line   client
+        13–17  1       write 4  ├───┤
+        37–38  1       read 6           ├───┤
+      ✗ 42–44  3       read 4                   ├━━━┤
 
-  guarantee:  linearizability
-  valid for:  43 events, before line 44
-";
-    assert_eq!(explained("foreign/samples/register-stale-read.log"), expected);
+      guarantee:  linearizability
+      valid for:  43 events, before line 44
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn an_unanswered_write_is_explained_with_the_read_that_rules_it_out() {
-    let expected = "  Line 53: client 2 read 4, but it can only have been 2 or 5.
-  Client 0 had written 2 before (line 36), and nobody else wrote 4 after that.
-  Client 3's write 4 (line 11, no answer) had taken effect before: client 2 had
-  read 4 (line 13).
+    assert_snapshot!(check_sample("register-unanswered-write.log"), @"
+    $ quorate check foreign/samples/register-unanswered-write.log
+    invalid  foreign/samples/register-unanswered-write.log  (register, 30 operations, [TIME])
+      Line 53: client 2 read 4, but it can only have been 2 or 5.
+      Client 0 had written 2 before (line 36), and nobody else wrote 4 after that.
+      Client 3's write 4 (line 11, no answer) had taken effect before: client 2 had
+      read 4 (line 13).
 
-    line   client
-    6–13   2       read 4              ├───────────┤
-    9–20   0       read null               ├───────────┤
-    11–    3       write 4, no answer          ├───────────────────────→
-    25–36  0       write 2                                 ├───┤
-  ✗ 47–53  2       read 4                                          ├━━━┤
+        line   client
+        6–13   2       read 4              ├───────────┤
+        9–20   0       read null               ├───────────┤
+        11–    3       write 4, no answer          ├───────────────────────→
+        25–36  0       write 2                                 ├───┤
+      ✗ 47–53  2       read 4                                          ├━━━┤
 
-  guarantee:  linearizability
-  valid for:  52 events, before line 53
-";
-    assert_eq!(explained("foreign/samples/register-unanswered-write.log"), expected);
+      guarantee:  linearizability
+      valid for:  52 events, before line 53
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn explanations_name_places_as_the_file_numbers_them() {
-    let shown = explained("foreign/samples/lists-reordered.edn");
-    assert!(shown.contains("[[:r 9 [2 1]]]\n        client 0, line 5–6, :index 4–5\n"), "{shown}");
-    let shown = explained("foreign/samples/register-lost-write.edn");
-    assert!(shown.contains("  :index  "), "{shown}");
-    let shown = explained("foreign/samples/etcd-report-stale-read");
-    assert!(shown.contains("\n    operation  time    client\n"), "{shown}");
+    let samples = ["lists-reordered.edn", "register-lost-write.edn", "etcd-report-stale-read"];
+    assert_snapshot!(transcript(samples.map(check_sample)));
 }
 
 #[test]
 fn locks_queues_and_counters_are_explained_in_their_own_terms() {
-    for (file, told) in [
-        (
-            "lock-held-twice.edn",
-            "client 1's acquire succeeded, but the lock can only have been held.",
-        ),
-        (
-            "queue-lost-beyond-unknown.edn",
-            "; each dequeue without an answer took one element at most, and\n  more are missing.",
-        ),
-        ("set-lost-element.edn", "read {1}, but {0 1} would have been right."),
-        ("set-lost-element.edn", "Client 0 had added 0 before (line 2).\n"),
-        (
-            "queue-lost-element.edn",
-            "the queue was drained without \"tea\", but it can only have been",
-        ),
-        ("counter-lost-update.edn", "\n  ✗ 3          5–6   4–5     5 µs  2       read 1  "),
-        ("counter-lost-update.edn", "\n    2          2–4   1–3     2 µs  1       add 1   "),
-    ] {
-        let shown = explained(&format!("foreign/samples/{file}"));
-        assert!(shown.contains(told), "{shown}");
-    }
+    let samples = [
+        "lock-held-twice.edn",
+        "queue-lost-beyond-unknown.edn",
+        "queue-lost-element.edn",
+        "set-lost-element.edn",
+        "counter-lost-update.edn",
+    ];
+    assert_snapshot!(transcript(samples.map(check_sample)));
 }
 
 #[test]
 fn the_release_of_a_lock_that_nobody_acquired_is_explained() {
     let release = "{:process 0, :type :invoke, :f :release, :value nil}
                    {:process 0, :type :ok, :f :release, :value nil}";
-    let shown = check(release);
-    assert!(shown.contains("\n  Nobody had begun to acquire it by then.\n"), "{shown}");
+    assert_snapshot!(check(release), @"
+    $ quorate check -
+    invalid  standard input  (register, 1 operation, [TIME])
+      Line 2: client 0's release succeeded, but the lock can only have been free.
+      Nobody had begun to acquire it by then.
+
+        line  client
+      ✗ 1–2   0       release
+
+      guarantee:  linearizability
+      valid for:  1 event, before line 2
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn an_explained_transaction_names_those_that_contradict_it() {
-    let shown = explained("foreign/samples/transactions-write-skew.edn");
-    for part in [
-        "  [[:r :a 0] [:w :b 1]]\n        client 0, line 1–3, :index 0–2\n",
-        "  [[:r :b 0] [:w :a 1]]\n        client 1, line 2–4, :index 1–3\n",
-        "  level:      strict-serializable, violated by G2-item\n",
-        "  valid for:  3 events, before line 4, at 4 µs\n",
-    ] {
-        assert!(shown.contains(part), "{part} in {shown}");
-    }
-    let shown = explained("foreign/samples/transactions-on-lists-torn.edn");
-    assert!(shown.contains("  [[:r :a [1]] [:r :b []]]\n"), "{shown}");
-    assert!(shown.contains("  [[:append :a 1] [:append :b 1]]\n"), "{shown}");
+    let samples = ["transactions-write-skew.edn", "transactions-on-lists-torn.edn"];
+    assert_snapshot!(transcript(samples.map(check_sample)));
     let unwritten = "{:process 0, :type :invoke, :f :txn, :value [[:r x nil] [:append x 1]]}
                      {:process 0, :type :ok, :f :txn, :value [[:r x [5]] [:append x 1]]}";
-    let shown = check(unwritten);
-    assert!(shown.starts_with("  garbage-read: ") && shown.contains("[:r x [5]]"), "{shown}");
+    assert_snapshot!(check(unwritten), @"
+    $ quorate check -
+    invalid  standard input  (kv, 1 operation, [TIME])
+      garbage-read: T1 read [5] from key x, but nobody appended 5.
+
+        T1  [[:r x [5]] [:append x 1]]
+            client 0, line 1–2
+
+      level:      strict-serializable, violated by garbage-read
+      strongest:  none is proved
+      valid for:  1 event, before line 2
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn an_explained_comparison_names_the_write_that_decides_it() {
-    let shown = explained("invalid/etcd-cas-both.jsonl").replace("\n  ", " ");
-    let told =
-        "its comparisons hold, but not mod revision of \"n\" = 2: \"n\" was written at revision 3";
-    assert!(shown.contains(told), "{shown}");
+    assert_snapshot!(run_in_corpus("check invalid/etcd-cas-both.jsonl").expect_code(1), @r#"
+    $ quorate check invalid/etcd-cas-both.jsonl
+    invalid  invalid/etcd-cas-both.jsonl  (etcd, 3 operations, [TIME])
+      Operation 3 (txn: if "n", put "n") at revision 4 answered that its comparisons
+      hold, but not mod revision of "n" = 2: "n" was written at revision 3 by
+      operation 2 (txn: if "n", put "n").
+
+        operation  line  time   client
+        2          5–7   30 ns  1       txn, revision 3  ├───┤
+      ✗ 3          6–8   30 ns  2       txn, revision 4  ├━━━┤
+
+      guarantee:  linearizability
+      valid for:  6 events, before line 8, at 60 ns
+      kept:       read your writes, monotonic reads, monotonic writes, writes follow reads
+      skipped:    1 event, in line 2: faults and notes are no operations
+    --- exit code 1
+    "#);
 }
 
 #[test]
@@ -191,7 +202,7 @@ pub(crate) fn expect_small_drawings(files: &[String], max_lines: usize) {
 #[test]
 fn a_read_of_a_failed_writes_value_names_that_write() {
     let failed = json!({"type": "fail", "error": "no leader"});
-    let shown = check(&history(
+    let run = check(&history(
         "register",
         &[
             (10, 1, ask(json!({"f": "write", "key": "x", "value": 1}))),
@@ -204,10 +215,21 @@ fn a_read_of_a_failed_writes_value_names_that_write() {
             (80, 3, answer(json!({"value": 7}))),
         ],
     ));
-    let told = "  Client 2's write 7 (line 5) failed with \"no leader\", and nobody else had begun\n  \
-                to write 7.\n";
-    assert!(shown.contains(told), "{shown}");
-    assert!(!shown.contains("write 8"), "{shown}");
+    assert_snapshot!(run, @r#"
+    $ quorate check -
+    invalid  standard input  (register, 4 operations, [TIME])
+      Line 9: client 3 read 7 from "x", but it can only have been 1.
+      Client 2's write 7 (line 5) failed with "no leader", and nobody else had begun
+      to write 7.
+
+        line  time   client
+        4–5   30 ns  2       write 7 failed  ├───┤
+      ✗ 8–9   70 ns  3       read 7                  ├━━━┤
+
+      guarantee:  linearizability
+      valid for:  7 events, before line 9, at 80 ns
+    --- exit code 1
+    "#);
 }
 
 #[test]
@@ -220,8 +242,20 @@ fn a_write_invoked_at_the_time_of_the_read_counts_as_begun() {
         &[(15, 1, ask(json!({"f": "write", "key": "x", "value": 1}))), (20, 1, answer(json!({})))],
         &read(30, json!({"value": null})),
     ];
-    let shown = check(&history("register", &events.concat()));
-    assert!(shown.starts_with("  Line 7: client 3 read null from \"x\", but it can"), "{shown}");
+    assert_snapshot!(check(&history("register", &events.concat())), @r#"
+    $ quorate check -
+    invalid  standard input  (register, 3 operations, [TIME])
+      Line 7: client 3 read null from "x", but it can only have been 1.
+      Client 1 had written 1 before (line 5), and nobody wrote null after that.
+
+        line  time   client
+        4–5   15 ns  1       write 1    ├───┤
+      ✗ 6–7   30 ns  3       read null          ├━━━┤
+
+      guarantee:  linearizability
+      valid for:  5 events, before line 7, at 35 ns
+    --- exit code 1
+    "#);
 }
 
 #[test]
@@ -233,8 +267,5 @@ fn the_nearest_operations_are_drawn_and_the_others_counted() {
     let mut events: Vec<_> = (1..=15).flat_map(append).collect();
     events.push((200, 2, ask(json!({"f": "get", "key": "x"}))));
     events.push((210, 2, answer(json!({"value": "a".repeat(16)}))));
-    let shown = check(&history("kv", &events));
-    assert!(shown.contains("\"a\" is there 16 times, and was written only 15 times."), "{shown}");
-    assert!(shown.contains("\n    and 4 earlier operations\n"), "{shown}");
-    assert_eq!(shown.matches("append \"a\"").count(), 11, "{shown}");
+    assert_snapshot!(check(&history("kv", &events)));
 }

@@ -1,10 +1,12 @@
 //! Tests how `quorate check` and `quorate verify` read Jepsen's histories: named processes, joined
 //! logs, independent keys, and what the reports say about them.
 
+use insta::assert_snapshot;
 use quorate_judge::Judge;
 use serde_json::{Value, json};
 
-use crate::common::{Run, run, run_with_input, write};
+use crate::common::{Run, Workdir, run_with_input};
+use crate::transcript::transcript;
 
 /// Operations that run one after another, each as `process function argument > answer`. Without an
 /// answer the completion repeats the argument.
@@ -192,8 +194,22 @@ fn a_client_with_a_name_is_judged_and_other_processes_are_counted() {
         let log = format!(
             "0 :invoke :write 1\n0 :ok :write 1\n{name} :invoke :read nil\n{name} :ok :read 9\n"
         );
-        let said = check(&log, &[]).expect_code(1).stdout;
-        assert!(said.contains("clients:    1 is \"n1\""), "{said}");
+        insta::allow_duplicates! {
+            assert_snapshot!(check(&log, &[]).expect_code(1), @r#"
+            $ quorate check -
+            invalid  standard input  (register, 2 operations, [TIME])
+              Line 4: client 1 read 9, but it can only have been 1.
+              Nobody had begun to write 9 by then.
+
+                line  client
+              ✗ 3–4   1       read 9
+
+              guarantee:  linearizability
+              valid for:  3 events, before line 4
+              clients:    1 is "n1"
+            --- exit code 1
+            "#);
+        }
     }
 }
 
@@ -250,7 +266,12 @@ fn each_answer_that_is_not_judged_is_counted() {
         assert_eq!(found["skipped"], json!([{ "reason": reason, "events": 1, "line": line }]));
     }
     let twice = "{:process 0 :type :invoke :f :write :value 1 :value 2}";
-    assert!(check(twice, &[]).expect_code(2).stderr.contains("has :value twice"));
+    assert_snapshot!(check(twice, &[]).expect_refusal(), @"
+    $ quorate check -
+    --- stderr
+    error: standard input:1:46: this operation has :value twice: remove one
+    --- exit code 2
+    ");
 }
 
 #[test]
@@ -258,53 +279,61 @@ fn joined_logs_are_judged_by_the_dates_of_their_lines() {
     let line = |(date, event)| format!("INFO [2031-{date}] worker - jepsen.util {event}\n");
     let read = [("02-01 00:00:00,2", "4 :invoke :read nil"), ("02-01 00:00:01", "4 :ok :read nil")];
     let write = [("01-31 23:59:59", "5 :invoke :write 7"), ("02-01 00:00:00,15", "5 :ok :write 7")];
-    let said = check(&[read, write].concat().into_iter().map(line).collect::<String>(), &[])
-        .expect_code(1);
-    assert!(said.stdout.contains("sorted by time"), "{said:?}");
+    let log: String = [read, write].concat().into_iter().map(line).collect();
+    assert_snapshot!(check(&log, &[]).expect_code(1), @"
+    $ quorate check -
+    invalid  standard input  (register, 2 operations, [TIME])
+      Line 2: client 4 read null, but it can only have been 7.
+      Client 5 had written 7 before (line 4), and nobody wrote null after that.
+
+        line  time  client
+        3–4   0 s   5       write 7    ├───┤
+      ✗ 1–2   1 s   4       read null          ├━━━┤
+
+      guarantee:  linearizability
+      valid for:  3 events, before line 2, at 2 s
+      order:      2 events, from line 3: the times contradict the file's order; sorted by time
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn a_second_header_is_named() {
     let header = r#"{"format":"quorate-history","version":1,"model":"register"}"#;
-    let said = check(&format!("{header}\n{header}\n"), &[]).expect_code(2).stderr;
-    assert!(said.contains("second header"), "{said}");
+    assert_snapshot!(check(&format!("{header}\n{header}\n"), &[]).expect_refusal(), @"
+    $ quorate check -
+    --- stderr
+    error: standard input:2: this is a second header; to join two histories, remove it
+    --- exit code 2
+    ");
 }
 
 #[test]
 fn verify_and_convert_read_a_history_as_check_does() {
-    let folder = tempfile::tempdir().expect("there is room for a folder");
     let text = with_field(&edn("0 write 1; 0 write 2; :b read nil > 1"), "time", "1 2 7 8 4 5");
     // The first line would pass for a header, so only `--from` tells the format.
     let text = format!("{{:process :nemesis :type :info :value \"format\"}}\n{text}");
-    let history = write(folder.path(), "history.edn", &text);
-    let proof = folder.path().join("proof.jsonl");
-    let [history, proof] = [&history, &proof].map(|path| path.to_str().expect("it is UTF-8"));
-    let checked = run(["check", history, "--from", "jepsen-edn", "--certificate", proof]);
-    let details =
-        |run: Run| run.expect_code(0).stdout.split_once('\n').expect("a heading").1.to_owned();
-    let expected = "  skipped:    1 event, in line 1: the nemesis is no client
-  order:      2 events, from line 6: the times contradict the file's order; sorted by time
-  clients:    1 is \"b\"
-";
-    assert_eq!(details(checked), expected);
-    assert_eq!(details(run(["verify", proof])), expected);
-    let said = run(["convert", history, "--from", "jepsen-edn"]).expect_code(0).stderr;
-    assert!(said.contains("the nemesis") && said.contains("sorted by time"), "{said}");
+    let workdir = Workdir::with("history.edn", &text);
+    let commands = [
+        "check history.edn --from jepsen-edn --certificate proof.jsonl",
+        "verify proof.jsonl",
+        "convert history.edn --from jepsen-edn",
+    ];
+    assert_snapshot!(transcript(commands.map(|args| workdir.run(args).expect_code(0))));
 }
 
 #[test]
 fn the_edge_that_a_name_rests_on_is_shown_outside_the_cycle_too() {
-    for (second, kind) in [(0, "process"), (1, "realtime")] {
+    let runs = [(0, "process"), (1, "realtime")].map(|(second, kind)| {
         let text = edn(&format!(
             "0 txn [[:w :x 1]]; {second} txn [[:w :x 2] [:w :y 2]]; 2 txn [[:r :x 1] [:r :y 2]]"
         ));
-        let said = check(&text, &[]).expect_code(1).stdout;
-        assert!(said.contains(&format!("G-single-{kind}")), "{said}");
-        assert!(said.contains(&format!("T1 ─{kind}→ T2")), "{said}");
         let judged = Judge::new().text("history", text.as_bytes()).expect("it is a history");
         let drawn = &json!(judged.drawings())[0]["premises"][0];
         assert_eq!(json!([drawn["from"], drawn["kind"], drawn["to"]]), json!([1, kind, 2]));
-    }
+        check(&text, &[]).expect_code(1)
+    });
+    assert_snapshot!(transcript(runs));
 }
 
 #[test]
@@ -319,8 +348,7 @@ fn a_long_cycle_shows_the_edge_of_real_time_wherever_it_lies() {
     text += &event("ok", 29);
     text += &edn("40 txn [[:w 40 1] [:w 41 1]]");
     text.extend((0..29).map(|n| event("ok", n)));
-    let said = check(&text, &[]).expect_code(1).stdout;
-    assert!(said.contains("G1c-realtime") && said.contains("T30 ─realtime→ T31"), "{said}");
+    assert_snapshot!(check(&text, &[]).expect_code(1));
 }
 
 #[test]

@@ -1,15 +1,26 @@
 //! Tests histories in foreign formats: `quorate check` judges them, and `quorate convert` writes
 //! them in our format.
 
+use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use crate::common::{run, run_with_input, write};
+use insta::assert_snapshot;
 use serde_json::json;
+
+use crate::common::{Workdir, run, run_in_corpus, run_with_input};
+use crate::transcript::{refusals, transcript};
 
 /// A file among the foreign histories of the corpus.
 fn foreign(name: &str) -> String {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../histories/foreign");
     folder.join(name).display().to_string()
+}
+
+/// A folder with a link `samples` to the samples of foreign formats.
+fn with_samples() -> Workdir {
+    let workdir = Workdir::new();
+    symlink(foreign("samples"), workdir.join("samples")).expect("there is room for a link");
+    workdir
 }
 
 #[test]
@@ -56,52 +67,44 @@ fn a_converted_history_names_its_source_and_keeps_its_verdict() {
 
 #[test]
 fn foreign_input_that_is_bad_exits_with_2_and_names_line_and_column() {
-    let dir = tempfile::tempdir().expect("there is room for a folder");
+    let workdir = with_samples();
     let log = "INFO  jepsen.util - 0\t:invoke\t:read\tnil\nINFO  jepsen.util - 1\t:ok\t:read\t3\n";
-    let log = write(dir.path(), "a.log", log).display().to_string();
-    let text = write(dir.path(), "notes.txt", "nothing\n").display().to_string();
-    let client = foreign("samples/etcd-report/client-2");
-    for (args, expected) in [
-        (vec!["check", &log], format!("{log}:2:21: process 1 completes a :read")),
-        (vec!["convert", &text], format!("{text}:1: the history's format is unknown")),
-        (vec!["convert", &text], "say which with --from".to_owned()),
-        (vec!["check", "--from", "jepsen-edn", &text], format!("{text}:1:1: an operation has")),
-        (vec!["check", &client], format!("{client} is a folder, and no report")),
-        (vec!["check", "--from", "quorate", &client], "quorate is the format of a file".to_owned()),
-    ] {
-        let run = run(&args).expect_code(2);
-        assert!(run.stderr.contains(&expected), "{args:?}: no {expected} in {}", run.stderr);
-        assert_eq!(run.stdout, "", "{args:?}");
-    }
+    workdir.write("a.log", log);
+    workdir.write("notes.txt", "nothing\n");
+    let commands = [
+        "check a.log",
+        "convert notes.txt",
+        "check --from jepsen-edn notes.txt",
+        "check samples/etcd-report/client-2",
+        "check --from quorate samples/etcd-report/client-2",
+    ];
+    assert_snapshot!(refusals(&workdir, &commands));
 }
 
 #[test]
 fn a_bad_file_of_a_report_is_named_with_line_and_column() {
-    let dir = tempfile::tempdir().expect("there is room for a folder");
-    let client = dir.path().join("client-1");
+    let workdir = Workdir::new();
     #[expect(clippy::disallowed_methods, reason = "a test makes its input")]
-    std::fs::create_dir_all(&client).expect("the test's folder can be written");
-    let file = write(&client, "watch.json", "{\"Request\":{},\n\"Responses\":5}\n");
-    let run = run(["check", &dir.path().display().to_string()]).expect_code(2);
-    let place = format!("{}:2:13: invalid type: integer `5`", file.display());
-    assert!(run.stderr.contains(&place), "no {place} in {}", run.stderr);
+    std::fs::create_dir_all(workdir.join("report/client-1")).expect("there is room for a folder");
+    workdir.write("report/client-1/watch.json", "{\"Request\":{},\n\"Responses\":5}\n");
+    assert_snapshot!(workdir.run("check report").expect_refusal(), @"
+    $ quorate check report
+    --- stderr
+    error: report/client-1/watch.json:2:13: invalid type: integer `5`, expected a sequence
+    --- exit code 2
+    ");
 }
 
 #[test]
 fn a_chosen_workload_survives_conversion_and_the_verdict_names_what_it_leaves_out() {
-    let queue = foreign("samples/queue-overtaken.edn");
-    let unordered = run(["check", &queue]).expect_code(0).stdout;
-    assert!(unordered.contains("\n  not judged: the order of elements"), "{unordered}");
-    let converted = run(["convert", &queue, "--model", "fifo-queue"]).expect_code(0).stdout;
-    let fifo = run_with_input(["check", "-", "--minimize"], &converted).expect_code(1).stdout;
-    for part in
-        ["(fifo-queue, 5 operations", "dequeued :c while :b", "drain :c :b", "no further reduction"]
-    {
-        assert!(fifo.contains(part), "{fifo}");
-    }
-    let refused =
-        run_with_input(["check", "-", "--model", "bank"], &converted).expect_code(2).stderr;
-    assert!(refused.contains("this is a history of fifo-queue"), "{refused}");
+    let queue = "foreign/samples/queue-overtaken.edn";
+    let fifo = run_in_corpus(&format!("convert {queue} --model fifo-queue")).expect_code(0).stdout;
+    let runs = [
+        run_in_corpus(&format!("check {queue}")).expect_code(0),
+        run_with_input(["check", "-", "--minimize"], &fifo).expect_code(1),
+        run_with_input(["check", "-", "--model", "bank"], &fifo).expect_refusal(),
+    ];
+    assert_snapshot!(transcript(runs));
 
     let set = run(["convert", &foreign("samples/set-stale-read.edn")]).expect_code(0).stdout;
     let lines = run_with_input(["check", "-", "--model", "set", "--format", "json"], &set)
@@ -113,22 +116,12 @@ fn a_chosen_workload_survives_conversion_and_the_verdict_names_what_it_leaves_ou
 
 #[test]
 fn no_certificate_is_written_that_verify_would_read_by_other_rules() {
-    let dir = tempfile::tempdir().expect("a folder");
-    let proof = dir.path().join("proof.jsonl").display().to_string();
-    for (model, reason) in
-        [("long-fork", "no certificates for the workload"), ("rw-register", "convert --model")]
-    {
-        let said = run([
-            "check",
-            &foreign("samples/long-fork.edn"),
-            "--model",
-            model,
-            "--certificate",
-            &proof,
-        ]);
-        assert!(said.stderr.contains(reason), "{said:?}");
-        assert!(run(["verify", &proof]).expect_code(2).stderr.contains("holds no certificate"));
-    }
+    let workdir = with_samples();
+    let runs = ["long-fork", "rw-register"].into_iter().flat_map(|model| {
+        let args = format!("check samples/long-fork.edn --model {model} --certificate proof.jsonl");
+        [workdir.run(&args), workdir.run("verify proof.jsonl").expect_refusal()]
+    });
+    assert_snapshot!(transcript(runs));
 }
 
 #[test]

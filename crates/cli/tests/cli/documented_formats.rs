@@ -13,9 +13,9 @@ use quorate_history::History;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::common::{run, run_with_input, write};
+use crate::common::{read, run, run_with_input, write};
 use crate::serve::{Serving, serve};
-use crate::sim_replay_and_shrink::{hasty, read, storm};
+use crate::sim_replay_and_shrink::{hasty, storm};
 use crate::{inspect_store, wal};
 
 /// Fields that are printed only if a check takes very long, or a member has lost entries and
@@ -129,7 +129,7 @@ fn exit_codes_are_those_of_the_page() {
         let run = crate::common::finish(command.current_dir(root()).args(words), "");
         run.expect_code(row[0].parse().expect("a number"));
     }
-    hasty().run(&["sim", "hasty.toml", "--seed", "1"]).expect_code(4);
+    hasty().run("sim hasty.toml --seed 1").expect_code(4);
 }
 
 /// Passes an operation and its answer through the reader, which drops unknown fields.
@@ -263,23 +263,22 @@ fn the_history_on_the_page_is_valid() {
 #[test]
 fn campaign_reports_and_files_have_the_fields_of_the_page() {
     let workdir = storm();
-    let args = ["sim", "smoke", "storm.toml", "--from", "1", "--seeds", "3", "--shard", "1/1"];
-    let lines =
-        workdir.run(&[&args[..], &["--format", "json"]].concat()).expect_code(1).json_lines();
+    let args = "sim smoke storm.toml --from 1 --seeds 3 --shard 1/1 --format json";
+    let lines = workdir.run(args).expect_code(1).json_lines();
     let (summary, failing) = lines.split_last().expect("there is a summary");
     hold("quorate sim", 0, failing);
     hold("quorate sim", 1, [summary]);
-    let campaign = read(&workdir.path("out/campaign.json"));
+    let campaign = workdir.read("out/campaign.json");
     hold("Campaigns", 0, [&serde_json::from_str(&campaign).expect("it is JSON")]);
 
     let repro = "out/storm-1/repro.toml";
-    let shrunk =
-        workdir.run(&["shrink", repro, "--reruns", "1", "--format", "json"]).expect_code(1);
+    let shrunk = workdir.run(&format!("shrink {repro} --reruns 1 --format json")).expect_code(1);
     let mut shrunk = shrunk.json_lines().remove(0);
     shrunk["like"] = json!({ "scenario": "", "seed": "" });
     hold("quorate sim", 0, [&shrunk]);
 
-    let mut repro = workdir.run(&["replay", repro, "--format", "json"]).expect_code(1).json_lines();
+    let mut repro =
+        workdir.run(&format!("replay {repro} --format json")).expect_code(1).json_lines();
     // Only a run of programs has this field, and `run_user_files` tests it where ptrace is allowed.
     repro[0]["directory"] = json!("");
     let passing = json_lines(&["replay", "smoke", "--seed", "1"], 0);
@@ -289,8 +288,8 @@ fn campaign_reports_and_files_have_the_fields_of_the_page() {
 #[test]
 fn runs_that_are_written_down_have_the_fields_of_the_page() {
     let workdir = storm();
-    let out = workdir.path("run");
-    workdir.run(&["replay", "storm.toml", "--seed", "5", "--out", "run"]).expect_code(1);
+    let out = workdir.join("run");
+    workdir.run("replay storm.toml --seed 5 --out run").expect_code(1);
     let repro = || toml::from_str(&read(&out.join("repro.toml"))).expect("it is TOML");
     let mut repros = vec![repro()];
     // Only the last line of a run that has failed says what the failure is about.

@@ -3,50 +3,40 @@
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};
 
+use insta::assert_snapshot;
 use serde_json::{Value, json};
 
-use crate::common::{Run, finish, quorate, write};
-use crate::run_programs::{FORGETFUL, folder_with, run_in};
-use crate::sim_replay_and_shrink::{end, read, storm};
+use crate::common::{Run, finish, quorate};
+use crate::run_programs::{FORGETFUL, folder_with};
+use crate::sim_replay_and_shrink::{end, storm};
+use crate::transcript::outline;
 
 #[test]
 fn every_command_begins_a_failure_with_the_same_two_lines() {
     let workdir = storm();
-    let found = workdir.run(&["sim", "storm.toml", "--seed", "5", "--no-shrink"]).expect_code(1);
-    let heading = "1500 steps were not enough: a message storm or an endless loop\n  \
-                   expected: a run ends within its event budget (EventBudget)\n  in scenario storm";
-    assert!(found.stdout.starts_with(&format!("failure 1: {heading}")), "{found:?}");
-    assert!(found.stderr.starts_with("found failure 1: 1500 steps were not"), "{found:?}");
-    let replayed = workdir.run(&["replay", "out/storm-5"]).expect_code(1).stdout;
-    assert!(replayed.starts_with(heading), "{replayed}");
-    let shrunk = workdir.run(&["shrink", "out/storm-5", "--reruns", "2"]).expect_code(1).stdout;
-    assert!(shrunk.starts_with(&format!("failure 1 of 1: {heading}")), "{shrunk}");
+    let found = workdir.run("sim storm.toml --seed 5 --no-shrink").expect_code(1);
+    let replayed = workdir.run("replay out/storm-5").expect_code(1);
+    let shrunk = workdir.run("shrink out/storm-5 --reruns 2").expect_code(1);
+    assert_snapshot!(outline([found, replayed, shrunk]));
 
-    workdir.run(&["view", "out/storm-5", "--as", "mermaid", "--out", "run.mmd"]).expect_code(0);
-    let drawn = read(&workdir.path("run.mmd"));
+    workdir.run("view out/storm-5 --as mermaid --out run.mmd").expect_code(0);
+    let drawn = workdir.read("run.mmd");
     assert!(
-        drawn.contains(": 1500 steps were not enough") && !drawn.contains("EventBudget"),
+        drawn.contains(": 300 steps were not enough") && !drawn.contains("EventBudget"),
         "{drawn}"
     );
-    workdir.run(&["view", "out"]).expect_code(0);
-    let campaign = read(&workdir.path("page.html"));
-    assert!(
-        campaign.contains("<h2>1500 steps") && campaign.contains("<p>expected: "),
-        "{campaign}"
-    );
+    workdir.run("view out").expect_code(0);
+    let campaign = workdir.read("page.html");
+    assert!(campaign.contains("<h2>300 steps") && campaign.contains("<p>expected: "), "{campaign}");
 }
 
 #[test]
 fn shrinking_ends_when_its_time_is_over() {
     let workdir = storm();
-    let args = ["sim", "storm.toml", "--seed", "5", "--shrink-for"];
-    let short = workdir.run(&[&args[..], &["1ns"]].concat()).expect_code(1);
-    assert!(short.stdout.contains("\nNot shrunk: "), "{short:?}");
-    assert!(short.stderr.contains("quorate shrink out/storm-5/repro.toml"), "{short:?}");
-    let replayed = workdir.run(&["replay", "out/storm-5/repro-full.toml"]).expect_code(1).stdout;
-    assert!(replayed.contains("outcome  the same\ntrace    the same"), "{replayed}");
-    let long = workdir.run(&[&args[..], &["1h"]].concat()).expect_code(1);
-    assert!(long.stdout.contains("\nShrunk in ") && !long.stderr.contains("cut short"), "{long:?}");
+    let short = workdir.run("sim storm.toml --seed 5 --shrink-for 1ns").expect_code(1);
+    let replayed = workdir.run("replay out/storm-5/repro-full.toml").expect_code(1);
+    let long = workdir.run("sim storm.toml --seed 5 --shrink-for 1h").expect_code(1);
+    assert_snapshot!(outline([short, replayed, long]));
 }
 
 /// Sends a signal once standard error has a line with `words`, and waits for the end.
@@ -61,15 +51,13 @@ fn signal_after(command: &mut Command, words: &str, signal: &str) -> Run {
     end(&child, signal);
     let output = child.wait_with_output().expect("it ends");
     messages.read_to_string(&mut stderr).expect("it is UTF-8");
-    let stdout = String::from_utf8(output.stdout).expect("it is UTF-8");
-    Run { code: output.status.code().expect("it has ended by itself"), stdout, stderr }
+    Run { stderr, ..Run::new(command, output) }
 }
 
 fn failing_seed(cluster: &str) -> Option<String> {
     let folder = folder_with(cluster)?;
-    let fails = |seed: &u64| {
-        run_in(&folder, &format!("run cluster.toml --seed {seed} --no-shrink")).code == 1
-    };
+    let fails =
+        |seed: &u64| folder.run(&format!("run cluster.toml --seed {seed} --no-shrink")).code == 1;
     Some((1..100).find(fails).expect("a seed fails").to_string())
 }
 
@@ -85,17 +73,16 @@ fn a_signal_ends_shrinking_within_a_run_and_leaves_a_schedule_that_replays() {
     let campaign = format!("run cluster.toml --seed {seed}");
     let commands = [(campaign.clone(), "-INT"), (format!("shrink out/cluster-{seed}"), "-TERM")];
     for (args, signal) in commands {
-        let mut command = quorate();
-        command.current_dir(&folder).args(args.split(' ')).args(["--format", "json"]);
+        let mut command = folder.command(&format!("{args} --format json"));
         let run = signal_after(&mut command, "shrinking its schedule", signal).expect_code(1);
         assert!(run.stderr.contains("shrinking was cut short"), "{run:?}");
         let lines = run.json_lines();
         assert_eq!(lines.iter().filter(|line| line["violation"] == "NodeEnded").count(), 1);
         let repro = lines[0]["repro"].as_str().expect("it was written");
-        let replayed = run_in(&folder, &format!("replay {repro}")).expect_code(1).stdout;
+        let replayed = folder.run(&format!("replay {repro}")).expect_code(1).stdout;
         assert!(replayed.contains("outcome  the same"), "{replayed}");
     }
-    let timed = run_in(&folder, &format!("{campaign} --shrink-for 2s")).expect_code(1);
+    let timed = folder.run(&format!("{campaign} --shrink-for 1s")).expect_code(1);
     assert!(timed.stderr.contains("shrinking was cut short"), "{timed:?}");
 }
 
@@ -105,8 +92,9 @@ fn the_processor_time_is_that_of_the_process_and_its_programs() {
     let work = "(i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done); echo up;";
     let Some(folder) = folder_with(&FORGETFUL.replace("echo up;", work)) else { return };
     let mut shell = Command::new("sh");
-    let script = r#""$0" run cluster.toml --seed 4 --format json; cat /proc/$$/stat >&2"#;
-    shell.current_dir(&folder).args(["-c", script]).arg(quorate().get_program());
+    let script =
+        r#""$0" run cluster.toml --seed 4 --no-shrink --format json; cat /proc/$$/stat >&2"#;
+    shell.current_dir(folder.path()).args(["-c", script]).arg(quorate().get_program());
     let run = finish(&mut shell, "");
     let children = run.stderr.rsplit(')').next().expect("it is there").split_whitespace();
     let ticks = children.skip(13).take(2).map(|ticks| ticks.parse::<u64>().expect("a number"));
@@ -123,7 +111,7 @@ fn the_processor_time_leaves_out_what_the_process_did_before_it_became_quorate()
     let script = r#"(i=0; while [ $i -lt 500000 ]; do i=$((i+1)); done); cat /proc/$$/stat >&2
         exec "$0" sim smoke --seed 1 --jobs 1 --format json"#;
     let mut shell = Command::new("sh");
-    shell.current_dir(folder.path("")).args(["-c", script]).arg(quorate().get_program());
+    shell.current_dir(folder.path()).args(["-c", script]).arg(quorate().get_program());
     let run = finish(&mut shell, "");
     let Some((_, fields)) = run.stderr.split_once(')') else { return };
     let ticks = fields.split_whitespace().nth(13).and_then(|ticks| ticks.parse::<u64>().ok());
@@ -136,20 +124,10 @@ fn the_processor_time_leaves_out_what_the_process_did_before_it_became_quorate()
 #[test]
 fn the_summary_fits_a_screen_whatever_happened_and_verbose_leaves_nothing_out() {
     let workdir = storm();
-    workdir.run(&[
-        "sim",
-        "--seeds",
-        "2",
-        "--from",
-        "0x9d7161cda269",
-        "--no-shrink",
-        "--max-failures",
-        "1",
-        "smoke",
-        "storm.toml",
-    ]);
+    workdir
+        .run("sim --seeds 2 --from 0x9d7161cda269 --no-shrink --max-failures 1 smoke storm.toml");
     let mut record: Value =
-        serde_json::from_str(&read(&workdir.path("out/campaign.json"))).expect("it is JSON");
+        serde_json::from_str(&workdir.read("out/campaign.json")).expect("it is JSON");
     let names = Vec::from_iter((0..19).map(|number| format!("a-long-scenario-{number}")));
     let scenario = |name: &String| {
         let mut scenario = record["report"]["scenarios"][0].clone();
@@ -170,24 +148,14 @@ fn the_summary_fits_a_screen_whatever_happened_and_verbose_leaves_nothing_out() 
     record["report"]["scenarios"] = scenarios;
     record["report"]["failures"] = failures;
     record["plan"]["scenarios"] = json!(names);
-    write(&workdir.path("out"), "campaign.json", &record.to_string());
+    workdir.write("out/campaign.json", &record.to_string());
 
-    let short = workdir.run(&["sim", "--merge", "out"]).expect_code(1).stdout;
-    assert!(short.lines().count() <= 24, "{short}");
-    assert!(short.lines().all(|line| line.chars().count() <= 100), "{short}");
-    for part in [
-        "ran          38,000 schedules of 19 scenarios",
-        "\nnot reached  a-long-scenario-0: torn-tail-repaired, snapshot-installed; ",
-        "tested too little",
-        "\nfailure 1    something long",
-        "and 5 more",
-        "\nnext         open out/storm-",
-        "\n10 failures in 38,000 schedules",
-    ] {
-        assert!(short.contains(part), "{part:?} in\n{short}");
-    }
-    let long = workdir.run(&["sim", "--merge", "out", "--verbose"]).expect_code(1).stdout;
+    let short = workdir.run("sim --merge out").expect_code(1);
+    assert!(short.stdout.lines().count() <= 24, "{short}");
+    assert!(short.stdout.lines().all(|line| line.chars().count() <= 100), "{short}");
+    assert_snapshot!(outline([short]));
+    let long = workdir.run("sim --merge out --verbose").expect_code(1).stdout;
     for part in ["\nMarks reached\n", "\nfailure 10 ", "a-long-scenario-18:"] {
-        assert!(long.contains(part) && !short.contains(part), "{part:?} in\n{long}");
+        assert!(long.contains(part), "{part:?} in\n{long}");
     }
 }

@@ -4,11 +4,10 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
-use tempfile::TempDir;
 
-use crate::common::{finish, quorate, write};
+use crate::common::{Workdir, finish, quorate};
 use crate::prerequisites::has_tools;
-use crate::run_programs::{folder_with, run_in};
+use crate::run_programs::folder_with;
 
 /// Two threads count, ten times in a second each, and the process crashes at 40.
 const SERVER: &str = r#"
@@ -48,19 +47,19 @@ int main(void) {
 "#;
 const CLUSTER: &str = "length = '9s'\n[faults]\n[nodes]\nready = 'up'\ncommand = './server'";
 
-fn project() -> Option<TempDir> {
+fn project() -> Option<Workdir> {
     let folder = folder_with(CLUSTER).filter(|_| has_tools(&["cc", "gdb"]))?;
-    write(folder.path(), "server.c", SERVER);
+    folder.write("server.c", SERVER);
     let compile = ["-g", "-pthread", "server.c", "-o", "server"];
-    finish(Command::new("cc").current_dir(&folder).args(compile), "").expect_code(0);
-    run_in(&folder, "replay cluster.toml --seed 1 --out failure").expect_code(1);
+    finish(Command::new("cc").current_dir(folder.path()).args(compile), "").expect_code(0);
+    folder.run("replay cluster.toml --seed 1 --out failure").expect_code(1);
     Some(folder)
 }
 
 /// Returns what gdb prints, and quorate's lines of JSON.
-fn debug(folder: &TempDir, args: &str, commands: &[&str]) -> (String, Vec<Value>) {
+fn debug(folder: &Workdir, args: &str, commands: &[&str]) -> (String, Vec<Value>) {
     let mut replay = quorate();
-    replay.current_dir(folder).args(["replay", "--format", "json"]).args(args.split(' '));
+    replay.current_dir(folder.path()).args(["replay", "--format", "json"]).args(args.split(' '));
     let mut replay = replay.stdout(Stdio::piped()).spawn().expect("it starts");
     let lines = BufReader::new(replay.stdout.take().expect("it is piped")).lines();
     let mut lines = lines.map(|line| serde_json::from_str(&line.expect("a line")).expect("JSON"));
@@ -130,8 +129,8 @@ fn gdb_goes_forward_and_back_and_the_run_stays_the_same() {
 #[test]
 fn without_a_time_gdb_finds_an_archive_at_its_crash_and_goes_back_to_its_start() {
     let Some(folder) = project() else { return };
-    run_in(&folder, "pack failure").expect_code(0);
-    std::fs::remove_file(folder.path().join("server")).expect("it is there");
+    folder.run("pack failure").expect_code(0);
+    std::fs::remove_file(folder.join("server")).expect("it is there");
     let commands = ["backtrace", "print count", "reverse-continue", "print 'server.c'::count"];
     let (said, lines) = debug(&folder, "failure.tar.gz --gdb n0/server", &commands);
     assert!(said.contains("add (before=39"), "{said}");
@@ -139,6 +138,6 @@ fn without_a_time_gdb_finds_an_archive_at_its_crash_and_goes_back_to_its_start()
     assert!(said.contains("No more reverse-execution history"), "{said}");
     assert_eq!(lines[1]["same_trace"], true, "{}", lines[1]);
 
-    let said = run_in(&folder, "replay failure.tar.gz --gdb n7").expect_code(2).stderr;
+    let said = folder.run("replay failure.tar.gz --gdb n7").expect_code(2).stderr;
     assert!(said.contains("n0/server"), "{said}");
 }

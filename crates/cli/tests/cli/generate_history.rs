@@ -3,7 +3,10 @@
 use std::io::{BufRead, BufReader};
 use std::process::Stdio;
 
-use crate::common::{quorate, run, run_with_input};
+use insta::assert_snapshot;
+
+use crate::common::{Workdir, quorate, run, run_with_input};
+use crate::transcript::refusals;
 
 #[test]
 fn generated_histories_are_valid_and_reproducible() {
@@ -26,10 +29,20 @@ fn generated_histories_are_valid_and_reproducible() {
 
 #[test]
 fn options_of_etcd_stores_are_refused_for_other_models() {
-    for flags in [&["--leases"][..], &["--watches", "2"]] {
-        let said = run([&["generate", "register"], flags].concat()).expect_code(2).stderr;
-        assert!(said.contains(&format!("{} is for etcd stores only", flags[0])), "{said}");
-    }
+    let commands = ["generate register --leases", "generate register --watches 2"];
+    assert_snapshot!(refusals(&Workdir::new(), &commands), @"
+    $ quorate generate register --leases
+    --- stderr
+    error: --leases is for etcd stores only
+    help:  leave it out, or use: generate etcd --leases
+    --- exit code 2
+
+    $ quorate generate register --watches 2
+    --- stderr
+    error: --watches is for etcd stores only
+    help:  leave it out, or use: generate etcd --watches
+    --- exit code 2
+    ");
 }
 
 #[test]

@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::Path;
 
+use insta::assert_snapshot;
 use prost::bytes::Bytes;
 use quorate_disk::FsDisk;
 use quorate_mvcc::{PutRequest, SegmentId, Store, StoreOptions};
@@ -11,7 +12,7 @@ use quorate_proto::{raftpb, walpb};
 use quorate_vfs::{Disk, DiskOp, DiskPath};
 use quorate_wal::{Wal, WalOptions, snap};
 
-use crate::common::run;
+use crate::common::Workdir;
 
 /// A member's data directory whose newest snapshot, at entry 40, names a store of several segments.
 /// The log has all entries, and also records a snapshot at entry 41, which has no file.
@@ -54,15 +55,12 @@ pub(crate) fn flip(folder: &Path, file: &str, byte: usize) {
 
 #[test]
 fn an_intact_store_is_listed_and_verified() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = Workdir::new();
     member(folder.path());
-    let below = |name: &str| folder.path().join(name);
-    for dir in [folder.path().to_owned(), below("member"), below("member/store")] {
-        let lines = [
-            run(["store", "inspect", "--format", "json"].map(Path::new).iter().chain([&&*dir])),
-            run(["store", "verify", "--format", "json"].map(Path::new).iter().chain([&&*dir])),
-        ]
-        .map(|run| run.expect_code(0).json_lines());
+    for dir in [".", "member", "member/store"] {
+        let lines = ["inspect", "verify"].map(|command| {
+            folder.run(&format!("store {command} {dir} --format json")).expect_code(0).json_lines()
+        });
         let verdict = lines[0].last().expect("there is a verdict");
         assert_eq!(Some(verdict), lines[1].last());
         assert_eq!((&verdict["verdict"], lines[1].len()), (&"whole".into(), 1));
@@ -75,76 +73,108 @@ fn an_intact_store_is_listed_and_verified() {
         let records = segments.iter().map(|line| line["records"].as_u64().expect("a number"));
         assert_eq!(records.sum::<u64>(), 30);
     }
-    let text = run([Path::new("store"), Path::new("inspect"), folder.path()]).expect_code(0);
-    assert!(
-        text.stdout.contains("100% of them live") && text.stdout.contains("\nwhole  "),
-        "{text:?}"
-    );
+    assert_snapshot!(folder.run("store inspect .").expect_code(0), @"
+    $ quorate store inspect .
+    0000000000000001  8 records, revisions 2 to 9, 2064 bytes of data, 100% of them live, and 153 of keys
+    0000000000000002  8 records, revisions 10 to 17, 2070 bytes of data, 100% of them live, and 159 of keys
+    0000000000000003  8 records, revisions 18 to 25, 2068 bytes of data, 100% of them live, and 157 of keys
+    0000000000000004  6 records, revisions 26 to 31, 1548 bytes of data, 100% of them live, and 117 of keys
+    whole  .  (4 segments)
+      revision 31, as of entry 40; 7750 of 7750 bytes of data live, and 586 bytes of keys
+    --- exit code 0
+    ");
 }
 
 #[test]
 fn damage_is_shown_with_its_location_and_what_to_do() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = Workdir::new();
     member(folder.path());
-    let verify = || run([Path::new("store"), Path::new("verify"), folder.path()]);
     let data = format!("{}.data", SegmentId(1));
     flip(folder.path(), &data, 100);
-    let said = verify().expect_code(1);
-    for part in ["at byte 0", "key 0", "revision 2", "gets damaged records from its peers"] {
-        assert!(said.stdout.contains(part), "{part}: {}", said.stdout);
-    }
+    assert_snapshot!(folder.run("store verify .").expect_code(1), @r#"
+    $ quorate store verify .
+    damaged  .  (4 segments)
+      revision 31, as of entry 40; 7750 of 7750 bytes of data live, and 586 bytes of keys
+      segment 0000000000000001 at byte 0: the change of "key 0" at revision 2 is damaged: its checksum does not match
+    help:  in a cluster, start the member: it gets damaged records from its peers; alone, start the member: it looks for damaged records in its log and its older snapshot; if it stops because one is lost, restore a backup
+    --- exit code 1
+    "#);
     // Both files of a segment are damaged, so its contents are lost.
     flip(folder.path(), &format!("{}.keys", SegmentId(1)), 50);
-    let said = verify().expect_code(1);
-    assert!(said.stdout.contains("both of its files are damaged"), "{}", said.stdout);
-    assert!(said.stdout.contains("goes on from an older snapshot"), "{}", said.stdout);
+    assert_snapshot!(folder.run("store verify .").expect_code(1), @"
+    $ quorate store verify .
+    damaged  .  (4 segments)
+      revision 31, as of entry 40; 7750 of 7750 bytes of data live, and 586 bytes of keys
+      segment 0000000000000001: the keys file is damaged: its checksum does not match
+      segment 0000000000000001: both of its files are damaged
+    help:  start the member: it goes on from an older snapshot, or from its log's beginning
+    --- exit code 1
+    ");
     // The data also contains everything that the keys file has.
     flip(folder.path(), &data, 100);
-    let said = verify().expect_code(1);
-    assert!(said.stdout.contains("writes its keys files anew"), "{}", said.stdout);
+    assert_snapshot!(folder.run("store verify .").expect_code(1), @"
+    $ quorate store verify .
+    damaged  .  (4 segments)
+      revision 31, as of entry 40; 7750 of 7750 bytes of data live, and 586 bytes of keys
+      segment 0000000000000001: the keys file is damaged: its checksum does not match
+    help:  start the member: it writes its keys files anew from the data
+    --- exit code 1
+    ");
     flip(folder.path(), &format!("{}.keys", SegmentId(1)), 50);
-    verify().expect_code(0);
+    folder.run("store verify .").expect_code(0);
 }
 
 #[test]
 fn damaged_snapshots_are_named() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = Workdir::new();
     member(folder.path());
-    let snapshots = folder.path().join("member/snap");
+    let snapshots = folder.join("member/snap");
     let newest = fs::read_dir(&snapshots).expect("it is there").next().expect("a file");
     let newest = newest.expect("it can be read").path();
     let bytes = fs::read(&newest).expect("it is there");
     // A newer snapshot is damaged, and the other one is intact.
     fs::write(snapshots.join("0000000000000002-0000000000000029.snap"), &bytes[1..])
         .expect("a healthy disk");
-    let verify = |code| {
-        run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(code).stdout
-    };
-    let said = verify(1);
-    for part in ["0000000000000029.snap:", "damaged", "as of entry 40", "older snapshot"] {
-        assert!(said.contains(part), "{part}: {said}");
-    }
+    assert_snapshot!(folder.run("store verify .").expect_code(1), @"
+    $ quorate store verify .
+    damaged  .  (4 segments)
+      revision 31, as of entry 40; 7750 of 7750 bytes of data live, and 586 bytes of keys
+      member/snap/0000000000000002-0000000000000029.snap: not a snapshot's file: failed to decode Protobuf message: invalid varint
+    help:  start the member: it goes on from an older snapshot, or from its log's beginning
+    --- exit code 1
+    ");
     fs::write(&newest, &bytes[1..]).expect("a healthy disk");
-    fs::remove_dir_all(folder.path().join("member/wal")).expect("it is there");
-    let said = verify(1);
-    assert!(said.contains("missing: an intact snapshot, and member/wal"), "{said}");
+    fs::remove_dir_all(folder.join("member/wal")).expect("it is there");
+    assert_snapshot!(folder.run("store verify .").expect_code(1), @"
+    $ quorate store verify .
+    damaged  .  (0 segments)
+      no store can be opened
+      member/snap/0000000000000002-0000000000000029.snap: not a snapshot's file: failed to decode Protobuf message: invalid varint
+      member/snap/0000000000000002-0000000000000028.snap: not a snapshot's file: failed to decode Protobuf message: invalid varint
+      missing: an intact snapshot, and member/wal
+    help:  in a cluster, put the file back if it was moved away; otherwise remove this member, empty its data directory and add it anew; alone, put the file back if it was moved away; otherwise restore a backup
+    --- stderr
+    warning: the member would not start: member/snap/0000000000000002-0000000000000028.snap is there, but member/wal has no file of a log: bring the log's files back; if they are lost, remove the member from its cluster, and add it anew with an empty data directory
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn a_missing_store_counts_as_damage() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = Workdir::new();
     member(folder.path());
-    let verify = |code, parts: &[&str]| {
-        let run = run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(code);
-        for part in parts {
-            assert!(run.stdout.contains(part), "{part}: {}", run.stdout);
-        }
-    };
-    let store = folder.path().join("member/store");
+    let store = folder.join("member/store");
     fs::remove_dir_all(&store).expect("it is there");
-    verify(1, &["missing: member/store, which the snapshot at entry 40 names", "help:"]);
-    fs::remove_dir_all(folder.path().join("member/snap")).expect("it is there");
-    fs::remove_dir_all(folder.path().join("member/wal")).expect("it is there");
+    assert_snapshot!(folder.run("store verify .").expect_code(1), @"
+    $ quorate store verify .
+    damaged  .  (0 segments)
+      no store can be opened
+      missing: member/store, which the snapshot at entry 40 names
+    help:  start the member: it goes on from an older snapshot, or from its log's beginning
+    --- exit code 1
+    ");
+    fs::remove_dir_all(folder.join("member/snap")).expect("it is there");
+    fs::remove_dir_all(folder.join("member/wal")).expect("it is there");
     // Without snapshots, the first entry of the log decides.
     let log = DiskPath::new("member/wal").expect("a valid name");
     let options = WalOptions { segment_bytes: 1024 };
@@ -157,23 +187,33 @@ fn a_missing_store_counts_as_damage() {
         DiskOp::execute_all(&wal.take_ops(), &mut disk).expect("a healthy disk");
     }
     drop(disk);
-    verify(0, &["everything is in the log"]);
-    let first = fs::read_dir(folder.path().join("member/wal")).expect("it is there");
+    assert_snapshot!(folder.run("store verify .").expect_code(0), @"
+    $ quorate store verify .
+    empty  .  (0 segments)
+      no snapshot yet: everything is in the log
+    --- exit code 0
+    ");
+    let first = fs::read_dir(folder.join("member/wal")).expect("it is there");
     let first = first.map(|file| file.expect("a file").path()).min().expect("a segment");
     fs::remove_file(first).expect("it is there");
-    verify(1, &["missing: an intact snapshot, though the log begins only with entry ", "backup"]);
+    assert_snapshot!(folder.run("store verify .").expect_code(1), @"
+    $ quorate store verify .
+    damaged  .  (0 segments)
+      no store can be opened
+      missing: an intact snapshot, though the log begins only with entry 5
+    help:  in a cluster, start the member: it keeps its vote, gets everything else from its peers, and neither votes nor leads until then; alone, bring any missing files back, or restore a backup
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn many_records_that_are_damaged_alike_have_one_line() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = Workdir::new();
     member(folder.path());
-    let records =
-        |command: &[&str]| run(command.iter().map(Path::new).chain([folder.path()])).json_lines();
-    let first = records(&["store", "inspect", "--format", "json"]).remove(0);
-    fs::remove_file(folder.path().join(format!("member/store/{}.data", SegmentId(1))))
+    let first = folder.run("store inspect . --format json").json_lines().remove(0);
+    fs::remove_file(folder.join(format!("member/store/{}.data", SegmentId(1))))
         .expect("it is there");
-    let verdict = records(&["store", "verify", "--format", "json"]).remove(0);
+    let verdict = folder.run("store verify . --format json").json_lines().remove(0);
     let [line] = &verdict["damage"].as_array().expect("a list")[..] else { panic!("{verdict}") };
     assert!(line["records"].as_u64() > Some(3), "{line}");
     for (part, of_segment) in
@@ -183,27 +223,46 @@ fn many_records_that_are_damaged_alike_have_one_line() {
     }
     assert_eq!(line["offset"], 0);
     assert!(line["last_offset"].as_u64() > Some(0), "{line}");
-    let said = run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(1);
-    assert_eq!(said.stdout.lines().count(), 4, "verdict, store, damage, help: {}", said.stdout);
-    assert!(said.stdout.contains("from byte 0 to "), "{}", said.stdout);
+    assert_snapshot!(folder.run("store verify .").expect_code(1), @"
+    $ quorate store verify .
+    damaged  .  (4 segments)
+      revision 31, as of entry 40; 7750 of 7750 bytes of data live, and 586 bytes of keys
+      segment 0000000000000001 from byte 0 to 1806: 8 records, of revisions 2 to 9, are damaged: it cannot be read: member/store/0000000000000001.data: no such file or directory
+    help:  in a cluster, start the member: it gets damaged records from its peers; alone, start the member: it looks for damaged records in its log and its older snapshot; if it stops because one is lost, restore a backup
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn a_directory_without_a_store_is_bad_input() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let said = run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(2);
-    assert!(said.stderr.contains("no store here"), "{}", said.stderr);
-    fs::create_dir_all(folder.path().join("member/store")).expect("a healthy disk");
-    let said = run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(0);
-    assert!(said.stdout.contains("everything is in the log"), "{}", said.stdout);
+    let folder = Workdir::new();
+    assert_snapshot!(folder.run("store verify .").expect_code(2), @"
+    $ quorate store verify .
+    --- stderr
+    error: .: no store here
+    help:  name a data directory, which holds member/store and member/snap, the directory member, or the store's own in it
+    --- exit code 2
+    ");
+    fs::create_dir_all(folder.join("member/store")).expect("a healthy disk");
+    assert_snapshot!(folder.run("store verify .").expect_code(0), @"
+    $ quorate store verify .
+    empty  .  (0 segments)
+      no snapshot yet: everything is in the log
+    --- exit code 0
+    ");
     let _held = FsDisk::open(folder.path()).expect("nobody else has it");
-    let said = run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(2);
-    assert!(said.stderr.contains("in use by a member"), "{}", said.stderr);
+    assert_snapshot!(folder.run("store verify .").expect_code(2), @"
+    $ quorate store verify .
+    --- stderr
+    error: [FOLDER]: in use by a member
+    help:  stop the member, or look at a copy
+    --- exit code 2
+    ");
 }
 
 #[test]
 fn a_snapshot_that_the_log_does_not_record_is_ignored() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = Workdir::new();
     member(folder.path());
     let mut disk = FsDisk::open(folder.path()).expect("nobody else has it");
     let dir = DiskPath::new("member/snap").expect("a valid name");
@@ -212,19 +271,36 @@ fn a_snapshot_that_the_log_does_not_record_is_ignored() {
     snapshot.metadata.index = 50;
     DiskOp::execute_all(&snap::write_ops(&dir, &snapshot), &mut disk).expect("a healthy disk");
     drop(disk);
-    let said = run([Path::new("store"), Path::new("verify"), folder.path()]).expect_code(0);
-    assert!(said.stdout.contains("as of entry 40"), "{said:?}");
+    assert_snapshot!(folder.run("store verify .").expect_code(0), @"
+    $ quorate store verify .
+    whole  .  (4 segments)
+      revision 31, as of entry 40; 7750 of 7750 bytes of data live, and 586 bytes of keys
+    --- exit code 0
+    ");
 }
 
 #[test]
 fn without_a_log_the_remedy_is_not_to_start_the_member() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = Workdir::new();
     member(folder.path());
-    fs::remove_dir_all(folder.path().join("member/wal")).expect("it is there");
-    let verify = || run([Path::new("store"), Path::new("verify"), folder.path()]);
-    let said = verify().expect_code(0);
-    assert!(said.stderr.contains("the member would not start"), "{said:?}");
+    fs::remove_dir_all(folder.join("member/wal")).expect("it is there");
+    assert_snapshot!(folder.run("store verify .").expect_code(0), @"
+    $ quorate store verify .
+    whole  .  (4 segments)
+      revision 31, as of entry 40; 7750 of 7750 bytes of data live, and 586 bytes of keys
+    --- stderr
+    warning: the member would not start: member/snap/0000000000000002-0000000000000028.snap is there, but member/wal has no file of a log: bring the log's files back; if they are lost, remove the member from its cluster, and add it anew with an empty data directory
+    --- exit code 0
+    ");
     flip(folder.path(), &format!("{}.data", SegmentId(1)), 100);
-    let said = verify().expect_code(1);
-    assert!(said.stdout.contains("put the file back"), "{said:?}");
+    assert_snapshot!(folder.run("store verify .").expect_code(1), @r#"
+    $ quorate store verify .
+    damaged  .  (4 segments)
+      revision 31, as of entry 40; 7750 of 7750 bytes of data live, and 586 bytes of keys
+      segment 0000000000000001 at byte 0: the change of "key 0" at revision 2 is damaged: its checksum does not match
+    help:  in a cluster, put the file back if it was moved away; otherwise remove this member, empty its data directory and add it anew; alone, put the file back if it was moved away; otherwise restore a backup
+    --- stderr
+    warning: the member would not start: member/snap/0000000000000002-0000000000000028.snap is there, but member/wal has no file of a log: bring the log's files back; if they are lost, remove the member from its cluster, and add it anew with an empty data directory
+    --- exit code 1
+    "#);
 }

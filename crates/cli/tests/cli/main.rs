@@ -31,6 +31,7 @@ mod serve;
 mod serve_deployments;
 mod sim_replay_and_shrink;
 mod slurm_and_kubernetes;
+mod transcript;
 mod tutorial;
 mod usage;
 mod validate_trace;

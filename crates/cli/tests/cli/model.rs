@@ -1,13 +1,14 @@
 //! Tests `quorate model`: the list, a complete search, and an unfinished one.
 
-use crate::common::run;
+use insta::assert_snapshot;
 use serde_json::json;
+
+use crate::common::{Workdir, run};
+use crate::transcript::{refusals, transcript};
 
 #[test]
 fn without_a_name_the_models_are_listed_with_their_sizes() {
-    let text = run(["model"]).expect_code(0).stdout;
-    assert!(text.starts_with("election  "), "{text}");
-    assert!(text.contains("--servers"), "{text}");
+    assert_snapshot!(run(["model"]).expect_code(0));
     let lines = run(["model", "--format", "json"]).expect_code(0).json_lines();
     assert_eq!(lines[0]["model"], json!("election"));
     assert_eq!(lines[0]["servers"]["default"], json!(3));
@@ -15,53 +16,61 @@ fn without_a_name_the_models_are_listed_with_their_sizes() {
 
 #[test]
 fn a_complete_search_reports_every_property_and_exits_with_0() {
-    let run = run(["model", "election"]).expect_code(0);
-    let property = |line: &&str| line.starts_with("  always ") || line.starts_with("  sometimes ");
-    assert!(run.stdout.lines().filter(property).count() > 8, "{}", run.stdout);
-    assert!(run.stdout.contains("ElectionSafety"), "{}", run.stdout);
-    let last = run.stdout.lines().last().expect("there is a summary");
-    assert!(last.starts_with("sound: the whole space was searched; "), "{last}");
+    // With several threads, the depth at which a state is first seen varies.
+    assert_snapshot!(run(["model", "election", "--jobs", "1"]).expect_code(0), @"
+    $ quorate model election --jobs 1
+    election: 3 servers, 2 terms, 1 crash
+
+      always     ElectionSafety                               holds
+      always     MonotonicTermAndVote                         holds
+      always     OneVoteATerm                                 holds
+      always     VoteBeforeAnswer                             holds
+      always     MessageTerm                                  holds
+      always     MoreUpToDate                                 holds
+      always     LeaderHasQuorum                              holds
+      always     LeaderIsUpToDate                             holds
+      sometimes  a leader is elected                          reached in 5 steps
+      sometimes  two candidates in one term                   reached in 4 steps
+      sometimes  a split vote                                 reached in 6 steps
+      sometimes  a crashed voter comes back                   reached in 5 steps
+      sometimes  a voter that came back refuses a rival       reached in 7 steps
+      sometimes  a candidate with a stale log is refused      reached in 4 steps
+      sometimes  a leader is deposed                          reached in 8 steps
+      sometimes  an old leader lives on beside its successor  reached in 10 steps
+
+    sound: the whole space was searched; 210,927 different states of 821,057 generated, up to 21 steps deep, in [TIME]
+    --- exit code 0
+    ");
 }
 
 #[test]
-fn a_planted_mistake_is_found_and_shown_step_by_step() {
-    let run = run(["model", "raft", "--mistake", "commits-older-term"]).expect_code(1);
-    assert!(run.stdout.contains("LeaderCompleteness is violated:"), "{}", run.stdout);
-    assert!(run.stdout.contains("n1 commits its first 1"), "{}", run.stdout);
-}
-
-#[test]
-#[expect(clippy::disallowed_methods, reason = "a test reads and changes what was written")]
-fn replay_follows_the_counterexample_of_a_model() {
-    let folder = tempfile::tempdir().expect("there is room for a file");
-    let file = folder.path().join("figure-8.toml");
-    let name = file.to_str().expect("a path in UTF-8");
-    let found = run(["model", "raft", "--mistake", "commits-older-term", "--out", name]);
-    let found = found.expect_code(1);
-    assert!(found.stderr.contains("quorate replay"), "{}", found.stderr);
-    let again = run(["replay", name]).expect_code(1);
-    assert!(again.stdout.contains("    7  n1 commits its first 1\n"), "{}", again.stdout);
-    assert!(
-        again.stdout.ends_with("violated: LeaderCompleteness, as before\n"),
-        "{}",
-        again.stdout
-    );
+fn a_planted_mistake_is_shown_step_by_step_and_replay_follows_its_counterexample() {
+    let workdir = Workdir::new();
+    let args = "model raft --mistake commits-older-term --jobs 1 --out figure-8.toml";
+    let found = workdir.run(args).expect_code(1);
+    let again = workdir.run("replay figure-8.toml").expect_code(1);
 
     // Without the mistake, the protocol does not allow these steps. The replay cannot tell why.
-    let text = std::fs::read_to_string(&file).expect("it was written");
-    let sound = text.replace("mistake = \"commits-older-term\"\n", "");
-    std::fs::write(&file, sound).expect("it is ours");
-    let fixed = run(["replay", name]).expect_code(3);
-    let refused = "the next step is not possible: n1 commits its first 1\n";
-    assert!(fixed.stdout.contains(refused), "{}", fixed.stdout);
+    let text = workdir.read("figure-8.toml");
+    workdir.write("fixed.toml", &text.replace("mistake = \"commits-older-term\"\n", ""));
+    let fixed = workdir.run("replay fixed.toml").expect_code(3);
+    assert_snapshot!(transcript([found, again, fixed]));
 
-    std::fs::write(&file, text.replace("LeaderCompleteness", "Haste")).expect("it is ours");
-    let unknown = run(["replay", name]).expect_code(2);
-    assert!(unknown.stderr.contains("to a violation of Haste"), "{}", unknown.stderr);
+    workdir.write("haste.toml", &text.replace("LeaderCompleteness", "Haste"));
+    workdir.write("future.toml", &text.replace("format = 1", "format = 9"));
+    assert_snapshot!(refusals(&workdir, &["replay haste.toml", "replay future.toml"]), @"
+    $ quorate replay haste.toml
+    --- stderr
+    error: haste.toml is not a path of raft to a violation of Haste
+    help:  it needs steps, and as its violation one of ElectionSafety, LogMatching, LeaderCompleteness, StateMachineSafety, MonotonicLog, OnePendingConfiguration, QuorumLog
+    --- exit code 2
 
-    std::fs::write(&file, text.replace("format = 1", "format = 9")).expect("it is ours");
-    let other = run(["replay", name]).expect_code(2);
-    assert!(other.stderr.contains("has format 9, and this program knows 1"), "{}", other.stderr);
+    $ quorate replay future.toml
+    --- stderr
+    error: future.toml has format 9, and this program knows 1
+    help:  use the program that wrote it
+    --- exit code 2
+    ");
 }
 
 #[test]
@@ -92,8 +101,16 @@ fn a_search_that_a_limit_stops_is_undecided() {
 
 #[test]
 fn an_unknown_model_and_an_impossible_size_are_refused() {
-    let unknown = run(["model", "elections"]).expect_code(2);
-    assert!(unknown.stderr.contains("the models are: election"), "{}", unknown.stderr);
-    let size = run(["model", "election", "--servers", "9"]).expect_code(2);
-    assert!(size.stderr.contains("takes 3 to 5 servers, not 9"), "{}", size.stderr);
+    let commands = ["model elections", "model election --servers 9"];
+    assert_snapshot!(refusals(&Workdir::new(), &commands), @r#"
+    $ quorate model elections
+    --- stderr
+    error: there is no model named "elections"; the models are: election, raft, joint, growth, rivals, messages, handover, core-raft, core-joint, core-growth, core-rivals, core-learners, core-messages, core-handover
+    --- exit code 2
+
+    $ quorate model election --servers 9
+    --- stderr
+    error: model election takes 3 to 5 servers, not 9
+    --- exit code 2
+    "#);
 }

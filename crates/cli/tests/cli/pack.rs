@@ -12,12 +12,14 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
 
+use insta::assert_snapshot;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::common::{finish, write};
+use crate::common::{Workdir, finish, write};
 use crate::prerequisites::has_tools;
-use crate::run_programs::{FORGETFUL, folder_with, run_in};
+use crate::run_programs::{FORGETFUL, folder_with};
+use crate::transcript::refusals;
 
 const NOBODY: u32 = 65534;
 
@@ -58,13 +60,13 @@ fn shell(folder: &Path, line: &str) {
     finish(Command::new("sh").current_dir(folder).args(["-ec", line]), "").expect_code(0);
 }
 
-fn pack(folder: &TempDir) -> Value {
-    run_in(folder, "run cluster.toml --from 1 --max-failures 1 --no-shrink").expect_code(1);
-    let failures = fs::read_dir(folder.path().join("out")).expect("a folder").flatten();
+fn pack(folder: &Workdir) -> Value {
+    folder.run("run cluster.toml --from 1 --max-failures 1 --no-shrink").expect_code(1);
+    let failures = fs::read_dir(folder.join("out")).expect("a folder").flatten();
     let failure = failures.map(|it| it.path()).find(|it| it.join("repro.toml").exists());
     let args =
         format!("pack {} --out a.tar.gz --format json", failure.expect("it fails").display());
-    run_in(folder, &args).expect_code(0).json_lines().remove(0)
+    folder.run(&args).expect_code(0).json_lines().remove(0)
 }
 
 #[test]
@@ -77,13 +79,13 @@ fn an_archive_replays_in_another_folder_as_another_user_with_other_libraries() {
          ../bin/sh -c true; echo done; sleep 9'"
     );
     let Some(project) = folder_with(&cluster).filter(|_| has_tools(&["cc"])) else { return };
-    write(project.path(), "server.c", SERVER);
-    write(project.path(), "unread", "a secret");
-    write(project.path(), "script", &format!("#!{lib}/tool -x\n"));
+    project.write("server.c", SERVER);
+    project.write("unread", "a secret");
+    project.write("script", &format!("#!{lib}/tool -x\n"));
     write(installed.path(), "tool", &format!("#!{lib}/server\n"));
     write(installed.path(), "version.c", LIBRARY);
     // Linux stops at the root, however often a link climbs.
-    symlink(format!("{}{lib}", "../".repeat(20)), project.path().join("link")).expect("a link");
+    symlink(format!("{}{lib}", "../".repeat(20)), project.join("link")).expect("a link");
     let library =
         |version| format!("cc -shared -fPIC -DVERSION={version} version.c -o libversion.so");
     shell(installed.path(), &format!("{}; cp /lib64/ld-linux-x86-64.so.2 loader", library(1)));
@@ -104,10 +106,9 @@ fn an_archive_replays_in_another_folder_as_another_user_with_other_libraries() {
     // Where there is a file system in memory, it aligns mappings in another way.
     let other = TempDir::new_in("/dev/shm").ok().filter(|it| may_execute_in(it.path()));
     let other = other.unwrap_or_else(|| TempDir::new().expect("a folder"));
-    for (from, name) in [
-        (project.path().join("a.tar.gz"), "a.tar.gz"),
-        (env!("CARGO_BIN_EXE_quorate").into(), "quorate"),
-    ] {
+    for (from, name) in
+        [(project.join("a.tar.gz"), "a.tar.gz"), (env!("CARGO_BIN_EXE_quorate").into(), "quorate")]
+    {
         fs::copy(from, other.path().join(name)).expect("a copy");
     }
     shell(other.path(), "chmod -R a+rwX .");
@@ -117,7 +118,11 @@ fn an_archive_replays_in_another_folder_as_another_user_with_other_libraries() {
     if rustix::process::getuid().is_root() {
         replay.uid(NOBODY).gid(NOBODY);
     }
-    replay.env_clear().env("TMPDIR", other.path()).env("PATH", "/nowhere").current_dir(&other);
+    replay
+        .env_clear()
+        .env("TMPDIR", other.path())
+        .env("PATH", "/nowhere")
+        .current_dir(other.path());
     let said = finish(replay.args(["replay", "a.tar.gz"]), "").expect_code(1);
     let same = format!("trace    the same: {}", packed["trace_hash"].as_str().expect("a hash"));
     assert!(said.stdout.contains(&same), "{}", said.stdout);
@@ -157,11 +162,11 @@ fn another_kernel_is_named_and_a_bad_archive_writes_nothing_outside_of_its_folde
     let Some(folder) = folder_with(FORGETFUL) else { return };
     pack(&folder);
     with_manifest(folder.path(), |it| it["machine"]["kernel"] = json!("2.6.32"));
-    let said = run_in(&folder, "replay b.tar.gz").expect_code(1).stderr;
+    let said = folder.run("replay b.tar.gz").expect_code(1).stderr;
     assert!(said.contains("differs in its kernel") && said.contains("2.6.32"), "{said}");
 
     shell(folder.path(), "gunzip <a.tar.gz >a.tar; mkdir taken; tar -xf a.tar -C taken");
-    assert!(run_in(&folder, "replay a.tar").expect_code(1).stdout.contains("trace    the same"));
+    assert!(folder.run("replay a.tar").expect_code(1).stdout.contains("trace    the same"));
 
     let outside = folder.path().display();
     let entries = [
@@ -180,25 +185,23 @@ fn another_kernel_is_named_and_a_bad_archive_writes_nothing_outside_of_its_folde
                 files.push(entry);
             }
         });
-        let said = run_in(&folder, "replay b.tar.gz").expect_code(2).stderr;
+        let said = folder.run("replay b.tar.gz").expect_code(2).stderr;
         assert!(said.contains("is not possible"), "{said}");
-        assert!(!folder.path().join("planted").exists());
+        assert!(!folder.join("planted").exists());
     }
 
     with_manifest(folder.path(), |it| it["format"] = json!(99));
-    let whole = fs::read(folder.path().join("a.tar.gz")).expect("the archive");
-    fs::write(folder.path().join("cut.tar.gz"), &whole[..whole.len() - 5]).expect("a file");
-    for (args, expected) in [
-        ("replay b.tar.gz", "format 99"),
-        ("replay cut.tar.gz", "another copy"),
-        ("replay a.tar.gz --directory .", "its own schedule and programs"),
-        ("shrink a.tar.gz", "only 'quorate replay'"),
-        ("replay taken", "name the archive itself"),
-        ("replay missing.tar.gz --gdb", "cannot be read"),
-        ("pack cluster.toml", "a failure's folder"),
-        ("pack missing", "missing"),
-    ] {
-        let said = run_in(&folder, args).expect_code(2).stderr;
-        assert!(said.contains(expected), "{args}: {said}");
-    }
+    let whole = fs::read(folder.join("a.tar.gz")).expect("the archive");
+    fs::write(folder.join("cut.tar.gz"), &whole[..whole.len() - 5]).expect("a file");
+    let commands = [
+        "replay b.tar.gz",
+        "replay cut.tar.gz",
+        "replay a.tar.gz --directory .",
+        "shrink a.tar.gz",
+        "replay taken",
+        "replay missing.tar.gz --gdb",
+        "pack cluster.toml",
+        "pack missing",
+    ];
+    assert_snapshot!(refusals(&folder, &commands));
 }

@@ -57,7 +57,7 @@ impl Store {
 
     fn command(&self, endpoints: &str, args: &[&str]) -> Command {
         let mut command = quorate();
-        command.env_remove("ETCDCTL_PASSWORD").args(["record", "--endpoints", endpoints]);
+        command.args(["record", "--endpoints", endpoints]);
         command.args(["--clients", "3", "--think", "2ms", "--out"]).arg(self.history()).args(args);
         for (option, usual) in [("--timeout", TIMEOUT), ("--duration", "1500ms")] {
             if !args.contains(&option) {
@@ -322,7 +322,7 @@ fn a_cluster_that_stops_answering_is_no_pass() {
 
 #[test]
 fn a_recording_without_any_answer_is_no_pass() {
-    let run = Store::start().record(&["--duration", "1ns"]).expect_code(3);
+    let run = Store::start().record(&["--seed", "1", "--duration", "1ns"]).expect_code(3);
     assert!(run.stdout.contains("no request was answered"), "{run:#?}");
 }
 

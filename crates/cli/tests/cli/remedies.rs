@@ -1,13 +1,11 @@
 //! An error's remedy has a line of its own, whatever semicolons the user's paths and values have.
 
-use tempfile::TempDir;
-
-use crate::common::{finish, quorate, write};
+use crate::common::{Workdir, finish};
 use crate::run_programs::folder_with;
 
 /// The texts after `error:` and after `help:`.
-fn error_and_remedy(folder: &TempDir, args: &[&str]) -> (String, String) {
-    let run = finish(quorate().current_dir(folder).args(args), "").expect_code(2);
+fn error_and_remedy(folder: &Workdir, args: &[&str]) -> (String, String) {
+    let run = finish(folder.command("").args(args), "").expect_code(2);
     let after = |label: &str| {
         let rest = run.stderr.lines().find_map(|line| line.strip_prefix(label));
         rest.unwrap_or_else(|| panic!("{run:#?}")).trim().to_owned()
@@ -17,8 +15,7 @@ fn error_and_remedy(folder: &TempDir, args: &[&str]) -> (String, String) {
 
 #[test]
 fn a_remedy_that_quotes_a_path_with_a_semicolon_stays_whole() {
-    let folder = TempDir::new().expect("a folder");
-    write(folder.path(), "a; b.toml", "[expected]\n");
+    let folder = Workdir::with("a; b.toml", "[expected]\n");
     let (error, remedy) = error_and_remedy(&folder, &["sim", "a; b.toml"]);
     assert_eq!(error, "a; b.toml: this is a repro file, not a scenario");
     assert_eq!(remedy, "run it again with: quorate replay 'a; b.toml'");
@@ -37,7 +34,7 @@ fn a_semicolon_in_a_value_of_a_cluster_file_does_not_begin_the_remedy() {
 fn a_run_that_cannot_begin_keeps_its_remedy_apart_from_the_name_of_its_cluster() {
     let cluster = "[nodes]\nprepare = 'exit 3'\ncommand = 'sleep 9'\n[clients]\ncommand = 'true'\n";
     let Some(folder) = folder_with(cluster) else { return };
-    write(folder.path(), "a; b.toml", cluster);
+    folder.write("a; b.toml", cluster);
     let (error, remedy) = error_and_remedy(&folder, &["run", "a; b.toml", "--seed", "1"]);
     assert!(
         error.starts_with("a; b, seed 1: `prepare` on n0 has ended with exit code 3"),

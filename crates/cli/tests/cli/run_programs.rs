@@ -2,20 +2,21 @@
 #![expect(clippy::disallowed_methods, reason = "the tests read folders and /proc")]
 
 use std::io::{BufRead as _, BufReader};
-use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
+use insta::assert_snapshot;
 use rustix::process::{Pid, Signal, kill_process};
-use tempfile::TempDir;
 
-use crate::common::{Run, finish, quorate, write};
+use crate::common::{Workdir, read};
 use crate::prerequisites::may_trace;
+use crate::transcript::{outline, refusals};
 
 /// A node that overwrites its file without a sync, and ends if the file is gone when it starts
 /// again.
 pub(crate) const FORGETFUL: &str = r#"
 length = "1s"
+settle = "300ms"
 [nodes]
 command = """
 if [ {start} -gt 0 ] && ! [ -s {data}/state ]; then echo 'the state is gone' >&2; exit 1; fi
@@ -36,56 +37,67 @@ factor = 2
 "#;
 
 /// A folder with this cluster file, unless the machine forbids ptrace.
-pub(crate) fn folder_with(cluster: &str) -> Option<TempDir> {
-    if !may_trace() {
-        return None;
-    }
-    let folder = TempDir::new().expect("a folder");
-    write(folder.path(), "cluster.toml", cluster);
-    Some(folder)
-}
-
-pub(crate) fn run_in(folder: &TempDir, args: &str) -> Run {
-    finish(quorate().current_dir(folder).args(args.split(' ')), "")
-}
-
-fn text(path: &Path) -> String {
-    std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+pub(crate) fn folder_with(cluster: &str) -> Option<Workdir> {
+    may_trace().then(|| Workdir::with("cluster.toml", cluster))
 }
 
 #[test]
 fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
     let Some(folder) = folder_with(FORGETFUL) else { return };
-    let said = run_in(&folder, "run cluster.toml --from 1 --max-failures 1").expect_code(1).stdout;
-    assert!(said.contains("the state is gone"), "{said}");
+    let found = folder.run("run cluster.toml --from 1 --max-failures 1").expect_code(1);
+    let said = found.stdout.clone();
     let replay = said.lines().find_map(|line| line.split_once("quorate replay ")).expect(&said).1;
-    let failure = folder.path().join(replay.trim_end_matches("/repro.toml"));
-    let repro = text(&failure.join("repro.toml"));
+    let failure = folder.join(replay.trim_end_matches("/repro.toml"));
+    // Which seed fails first depends on the host's shell, and so does the summary of the campaign.
+    let seed = replay.trim_start_matches("out/cluster-").trim_end_matches("/repro.toml");
+    let report = outline([found]).replace(&format!("cluster-{seed}"), "cluster-[SEED]");
+    let report = report.replace(&format!("seed {seed}"), "seed [SEED]");
+    assert_snapshot!(report.split_once("\nran  ").expect("it has a summary").0, @"
+    $ quorate run cluster.toml --from 1 --max-failures 1
+    failure 1: n0 has ended with exit code 1: the state is gone
+      expected: a node ends by itself only if its disk has failed (NodeEnded)
+      in scenario cluster, seed [SEED], at [TIME], step [N]
+      Its last lines:
+      | the state is gone
+
+    Shrunk in [SCHEDULE AND STEPS]
+
+    page     out/cluster-[SEED]/index.html
+    history  out/cluster-[SEED]/history.jsonl
+    trace    out/cluster-[SEED]/trace.jsonl
+    repro    out/cluster-[SEED]/repro.toml
+    unshrunk out/cluster-[SEED]/repro-full.toml
+    output   out/cluster-[SEED]/output.log
+
+    replay   quorate replay out/cluster-[SEED]/repro.toml
+    commit   [COMMIT] (quorate [VERSION])
+    ");
+    let repro = read(&failure.join("repro.toml"));
     assert!(repro.contains("power_loss") && !repro.contains("slow_disk"), "{repro}");
-    assert!(text(&failure.join("output.log")).contains("n0  the state is gone"));
+    assert!(read(&failure.join("output.log")).contains("n0  the state is gone"));
     assert!(failure.join("index.html").is_file());
 
-    let again = run_in(&folder, &format!("replay {replay} --format json")).expect_code(1);
+    let again = folder.run(&format!("replay {replay} --format json")).expect_code(1);
     assert_eq!(again.json_lines()[0]["same_trace"], true);
 
     let until = format!("replay {replay} --until 50ms --out stopped --format json");
-    let stopped = run_in(&folder, &until).expect_code(0).json_lines().remove(0);
+    let stopped = folder.run(&until).expect_code(0).json_lines().remove(0);
     assert_eq!(stopped["virtual_ns"], 50_000_000);
-    assert!(folder.path().join("stopped/n0/data").is_dir());
-    assert!(folder.path().join(stopped["cores"][0]["core"].as_str().expect("a core")).is_file());
-    assert!(run_in(&folder, &until).expect_code(2).stderr.contains("another run"));
+    assert!(folder.join("stopped/n0/data").is_dir());
+    assert!(folder.join(stopped["cores"][0]["core"].as_str().expect("a core")).is_file());
+    assert!(folder.run(&until).expect_code(2).stderr.contains("another run"));
 }
 
 #[test]
 fn each_run_that_fails_like_an_earlier_one_keeps_a_schedule_that_replays() {
     let Some(folder) = folder_with(FORGETFUL) else { return };
     let args = "run cluster.toml --from 1 --seeds 12 --no-shrink --format json";
-    let mut lines = run_in(&folder, args).expect_code(1).json_lines();
+    let mut lines = folder.run(args).expect_code(1).json_lines();
     lines.retain(|line| line["like"].is_object());
     assert!(!lines.is_empty());
     for line in lines {
         let [out, seed] = ["out", "seed"].map(|key| line[key].as_str().expect(key));
-        let again = run_in(&folder, &format!("replay {out}/others/cluster-{seed}.toml"));
+        let again = folder.run(&format!("replay {out}/others/cluster-{seed}.toml"));
         assert!(again.expect_code(1).stdout.contains("the state is gone"));
     }
 }
@@ -98,7 +110,7 @@ fn shards_of_our_own_server_merge_into_the_sum_of_their_runs() {
         [faults.power_loss]\ncount = 1\ndown = '10ms'";
     let Some(folder) = folder_with(cluster) else { return };
     let summary = |args: &str| {
-        let run = run_in(&folder, &format!("run {args} --format json")).expect_code(0);
+        let run = folder.run(&format!("run {args} --format json")).expect_code(0);
         let summary = run.json_lines().pop().expect("a summary");
         ["seeds", "events", "operations"].map(|name| summary[name].as_u64().expect("a count"))
     };
@@ -126,13 +138,13 @@ fn the_summary_lists_the_assertions_that_no_shard_has_reached() {
     let Some(folder) = folder_with(MARKS) else { return };
     let shards = (1..=8).map(|shard| {
         let args = format!("run cluster.toml --from 1 --seeds 8 --shard {shard}/8 --out {shard}");
-        let summary = run_in(&folder, &format!("{args} --format json")).json_lines().remove(0);
+        let summary = folder.run(&format!("{args} --format json")).json_lines().remove(0);
         assert_eq!(summary["unreached"].as_array().map(Vec::len), Some(2), "{summary}");
         shard.to_string()
     });
     let merge = format!("run --merge {}", Vec::from_iter(shards).join(" "));
     for args in [&merge, "run cluster.toml --from 1 --seeds 8"] {
-        let said = run_in(&folder, args).expect_code(0).stdout;
+        let said = folder.run(args).expect_code(0).stdout;
         assert!(said.contains("\nnot reached  cluster: never\n"), "{said}");
     }
 }
@@ -140,16 +152,23 @@ fn the_summary_lists_the_assertions_that_no_shard_has_reached() {
 #[test]
 fn a_pass_that_says_little_is_no_plain_pass() {
     let Some(folder) = folder_with(&MARKS.replace("check = \"true\"", "")) else { return };
-    let said = run_in(&folder, "run cluster.toml --seed 1").expect_code(3).stdout;
-    assert!(said.contains("add assertions"), "{said}");
+    assert_snapshot!(outline([folder.run("run cluster.toml --seed 1").expect_code(3)]), @"
+    $ quorate run cluster.toml --seed 1
+    ran          1 schedule of cluster: [N] operations, [N] events, [N] run twice
+                 [TIME] simulated in [TIME] ([TIME] of processor time)
+    warning      tested too little: cluster: 1 of 1 runs tested too little (missed floors: nothing was
+                 checked in 1); at most 2 % may
+    next         add assertions, clients, `check` or `fails_on`; --verbose has the tables
+    no violation in 1 schedule from seed 1 on
+    --- exit code 3
+    ");
 
     let few = FORGETFUL.replace("exit 1", "true") + "[floors]\noperations = 9999";
     let lost = "fails_on = 'BUG'\n[faults.sync_error]\ncount = 1\n[nodes]\nready = 'up'\ncommand = \
         'echo up; [ {start} = 0 ] && while date >{data}/a && sync {data}/a; do sleep 1; done'";
     for (cluster, warning) in [(few.as_str(), "too few operations"), (lost, "a node stayed down")] {
-        write(folder.path(), "cluster.toml", cluster);
-        let said =
-            run_in(&folder, "run cluster.toml --seed 1").stdout.replace("\n            ", "");
+        folder.write("cluster.toml", cluster);
+        let said = folder.run("run cluster.toml --seed 1").stdout.replace("\n            ", "");
         assert!(said.contains("\nwarning ") && said.contains(warning), "{said}");
     }
 }
@@ -160,16 +179,12 @@ fn bad_input_is_named_and_ends_with_2() {
     else {
         return;
     };
-    write(folder.path(), "typo.toml", "[nodes]\ncomand = 'x'");
-    for (args, expected) in [
-        ("run cluster.toml", "no-such-program"),
-        ("run typo.toml", "command"),
-        ("run missing.toml", "missing.toml"),
-        ("replay smoke --seed 1 --until 1s", "quorate view"),
-    ] {
-        let said = run_in(&folder, args).expect_code(2).stderr;
-        assert!(said.contains(expected), "{args}: {said}");
-    }
+    folder.write("typo.toml", "[nodes]\ncomand = 'x'");
+    let commands = ["run typo.toml", "run missing.toml", "replay smoke --seed 1 --until 1s"];
+    assert_snapshot!(refusals(&folder, &commands));
+    // The message quotes the host's shell.
+    let missing = folder.run("run cluster.toml --from 1").expect_refusal();
+    assert!(missing.stderr.contains("no-such-program"), "{missing}");
 }
 
 /// The living processes whose command line has this word.
@@ -187,8 +202,7 @@ fn no_process_outlives_an_interrupted_or_killed_supervisor() {
             .replace("echo up;", &format!("sleep 1000 & echo up {word};"))
             .replace("exit 1", "true");
         let Some(folder) = folder_with(&cluster) else { return };
-        let mut command = quorate();
-        command.current_dir(&folder).args(["run", "cluster.toml", "--for", "5m"]);
+        let mut command = folder.command("run cluster.toml --from 1 --for 5m");
         let mut child =
             command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("it starts");
         let becomes = |condition: &dyn Fn(usize) -> bool| {
@@ -212,12 +226,22 @@ fn a_placeholder_can_be_set_for_a_campaign() {
         return;
     };
     let campaign = "run cluster.toml --from 1 --max-failures 1 --no-shrink --set";
-    let said = run_in(&folder, &format!("{campaign} last_words=farewell")).expect_code(1).stdout;
+    let said = folder.run(&format!("{campaign} last_words=farewell")).expect_code(1).stdout;
     assert!(said.contains("exit code 1: farewell"), "{said}");
-    let said = run_in(&folder, "run --resume").expect_code(2).stderr;
-    assert!(said.contains("has changed"), "{said}");
-    let said = run_in(&folder, &format!("{campaign} words=farewell")).expect_code(2).stderr;
-    assert!(said.contains("no placeholder 'words'"), "{said}");
+    let misspelled = format!("{campaign} words=farewell");
+    assert_snapshot!(refusals(&folder, &["run --resume", &misspelled]), @"
+    $ quorate run --resume
+    --- stderr
+    error: cluster.toml: the scenario has changed since out/campaign.json was written
+    help:  restore the file, or begin a new campaign
+    --- exit code 2
+
+    $ quorate run cluster.toml --from 1 --max-failures 1 --no-shrink --set words=farewell
+    --- stderr
+    error: there is no placeholder 'words' to set in cluster.toml
+    help:  name one of the table [vary]
+    --- exit code 2
+    ");
 }
 
 /// Each seed prints one of twelve lines.
@@ -236,7 +260,7 @@ ready = "up"
 fn a_search_is_resumed_pooled_and_shown() {
     let Some(folder) = folder_with(MODES) else { return };
     let features = |args: &str| {
-        let run = run_in(&folder, &format!("run {args} --format json")).expect_code(0);
+        let run = folder.run(&format!("run {args} --format json")).expect_code(0);
         let summary = run.json_lines().pop().expect("a summary");
         summary["search"]["cluster"]["features"].as_u64().expect("a number")
     };
@@ -246,9 +270,14 @@ fn a_search_is_resumed_pooled_and_shown() {
     assert_eq!(features("--resume long"), learnt);
     assert_eq!(features("--merge long pooled"), features("--resume pooled"));
 
-    run_in(&folder, "view long --out page.html").expect_code(0);
-    assert!(text(&folder.path().join("page.html")).contains(&format!("{learnt} features")));
-    write(folder.path(), "cluster.toml", &MODES.replace("200ms", "300ms"));
-    let refusal = run_in(&folder, "run cluster.toml --pool long").expect_code(2).stderr;
-    assert!(refusal.contains("none of these clusters"), "{refusal}");
+    folder.run("view long --out page.html").expect_code(0);
+    assert!(read(&folder.join("page.html")).contains(&format!("{learnt} features")));
+    folder.write("cluster.toml", &MODES.replace("200ms", "300ms"));
+    assert_snapshot!(folder.run("run cluster.toml --pool long").expect_refusal(), @"
+    $ quorate run cluster.toml --pool long
+    --- stderr
+    error: long/campaign.json: this campaign has searched none of these clusters
+    help:  name one that had the same cluster file and --set
+    --- exit code 2
+    ");
 }

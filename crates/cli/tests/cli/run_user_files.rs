@@ -5,10 +5,12 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use insta::assert_snapshot;
 use serde_json::Value;
 
 use crate::common::{Run, finish, quorate, write};
-use crate::run_programs::{folder_with, run_in};
+use crate::run_programs::folder_with;
+use crate::transcript::transcript;
 
 /// A cluster that passes if `verdict.sh` succeeds with the argument `last`.
 const CLUSTER: &str = r#"# Café
@@ -43,7 +45,7 @@ fn shell_in(folder: &Path, script: &str) -> Run {
 #[test]
 fn each_form_of_a_cluster_file_gives_the_same_run() {
     let Some(folder) = folder_with(CLUSTER) else { return };
-    write(folder.path(), "verdict.sh", "[ \"$1\" = last ]\n");
+    folder.write("verdict.sh", "[ \"$1\" = last ]\n");
     let hash =
         || replay_in(folder.path(), &["cluster.toml", "--seed", "1"], 0)["trace_hash"].take();
     let clean = hash();
@@ -56,7 +58,7 @@ fn each_form_of_a_cluster_file_gives_the_same_run() {
         CLUSTER.replace('\n', "\r").into(),
     ];
     for form in forms {
-        fs::write(folder.path().join("cluster.toml"), &form).expect("it is written");
+        fs::write(folder.join("cluster.toml"), &form).expect("it is written");
         assert_eq!(hash(), clean, "{form:?}");
     }
 }
@@ -64,50 +66,62 @@ fn each_form_of_a_cluster_file_gives_the_same_run() {
 #[test]
 fn what_a_shell_would_misread_is_refused_with_its_cause() {
     let Some(folder) = folder_with(CLUSTER) else { return };
-    write(folder.path(), "verdict.sh", "true\r\n");
-    let said = run_in(&folder, ONE_SEED).expect_code(2).stderr;
-    assert!(said.contains("verdict.sh") && said.contains("carriage return"), "{said}");
+    folder.write("verdict.sh", "true\r\n");
+    assert_snapshot!(folder.run(ONE_SEED).expect_refusal(), @"
+    $ quorate run cluster.toml --from 1 --seeds 1 --no-shrink
+    --- stderr
+    error: cluster, seed 1: on n0, `sh` runs the script [FOLDER]/verdict.sh, which ends its lines with a carriage return (CRLF or CR)
+    help:  save it as UTF-8 without a byte-order mark, with Unix line endings (LF)
+    --- exit code 2
+    ");
 
-    write(folder.path(), "cluster.toml", &CLUSTER.replace("sh last", "sh –last"));
-    let said = run_in(&folder, ONE_SEED).expect_code(2).stderr;
-    assert!(said.contains("cluster.toml:3") && said.contains("typographic dash"), "{said}");
+    folder.write("cluster.toml", &CLUSTER.replace("sh last", "sh –last"));
+    assert_snapshot!(folder.run(ONE_SEED).expect_refusal(), @r#"
+    $ quorate run cluster.toml --from 1 --seeds 1 --no-shrink
+    --- stderr
+    error: cluster.toml:3:9: this text has a typographic dash (U+2013), which a program takes for a letter
+      3 | check = """
+        |         ^
+    help:  replace it by - or --; if it is meant, put it in straight quotes
+    --- exit code 2
+    "#);
 }
 
 #[test]
 fn an_answer_that_cannot_be_judged_is_refused() {
-    for result in [
+    let Some(folder) = folder_with("") else { return };
+    let results = [
         "{}",
         r#"{"succeeded":null}"#,
         r#"{"succeeded":"true"}"#,
         r#"{"succeeded":true,"succeeded":false}"#,
-    ] {
+    ];
+    let runs = results.map(|result| {
         let cluster = CLUSTER.replace("\"read\"", "\"read\", \"cas\"");
         let answer = format!(
             r#"case $line in *cas*) echo '{{"type":"ok","result":{result}}}'; continue; esac; echo"#
         );
-        let cluster = cluster.replace("do echo", &format!("do {answer}"));
-        let Some(folder) = folder_with(&cluster) else { return };
-        let said = run_in(&folder, ONE_SEED).expect_code(2).stderr;
-        assert!(said.contains("\"succeeded\""), "{result}: {said}");
-    }
+        folder.write("cluster.toml", &cluster.replace("do echo", &format!("do {answer}")));
+        folder.run(ONE_SEED).expect_refusal()
+    });
+    assert_snapshot!(transcript(runs));
 }
 
 #[test]
 fn a_replay_says_that_the_kernel_has_changed_since_its_record() {
     let Some(folder) = folder_with(CLUSTER) else { return };
-    write(folder.path(), "verdict.sh", "false\n");
-    run_in(&folder, ONE_SEED).expect_code(1);
-    let repro =
-        fs::read_to_string(folder.path().join("out/cluster-1/repro.toml")).expect("it is there");
+    folder.write("verdict.sh", "false\n");
+    folder.run(ONE_SEED).expect_code(1);
+    let repro = fs::read_to_string(folder.join("out/cluster-1/repro.toml")).expect("it is there");
     let is_kept = |line: &&str| !line.starts_with("kernel = ");
     let old = |line: &str| {
         if line.starts_with("trace_hash") { "trace_hash = '0123456789abcdef'" } else { line }
             .to_owned()
     };
     let old = Vec::from_iter(repro.lines().filter(is_kept).map(old)).join("\n");
-    write(folder.path(), "out/cluster-1/old.toml", &old);
+    folder.write("out/cluster-1/old.toml", &old);
     let says_so = |name: &str| {
-        let run = run_in(&folder, &format!("replay out/cluster-1/{name}.toml")).expect_code(1);
+        let run = folder.run(&format!("replay out/cluster-1/{name}.toml")).expect_code(1);
         run.stderr.contains("its simulated kernel has been corrected since")
     };
     assert_eq!([says_so("repro"), says_so("old")], [false, true]);
@@ -116,7 +130,7 @@ fn a_replay_says_that_the_kernel_has_changed_since_its_record() {
 #[test]
 fn a_repro_runs_the_programs_beside_it_whatever_its_folder_is_called() {
     let Some(folder) = folder_with("") else { return };
-    let [first, copy, moved] = ["a", "a copy of it", "moved"].map(|it| folder.path().join(it));
+    let [first, copy, moved] = ["a", "a copy of it", "moved"].map(|it| folder.join(it));
     fs::create_dir(&first).expect("it is made");
     write(&first, "cluster.toml", CLUSTER);
     write(&first, "verdict.sh", "false\n");
@@ -138,11 +152,11 @@ fn a_repro_runs_the_programs_beside_it_whatever_its_folder_is_called() {
 fn the_command_of_a_report_can_be_pasted_and_output_cannot_steer_the_terminal() {
     let Some(folder) = folder_with("") else { return };
     let name = "it's $(touch run) a store.toml";
-    write(folder.path(), name, CLUSTER);
-    write(folder.path(), "verdict.sh", "printf 'no\\033]0;title\\007\\302\\233J\\n'; false\n");
+    folder.write(name, CLUSTER);
+    folder.write("verdict.sh", "printf 'no\\033]0;title\\007\\302\\233J\\n'; false\n");
     let mut command = quorate();
     command
-        .current_dir(&folder)
+        .current_dir(folder.path())
         .args(ONE_SEED.split(' ').map(|it| it.replace("cluster.toml", name)));
     let failed = finish(&mut command, "").expect_code(1);
     let said = failed.stdout + &failed.stderr;
@@ -152,5 +166,5 @@ fn the_command_of_a_report_can_be_pasted_and_output_cannot_steer_the_terminal() 
     let line = said.lines().find_map(|line| line.strip_prefix("replay ")).expect(&said);
     let again = shell_in(folder.path(), line).expect_code(1);
     assert!(again.stdout.contains("CheckFailed"), "{}", again.stdout);
-    assert!(!folder.path().join("run").exists());
+    assert!(!folder.join("run").exists());
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use insta::assert_snapshot;
 use quorate_proto::etcdserverpb::{PutRequest, RangeRequest};
 use quorate_server::client::{self, KvClient};
 use rustix::process::{Pid, Signal, kill_process};
@@ -13,7 +14,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 use tonic::transport::Channel;
 
-use crate::common::{quorate, run, write};
+use crate::common::{Run, Workdir, finish, quorate};
+use crate::transcript::transcript;
 
 const ANY_PORT: &str = "http://127.0.0.1:0";
 
@@ -110,54 +112,42 @@ fn serve_prints_one_line_when_ready_and_stops_on_a_signal() {
 #[expect(clippy::disallowed_methods, reason = "a test that writes files")]
 #[test]
 fn serve_names_what_it_cannot_use_and_exits_with_2() {
-    let folder = TempDir::new().expect("a folder");
-    let file = write(folder.path(), "file", "in the way");
-    let refused = |command: &mut Command, what: &str| {
-        let output = command.output().expect("the binary starts");
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert_eq!(output.status.code(), Some(2), "{said}");
-        assert!(said.starts_with("error: ") && said.contains(what), "'{what}': {said}");
-        assert!(output.stdout.is_empty());
+    let folder = Workdir::with("file", "in the way");
+    let refused = |data_dir: &str, more: &[&str]| {
+        let mut command = serve(Path::new(data_dir));
+        let run = finish(command.current_dir(folder.path()).args(more), "").expect_refusal();
+        // The transcript leaves out the flags that are the same each time.
+        let words = ["quorate", "serve", "--data-dir", data_dir].into_iter();
+        Run { words: words.chain(more.iter().copied()).map(str::to_owned).collect(), ..run }
     };
-    for in_the_way in [file.clone(), file.join("data")] {
-        let what = "file: not a directory\nhelp:  choose another data directory";
-        refused(&mut serve(&in_the_way), what);
-    }
+    let mut runs = vec![refused("file", &[]), refused("file/data", &[])];
 
     // The path contains a semicolon, which must not split the error message.
-    let data = folder.path().join("here; and there");
-    refused(serve(&data).args(["--name", "other", "--initial-cluster", "one=http://h:1"]), "other");
-    refused(serve(&data).args(["--election-timeout", "200"]), "make it at least 500ms");
-    assert!(!data.exists(), "what is refused leaves nothing behind");
+    let data = "here; and there";
+    runs.push(refused(data, &["--name", "other", "--initial-cluster", "one=http://h:1"]));
+    runs.push(refused(data, &["--election-timeout", "200"]));
+    assert!(!folder.join(data).exists(), "what is refused leaves nothing behind");
 
-    let serving = Serving::start(serve(&data).args(["--format", "json"]));
-    refused(&mut serve(&data), "in use by another process");
+    let serving = Serving::start(serve(&folder.join(data)).args(["--format", "json"]));
+    runs.push(refused(data, &[]));
     let ready: Value = serde_json::from_str(&serving.ready).expect("a line of JSON");
     let taken = ready["client_urls"][0].as_str().expect("a URL");
-    let other = folder.path().join("other");
-    refused(
-        quorate()
-            .args(["serve", "--listen-client-urls", taken, "--listen-peer-urls", ANY_PORT])
-            .arg("--data-dir")
-            .arg(&other),
-        "cannot listen at",
-    );
-    assert!(!other.exists());
+    let urls = format!("--listen-client-urls {taken} --listen-peer-urls {ANY_PORT}");
+    let in_use = folder.run(&format!("serve --data-dir other {urls}")).expect_refusal();
+    // The rest of the message is the operating system's.
+    assert!(in_use.stderr.starts_with("error: cannot listen at"), "{in_use}");
+    assert!(!folder.join("other").exists());
     serving.stop(Signal::TERM);
 
-    let etcds = folder.path().join("default.etcd");
-    let log = etcds.join("member/wal/0000000000000000-0000000000000000.wal");
+    let log = folder.join("default.etcd/member/wal/0000000000000000-0000000000000000.wal");
     let image = "../wal/testdata/etcd-3.4/0000000000000000-0000000000000000.wal.prefix";
     let image = Path::new(env!("CARGO_MANIFEST_DIR")).join(image);
     std::fs::create_dir_all(log.parent().expect("a directory")).expect("there is room");
     std::fs::copy(image, log).expect("there is room");
-    refused(&mut serve(&etcds), "etcd's own, which no member starts from; nothing was changed\n");
-    refused(&mut serve(&etcds), "\nhelp:  choose another --data-dir");
+    runs.push(refused("default.etcd", &[]));
 
-    let said = run(["serve", "--listen-client-urls", "https://127.0.0.1:2379"]);
-    let said = said.expect_code(2).stderr;
-    assert!(said.contains("https://127.0.0.1:2379 needs a certificate"), "{said}");
-    assert!(said.contains("--auto-tls"), "{said}");
+    runs.push(folder.run("serve --listen-client-urls https://127.0.0.1:2379").expect_refusal());
+    assert_snapshot!(transcript(runs));
 }
 
 #[test]

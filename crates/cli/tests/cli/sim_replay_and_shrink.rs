@@ -1,15 +1,17 @@
 //! Tests `quorate sim`, `replay` and `shrink`: campaigns, failures, and their files.
 
-use std::io::{BufRead, BufReader, Read};
-use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::Duration;
 
+use insta::assert_snapshot;
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
-use crate::common::{Run, quorate, run, write};
+use crate::common::{Run, Workdir};
+use crate::transcript::{outline, refusals};
 
-/// A scenario whose runs use up their event budget, as a message storm does.
+/// A scenario whose runs use up their event budget, as a message storm does. Even an idle cluster
+/// needs more, so shrinking removes everything in a dozen runs.
 const STORM: &str = "\
 about = \"A budget of events that no run can keep.\"
 
@@ -19,7 +21,7 @@ clients = 2
 
 [phases]
 fault_time = \"2s\"
-event_budget = 1500
+event_budget = 300
 ";
 
 /// A scenario whose messages take longer than the cluster has time to recover.
@@ -38,44 +40,17 @@ live_within = \"600ms\"
 base = \"900ms\"
 ";
 
-/// A folder with a scenario file, in which the command runs.
-pub(crate) struct Workdir {
-    dir: TempDir,
-}
-
-impl Workdir {
-    fn new(name: &str, text: &str) -> Self {
-        let dir = tempfile::tempdir().expect("there is room for a folder");
-        write(dir.path(), name, text);
-        Self { dir }
-    }
-
-    pub(crate) fn command(&self, args: &[&str]) -> Command {
-        let mut command = quorate();
-        command.current_dir(self.dir.path()).args(args);
-        command
-    }
-
-    pub(crate) fn run(&self, args: &[&str]) -> Run {
-        crate::common::finish(&mut self.command(args), "")
-    }
-
-    pub(crate) fn path(&self, name: &str) -> PathBuf {
-        self.dir.path().join(name)
-    }
-}
-
 pub(crate) fn storm() -> Workdir {
-    Workdir::new("storm.toml", STORM)
+    Workdir::with("storm.toml", STORM)
+}
+
+/// A [`storm`] whose budget an idle cluster keeps, so that shrinking has to leave some operations.
+fn busy_storm() -> Workdir {
+    Workdir::with("storm.toml", &STORM.replace("300", "1500"))
 }
 
 pub(crate) fn hasty() -> Workdir {
-    Workdir::new("hasty.toml", HASTY)
-}
-
-#[expect(clippy::disallowed_methods, reason = "tests look at what was written")]
-pub(crate) fn read(path: &Path) -> String {
-    std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+    Workdir::with("hasty.toml", HASTY)
 }
 
 fn number(line: &Value, field: &str) -> u64 {
@@ -84,8 +59,9 @@ fn number(line: &Value, field: &str) -> u64 {
 
 #[test]
 fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
-    let args = ["sim", "smoke", "--seeds", "20", "--from", "1", "--jobs", "2", "--verbose"];
-    let run = storm().run(&args).expect_code(0);
+    let run = Workdir::new().run("sim smoke --seeds 20 --from 1 --jobs 2 --verbose").expect_code(0);
+    // Every change of the core changes the rows of the tables.
+    let (tables, summary) = run.stdout.rsplit_once("\n\n").expect("an empty line is between them");
     for part in [
         "scenario   schedules   operations",
         "\nsmoke             20   ",
@@ -93,19 +69,26 @@ fn a_clean_campaign_exits_with_0_and_sums_up_what_was_tested() {
         "\n  crash ",
         "\nMarks reached\n",
         "  linearizable-read ",
-        " simulated in ",
         " a second of processor time",
-        "\nno violation in 20 schedules from seed 1 on\n",
     ] {
-        assert!(run.stdout.contains(part), "{part:?} in\n{}", run.stdout);
+        assert!(tables.contains(part), "{part:?} in\n{tables}");
     }
-    assert_eq!(run.stderr, "", "a chosen seed is not printed, and nothing is drawn");
+    assert_snapshot!(outline([Run { stdout: summary.to_owned(), ..run }]), @"
+    $ quorate sim smoke --seeds 20 --from 1 --jobs 2 --verbose
+    ran          20 schedules of smoke: [N] operations, [N] events, [N] run twice
+                 [TIME] simulated in [TIME] ([TIME] of processor time)
+    covered      [COVERAGE]
+    reached      all that is required
+    next         try more seeds, as with --for 1h
+    no violation in 20 schedules from seed 1 on
+    --- exit code 0
+    ");
 }
 
 #[test]
 fn the_json_summary_has_the_fields_of_the_contract() {
-    let args = ["sim", "smoke", "--seeds", "10", "--from", "0x1", "--format", "json"];
-    let lines = storm().run(&args).expect_code(0).json_lines();
+    let run = Workdir::new().run("sim smoke --seeds 10 --from 0x1 --format json");
+    let lines = run.expect_code(0).json_lines();
     let [line] = lines.as_slice() else { panic!("{lines:?} is one line") };
     assert_eq!(line["summary"], json!(true));
     assert_eq!((number(line, "seeds"), number(line, "failures")), (10, 0));
@@ -120,18 +103,17 @@ fn the_json_summary_has_the_fields_of_the_contract() {
 
 #[test]
 fn the_number_of_jobs_and_shards_do_not_change_what_is_run() {
-    // Campaigns leave files.
-    let workdir = storm();
-    let summary = |more: &[&str]| {
-        let args = ["sim", "smoke", "--seeds", "9", "--from", "7", "--format", "json"];
-        workdir.run(&[&args[..], more].concat()).expect_code(0).json_lines().remove(0)
+    let workdir = Workdir::new();
+    let summary = |more: &str| {
+        let args = format!("sim smoke --seeds 9 --from 7 --format json {more}");
+        workdir.run(&args).expect_code(0).json_lines().remove(0)
     };
-    let whole = summary(&["--jobs", "1"]);
-    let parallel = summary(&["--jobs", "2"]);
+    let whole = summary("--jobs 1");
+    let parallel = summary("--jobs 2");
     for field in ["operations", "events", "virtual_ns", "faults", "reached"] {
         assert_eq!(whole[field], parallel[field], "{field}");
     }
-    let parts: Vec<Value> = ["1/2", "2/2"].map(|part| summary(&["--shard", part])).into();
+    let parts = ["--shard 1/2", "--shard 2/2"].map(summary);
     assert_eq!(parts.iter().map(|part| number(part, "seeds")).collect::<Vec<_>>(), [5, 4]);
     let events: u64 = parts.iter().map(|part| number(part, "events")).sum();
     assert_eq!(events, number(&whole, "events"));
@@ -139,47 +121,56 @@ fn the_number_of_jobs_and_shards_do_not_change_what_is_run() {
 
 #[test]
 fn a_fresh_first_seed_is_printed_and_can_be_given_again() {
-    let first = run(["sim", "smoke", "--seeds", "1", "--format", "json"]).expect_code(0);
-    let seed = first.stderr.trim().strip_prefix("the first seed is ").expect("it is printed");
-    let again = run(["sim", "smoke", "--seed", seed, "--format", "json"]).expect_code(0);
-    assert_eq!(first.json_lines()[0]["events"], again.json_lines()[0]["events"]);
-    let other = run(["sim", "smoke", "--seeds", "1", "--format", "json"]).expect_code(0);
-    assert_ne!(first.stderr, other.stderr, "a fresh seed is another one each time");
+    // Every seed of this scenario fails, so the test holds whatever a fresh one finds.
+    let workdir = storm();
+    let campaign = |seeds: &str| {
+        let args = format!("sim storm.toml {seeds} --no-shrink --format json");
+        workdir.run(&args).expect_code(1)
+    };
+    let first_seed = |run: &Run| {
+        let seed = run.stderr.lines().find_map(|line| line.strip_prefix("the first seed is "));
+        seed.expect("it is printed").to_owned()
+    };
+    let first = campaign("--seeds 1");
+    let again = campaign(&format!("--seed {}", first_seed(&first)));
+    let [first_lines, lines] = [&first, &again].map(Run::json_lines);
+    assert_eq!(first_lines[0], lines[0], "the failure is the same");
+    for field in ["events", "virtual_ns"] {
+        assert_eq!(number(&first_lines[1], field), number(&lines[1], field), "{field}");
+    }
+    assert_ne!(first_seed(&campaign("--seeds 1")), first_seed(&first));
 }
 
 #[test]
 fn a_failing_seed_is_reported_in_order_and_leaves_files_that_replay() {
-    let workdir = storm();
-    let run = workdir.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
-    let parts = [
-        "failure 1: 1500 steps were not enough",
-        "\n  expected: a run ends within its event budget (EventBudget)\n",
-        "in scenario storm, seed 5",
-        "Shrunk in",
-        "out/storm-5/history.jsonl",
-        "quorate replay out/storm-5/repro.toml",
-        "\ncommit   ",
-        "1 failure in 1 schedule",
-    ];
-    let places: Vec<_> = parts.iter().map(|part| run.stdout.find(part)).collect();
-    assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{places:?}\n{}", run.stdout);
+    let workdir = busy_storm();
+    assert_snapshot!(outline([workdir.run("sim storm.toml --seed 5").expect_code(1)]));
 
-    let replay = workdir.run(&["replay", "out/storm-5/repro.toml", "--format", "json"]);
+    let replay = workdir.run("replay out/storm-5/repro.toml --format json");
     let line = replay.expect_code(1).json_lines().remove(0);
     assert_eq!(line["violation"], json!("EventBudget"), "{line}");
     assert_eq!((&line["same_violation"], &line["same_trace"]), (&json!(true), &json!(true)));
-    let text = workdir.run(&["replay", "out/storm-5/repro-full.toml"]).expect_code(1).stdout;
-    assert!(text.contains("outcome  the same\ntrace    the same: "), "{text}");
+    let unshrunk = workdir.run("replay out/storm-5/repro-full.toml").expect_code(1);
+    assert_snapshot!(outline([unshrunk]), @"
+    $ quorate replay out/storm-5/repro-full.toml
+    1500 steps were not enough: a message storm or an endless loop
+      expected: a run ends within its event budget (EventBudget)
+      in scenario storm, seed 5, at [TIME], step [N]
+    scenario storm, seed 5: [N] events in [TIME] of simulated time
+    outcome  the same
+    trace    the same: [HASH]
+    --- exit code 1
+    ");
 
-    let check = workdir.run(&["check", "out/storm-5/history.jsonl"]).expect_code(0);
+    let check = workdir.run("check out/storm-5/history.jsonl").expect_code(0);
     assert!(check.stdout.starts_with("valid "), "{}", check.stdout);
 }
 
 #[test]
 fn failing_seeds_are_json_lines_before_the_summary() {
     let workdir = storm();
-    let args = ["sim", "storm.toml", "--from", "1", "--seeds", "9", "--format", "json"];
-    let lines = workdir.run(&args).expect_code(1).json_lines();
+    let run = workdir.run("sim storm.toml --from 1 --seeds 9 --format json");
+    let lines = run.expect_code(1).json_lines();
     let (summary, failures) = lines.split_last().expect("there is a summary");
     assert_eq!((number(summary, "failures"), number(summary, "different")), (9, 1));
     assert_eq!(failures.len(), 9);
@@ -190,132 +181,192 @@ fn failing_seeds_are_json_lines_before_the_summary() {
         assert!(line["guarantee"].is_string(), "{line}");
         // Both fail in the same way, which is investigated once.
         assert_eq!(line["out"], json!("out/storm-1"));
-        assert!(workdir.path(line["repro"].as_str().expect("a path")).is_file(), "{line}");
+        assert!(workdir.join(line["repro"].as_str().expect("a path")).is_file(), "{line}");
         assert_eq!(line["like"].is_null(), seed == 1, "{line}");
     }
 }
 
 #[test]
 fn runs_that_fail_in_the_same_way_are_one_failure() {
-    let workdir = storm();
-    let args = ["sim", "storm.toml", "--from", "1", "--seeds", "13", "--max-failures", "2"];
-    let text = workdir.run(&args).expect_code(1).stdout;
-    assert_eq!(text.matches("(EventBudget)").count(), 1, "{text}");
-    let row = "\n    13 runs, first storm 1: quorate replay out/storm-1/repro.toml\n";
-    assert!(text.contains(row), "{text}");
-    assert!(text.contains("13 runs failed, in 1 way in 13 schedules from seed 1 on"), "{text}");
+    let run = storm().run("sim storm.toml --from 1 --seeds 13 --max-failures 2");
+    assert_snapshot!(outline([run.expect_code(1)]));
 }
 
 #[test]
 fn no_shrink_writes_the_schedule_as_it_was_generated() {
     let workdir = storm();
-    let run = workdir.run(&["sim", "storm.toml", "--seed", "5", "--no-shrink"]).expect_code(1);
-    assert!(run.stdout.contains("\nNot shrunk: ") && !run.stdout.contains("Shrunk in"), "{run:?}");
-    let read = |name: &str| read(&workdir.path("out/storm-5").join(name));
-    assert_eq!(read("repro.toml"), read("repro-full.toml"));
-    workdir.run(&["replay", "out/storm-5/repro.toml"]).expect_code(1);
+    let run = workdir.run("sim storm.toml --seed 5 --no-shrink").expect_code(1);
+    assert_snapshot!(outline([run]));
+    assert_eq!(workdir.read("out/storm-5/repro.toml"), workdir.read("out/storm-5/repro-full.toml"));
+    workdir.run("replay out/storm-5/repro.toml").expect_code(1);
 }
 
 #[test]
 fn a_cluster_that_only_recovers_too_late_exits_with_4() {
     let workdir = hasty();
-    let run = workdir.run(&["sim", "hasty.toml", "--seed", "1"]).expect_code(4);
-    assert!(run.stdout.contains("within a bound (Liveness)\n"), "{}", run.stdout);
-    workdir.run(&["replay", "out/hasty-1/repro.toml"]).expect_code(4);
+    // Unlike an outline, this snapshot has the steps of the run, and so may change with the core.
+    assert_snapshot!(workdir.run("sim hasty.toml --seed 1").expect_code(4));
+    workdir.run("replay out/hasty-1/repro.toml").expect_code(4);
 }
 
 #[test]
 fn artifacts_that_cannot_be_written_do_not_hide_the_failure() {
     let workdir = storm();
-    write(workdir.dir.path(), "storm-5", "a file where a folder is wanted");
-    let run = workdir.run(&["sim", "storm.toml", "--seed", "5", "--out", "."]).expect_code(2);
-    assert!(run.stdout.contains("in scenario storm, seed 5"), "{}", run.stdout);
-    assert!(run.stderr.contains("--out"), "{}", run.stderr);
+    workdir.write("storm-5", "a file where a folder is wanted");
+    let run = workdir.run("sim storm.toml --seed 5 --out .").expect_code(2);
+    assert_snapshot!(outline([run]), @"
+    $ quorate sim storm.toml --seed 5 --out .
+    failure 1: 300 steps were not enough: a message storm or an endless loop
+      expected: a run ends within its event budget (EventBudget)
+      in scenario storm, seed 5, at [TIME], step [N]
+
+    ran          1 schedule of storm: [N] operations, [N] events, [N] run twice
+                 [TIME] simulated in [TIME] ([TIME] of processor time)
+    reached      all that is required
+    failure 1    300 steps were not enough: a message storm or an endless loop
+        1 run, first storm 5: no repro file
+    1 failure in 1 schedule from seed 5 on
+    --- stderr
+    found failure 1: 300 steps were not enough: a message storm or an endless loop
+      in scenario storm, seed 5; shrinking its schedule
+    error: cannot write below .: File exists (os error 17)
+    help:  name another folder with --out
+    --- exit code 2
+    ");
 }
 
 #[test]
-fn an_unwritable_out_directory_is_refused_at_once() {
+fn an_unwritable_out_directory_and_a_repro_as_a_scenario_are_refused_at_once() {
     let workdir = storm();
-    write(workdir.dir.path(), "taken", "a file where a folder is wanted");
-    let run = workdir.run(&["sim", "storm.toml", "--seed", "5", "--out", "taken"]).expect_code(2);
-    assert!(run.stdout.is_empty(), "{}", run.stdout);
-    assert!(run.stderr.contains("name another directory with --out"), "{}", run.stderr);
-    let repro = workdir.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
-    assert!(repro.stdout.contains("out/storm-5/repro.toml"), "{}", repro.stdout);
-    let repro = workdir.run(&["sim", "out/storm-5/repro.toml"]).expect_code(2);
-    assert!(repro.stderr.contains("quorate replay out/storm-5/repro.toml"), "{}", repro.stderr);
+    workdir.write("taken", "a file where a folder is wanted");
+    workdir.run("sim storm.toml --seed 5 --no-shrink").expect_code(1);
+    let commands = ["sim storm.toml --seed 5 --out taken", "sim out/storm-5/repro.toml"];
+    assert_snapshot!(refusals(&workdir, &commands), @"
+    $ quorate sim storm.toml --seed 5 --out taken
+    --- stderr
+    error: taken: cannot write to this directory: File exists (os error 17)
+    help:  name another directory with --out
+    --- exit code 2
+
+    $ quorate sim out/storm-5/repro.toml
+    --- stderr
+    error: out/storm-5/repro.toml: this is a repro file, not a scenario
+    help:  run it again with: quorate replay out/storm-5/repro.toml
+    --- exit code 2
+    ");
 }
 
 #[test]
 fn a_scenario_with_a_mistake_is_refused_with_file_line_and_remedy() {
-    let workdir = Workdir::new("typo.toml", &STORM.replace("fault_time", "fault_tim"));
-    let run = workdir.run(&["sim", "typo.toml"]).expect_code(2);
-    assert!(run.stderr.contains("error: typo.toml:8:1: unknown field 'fault_tim'"), "{run:?}");
-    assert!(run.stderr.contains("  8 | fault_tim = \"2s\"\n    | ^\n"), "{}", run.stderr);
-    assert!(run.stderr.contains("did you mean 'fault_time'?"), "{}", run.stderr);
-    let unknown = workdir.run(&["sim", "smok"]).expect_code(2);
-    assert!(unknown.stderr.contains("did you mean 'smoke'?"), "{}", unknown.stderr);
+    let workdir = Workdir::with("typo.toml", &STORM.replace("fault_time", "fault_tim"));
+    assert_snapshot!(refusals(&workdir, &["sim typo.toml", "sim smok"]), @r#"
+    $ quorate sim typo.toml
+    --- stderr
+    error: typo.toml:8:1: unknown field 'fault_tim'
+      8 | fault_tim = "2s"
+        | ^
+    help:  did you mean 'fault_time'? (known here: fault_time, live_within, event_budget, drills, absent, quiet, altered, at_rest)
+    --- exit code 2
+
+    $ quorate sim smok
+    --- stderr
+    error: there is no scenario 'smok'
+    help:  did you mean 'smoke'? Give one of smoke, partition-leader, crash-loop, clock-skew, power-loss, alone, quota, disk-faults, fetched, membership-churn, lease-reads, auth, watches, dense, dense-copies, dense-groups, dense-repairs, large, swarm, or the path of a .toml file
+    --- exit code 2
+    "#);
 }
 
 #[test]
 fn a_repro_of_another_format_version_is_refused_with_its_line() {
     let workdir =
-        Workdir::new("repro.toml", "# from the future\nformat = 7\n\n[schedule]\nformat = 1\n");
-    let run = workdir.run(&["replay", "repro.toml"]).expect_code(2);
-    assert!(run.stderr.contains("repro.toml:2:"), "{}", run.stderr);
-    assert!(run.stderr.contains("format 7 is not known"), "{}", run.stderr);
+        Workdir::with("repro.toml", "# from the future\nformat = 7\n\n[schedule]\nformat = 1\n");
+    assert_snapshot!(workdir.run("replay repro.toml").expect_refusal(), @"
+    $ quorate replay repro.toml
+    --- stderr
+    error: repro.toml:2:10: format 7 is not known to this version, which reads 1
+      2 | format = 7
+        |          ^
+    help:  replay it with the version that wrote it
+    --- exit code 2
+    ");
 }
 
 #[test]
 fn a_scenario_is_replayed_with_a_seed_only() {
-    let run = run(["replay", "smoke", "--seed", "3"]).expect_code(0);
-    assert!(run.stdout.contains("no violation\n"), "{}", run.stdout);
-    assert!(run.stdout.contains("trace    the same: "), "{}", run.stdout);
-    let refused = crate::common::run(["replay", "smoke"]).expect_code(2);
-    assert!(refused.stderr.contains("--seed 42"), "{}", refused.stderr);
-    let missing = crate::common::run(["replay", "nowhere.toml"]).expect_code(2);
-    assert!(missing.stderr.contains("nowhere.toml"), "{}", missing.stderr);
+    let workdir = Workdir::new();
+    assert_snapshot!(outline([workdir.run("replay smoke --seed 3").expect_code(0)]), @"
+    $ quorate replay smoke --seed 3
+    scenario smoke, seed 3: [N] events in [TIME] of simulated time
+    no violation
+    outcome  the same
+    trace    the same: [HASH]
+    --- stderr
+    the seed ran twice; 'outcome' and 'trace' compare these two runs
+    --- exit code 0
+    ");
+    assert_snapshot!(refusals(&workdir, &["replay smoke", "replay nowhere.toml"]), @"
+    $ quorate replay smoke
+    --- stderr
+    error: smoke is a scenario, and stands for many schedules
+    help:  choose one with --seed, as in: quorate replay smoke --seed 42
+    --- exit code 2
+
+    $ quorate replay nowhere.toml
+    --- stderr
+    error: nowhere.toml: the repro file cannot be read: No such file or directory (os error 2)
+    help:  check the path and its permissions
+    --- exit code 2
+    ");
 }
 
 #[test]
 fn replay_writes_its_history_and_its_trace_to_out() {
     let workdir = storm();
-    workdir.run(&["replay", "smoke", "--seed", "3", "--out", "run"]).expect_code(0);
-    workdir.run(&["check", "run/history.jsonl"]).expect_code(0);
-    workdir.run(&["replay", "run/repro.toml"]).expect_code(0);
-    assert!(read(&workdir.path("run/trace.jsonl")).lines().count() > 1_000);
-    let run =
-        workdir.run(&["replay", "smoke", "--seed", "3", "--out", "storm.toml"]).expect_code(2);
-    assert!(run.stderr.contains("name another folder"), "{}", run.stderr);
+    workdir.run("replay smoke --seed 3 --out run").expect_code(0);
+    workdir.run("check run/history.jsonl").expect_code(0);
+    workdir.run("replay run/repro.toml").expect_code(0);
+    assert!(workdir.read("run/trace.jsonl").lines().count() > 1_000);
+    assert_snapshot!(workdir.run("replay smoke --seed 3 --out storm.toml").expect_refusal(), @"
+    $ quorate replay smoke --seed 3 --out storm.toml
+    --- stderr
+    error: cannot write below storm.toml: File exists (os error 17)
+    help:  name another folder with --out
+    --- exit code 2
+    ");
 }
 
 #[test]
 fn replay_reports_a_different_trace() {
     let workdir = storm();
-    workdir.run(&["sim", "storm.toml", "--seed", "5", "--out", "."]).expect_code(1);
-    let repro = workdir.path("storm-5/repro.toml");
-    let text = read(&repro);
+    workdir.run("sim storm.toml --seed 5 --no-shrink --out .").expect_code(1);
+    let text = workdir.read("storm-5/repro.toml");
     let hash = text.lines().find(|line| line.starts_with("trace_hash")).expect("it is there");
-    write(workdir.dir.path(), "other.toml", &text.replace(hash, "trace_hash = \"00ff\""));
-    let run = workdir.run(&["replay", "other.toml"]).expect_code(1);
-    assert!(run.stdout.contains("outcome  the same\n"), "{}", run.stdout);
-    assert!(run.stdout.contains("trace    another one: "), "{}", run.stdout);
-    assert!(run.stdout.contains("it was 00ff"), "{}", run.stdout);
+    workdir.write("other.toml", &text.replace(hash, "trace_hash = \"00ff\""));
+    assert_snapshot!(outline([workdir.run("replay other.toml").expect_code(1)]), @"
+    $ quorate replay other.toml
+    300 steps were not enough: a message storm or an endless loop
+      expected: a run ends within its event budget (EventBudget)
+      in scenario storm, seed 5, at [TIME], step [N]
+    scenario storm, seed 5: [N] events in [TIME] of simulated time
+    outcome  the same
+    trace    another one: [HASH], it was 00ff
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn shrinking_keeps_the_violation_and_the_original() {
-    let workdir = storm();
-    workdir.run(&["sim", "storm.toml", "--seed", "5"]).expect_code(1);
-    let full = workdir.path("out/storm-5/repro-full.toml");
-    let before = read(&full);
-    let args = ["shrink", "out/storm-5/repro-full.toml", "--reruns", "40", "--format", "json"];
-    let line = workdir.run(&args).expect_code(1).json_lines().remove(0);
+    let workdir = busy_storm();
+    workdir.run("sim storm.toml --seed 5 --no-shrink").expect_code(1);
+    let full = "out/storm-5/repro-full.toml";
+    let before = workdir.read(full);
+    let shrunk = workdir.run(&format!("shrink {full} --reruns 40 --format json"));
+    let line = shrunk.expect_code(1).json_lines().remove(0);
     assert_eq!(line["violation"], json!("EventBudget"), "{line}");
     assert_eq!(line["repro"], json!("out/shrunk/storm-5/repro.toml"), "{line}");
-    let after = read(&workdir.path("out/shrunk/storm-5/repro.toml"));
+    let after = workdir.read("out/shrunk/storm-5/repro.toml");
     assert!(after.len() < before.len() / 2, "{} of {} bytes", after.len(), before.len());
-    assert_eq!(read(&full), before, "what was given stays as it was");
+    assert_eq!(workdir.read(full), before, "what was given stays as it was");
 }
 
 /// Sends a signal: `-INT` as ^C does, or `-TERM` as a job scheduler does. It sends it twice, as
@@ -327,22 +378,18 @@ pub(crate) fn end(child: &Child, signal: &str) {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "a test that waits for a process")]
 fn an_interrupt_ends_a_campaign_with_its_summary() {
-    let workdir = storm();
-    let mut child = workdir
-        .command(&["sim", "smoke", "--for", "1h"])
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("the binary starts");
-    let mut stderr = BufReader::new(child.stderr.take().expect("it was piped"));
-    let mut line = String::new();
-    stderr.read_line(&mut line).expect("it is UTF-8");
-    assert!(line.starts_with("the first seed is "), "{line}");
+    let workdir = Workdir::new();
+    let mut command = workdir.command("sim smoke --from 1 --for 1h --shard 1/1");
+    command.stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().expect("the binary starts");
+    // A shard saves its file before the first run, when it already listens for signals.
+    while !workdir.join("out/campaign.json").exists() {
+        assert_eq!(child.try_wait().expect("it can be asked"), None, "it ended early");
+        thread::sleep(Duration::from_millis(1));
+    }
     end(&child, "-INT");
-    let mut stdout = String::new();
-    child.stdout.take().expect("it was piped").read_to_string(&mut stdout).expect("it is UTF-8");
-    let status = child.wait().expect("the binary ends");
-    assert_eq!(status.code(), Some(3), "{stdout}");
-    assert!(stdout.contains(", until it was stopped\n"), "{stdout}");
+    let run = Run::new(&command, child.wait_with_output().expect("it ends")).expect_code(3);
+    assert!(run.stdout.ends_with(", until it was stopped\n"), "{run}");
 }

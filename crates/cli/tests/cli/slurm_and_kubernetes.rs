@@ -5,8 +5,8 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
-use crate::common::{Run, finish};
-use crate::sim_replay_and_shrink::{Workdir, read, storm};
+use crate::common::{Run, Workdir, finish, read};
+use crate::sim_replay_and_shrink::storm;
 
 const CAMPAIGN: [&str; 7] = ["smoke", "storm.toml", "--from", "1", "--seeds", "7", "--no-shrink"];
 
@@ -22,7 +22,7 @@ fn run(workdir: &Workdir, program: &str, args: &[&str], variables: &[(&str, &str
     path.push(":");
     path.push(env::var_os("PATH").unwrap_or_default());
     let mut command = Command::new(program);
-    command.current_dir(workdir.path("")).args(args).env("PATH", path);
+    command.current_dir(workdir.path()).args(args).env("PATH", path);
     finish(command.envs(variables.iter().copied()), "")
 }
 

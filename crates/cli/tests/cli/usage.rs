@@ -3,7 +3,10 @@
 use std::io::{BufRead, BufReader, Read};
 use std::process::Stdio;
 
-use crate::common::{finish, quorate, run, write};
+use insta::assert_snapshot;
+
+use crate::common::{Workdir, finish, quorate, run, write};
+use crate::transcript::refusals;
 
 const COMMANDS: &[&str] = &[
     "run",
@@ -30,8 +33,10 @@ const COMMANDS: &[&str] = &[
 
 #[test]
 fn help_lists_the_commands_and_the_exit_codes() {
-    let help = run(["--help"]).expect_code(0).stdout;
+    let help = run(["--help"]).expect_code(0);
+    assert_snapshot!("help", help);
     let listed: Vec<_> = help
+        .stdout
         .lines()
         .skip_while(|line| *line != "Test a system:")
         .take_while(|line| *line != "Options:")
@@ -39,21 +44,14 @@ fn help_lists_the_commands_and_the_exit_codes() {
         .filter_map(|line| line.split_whitespace().next())
         .collect();
     assert_eq!(listed, COMMANDS, "{help}");
-    assert!(
-        help.contains("\nCheck a history:\n  check ")
-            && help.contains("\nOperate the store:\n  serve ")
-    );
-    for code in 0..=4 {
-        assert!(help.contains(&format!("\n  {code}  ")), "exit code {code} is explained: {help}");
-    }
 }
 
 #[test]
 fn every_command_has_help_with_examples() {
     for command in COMMANDS {
-        let help = run([command, "--help"]).expect_code(0).stdout;
-        assert!(help.contains("Examples:"), "{command}: {help}");
-        assert!(help.contains(&format!("quorate {command} ")), "{command}: {help}");
+        let help = run([command, "--help"]).expect_code(0);
+        assert!(help.stdout.contains("Examples:"), "{help}");
+        assert_snapshot!(format!("help_of_{command}"), help);
     }
 }
 
@@ -66,69 +64,56 @@ fn help_is_a_command_too() {
 
 #[test]
 fn a_refused_number_is_answered_with_what_is_expected() {
-    for (args, expected) in [
-        (&["generate", "etcd", "--clients", "0"][..], "give a whole number from 1 on"),
-        (&["generate", "etcd", "--operations", "many"], "give a whole number from 0 on"),
-        (&["model", "election", "--servers", "300"], "the number is too large"),
-        (&["serve", "--quota-backend-bytes", "2XB"], "as in 800MB, 512MiB or 2GiB"),
-        (&["serve", "--max-answer-bytes", "1"], "give at least 2MiB"),
-    ] {
-        let said = run(args).expect_code(2).stderr;
-        assert!(said.contains(expected), "{said}");
-    }
+    let commands = [
+        "generate etcd --clients 0",
+        "generate etcd --operations many",
+        "model election --servers 300",
+        "check --timeout 5 x.jsonl",
+        "serve --quota-backend-bytes 2XB",
+        "serve --max-answer-bytes 1",
+    ];
+    assert_snapshot!(refusals(&Workdir::new(), &commands));
 }
 
 #[test]
 fn bad_usage_exits_with_2_and_says_nothing_on_standard_output() {
-    let bad: &[&[&str]] = &[
-        &[],
-        &["chekc"],
-        &["--frobnicate"],
-        &["check"],
-        &["check", "--frobnicate", "x.jsonl"],
-        &["check", "--timeout", "5", "x.jsonl"],
-        &["check", "--memory", "lots", "x.jsonl"],
-        &["check", "--model", "queue", "x.jsonl"],
-        &["check", "--from", "csv", "x.csv"],
-        &["convert"],
-        &["convert", "x.log", "y.log"],
-        &["generate"],
-        &["generate", "queue"],
-        &["generate", "etcd", "--unknown", "101%"],
-        &["generate", "etcd", "--clients", "0"],
-        &["--format", "yaml", "model"],
-        &["--color", "sometimes", "model"],
-        &["model", "election", "--servers", "many"],
-        &["model", "election", "--explore", "localhost:3000", "--for", "1s"],
-        &["completions", "cmd.exe"],
-        &["sim", "--seed", "1", "--seeds", "2"],
-        &["sim", "--seed", "one"],
-        &["sim", "--seeds", "0"],
-        &["sim", "--shard", "5/4"],
-        &["sim", "--for", "8"],
-        &["sim", "--resume", "out", "--seeds", "2"],
-        &["sim", "--merge"],
-        &["sim", "--merge", "one", "--jobs", "2"],
-        &["replay"],
-        &["shrink"],
-        &["wal"],
-        &["wal", "verify"],
-        &["wal", "repair", "x"],
-        &["serve", "--snapshot-count", "0"],
-        &["serve", "--listen-client-urls", "127.0.0.1:2379"],
-        &["serve", "--initial-cluster", "http://127.0.0.1:2380"],
+    assert_eq!(Workdir::new().run("").expect_refusal().stderr, run(["--help"]).stdout);
+    let commands = [
+        "chekc",
+        "--frobnicate",
+        "check",
+        "check --frobnicate x.jsonl",
+        "check --memory lots x.jsonl",
+        "check --model queue x.jsonl",
+        "check --from csv x.csv",
+        "convert",
+        "convert x.log y.log",
+        "generate",
+        "generate queue",
+        "generate etcd --unknown 101%",
+        "--format yaml model",
+        "--color sometimes model",
+        "model election --servers many",
+        "model election --explore localhost:3000 --for 1s",
+        "completions cmd.exe",
+        "sim --seed 1 --seeds 2",
+        "sim --seed one",
+        "sim --seeds 0",
+        "sim --shard 5/4",
+        "sim --for 8",
+        "sim --resume out --seeds 2",
+        "sim --merge",
+        "sim --merge one --jobs 2",
+        "replay",
+        "shrink",
+        "wal",
+        "wal verify",
+        "wal repair x",
+        "serve --snapshot-count 0",
+        "serve --listen-client-urls 127.0.0.1:2379",
+        "serve --initial-cluster http://127.0.0.1:2380",
     ];
-    for args in bad {
-        let run = run(*args).expect_code(2);
-        assert_eq!(run.stdout, "", "{args:?}");
-        assert_ne!(run.stderr, "", "{args:?}");
-    }
-}
-
-#[test]
-fn a_duration_without_a_unit_is_refused_with_examples() {
-    let run = run(["check", "--timeout", "5", "x.jsonl"]).expect_code(2);
-    assert!(run.stderr.contains("write numbers with units, as in 500ms, 90s"), "{}", run.stderr);
+    assert_snapshot!(refusals(&Workdir::new(), &commands));
 }
 
 #[test]

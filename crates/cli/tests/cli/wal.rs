@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use insta::assert_snapshot;
 use prost::Message as _;
 use prost::bytes::Bytes;
 use quorate_disk::FsDisk;
@@ -14,19 +15,19 @@ use quorate_proto::raftpb::{ConfState, Entry, HardState, Snapshot, SnapshotMetad
 use quorate_proto::walpb;
 use quorate_vfs::{Disk, DiskOp, DiskPath};
 use quorate_wal::{Wal, WalOptions, snap};
-use tempfile::TempDir;
 
-use crate::common::{Run, run};
+use crate::common::Workdir;
 use crate::inspect_store;
+use crate::transcript::{refusals, transcript};
 
 /// Thirty puts in several segments, a snapshot of the twelfth noted behind the fifteenth.
-pub(crate) fn data_directory() -> TempDir {
+pub(crate) fn data_directory() -> Workdir {
     with_voters(&[])
 }
 
 /// The [`data_directory`] of member `abc`, whose snapshot names these voters.
-fn with_voters(voters: &[u64]) -> TempDir {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+fn with_voters(voters: &[u64]) -> Workdir {
+    let folder = Workdir::new();
     let mut disk = FsDisk::open(folder.path()).expect("nobody else has it");
     let path = |name| DiskPath::new(name).expect("a valid name");
     disk.create_dir(&path("member")).expect("an empty disk");
@@ -55,13 +56,6 @@ fn with_voters(voters: &[u64]) -> TempDir {
         DiskOp::execute_all(&wal.take_ops(), &mut disk).expect("a healthy disk");
     }
     folder
-}
-
-fn wal(command: &str, dir: &Path, more: &[&str]) -> Run {
-    let dir = dir.to_str().expect("the folder's name is UTF-8");
-    let mut arguments = vec!["wal", command, dir];
-    arguments.extend(more);
-    run(arguments)
 }
 
 pub(crate) fn segments(folder: &Path) -> Vec<PathBuf> {
@@ -95,18 +89,30 @@ fn everything(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 #[test]
 fn a_whole_log_is_found_from_each_of_its_directories() {
     let folder = data_directory();
-    for below in ["", "member", "member/wal"] {
-        let run = wal("verify", &folder.path().join(below), &[]).expect_code(0);
-        assert!(run.stdout.starts_with("whole"), "{run:?}");
-        let says =
-            "starts from the snapshot at entry 12, last entry 30, term 3, vote abc, commit 29";
-        assert!(run.stdout.contains(says), "{run:?}");
-        let json = wal("verify", &folder.path().join(below), &["--format", "json"]);
+    let runs = [".", "member", "member/wal"].map(|dir| {
+        let json = folder.run(&format!("wal verify {dir} --format json"));
         let [verdict] = &json.expect_code(0).json_lines()[..] else { panic!("one line") };
         assert_eq!(verdict["verdict"], "whole");
         assert_eq!(verdict["contents"]["last_index"], 30);
         assert_eq!(verdict["damage"], serde_json::json!([]));
-    }
+        folder.run(&format!("wal verify {dir}")).expect_code(0)
+    });
+    assert_snapshot!(transcript(runs), @"
+    $ quorate wal verify .
+    whole  .  (4 segments)
+      starts from the snapshot at entry 12, last entry 30, term 3, vote abc, commit 29
+    --- exit code 0
+
+    $ quorate wal verify member
+    whole  member  (4 segments)
+      starts from the snapshot at entry 12, last entry 30, term 3, vote abc, commit 29
+    --- exit code 0
+
+    $ quorate wal verify member/wal
+    whole  member/wal  (4 segments)
+      starts from the snapshot at entry 12, last entry 30, term 3, vote abc, commit 29
+    --- exit code 0
+    ");
 }
 
 #[test]
@@ -118,14 +124,17 @@ fn verify_names_the_damage_the_lost_entries_and_the_remedy() {
     let last = &files[files.len() - 2];
     damage(last, 700);
     let before = everything(folder.path());
-    let run = wal("verify", folder.path(), &[]).expect_code(1);
+    assert_snapshot!(folder.run("wal verify .").expect_code(1), @"
+    $ quorate wal verify .
+    damaged  .  (4 segments)
+      starts from the snapshot at entry 12, last entry 18, term 3, vote abc, commit 17
+      in doubt: entries up to 30 may have been acknowledged
+      member/wal/0000000000000002-0000000000000011.wal: bytes 664 to 920: at byte 664: the checksum is 0x3ee71bac, but that of the data is 0xb354f6d8; entry 19 is lost
+    help:  in a cluster, start the member: it keeps the entries before the damage, and neither votes nor leads until it has the rest from its peers; alone, restore a backup
+    --- exit code 1
+    ");
     let name = last.file_name().and_then(|name| name.to_str()).expect("a name");
-    for part in
-        ["damaged", name, "bytes ", "is lost", "in doubt: entries up to 30", "help:", "peers"]
-    {
-        assert!(run.stdout.contains(part), "{part}: {run:?}");
-    }
-    let json = wal("verify", folder.path(), &["--format", "json"]).expect_code(1);
+    let json = folder.run("wal verify . --format json").expect_code(1);
     let verdict = &json.json_lines()[0];
     let found = &verdict["damage"][0];
     assert_eq!(found["file"], format!("member/wal/{name}"));
@@ -137,8 +146,7 @@ fn verify_names_the_damage_the_lost_entries_and_the_remedy() {
         (&verdict["contents"]["term"], &verdict["contents"]["vote"]),
         (&3.into(), &0xabc.into())
     );
-    let inspected = wal("inspect", folder.path(), &[]).expect_code(1);
-    assert!(inspected.stdout.contains("damaged   up to byte"), "{inspected:?}");
+    assert_snapshot!(folder.run("wal inspect .").expect_code(1));
     assert_eq!(everything(folder.path()), before, "nothing was changed");
 }
 
@@ -146,9 +154,14 @@ fn verify_names_the_damage_the_lost_entries_and_the_remedy() {
 fn damage_before_the_snapshot_is_reported_as_harmless() {
     let folder = data_directory();
     damage(&segments(folder.path())[0], 700);
-    let run = wal("verify", folder.path(), &[]).expect_code(1);
-    assert!(run.stdout.contains("it needs none of the damaged records"), "{run:?}");
-    assert!(!run.stdout.contains("in doubt"), "{run:?}");
+    assert_snapshot!(folder.run("wal verify .").expect_code(1), @"
+    $ quorate wal verify .
+    damaged  .  (4 segments)
+      starts from the snapshot at entry 12, last entry 30, term 3, vote abc, commit 29
+      member/wal/0000000000000000-0000000000000000.wal: bytes 648 to 904: at byte 648: the checksum is 0xda53eee0, but that of the data is 0x1ece7eb4; entry 3 is lost
+    help:  start the member: it needs none of the damaged records, and sets their segments aside
+    --- exit code 1
+    ");
 }
 
 #[test]
@@ -159,43 +172,52 @@ fn a_log_that_no_member_can_start_from_is_damaged_with_a_reason() {
     let end = bytes.iter().rposition(|byte| *byte != 0).expect("something");
     // Recovery can correct a single bit of the last seal, but not two.
     damage(&files[files.len() - 1], end - 20);
-    let run = wal("verify", folder.path(), &[]).expect_code(1);
-    for part in ["damaged", "a single bit has flipped", "last entry 30", "nothing is lost"] {
-        assert!(run.stdout.contains(part), "{part}: {run:?}");
-    }
+    assert_snapshot!(folder.run("wal verify .").expect_code(1), @"
+    $ quorate wal verify .
+    damaged  .  (4 segments)
+      starts from the snapshot at entry 12, last entry 30, term 3, vote abc, commit 29
+      member/wal/0000000000000003-0000000000000019.wal: byte 1666: a single bit has flipped
+    help:  start the member: it corrects the bit, and nothing is lost
+    --- exit code 1
+    ");
     damage(&files[files.len() - 1], end - 28);
-    let run = wal("verify", folder.path(), &[]).expect_code(1);
-    for part in ["damaged", "nothing says what was in it", "help:", "backup"] {
-        assert!(run.stdout.contains(part), "{part}: {run:?}");
-    }
+    assert_snapshot!(folder.run("wal verify .").expect_code(1), @"
+    $ quorate wal verify .
+    damaged  .  (4 segments)
+      member/wal/0000000000000003-0000000000000019.wal: byte 1608: the records since byte 1432 are not those that were sealed here; the last batch may have been acknowledged, and nothing says what was in it
+    help:  in a cluster, remove this member, empty its data directory and add it anew; alone, restore a backup
+    --- exit code 1
+    ");
     fs::remove_file(&files[2]).expect("a segment");
-    let run = wal("verify", folder.path(), &[]).expect_code(1);
-    assert!(
-        run.stdout.contains("is missing") && run.stdout.contains("put the file back"),
-        "{run:?}"
-    );
-    assert_eq!(run.stdout.matches("member/wal").count(), 1, "the place is named once: {run:?}");
+    assert_snapshot!(folder.run("wal verify .").expect_code(1), @"
+    $ quorate wal verify .
+    damaged  .  (3 segments)
+      member/wal: segment 0000000000000002 of the write-ahead log is missing, though later ones are there; put the file back
+    help:  in a cluster, put the file back if it was moved away; otherwise remove this member, empty its data directory and add it anew; alone, put the file back if it was moved away; otherwise restore a backup
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn a_damaged_snapshot_counts_as_damage() {
     let folder = data_directory();
-    let file = folder.path().join("member/snap/0000000000000003-000000000000000c.snap");
+    let file = folder.join("member/snap/0000000000000003-000000000000000c.snap");
     damage(&file, 20);
-    let run = wal("verify", folder.path(), &[]).expect_code(1);
-    assert!(run.stdout.contains("000c.snap") && run.stdout.contains("older snapshot"), "{run:?}");
-    assert!(run.stdout.contains("starts from the beginning"), "{run:?}");
+    assert_snapshot!(folder.run("wal verify .").expect_code(1), @"
+    $ quorate wal verify .
+    damaged  .  (4 segments)
+      starts from the beginning, last entry 30, term 3, vote abc, commit 29
+      member/snap/0000000000000003-000000000000000c.snap: the checksum is 0xe264d48b, but that of the data is 0xc5f663f5
+    help:  start the member: it goes on from an older snapshot, or from its log's beginning
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn a_directory_without_a_log_is_bad_input() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    for command in ["verify", "inspect"] {
-        for dir in [folder.path().to_owned(), folder.path().join("nothing")] {
-            let run = wal(command, &dir, &[]).expect_code(2);
-            assert!(run.stderr.contains("error:") && run.stdout.is_empty(), "{run:?}");
-        }
-    }
+    let folder = Workdir::new();
+    let commands = ["wal verify .", "wal verify nothing", "wal inspect .", "wal inspect nothing"];
+    assert_snapshot!(refusals(&folder, &commands));
     assert_eq!(everything(folder.path()), BTreeMap::new());
 }
 
@@ -203,30 +225,28 @@ fn a_directory_without_a_log_is_bad_input() {
 fn the_log_of_a_running_member_is_refused() {
     let folder = data_directory();
     let member = FsDisk::open(folder.path()).expect("nobody else has it");
-    for below in ["", "member/wal"] {
-        let run = wal("verify", &folder.path().join(below), &[]).expect_code(2);
-        assert!(run.stderr.contains("stop the member"), "{run:?}");
-    }
+    assert_snapshot!(refusals(&folder, &["wal verify .", "wal verify member/wal"]), @"
+    $ quorate wal verify .
+    --- stderr
+    error: [FOLDER]: in use by a member
+    help:  stop the member, or look at a copy
+    --- exit code 2
+
+    $ quorate wal verify member/wal
+    --- stderr
+    error: [FOLDER]: in use by a member
+    help:  stop the member, or look at a copy
+    --- exit code 2
+    ");
     drop(member);
-    wal("verify", folder.path(), &[]).expect_code(0);
+    folder.run("wal verify .").expect_code(0);
 }
 
 #[test]
 fn inspect_shows_segments_records_and_what_entries_ask_for() {
     let folder = data_directory();
-    let run = wal("inspect", folder.path(), &[]).expect_code(0);
-    for part in [
-        "member/wal/0000000000000000-0000000000000000.wal  segment 0, from entry 0 on, 2176 bytes",
-        "metadata  member abc of cluster 7",
-        "snapshot  entry 12, term 3",
-        "entry     17 term 3  put \"key-17\" = 100 bytes",
-        "state     term 3, vote abc, commit 16",
-        "last entry 17, term 3, vote abc, commit 16",
-        "whole",
-    ] {
-        assert!(run.stdout.contains(part), "{part}: {}", run.stdout);
-    }
-    let lines = wal("inspect", folder.path(), &["--format", "json"]).expect_code(0).json_lines();
+    assert_snapshot!(folder.run("wal inspect .").expect_code(0));
+    let lines = folder.run("wal inspect . --format json").expect_code(0).json_lines();
     let entries: Vec<_> = lines.iter().filter(|line| line["record"] == "entry").collect();
     assert_eq!(entries.len(), 30);
     for (entry, index) in entries.iter().zip(1_u64..) {
@@ -237,27 +257,15 @@ fn inspect_shows_segments_records_and_what_entries_ask_for() {
 
 #[test]
 fn a_log_of_real_etcd_is_shown() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let dir = folder.path().join("member/wal");
+    let folder = Workdir::new();
+    let dir = folder.join("member/wal");
     fs::create_dir_all(&dir).expect("an empty folder");
     let image = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../wal/testdata/etcd-3.4/0000000000000000-0000000000000000.wal.prefix"
     );
     fs::copy(image, dir.join("0000000000000000-0000000000000000.wal")).expect("the image");
-    let run = wal("inspect", folder.path(), &[]).expect_code(0);
-    for part in [
-        "metadata  member 2e1259d415f2a040 of cluster 48276a8f75b6a87",
-        "entry     1 term 1  conf_change add 2e1259d415f2a040",
-        "entry     11 term 2  delete_range \"key-1\"",
-        "entry     12 term 2  txn 1 compares, 1 then, 0 else",
-        "entry     13 term 2  lease_grant",
-        "entry     14 term 2  compaction revision 4",
-        "snapshot  entry 9, term 2",
-        "whole",
-    ] {
-        assert!(run.stdout.contains(part), "{part}: {}", run.stdout);
-    }
+    assert_snapshot!(folder.run("wal inspect .").expect_code(0));
 }
 
 #[test]
@@ -269,7 +277,7 @@ fn lost_entries_stop_a_member_only_if_it_is_itself_the_only_member() {
         for at in 700..708 {
             damage(&files[files.len() - 2], at);
         }
-        let json = wal("verify", folder.path(), &["--format", "json"]).expect_code(1);
+        let json = folder.run("wal verify . --format json").expect_code(1);
         let verdict = &json.json_lines()[0];
         assert_eq!(verdict["contents"].is_object(), starts, "{verdict}");
         let remedy = verdict["remedy"].as_str().expect("a remedy");
@@ -280,26 +288,38 @@ fn lost_entries_stop_a_member_only_if_it_is_itself_the_only_member() {
 
 #[test]
 fn a_snapshot_is_passed_over_if_its_store_cannot_be_opened() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = Workdir::new();
     inspect_store::member(folder.path());
     // Recovery rebuilds a keys file, which `verify` must not do on the disk.
     inspect_store::flip(folder.path(), &format!("{}.keys", SegmentId(1)), 50);
     let before = everything(folder.path());
-    let run = wal("verify", folder.path(), &[]).expect_code(0);
-    assert!(run.stdout.contains("starts from the snapshot at entry 40"), "{run:?}");
+    assert_snapshot!(folder.run("wal verify .").expect_code(0), @"
+    $ quorate wal verify .
+    whole  .  (1 segment)
+      starts from the snapshot at entry 40, last entry 41, term 2, vote 0, commit 41
+    --- exit code 0
+    ");
     assert_eq!(everything(folder.path()), before, "nothing was changed");
     inspect_store::flip(folder.path(), &format!("{}.data", SegmentId(1)), 100);
-    let run = wal("verify", folder.path(), &[]).expect_code(1);
-    for part in ["starts from the beginning", "the store as of entry 40 cannot be opened"] {
-        assert!(run.stdout.contains(part), "{part}: {run:?}");
-    }
+    assert_snapshot!(folder.run("wal verify .").expect_code(1), @"
+    $ quorate wal verify .
+    damaged  .  (1 segment)
+      starts from the beginning, last entry 41, term 2, vote 0, commit 41
+      member/store: the store as of entry 40 cannot be opened: segment 0000000000000001 of the store is damaged twice: its keys file at byte 0 (its checksum does not match), and its data at byte 0 (its checksum does not match)
+    help:  start the member: it goes on from an older snapshot, or from its log's beginning
+    --- exit code 1
+    ");
 }
 
 #[test]
 fn a_log_without_its_snapshots_and_store_is_judged_by_itself() {
     let folder = data_directory();
-    let copy = folder.path().join("copy");
-    fs::rename(folder.path().join("member/wal"), &copy).expect("a healthy disk");
-    let run = wal("verify", &copy, &[]).expect_code(0);
-    assert!(run.stdout.contains("starts from the snapshot at entry 12"), "{run:?}");
+    let copy = folder.join("copy");
+    fs::rename(folder.join("member/wal"), &copy).expect("a healthy disk");
+    assert_snapshot!(folder.run("wal verify copy").expect_code(0), @"
+    $ quorate wal verify copy
+    whole  copy  (4 segments)
+      starts from the snapshot at entry 12, last entry 30, term 3, vote abc, commit 29
+    --- exit code 0
+    ");
 }

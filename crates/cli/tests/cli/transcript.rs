@@ -1,0 +1,79 @@
+//! Renders runs of the binary for snapshots: the command line, standard output, standard error and
+//! the exit code.
+//!
+//! A snapshot has to be the same on every machine and at every commit, so filters replace what
+//! varies by a name in brackets. After a change of the output, `cargo insta review` shows the
+//! differences, and accepts them.
+
+use std::fmt::{self, Write as _};
+
+use regex_lite::Regex;
+
+use crate::common::{Run, Workdir};
+
+/// Patterns, and what replaces their matches.
+type Filters = [(&'static str, &'static str)];
+
+/// What depends on the build, or on the speed of the machine.
+const BUILD_AND_REAL_TIME: &Filters = &[
+    (r"\S+ \(quorate \d[^)]*\)", "[COMMIT] (quorate [VERSION])"),
+    (r"(operations?), \d[^)]*s\)", "$1, [TIME])"),
+    (r"simulated in .* of processor time", "simulated in [TIME] ([TIME] of processor time"),
+    (r"(?m)(steps deep|walks? of up to \S+), in .*$", "$1, in [TIME]"),
+];
+
+/// What depends on the course of a simulated run. For `sim` that changes with the core, and for
+/// `run` with the host's shell and libraries.
+const COURSE_OF_A_RUN: &Filters = &[
+    (r"(?ms)^(Shrunk in|Not shrunk:) .*?\n\npage ", "$1 [SCHEDULE AND STEPS]\n\npage "),
+    // These lines say whether the failure happens on ext4 too.
+    (r"(?m)^  (A loss of power has|.*\bext4\b).*\n", ""),
+    (r"at [\d.]+ s, step \d+", "at [TIME], step [N]"),
+    (r"\S+ operations?, \S+ events?, \S+ run twice", "[N] operations, [N] events, [N] run twice"),
+    (r"[\d,]+ events? in .* of simulated time", "[N] events in [TIME] of simulated time"),
+    (r"(?m)^( +)\d.* simulated in", "$1[TIME] simulated in"),
+    (r"(?m)^covered .*(\n {13}.*)*", "covered      [COVERAGE]"),
+    (r"(?m)^(trace +(the same|another one): )\w+", "$1[HASH]"),
+];
+
+impl fmt::Display for Run {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let quoted =
+            |word: &String| if word.contains(' ') { format!("'{word}'") } else { word.clone() };
+        let command = Vec::from_iter(self.words.iter().map(quoted)).join(" ");
+        let mut text = format!("$ {command}\n{}", self.stdout);
+        if !self.stderr.is_empty() {
+            write!(text, "--- stderr\n{}", self.stderr)?;
+        }
+        writeln!(text, "--- exit code {}", self.code)?;
+        if let Some(folder) = &self.folder {
+            // The program may have resolved the links in the path.
+            for path in folder.canonicalize().iter().chain([folder]) {
+                text = text.replace(&path.display().to_string(), "[FOLDER]");
+            }
+        }
+        f.write_str(&filtered(text, BUILD_AND_REAL_TIME))
+    }
+}
+
+/// Several runs, one after another.
+pub(crate) fn transcript(runs: impl IntoIterator<Item = Run>) -> String {
+    Vec::from_iter(runs.into_iter().map(|run| run.to_string())).join("\n")
+}
+
+/// A [`transcript`] of simulations, without what depends on their course.
+pub(crate) fn outline(runs: impl IntoIterator<Item = Run>) -> String {
+    filtered(transcript(runs), COURSE_OF_A_RUN)
+}
+
+/// The [`transcript`] of commands that have to exit with 2, and leave standard output empty.
+pub(crate) fn refusals(workdir: &Workdir, commands: &[&str]) -> String {
+    transcript(commands.iter().map(|args| workdir.run(args).expect_refusal()))
+}
+
+fn filtered(text: String, filters: &Filters) -> String {
+    filters.iter().fold(text, |text, (pattern, replacement)| {
+        let pattern = Regex::new(pattern).expect("the filter is a regular expression");
+        pattern.replace_all(&text, *replacement).into_owned()
+    })
+}

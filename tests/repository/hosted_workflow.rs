@@ -13,7 +13,8 @@ fn each_step_is_in_one_job() {
     assert!(steps.len() > 20, "the test found only {steps:?}");
 
     let workflow = read(".github/workflows/ci.yml");
-    let jobs = workflow.lines().filter_map(|line| line.split_once(", steps: ")?.1.strip_suffix(" }"));
+    let jobs =
+        workflow.lines().filter_map(|line| line.split_once(", steps: ")?.1.strip_suffix(" }"));
     let mut hosted = Vec::from_iter(jobs.flat_map(str::split_whitespace));
 
     steps.sort_unstable();

@@ -17,9 +17,8 @@ use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTim
 use quorate_history::Error;
 use quorate_history::user_text::printable;
 
-use crate::simulation::{
-    Options, coverage_of, drop_checkpoints, simulate, simulate_from_checkpoint,
-};
+use crate::run_mode::RunMode;
+use crate::simulation::{self, Run, coverage_of, drop_checkpoints};
 use crate::test_template::success_mark;
 use crate::{Cluster, Plan, ext4_reruns, shrinking};
 
@@ -85,15 +84,7 @@ impl Schedule for Plan {
     }
 
     fn try_run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, Error> {
-        self.check()?;
-        let mut outcome =
-            simulate(self, Options { is_traced: options.trace, until: None })?.outcome;
-        if options.trace {
-            outcome
-                .files
-                .push((OUTPUT_FILE.to_owned(), self.merged_output(&outcome.trace).into_bytes()));
-        }
-        Ok(outcome)
+        Ok(self.simulate(RunMode::FromStart { is_traced: options.trace, until: None })?.outcome)
     }
 
     fn explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, String> {
@@ -101,8 +92,7 @@ impl Schedule for Plan {
     }
 
     fn try_explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, Error> {
-        self.check()?;
-        Ok(simulate_from_checkpoint(self, Some(common))?.outcome)
+        Ok(self.simulate(RunMode::FromCheckpoint { common: Some(common) })?.outcome)
     }
 
     fn faults(&self) -> &[ScheduledFault] {
@@ -176,7 +166,7 @@ impl Schedule for Plan {
     }
 
     fn rerun(self: &Arc<Self>) -> Result<Outcome, String> {
-        let run = self.check().and_then(|()| simulate_from_checkpoint(self, None));
+        let run = self.simulate(RunMode::FromCheckpoint { common: None });
         run.map(|run| run.outcome).map_err(|error| error.to_string())
     }
 
@@ -205,6 +195,18 @@ impl Schedule for Plan {
 }
 
 impl Plan {
+    /// Checks the plan, and runs it. A traced run also gets the file of all output.
+    fn simulate(self: &Arc<Self>, mode: RunMode) -> Result<Run, Error> {
+        self.check()?;
+        let is_traced = matches!(mode, RunMode::FromStart { is_traced: true, .. });
+        let mut run = simulation::simulate(self, mode)?;
+        if is_traced {
+            let output = self.merged_output(&run.outcome.trace);
+            run.outcome.files.push((OUTPUT_FILE.to_owned(), output.into_bytes()));
+        }
+        Ok(run)
+    }
+
     /// The last stalls and the unusual paces of clients in words, each with its time.
     fn stalls_and_lives(&self) -> Vec<(WorldTime, String)> {
         let (earlier, last) =
@@ -241,12 +243,8 @@ impl Plan {
         time: WorldTime,
         folder: &Path,
     ) -> Result<(Outcome, Vec<(PathBuf, PathBuf)>), Error> {
-        self.check()?;
-        let options = Options { is_traced: true, until: Some((time, folder.to_owned())) };
-        let mut run = simulate(&Arc::new(self.clone()), options)?;
-        run.outcome
-            .files
-            .push((OUTPUT_FILE.to_owned(), self.merged_output(&run.outcome.trace).into_bytes()));
+        let mode = RunMode::FromStart { is_traced: true, until: Some((time, folder.to_owned())) };
+        let run = Arc::new(self.clone()).simulate(mode)?;
         Ok((run.outcome, run.core_files))
     }
 

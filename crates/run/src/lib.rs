@@ -32,6 +32,7 @@ mod ext4_reruns;
 mod maelstrom;
 mod plan;
 mod project_folder;
+mod run_mode;
 mod shrinking;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
 mod simulation;

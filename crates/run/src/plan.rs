@@ -384,6 +384,19 @@ impl Plan {
             && agree([&self.stalls, &other.stalls], |it| it.from < end)
     }
 
+    pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
+        (0..self.nodes.len() as u32).map(NodeId)
+    }
+
+    /// How many machines, from the first on, have programs under test. Commands of the user's own
+    /// may have the system in them, as a library.
+    pub(crate) fn tested_machines(&self) -> u32 {
+        match self.clients.has_history() {
+            true => self.nodes.len() as u32,
+            false => self.world.nodes.len() as u32,
+        }
+    }
+
     /// The clients' machines come after those of the nodes.
     pub(crate) fn machine(&self, node: NodeId) -> Machine {
         node.0.checked_sub(self.nodes.len() as u32).map_or(Machine::Node(node.0), Machine::Client)

@@ -9,7 +9,8 @@ use quorate_linux::machine_settings::Stall;
 
 use crate::Plan;
 use crate::maelstrom::{UNAVAILABLE, Workload};
-use crate::simulation::simulate_from_checkpoint;
+use crate::run_mode::RunMode;
+use crate::simulation::simulate;
 use crate::test_template::leave_out;
 
 const MAX_FUNCTION_ATTEMPTS: u32 = 24;
@@ -79,8 +80,8 @@ fn list_stalls(shrinker: &mut Shrinker<Plan>) {
     let plan = &shrinker.best;
     let is_drawn = plan.preemption.is_some()
         || plan.branches.iter().any(|it| it.preemption.is_some() || it.steps.is_some());
-    let Some(Ok(run)) = is_drawn.then(|| simulate_from_checkpoint(&Arc::new(plan.clone()), None))
-    else {
+    let mode = RunMode::FromCheckpoint { common: None };
+    let Some(Ok(run)) = is_drawn.then(|| simulate(&Arc::new(plan.clone()), mode)) else {
         return;
     };
     shrinker.attempt_with(|plan| {

@@ -1,6 +1,5 @@
 //! Stands in for the simulation on systems that it does not support.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -10,11 +9,7 @@ use quorate_history::Error;
 use quorate_linux::machine_settings::Stall;
 
 use crate::Plan;
-
-pub(crate) struct Options {
-    pub(crate) is_traced: bool,
-    pub(crate) until: Option<(WorldTime, PathBuf)>,
-}
+use crate::run_mode::RunMode;
 
 pub(crate) struct Run {
     pub(crate) outcome: Outcome,
@@ -45,14 +40,7 @@ pub fn try_check_machine() -> Result<(), Error> {
     Err(unsupported())
 }
 
-pub(crate) fn simulate(_: &Arc<Plan>, _: Options) -> Result<Run, Error> {
-    Err(unsupported())
-}
-
-pub(crate) fn simulate_from_checkpoint(
-    _: &Arc<Plan>,
-    _: Option<BTreeSet<u64>>,
-) -> Result<Run, Error> {
+pub(crate) fn simulate(_: &Arc<Plan>, _: RunMode) -> Result<Run, Error> {
     Err(unsupported())
 }
 

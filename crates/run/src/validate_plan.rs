@@ -76,6 +76,7 @@ impl Plan {
             || self.nodes.iter().any(|node| node.programs().is_empty())
             || self.clients.running.is_empty() && machines > nodes
             || self.clients.running.is_empty() && !self.clients.template.is_empty()
+            || self.clients.running.is_empty() && self.clients.has_history()
             || !self.clients.running.iter().all(is_client)
         {
             mistake("a run needs nodes and clients, and a machine for each")

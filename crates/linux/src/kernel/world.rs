@@ -18,7 +18,7 @@ use crate::trace::Trace;
 
 #[derive(Clone, Debug)]
 pub struct World {
-    pub(crate) config: Arc<Config>,
+    pub config: Arc<Config>,
     pub now: WorldTime,
     /// How often a thread has stopped, mostly for a system call.
     pub steps: u64,

@@ -1,15 +1,13 @@
 //! The messages of Antithesis' SDKs: assertions, the end of the setup, and events.
 
 use quorate_engine::NodeId;
-use quorate_engine::campaign::Case;
-use quorate_engine::campaign::FeatureKind;
+use quorate_engine::campaign::{Case, FeatureKind};
 use quorate_engine::trace::{Entity, Kind};
 use quorate_history::user_text::printable;
-use quorate_linux::kernel::JobId;
 use quorate_linux::kernel::features::{magnitude, name_of};
 use serde_json::{Map, Value, json};
 
-use super::{RunResult, Simulation};
+use super::context::{Context, RunResult};
 use crate::early_exit::{EarlyExit, Symptom, quote};
 use crate::project_folder::SHOWN_FOLDER;
 
@@ -73,104 +71,98 @@ fn place(location: &Value) -> String {
     file.into_iter().chain(function).collect()
 }
 
-impl Simulation<'_> {
-    pub(super) fn handle_sdk_line(&mut self, job: JobId, node: NodeId, line: &str) -> RunResult {
-        let name = self.plan.name_of(node);
-        let refuse = |why: &str| {
-            let line = quote(line);
-            EarlyExit::cannot_run(
-                format!(
-                    "a program on {name} has written `{line}` to the file of assertions, but {why}"
-                ),
-                "write one object a line, as docs/testing/assertions.md shows",
-            )
-        };
-        for message in serde_json::Deserializer::from_str(line).into_iter::<Map<String, Value>>() {
-            for (key, fields) in message.map_err(|_| refuse("it is no JSON object"))? {
-                match key.as_str() {
-                    "antithesis_assert" => {
-                        self.judge(node, Assertion::read(&fields).map_err(refuse)?, &fields)?;
-                    }
-                    "antithesis_setup" if fields["status"] == "complete" => {
-                        let about = vec![Entity::topic("setup-complete")];
-                        self.note_step(node, "says that the setup is complete".to_owned(), about);
-                        self.complete_setup(job)?;
-                    }
-                    "antithesis_guidance" => self.note_guidance(&fields),
-                    _ if key == "assert_type" || fields.get("assert_type").is_some() => {
-                        return Err(refuse(
-                            "an assertion has to be the value of \"antithesis_assert\"",
-                        ));
-                    }
-                    _ if key.starts_with("antithesis_") => {}
-                    _ => {
-                        let event = format!("{key}: {fields}");
-                        self.note_step(
-                            node,
-                            quote(&format!("event {event}")),
-                            vec![Entity::Text(quote(&event))],
-                        );
-                    }
+/// Takes a line that a job has written to the file of assertions.
+pub(super) fn handle_line(
+    cx: &mut Context<'_>,
+    node: NodeId,
+    line: &str,
+    mut complete_setup: impl FnMut(&mut Context<'_>) -> RunResult,
+) -> RunResult {
+    let name = cx.plan.name_of(node);
+    let refuse = |why: &str| {
+        let line = quote(line);
+        EarlyExit::cannot_run(
+            format!(
+                "a program on {name} has written `{line}` to the file of assertions, but {why}"
+            ),
+            "write one object a line, as docs/testing/assertions.md shows",
+        )
+    };
+    for message in serde_json::Deserializer::from_str(line).into_iter::<Map<String, Value>>() {
+        for (key, fields) in message.map_err(|_| refuse("it is no JSON object"))? {
+            match key.as_str() {
+                "antithesis_assert" => {
+                    judge(cx, node, Assertion::read(&fields).map_err(refuse)?, &fields)?;
+                }
+                "antithesis_setup" if fields["status"] == "complete" => {
+                    let about = vec![Entity::topic("setup-complete")];
+                    cx.note_step(node, "says that the setup is complete".to_owned(), about);
+                    complete_setup(cx)?;
+                }
+                "antithesis_guidance" => note_guidance(cx, &fields),
+                _ if key == "assert_type" || fields.get("assert_type").is_some() => {
+                    return Err(refuse(
+                        "an assertion has to be the value of \"antithesis_assert\"",
+                    ));
+                }
+                _ if key.starts_with("antithesis_") => {}
+                _ => {
+                    let event = format!("{key}: {fields}");
+                    let about = vec![Entity::Text(quote(&event))];
+                    cx.note_step(node, quote(&format!("event {event}")), about);
                 }
             }
         }
-        Ok(())
     }
+    Ok(())
+}
 
-    /// An SDK says how near a comparison is to holding, or which parts of a condition hold.
-    fn note_guidance(&mut self, fields: &Value) {
-        let data = &fields["guidance_data"];
-        let state = match (data["left"].as_f64(), data["right"].as_f64()) {
-            _ if fields["hit"] == false => return,
-            (Some(left), Some(right)) => {
-                let size = |number: f64| (number < 0.0, magnitude(number.abs() as u64));
-                name_of((size(left), size(left - right)))
-            }
-            _ => name_of(data.to_string()),
-        };
-        let name = name_of((fields["id"].as_str().or(fields["message"].as_str()), state));
-        self.kernel.world.note_feature(FeatureKind::Assertions, name, 0);
-    }
+/// An SDK says how near a comparison is to holding, or which parts of a condition hold.
+fn note_guidance(cx: &mut Context<'_>, fields: &Value) {
+    let data = &fields["guidance_data"];
+    let state = match (data["left"].as_f64(), data["right"].as_f64()) {
+        _ if fields["hit"] == false => return,
+        (Some(left), Some(right)) => {
+            let size = |number: f64| (number < 0.0, magnitude(number.abs() as u64));
+            name_of((size(left), size(left - right)))
+        }
+        _ => name_of(data.to_string()),
+    };
+    let name = name_of((fields["id"].as_str().or(fields["message"].as_str()), state));
+    cx.kernel.world.note_feature(FeatureKind::Assertions, name, 0);
+}
 
-    fn judge(&mut self, node: NodeId, assertion: Assertion, fields: &Value) -> RunResult {
-        let Assertion { message, is_required, is_satisfied, violation } = assertion;
-        if let Some(violation) = violation {
-            let kind = if fields["assert_type"] != "reachability" {
-                "assertion"
-            } else {
-                "unreachable code"
-            };
-            let headline = format!("the {kind} \"{message}\" {violation}");
-            let mut text = format!(
-                "{headline}\n  on {}{}",
-                self.plan.name_of(node),
-                place(&fields["location"])
-            );
-            let details = Some(&fields["details"]).filter(|it| !it.is_null() && **it != json!({}));
-            text.extend(details.map(|it| format!("\n  details: {}", quote(&it.to_string()))));
-            self.kernel.world.trace.step(self.kernel.now(), node, Kind::Run, |step| {
-                step.error = Some(headline);
-                // The message has only an excerpt of the details.
-                step.notes.extend(details.cloned());
-            });
-            let about = vec![Entity::text(&message)];
-            let symptom = Symptom { message: text, case: Case::Assertion(message), about };
-            return Err(EarlyExit::AssertionFailed(symptom.on([node])));
-        }
-        // That something was reached shows nothing to be right.
-        self.has_checked |= is_satisfied && fields["assert_type"] == "always"
-            || !is_required && fields["assert_type"] == "reachability";
-        if is_satisfied {
-            self.kernel.world.note_with_faults(FeatureKind::Assertions, name_of(&message));
-        }
-        if is_required {
-            let count = self.marks.entry(message.clone()).or_default();
-            *count += u64::from(is_satisfied);
-            if is_satisfied && *count == 1 {
-                let trace = &mut self.kernel.world.trace;
-                trace.step(self.kernel.world.now, node, Kind::Run, |step| step.marks.push(message));
-            }
-        }
-        Ok(())
+fn judge(cx: &mut Context<'_>, node: NodeId, assertion: Assertion, fields: &Value) -> RunResult {
+    let Assertion { message, is_required, is_satisfied, violation } = assertion;
+    if let Some(violation) = violation {
+        let is_of_code = fields["assert_type"] == "reachability";
+        let kind = if is_of_code { "unreachable code" } else { "assertion" };
+        let headline = format!("the {kind} \"{message}\" {violation}");
+        let mut text =
+            format!("{headline}\n  on {}{}", cx.plan.name_of(node), place(&fields["location"]));
+        let details = Some(&fields["details"]).filter(|it| !it.is_null() && **it != json!({}));
+        text.extend(details.map(|it| format!("\n  details: {}", quote(&it.to_string()))));
+        cx.trace_step(node, Kind::Run, |step| {
+            step.error = Some(headline);
+            // The message has only an excerpt of the details.
+            step.notes.extend(details.cloned());
+        });
+        let about = vec![Entity::text(&message)];
+        let symptom = Symptom { message: text, case: Case::Assertion(message), about };
+        return Err(EarlyExit::AssertionFailed(symptom.on([node])));
     }
+    // That something was reached shows nothing to be right.
+    cx.checks.has_checked |= is_satisfied && fields["assert_type"] == "always"
+        || !is_required && fields["assert_type"] == "reachability";
+    if is_satisfied {
+        cx.kernel.world.note_with_faults(FeatureKind::Assertions, name_of(&message));
+    }
+    if is_required {
+        let count = cx.checks.marks.entry(message.clone()).or_default();
+        *count += u64::from(is_satisfied);
+        if is_satisfied && *count == 1 {
+            cx.trace_step(node, Kind::Run, |step| step.marks.push(message));
+        }
+    }
+    Ok(())
 }

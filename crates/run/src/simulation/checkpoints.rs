@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use quorate_engine::WorldTime;
 use quorate_linux::supervisor::SavedSupervisor;
 
-use super::{Simulation, State, supervisor_for};
+use super::{Simulation, State};
 use crate::Plan;
 
 /// All checkpoints together take at most one part in this many of the machine's memory.
@@ -37,13 +37,16 @@ pub(super) struct Checkpoints {
     floor: Duration,
     /// When the present run has begun or taken its last one, and what that has cost.
     last: (Instant, Duration),
+    /// The plan's time of the checkpoint at which the present run has begun, or of its last one.
+    saved_until: Option<WorldTime>,
 }
 
 struct Checkpoint {
     /// The run has had the entries of this plan before this time, and no others.
     plan: Arc<Plan>,
     until: WorldTime,
-    state: State<(), SavedSupervisor>,
+    state: State,
+    supervisor: SavedSupervisor,
     bytes: u64,
     /// The real time from the checkpoint before, which each use saves.
     saves: Duration,
@@ -61,6 +64,7 @@ impl Checkpoints {
             all: Vec::new(),
             floor: Duration::ZERO,
             last: (Instant::now(), Duration::ZERO),
+            saved_until: None,
         }
     }
 
@@ -70,7 +74,7 @@ impl Checkpoints {
         plan: &'a Plan,
         latest: Option<WorldTime>,
     ) -> Option<Simulation<'a>> {
-        self.last.0 = Instant::now();
+        self.begin_run();
         let start = plan.start();
         let fits = |it: &Checkpoint| {
             Some(it.until) <= latest
@@ -81,7 +85,7 @@ impl Checkpoints {
         let position = self.all.iter().position(fits)?;
         let until = self.all[position].until;
         let mut run = self.resume(position, plan)?;
-        run.plan_from(until);
+        run.state.phases.timeline.plan_from(plan, until);
         Some(run)
     }
 
@@ -91,7 +95,7 @@ impl Checkpoints {
         plan: &'a Plan,
         step: u64,
     ) -> Option<Simulation<'a>> {
-        self.last.0 = Instant::now();
+        self.begin_run();
         let last = self.last_step_up_to(step);
         self.resume(self.all.iter().position(|it| it.state.kernel.world.steps == last)?, plan)
     }
@@ -102,14 +106,19 @@ impl Checkpoints {
         steps.filter(|it| *it <= step).max().unwrap_or(0)
     }
 
+    fn begin_run(&mut self) {
+        self.last.0 = Instant::now();
+        self.saved_until = None;
+    }
+
     fn resume<'a>(&mut self, position: usize, plan: &'a Plan) -> Option<Simulation<'a>> {
         let checkpoint = &mut self.all[position];
-        let restored = supervisor_for(plan).and_then(|supervisor| {
-            let mut run = checkpoint.state.copy_with(plan, supervisor);
-            run.supervisor.restore(&mut checkpoint.state.supervisor, &mut run.kernel)?;
-            run.saved_until = Some(checkpoint.until);
-            Ok(run)
-        });
+        let restored =
+            Simulation::with_state(plan, checkpoint.state.clone()).and_then(|mut run| {
+                run.supervisor.restore(&mut checkpoint.supervisor, &mut run.state.kernel)?;
+                self.saved_until = Some(checkpoint.until);
+                Ok(run)
+            });
         checkpoint.worth = checkpoint.worth.max(self.floor) + checkpoint.saves;
         restored.inspect_err(|_| drop(self.all.remove(position))).ok()
     }
@@ -125,28 +134,30 @@ impl Checkpoints {
             self.floor = self.all.iter().map(|it| it.worth).fold(self.floor, Duration::max);
         }
         if is_needed || self.is_due() {
-            self.save(run, plan, run.plan_time());
+            self.save(run, plan, run.state.plan_time());
         }
     }
 
     /// Saves a run that has had its plan's entries before `until`.
     pub(super) fn save(&mut self, run: &mut Simulation<'_>, plan: &Arc<Plan>, until: WorldTime) {
-        let (saves, began) = (self.last.0.elapsed(), Instant::now());
+        let saves = self.last.0.elapsed();
+        let began = Instant::now();
         // A run may have been cancelled in the middle of a turn.
-        if run.supervisor.is_cancelled() || run.saved_until.replace(until) == Some(until) {
+        if run.supervisor.is_cancelled() || self.saved_until.replace(until) == Some(until) {
             return;
         }
-        let features = std::mem::take(&mut run.kernel.world.features);
-        let mut state = run.copy_with((), ());
+        // The features that this run has found are no part of a run that goes on from here.
+        let features = std::mem::take(&mut run.state.kernel.world.features);
+        let mut state = run.state.clone();
         state.kernel.world.features.faults_began = features.faults_began;
-        run.kernel.world.features = features;
+        run.state.kernel.world.features = features;
         if let Ok(supervisor) = run.supervisor.save(&mut state.kernel) {
             let bytes = supervisor.bytes + state.kernel.storage.bytes() + state.history.bytes();
-            let (state, plan) = (state.copy_with((), supervisor), Arc::clone(plan));
             self.all.push(Checkpoint {
-                plan,
+                plan: Arc::clone(plan),
                 until,
                 state,
+                supervisor,
                 bytes,
                 saves,
                 worth: self.floor + saves,
@@ -161,48 +172,10 @@ impl Checkpoints {
         let budget = *MEMORY_BYTES / MEMORY_SHARE / OWNERS.load(Relaxed).max(1);
         self.all.sort_by_key(|it| std::cmp::Reverse(it.worth));
         while (self.all.iter().map(|it| it.bytes).sum::<u64>() > budget
-            || self.all.iter().map(|it| it.state.supervisor.processes()).sum::<usize>()
-                > MAX_PROCESSES)
+            || self.all.iter().map(|it| it.supervisor.processes()).sum::<usize>() > MAX_PROCESSES)
             && let Some(dropped) = self.all.pop()
         {
             self.floor = self.floor.max(dropped.worth);
-        }
-    }
-}
-
-impl<P, S> State<P, S> {
-    fn copy_with<Q, T>(&self, plan: Q, supervisor: T) -> State<Q, T> {
-        State {
-            plan,
-            supervisor,
-            quorate: self.quorate.clone(),
-            kernel: self.kernel.clone(),
-            agenda: self.agenda.clone(),
-            timeline: self.timeline.clone(),
-            phase: self.phase,
-            began: self.began,
-            healed: self.healed,
-            last_step: self.last_step,
-            nodes: self.nodes.clone(),
-            clients: self.clients.clone(),
-            think: self.think,
-            client_command: self.client_command.clone(),
-            jobs: self.jobs.clone(),
-            faults: self.faults.clone(),
-            waiting: self.waiting.clone(),
-            unfinished_nodes: self.unfinished_nodes.clone(),
-            workload: self.workload.clone(),
-            history: self.history.clone(),
-            messages: None,
-            drivers: self.drivers.clone(),
-            used_clients: self.used_clients.clone(),
-            fails_on: self.fails_on.clone(),
-            is_set_up: self.is_set_up,
-            has_checked: self.has_checked,
-            answered_under_faults: self.answered_under_faults,
-            marks: self.marks.clone(),
-            common: None,
-            saved_until: None,
         }
     }
 }

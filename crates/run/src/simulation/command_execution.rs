@@ -1,22 +1,19 @@
-//! Starts the plan's commands, and passes on what they print and how they end.
+//! Starts the plan's commands, with their placeholders and their environment.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use quorate_engine::NodeId;
-use quorate_engine::campaign::{Case, FeatureKind, Source};
-use quorate_engine::trace::{Entity, Kind, Output};
-use quorate_linux::kernel::{ExitStatus, JobId, OutputStream};
+use quorate_engine::trace::{Entity, Kind};
+use quorate_linux::kernel::JobId;
 use quorate_linux::supervisor::Program;
 
-use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, is_chatter};
-use super::{Phase, RunResult, Simulation};
+use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE};
+use super::context::{Context, RunResult};
+use super::jobs::Role;
 use crate::command_placeholders::Values;
-use crate::early_exit::{EarlyExit, LastLines, Symptom, quote};
+use crate::early_exit::EarlyExit;
 use crate::plan::Machine;
-
-/// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
-const EXEC_FAILURE_CODES: [i32; 2] = [126, 127];
 
 /// The default environment of every command. The cluster file may override it.
 const ENVIRONMENT: [(&str, &str); 6] = [
@@ -31,33 +28,7 @@ const ENVIRONMENT: [(&str, &str); 6] = [
     ("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000"),
 ];
 
-#[derive(Clone, Debug)]
-pub(super) struct Job {
-    pub(super) node: NodeId,
-    pub(super) role: Role,
-    pub(super) last_lines: LastLines,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Role {
-    Prepare,
-    Node,
-    Setup,
-    Check,
-    /// Has the client's index among the running clients.
-    Client(usize),
-    /// The command of a client without a model.
-    Driver,
-    /// The command of a client with a test template, and whether it has called `setup_complete`.
-    Entrypoint {
-        is_ready: bool,
-    },
-    /// Has the command's position in the template.
-    Template(usize),
-    Action,
-}
-
-impl Simulation<'_> {
+impl Context<'_> {
     /// `start` is the number of earlier starts of the same command.
     pub(super) fn start_job(
         &mut self,
@@ -65,14 +36,45 @@ impl Simulation<'_> {
         role: Role,
         command: &str,
         start: u32,
-    ) -> Result<JobId, EarlyExit> {
-        let (plan, machine) = (self.plan, self.plan.machine(node));
+    ) -> RunResult<JobId> {
+        let plan = self.plan;
+        let program = self.program(node, command, start)?;
+        let in_folder = Path::new(&program.environment[FOLDER_VARIABLE]).join(FILE_NAME);
+        let named = (&program.environment[FILE_VARIABLE]).into();
+        self.kernel.assertion_files.extend([in_folder, named]);
+        let has_input = match role {
+            Role::Client(_) | Role::Driver => true,
+            Role::Program(_) => plan.maelstrom.is_some(),
+            _ => false,
+        };
+        let job =
+            self.supervisor.spawn(self.kernel, node, &program, has_input).map_err(|error| {
+                EarlyExit::cannot_run(
+                    format!("cannot start a command in {}: {error}", plan.directory.display()),
+                    "check the permissions of the folder, and the length of the command",
+                )
+            })?;
+        let kind = match self.jobs.would_boot(node, role) {
+            true => Kind::Boot { incarnation: start + 1, name: Some(plan.name_of(node)) },
+            false => Kind::Run,
+        };
+        self.trace_step(node, kind, |step| {
+            let about = vec![Entity::topic("run"), Entity::text(&program.command)];
+            step.note(format!("runs {}", program.command), about);
+        });
+        self.jobs.add(job, node, role);
+        Ok(job)
+    }
+
+    fn program(&self, node: NodeId, command: &str, start: u32) -> RunResult<Program> {
+        let plan = self.plan;
+        let machine = plan.machine(node);
         let values = Values {
             machine,
             nodes: &plan.nodes,
             start,
             seed: plan.workload_seed.0,
-            quorate: &self.quorate,
+            quorate: &self.kernel.world.config.view.quorate.to_string_lossy(),
             variables: &plan.variables,
             expands_variables: !plan.is_legacy(),
         };
@@ -98,129 +100,11 @@ impl Simulation<'_> {
         for (name, value) in own {
             environment.insert(name.clone(), expand(value)?);
         }
-        let in_folder = Path::new(&environment[FOLDER_VARIABLE]).join(FILE_NAME);
-        self.kernel.assertion_files.extend([in_folder, (&environment[FILE_VARIABLE]).into()]);
-        let program = Program {
+        Ok(Program {
             command: expand(command)?,
             directory: plan.directory.clone(),
             shown_directory: plan.shown_directory(),
             environment,
-        };
-        let has_input = matches!(role, Role::Client(_) | Role::Driver)
-            || role == Role::Node && self.messages.is_some();
-        let job = self.supervisor.spawn(&mut self.kernel, node, &program, has_input).map_err(
-            |error| {
-                EarlyExit::cannot_run(
-                    format!("cannot start a command in {}: {error}", plan.directory.display()),
-                    "check the permissions of the folder, and the length of the command",
-                )
-            },
-        )?;
-        let is_boot = match role {
-            Role::Node => self.nodes[node.index()].jobs().is_empty(),
-            Role::Client(_) => true,
-            Role::Driver | Role::Entrypoint { .. } | Role::Template(_) => {
-                self.used_clients.insert(node)
-            }
-            _ => false,
-        };
-        let boot = || Kind::Boot { incarnation: start + 1, name: Some(plan.name_of(node)) };
-        let kind = if is_boot { boot() } else { Kind::Run };
-        self.kernel.world.trace.step(self.kernel.now(), node, kind, |step| {
-            let about = vec![Entity::topic("run"), Entity::text(&program.command)];
-            step.note(format!("runs {}", program.command), about);
-        });
-        self.jobs.insert(job, Job { node, role, last_lines: LastLines::default() });
-        Ok(job)
-    }
-
-    pub(super) fn handle_output(
-        &mut self,
-        id: JobId,
-        stream: OutputStream,
-        line: String,
-    ) -> RunResult {
-        let has_messages = self.messages.is_some() && matches!(self.program_of(id), Some((_, 0)));
-        let Some(job) = self.jobs.get_mut(&id) else { return Ok(()) };
-        let (node, role) = (job.node, job.role);
-        match (role, stream) {
-            (_, OutputStream::Assertions) => return self.handle_sdk_line(id, node, &line),
-            (_, OutputStream::Output) if is_chatter(&line) => return Ok(()),
-            (_, OutputStream::Output) if has_messages => {
-                return self.handle_message_line(node, &line);
-            }
-            (Role::Client(client), OutputStream::Output) => {
-                return self.handle_client_line(client, &line);
-            }
-            _ => {}
-        }
-        job.last_lines.push(&line);
-        self.kernel.world.note_text(FeatureKind::Output, &line);
-        let output = if stream == OutputStream::Output { Output::Stdout } else { Output::Stderr };
-        self.kernel.world.trace.step(self.kernel.now(), node, Kind::Run, |step| {
-            step.output.push(output(line.clone()))
-        });
-        if self.fails_on.as_ref().is_some_and(|pattern| pattern.is_match(&line)) {
-            let name = self.plan.name_of(node);
-            let line = quote(&line);
-            let lines = self.jobs[&id].last_lines.quoted();
-            let symptom = Symptom {
-                message: format!("{name} has printed: {line}{lines}"),
-                case: Case::of_foreign_text(&line, Source::Output),
-                about: vec![Entity::Text(line)],
-            };
-            return Err(EarlyExit::ForbiddenOutput(symptom.on([node])));
-        }
-        self.handle_line_of_node(id, &line)?;
-        self.reach(node, |waiting| waiting.is_for_line(&line))
-    }
-
-    pub(super) fn handle_end(&mut self, id: JobId, status: ExitStatus) -> RunResult {
-        let Some(job) = self.jobs.remove(&id) else { return Ok(()) };
-        let name = self.plan.name_of(job.node);
-        let remedy = match self.plan.is_replay {
-            true => {
-                "install or build what it lacks, name the folder of the programs with --directory, \
-                 or search your own PATH with --path \"$PATH\""
-            }
-            false => "correct the command in the cluster file, or install what it lacks",
-        };
-        let fails = |what: &str| {
-            let lines = job.last_lines.quoted();
-            EarlyExit::cannot_run(format!("{what} has ended with {status}{lines}"), remedy)
-        };
-        match job.role {
-            _ if status.code().is_some_and(|code| EXEC_FAILURE_CODES.contains(&code)) => {
-                Err(fails(&format!("a command on {name}")))
-            }
-            Role::Prepare if !status.is_success() => Err(fails(&format!("`prepare` on {name}"))),
-            Role::Setup if !status.is_success() && self.phase > Phase::Setup => {
-                let lines = job.last_lines.explanation();
-                let text = format!("`setup` has ended with {status}{lines}");
-                Err(EarlyExit::CommandFailed(Symptom::of_exit(
-                    text,
-                    "setup",
-                    status.signal(),
-                    &job.last_lines,
-                )))
-            }
-            Role::Setup if !status.is_success() => Err(fails("`setup`")),
-            Role::Check if !status.is_success() => {
-                let text = format!("`check` has ended with {status}{}", job.last_lines.quoted());
-                Err(EarlyExit::CheckFailed(Symptom::new(text)))
-            }
-            Role::Check => {
-                (self.phase, self.has_checked) = (Phase::Over, true);
-                Ok(())
-            }
-            Role::Prepare => self.start_node(job.node),
-            Role::Setup => self.begin_warm_up(),
-            Role::Node => self.handle_end_of_node(id, &job, status),
-            Role::Driver | Role::Entrypoint { .. } | Role::Template(_) => {
-                self.handle_end_of_driver(&job, status)
-            }
-            Role::Client(client) => self.handle_end_of_client(client, job.last_lines, status),
-            Role::Action => self.handle_end_of_step(job.node, Some(status)),
-        }
+        })
     }
 }

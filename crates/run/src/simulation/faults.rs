@@ -1,13 +1,26 @@
 //! When the plan's faults begin and end, and what that means for the nodes.
 
+use std::collections::BTreeMap;
+
 use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Fault, NodeId, ScheduledFault};
 use quorate_linux::machine_settings::Moment;
 use regex_lite::Regex;
-use serde_json::Value;
 
-use super::{RunResult, ScheduledEvent, Simulation};
+use super::agenda::ScheduledEvent;
+use super::clients::Clients;
+use super::context::{Context, RunResult};
+use super::nodes::Nodes;
+use super::operator_actions::Actions;
 use crate::cluster_file::output_pattern;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Faults {
+    waiting: Vec<PendingTrigger>,
+    /// Those that have begun and not ended, by their numbers in the plan. Their nodes are the ones
+    /// that they have really struck.
+    lasting: BTreeMap<usize, ScheduledFault>,
+}
 
 /// A fault that waits for a moment.
 #[derive(Clone, Debug)]
@@ -29,6 +42,127 @@ impl PendingTrigger {
     }
 }
 
+impl Faults {
+    pub(super) fn begin_or_wait(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        actions: &mut Actions,
+        number: usize,
+    ) -> RunResult {
+        let planned = &cx.plan.world.faults[number];
+        let Some(trigger) = &planned.on else {
+            return self.begin(cx, nodes, actions, number, planned.clone());
+        };
+        let pattern = output_pattern(&trigger.moment).and_then(|pattern| Regex::new(pattern).ok());
+        self.waiting.push(PendingTrigger {
+            number,
+            moment: trigger.moment.clone(),
+            pattern,
+            left: trigger.times,
+        });
+        self.announce_crashes(cx);
+        Ok(())
+    }
+
+    pub(super) fn drop_waiting(&mut self, cx: &mut Context<'_>) {
+        self.waiting.clear();
+        self.announce_crashes(cx);
+    }
+
+    /// Tells the kernel which nodes crash at their next write, which they may then not complete.
+    fn announce_crashes(&self, cx: &mut Context<'_>) {
+        let plan = cx.plan;
+        let faults = self.waiting.iter().filter(|it| it.left == 1 && it.is_for(Moment::Write));
+        let mut faults = faults.map(|it| &plan.world.faults[it.number].fault);
+        let crash = faults.find(|fault| matches!(fault, Fault::Crash { .. }));
+        let nodes = plan.node_ids().zip(&plan.nodes);
+        let struck = nodes.filter(|(_, node)| crash.is_some_and(|it| !node.is_spared(it.kind())));
+        cx.kernel.world.faults.crash_at_write = struck.map(|(id, _)| id).collect();
+    }
+
+    /// Begins the faults for which a node has reached their moment. That node replaces the first
+    /// node in each.
+    pub(super) fn reach(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        actions: &mut Actions,
+        node: NodeId,
+        is_for_it: impl Fn(&PendingTrigger) -> bool,
+    ) -> RunResult {
+        let plan = cx.plan;
+        let is_awaited = self.waiting.iter().any(&is_for_it);
+        let Some(own) = plan.nodes.get(node.index()).filter(|_| is_awaited) else { return Ok(()) };
+        let is_due = |waiting: &mut PendingTrigger| {
+            let counts = is_for_it(waiting)
+                && !own.is_spared(plan.world.faults[waiting.number].fault.kind());
+            waiting.left = waiting.left.saturating_sub(counts.into());
+            waiting.left == 0
+        };
+        for PendingTrigger { number, .. } in Vec::from_iter(self.waiting.extract_if(.., is_due)) {
+            let mut planned = plan.world.faults[number].clone();
+            planned.fault.nodes().first().inspect(|named| planned.fault.exchange(**named, node));
+            cx.count(Count::FaultTriggered.name(), 1);
+            self.begin(cx, nodes, actions, number, planned)?;
+        }
+        self.announce_crashes(cx);
+        Ok(())
+    }
+
+    fn begin(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        actions: &mut Actions,
+        number: usize,
+        mut planned: ScheduledFault,
+    ) -> RunResult {
+        planned.at = cx.now();
+        record(cx, &planned, true);
+        cx.kernel.begin_fault(number, &planned.fault);
+        for id in victims(&planned.fault) {
+            nodes.crash(cx, *id);
+            actions.handle_end_of_step(cx, nodes, *id, None)?;
+        }
+        if let Some(lasts) = planned.fault.duration() {
+            cx.after(lasts, ScheduledEvent::FaultOver(number));
+            self.lasting.insert(number, planned);
+        }
+        Ok(())
+    }
+
+    pub(super) fn end(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        clients: &mut Clients,
+        number: usize,
+    ) -> RunResult {
+        let Some(planned) = self.lasting.remove(&number) else { return Ok(()) };
+        record(cx, &planned, false);
+        cx.kernel.end_fault(number);
+        victims(&planned.fault).iter().try_for_each(|node| nodes.release(cx, clients, *node, None))
+    }
+
+    /// Ends all faults.
+    pub(super) fn heal(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        clients: &mut Clients,
+    ) -> RunResult {
+        self.drop_waiting(cx);
+        while let Some(number) = self.lasting.keys().next() {
+            self.end(cx, nodes, clients, *number)?;
+        }
+        cx.kernel.heal();
+        let machines = (0..cx.plan.world.nodes.len() as u32).collect();
+        cx.trace_event(|| Kind::Healed { nodes: machines });
+        Ok(())
+    }
+}
+
 /// The nodes that a fault keeps down.
 fn victims(fault: &Fault) -> &[NodeId] {
     match fault {
@@ -38,110 +172,8 @@ fn victims(fault: &Fault) -> &[NodeId] {
     }
 }
 
-impl Simulation<'_> {
-    pub(super) fn begin_or_wait(&mut self, number: usize) -> RunResult {
-        let planned = &self.plan.world.faults[number];
-        let Some(trigger) = &planned.on else { return self.begin_fault(number, planned.clone()) };
-        let pattern = output_pattern(&trigger.moment).and_then(|pattern| Regex::new(pattern).ok());
-        self.waiting.push(PendingTrigger {
-            number,
-            moment: trigger.moment.clone(),
-            pattern,
-            left: trigger.times,
-        });
-        self.announce_crashes();
-        Ok(())
-    }
-
-    /// Tells the kernel which nodes crash at their next write, which they may then not complete.
-    fn announce_crashes(&mut self) {
-        let faults = self.waiting.iter().filter(|it| it.left == 1 && it.is_for(Moment::Write));
-        let mut faults = faults.map(|it| &self.plan.world.faults[it.number].fault);
-        let crash = faults.find(|fault| matches!(fault, Fault::Crash { .. }));
-        let nodes = (0..).map(NodeId).zip(&self.plan.nodes);
-        let struck = nodes.filter(|(_, node)| crash.is_some_and(|it| !node.is_spared(it.kind())));
-        self.kernel.world.faults.crash_at_write = struck.map(|(id, _)| id).collect();
-    }
-
-    pub(super) fn drop_waiting_faults(&mut self) {
-        self.waiting.clear();
-        self.announce_crashes();
-    }
-
-    /// Begins the faults for which a node has reached their moment. That node replaces the first
-    /// node in each.
-    pub(super) fn reach(
-        &mut self,
-        node: NodeId,
-        is_for_it: impl Fn(&PendingTrigger) -> bool,
-    ) -> RunResult {
-        let plan = self.plan;
-        let is_awaited = self.waiting.iter().any(&is_for_it);
-        let Some(own) = plan.nodes.get(node.index()).filter(|_| is_awaited) else { return Ok(()) };
-        let is_due = |waiting: &mut PendingTrigger| {
-            let counts = is_for_it(waiting)
-                && !own.is_spared(plan.world.faults[waiting.number].fault.kind());
-            waiting.left = waiting.left.saturating_sub(counts.into());
-            waiting.left == 0
-        };
-        for PendingTrigger { number, .. } in self.waiting.extract_if(.., is_due).collect::<Vec<_>>()
-        {
-            let mut planned = self.plan.world.faults[number].clone();
-            planned.fault.nodes().first().inspect(|named| planned.fault.exchange(**named, node));
-            self.kernel.world.faults.count_name(Count::FaultTriggered.name(), 1);
-            self.begin_fault(number, planned)?;
-        }
-        self.announce_crashes();
-        Ok(())
-    }
-
-    fn begin_fault(&mut self, number: usize, mut planned: ScheduledFault) -> RunResult {
-        planned.at = self.kernel.now();
-        self.record_scheduled(&planned, true);
-        self.kernel.begin_fault(number, &planned.fault);
-        for id in victims(&planned.fault) {
-            self.jobs.retain(|_, job| job.node != *id);
-            let node = &mut self.nodes[id.index()];
-            node.programs.iter_mut().for_each(|program| program.job = None);
-            node.holds += 1;
-            self.handle_end_of_step(*id, None)?;
-        }
-        if let Some(lasts) = planned.fault.duration() {
-            self.after(lasts, ScheduledEvent::FaultOver(number));
-            self.faults.insert(number, planned);
-        }
-        Ok(())
-    }
-
-    pub(super) fn end_fault(&mut self, number: usize) -> RunResult {
-        let Some(planned) = self.faults.remove(&number) else { return Ok(()) };
-        self.record_scheduled(&planned, false);
-        self.kernel.end_fault(number);
-        victims(&planned.fault).iter().try_for_each(|node| self.release(*node, None))
-    }
-
-    pub(super) fn heal(&mut self) -> RunResult {
-        self.drop_waiting_faults();
-        while let Some(number) = self.faults.keys().next() {
-            self.end_fault(*number)?;
-        }
-        self.kernel.heal();
-        let nodes = (0..self.plan.world.nodes.len() as u32).collect();
-        self.kernel.world.trace.event(self.kernel.now(), || Kind::Healed { nodes });
-        Ok(())
-    }
-
-    fn record_scheduled(&mut self, planned: &ScheduledFault, begins: bool) {
-        let fault = serde_json::to_value(planned).expect("a fault is data");
-        self.record_fault(fault, planned.fault.describe(&|node| self.plan.name_of(node)), begins);
-    }
-
-    pub(super) fn record_fault(&mut self, fault: Value, text: String, begins: bool) {
-        if begins {
-            self.history.fault(self.kernel.now(), &fault);
-        }
-        let kind =
-            || if begins { Kind::Fault { fault, text } } else { Kind::FaultOver { fault, text } };
-        self.kernel.world.trace.event(self.kernel.now(), kind);
-    }
+fn record(cx: &mut Context<'_>, planned: &ScheduledFault, begins: bool) {
+    let fault = serde_json::to_value(planned).expect("a fault is data");
+    let text = planned.fault.describe(&|node| cx.plan.name_of(node));
+    cx.record_fault(fault, text, begins);
 }

@@ -1,8 +1,9 @@
-//! The ways to run a plan: from its start, or from a checkpoint.
+//! Begins a run on a thread of its own: at its start or at a checkpoint, or for a debugger.
 
 use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -11,55 +12,61 @@ use quorate_engine::{Nanos, WorldTime};
 use quorate_history::Error;
 use quorate_linux::debugger::{self, Link};
 
+use super::agenda::Phase;
 use super::checkpoints::Checkpoints;
 use super::threads::{on_own_thread, with_checkpoints};
-use super::{Options, PAUSE_STEPS, Phase, Run, Simulation};
+use super::{PAUSE_STEPS, Run, Simulation};
 use crate::plan::Plan;
+use crate::run_mode::RunMode;
 
-/// Runs a plan from its start. No process is left when it returns. The error says why the plan
-/// cannot be run.
-pub(crate) fn simulate(plan: &Arc<Plan>, options: Options) -> Result<Run, Error> {
+/// Runs a plan. The error says why it cannot be run.
+pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
     let plan = Arc::clone(plan);
-    let run = move || {
-        Simulation::new(&plan, &options).map_err(cannot_trace)?.run(&options, &mut |_, _| {})
+    let result = match mode {
+        // Maelstrom's figures are those of whole runs, so its runs have no past in common.
+        RunMode::FromCheckpoint { common } if plan.maelstrom.is_none() => {
+            with_checkpoints(move |checkpoints| from_checkpoint(&plan, common, checkpoints))
+        }
+        RunMode::FromCheckpoint { .. } => on_own_thread(move || from_start(&plan, false, None)),
+        RunMode::FromStart { is_traced, until } => {
+            on_own_thread(move || from_start(&plan, is_traced, until))
+        }
     };
-    on_own_thread(run).map_err(cannot_trace)?
+    result.map_err(cannot_trace)?
 }
 
-/// The same run, from the nearest of this thread's checkpoints. It leaves new ones. With the
-/// `common` features it collects the others, from its last branch on.
-pub(crate) fn simulate_from_checkpoint(
+fn from_start(
+    plan: &Plan,
+    is_traced: bool,
+    until: Option<(WorldTime, PathBuf)>,
+) -> Result<Run, Error> {
+    let until = until.as_ref().map(|(time, folder)| (*time, folder.as_path()));
+    Simulation::new(plan, is_traced).map_err(cannot_trace)?.run(until, &mut |_, _| {})
+}
+
+fn from_checkpoint(
     plan: &Arc<Plan>,
     common: Option<BTreeSet<u64>>,
+    checkpoints: &mut Checkpoints,
 ) -> Result<Run, Error> {
-    if plan.maelstrom.is_some() {
-        return simulate(plan, Options::default());
-    }
-    let plan = Arc::clone(plan);
-    let run = move |checkpoints: &mut Checkpoints| {
-        let latest = match (&common, plan.branches.last()) {
-            (None, _) => Some(WorldTime::from_nanos(u64::MAX)),
-            (Some(_), last) => last.map(|branch| branch.at),
-        };
-        let options = Options::default();
-        let restored = checkpoints.restore(&plan, latest);
-        let is_from_checkpoint = restored.is_some();
-        let mut run =
-            restored.map_or_else(|| Simulation::new(&plan, &options), Ok).map_err(cannot_trace)?;
-        run.common = common.map(Arc::new);
-        if plan.branches.is_empty() {
-            run.collect_features();
-        }
-        let mut run = run.run(&options, &mut |run, wanted| {
-            if wanted.is_some() || run.phase == Phase::Faults && checkpoints.is_due() {
-                let until = wanted.unwrap_or(run.plan_time() + Nanos::from_nanos(1));
-                checkpoints.save(run, &plan, until);
-            }
-        })?;
-        run.outcome.is_from_checkpoint = is_from_checkpoint;
-        Ok(run)
+    // A run that explores has to pass through all of its last branch.
+    let latest = match (&common, plan.branches.last()) {
+        (None, _) => Some(WorldTime::from_nanos(u64::MAX)),
+        (Some(_), last) => last.map(|branch| branch.at),
     };
-    with_checkpoints(run).map_err(cannot_trace)?
+    let restored = checkpoints.restore(plan, latest);
+    let is_from_checkpoint = restored.is_some();
+    let mut run =
+        restored.map_or_else(|| Simulation::new(plan, false), Ok).map_err(cannot_trace)?;
+    run.common = common.map(Arc::new);
+    let mut run = run.run(None, &mut |run, wanted| {
+        if wanted.is_some() || run.state.phase == Phase::Faults && checkpoints.is_due() {
+            let until = wanted.unwrap_or(run.state.plan_time() + Nanos::from_nanos(1));
+            checkpoints.save(run, plan, until);
+        }
+    })?;
+    run.outcome.is_from_checkpoint = is_from_checkpoint;
+    Ok(run)
 }
 
 /// Stops a run at `time` or at its end, and serves gdb for a process: `NODE`, `NODE/PROGRAM` or its
@@ -83,17 +90,17 @@ pub fn try_debug(
 /// Runs a plan as far and as often as a debugger asks, until that has gone. The calling thread must
 /// have no other children.
 fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
-    let (link, options) = (Rc::new(link), Options::default());
-    let (mut checkpoints, mut wanted) = (Checkpoints::new(), 0);
+    let link = Rc::new(link);
+    let mut checkpoints = Checkpoints::new();
+    let mut wanted = 0;
     loop {
         let restored = checkpoints.restore_at_step(plan, wanted);
-        let run =
-            restored.map_or_else(|| Simulation::new(plan, &options), Ok).map_err(cannot_trace);
+        let run = restored.map_or_else(|| Simulation::new(plan, false), Ok).map_err(cannot_trace);
         let result = run.and_then(|mut run| {
             run.supervisor.attach(Rc::clone(&link));
-            run.run(&options, &mut |run, _| {
+            run.run(None, &mut |run, _| {
                 // Whoever goes back to a step is likely to go back a little further.
-                let steps = run.kernel.world.steps;
+                let steps = run.state.kernel.world.steps;
                 let is_near = link.heading_for().is_some_and(|it| it <= steps + 2 * PAUSE_STEPS);
                 if checkpoints.last_step_up_to(steps) + PAUSE_STEPS <= steps {
                     checkpoints.offer(run, plan, is_near);

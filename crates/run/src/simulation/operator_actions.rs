@@ -1,12 +1,16 @@
 //! Operator actions: stopping nodes, running commands on their machines, and restarting them.
 
+use std::collections::BTreeMap;
+
 use nix::sys::signal::Signal;
 use quorate_engine::{Nanos, NodeId};
-use quorate_linux::kernel::{ExitStatus, JobId};
+use quorate_linux::kernel::ExitStatus;
 
-use super::command_execution::Role;
-use super::{Phase, RunResult, ScheduledEvent, Simulation};
-use crate::plan::{ActionStep, ScheduledAction, StepNodes};
+use super::agenda::{ActionEvent, Phase, StepId};
+use super::context::{Context, RunResult};
+use super::jobs::Role;
+use super::nodes::Nodes;
+use crate::plan::{ActionStep, Plan, ScheduledAction, StepNodes};
 
 /// How long a node may take to stop before it is killed.
 const STOP_TIMEOUT: Nanos = Nanos::from_secs(10);
@@ -14,153 +18,195 @@ const STOP_TIMEOUT: Nanos = Nanos::from_secs(10);
 /// failed.
 const RETRY_DELAY: Nanos = Nanos::from_millis(200);
 
-/// One step of one of the plan's actions, by their numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct StepId {
-    action: usize,
-    step: usize,
+/// The actions that are under way.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Actions {
+    /// For each of them, the number of nodes that have not finished its present step.
+    unfinished_nodes: BTreeMap<usize, usize>,
+    /// A node takes part in one step at a time.
+    steps: BTreeMap<NodeId, StepId>,
 }
 
-impl<'a> Simulation<'a> {
-    pub(super) fn step(&self, id: StepId) -> &'a ActionStep {
-        &self.plan.actions[id.action].steps[id.step]
-    }
-
-    /// The step for which a node has been told to stop.
-    pub(super) fn stopping_step(&self, id: NodeId) -> Option<StepId> {
-        self.nodes[id.index()].step.filter(|step| self.step(*step).down.is_some())
-    }
-
-    pub(super) fn procedure_under_way(&self) -> Option<&'a ScheduledAction> {
-        let mut actions = self.unfinished_nodes.keys().map(|number| &self.plan.actions[*number]);
+impl Actions {
+    pub(super) fn procedure_under_way<'a>(&self, plan: &'a Plan) -> Option<&'a ScheduledAction> {
+        let mut actions = self.unfinished_nodes.keys().map(|number| &plan.actions[*number]);
         actions.find(|action| action.is_procedure)
     }
 
-    pub(super) fn begin_action(&mut self, number: usize) -> RunResult {
-        if self.plan.actions[number].is_procedure && self.procedure_under_way().is_some() {
-            self.after(RETRY_DELAY, ScheduledEvent::Action(number));
-            return Ok(());
-        }
-        self.begin_step(StepId { action: number, step: 0 })
-    }
-
-    fn begin_step(&mut self, id: StepId) -> RunResult {
-        let nodes: Vec<_> = match self.step(id).on {
-            StepNodes::One => vec![self.plan.actions[id.action].node],
-            StepNodes::All => {
-                let group = &self.plan.actions[id.action].group;
-                let is_meant =
-                    |it: &NodeId| group.is_none() || self.plan.nodes[it.index()].group == *group;
-                self.node_ids().filter(is_meant).collect()
+    pub(super) fn handle(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        event: ActionEvent,
+    ) -> RunResult {
+        match event {
+            ActionEvent::Begin(_) if cx.phase() != Phase::Faults => Ok(()),
+            ActionEvent::Begin(number) => self.begin(cx, nodes, number),
+            ActionEvent::Step(id, at) => self.begin_step_at(cx, nodes, id, at),
+            ActionEvent::Command(id, at) => self.run_command(cx, nodes, id, at),
+            ActionEvent::Kill(job) => {
+                cx.kernel.signal_job(job, Signal::SIGKILL);
+                Ok(())
             }
+        }
+    }
+
+    pub(super) fn begin(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        number: usize,
+    ) -> RunResult {
+        if cx.plan.actions[number].is_procedure && self.procedure_under_way(cx.plan).is_some() {
+            cx.after(RETRY_DELAY, ActionEvent::Begin(number));
+            return Ok(());
+        }
+        self.begin_step(cx, nodes, StepId { action: number, step: 0 })
+    }
+
+    fn begin_step(&mut self, cx: &mut Context<'_>, nodes: &mut Nodes, id: StepId) -> RunResult {
+        let plan = cx.plan;
+        let action = &plan.actions[id.action];
+        let is_in_group =
+            |it: &NodeId| action.group.is_none() || plan.nodes[it.index()].group == action.group;
+        let targets: Vec<_> = match step(plan, id).on {
+            StepNodes::One => vec![action.node],
+            StepNodes::All => plan.node_ids().filter(is_in_group).collect(),
         };
-        self.unfinished_nodes.insert(id.action, nodes.len());
-        nodes.into_iter().try_for_each(|node| self.begin_step_at(id, node))
+        self.unfinished_nodes.insert(id.action, targets.len());
+        targets.into_iter().try_for_each(|at| self.begin_step_at(cx, nodes, id, at))
     }
 
-    pub(super) fn begin_step_at(&mut self, id: StepId, at: NodeId) -> RunResult {
+    fn begin_step_at(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        id: StepId,
+        at: NodeId,
+    ) -> RunResult {
         // A procedure that is left halfway may leave a cluster that cannot recover.
-        if self.phase != Phase::Faults && !self.plan.actions[id.action].is_procedure {
+        if cx.phase() != Phase::Faults && !cx.plan.actions[id.action].is_procedure {
             return Ok(());
         }
-        let (step, node) = (self.step(id), &mut self.nodes[at.index()]);
-        let jobs = node.jobs();
-        if jobs.len() < node.programs.len() || node.step.is_some() {
-            self.after(RETRY_DELAY, ScheduledEvent::ActionStep(id, at));
+        if !nodes[at].is_running() || self.steps.contains_key(&at) {
+            cx.after(RETRY_DELAY, ActionEvent::Step(id, at));
             return Ok(());
         }
-        node.step = Some(id);
-        node.holds += u32::from(step.down.is_some());
+        let step = step(cx.plan, id);
+        let jobs = nodes[at].jobs();
+        self.steps.insert(at, id);
         if let Some(command) = &step.then {
-            node.programs[0].command.clone_from(command);
+            nodes.replace_command(at, command);
         }
-        self.record_step(id, at, true);
+        record(cx, id, at, true);
         if step.resets {
-            let connections =
-                self.kernel.with_network(|net, world| net.reset_connections(world, at));
-            self.kernel.world.faults.count_name("connection_reset", connections as u64);
+            let connections = cx.kernel.with_network(|net, world| net.reset_connections(world, at));
+            cx.count("connection_reset", connections as u64);
         }
-        if let Some(number) = step.fails_read.filter(|_| self.phase == Phase::Faults) {
-            self.kernel.storage[at.index()].disk.fail_read(number);
+        if let Some(number) = step.fails_read.filter(|_| cx.phase() == Phase::Faults) {
+            cx.kernel.storage[at.index()].disk.fail_read(number);
         }
-        step.kills.iter().for_each(|kill| self.kill_program(at, kill));
+        if let Some(kill) = &step.kills {
+            nodes.kill_program(cx, at, kill);
+        }
         if step.down.is_none() {
-            return self.run_step_command(id, at);
+            return self.run_command(cx, nodes, id, at);
         }
-        self.kernel.world.faults.count_name("stop", 1);
+        nodes.begin_stop(at);
+        cx.count("stop", 1);
         for job in jobs {
-            self.kernel.signal_job(job, Signal::SIGTERM);
-            self.after(STOP_TIMEOUT, ScheduledEvent::Kill(job));
+            cx.kernel.signal_job(job, Signal::SIGTERM);
+            cx.after(STOP_TIMEOUT, ActionEvent::Kill(job));
         }
         Ok(())
     }
 
-    pub(super) fn kill_stopping(&mut self, job: JobId) -> RunResult {
-        self.kernel.signal_job(job, Signal::SIGKILL);
-        Ok(())
+    /// The last program of a node that a step has asked to stop has ended.
+    pub(super) fn handle_stop(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        at: NodeId,
+    ) -> RunResult {
+        self.run_command(cx, nodes, self.steps[&at], at)
     }
 
     /// Runs a step's command as soon as no fault keeps the machine down.
-    pub(super) fn run_step_command(&mut self, id: StepId, at: NodeId) -> RunResult {
-        let (step, node) = (self.step(id), &self.nodes[at.index()]);
-        let is_running = self.jobs.values().any(|job| job.node == at && job.role == Role::Action);
-        if node.step != Some(id) || is_running {
+    fn run_command(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        id: StepId,
+        at: NodeId,
+    ) -> RunResult {
+        if self.steps.get(&at) != Some(&id) || cx.jobs.with_role(at, Role::Action).is_some() {
             return Ok(());
         }
-        let Some(command) = &step.command else { return self.finish_step(id, at) };
-        if node.holds > u32::from(step.down.is_some()) {
-            self.after(RETRY_DELAY, ScheduledEvent::ActionCommand(id, at));
+        let Some(command) = &step(cx.plan, id).command else {
+            return self.finish_step(cx, nodes, id, at);
+        };
+        if nodes[at].is_machine_down() {
+            cx.after(RETRY_DELAY, ActionEvent::Command(id, at));
             return Ok(());
         }
-        self.start_job(at, Role::Action, command, id.action as u32).map(drop)
+        cx.start_job(at, Role::Action, command, id.action as u32).map(drop)
     }
 
     /// `status` is that of the step's command, unless a fault has killed all jobs on the machine.
     pub(super) fn handle_end_of_step(
         &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
         at: NodeId,
         status: Option<ExitStatus>,
     ) -> RunResult {
-        let Some(id) = self.nodes[at.index()].step else { return Ok(()) };
-        let action = &self.plan.actions[id.action];
+        let Some(&id) = self.steps.get(&at) else { return Ok(()) };
+        let action = &cx.plan.actions[id.action];
         if let Some(status) = status {
-            let count = if status.is_success() { "command_done" } else { "command_failed" };
-            self.kernel.world.faults.count_name(count, 1);
-            let at = self.plan.name_of(at);
-            self.note(|| {
-                format!("the command of '{}' on {at} has ended with {status}", action.name)
-            });
+            cx.count(if status.is_success() { "command_done" } else { "command_failed" }, 1);
+            let at = cx.plan.name_of(at);
+            cx.note(|| format!("the command of '{}' on {at} has ended with {status}", action.name));
         }
         if action.is_procedure && !status.is_some_and(ExitStatus::is_success) {
-            self.after(RETRY_DELAY, ScheduledEvent::ActionCommand(id, at));
+            cx.after(RETRY_DELAY, ActionEvent::Command(id, at));
             return Ok(());
         }
-        self.finish_step(id, at)
+        self.finish_step(cx, nodes, id, at)
     }
 
-    fn finish_step(&mut self, id: StepId, at: NodeId) -> RunResult {
-        self.nodes[at.index()].step = None;
-        self.record_step(id, at, false);
-        if let Some(down) = self.step(id).down {
-            self.after(down, ScheduledEvent::Release(at, None));
+    fn finish_step(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        id: StepId,
+        at: NodeId,
+    ) -> RunResult {
+        self.steps.remove(&at);
+        record(cx, id, at, false);
+        if let Some(down) = step(cx.plan, id).down {
+            nodes.end_stop(cx, at, down);
         }
         let left = self.unfinished_nodes.entry(id.action).or_default();
         *left -= 1;
         if *left > 0 {
             return Ok(());
         }
-        let action = &self.plan.actions[id.action];
+        let action = &cx.plan.actions[id.action];
         if id.step + 1 < action.steps.len() {
-            return self.begin_step(StepId { step: id.step + 1, ..id });
+            return self.begin_step(cx, nodes, StepId { step: id.step + 1, ..id });
         }
         self.unfinished_nodes.remove(&id.action);
-        self.kernel.world.faults.count_name("procedure_done", action.is_procedure.into());
-        self.recover_after_procedures()
+        cx.count("procedure_done", action.is_procedure.into());
+        Ok(())
     }
+}
 
-    fn record_step(&mut self, id: StepId, at: NodeId, begins: bool) {
-        let name = &self.plan.actions[id.action].name;
-        let text = format!("{name} of {}: {}", self.plan.name_of(at), self.step(id));
-        self.record_fault(serde_json::json!({ "kind": name, "node": at }), text, begins);
-    }
+fn step(plan: &Plan, id: StepId) -> &ActionStep {
+    &plan.actions[id.action].steps[id.step]
+}
+
+fn record(cx: &mut Context<'_>, id: StepId, at: NodeId, begins: bool) {
+    let name = &cx.plan.actions[id.action].name;
+    let text = format!("{name} of {}: {}", cx.plan.name_of(at), step(cx.plan, id));
+    cx.record_fault(serde_json::json!({ "kind": name, "node": at }), text, begins);
 }

@@ -1,231 +1,303 @@
-//! The phases of a run, and how each leads to the next.
+//! How each phase of a run leads to the next, and why a run fails that stays in one for too long.
 
-use quorate_engine::{EventQueue, Nanos, NodeId, WorldTime};
+use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::JobId;
 use quorate_linux::kernel::ids::ThreadId;
+use quorate_linux::machine_settings::Moment;
 
-use super::command_execution::Role;
-use super::{RunResult, ScheduledEvent, Simulation};
+use super::agenda::{Phase, ScheduledEvent};
+use super::clients::{Clients, Report};
+use super::context::{Context, RunResult};
+use super::jobs::Role;
+use super::parts::Parts;
+use super::timeline::Timeline;
 use crate::early_exit::{EarlyExit, Symptom};
-use crate::maelstrom::Maelstrom;
 
 /// A server mostly listens before it has made its files.
 const PAUSE_BEFORE_SETUP: Nanos = Nanos::from_millis(200);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Phase {
-    Starting,
-    Setup,
-    /// The clients have started, and the faults wait for them.
-    WarmUp,
-    Faults,
-    /// The faults are over, and a procedure is not.
-    Healed,
-    /// The clients make their last requests.
-    Recovery,
-    /// The cluster is left alone. It may undo what it has answered, as a deposed primary does.
-    Settling,
-    LastReads,
-    Check,
-    Over,
+#[derive(Clone, Debug)]
+pub(super) struct Phases {
+    pub(super) timeline: Timeline,
+    /// When the faults have ended.
+    pub(super) healed: WorldTime,
 }
 
-impl Simulation<'_> {
+impl Phases {
+    pub(super) fn new() -> Phases {
+        Phases { timeline: Timeline::new(), healed: WorldTime::ZERO }
+    }
+
+    /// Acts on what the clients report.
+    pub(super) fn follow(
+        &mut self,
+        cx: &mut Context<'_>,
+        parts: &mut Parts,
+        report: Report,
+    ) -> RunResult {
+        match report {
+            Report::Nothing => Ok(()),
+            Report::WarmedUp => self.begin_faults(cx, parts),
+            Report::RoundDone => self.end_round(cx, parts),
+            Report::NodeAnswered(node) => {
+                parts.nodes.set_serving(node);
+                self.go_on_if_ready(cx, parts)
+            }
+            Report::Delivered(node) => parts.reach(cx, node, |it| it.is_for(Moment::Receive)),
+        }
+    }
+
     /// The time of a phase is over. The run may have left it long ago.
-    pub(super) fn handle_end_of(&mut self, ended: Phase) -> RunResult {
-        let has_history = self.plan.clients.has_history();
+    pub(super) fn handle_end_of(
+        &mut self,
+        cx: &mut Context<'_>,
+        parts: &mut Parts,
+        ended: Phase,
+    ) -> RunResult {
         let is_overdue = match ended {
-            Phase::Recovery if self.plan.settle > Nanos::ZERO => self.phase <= Phase::Recovery,
+            Phase::Recovery if cx.plan.settle > Nanos::ZERO => cx.phase() <= Phase::Recovery,
             Phase::Recovery | Phase::LastReads => true,
             _ => false,
         };
-        match (ended, self.phase) {
-            (Phase::Starting, Phase::Starting | Phase::Setup) => Err(self.not_ready()),
-            (Phase::Starting, Phase::WarmUp) if !has_history => Err(self.not_ready()),
-            (Phase::WarmUp, Phase::WarmUp) => self.begin_faults(),
-            (Phase::Settling, Phase::Settling) => self.begin_last_reads(),
-            _ if is_overdue && self.has_lost_node() => {
-                self.phase = Phase::Over;
+        let are_programs = parts.clients.are_programs();
+        match (ended, cx.phase(), &mut parts.clients) {
+            (Phase::Starting, Phase::Starting | Phase::Setup, _) => Err(not_ready(cx, parts)),
+            (Phase::Starting, Phase::WarmUp, _) if !are_programs => Err(not_ready(cx, parts)),
+            (Phase::WarmUp, Phase::WarmUp, _) => self.begin_faults(cx, parts),
+            (Phase::Settling, Phase::Settling, _) => self.begin_last_reads(cx, parts),
+            _ if is_overdue && parts.nodes.has_lost_one() => {
+                *cx.phase = Phase::Over;
                 Ok(())
             }
-            (Phase::LastReads, Phase::LastReads) if has_history && !self.has_waiting_client() => {
-                self.end_visits()
+            (Phase::LastReads, Phase::LastReads, Clients::Programs(programs))
+                if !programs.has_waiting_client() =>
+            {
+                programs.end_visits();
+                cx.after(cx.plan.machines.recovery_timeout, ScheduledEvent::EndOf(ended));
+                Ok(())
             }
-            _ if is_overdue => Err(self.no_recovery()),
+            _ if is_overdue => Err(no_recovery(cx, parts)),
             _ => Ok(()),
         }
     }
 
-    pub(super) fn end_starting(&mut self) {
-        self.phase = Phase::Setup;
-        self.after(PAUSE_BEFORE_SETUP, ScheduledEvent::Setup);
+    /// A node may have become ready.
+    pub(super) fn go_on_if_ready(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        match cx.phase() {
+            Phase::Starting if parts.nodes.late_one().is_none() => {
+                *cx.phase = Phase::Setup;
+                cx.after(PAUSE_BEFORE_SETUP, ScheduledEvent::Setup);
+                Ok(())
+            }
+            Phase::Recovery if parts.clients.wait_only_for_nodes(cx) => self.end_round(cx, parts),
+            _ => Ok(()),
+        }
     }
 
-    pub(super) fn begin_setup(&mut self) -> RunResult {
-        match &self.plan.setup {
-            Some(command) => self.start_job(NodeId(0), Role::Setup, command, 0).map(drop),
-            None => self.begin_warm_up(),
+    pub(super) fn begin_setup(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        match &cx.plan.setup {
+            Some(command) => cx.start_job(NodeId(0), Role::Setup, command, 0).map(drop),
+            None => self.begin_warm_up(cx, parts),
         }
     }
 
     /// A job has called `setup_complete`, and may go on running. A node speaks for all nodes, and
     /// any other job for itself.
-    pub(super) fn complete_setup(&mut self, job: JobId) -> RunResult {
-        match self.jobs.get_mut(&job).map(|job| &mut job.role) {
-            Some(Role::Setup) => self.begin_warm_up(),
-            Some(Role::Entrypoint { is_ready }) => {
+    pub(super) fn complete_setup(
+        &mut self,
+        cx: &mut Context<'_>,
+        parts: &mut Parts,
+        job: JobId,
+    ) -> RunResult {
+        match (cx.jobs.get_mut(job).map(|job| &mut job.role), &mut parts.clients) {
+            (Some(Role::Setup), _) => self.begin_warm_up(cx, parts),
+            (Some(Role::Entrypoint { is_ready }), Clients::Drivers(drivers)) => {
                 *is_ready = true;
-                self.run_first_command()
+                let report = drivers.run_first_command(cx)?;
+                self.follow(cx, parts, report)
             }
             _ => {
-                self.is_set_up = true;
-                self.go_on_if_ready()
+                parts.nodes.complete_setup();
+                self.go_on_if_ready(cx, parts)
             }
         }
     }
 
-    pub(super) fn begin_warm_up(&mut self) -> RunResult {
-        if self.phase != Phase::Setup {
+    pub(super) fn begin_warm_up(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        if cx.phase() != Phase::Setup {
             return Ok(());
         }
-        self.phase = Phase::WarmUp;
+        *cx.phase = Phase::WarmUp;
         // A real cluster has usually run for a while before its first fault.
-        if !self.plan.machines.strict_disks {
-            self.node_ids().for_each(|node| self.kernel.storage[node.index()].write_back());
+        if !cx.plan.machines.strict_disks {
+            cx.plan.node_ids().for_each(|node| cx.kernel.storage[node.index()].write_back());
         }
-        if !self.plan.clients.has_history() {
-            return self.warm_up_drivers();
-        }
-        self.after(self.plan.clients.warm_up, ScheduledEvent::EndOf(Phase::WarmUp));
-        (0..self.clients.len()).try_for_each(|client| self.advance_client(client))
+        let report = parts.clients.warm_up(cx)?;
+        self.follow(cx, parts, report)
     }
 
-    pub(super) fn begin_faults(&mut self) -> RunResult {
-        self.phase = Phase::Faults;
-        self.note(|| "nodes and clients are ready: the times of faults count from here".to_owned());
-        let plan = self.plan;
-        (self.began, self.kernel.world.features.faults_began) =
-            (self.kernel.now(), Some(self.kernel.now()));
-        self.plan_from(WorldTime::ZERO);
-        self.with_maelstrom(Maelstrom::begin_operations)?;
-        if plan.clients.has_history() { Ok(()) } else { self.start_drivers() }
+    fn begin_faults(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        *cx.phase = Phase::Faults;
+        cx.note(|| "nodes and clients are ready: the times of faults count from here".to_owned());
+        cx.kernel.world.features.faults_began = Some(cx.now());
+        self.timeline.begin(cx.plan, cx.now());
+        parts.clients.begin_faults(cx)
     }
 
-    pub(super) fn end_faults(&mut self) -> RunResult {
-        (self.phase, self.healed) = (Phase::Healed, self.kernel.now());
-        (self.timeline, self.last_step) = (EventQueue::new(), u64::MAX);
-        self.kernel.world.features.is_healed = true;
-        self.supervisor.breakpoints().stalls.end();
-        self.end_long_pauses();
-        self.after(self.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::Recovery));
-        self.with_maelstrom(Maelstrom::end_operations)?;
-        self.heal()?;
-        self.shorten_recovery();
-        self.recover_after_procedures()
-    }
-
-    pub(super) fn recover_after_procedures(&mut self) -> RunResult {
-        if self.phase != Phase::Healed || self.procedure_under_way().is_some() {
-            return Ok(());
-        }
-        self.phase = Phase::Recovery;
-        if !self.plan.clients.has_history() {
-            return self.finish_drivers();
-        }
-        self.begin_final_round();
+    pub(super) fn end_faults(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        *cx.phase = Phase::Healed;
+        self.healed = cx.now();
+        self.timeline.end();
+        cx.kernel.world.features.is_healed = true;
+        cx.supervisor.breakpoints().stalls.end();
+        parts.clients.end_faults(cx);
+        cx.after(cx.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::Recovery));
+        parts.faults.heal(cx, &mut parts.nodes, &mut parts.clients)?;
+        self.shorten_recovery(cx, parts);
         Ok(())
     }
 
+    /// The other nodes may depend on a lost one, so the run does not wait long for them.
+    pub(super) fn shorten_recovery(&self, cx: &mut Context<'_>, parts: &Parts) {
+        if cx.phase() >= Phase::Healed && parts.nodes.has_lost_one() {
+            let timeout = cx.plan.machines.recovery_timeout.as_nanos();
+            cx.after(Nanos::from_nanos(timeout / 10), ScheduledEvent::EndOf(Phase::LastReads));
+        }
+    }
+
+    /// Begins the recovery once the faults and all procedures are over.
+    pub(super) fn recover_after_procedures(
+        &mut self,
+        cx: &mut Context<'_>,
+        parts: &mut Parts,
+    ) -> RunResult {
+        if cx.phase() != Phase::Healed || parts.actions.procedure_under_way(cx.plan).is_some() {
+            return Ok(());
+        }
+        *cx.phase = Phase::Recovery;
+        let report = parts.clients.begin_recovery(cx);
+        self.follow(cx, parts, report)
+    }
+
     /// All clients have done what the phase asks of them.
-    pub(super) fn end_round(&mut self) -> RunResult {
-        match self.phase {
+    fn end_round(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        let are_programs = parts.clients.are_programs();
+        let settle = cx.plan.settle;
+        match cx.phase() {
+            // No client's request has shown that the nodes are back, so the run waits for them.
+            Phase::Recovery if !are_programs && parts.nodes.late_one().is_some() => {}
             // Nothing is promised of a cluster that has lost a node.
-            Phase::Recovery | Phase::LastReads if self.has_lost_node() => self.phase = Phase::Over,
-            Phase::Recovery if self.plan.settle > Nanos::ZERO => {
-                let settle = self.plan.settle;
-                self.phase = Phase::Settling;
-                self.note(|| format!("the cluster is left alone for {settle}"));
-                self.after(settle, ScheduledEvent::EndOf(Phase::Settling));
+            Phase::Recovery | Phase::LastReads if parts.nodes.has_lost_one() => {
+                *cx.phase = Phase::Over;
             }
-            Phase::Recovery if !self.plan.clients.has_history() => {
-                self.phase = Phase::LastReads;
-                return self.run_last_command();
+            Phase::Recovery if settle > Nanos::ZERO => {
+                *cx.phase = Phase::Settling;
+                cx.note(|| format!("the cluster is left alone for {settle}"));
+                cx.after(settle, ScheduledEvent::EndOf(Phase::Settling));
             }
-            Phase::Recovery | Phase::LastReads => return self.begin_check(),
+            Phase::Recovery if !are_programs => {
+                *cx.phase = Phase::LastReads;
+                let report = parts.clients.begin_last_reads(cx)?;
+                self.follow(cx, parts, report)?;
+            }
+            Phase::Recovery | Phase::LastReads => self.begin_check(cx, parts)?,
             _ => {}
         }
         Ok(())
     }
 
-    fn begin_last_reads(&mut self) -> RunResult {
-        self.phase = Phase::LastReads;
-        self.after(self.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::LastReads));
-        match self.plan.clients.has_history() {
-            _ if self.has_lost_node() => self.end_round(),
-            true => self.read_again(),
-            false => self.run_last_command(),
+    fn begin_last_reads(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        *cx.phase = Phase::LastReads;
+        cx.after(cx.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::LastReads));
+        if parts.nodes.has_lost_one() {
+            return self.end_round(cx, parts);
         }
+        let report = parts.clients.begin_last_reads(cx)?;
+        self.follow(cx, parts, report)
     }
 
-    fn begin_check(&mut self) -> RunResult {
-        self.require_servers()?;
-        self.phase = Phase::Over;
-        let Some(command) = &self.plan.check else { return Ok(()) };
-        self.phase = Phase::Check;
-        self.start_job(NodeId(0), Role::Check, command, 0).map(drop)
-    }
-
-    /// `what` is the rest of a sentence about the threads.
-    pub(super) fn deadlock(&self, threads: &[ThreadId], what: &str) -> Symptom {
-        let process = &self.kernel.processes[self.kernel.processes[threads[0]].process];
-        let count = threads.len();
-        let name = &process.name;
-        let node = self.plan.name_of(process.node);
-        let stacks = self.supervisor.stacks(&self.kernel, threads);
-        Symptom::new(format!("{count} threads of `{name}` on {node} {what}{stacks}"))
-            .on([process.node])
-    }
-
-    fn no_recovery(&self) -> EarlyExit {
-        if let Err(ended) = self.require_servers() {
-            return ended;
-        }
-        let (what, lines) = match (self.procedure_under_way(), self.unfinished_driver()) {
-            (Some(action), _) => {
-                let name = self.plan.name_of(action.node);
-                (format!("the procedure '{}' of {name} had not ended", action.name), String::new())
-            }
-            _ if self.phase == Phase::Check => ("`check` had not ended".to_owned(), String::new()),
-            (None, Some((command, lines))) => (format!("{command} had not ended"), lines),
-            (None, None) if !self.plan.clients.has_history() => match &self.messages {
-                Some(network) if self.phase == Phase::LastReads => network.maelstrom.missing_read(),
-                _ => self.lateness(self.late_node().expect("the run would go on")),
-            },
-            (None, None) => match self.unfinished_client() {
-                Ok(found) => found,
-                Err(broken) => return broken,
-            },
+    fn begin_check(&self, cx: &mut Context<'_>, parts: &Parts) -> RunResult {
+        parts.nodes.require_servers(cx)?;
+        let Some(command) = &cx.plan.check else {
+            *cx.phase = Phase::Over;
+            return Ok(());
         };
-        let (timeout, ended) = (self.plan.machines.recovery_timeout, self.failed_processes());
-        let is_late = self.phase > Phase::Recovery && self.plan.settle > Nanos::ZERO;
-        let since = if is_late { "the cluster had settled" } else { "the faults had ended" };
-        let text = format!("{timeout} after {since}, {what}{lines}{ended}");
-        let halfway = self.kernel.now().as_nanos().saturating_sub(timeout.as_nanos() / 2);
-        match self.supervisor.long_waits(&self.kernel, WorldTime::from_nanos(halfway)) {
-            Some(threads) => {
-                let mut symptom = self.deadlock(&threads, "wait for locks that nobody releases");
-                symptom.message += &format!("\n  {text}");
-                EarlyExit::Deadlock(symptom)
-            }
-            None => EarlyExit::NoRecovery(Symptom::new(text).on(self.late_node())),
-        }
+        *cx.phase = Phase::Check;
+        cx.start_job(NodeId(0), Role::Check, command, 0).map(drop)
     }
 
-    /// The other nodes may depend on a lost one, so the run does not wait long for them.
-    pub(super) fn shorten_recovery(&mut self) {
-        if self.phase >= Phase::Healed && self.has_lost_node() {
-            let timeout = self.plan.machines.recovery_timeout.as_nanos();
-            self.after(Nanos::from_nanos(timeout / 10), ScheduledEvent::EndOf(Phase::LastReads));
-        }
+    /// The plan's `check` has succeeded.
+    pub(super) fn end_check(&self, cx: &mut Context<'_>) {
+        *cx.phase = Phase::Over;
+        cx.checks.has_checked = true;
     }
+}
+
+fn not_ready(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
+    let Parts { nodes, clients, .. } = parts;
+    let (what, lines) = match (nodes.late_one(), clients.unfinished_command(cx)) {
+        (Some(id), _) if cx.phase() == Phase::Starting => nodes.lateness(cx, clients, id),
+        (_, Some((command, lines))) => (format!("{command} has not let the test begin"), lines),
+        _ => {
+            let setup = cx.jobs.find(|job| job.role == Role::Setup);
+            let lines = setup.map(|job| job.last_lines.quoted()).unwrap_or_default();
+            ("`setup` has not ended".to_owned(), lines)
+        }
+    };
+    let timeout = cx.plan.machines.start_timeout;
+    let ended = nodes.failed_processes(cx);
+    let advice = match clients {
+        Clients::Maelstrom(_) => "",
+        _ => {
+            "\n  No fault has struck yet. If all seeds fail like this, correct the cluster file, \
+             or raise its `start_timeout`."
+        }
+    };
+    let text = format!("{what} within {timeout}{lines}{ended}{advice}");
+    EarlyExit::NotReady(Symptom::new(text).on(nodes.late_one()))
+}
+
+fn no_recovery(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
+    let (what, lines) = match parts.nodes.require_servers(cx).and_then(|()| awaited(cx, parts)) {
+        Ok(found) => found,
+        Err(ended) => return ended,
+    };
+    let timeout = cx.plan.machines.recovery_timeout;
+    let ended = parts.nodes.failed_processes(cx);
+    let is_late = cx.phase() > Phase::Recovery && cx.plan.settle > Nanos::ZERO;
+    let since = if is_late { "the cluster had settled" } else { "the faults had ended" };
+    let text = format!("{timeout} after {since}, {what}{lines}{ended}");
+    let halfway = cx.now().as_nanos().saturating_sub(timeout.as_nanos() / 2);
+    match cx.supervisor.long_waits(cx.kernel, WorldTime::from_nanos(halfway)) {
+        Some(threads) => {
+            let mut symptom = deadlock(cx, &threads, "wait for locks that nobody releases");
+            symptom.message += &format!("\n  {text}");
+            EarlyExit::Deadlock(symptom)
+        }
+        None => EarlyExit::NoRecovery(Symptom::new(text).on(parts.nodes.late_one())),
+    }
+}
+
+/// What a run that has not recovered still waits for, and what that has printed.
+fn awaited(cx: &Context<'_>, parts: &Parts) -> RunResult<(String, String)> {
+    let Parts { nodes, clients, actions, .. } = parts;
+    if let Some(action) = actions.procedure_under_way(cx.plan) {
+        let name = cx.plan.name_of(action.node);
+        Ok((format!("the procedure '{}' of {name} had not ended", action.name), String::new()))
+    } else if cx.phase() == Phase::Check {
+        Ok(("`check` had not ended".to_owned(), String::new()))
+    } else if let Some(unfinished) = clients.unfinished(cx)? {
+        Ok(unfinished)
+    } else {
+        Ok(nodes.lateness(cx, clients, nodes.late_one().expect("the run would go on")))
+    }
+}
+
+/// `what` is the rest of a sentence about the threads.
+pub(super) fn deadlock(cx: &Context<'_>, threads: &[ThreadId], what: &str) -> Symptom {
+    let process = &cx.kernel.processes[cx.kernel.processes[threads[0]].process];
+    let node = cx.plan.name_of(process.node);
+    let stacks = cx.supervisor.stacks(cx.kernel, threads);
+    let text = format!("{} threads of `{}` on {node} {what}{stacks}", threads.len(), process.name);
+    Symptom::new(text).on([process.node])
 }

@@ -24,7 +24,8 @@ pub(super) struct Workload {
 
 impl Workload {
     pub(super) fn new(plan: &Plan) -> Workload {
-        let (nodes, plan) = (plan.nodes.len(), &plan.clients);
+        let nodes = plan.nodes.len();
+        let plan = &plan.clients;
         let keys = KeyLimits { key_count: plan.keys, ..KeyLimits::default() };
         let (transactions, maelstrom) = match plan.workload {
             Some(ClientWorkload::Elle(kind)) => (Some(Transactions::new(kind, plan.keys)), None),

@@ -1,0 +1,23 @@
+//! How a plan is run. The run itself is the same in each mode.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use quorate_engine::WorldTime;
+
+#[derive(Clone, Debug)]
+pub(crate) enum RunMode {
+    /// No process is left after the run.
+    FromStart {
+        is_traced: bool,
+        /// The run stops at this time, and leaves each node's directory and core files in this
+        /// folder.
+        until: Option<(WorldTime, PathBuf)>,
+    },
+    /// The run begins at the nearest of the calling thread's checkpoints, and leaves new ones. It
+    /// has no trace, which would lack all that came before.
+    FromCheckpoint {
+        /// If these are given, the run collects all other features, from its last branch on.
+        common: Option<BTreeSet<u64>>,
+    },
+}

@@ -1,0 +1,82 @@
+//! The phases of a run, and the events that its parts schedule for themselves.
+
+use quorate_engine::NodeId;
+use quorate_linux::kernel::JobId;
+
+use crate::maelstrom::{Message, Timer};
+
+/// A run passes through these in their order, and may leave some out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    Starting,
+    Setup,
+    /// The clients have started, and the faults wait for them.
+    WarmUp,
+    Faults,
+    /// The faults are over, and a procedure is not.
+    Healed,
+    /// The clients make their last requests.
+    Recovery,
+    /// The cluster is left alone. It may undo what it has answered, as a deposed primary does.
+    Settling,
+    LastReads,
+    Check,
+    Over,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum ScheduledEvent {
+    /// This phase ends, or should have.
+    EndOf(Phase),
+    /// All nodes have been ready for a moment.
+    Setup,
+    FaultOver(usize),
+    /// One hold on a node ends, or on the program at this position.
+    Release(NodeId, Option<usize>),
+    /// A job has had the time to replace a process that has failed.
+    Abandoned(JobId),
+    Action(ActionEvent),
+    Client(ClientEvent),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ActionEvent {
+    /// A procedure that has had to wait for another one tries again to begin.
+    Begin(usize),
+    /// A step tries again to begin at a node, or to run its command there.
+    Step(StepId, NodeId),
+    Command(StepId, NodeId),
+    /// The timeout of a program that was asked to stop has passed.
+    Kill(JobId),
+}
+
+/// One step of one of the plan's actions, by their numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct StepId {
+    pub(super) action: usize,
+    pub(super) step: usize,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum ClientEvent {
+    /// A client continues, unless a later turn has superseded the one with this number.
+    Turn(usize, u64),
+    /// The next driver of the template starts, or its next `anytime_` command.
+    Driver,
+    Anytime,
+    /// A message of Maelstrom's protocol arrives. It has this number on its link.
+    Arrival(Message, u64),
+    Timer(Timer),
+}
+
+impl From<ActionEvent> for ScheduledEvent {
+    fn from(event: ActionEvent) -> ScheduledEvent {
+        ScheduledEvent::Action(event)
+    }
+}
+
+impl From<ClientEvent> for ScheduledEvent {
+    fn from(event: ClientEvent) -> ScheduledEvent {
+        ScheduledEvent::Client(event)
+    }
+}

@@ -1,0 +1,230 @@
+//! Clients without a model: a command of the user's own, or the commands of a test template. Each
+//! has to end with the exit code 0.
+
+use quorate_engine::trace::Kind;
+use quorate_engine::{Nanos, NodeId, NoiseSeed, Seed, Stream};
+use quorate_history::user_text::shell_word;
+use quorate_linux::kernel::{ExitStatus, JobId};
+
+use super::{FINISH, Report};
+use crate::early_exit::{EarlyExit, Symptom};
+use crate::plan::Plan;
+use crate::simulation::agenda::{ClientEvent, Phase};
+use crate::simulation::context::{Context, RunResult};
+use crate::simulation::jobs::{Job, Role};
+use crate::test_template::{CommandKind, success_mark};
+
+const PREPARING: Role = Role::Entrypoint { is_ready: false };
+const MIN_PAUSE: Nanos = Nanos::from_millis(1);
+
+#[derive(Clone, Debug)]
+pub(in crate::simulation) struct Drivers {
+    chance: Stream,
+    /// The serial driver that waits for the other drivers to end.
+    next_serial: Option<usize>,
+    /// Whether any of the template's commands was started.
+    has_begun: bool,
+}
+
+impl Drivers {
+    pub(super) fn new(plan: &Plan) -> Drivers {
+        Drivers { chance: stream(plan.workload_seed), next_serial: None, has_begun: false }
+    }
+
+    pub(super) fn begin_branch(&mut self, seed: Seed) {
+        self.chance = stream(seed);
+    }
+
+    /// Beside a template, the clients' command prepares their machines.
+    pub(super) fn warm_up(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
+        if !cx.plan.clients.template.is_empty() {
+            start_on_each_machine(cx, PREPARING)?;
+        }
+        self.run_first_command(cx)
+    }
+
+    /// Begins the template, unless it has begun or waits for the clients' command.
+    pub(in crate::simulation) fn run_first_command(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> RunResult<Report> {
+        let is_preparing = cx.jobs.find(|job| job.role == PREPARING).is_some();
+        if cx.phase() != Phase::WarmUp || self.has_begun || is_preparing {
+            return Ok(Report::Nothing);
+        }
+        match commands(cx.plan, &[CommandKind::First]).first() {
+            Some(first) => self.start_command(cx, *first).map(|()| Report::Nothing),
+            None => Ok(Report::WarmedUp),
+        }
+    }
+
+    /// Starts what runs while the faults strike.
+    pub(super) fn start(&mut self, cx: &mut Context<'_>) -> RunResult {
+        if cx.plan.clients.template.is_empty() {
+            return start_on_each_machine(cx, Role::Driver);
+        }
+        if let Some(singleton) = commands(cx.plan, &[CommandKind::SingletonDriver]).first() {
+            self.start_command(cx, *singleton)?;
+        }
+        (0..cx.plan.clients.parallel).try_for_each(|_| self.start_driver(cx))?;
+        self.start_anytime(cx)
+    }
+
+    pub(super) fn start_driver(&mut self, cx: &mut Context<'_>) -> RunResult {
+        use CommandKind::{ParallelDriver, SerialDriver};
+        let drivers = commands(cx.plan, &[ParallelDriver, SerialDriver]);
+        if cx.phase() != Phase::Faults || drivers.is_empty() {
+            return Ok(());
+        }
+        let next = self.next_serial.take().unwrap_or_else(|| *self.chance.pick(&drivers));
+        let is_serial = kind_of(cx.plan, Role::Template(next)) == Some(SerialDriver);
+        let is_in_the_way = |job: &Job| {
+            let kind = kind_of(cx.plan, job.role);
+            kind.is_some_and(|kind| kind == SerialDriver || is_serial && kind.is_driver())
+        };
+        if cx.jobs.find(is_in_the_way).is_none() {
+            return self.start_command(cx, next);
+        }
+        self.next_serial = is_serial.then_some(next);
+        self.after_pause(cx, ClientEvent::Driver);
+        Ok(())
+    }
+
+    pub(super) fn start_anytime(&mut self, cx: &mut Context<'_>) -> RunResult {
+        let commands = commands(cx.plan, &[CommandKind::Anytime]);
+        if cx.phase() != Phase::Faults || commands.is_empty() {
+            return Ok(());
+        }
+        let next = *self.chance.pick(&commands);
+        self.start_command(cx, next)
+    }
+
+    pub(super) fn run_last_command(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
+        let last = commands(cx.plan, &[CommandKind::Eventually, CommandKind::Finally]);
+        if let Some(last) = last.first() {
+            self.start_command(cx, *last)?;
+        }
+        Ok(done_unless_working(cx))
+    }
+
+    fn start_command(&mut self, cx: &mut Context<'_>, number: usize) -> RunResult {
+        let machine = *self.chance.pick(&machines(cx.plan));
+        let command = format!("exec {}", shell_word(&cx.plan.clients.template[number]));
+        self.has_begun = true;
+        cx.start_job(machine, Role::Template(number), &command, 0).map(drop)
+    }
+
+    fn after_pause(&mut self, cx: &mut Context<'_>, event: ClientEvent) {
+        let pause = self.chance.between(MIN_PAUSE, cx.plan.clients.think.max(MIN_PAUSE));
+        cx.after(pause, event);
+    }
+
+    pub(super) fn handle_end(
+        &mut self,
+        cx: &mut Context<'_>,
+        job: &Job,
+        status: ExitStatus,
+    ) -> RunResult<Report> {
+        if !status.is_success() {
+            let text = format!("{} has ended with {status}", describe(cx.plan, job));
+            cx.trace_step(job.node, Kind::Run, |step| step.error = Some(text.clone()));
+            let command = match job.role {
+                Role::Template(number) => &cx.plan.clients.template[number],
+                _ => "client",
+            };
+            let text = text + &job.last_lines.explanation();
+            let symptom = Symptom::of_exit(text, command, status.signal(), &job.last_lines);
+            return Err(EarlyExit::CommandFailed(symptom.on([job.node])));
+        }
+        if let Role::Template(number) = job.role {
+            let mark = success_mark(&cx.plan.clients.template[number]);
+            *cx.checks.marks.entry(mark).or_default() += 1;
+        }
+        match kind_of(cx.plan, job.role) {
+            _ if matches!(job.role, Role::Entrypoint { .. }) => return self.run_first_command(cx),
+            Some(CommandKind::First) => return Ok(Report::WarmedUp),
+            Some(CommandKind::Anytime) => self.after_pause(cx, ClientEvent::Anytime),
+            Some(CommandKind::ParallelDriver | CommandKind::SerialDriver) => {
+                self.after_pause(cx, ClientEvent::Driver);
+            }
+            _ => {}
+        }
+        cx.checks.has_checked = true;
+        Ok(done_unless_working(cx))
+    }
+}
+
+/// Tells the commands that the faults are over. A template with an `eventually_` command does not
+/// wait for them.
+pub(super) fn finish(cx: &mut Context<'_>) -> Report {
+    let is_interrupted = !commands(cx.plan, &[CommandKind::Eventually]).is_empty();
+    for job in working(cx) {
+        cx.kernel.write_input(job, FINISH);
+        if is_interrupted {
+            cx.kill_job(job);
+        }
+    }
+    done_unless_working(cx)
+}
+
+/// The commands that have to end before the run goes on.
+pub(super) fn working(cx: &Context<'_>) -> Vec<JobId> {
+    cx.jobs.iter().filter(|(_, job)| works(job)).map(|(id, _)| id).collect()
+}
+
+/// The command for which the run waits, and what it has printed.
+pub(super) fn unfinished(cx: &Context<'_>) -> Option<(String, String)> {
+    let job = cx.jobs.find(works).or_else(|| cx.jobs.find(|job| job.role == PREPARING))?;
+    let hint = match job.role {
+        Role::Driver => {
+            "\n  It has been given `finish`. A client that answers operations needs a `model`."
+        }
+        _ => "",
+    };
+    Some((describe(cx.plan, job), job.last_lines.quoted() + hint))
+}
+
+fn works(job: &Job) -> bool {
+    matches!(job.role, Role::Driver | Role::Template(_))
+}
+
+fn done_unless_working(cx: &Context<'_>) -> Report {
+    if cx.jobs.find(works).is_none() { Report::RoundDone } else { Report::Nothing }
+}
+
+fn start_on_each_machine(cx: &mut Context<'_>, role: Role) -> RunResult {
+    let command = &cx.plan.clients.command;
+    if command.is_empty() {
+        return Ok(());
+    }
+    machines(cx.plan).into_iter().try_for_each(|it| cx.start_job(it, role, command, 0).map(drop))
+}
+
+fn stream(seed: Seed) -> Stream {
+    Stream::new(NoiseSeed(seed.0), "drivers", 0, 0)
+}
+
+fn machines(plan: &Plan) -> Vec<NodeId> {
+    plan.clients.running.iter().map(|id| NodeId(plan.nodes.len() as u32 + id)).collect()
+}
+
+/// The positions in the template of the commands of some kinds.
+fn commands(plan: &Plan, kinds: &[CommandKind]) -> Vec<usize> {
+    let is_meant = |number: &usize| {
+        kind_of(plan, Role::Template(*number)).is_some_and(|kind| kinds.contains(&kind))
+    };
+    (0..plan.clients.template.len()).filter(is_meant).collect()
+}
+
+fn kind_of(plan: &Plan, role: Role) -> Option<CommandKind> {
+    let Role::Template(number) = role else { return None };
+    CommandKind::of(&plan.clients.template[number])
+}
+
+fn describe(plan: &Plan, job: &Job) -> String {
+    let name = plan.name_of(job.node);
+    match job.role {
+        Role::Template(number) => format!("`{}` on {name}", plan.clients.template[number]),
+        _ => format!("the command of {name}"),
+    }
+}

@@ -1,0 +1,113 @@
+//! What each part of a run borrows while it handles an event.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::trace::{Entity, Kind, TraceEvent};
+use quorate_engine::{EventQueue, Nanos, NodeId, WorldTime};
+use quorate_linux::kernel::{JobId, Kernel};
+use quorate_linux::supervisor::Supervisor;
+use regex_lite::Regex;
+use serde_json::Value;
+
+use super::agenda::{Phase, ScheduledEvent};
+use super::history::HistoryLines;
+use super::jobs::Jobs;
+use crate::early_exit::EarlyExit;
+use crate::plan::Plan;
+
+/// An error ends the run early.
+pub(super) type RunResult<T = ()> = Result<T, EarlyExit>;
+
+pub(super) struct Context<'a> {
+    pub(super) plan: &'a Plan,
+    pub(super) supervisor: &'a mut Supervisor,
+    pub(super) kernel: &'a mut Kernel,
+    /// All parts read it, and only [`Phases`](super::phases::Phases) changes it.
+    pub(super) phase: &'a mut Phase,
+    pub(super) agenda: &'a mut EventQueue<ScheduledEvent>,
+    pub(super) jobs: &'a mut Jobs,
+    pub(super) history: &'a mut HistoryLines,
+    pub(super) checks: &'a mut Checks,
+}
+
+/// What judges a run beside its history.
+#[derive(Clone, Debug)]
+pub(super) struct Checks {
+    /// A line of output that matches this fails the run.
+    pub(super) fails_on: Option<Regex>,
+    /// Whether anything but a history could have failed the run.
+    pub(super) has_checked: bool,
+    /// How often the run has reached each situation that some run has to reach.
+    pub(super) marks: BTreeMap<String, u64>,
+}
+
+impl Checks {
+    pub(super) fn new(plan: &Plan) -> Checks {
+        Checks {
+            fails_on: plan.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
+            has_checked: plan.fails_on.is_some(),
+            marks: BTreeMap::new(),
+        }
+    }
+}
+
+impl Context<'_> {
+    pub(super) fn now(&self) -> WorldTime {
+        self.kernel.now()
+    }
+
+    pub(super) fn phase(&self) -> Phase {
+        *self.phase
+    }
+
+    /// Schedules an event. Those of one time come in the order of these calls.
+    pub(super) fn after(&mut self, time: Nanos, event: impl Into<ScheduledEvent>) {
+        self.agenda.push(self.kernel.now().saturating_add(time), event.into());
+    }
+
+    /// Kills a job. Its end is not reported.
+    pub(super) fn kill_job(&mut self, job: JobId) {
+        self.kernel.kill_job(job);
+        self.jobs.remove(job);
+    }
+
+    /// Adds to one of the counts of faults and their effects.
+    pub(super) fn count(&mut self, name: &'static str, amount: u64) {
+        self.kernel.world.faults.count_name(name, amount);
+    }
+
+    /// Adds an event to the trace that belongs to no machine.
+    pub(super) fn trace_event(&mut self, kind: impl FnOnce() -> Kind) {
+        self.kernel.world.trace.event(self.kernel.now(), kind);
+    }
+
+    /// Adds a step of a machine to the trace.
+    pub(super) fn trace_step(
+        &mut self,
+        node: NodeId,
+        kind: Kind,
+        fill: impl FnOnce(&mut TraceEvent),
+    ) {
+        self.kernel.world.trace.step(self.kernel.now(), node, kind, fill);
+    }
+
+    pub(super) fn note(&mut self, text: impl FnOnce() -> String) {
+        self.trace_event(|| Kind::Note { text: text() });
+    }
+
+    pub(super) fn note_step(&mut self, node: NodeId, text: String, about: Vec<Entity>) {
+        self.trace_step(node, Kind::Run, |step| {
+            step.note(text, about);
+        });
+    }
+
+    /// Records the beginning or the end of a fault, or of a step of an action.
+    pub(super) fn record_fault(&mut self, fault: Value, text: String, begins: bool) {
+        if begins {
+            self.history.fault(self.kernel.now(), &fault);
+            self.trace_event(|| Kind::Fault { fault, text });
+        } else {
+            self.trace_event(|| Kind::FaultOver { fault, text });
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! Hands each event of a run to the part that it is for: the kernel's notices, the plan's entries,
+//! and what the parts have scheduled.
+
+use quorate_engine::NodeId;
+use quorate_engine::campaign::{Case, FeatureKind, Source};
+use quorate_engine::trace::{Entity, Kind, Output};
+use quorate_linux::kernel::{ExitStatus, JobId, Notice, OutputStream};
+use quorate_linux::machine_settings::Moment;
+
+use super::agenda::{Phase, ScheduledEvent};
+use super::clients::Clients;
+use super::context::{Context, RunResult};
+use super::jobs::{Job, Role};
+use super::nodes::ProgramEnd;
+use super::parts::Parts;
+use super::phases::{Phases, deadlock};
+use super::timeline::Planned;
+use super::{assertions, features};
+use crate::early_exit::{EarlyExit, Symptom, quote};
+
+/// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
+const EXEC_FAILURE_CODES: [i32; 2] = [126, 127];
+/// Why a run is empty in which a thread has spun for a stalled one.
+const STARVED: &str = "a thread spun without end while another one was stalled";
+
+pub(super) struct Dispatcher<'a> {
+    pub(super) cx: Context<'a>,
+    pub(super) parts: &'a mut Parts,
+    pub(super) phases: &'a mut Phases,
+}
+
+impl Dispatcher<'_> {
+    pub(super) fn start(&mut self) -> RunResult {
+        let Dispatcher { cx, parts, .. } = self;
+        cx.after(cx.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
+        cx.plan.node_ids().try_for_each(|node| parts.nodes.start(cx, &mut parts.clients, node))
+    }
+
+    pub(super) fn handle_notice(&mut self, notice: Notice) -> RunResult {
+        let Dispatcher { cx, parts, phases } = self;
+        match notice {
+            Notice::Output { job, stream, line } => self.handle_output(job, stream, &line),
+            Notice::Ended { job, status } => self.handle_end(job, status),
+            Notice::ProcessFailed { job, program, status } => {
+                parts.nodes.handle_failed_process(cx, job, program, status);
+                Ok(())
+            }
+            Notice::Listening { job, program } => {
+                cx.supervisor.breakpoints().note_server(&program.name);
+                let Some((node, number)) = cx.jobs.program_of(job) else { return Ok(()) };
+                parts.nodes.handle_listening(&parts.clients, node, number, &program);
+                phases.go_on_if_ready(cx, parts)
+            }
+            Notice::Deadlock(threads) => {
+                Err(EarlyExit::Deadlock(deadlock(cx, &threads, "wait for each other's locks")))
+            }
+            Notice::Starved => Err(EarlyExit::Void(STARVED)),
+            Notice::Moment { node, moment } => parts.reach(cx, node, |it| it.is_for(moment)),
+            Notice::Refused(refusal) => {
+                let name = cx.plan.name_of(refusal.node);
+                let what = format!("on {name}, `{}` {}", refusal.program, refusal.action);
+                Err(EarlyExit::cannot_run(what, refusal.remedy))
+            }
+        }
+    }
+
+    pub(super) fn handle_planned(&mut self, entry: Planned) -> RunResult {
+        let Dispatcher { cx, parts, phases } = self;
+        let plan = cx.plan;
+        match entry {
+            Planned::Begin => {
+                phases.timeline.draw_stalls(cx, plan.preemption, plan.world.noise_seed);
+                features::note_start(cx);
+            }
+            Planned::Branch(number) => {
+                phases.timeline.begin_branch(cx, &plan.branches[number]);
+                // A fault that still waits for its moment would strike in every future.
+                parts.faults.drop_waiting(cx);
+                parts.clients.begin_branch(cx, &plan.branches[number]);
+            }
+            Planned::Fault(number) => {
+                parts.faults.begin_or_wait(cx, &mut parts.nodes, &mut parts.actions, number)?;
+            }
+            Planned::Action(number) => parts.actions.begin(cx, &mut parts.nodes, number)?,
+            Planned::Stall(number) => {
+                cx.supervisor.breakpoints().stalls.expect(plan.stalls[number].clone());
+            }
+            Planned::End => phases.end_faults(cx, parts)?,
+        }
+        Ok(())
+    }
+
+    pub(super) fn handle_scheduled(&mut self, event: ScheduledEvent) -> RunResult {
+        let Dispatcher { cx, parts, phases } = self;
+        match event {
+            ScheduledEvent::EndOf(phase) => phases.handle_end_of(cx, parts, phase),
+            ScheduledEvent::Setup => phases.begin_setup(cx, parts),
+            ScheduledEvent::FaultOver(number) => {
+                parts.faults.end(cx, &mut parts.nodes, &mut parts.clients, number)
+            }
+            ScheduledEvent::Release(node, program) => {
+                parts.nodes.release(cx, &mut parts.clients, node, program)?;
+                phases.go_on_if_ready(cx, parts)
+            }
+            ScheduledEvent::Abandoned(job) => match parts.nodes.judge_abandoned(cx, job)? {
+                Some(status) => self.handle_end(job, status),
+                None => Ok(()),
+            },
+            ScheduledEvent::Action(event) => parts.actions.handle(cx, &mut parts.nodes, event),
+            ScheduledEvent::Client(event) => {
+                let report = parts.clients.handle(cx, event)?;
+                phases.follow(cx, parts, report)
+            }
+        }
+    }
+
+    /// Follows each event, whatever its kind.
+    pub(super) fn finish_event(&mut self) -> RunResult {
+        let Dispatcher { cx, parts, phases } = self;
+        phases.recover_after_procedures(cx, parts)?;
+        let plan_time = phases.timeline.plan_time(cx.now());
+        features::note_work_and_age(cx, plan_time);
+        Ok(())
+    }
+
+    fn handle_output(&mut self, id: JobId, stream: OutputStream, line: &str) -> RunResult {
+        let Dispatcher { cx, parts, phases } = self;
+        let Some(&Job { node, role, .. }) = cx.jobs.get(id) else { return Ok(()) };
+        match (stream, role, &mut parts.clients) {
+            (OutputStream::Assertions, ..) => {
+                assertions::handle_line(cx, node, line, |cx| phases.complete_setup(cx, parts, id))
+            }
+            (OutputStream::Output, ..) if assertions::is_chatter(line) => Ok(()),
+            (OutputStream::Output, Role::Program(0), Clients::Maelstrom(network)) => {
+                network.handle_line(cx, node, line)?;
+                parts.reach(cx, node, |it| it.is_for(Moment::Send) || it.is_for_line(line))
+            }
+            (OutputStream::Output, Role::Client(index), Clients::Programs(programs)) => {
+                programs.handle_line(cx, index, line)
+            }
+            _ => {
+                log_line(cx, id, node, stream, line)?;
+                if let Role::Program(number) = role
+                    && parts.nodes.handle_line(node, number, line)
+                {
+                    phases.go_on_if_ready(cx, parts)?;
+                }
+                parts.reach(cx, node, |it| it.is_for_line(line))
+            }
+        }
+    }
+
+    fn handle_end(&mut self, id: JobId, status: ExitStatus) -> RunResult {
+        let Dispatcher { cx, parts, phases } = self;
+        let Some(job) = cx.jobs.remove(id) else { return Ok(()) };
+        require_success(cx, &job, status)?;
+        match job.role {
+            Role::Prepare => {
+                parts.nodes.start(cx, &mut parts.clients, job.node)?;
+                phases.go_on_if_ready(cx, parts)
+            }
+            Role::Program(number) => match parts.nodes.handle_end(cx, &job, number, status)? {
+                ProgramEnd::Expected => Ok(()),
+                ProgramEnd::NodeStopped => {
+                    parts.actions.handle_stop(cx, &mut parts.nodes, job.node)
+                }
+                ProgramEnd::NodeLost => {
+                    phases.shorten_recovery(cx, parts);
+                    Ok(())
+                }
+            },
+            Role::Setup => phases.begin_warm_up(cx, parts),
+            Role::Check => {
+                phases.end_check(cx);
+                Ok(())
+            }
+            Role::Client(_) | Role::Driver | Role::Entrypoint { .. } | Role::Template(_) => {
+                let report = parts.clients.handle_end(cx, job, status)?;
+                phases.follow(cx, parts, report)
+            }
+            Role::Action => {
+                parts.actions.handle_end_of_step(cx, &mut parts.nodes, job.node, Some(status))
+            }
+        }
+    }
+}
+
+/// Keeps and traces a line that belongs to no protocol. Fails if the plan forbids it.
+fn log_line(
+    cx: &mut Context<'_>,
+    id: JobId,
+    node: NodeId,
+    stream: OutputStream,
+    line: &str,
+) -> RunResult {
+    cx.kernel.world.note_text(FeatureKind::Output, line);
+    let output = if stream == OutputStream::Output { Output::Stdout } else { Output::Stderr };
+    cx.trace_step(node, Kind::Run, |step| step.output.push(output(line.to_owned())));
+    let last_lines = &mut cx.jobs.get_mut(id).expect("the job runs").last_lines;
+    last_lines.push(line);
+    if cx.checks.fails_on.as_ref().is_some_and(|pattern| pattern.is_match(line)) {
+        let name = cx.plan.name_of(node);
+        let line = quote(line);
+        let symptom = Symptom {
+            message: format!("{name} has printed: {line}{}", last_lines.quoted()),
+            case: Case::of_foreign_text(&line, Source::Output),
+            about: vec![Entity::Text(line)],
+        };
+        return Err(EarlyExit::ForbiddenOutput(symptom.on([node])));
+    }
+    Ok(())
+}
+
+/// Fails if a command could not be executed, or if `prepare`, `setup` or `check` has failed. The
+/// parts judge the ends of their own commands.
+fn require_success(cx: &Context<'_>, job: &Job, status: ExitStatus) -> RunResult {
+    let name = cx.plan.name_of(job.node);
+    let remedy = match cx.plan.is_replay {
+        true => {
+            "install or build what it lacks, name the folder of the programs with --directory, \
+             or search your own PATH with --path \"$PATH\""
+        }
+        false => "correct the command in the cluster file, or install what it lacks",
+    };
+    let fails = |what: &str| {
+        let lines = job.last_lines.quoted();
+        EarlyExit::cannot_run(format!("{what} has ended with {status}{lines}"), remedy)
+    };
+    match job.role {
+        _ if status.is_success() => Ok(()),
+        _ if status.code().is_some_and(|code| EXEC_FAILURE_CODES.contains(&code)) => {
+            Err(fails(&format!("a command on {name}")))
+        }
+        Role::Prepare => Err(fails(&format!("`prepare` on {name}"))),
+        Role::Setup if cx.phase() > Phase::Setup => {
+            let lines = job.last_lines.explanation();
+            let text = format!("`setup` has ended with {status}{lines}");
+            let symptom = Symptom::of_exit(text, "setup", status.signal(), &job.last_lines);
+            Err(EarlyExit::CommandFailed(symptom))
+        }
+        Role::Setup => Err(fails("`setup`")),
+        Role::Check => {
+            let text = format!("`check` has ended with {status}{}", job.last_lines.quoted());
+            Err(EarlyExit::CheckFailed(Symptom::new(text)))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,52 @@
+//! What a run that explores reports to the search, beside the features that the kernel finds.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_engine::campaign::{BranchPoint, Feature, FeatureKind};
+use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_linux::kernel::Kernel;
+use quorate_linux::kernel::features::{magnitude, name_of};
+use quorate_linux::supervisor::CodeWatch;
+
+use super::agenda::Phase;
+use super::context::Context;
+
+/// Collects features from now on, except for the `common` ones.
+pub(super) fn collect(cx: &mut Context<'_>, common: Arc<BTreeSet<u64>>) {
+    cx.kernel.world.features.is_on = true;
+    let machines = NodeId(cx.plan.tested_machines());
+    let watch = CodeWatch { common, machines, programs: Default::default() };
+    cx.supervisor.breakpoints().watch(Some(watch));
+}
+
+/// Notes the beginning of the faults, from which other runs can go on.
+pub(super) fn note_start(cx: &mut Context<'_>) {
+    let world = &mut cx.kernel.world;
+    if world.features.is_on {
+        let start = BranchPoint { at: Nanos::ZERO, step: world.steps };
+        world.features.found.push(Feature::new(FeatureKind::Start, 0, 0, Some(start)));
+    }
+}
+
+/// Notes how much the clients have done, and how old the run is, at this time of the plan.
+pub(super) fn note_work_and_age(cx: &mut Context<'_>, plan_time: WorldTime) {
+    if cx.kernel.world.features.is_on && cx.phase() == Phase::Faults {
+        let seconds = plan_time.as_nanos() / 1_000_000_000;
+        let work =
+            cx.plan.clients.has_history().then_some((FeatureKind::Work, cx.history.operations));
+        for (kind, amount) in work.into_iter().chain([(FeatureKind::Age, seconds)]) {
+            cx.kernel.world.note_feature(kind, name_of((kind as u8, magnitude(amount))), 0);
+        }
+    }
+}
+
+/// The features of a run that is over. Of work and age, only the last is worth a fork.
+pub(super) fn take(kernel: &mut Kernel) -> Vec<Feature> {
+    let mut features = std::mem::take(&mut kernel.world.features.found);
+    for kind in [FeatureKind::Work, FeatureKind::Age] {
+        let earlier = features.iter_mut().rev().filter(|it| it.kind == kind).skip(1);
+        earlier.for_each(|it| it.moment = None);
+    }
+    features
+}

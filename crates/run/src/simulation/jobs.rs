@@ -1,0 +1,102 @@
+//! The commands that are running, and what each is for.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_engine::NodeId;
+use quorate_linux::kernel::JobId;
+
+use crate::early_exit::LastLines;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Jobs {
+    running: BTreeMap<JobId, Job>,
+    /// The machines on which a job has ever run.
+    used_machines: BTreeSet<NodeId>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Job {
+    pub(super) node: NodeId,
+    pub(super) role: Role,
+    pub(super) last_lines: LastLines,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Prepare,
+    /// Has the program's position among those of its node.
+    Program(usize),
+    Setup,
+    Check,
+    /// Has the client's index among the running clients.
+    Client(usize),
+    /// The command of a client without a model.
+    Driver,
+    /// The command of a client with a test template, and whether it has called `setup_complete`.
+    Entrypoint {
+        is_ready: bool,
+    },
+    /// Has the command's position in the template.
+    Template(usize),
+    Action,
+}
+
+impl Jobs {
+    pub(super) fn add(&mut self, id: JobId, node: NodeId, role: Role) {
+        self.used_machines.insert(node);
+        self.running.insert(id, Job { node, role, last_lines: LastLines::default() });
+    }
+
+    pub(super) fn remove(&mut self, id: JobId) -> Option<Job> {
+        self.running.remove(&id)
+    }
+
+    pub(super) fn remove_all_on(&mut self, node: NodeId) {
+        self.running.retain(|_, job| job.node != node);
+    }
+
+    pub(super) fn get(&self, id: JobId) -> Option<&Job> {
+        self.running.get(&id)
+    }
+
+    pub(super) fn get_mut(&mut self, id: JobId) -> Option<&mut Job> {
+        self.running.get_mut(&id)
+    }
+
+    /// All of them, the oldest first.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (JobId, &Job)> {
+        self.running.iter().map(|(id, job)| (*id, job))
+    }
+
+    /// The oldest one that meets a condition.
+    pub(super) fn find(&self, is_meant: impl Fn(&Job) -> bool) -> Option<&Job> {
+        self.running.values().find(|job| is_meant(job))
+    }
+
+    /// The job that has a role on a machine.
+    pub(super) fn with_role(&self, node: NodeId, role: Role) -> Option<JobId> {
+        self.iter().find(|(_, job)| job.node == node && job.role == role).map(|(id, _)| id)
+    }
+
+    /// The node, and the position among its programs, of a job that is one.
+    pub(super) fn program_of(&self, id: JobId) -> Option<(NodeId, usize)> {
+        match self.get(id)? {
+            Job { node, role: Role::Program(number), .. } => Some((*node, *number)),
+            _ => None,
+        }
+    }
+
+    /// Whether the trace shows the start of a further job as a boot of its machine.
+    pub(super) fn would_boot(&self, node: NodeId, role: Role) -> bool {
+        match role {
+            Role::Program(_) => {
+                self.find(|job| job.node == node && matches!(job.role, Role::Program(_))).is_none()
+            }
+            Role::Client(_) => true,
+            Role::Driver | Role::Entrypoint { .. } | Role::Template(_) => {
+                !self.used_machines.contains(&node)
+            }
+            Role::Prepare | Role::Setup | Role::Check | Role::Action => false,
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! When nodes are ready: at their first start, and again after the faults.
+
+use quorate_engine::NodeId;
+use quorate_linux::kernel::Execution;
+use regex_lite::Regex;
+
+use super::{Node, Nodes};
+use crate::simulation::clients::Clients;
+use crate::simulation::context::Context;
+use crate::simulation::jobs::Role;
+
+/// As the value of `ready`, it stands for the SDKs' message and for no line of output.
+const SETUP_COMPLETE: &str = "setup_complete";
+
+impl Node {
+    /// The pattern of a line for which the node still waits.
+    fn awaited_line(&self) -> Option<&Regex> {
+        self.programs.iter().filter(|it| !it.is_ready).find_map(|it| it.ready.as_ref())
+    }
+
+    fn is_ready(&self) -> bool {
+        let has_pattern = self.programs.iter().any(|program| program.ready.is_some());
+        self.is_running()
+            && if has_pattern { self.awaited_line().is_none() } else { self.is_serving }
+    }
+
+    /// Follows each change that can make the node ready.
+    pub(super) fn note_readiness(&mut self) {
+        self.shows_readiness |= self.is_ready();
+    }
+}
+
+impl Nodes {
+    /// A process of the program at this position listens.
+    pub(in crate::simulation) fn handle_listening(
+        &mut self,
+        clients: &Clients,
+        id: NodeId,
+        number: usize,
+        server: &Execution,
+    ) {
+        let node = &mut self.all[id.index()];
+        node.servers.insert(server.arguments.clone());
+        node.programs[number].failed.retain(|failed| !failed.is_replaced_by(server));
+        // Maelstrom's nodes serve on their standard input, and not on a socket.
+        if !matches!(clients, Clients::Maelstrom(_)) {
+            self.set_serving(id);
+        }
+    }
+
+    pub(in crate::simulation) fn set_serving(&mut self, id: NodeId) {
+        let node = &mut self.all[id.index()];
+        node.is_serving = true;
+        node.note_readiness();
+    }
+
+    /// The program at this position has printed a line. Returns whether that makes it ready.
+    pub(in crate::simulation) fn handle_line(
+        &mut self,
+        id: NodeId,
+        number: usize,
+        line: &str,
+    ) -> bool {
+        let node = &mut self.all[id.index()];
+        let program = &mut node.programs[number];
+        let awaited =
+            program.ready.as_ref().filter(|it| !program.is_ready && it.as_str() != SETUP_COMPLETE);
+        let is_awaited = awaited.is_some_and(|pattern| pattern.is_match(line));
+        if is_awaited {
+            program.is_ready = true;
+            node.note_readiness();
+        }
+        is_awaited
+    }
+
+    /// One node has said for all that the setup is complete.
+    pub(in crate::simulation) fn complete_setup(&mut self) {
+        self.is_set_up = true;
+    }
+
+    /// A node for which the run has to wait. One that has never shown that it is ready only has to
+    /// run, once a node has said that the setup is complete.
+    pub(in crate::simulation) fn late_one(&self) -> Option<NodeId> {
+        let is_late = |node: &Node| match node {
+            node if node.is_lost => false,
+            node if self.is_set_up && !node.shows_readiness => !node.is_running(),
+            node => !node.is_ready(),
+        };
+        self.all.iter().position(is_late).map(|index| NodeId(index as u32))
+    }
+
+    /// What a node that is not ready has failed to do, and what it has printed.
+    pub(in crate::simulation) fn lateness(
+        &self,
+        cx: &Context<'_>,
+        clients: &Clients,
+        id: NodeId,
+    ) -> (String, String) {
+        let name = cx.plan.name_of(id);
+        let job = cx.jobs.find(|job| job.node == id);
+        let what = match (self[id].awaited_line().map(Regex::as_str), clients) {
+            _ if job.is_some_and(|job| job.role == Role::Prepare) => {
+                format!("`prepare` has not ended on {name}")
+            }
+            _ if !self[id].is_running() => format!("an action has not let {name} start"),
+            (Some(SETUP_COMPLETE), _) => "no node has called `setup_complete`".to_owned(),
+            (Some(pattern), _) => format!("{name} has printed no line that matches `{pattern}`"),
+            (None, Clients::Maelstrom(network)) => network.maelstrom.missing_setup(id.0),
+            (None, _) => {
+                format!("{name} has not listened on {} or 0.0.0.0", cx.plan.machine(id).address())
+            }
+        };
+        // Maelstrom's messages are not among a node's last lines.
+        let has_messages = matches!(clients, Clients::Maelstrom(_));
+        let job = job.filter(|job| !has_messages || !job.last_lines.is_empty());
+        (what, job.map(|job| job.last_lines.quoted()).unwrap_or_default())
+    }
+}

@@ -1,0 +1,39 @@
+//! The parts of a run that its phases start and stop.
+
+use quorate_engine::NodeId;
+
+use super::clients::Clients;
+use super::context::{Context, RunResult};
+use super::faults::{Faults, PendingTrigger};
+use super::nodes::Nodes;
+use super::operator_actions::Actions;
+use crate::plan::Plan;
+
+#[derive(Clone, Debug)]
+pub(super) struct Parts {
+    pub(super) clients: Clients,
+    pub(super) nodes: Nodes,
+    pub(super) actions: Actions,
+    pub(super) faults: Faults,
+}
+
+impl Parts {
+    pub(super) fn new(plan: &Plan) -> Parts {
+        Parts {
+            clients: Clients::of(plan),
+            nodes: Nodes::of(plan),
+            actions: Actions::default(),
+            faults: Faults::default(),
+        }
+    }
+
+    /// A node has reached a moment, for which faults may have waited.
+    pub(super) fn reach(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: NodeId,
+        is_for_it: impl Fn(&PendingTrigger) -> bool,
+    ) -> RunResult {
+        self.faults.reach(cx, &mut self.nodes, &mut self.actions, node, is_for_it)
+    }
+}

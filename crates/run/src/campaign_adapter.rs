@@ -43,7 +43,8 @@ impl Subject for Cluster {
     }
 
     fn must_reach(&self) -> Vec<String> {
-        self.templates.iter().flat_map(|it| &it.0).map(|path| success_mark(path)).collect()
+        let templates = self.description.clients.kind.templates();
+        templates.iter().flat_map(|it| &it.0).map(|path| success_mark(path)).collect()
     }
 
     fn limits(&self) -> Limits {
@@ -56,7 +57,7 @@ impl Subject for Cluster {
 
     /// Maelstrom's figures are those of whole runs.
     fn is_guided(&self) -> bool {
-        !self.speaks_maelstrom()
+        self.description.clients.kind.maelstrom().is_none()
     }
 
     fn fork(&self, parent: &Plan, fork: &Fork, seed: Seed) -> Option<Plan> {

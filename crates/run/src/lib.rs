@@ -4,7 +4,9 @@
 //!
 //! | module | job |
 //! | --- | --- |
-//! | `cluster_file`, `plan` | the programs to run, and their faults and actions |
+//! | `cluster_file` | reads a description from TOML |
+//! | `cluster` | the description of the programs and their faults; checks it, and draws plans |
+//! | `plan` | all of one run, as a repro file stores it |
 //! | `project_folder` | finds a repro file's programs, and shows them at a fixed path |
 //! | `archive` | copies of the host's files that a run has used, for another machine |
 //! | `test_template` | reads Antithesis' test templates, and draws a run's commands |
@@ -24,6 +26,7 @@
 
 pub mod archive;
 mod campaign_adapter;
+mod cluster;
 mod cluster_file;
 mod command_placeholders;
 mod deprecated;
@@ -39,7 +42,7 @@ mod simulation;
 mod test_template;
 mod validate_plan;
 
-pub use cluster_file::Cluster;
+pub use cluster::Cluster;
 #[expect(deprecated, reason = "the released names stay")]
 pub use deprecated::{check_machine, debug};
 pub use maelstrom::{FiguresLog, RunFigures};

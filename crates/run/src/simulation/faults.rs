@@ -12,7 +12,7 @@ use super::clients::Clients;
 use super::context::{Context, RunResult};
 use super::nodes::Nodes;
 use super::operator_actions::Actions;
-use crate::cluster_file::output_pattern;
+use crate::cluster::output_pattern;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Faults {

@@ -1,29 +1,17 @@
-//! The nodes of a cluster file: first those of `[nodes]`, then each group's, and the faults that
-//! groups have or are spared.
+//! The nodes of all groups, and the faults that groups have or are spared.
 
 use quorate_engine::nemesis::{FaultKind, FaultsSpec, Nemesis};
 use quorate_engine::{Fault, NodeId, NoiseSeed, ScheduledFault, Seed, Stream};
 use quorate_linux::machine_settings::Stall;
 
-use super::toml_tables::{ClusterFile, GroupSpec, KILL, NodeNumber, RESET, RESTART};
+use super::description::Description;
+use super::disruptions::{KILL, RESET, RESTART};
 use crate::plan::NodePlan;
 
 /// These strike between groups too, so they are the cluster's and not a group's.
 pub(super) const NETWORK_FAULTS: [&str; 4] = ["partition", "one_way", "slow_link", "noise"];
 
-impl GroupSpec {
-    pub(super) fn count(&self) -> u32 {
-        self.count.unwrap_or(1)
-    }
-}
-
-impl ClusterFile {
-    /// Beside groups, `[nodes]` may only describe the machines.
-    pub(super) fn ungrouped_count(&self) -> u32 {
-        let has_programs = self.nodes.command.is_some() || !self.nodes.program.is_empty();
-        self.nodes.count.unwrap_or((has_programs || self.group.is_empty()).into())
-    }
-
+impl Description {
     /// The names that `leave_out` may have.
     pub(super) fn fault_names(&self) -> Vec<&'static str> {
         let usual = Nemesis::swarm(self.time_unit, self.length).faults.kinds();
@@ -31,35 +19,27 @@ impl ClusterFile {
     }
 
     pub(super) fn node_plans(&self) -> Vec<NodePlan> {
-        let all = &self.nodes;
-        let ungrouped = NodePlan {
-            command: all.command.clone(),
-            prepare: all.prepare.clone(),
-            ready: all.ready.clone(),
-            program: all.program.clone(),
-            environment: all.environment.clone(),
-            ..NodePlan::default()
-        };
-        let mut nodes = vec![ungrouped; self.ungrouped_count() as usize];
-        for (name, group) in &self.group {
+        let mut nodes = Vec::new();
+        for group in &self.groups {
             let mut leave_out = self.fault_names();
             leave_out.retain(|kind| {
                 group.leave_out.iter().any(|it| it == kind)
                     || group.faults.is_some() && !NETWORK_FAULTS.contains(kind)
             });
-            nodes.extend((0..group.count()).map(|id| NodePlan {
-                group: Some(name.clone()),
-                name: Some(group.count.map_or_else(|| name.clone(), |_| format!("{name}{id}"))),
+            let mut environment = self.machines.environment.clone();
+            environment.extend(group.environment.clone());
+            nodes.extend((0..group.count()).map(|position| NodePlan {
+                group: group.name.clone(),
+                name: group.name_of(position),
                 command: group.command.clone(),
                 prepare: group.prepare.clone(),
                 ready: group.ready.clone(),
                 program: group.program.clone(),
                 leave_out: leave_out.iter().map(|kind| (*kind).to_owned()).collect(),
-                environment:
-                    all.environment.clone().into_iter().chain(group.environment.clone()).collect(),
+                environment: environment.clone(),
             }));
         }
-        for (NodeNumber(id), own) in self.node.clone() {
+        for (id, own) in self.overrides.clone() {
             let Some(node) = nodes.get_mut(id as usize) else { continue };
             node.command = own.command.or(node.command.take());
             node.prepare = own.prepare.or(node.prepare.take());
@@ -72,17 +52,18 @@ impl ClusterFile {
     pub(super) fn nemesis_of_group(&self, faults: &FaultsSpec) -> Nemesis {
         let mut nemesis = self.nemesis();
         nemesis.faults = faults.clone();
-        (nemesis.swarm, nemesis.worlds, nemesis.triggers) = (None, None, None);
+        nemesis.swarm = None;
+        nemesis.worlds = None;
+        nemesis.triggers = None;
         nemesis
     }
 
     /// Draws each group's own faults, as if it were a cluster.
     pub(super) fn faults_of_groups(&self, seed: Seed, nodes: &[NodePlan]) -> Vec<ScheduledFault> {
         let mut all = Vec::new();
-        for (name, group) in &self.group {
+        for group in &self.groups {
             let Some(faults) = &group.faults else { continue };
-            let first =
-                nodes.iter().take_while(|it| it.group.as_ref() != Some(name)).count() as u32;
+            let first = nodes.iter().take_while(|it| it.group != group.name).count() as u32;
             let seed = Stream::new(NoiseSeed(seed.0), "cluster/group", first.into(), 0).next_u64();
             let mut faults =
                 self.nemesis_of_group(faults).draw(Seed(seed), group.count(), 0).faults;

@@ -1,4 +1,4 @@
-//! Checks the values of a cluster file against each other.
+//! Checks the values of a description against each other.
 
 use std::collections::BTreeSet;
 
@@ -6,23 +6,21 @@ use quorate_engine::Nanos;
 use quorate_engine::document::{Lookalike, Misfit, misfit};
 use quorate_engine::nemesis::Nemesis;
 use quorate_engine::quantity::Choices;
-use quorate_history::{Model, closest};
+use quorate_history::closest;
 
-use super::toml_tables::{ClusterFile, StepSpec, output_pattern};
+use super::description::Description;
+use super::disruptions::{StepSpec, output_pattern};
 use crate::command_placeholders::NAMES;
-use crate::maelstrom::ClientWorkload;
-use crate::plan::Protocol;
 
 /// Each role's machines have their addresses in one block of 256.
 pub(super) const MAX_MACHINES: u32 = 250;
 const MAX_PROCESSORS: u32 = 64;
-const MAX_KEYS: u32 = 10_000;
 const MAX_ACTIONS: u32 = 10_000;
 const MAX_TIME: Nanos = Nanos::from_secs(24 * 3600);
 
-pub(super) type Checked = Result<(), Misfit>;
+pub(crate) type Checked = Result<(), Misfit>;
 
-pub(super) fn require(
+pub(crate) fn require(
     holds: bool,
     path: &str,
     what: impl Into<String>,
@@ -59,8 +57,8 @@ pub(super) fn check_pattern(path: &str, pattern: &str) -> Checked {
     }
 }
 
-impl ClusterFile {
-    pub(super) fn check(&self) -> Checked {
+impl Description {
+    pub(crate) fn check(&self) -> Checked {
         let times = [
             ("length", self.length),
             ("time_unit", self.time_unit),
@@ -80,7 +78,7 @@ impl ClusterFile {
             )?;
         }
         require(
-            (1971..=2200).contains(&self.year),
+            (1971..=2200).contains(&self.machines.year),
             "year",
             "the year is out of range",
             "give one from 1971 to 2200",
@@ -94,16 +92,15 @@ impl ClusterFile {
         )?;
         self.check_machines()?;
         self.check_nodes()?;
-        self.check_workload()?;
-        self.check_clients()?;
+        self.clients.check()?;
         self.check_faults()?;
         self.check_actions()?;
-        self.check_templates()
+        self.check_commands()
     }
 
     fn check_machines(&self) -> Checked {
         let fits =
-            self.nodes.processors.all().iter().all(|count| (1..=MAX_PROCESSORS).contains(count));
+            self.machines.processors.all().iter().all(|count| (1..=MAX_PROCESSORS).contains(count));
         require(
             fits,
             "nodes.processors",
@@ -111,145 +108,16 @@ impl ClusterFile {
             format!("give 1 to {MAX_PROCESSORS}"),
         )?;
         require(
-            (1 << 16..=1 << 44).contains(&self.nodes.disk_size.0),
+            (1 << 16..=1 << 44).contains(&self.machines.disk_bytes),
             "nodes.disk_size",
             "the size is out of range",
             "give 64KiB to 16384GiB",
         )?;
         require(
-            (1 << 26..=1 << 40).contains(&self.nodes.memory_size.0),
+            (1 << 26..=1 << 40).contains(&self.machines.memory_bytes),
             "nodes.memory_size",
             "the size is out of range",
             "give 64MiB to 1024GiB",
-        )
-    }
-
-    fn check_workload(&self) -> Checked {
-        let clients = &self.clients;
-        if let Some(maelstrom) = &self.maelstrom {
-            let what = "[maelstrom] has clients of its own";
-            require(clients.count() == 0, "clients", what, "leave [clients] out")?;
-            maelstrom.check()?;
-        }
-        if !clients.workload.is_some_and(ClientWorkload::has_transactions) {
-            require(
-                clients.consistency.is_none(),
-                "clients.consistency",
-                "only a workload of transactions has a level",
-                "add `workload = \"list-append\"` or `\"rw-register\"`",
-            )?;
-        }
-        let Some(workload) = clients.workload else { return Ok(()) };
-        require(
-            workload.of_maelstrom().is_none() || clients.protocol == Protocol::Operations,
-            "clients.protocol",
-            "quorate draws the operations of this workload",
-            "leave the protocol out",
-        )?;
-        require(
-            clients.model.is_none_or(|model| model == Model::Kv),
-            "clients.model",
-            "a workload has the model kv",
-            "write `model = \"kv\"`",
-        )?;
-        require(
-            clients.operations.is_none(),
-            "clients.operations",
-            "the workload chooses the operations",
-            "leave the list out",
-        )
-    }
-
-    fn check_clients(&self) -> Checked {
-        let (clients, count) = (&self.clients, self.clients.count());
-        require(
-            clients.count.is_none() || (1..=MAX_MACHINES).contains(&count),
-            "clients.count",
-            format!("there cannot be {count} clients"),
-            format!("give 1 to {MAX_MACHINES}"),
-        )?;
-        let keys = clients.keys.least > 0 && clients.keys.most <= MAX_KEYS;
-        require(
-            keys,
-            "clients.keys",
-            "the number is out of range",
-            format!("give 1 to {MAX_KEYS}"),
-        )?;
-        if !clients.has_history() {
-            return self.check_clients_without_model();
-        }
-        require(
-            clients.templates.is_none(),
-            "clients.templates",
-            "the commands of a template record no history",
-            "leave `model` and `workload` out",
-        )?;
-        match (&clients.command, clients.model.unwrap_or(Model::Kv)) {
-            (None, Model::Etcd) => {}
-            (None, model) => {
-                return misfit(
-                    "clients",
-                    format!("clients of the model {model} need a command"),
-                    "add `command = \"…\"`; only those of etcd are built in",
-                );
-            }
-            (Some(_), Model::Etcd) if clients.protocol == Protocol::Operations => {
-                let remedy = "leave the command out for the built-in clients, or add `protocol = \"events\"`";
-                return misfit(
-                    "clients.command",
-                    "a client of the model etcd has to draw its own operations",
-                    remedy,
-                );
-            }
-            (Some(_), _) => {
-                let is_for_built_in = clients.endpoints.is_some() || clients.options.is_some();
-                require(
-                    !is_for_built_in,
-                    "clients.command",
-                    "`endpoints` and `options` are for the built-in clients",
-                    "put them into the command",
-                )?;
-            }
-        }
-        let Some(operations) = &clients.operations else { return Ok(()) };
-        let is_drawn = clients.command.is_some() && clients.protocol == Protocol::Operations;
-        require(
-            is_drawn,
-            "clients.operations",
-            "these clients draw their own operations",
-            "leave the list out",
-        )?;
-        let known = clients.known_operations().0;
-        operations
-            .iter()
-            .try_for_each(|name| require_known("clients.operations", "operation", name, known))?;
-        let reads = operations.iter().any(|name| name == known[0]);
-        require(
-            reads,
-            "clients.operations",
-            "without reads nothing can be judged",
-            format!("add \"{}\"", known[0]),
-        )
-    }
-
-    fn check_clients_without_model(&self) -> Checked {
-        let clients = &self.clients;
-        let for_histories = [
-            ("clients.operations", clients.operations.is_some()),
-            ("clients.protocol", clients.protocol != Protocol::default()),
-            ("clients.endpoints", clients.endpoints.is_some()),
-            ("clients.options", clients.options.is_some()),
-            ("floors.operations", self.floors.operations.is_some()),
-        ];
-        for (path, is_given) in for_histories {
-            let remedy = "add `model` to [clients], or leave the field out";
-            require(!is_given, path, "this field is for clients that record a history", remedy)?;
-        }
-        require(
-            clients.count.is_none() || clients.command.is_some() || clients.templates.is_some(),
-            "clients",
-            "the clients have nothing to do",
-            "add `command`, `templates` or `model`",
         )
     }
 
@@ -333,7 +201,7 @@ impl ClusterFile {
                 "these are no nodes",
                 remedy,
             )?;
-            let groups = Vec::from_iter(self.group.keys().map(String::as_str));
+            let groups = Vec::from_iter(self.groups.iter().filter_map(|it| it.name.as_deref()));
             let programs =
                 BTreeSet::from_iter(nodes.iter().flat_map(|it| it.programs()).map(|it| it.0));
             let programs = Vec::from_iter(programs.iter().map(String::as_str));

@@ -1,4 +1,4 @@
-//! Draws the plan of a seed from a cluster file.
+//! Draws the plan of a seed from a cluster's description.
 
 use quorate_engine::nemesis::{Nemesis, WorldPlan};
 use quorate_engine::quantity::Within;
@@ -9,13 +9,13 @@ use quorate_history::Model;
 use quorate_linux::machine_settings::{Preemption, Scheduling, Stall};
 
 use super::Cluster;
+use super::clients::{ClientsSpec, HistorySpec};
+use super::description::Description;
+use super::disruptions::{StepSpec, TriggeredKind};
 use super::groups::spare;
-use super::toml_tables::{ClientsSpec, ClusterFile, StepSpec, TriggeredKind};
 use crate::maelstrom::MaelstromPlan;
-use crate::plan::{ActionStep, ClientsPlan, Kill, Machines, Plan, Protocol, ScheduledAction};
-use crate::test_template::Template;
+use crate::plan::{ActionStep, ClientsPlan, Kill, Machines, Plan, ScheduledAction};
 
-const DEFAULT_ENDPOINTS: &str = "{each:{address}:2379}";
 /// Many systems look after their members at fixed intervals, mostly of up to ten seconds.
 const MIN_SETTLE: Nanos = Nanos::from_secs(20);
 const MAX_PARALLEL_DRIVERS: u64 = 4;
@@ -32,26 +32,32 @@ impl SeedStreams {
 
 impl Cluster {
     pub(crate) fn plan(&self, seed: Seed) -> Plan {
-        let (file, draw, nemesis) = (&self.file, SeedStreams(seed), self.file.nemesis());
-        let nodes = file.node_plans();
-        let mut world = nemesis.draw(seed, nodes.len() as u32, file.clients.count());
-        let (count, maelstrom) = (nodes.len() as u32, file.maelstrom.as_ref());
+        let description = &self.description;
+        let draw = SeedStreams(seed);
+        let nemesis = description.nemesis();
+        let nodes = description.node_plans();
+        let mut world = nemesis.draw(seed, nodes.len() as u32, description.clients.count());
+        let count = nodes.len() as u32;
+        let maelstrom = description.clients.kind.maelstrom();
         world
             .faults
             .extend(maelstrom.iter().flat_map(|it| it.draw_faults(seed, count, world.fault_time)));
         let maelstrom = maelstrom.map(|spec| spec.plan(count, &self.figures));
         let settle = maelstrom.as_ref().map(MaelstromPlan::settling_time);
-        world.faults.extend(file.draw_burst(count, world.fault_time, &mut draw.stream("burst", 0)));
+        world.faults.extend(description.draw_burst(
+            count,
+            world.fault_time,
+            &mut draw.stream("burst", 0),
+        ));
         world.faults.retain_mut(|planned| spare(&nodes, &mut planned.fault));
-        world.faults.extend(file.faults_of_groups(seed, &nodes));
-        world.faults.extend(triggered_faults(file, draw));
+        world.faults.extend(description.faults_of_groups(seed, &nodes));
+        world.faults.extend(triggered_faults(description, draw));
         world.faults.sort_by_key(|fault| fault.at);
-        if file.clients.model == Some(Model::Etcd) {
+        if description.clients.kind.history().model == Some(Model::Etcd) {
             drift_by_slowing(&mut world);
         }
-        let variable = |(name, values): (&String, &Vec<toml::Value>)| {
-            let value = draw.stream(&format!("vary/{name}"), 0).pick(values);
-            (name.clone(), value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+        let variable = |(name, values): (&String, &Vec<String>)| {
+            (name.clone(), draw.stream(&format!("vary/{name}"), 0).pick(values).clone())
         };
         Plan {
             scenario: self.name.clone(),
@@ -66,40 +72,46 @@ impl Cluster {
             path: self.path.clone(),
             // A command may pass this seed to a program that reads 32 bits.
             workload_seed: Seed(draw.stream("workload", 0).next_u64() >> 33),
-            setup: file.setup.clone(),
-            check: file.check.clone(),
-            fails_on: file.fails_on.clone(),
-            settle: file
+            setup: description.setup.clone(),
+            check: description.check.clone(),
+            fails_on: description.fails_on.clone(),
+            settle: description
                 .settle
-                .map_or(settle.unwrap_or(MIN_SETTLE.max(file.time_unit * 20)), |settle| {
+                .map_or(settle.unwrap_or(MIN_SETTLE.max(description.time_unit * 20)), |settle| {
                     settle.draw(&mut draw.stream("settle", 0))
                 }),
-            variables: file.vary.iter().map(variable).collect(),
+            variables: description.vary.iter().map(variable).collect(),
             machines: Machines {
-                processors: *file.nodes.processors.draw(&mut draw.stream("processors", 0)),
-                file_system: file.nodes.file_system,
-                disk_bytes: file.nodes.disk_size.0,
-                memory_bytes: file.nodes.memory_size.0,
+                processors: *description
+                    .machines
+                    .processors
+                    .draw(&mut draw.stream("processors", 0)),
+                file_system: description.machines.file_system,
+                disk_bytes: description.machines.disk_bytes,
+                memory_bytes: description.machines.memory_bytes,
                 loss_seed: 0,
-                strict_disks: file.nodes.strict_disks,
-                user: file.user,
-                start_date: start_of_year(file.year),
-                spin_limit: file.spin_limit,
-                start_timeout: file.start_timeout,
-                recovery_timeout: file.recovery_timeout,
+                strict_disks: description.machines.strict_disks,
+                user: description.machines.user,
+                start_date: start_of_year(description.machines.year),
+                spin_limit: description.spin_limit,
+                start_timeout: description.start_timeout,
+                recovery_timeout: description.recovery_timeout,
             },
-            scheduling: scheduling(file, &mut draw.stream("scheduling", 0)),
-            preemption: preemption(file, world.fault_time, &mut draw.stream("preemption", 0)),
+            scheduling: scheduling(description, &mut draw.stream("scheduling", 0)),
+            preemption: preemption(
+                description,
+                world.fault_time,
+                &mut draw.stream("preemption", 0),
+            ),
             stalls: Vec::new(),
             branches: Vec::new(),
             nodes,
             clients: clients(
-                file,
-                &self.templates,
+                &description.clients,
                 world.fault_time,
                 &mut draw.stream("clients", 0),
             ),
-            actions: actions(file, &nemesis, world.fault_time, draw),
+            actions: actions(description, &nemesis, world.fault_time, draw),
             maelstrom,
             world,
         }
@@ -126,61 +138,44 @@ fn start_of_year(year: u32) -> u64 {
     (u64::from(year - 1970) * 365 + (1970..year).filter(is_leap).count() as u64) * 24 * 3600
 }
 
-fn scheduling(file: &ClusterFile, stream: &mut Stream) -> Scheduling {
+fn scheduling(description: &Description, stream: &mut Stream) -> Scheduling {
     Scheduling {
         slice: Within::new(2, 64).draw_magnitude(stream),
         stall_ppm: *stream.pick(&[0, 100, 1_000, 10_000]),
         // Longer stalls are left to the fault `pause`.
-        longest_stall: Nanos::from_nanos(file.time_unit.as_nanos() / 25),
-        slack: Nanos::from_nanos(file.time_unit.as_nanos() / 100),
+        longest_stall: Nanos::from_nanos(description.time_unit.as_nanos() / 25),
+        slack: Nanos::from_nanos(description.time_unit.as_nanos() / 100),
         preempt_ppm: *stream.pick(&[0, 10_000, 100_000]),
-        has_priorities: file.maelstrom.is_none() && stream.below(3) == 0,
+        has_priorities: description.clients.kind.maelstrom().is_none() && stream.below(3) == 0,
     }
 }
 
-fn preemption(file: &ClusterFile, fault_time: Nanos, stream: &mut Stream) -> Option<Preemption> {
-    let is_left_out = |kind: &str| file.leave_out.iter().any(|name| name == kind);
+fn preemption(
+    description: &Description,
+    fault_time: Nanos,
+    stream: &mut Stream,
+) -> Option<Preemption> {
+    let is_left_out = |kind: &str| description.leave_out.iter().any(|name| name == kind);
     // A system that cannot bear a pause cannot bear a stall of that length either.
     let longest = if is_left_out("pause") {
-        file.time_unit.as_nanos() / 25
+        description.time_unit.as_nanos() / 25
     } else {
-        file.time_unit.as_nanos() * 2
+        description.time_unit.as_nanos() * 2
     };
     let longest = Nanos::from_nanos(longest.min(fault_time.as_nanos() / 8));
     // Maelstrom's figures and bounds count on nodes that never stand still.
-    let is_on = !is_left_out(Stall::KIND) && file.maelstrom.is_none() && stream.below(3) != 0;
-    is_on.then_some(Preemption { longest, epoch: file.time_unit * 2 })
+    let is_on = !is_left_out(Stall::KIND)
+        && description.clients.kind.maelstrom().is_none()
+        && stream.below(3) != 0;
+    is_on.then_some(Preemption { longest, epoch: description.time_unit * 2 })
 }
 
-impl ClientsSpec {
-    /// The command of quorate's own client of etcd, if the file has no other.
-    pub(super) fn built_in_command(&self, think: Nanos) -> Option<String> {
-        let endpoints = self.endpoints.as_deref().unwrap_or(DEFAULT_ENDPOINTS);
-        let (think, timeout) = (think.as_nanos() / 1000, self.timeout.as_millis());
-        let (count, options) = (self.count(), self.options.as_deref().unwrap_or_default());
-        let command = format!(
-            "exec {{quorate}} etcd-client --endpoints {endpoints} --seed {{seed}} --number {{id}} --clients {count} \
-             --start {{start}} --think {think}us --timeout {timeout}ms {options}"
-        );
-        (self.command.is_none() && self.model == Some(Model::Etcd))
-            .then(|| command.trim_end().to_owned())
-    }
-}
-
-fn clients(
-    file: &ClusterFile,
-    templates: &[Template],
-    fault_time: Nanos,
-    stream: &mut Stream,
-) -> ClientsPlan {
-    let spec = &file.clients;
-    let (keys, think) = (spec.keys.draw(stream), spec.think().draw_magnitude(stream));
-    let built_in = spec.built_in_command(think);
-    let (known, usual) = spec.known_operations();
-    let kinds = spec
-        .operations
-        .clone()
-        .unwrap_or_else(|| known[..usual].iter().map(|&name| name.to_owned()).collect());
+fn clients(spec: &ClientsSpec, fault_time: Nanos, stream: &mut Stream) -> ClientsPlan {
+    let keys = spec.keys.draw(stream);
+    let think = spec.think().draw_magnitude(stream);
+    let HistorySpec { model, workload, consistency } = spec.kind.history();
+    let templates = spec.kind.templates();
+    let kinds = spec.kind.operations();
     let weighted =
         kinds.into_iter().flat_map(|kind| std::iter::repeat_n(kind, 1 + stream.below(3) as usize));
     let operations = weighted.collect();
@@ -188,16 +183,16 @@ fn clients(
     // One answer a second, or fewer if the clients pause for longer.
     let floor = fault_time.as_nanos() / (think * 4).max(Nanos::from_secs(1)).as_nanos();
     ClientsPlan {
-        model: spec.model,
-        workload: spec.workload,
-        consistency: spec.consistency,
+        model,
+        workload,
+        consistency,
         parallel: template.as_ref().map_or(0, |_| 1 + stream.below(MAX_PARALLEL_DRIVERS) as u32),
         template: template.unwrap_or_default(),
         share_files: spec.share_files,
         warm_up: spec.timeout * 5,
-        floor: file.floors.operations.unwrap_or(floor as u32),
-        protocol: if built_in.is_some() { Protocol::Events } else { spec.protocol },
-        command: built_in.or(spec.command.clone()).unwrap_or_default(),
+        floor: spec.floor.unwrap_or(floor as u32),
+        protocol: spec.kind.protocol(),
+        command: spec.built_in_command(think).or(spec.kind.command().cloned()).unwrap_or_default(),
         environment: spec.environment.clone(),
         running: (0..spec.count()).collect(),
         operations,
@@ -207,10 +202,13 @@ fn clients(
     }
 }
 
-fn triggered_faults(file: &ClusterFile, draw: SeedStreams) -> impl Iterator<Item = ScheduledFault> {
-    file.triggered.iter().zip(0..).map(move |(spec, number)| {
+fn triggered_faults(
+    description: &Description,
+    draw: SeedStreams,
+) -> impl Iterator<Item = ScheduledFault> {
+    description.triggered.iter().zip(0..).map(move |(spec, number)| {
         let stream = &mut draw.stream("triggered", number);
-        let lasts = spec.lasts.map_or(file.time_unit, |lasts| lasts.draw(stream));
+        let lasts = spec.lasts.map_or(description.time_unit, |lasts| lasts.draw(stream));
         // A placeholder: the node that reaches the moment replaces it.
         let node = NodeId(0);
         let fault = match spec.fault {
@@ -224,16 +222,16 @@ fn triggered_faults(file: &ClusterFile, draw: SeedStreams) -> impl Iterator<Item
 }
 
 fn actions(
-    file: &ClusterFile,
+    description: &Description,
     nemesis: &Nemesis,
     fault_time: Nanos,
     draw: SeedStreams,
 ) -> Vec<ScheduledAction> {
     let mut actions = Vec::new();
-    for (name, spec) in file.all_actions() {
+    for (name, spec) in description.all_actions() {
         let stream = &mut draw.stream(&format!("action/{name}"), 0);
         let is_present = nemesis.swarm.as_ref().is_none_or(|swarm| stream.chance(swarm.kinds.0));
-        let nodes = file.targets(&spec);
+        let nodes = description.targets(&spec);
         let count = spec.count.draw(stream);
         for _ in 0..if is_present { count } else { spec.count.least } {
             actions.push(ScheduledAction {
@@ -252,8 +250,8 @@ fn actions(
 
 fn step(spec: StepSpec, stream: &mut Stream) -> ActionStep {
     let StepSpec { on, resets, kills, fails_read, down, command, then } = spec;
-    let (mut down, fails_read) =
-        (down.map(|it| it.draw(stream)), fails_read.map(|it| it.draw(stream)));
+    let mut down = down.map(|it| it.draw(stream));
+    let fails_read = fails_read.map(|it| it.draw(stream));
     let kills = kills.map(|program| Kill { program, down: down.take().unwrap_or_default() });
     ActionStep { on, resets, kills, fails_read, down, command, then }
 }

@@ -8,7 +8,7 @@ use quorate_engine::nemesis::{Extent, FaultKind, FaultsSpec};
 use quorate_engine::quantity::{Choices, Within};
 use quorate_engine::{Nanos, ScheduledFault, Seed, Stream};
 
-use super::toml_tables::ClusterFile;
+use super::description::Description;
 
 /// The kinds of faults that meet only one operation.
 const KINDS: [FaultKind; 4] =
@@ -17,7 +17,7 @@ const KINDS: [FaultKind; 4] =
 /// judgement, and not measured.
 const MAX_FAULTS: u64 = 50;
 
-impl ClusterFile {
+impl Description {
     /// Draws the burst of a run. Half of the runs have none, and keep the plain mixture.
     pub(super) fn draw_burst(
         &self,
@@ -60,7 +60,7 @@ mod tests {
 
     use quorate_engine::Seed;
 
-    use crate::cluster_file::Cluster;
+    use crate::Cluster;
 
     /// The largest number of faults of a kind in any of 100 runs.
     fn most(head: &str, kind: &str) -> usize {

@@ -100,7 +100,7 @@ impl Cluster {
         for mut action in future.actions {
             // A command of the user's may not be meant to run more often than the file says.
             let count = plan.actions.iter().filter(|it| it.name == action.name).count();
-            let spec = self.file.actions.get(&action.name);
+            let spec = self.description.actions.get(&action.name);
             if spec.is_none_or(|spec| count < spec.count.most as usize) {
                 action.at = shifted(action.at);
                 plan.actions.push(action);
@@ -154,7 +154,7 @@ impl Cluster {
     /// Makes a future short, with its first fault near its beginning. A rare state is soon over, and
     /// what comes long after it is no different from an unguided run.
     fn shorten(&self, future: &mut Plan, past: &Plan, fork: &Fork, chance: &mut Stream) {
-        let window = self.file.time_unit * FAULT_WINDOW_UNITS;
+        let window = self.description.time_unit * FAULT_WINDOW_UNITS;
         let first_at = time_of_first_fault(fork, window, chance);
         let whole = future.world.fault_time;
         let halved = Nanos::from_nanos(whole.as_nanos() >> (1 + chance.below(MAX_LENGTH_HALVINGS)));
@@ -179,7 +179,10 @@ impl Cluster {
     /// The command with which the built-in client starts again, since it draws its own operations.
     fn own_client(&self, think: Nanos, future: &Plan) -> Option<String> {
         let seed = future.workload_seed.0.to_string();
-        self.file.clients.built_in_command(think).map(|command| command.replace("{seed}", &seed))
+        self.description
+            .clients
+            .built_in_command(think)
+            .map(|command| command.replace("{seed}", &seed))
     }
 }
 

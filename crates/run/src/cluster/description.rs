@@ -1,0 +1,114 @@
+//! What a cluster consists of, and what may happen to it, whichever format has said so.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::Nanos;
+use quorate_engine::nemesis::{
+    ClocksSpec, DiskSpec, FaultsSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
+};
+use quorate_engine::quantity::{Choices, Within};
+use quorate_linux::machine_settings::{FileSystem, User, default_disk_bytes, default_memory_bytes};
+
+use super::clients::ClientsSpec;
+use super::disruptions::{ActionSpec, TriggeredSpec};
+use super::node_specs::{Group, NodeOverride};
+
+/// A front end begins with the default, and sets what its user has said. It has to add at least one
+/// group. A mistake in it is named by the path that the field has in a cluster file.
+#[derive(Clone, Debug)]
+pub(crate) struct Description {
+    /// How long faults strike.
+    pub(crate) length: Nanos,
+    /// How long the system waits before it gives a node up. The default faults are scaled to it.
+    pub(crate) time_unit: Nanos,
+    pub(crate) start_timeout: Nanos,
+    pub(crate) recovery_timeout: Nanos,
+    pub(crate) spin_limit: Nanos,
+    /// How long the cluster is left alone before the last reads.
+    pub(crate) settle: Option<Within<Nanos>>,
+    pub(crate) setup: Option<String>,
+    pub(crate) check: Option<String>,
+    pub(crate) fails_on: Option<String>,
+    pub(crate) machines: MachinesSpec,
+    /// The nodes have their numbers in the order of these.
+    pub(crate) groups: Vec<Group>,
+    /// By the numbers of the nodes.
+    pub(crate) overrides: BTreeMap<u32, NodeOverride>,
+    pub(crate) clients: ClientsSpec,
+    /// Placeholders, and the values from which each run draws one.
+    pub(crate) vary: BTreeMap<String, Vec<String>>,
+    pub(crate) actions: BTreeMap<String, ActionSpec>,
+    /// Without these two, the cluster gets the default mixture of faults.
+    pub(crate) faults: Option<FaultsSpec>,
+    pub(crate) triggered: Vec<TriggeredSpec>,
+    /// Kinds of faults to leave out of the default mixture.
+    pub(crate) leave_out: Vec<String>,
+    /// These replace parts of the engine's default nemesis.
+    pub(crate) swarm: Option<SwarmSpec>,
+    pub(crate) worlds: Option<WorldsSpec>,
+    pub(crate) triggers: Option<TriggersSpec>,
+    pub(crate) network: Option<NetworkSpec>,
+    pub(crate) disk: Option<DiskSpec>,
+    pub(crate) clocks: Option<ClocksSpec>,
+}
+
+/// What all machines have in common.
+#[derive(Clone, Debug)]
+pub(crate) struct MachinesSpec {
+    pub(crate) processors: Choices<u32>,
+    pub(crate) file_system: FileSystem,
+    pub(crate) disk_bytes: u64,
+    pub(crate) memory_bytes: u64,
+    pub(crate) strict_disks: bool,
+    pub(crate) user: User,
+    /// The clocks start at the beginning of this year.
+    pub(crate) year: u32,
+    /// The variables of all nodes, to which each group adds its own. The clients do not have them.
+    pub(crate) environment: BTreeMap<String, String>,
+}
+
+impl Default for Description {
+    fn default() -> Description {
+        Description {
+            length: Nanos::from_secs(10),
+            time_unit: Nanos::from_millis(500),
+            start_timeout: Nanos::from_secs(60),
+            recovery_timeout: Nanos::from_secs(60),
+            spin_limit: Nanos::from_secs(10),
+            settle: None,
+            setup: None,
+            check: None,
+            fails_on: None,
+            machines: MachinesSpec::default(),
+            groups: Vec::new(),
+            overrides: BTreeMap::new(),
+            clients: ClientsSpec::default(),
+            vary: BTreeMap::new(),
+            actions: BTreeMap::new(),
+            faults: None,
+            triggered: Vec::new(),
+            leave_out: Vec::new(),
+            swarm: None,
+            worlds: None,
+            triggers: None,
+            network: None,
+            disk: None,
+            clocks: None,
+        }
+    }
+}
+
+impl Default for MachinesSpec {
+    fn default() -> MachinesSpec {
+        MachinesSpec {
+            processors: Choices::new(vec![1]),
+            file_system: FileSystem::default(),
+            disk_bytes: default_disk_bytes(),
+            memory_bytes: default_memory_bytes(),
+            strict_disks: false,
+            user: User::default(),
+            year: 2030,
+            environment: BTreeMap::new(),
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! A cluster: which programs run, and what may happen to them.
+//!
+//! A front end, such as `cluster_file`, builds a [`Description`] and has it checked. Each seed then
+//! draws a plan from it. Nothing here depends on the format in which the user has written it.
+
+mod bursts;
+mod clients;
+mod description;
+mod disruptions;
+mod fork_plan;
+mod generate_plan;
+mod groups;
+mod mixture;
+mod node_specs;
+mod validate;
+mod validate_clients;
+mod validate_commands;
+mod validate_nodes;
+
+use std::path::{Path, PathBuf};
+
+pub(crate) use self::clients::{ClientKind, ClientsSpec, HistorySpec};
+pub(crate) use self::description::{Description, MachinesSpec};
+pub(crate) use self::disruptions::{ActionSpec, TriggeredSpec, output_pattern};
+pub(crate) use self::node_specs::{Group, NodeOverride};
+pub(crate) use self::validate::{Checked, require};
+use crate::maelstrom::FiguresLog;
+use crate::project_folder::{SHOWN_FOLDER, resolved, shown_search_path};
+
+/// A cluster file that has been read and checked.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    pub(crate) name: String,
+    file_name: String,
+    pub(crate) text: String,
+    unlisted: Vec<PathBuf>,
+    directory: PathBuf,
+    /// Where the commands look for programs.
+    path: Option<String>,
+    pub(crate) description: Description,
+    figures: FiguresLog,
+}
+
+impl Cluster {
+    /// `description` has been [checked](Description::check), and `text` is its source. The commands
+    /// start in `directory`, from which `file` leads to that source, and find programs by the present
+    /// `PATH`.
+    pub(crate) fn new(
+        description: Description,
+        text: &str,
+        directory: PathBuf,
+        file: &Path,
+    ) -> Cluster {
+        let search_path = std::env::var_os("PATH");
+        let cluster = Cluster {
+            name: file.file_stem().unwrap_or_default().to_string_lossy().into_owned(),
+            file_name: file.to_string_lossy().into_owned(),
+            text: text.to_owned(),
+            unlisted: Vec::new(),
+            path: search_path.map(|it| shown_search_path(&it, &directory, SHOWN_FOLDER.as_ref())),
+            directory,
+            description,
+            figures: FiguresLog::default(),
+        };
+        cluster.without_listing(Path::new("out"))
+    }
+
+    /// The figures of its runs so far, if its nodes are Maelstrom's.
+    #[must_use]
+    pub fn figures(&self) -> &FiguresLog {
+        &self.figures
+    }
+
+    /// Gives a placeholder of `[vary]` one value in all runs. Returns false if the file has no such
+    /// placeholder.
+    pub fn set(&mut self, name: &str, value: &str) -> bool {
+        let Some(values) = self.description.vary.get_mut(name) else { return false };
+        *values = vec![value.into()];
+        // A resumed campaign compares this source to detect a changed cluster.
+        self.text += &format!("\n# {name} = {value:?}");
+        true
+    }
+
+    /// Keeps a folder out of the programs' listings, since the caller will write to it. A program
+    /// that lists its own folder, as Python does, would otherwise not repeat.
+    #[must_use]
+    pub fn without_listing(mut self, folder: &Path) -> Cluster {
+        let folder = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
+        // The folder may be a link out of the project, or be named by a link into it.
+        let mut paths = folder
+            .ancestors()
+            .map(|it| resolved(it.parent().unwrap_or(it)).join(it.file_name().unwrap_or_default()));
+        let first = paths.find_map(|it| {
+            Some(it.strip_prefix(&self.directory).ok()?.iter().next()?.display().to_string())
+        });
+        self.unlisted.extend(first.map(PathBuf::from));
+        self.unlisted.dedup();
+        self
+    }
+}

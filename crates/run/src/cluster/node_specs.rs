@@ -1,0 +1,62 @@
+//! The nodes of a description: groups of one kind, and what differs for single nodes.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::nemesis::FaultsSpec;
+use serde::Deserialize;
+
+use crate::plan::NodeProgram;
+
+/// Nodes of one kind.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Group {
+    /// The nodes of a group without one are called `n0`, `n1` and so on.
+    #[serde(skip)]
+    pub(crate) name: Option<String>,
+    /// Without it there is one node, which has the group's name.
+    pub(crate) count: Option<u32>,
+    pub(crate) command: Option<String>,
+    pub(crate) prepare: Option<String>,
+    pub(crate) ready: Option<String>,
+    #[serde(default)]
+    pub(crate) program: BTreeMap<String, NodeProgram>,
+    #[serde(default)]
+    pub(crate) environment: BTreeMap<String, String>,
+    #[serde(default)]
+    pub(crate) leave_out: Vec<String>,
+    /// These replace the cluster's faults, except for those of the network.
+    pub(crate) faults: Option<FaultsSpec>,
+}
+
+/// What differs for one node.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NodeOverride {
+    pub(crate) command: Option<String>,
+    pub(crate) prepare: Option<String>,
+    pub(crate) ready: Option<String>,
+    #[serde(default)]
+    pub(crate) environment: BTreeMap<String, String>,
+}
+
+impl Group {
+    pub(super) fn count(&self) -> u32 {
+        self.count.unwrap_or(1)
+    }
+
+    /// The host name of its node at a position, if the group has a name.
+    pub(super) fn name_of(&self, position: u32) -> Option<String> {
+        let name = self.name.as_ref()?;
+        Some(self.count.map_or_else(|| name.clone(), |_| format!("{name}{position}")))
+    }
+
+    pub(super) fn path(&self) -> String {
+        path_of_group(self.name.as_deref())
+    }
+}
+
+/// The path by which a mistake in a group is named.
+pub(super) fn path_of_group(name: Option<&str>) -> String {
+    name.map_or_else(|| "nodes".to_owned(), |name| format!("group.{name}"))
+}

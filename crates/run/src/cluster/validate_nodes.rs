@@ -1,0 +1,118 @@
+//! Checks the nodes, groups and programs of a description.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_engine::document::{Misfit, misfit, mismatch};
+
+use super::description::Description;
+use super::groups::NETWORK_FAULTS;
+use super::node_specs::{Group, path_of_group};
+use super::validate::{Checked, MAX_MACHINES, check_pattern, require};
+use crate::command_placeholders::is_host_name;
+use crate::plan::{MAIN_PROGRAM, Machine, NodeProgram};
+
+impl Description {
+    pub(super) fn check_nodes(&self) -> Checked {
+        let mut total = 0;
+        for group in &self.groups {
+            let count = group.count();
+            total = count.saturating_add(total);
+            require(
+                count > 0 && total <= MAX_MACHINES,
+                &format!("{}.count", group.path()),
+                format!("there cannot be {count} nodes"),
+                format!("give 1 to {MAX_MACHINES}, in all tables together"),
+            )?;
+        }
+        self.groups.iter().try_for_each(|group| self.check_group(group))?;
+        for (id, node) in &self.overrides {
+            let table = format!("node.{id}");
+            let remedy = format!("the ids go from 0 to {}", total - 1);
+            require(*id < total, &table, format!("there is no node '{id}'"), remedy)?;
+            check_programs(&table, node.ready.as_ref(), &BTreeMap::new())?;
+        }
+        let nodes = self.node_plans();
+        let clients =
+            (0..self.clients.count().min(MAX_MACHINES)).map(|id| Machine::Client(id).name(&nodes));
+        let mut names = BTreeSet::from_iter(clients);
+        for (node, id) in nodes.iter().zip(0..) {
+            let table = path_of_group(node.group.as_deref());
+            let programs = node.programs();
+            let name = Machine::Node(id).name(&nodes);
+            if programs.first().is_none_or(|(_, main)| main.command.trim().is_empty()) {
+                let remedy = format!("add `command = \"…\"` to [{table}]");
+                let what = format!("node {id} has no command");
+                mismatch::<()>(&format!("{table}.command"), &["group", "groups"], what, remedy)?;
+            }
+            require(
+                node.ready.is_none() || node.command.is_some(),
+                &format!("{table}.ready"),
+                "this pattern is for the output of `command`, and there is none",
+                "move it into the table of a program",
+            )?;
+            let what = format!("two machines have the name {name}");
+            require(names.insert(name), &table, what, "give the group another name")?;
+        }
+        Ok(())
+    }
+
+    fn check_group(&self, group: &Group) -> Checked {
+        let table = group.path();
+        group.name.iter().try_for_each(|name| check_name(&table, name))?;
+        check_programs(&table, group.ready.as_ref(), &group.program)?;
+        let nemesis = self.nemesis_of_group(&group.faults.clone().unwrap_or_default());
+        self.check_kinds(&format!("{table}."), &nemesis, &group.leave_out)?;
+        let kinds = nemesis.faults.kinds();
+        if let Some(kind) = kinds.iter().map(|it| it.name()).find(|it| NETWORK_FAULTS.contains(it))
+        {
+            let remedy = format!("write [faults.{kind}], and spare other groups with `leave_out`");
+            misfit::<()>(
+                &format!("{table}.faults.{kind}"),
+                "this fault strikes between all machines",
+                remedy,
+            )?;
+        }
+        require(
+            group.leave_out.iter().all(|kind| kind != "noise"),
+            &format!("{table}.leave_out"),
+            "noise strikes all links",
+            "put it into the `leave_out` at the top of the file",
+        )?;
+        if group.faults.is_some() {
+            nemesis.check().or_else(|Misfit { path, what, remedy, .. }| {
+                let path =
+                    if path.starts_with("faults") { format!("{table}.{path}") } else { path };
+                misfit(&path, what, remedy)
+            })?;
+        }
+        Ok(())
+    }
+}
+
+fn check_name(path: &str, name: &str) -> Checked {
+    let remedy = "choose one of up to 60 small letters, digits, - and _, with a letter first";
+    require(
+        is_host_name(name) && name.len() <= 60,
+        path,
+        format!("'{name}' cannot be a name"),
+        remedy,
+    )
+}
+
+fn check_programs(
+    table: &str,
+    ready: Option<&String>,
+    programs: &BTreeMap<String, NodeProgram>,
+) -> Checked {
+    ready.iter().try_for_each(|ready| check_pattern(&format!("{table}.ready"), ready))?;
+    for (name, program) in programs {
+        let table = format!("{table}.program.{name}");
+        check_name(&table, name)?;
+        let what = "this is the name of the program in `command`";
+        require(name != MAIN_PROGRAM, &table, what, "choose another")?;
+        let path = format!("{table}.command");
+        require(!program.command.trim().is_empty(), &path, "the command is empty", "write one")?;
+        check_programs(&table, program.ready.as_ref(), &BTreeMap::new())?;
+    }
+    Ok(())
+}

@@ -131,7 +131,8 @@ fn groups(register: Register) -> Vec<(String, Vec<u64>)> {
         max_failures: NonZeroUsize::MAX,
     };
     let mut report = Report::new(&options);
-    try_resume(&mut report, &options, &AtomicBool::new(false), &mut |_, _| {}).unwrap();
+    let stop = AtomicBool::new(false);
+    try_run(&mut report, &Searches::default(), &options, &stop, &mut |_, _| {}).unwrap();
     let group = |it: &Finding| (it.signature.clone(), it.runs().map(|(_, seed)| seed.0).collect());
     report.failures.iter().map(group).collect()
 }

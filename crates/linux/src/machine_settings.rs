@@ -126,6 +126,9 @@ pub struct Stall {
     /// The place in words, for people.
     #[serde(default)]
     pub place: String,
+    /// The function of the place, if it is known. Shrinking tries the stalls of one together.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub function: Option<String>,
 }
 
 impl Stall {

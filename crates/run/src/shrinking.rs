@@ -97,7 +97,7 @@ fn keep_last_stalls(shrinker: &mut Shrinker<Plan>) {
         return;
     }
     // The stalls in one function mostly matter together, or not at all.
-    let function = |stall: &Stall| stall.place.split(" (").next().unwrap_or_default().to_owned();
+    let function = |stall: &Stall| stall.function.as_ref().unwrap_or(&stall.place).clone();
     let functions = Vec::from_iter(BTreeSet::from_iter(shrinker.best.stalls.iter().map(function)));
     let mut attempts = 0..MAX_FUNCTION_ATTEMPTS;
     minimize(&functions, |kept| {

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_checker::{Options, Verdict, check, minimize};
+use quorate_checker::{Options, Verdict, check, check_and_classify, minimize};
 use quorate_history::{
     Data, EtcdResponse, Event, EventKind, History, KeyValue, Model, OpResult, OperationId, Step,
     WatchEventKind,
@@ -78,6 +78,35 @@ fn change_one_value(history: History) -> Option<(History, ReturnedKey)> {
     })?;
     let history = History::new(header, events).expect("only an answer was changed");
     Some((history, shown))
+}
+
+/// The guarantee and the class of an invalid history's anomaly, by which campaigns group failures.
+fn anomaly(path: &Path) -> String {
+    let (report, class) = check_and_classify(&read(path), &Options::default());
+    let Verdict::Invalid(violation) = report.verdict else { panic!("{path:?} is not invalid") };
+    format!("{}: {}", violation.guarantee, class.expect("every violation has a class"))
+}
+
+#[test]
+fn anomalies_of_different_kinds_have_different_classes() {
+    let files = files("invalid");
+    let anomalies = Vec::from_iter(files.iter().map(|path| anomaly(path)));
+    for (file, anomaly) in files.iter().zip(&anomalies) {
+        println!("{}: {anomaly}", file.display());
+    }
+    for (name, expected) in [
+        ("etcd-compacted-read", "compaction: ReadOfCompacted"),
+        ("etcd-refused-without-compaction", "compaction: WronglyRefused"),
+        ("etcd-duplicate-revision", "revisions: TwoWriters"),
+        ("etcd-stale-read", "linearizability: StaleRead"),
+        ("etcd-count", "linearizability: WrongField(count)"),
+        ("etcd-watch-filtered", "watches: FilteredEvent"),
+        ("etcd-watch-missing", "watches: MissingEvent"),
+        ("etcd-lease-of-nobody", "leases: LeaseNeverGranted"),
+    ] {
+        let position = files.iter().position(|path| path.ends_with(format!("{name}.jsonl")));
+        assert_eq!(anomalies[position.expect(name)], expected, "{name}");
+    }
 }
 
 #[test]

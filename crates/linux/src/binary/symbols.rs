@@ -14,7 +14,8 @@ use super::{Binary, Function};
 
 pub(super) struct DebugInfo {
     dwarf: Option<addr2line::Context<EndianArcSlice<LittleEndian>>>,
-    names: BTreeMap<u32, String>,
+    /// The function and the line of each offset that has been asked for.
+    names: BTreeMap<u32, (Option<String>, String)>,
 }
 
 /// The registers that lead from a function to its caller.
@@ -47,6 +48,18 @@ impl Binary {
 
     /// A place as `function (file:line)`, as far as the binary has those.
     pub fn describe(&self, offset: u32) -> String {
+        match self.function_and_line(offset) {
+            (Some(function), line) => format!("{function} ({line})"),
+            (None, line) => line,
+        }
+    }
+
+    /// The name of the function at a place, if the binary has it.
+    pub fn function_name(&self, offset: u32) -> Option<String> {
+        self.function_and_line(offset).0
+    }
+
+    fn function_and_line(&self, offset: u32) -> (Option<String>, String) {
         let load = || {
             let elf = self.elf()?;
             let section = |id: gimli::SectionId| {
@@ -67,7 +80,7 @@ impl Binary {
             let function = self.function_at(offset).filter(|it| !it.symbol.is_empty());
             let function = function.map(|it| self.name_of(it));
             let (inlined, line) = line.unwrap_or((None, format!("{}+{offset:#x}", self.name)));
-            inlined.or(function).map_or(line.clone(), |function| format!("{function} ({line})"))
+            (inlined.or(function), line)
         };
         names.entry(offset).or_insert_with(describe).clone()
     }

@@ -297,6 +297,7 @@ impl Sampler {
             lasts,
             hands_over,
             place: String::new(),
+            function: None,
         })
     }
 }

@@ -33,6 +33,7 @@ impl Run {
     pub(crate) fn stalls(&self) -> Vec<Stall> {
         let named = |(stall, binary): &(Stall, Arc<Binary>)| Stall {
             place: binary.describe(stall.offset),
+            function: binary.function_name(stall.offset),
             ..stall.clone()
         };
         self.stalled.iter().map(named).collect()

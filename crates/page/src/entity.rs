@@ -84,7 +84,9 @@ fn collect(field: &str, value: &Value, entities: &mut Vec<Entity>) {
         (_, Value::String(text)) => Some(Entity::Text(excerpt(text, MAX_TEXT_CHARS))),
         ("succeeded", Value::Bool(false)) => Some(Entity::topic("failed")),
         ("revision" | "at" | "start", _) => value.as_u64().map(Entity::Revision),
-        ("lease" | "id", _) => value.as_u64().filter(|id| *id != 0).map(Entity::Lease),
+        ("lease" | "id", _) => {
+            value.as_i64().filter(|id| *id != 0).map(|id| Entity::Lease(id.unsigned_abs()))
+        }
         ("value" | "old" | "new", _) => value.as_u64().map(Entity::Number),
         _ => None,
     };

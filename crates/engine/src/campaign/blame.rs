@@ -54,8 +54,8 @@ impl Failure {
         }
         let judgement = Judge::new().history(history).ok();
         if let Some(judgement) = judgement.filter(|it| self.is_explained_by(it, history)) {
-            let Finding { wrong, valid_until, .. } = judgement.finding();
-            let mut operations = judgement.counterexample().unwrap_or_default().to_vec();
+            // These are the operations that the judge's explanation, and so the headline, names.
+            let Finding { mut operations, wrong, valid_until, .. } = judgement.finding();
             operations.extend(wrong.filter(|wrong| !operations.contains(wrong)));
             return Finding { operations, wrong, valid_until, ..finding };
         }

@@ -519,10 +519,16 @@ fn kind_of(sent: &Sent) -> String {
     String::from_iter(parts).replace(|it: char| it.is_ascii_digit(), "")
 }
 
-/// The kind of a fault and its nodes. Only a fault without data is known by its text.
+/// The nodes of a fault, and as topics its kind and its other named settings, such as the messages
+/// that it strikes. Only a fault without data is known by its text.
 fn entities_of_fault(fault: &Value, text: &str) -> Vec<Entity> {
-    let kind = fault["kind"].as_str().map_or_else(|| Entity::text(text), Entity::topic);
-    [kind].into_iter().chain(nodes_of(fault).into_iter().map(Entity::Node)).collect()
+    let Some(fields) = fault.as_object() else { return vec![Entity::text(text)] };
+    let topics = fields.iter().filter_map(|(field, value)| match value {
+        Value::String(name) => Some(Entity::topic(name)),
+        Value::Bool(true) => Some(Entity::topic(field)),
+        _ => None,
+    });
+    topics.chain(nodes_of(fault).into_iter().map(Entity::Node)).collect()
 }
 
 /// The entities that an event of an operation adds to those of its request.

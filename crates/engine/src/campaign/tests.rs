@@ -149,7 +149,29 @@ fn a_failure_of_the_subjects_own_kind_is_shrunk_and_leaves_its_files() {
     assert_eq!(report.schedule.describe(), ["at 0.000 s: crash n2 for 1 ms"]);
     let output = out.path().join("toy-3/nodes/output.log");
     assert_eq!(files::read(&output).unwrap(), "bye");
-    assert!(report.to_string().contains(&format!("output   {}", output.display())), "{report}");
+    let text = report.to_string().replace(&report.program.to_string(), "[COMMIT]");
+    let text = text.replace(&report.replay_command(), "[COMMAND]");
+    insta::assert_snapshot!(text.replace(&out.path().display().to_string(), "out"), @"
+    n2
+      expected: no node ends (NodeExited)
+      in scenario toy, seed 3, at 0.000 s, step 0
+
+    Shrunk in 8 runs from 5 faults to 1:
+      at 0.000 s: crash n2 for 1 ms
+
+    What happened:
+        0.000000 s  n0 runs
+
+    page     out/toy-3/index.html
+    history  out/toy-3/history.jsonl
+    trace    out/toy-3/trace.jsonl
+    repro    out/toy-3/repro.toml
+    unshrunk out/toy-3/repro-full.toml
+    output   out/toy-3/nodes/output.log
+
+    replay   [COMMAND]
+    commit   [COMMIT]
+    ");
     let (schedule, expected) = repro::read::<ToyRun>(&report.artifacts.repro).unwrap();
     assert_eq!((&schedule, expected.violation.as_deref()), (&*report.schedule, Some("NodeExited")));
     assert_eq!(repro::Head::read(&report.artifacts.repro).unwrap().subject, "toy");

@@ -1,6 +1,8 @@
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use insta::assert_snapshot;
+
 use super::*;
 use crate::history::{ClientId, Model, Recorder, RegisterOp, RegisterResult, Value};
 use crate::{Input, Io, NoStart, NodeId, Step, TimerId, View};
@@ -105,6 +107,33 @@ fn run_seeds<S: System<Violation: Display>>(fuzz: &Fuzz<S>, seeds: u64) {
 fn complaint<S: System<Violation: Display>>(fuzz: &Fuzz<S>, seeds: u64) -> String {
     let said = catch_unwind(AssertUnwindSafe(|| run_seeds(fuzz, seeds))).expect_err("it fails");
     said.downcast_ref::<String>().expect("it says how").clone()
+}
+
+/// The message with which seed 1 fails, in two parts. The second names files in Cargo's target
+/// folder, which is in another place on each machine.
+fn report_of_seed_1<S: System<Violation: Display>>(fuzz: &Fuzz<S>) -> (String, String) {
+    let run = AssertUnwindSafe(|| test_runner::run_from(fuzz, Seed(1), 1, None));
+    let said = catch_unwind(run).expect_err("it fails");
+    let said = said.downcast_ref::<String>().expect("it says how");
+    let (report, files) = said.split_at(said.find("\npage ").expect("it names its files"));
+    (report.to_owned(), files.to_owned())
+}
+
+#[test]
+fn the_report_of_a_broken_invariant_has_the_steps_that_led_to_it() {
+    let (report, _) = report_of_seed_1(&Fuzz::of(|| Counter { syncs: false }));
+    assert_snapshot!(report, @"
+    seed 1 fails, with 0 of its 3 faults: 1 was said, and 0 is durable
+      expected: the system's invariants hold after every step (Invariant)
+      in scenario fuzz::tests::the_report_of_a_broken_invariant_has_the_steps_that_led_to_it, seed 1, at 0.010026996 s, step 2
+
+    Shrunk in 2 runs from 3 faults to 0:
+
+    What happened:
+        0.000000 s  n0 starts, and creates count
+        0.010000 s  n0 wakes on timer 0, and writes count
+        0.010026 s  n0 has written count without a sync
+    ");
 }
 
 #[test]
@@ -221,10 +250,10 @@ fn undecided_histories_fail_a_campaign_only_if_most_are() {
 fn a_summary_counts_seeds_answers_and_faults() {
     let test = campaign_adapter::Test { subject: &reader(Flaw::None), name: "test", is_test: true };
     let summary = campaign::until_failure(test, Seed(1), 20, None).0.summary();
-    for part in ["20 seeds", "1220 of 1220 operations answered", "took effect: ", "crash "] {
-        assert!(summary.contains(part), "{part} in {summary}");
-    }
-    assert!(!summary.contains("warning"), "{summary}");
+    assert_snapshot!(summary, @"
+    20 seeds, 0 of them run twice; 1332 events; 1220 of 1220 operations answered
+    faults that took effect: clock_drift 6, clock_jump 8, crash 24, power_loss 17
+    ");
 }
 
 #[test]
@@ -260,12 +289,32 @@ fn disks_fail_only_for_a_system_that_allows_for_it() {
 
 #[test]
 fn an_invalid_history_is_explained_as_the_command_explains_its_file() {
-    let said = complaint(&reader(Flaw::AnswersWrongly), 1);
-    let file = said.lines().find_map(|line| line.strip_prefix("history  ")).expect("it is named");
+    let (report, files) = report_of_seed_1(&reader(Flaw::AnswersWrongly));
+    assert_snapshot!(report, @r#"
+    seed 1 fails, with 0 of its 3 faults: client 1 read 7 from "x", but it can only have been null: nobody had begun to write 7 by then
+      expected: the clients' history is one that a single, correct store may give (linearizability)
+      in scenario fuzz::tests::an_invalid_history_is_explained_as_the_command_explains_its_file, seed 1, at 3.000 s, step 63
+
+    Shrunk in 2 runs from 3 faults to 0:
+
+    What happened:
+        0.000000 s  client 1 gets “7” for its “read x”
+        0.000000 s  client 1 begins “read x”
+        3.000000 s  history.jsonl is invalid:
+
+      Line 3: client 1 read 7 from "x", but it can only have been null.
+      Nobody had begun to write 7 by then.
+
+        line  time  client
+      ✗ 2–3   0 ns  1       read 7
+
+      guarantee:  linearizability
+      valid for:  1 event, before line 3, at 0 ns
+    "#);
+    let file = files.lines().find_map(|line| line.strip_prefix("history  ")).expect("it is named");
     let checked = crate::judge::Judge::new().file(file).expect("it is a history").to_string();
     let (_, explanation) = checked.split_once('\n').expect("it is explained");
-    assert!(explanation.contains("Line 3: client 1 read 7 from \"x\", but"), "{explanation}");
-    assert!(said.contains(explanation), "{said}");
+    assert!(report.contains(explanation.trim_end()), "{explanation}");
 }
 
 #[test]
@@ -281,13 +330,29 @@ fn a_seed_is_judged_and_explained_at_the_chosen_level() {
         reader(Flaw::None).judging(history).consistency(level)
     };
     assert!(at(Consistency::SNAPSHOT_ISOLATION).find(1, 1).is_none());
-    let said = complaint(&at(Consistency::SERIALIZABLE), 1);
-    for part in [
-        " faults: G2-item: ",
-        "may give (serializable)\n",
-        "T1 ─rw→ T2",
-        " serializable, violated by G2-item",
-    ] {
-        assert!(said.contains(part), "{part} in {said}");
-    }
+    let (report, _) = report_of_seed_1(&at(Consistency::SERIALIZABLE));
+    assert_snapshot!(report, @"
+    seed 1 fails, with 0 of its 3 faults: G2-item: Each of T1 and T2 has to come before the other
+      expected: the clients' history is one that a single, correct store may give (serializable)
+      in scenario fuzz::tests::a_seed_is_judged_and_explained_at_the_chosen_level, seed 1, at 3.000 s, step 63
+
+    Shrunk in 2 runs from 3 faults to 0:
+
+    What happened:
+        3.000000 s  n1 wakes on timer 0
+        3.000000 s  history.jsonl is invalid:
+
+      G2-item: Each of T1 and T2 has to come before the other.
+
+        T1  [[:r 1 nil] [:w 2 5]]
+            client 0, line 2–4
+        T2  [[:r 2 nil] [:w 1 6]]
+            client 1, line 3–5
+
+        T1 ─rw→ T2  T1 read nil from key 1, which T2 overwrote with 6.
+        T2 ─rw→ T1  T2 read nil from key 2, which T1 overwrote with 5.
+
+      level:      serializable, violated by G2-item
+      strongest:  strong-snapshot-isolation
+    ");
 }

@@ -48,7 +48,7 @@ impl Failure {
     pub fn in_case(self, case: Case) -> ClassifiedFailure {
         let mut about = vec![Entity::topic(&self.violation)];
         if let Case::Named(name) = &case {
-            about.push(Entity::topic(name));
+            about.extend(name.split('/').map(Entity::topic));
         }
         ClassifiedFailure { failure: self, case, about }
     }

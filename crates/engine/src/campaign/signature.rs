@@ -25,7 +25,8 @@ pub struct Signature {
 pub enum Case {
     /// All violations of the rule count as one bug.
     Any,
-    /// The condition of this name did not hold.
+    /// The condition of this name did not hold. The names of situations may come before it, each
+    /// with a `/`: `quiet/no-leader`.
     Named(String),
     /// The checker found such an anomaly.
     Anomaly(AnomalyClass),

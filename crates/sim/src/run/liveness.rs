@@ -57,7 +57,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
             missing_at_members(world, Some(LogIndex::ZERO))
         })?;
         if let Some(missing) = missing {
-            return Ok(Some(missing.within("hung-disk", |text| {
+            return Ok(Some(missing.about(&[&node]).within("hung-disk", |text| {
                 format!("and while the disk of {node} hangs, {text}")
             })));
         }
@@ -73,7 +73,7 @@ pub(super) fn run(world: &mut World<Cluster>, schedule: &Schedule) -> PhaseResul
         if let Some(missing) = wait_until_recovered(world, deadline)? {
             let names: Vec<String> = absent.iter().map(ToString::to_string).collect();
             return Ok(Some(
-                missing.within("absent", |text| {
+                missing.about(&[&absent]).within("absent", |text| {
                     format!("and without {}, {text}", names.join(" and "))
                 }),
             ));

@@ -62,7 +62,7 @@ pub(super) fn come_to_rest(world: &mut World<Cluster>, schedule: &Schedule) -> P
     let missing = wait_until_at_rest(world, schedule, Phase::QuietAgain)?;
     world.mark("came-to-rest-again");
     Ok(missing.map(|missing| {
-        missing.within("struck-again", |text| {
+        missing.about(&[&down]).within("struck-again", |text| {
             format!("after {} at rest, {text}", struck.join(" and "))
         })
     }))

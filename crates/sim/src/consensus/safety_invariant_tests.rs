@@ -83,7 +83,11 @@ fn log_matching_reports_equal_terms_over_different_prefixes() {
     let logs: Vec<_> =
         (0..).map(NodeId).zip(&group.nodes).map(|(n, known)| (n, &known.log[..])).collect();
     let fully = log_matching::check_fully(&logs);
-    assert_reports(fully, log_matching::NAME, "n0's log up to entry 3 of term 2");
+    assert_reports(
+        fully.map_err(Violation::from),
+        log_matching::NAME,
+        "n0's log up to entry 3 of term 2",
+    );
     assert_eq!(log_matching::check_fully(&logs[1..]), Ok(()));
 }
 

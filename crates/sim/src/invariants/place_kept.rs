@@ -107,7 +107,11 @@ mod tests {
         assert!(at(5, false, &[]).is_ok());
         assert!(at(4, true, &[]).is_ok(), "a member may be behind");
         let violation = at(5, true, &[]).expect_err("the lease lives");
-        assert!(violation.message.contains("n1 still has its lease 7"), "{}", violation.message);
+        assert!(
+            violation.symptom.text.contains("n1 still has its lease 7"),
+            "{}",
+            violation.symptom.text
+        );
     }
 
     #[test]

@@ -286,7 +286,7 @@ mod tests {
         for news in [WatchNews::Created].into_iter().chain(news) {
             let response = WatchResponse { watch: WatchId(1), revision: Revision(5), news };
             let heard = watches.check_response(0, STREAM, &response, &all_events(), &[Revision(2)]);
-            heard.map_err(|violation| violation.message)?;
+            heard.map_err(|violation| violation.symptom.text)?;
         }
         Ok(())
     }

@@ -240,7 +240,9 @@ mod tests {
         let right = member.store().reader(&disk).hash_kv(None).expect("it is sound");
         let other = KvHash { hash: !right.hash, ..right };
         assert_eq!(differs(Ok(right), &right), None);
-        assert!(differs(Ok(other), &right).is_some_and(|wrong| wrong.contains("another history")));
+        assert!(
+            differs(Ok(other), &right).is_some_and(|wrong| wrong.text.contains("another history"))
+        );
 
         // The member of another cluster starts from no copy, however little is damaged.
         let config = Config { cluster_id: !config.cluster_id, ..config.clone() };

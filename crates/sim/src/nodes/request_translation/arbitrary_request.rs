@@ -345,7 +345,7 @@ mod tests {
             let (request, credential) =
                 AnyRequest::new(Key(1), "v".into(), id, &knowledge).draw(None);
             let message = Message::Request { id, credential, request: Box::new(request) };
-            assert!(!step_descriptions::of_message(&message).is_empty(), "{message:?}");
+            assert!(!step_descriptions::of_message(&message).text.is_empty(), "{message:?}");
         }
     }
 

@@ -12,6 +12,9 @@ use crate::WorldTime;
 
 /// A report lists only this many events of the passing run.
 const MAX_PASSING_EVENTS_LISTED: usize = 6;
+/// A report has at most this many lines about the schedule, so that what happened begins on the
+/// first screen even if shrinking could remove little.
+const MAX_SCHEDULE_LINES: usize = 16;
 
 /// A failing run that has not been shrunk yet.
 #[derive(Clone, Debug)]
@@ -149,7 +152,7 @@ impl<S: Schedule> FailureReport<S> {
             0 | 1 => writeln!(f, "Not shrunk: {had}:")?,
             runs => writeln!(f, "Shrunk in {runs} runs from {had} to {has}:")?,
         }
-        self.schedule.describe().iter().try_for_each(|line| writeln!(f, "  {line}"))
+        abridged(self.schedule.describe()).iter().try_for_each(|line| writeln!(f, "  {line}"))
     }
 
     /// The steps that led to the failure, and the entry that makes the difference.
@@ -169,6 +172,27 @@ impl<S: Schedule> FailureReport<S> {
         }
         Ok(())
     }
+}
+
+/// The description of a schedule with each line once, and without the end of a long one.
+fn abridged(entries: Vec<String>) -> Vec<String> {
+    let mut counted: Vec<(String, usize)> = Vec::new();
+    for entry in entries {
+        match counted.iter_mut().find(|(known, _)| *known == entry) {
+            Some((_, times)) => *times += 1,
+            None => counted.push((entry, 1)),
+        }
+    }
+    let with_count = |(entry, times)| match times {
+        1 => entry,
+        _ => format!("{entry} [{times} times]"),
+    };
+    let mut lines = Vec::from_iter(counted.into_iter().map(with_count));
+    if lines.len() > MAX_SCHEDULE_LINES {
+        lines.truncate(MAX_SCHEDULE_LINES - 1);
+        lines.push("and more, which the repro file lists".to_owned());
+    }
+    lines
 }
 
 fn heading(failure: &Failure, schedule: &impl Schedule) -> String {
@@ -199,5 +223,22 @@ impl<S: Schedule> fmt::Display for FailureReport<S> {
             write!(f, "\n{label:<8} {}", file.display())?;
         }
         write!(f, "\n\nreplay   {}\ncommit   {}", self.replay_command(), self.program)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_counts_equal_entries_and_cuts_a_long_schedule_short() {
+        let entries = ["rot", "crash", "rot", "rot"].map(str::to_owned);
+        assert_eq!(abridged(entries.into()), ["rot [3 times]", "crash"]);
+
+        let crashes = |count| Vec::from_iter((0..count).map(|node| format!("crash n{node}")));
+        assert_eq!(abridged(crashes(MAX_SCHEDULE_LINES)), crashes(MAX_SCHEDULE_LINES));
+        let mut cut = abridged(crashes(62));
+        assert_eq!(cut.pop().unwrap(), "and more, which the repro file lists");
+        assert_eq!(cut, crashes(MAX_SCHEDULE_LINES - 1));
     }
 }

@@ -83,6 +83,6 @@ fn hand_over(command: &mut Command) -> std::io::Result<ExitCode> {
 fn cannot_start_cargo(error: &std::io::Error) -> Error {
     Error::with_remedy(
         format!("this program has only 'sim', and cannot start cargo for the others: {error}"),
-        "install the whole program with 'cargo install --path crates/cli'",
+        "install the whole program with 'cargo install --locked --path crates/cli'",
     )
 }

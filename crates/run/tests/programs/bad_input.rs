@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use insta::assert_snapshot;
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
 use quorate_engine::campaign::{RunOptions, Schedule as _, Subject as _};
@@ -25,6 +26,11 @@ pub(crate) fn tests() -> Vec<Trial> {
 #[track_caller]
 fn assert_has(text: &str, parts: &[&str]) {
     assert!(parts.iter().all(|part| text.contains(part)), "{parts:?} in {text}");
+}
+
+/// The error of a cluster file with this text.
+fn error_in(text: &str) -> String {
+    Cluster::from_text(Path::new("c.toml"), text).unwrap_err().to_string()
 }
 
 fn what_is_not_simulated_ends_the_run() {
@@ -80,14 +86,14 @@ fn a_wrong_client_is_named() {
         run(&cluster(&text), 1)
     };
     let answering = |line: &str| outcome(&format!("while read op; do echo '{line}' ; done"));
-    assert_has(&answering("hello").unwrap_err(), &["c0 has printed `hello`", "standard error"]);
-    assert_has(&answering(r#"{"type":"ok"}"#).unwrap_err(), &["needs the field \"value\""]);
-    assert_has(
-        &answering(r#"{"type":"ok","result":{"value":[]}}"#).unwrap_err(),
-        &["does not answer"],
-    );
-    assert_has(&outcome("echo broken >&2; exit 1").unwrap_err(), &["never answers", "broken"]);
-    assert_has(&outcome("sleep 1000").unwrap_err(), &["never answered", "flush"]);
+    let errors = [
+        answering("hello"),
+        answering(r#"{"type":"ok"}"#),
+        answering(r#"{"type":"ok","result":{"value":[]}}"#),
+        outcome("echo broken >&2; exit 1"),
+        outcome("sleep 1000"),
+    ];
+    assert_snapshot!(errors.map(Result::unwrap_err).join("\n\n"), @"");
     let failure = answering(r#"{"type":"fail","error":"refused"}"#).unwrap().failure.unwrap();
     assert_has(&failure.to_string(), &["NoRecovery", "refused"]);
 }
@@ -101,43 +107,31 @@ fn mistakes_about_transactions_are_named() {
              [clients]\n{clients}\ncommand = '''{command} '''\n[faults]"
         )
     };
-    for (clients, remedy) in [
-        ("model = 'register'\nworkload = 'rw-register'", "model = \"kv\""),
-        ("workload = 'lists'\nmodel = 'kv'", "list-append"),
-        ("consistency = 'serializable'\nmodel = 'kv'", "add `workload"),
-        ("consistency = 'serialisable'\nmodel = 'kv'", "serializable"),
-        ("operations = ['get']\nmodel = 'kv'\nworkload = 'list-append'", "leave the list out"),
-    ] {
-        let error = Cluster::from_text(Path::new("c.toml"), &text(clients)).unwrap_err();
-        assert_has(&error.to_string(), &["c.toml:5:", remedy]);
-    }
+    let clients = [
+        "model = 'register'\nworkload = 'rw-register'",
+        "workload = 'lists'\nmodel = 'kv'",
+        "consistency = 'serializable'\nmodel = 'kv'",
+        "consistency = 'serialisable'\nmodel = 'kv'",
+        "operations = ['get']\nmodel = 'kv'\nworkload = 'list-append'",
+    ];
+    assert_snapshot!(clients.map(|clients| error_in(&text(clients))).join("\n\n"), @"");
     let blind = cluster(&text("model = 'kv'\nworkload = 'list-append'"));
     assert_has(&run(&blind, 1).unwrap_err(), &["\"get\"", "needs the field \"value\""]);
 }
 
 fn mistakes_of_a_cluster_file_have_a_place_and_a_remedy() {
     let error = |nodes: &str, rest: &str| {
-        let text = format!("[nodes]\n{nodes}\n[clients]\nmodel = 'etcd'\n{rest}");
-        Cluster::from_text(Path::new("c.toml"), &text).unwrap_err().to_string()
+        error_in(&format!("[nodes]\n{nodes}\n[clients]\nmodel = 'etcd'\n{rest}"))
     };
-    assert_has(
-        &error("command = 'x {adress}'", ""),
-        &["c.toml:2:", "adress", "did you mean 'address'"],
-    );
-    assert_has(
-        &error("command = 'x'", "[actions.a]\ncount = 1\ndown = '1s'\nsteps = [{ command = 'y' }]"),
-        &["c.toml:5:", "into a step"],
-    );
-    assert_has(&error("cuont = 3\ncommand = 'x'", ""), &["c.toml:2:", "count"]);
-    assert_has(&error("count = 0\ncommand = 'x'", ""), &["c.toml:2:", "0 nodes"]);
-    assert_has(&error("command = 'x'\nready = '('", ""), &["c.toml:3:", "regular expression"]);
-    assert_has(&error("command = 'x'", "[node.3]\ncommand = 'y'"), &["c.toml:5:", "no node '3'"]);
-    assert_has(
-        &error("command = 'x'", "[faults.bit_rot]\ncount = 1\nfiles = 'log'"),
-        &["c.toml:5:", "leave it out"],
-    );
-    assert_has(
-        &error("command = 'x'", "[[triggered]]\nfault = 'crash'\non = 'renam'"),
-        &["did you mean 'rename'"],
-    );
+    let errors = [
+        error("command = 'x {adress}'", ""),
+        error("command = 'x'", "[actions.a]\ncount = 1\ndown = '1s'\nsteps = [{ command = 'y' }]"),
+        error("cuont = 3\ncommand = 'x'", ""),
+        error("count = 0\ncommand = 'x'", ""),
+        error("command = 'x'\nready = '('", ""),
+        error("command = 'x'", "[node.3]\ncommand = 'y'"),
+        error("command = 'x'", "[faults.bit_rot]\ncount = 1\nfiles = 'log'"),
+        error("command = 'x'", "[[triggered]]\nfault = 'crash'\non = 'renam'"),
+    ];
+    assert_snapshot!(errors.join("\n\n"), @"");
 }

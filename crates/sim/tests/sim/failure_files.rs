@@ -51,20 +51,5 @@ fn the_report_names_the_violation_the_schedule_the_files_the_command_and_the_com
     let program = Program { version: "9.9".to_owned(), commit: "abcdef".to_owned() };
     let report =
         investigate(&found(), out.path(), limits, &program).expect("the files can be written");
-    let text = report.to_string();
-    let parts = [
-        "1000 steps were not enough",
-        "\n  expected: a run ends within its event budget (EventBudget)\n",
-        "in scenario smoke, seed 5, at ",
-        "Not shrunk: ",
-        "  3 members, snapshots every ",
-        ", heal at 4 s\n",
-        "history  ",
-        "repro    ",
-        "replay   quorate replay ",
-        "commit   abcdef (quorate 9.9)",
-    ];
-    let places: Vec<Option<usize>> = parts.iter().map(|part| text.find(part)).collect();
-    assert!(places.iter().all(Option::is_some), "{places:?} in\n{text}");
-    assert!(places.is_sorted(), "{places:?} in\n{text}");
+    insta::assert_snapshot!(report.to_string().replace(&out.path().display().to_string(), "[OUT]"));
 }

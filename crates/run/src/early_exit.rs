@@ -66,7 +66,7 @@ impl Symptom {
         signal: Option<i32>,
         output: &LastLines,
     ) -> Symptom {
-        let error = output.reason().unwrap_or_default();
+        let error = output.reason_with(" ").unwrap_or_default();
         Symptom {
             message,
             case: Case::of_exit(program, signal, &error),
@@ -219,9 +219,14 @@ impl LastLines {
 
     /// The words that best say why the program has ended.
     pub(crate) fn reason(&self) -> Option<String> {
+        self.reason_with(", caused by ")
+    }
+
+    /// The same, with this text between an error and its cause.
+    fn reason_with(&self, separator: &str) -> Option<String> {
         let last = self.lines.iter().map(|line| quote(line)).rfind(|line| !line.trim().is_empty());
         match (self.fatal_errors.last(), &self.cause) {
-            (Some(error), Some(cause)) => Some(format!("{error}, caused by {cause}")),
+            (Some(error), Some(cause)) => Some(format!("{error}{separator}{cause}")),
             (error, cause) => error.or(cause.as_ref()).cloned().or(last),
         }
     }

@@ -411,6 +411,15 @@ impl Plan {
     pub(crate) fn name_of(&self, node: NodeId) -> String {
         self.machine(node).name(&self.nodes)
     }
+
+    /// Puts the name of a node's group, if it has one, before a part of a failure's signature. So
+    /// the nodes of one group share their bugs, and two groups do not.
+    pub(crate) fn within_group(&self, node: NodeId, part: &str) -> String {
+        match self.nodes.get(node.index()).and_then(|node| node.group.as_ref()) {
+            Some(group) => format!("{group}/{part}"),
+            None => part.to_owned(),
+        }
+    }
 }
 
 impl ClientsPlan {

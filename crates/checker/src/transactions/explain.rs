@@ -96,8 +96,7 @@ fn cycle_in_likely_order(mut few: Observation<'_>, level: Consistency) -> Option
         key.witness = None;
     }
     let mut anomaly = gravest_cycle(&few, level)?;
-    anomaly.summary.pop();
-    anomaly.summary += "; any other order of their writes closes a cycle too.";
+    anomaly.summary += " Any other order of their writes closes a cycle too.";
     Some(anomaly)
 }
 

@@ -3,7 +3,7 @@
 //! Programs construct and destructure a [`Failure`], so it cannot get another field. Its case
 //! travels beside it: in a [`ClassifiedFailure`], and then in the run's [`Outcome`](super::Outcome).
 
-use super::failure::{Failure, FailureKind};
+use super::failure::{Failure, FailureKind, PANIC};
 use super::foreign_text::Source;
 use super::signature::{Case, Signature};
 use crate::panics::{self, Panic};
@@ -118,7 +118,12 @@ fn case_of_users(failure: &Failure) -> Case {
     let source = match failure.kind {
         _ if failure.is_nondeterminism() => return Case::Any,
         FailureKind::Undecided | FailureKind::Storm => return Case::Any,
-        FailureKind::Panic => Source::Panic,
+        FailureKind::Panic if failure.violation == PANIC => Source::Panic,
+        // The lines after the first may quote a program's log.
+        FailureKind::Panic => {
+            let line = failure.message.lines().next().unwrap_or_default();
+            return Case::of_foreign_text(line, Source::Output);
+        }
         _ if failure.violation == Failure::INVARIANT => Source::UnnamedInvariant,
         FailureKind::History => Source::Judge,
         FailureKind::Invariant | FailureKind::Liveness => Source::NamedInvariant,

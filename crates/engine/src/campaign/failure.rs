@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Seed, WorldTime};
 
 const HANG: &str = "Hang";
-const PANIC: &str = "Panic";
+pub(super) const PANIC: &str = "Panic";
 pub(super) const NONDETERMINISM: &str = "Nondeterminism";
 
 /// The failure of a run.

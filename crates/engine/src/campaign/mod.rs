@@ -340,7 +340,10 @@ fn run_batches<'a, S: Subject + 'a>(
                     )));
                 }
             };
-            hangs = failure.as_ref().is_some_and(Failure::is_hang);
+            let hang = failure.as_ref().filter(|it| it.is_hang());
+            hangs = hang.is_some();
+            // A run that hangs has no outcome from which its thread could take the group.
+            let group = hang.map_or(group, S::Schedule::signature);
             report.count(task, &tally);
             let lineage = searches.count(&**subject, observed, failure.as_ref(), seed_of);
             let schedule = || Arc::new(schedule_of(&**subject, lineage.as_ref(), task.seed));

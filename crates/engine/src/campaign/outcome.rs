@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_history::{EventKind, History, OperationId, Step};
 
-use super::{ClassifiedFailure, Failure, Feature, Signature};
+use super::{ClassifiedFailure, Failure, FailureKind, Feature, Signature};
 use crate::trace::TraceEvent;
 use crate::{Nanos, System, TraceHash, World, WorldTime};
 
@@ -126,11 +126,21 @@ impl Outcome {
             self.empty.get_or_insert(NO_ANSWER);
         }
         self.operations = history.operations() as u64;
-        if self.failure.is_none()
-            && let Some((failure, refuting)) = ClassifiedFailure::of_history(&history)
-        {
-            self.set_failure(Some(failure.at(WorldTime::ZERO + self.lived, self.events)));
-            self.refuting = refuting;
+        match &self.failure {
+            None => {
+                if let Some((failure, refuting)) = ClassifiedFailure::of_history(&history) {
+                    self.set_failure(Some(failure.at(WorldTime::ZERO + self.lived, self.events)));
+                    self.refuting = refuting;
+                }
+            }
+            // A subject may have called `Failure::of_history`, which cannot return the case.
+            Some(own) if own.kind == FailureKind::History && self.signature.is_none() => {
+                let judged = ClassifiedFailure::of_history(&history).map(|(judged, _)| judged);
+                let same = judged.filter(|judged| judged.failure.message == own.message);
+                self.signature =
+                    same.map(|it| Signature { violation: own.violation.clone(), case: it.case });
+            }
+            Some(_) => {}
         }
         self.history = Some(history);
     }

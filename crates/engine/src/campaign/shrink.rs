@@ -199,13 +199,10 @@ impl<S: Schedule> Shrinker<S> {
         let Ok(outcome) = run(&candidate, &self.failure) else { return false };
         self.steps += outcome.events;
         let group = group_of::<S>(&outcome);
+        // The first run is that of the original schedule, and tells the group.
         let is_the_same = |other: &Failure| {
             other.violation == self.failure.violation
-                && match self.group {
-                    Some(_) => group == self.group,
-                    // The caller has given only the failure, which this first run has to repeat.
-                    None => S::signature(other) == S::signature(&self.failure),
-                }
+                && (self.group.is_none() || group == self.group)
         };
         let Some(failure) = outcome.failure.clone().filter(is_the_same) else { return false };
         self.group = group;

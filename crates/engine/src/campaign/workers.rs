@@ -117,7 +117,7 @@ impl Workers {
         }
         let tally = Tally::of_hang(waited);
         let failure = Failure::of_hang(hang_after(task, waited));
-        let group = failure.violation.clone();
+        let group = String::new();
         Some((
             task,
             Ok(Counted { tally, failure: Some(failure), group, observed: Observed::default() }),

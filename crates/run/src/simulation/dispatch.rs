@@ -203,7 +203,7 @@ fn log_line(
         let line = quote(line);
         let symptom = Symptom {
             message: format!("{name} has printed: {line}{}", last_lines.quoted()),
-            case: Case::of_foreign_text(&line, Source::Output),
+            case: Case::of_foreign_text(&cx.plan.within_group(node, &line), Source::Output),
             about: vec![Entity::Text(line)],
         };
         return Err(EarlyExit::ForbiddenOutput(symptom.on([node])));

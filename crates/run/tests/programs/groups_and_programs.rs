@@ -12,6 +12,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     tests![
         groups_have_their_own_names_and_commands,
         a_group_has_its_own_faults,
+        the_nodes_of_a_group_share_their_bugs_and_two_groups_do_not,
         a_fault_kills_one_program_of_a_machine,
         a_server_that_ends_under_a_living_shell_is_named,
         such_a_server_starts_again_if_its_disk_has_failed,
@@ -30,6 +31,17 @@ fn groups_have_their_own_names_and_commands() {
         lines,
         ["broker0 0 10.0.0.3", "broker1 1 10.0.0.3", "10.0.0.3 db", "10.0.0.1,10.0.0.2"]
     );
+}
+
+fn the_nodes_of_a_group_share_their_bugs_and_two_groups_do_not() {
+    let signature = |failing: &str| {
+        let command = format!("command = '[ {{name}} != {failing} ] && sleep 999'");
+        let text = format!("[faults]\n[group.broker]\ncount = 2\n{command}\n[group.db]\n{command}");
+        run(&cluster(&text), 1).unwrap().signature().unwrap()
+    };
+    assert_eq!(signature("broker0").violation, "NodeEnded");
+    assert_eq!(signature("broker0"), signature("broker1"));
+    assert_ne!(signature("broker0"), signature("db"));
 }
 
 fn a_group_has_its_own_faults() {

@@ -7,7 +7,7 @@ use quorate_raft::{LogIndex, ProgressState};
 use quorate_vfs::{DiskPath, ReadDisk};
 use serde_json::{Value, json};
 
-use crate::engine::{FileKind, NodeId, Step, System, View};
+use crate::engine::{Cause, FileKind, NodeId, Step, System, View};
 use crate::invariants::{every_key, files};
 use crate::nodes::{ClusterNode, MemberNode, to_node};
 use crate::schedule::Schedule;
@@ -31,11 +31,24 @@ impl RewindRequest {
             self.found = Some(json!({
                 "step": step.index,
                 "time": step.time.as_nanos(),
-                "what": step.to_string(),
+                "what": in_words(step, nodes.len()),
                 "members": nodes,
             }));
         }
     }
+}
+
+/// A step as a sentence. The nodes after the members are clients.
+fn in_words(step: &Step, members: usize) -> String {
+    let name = |node: NodeId| match node.index() < members {
+        true => node.to_string(),
+        false => format!("client node {}", node.0),
+    };
+    let cause = match step.cause {
+        Cause::Message { from, number } => format!("handles message {number} from {}", name(from)),
+        other => other.to_string(),
+    };
+    format!("step {} at {}: {} {cause}", step.index, step.time, name(step.node))
 }
 
 /// Runs a schedule up to a step, and describes each member: its Raft state, log, followers, store,

@@ -48,7 +48,9 @@ impl FailedProcess {
             cx.plan.name_of(node),
             last_lines.explanation()
         );
-        let symptom = Symptom::of_exit(text, &program.name, status.signal(), last_lines);
+        // The nodes of a group may run copies of one program, such as `server-0` and `server-1`.
+        let name = cx.plan.within_group(node, &program.name.replace(char::is_numeric, ""));
+        let symptom = Symptom::of_exit(text, &name, status.signal(), last_lines);
         EarlyExit::NodeEnded(symptom.on([node]))
     }
 }

@@ -273,7 +273,8 @@ impl Nodes {
             text += "\n  No fault has struck yet. If all seeds fail like this, correct the node's command.";
         }
         let name = if node.programs.len() == 1 { "node" } else { &program.name };
-        let symptom = Symptom::of_exit(text, name, status.signal(), &job.last_lines);
+        let name = cx.plan.within_group(id, name);
+        let symptom = Symptom::of_exit(text, &name, status.signal(), &job.last_lines);
         Err(EarlyExit::NodeEnded(symptom.on([id])))
     }
 }

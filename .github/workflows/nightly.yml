@@ -4,6 +4,17 @@ name: Nightly
 on:
   schedule:
     - cron: "17 2 * * *"
+  # A change of the core or the simulator does not wait for the night.
+  push:
+    branches: [main]
+    paths:
+      - crates/auth/src/**
+      - crates/engine/src/**
+      - crates/member/src/**
+      - crates/mvcc/src/**
+      - crates/raft/src/**
+      - crates/sim/src/**
+      - crates/wal/src/**
   workflow_dispatch:
 
 permissions:

@@ -62,6 +62,10 @@ jobs:
         with:
           name: failures of ${{ inputs.steps }}
           path: |
-            out
             target/tmp/fuzz
+            target/tmp/kill-nine-*
+            target/ci/sim
+            target/ci/programs
+            target/ci/postgres
+            target/ci/antithesis/out
           if-no-files-found: ignore

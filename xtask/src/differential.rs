@@ -24,6 +24,7 @@ pub(crate) fn run(options: &Options) -> Result<bool, Error> {
         cargo.args(["test", "--test", "programs", "--", &format!("differential {}", options.area)]);
         // With `CI`, a machine that forbids ptrace fails the tests instead of skipping them.
         cargo.env("CI", "true").env("PROPTEST_CASES", options.sequences.to_string());
+        cargo.env("QUORATE_SEED", std::env::var_os("QUORATE_SEED").unwrap_or("random".into()));
         cargo.current_dir(root());
         cargo
     };

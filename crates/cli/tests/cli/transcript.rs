@@ -22,6 +22,9 @@ const BUILD_AND_REAL_TIME: &Filters = &[
     (r"(?m)(steps deep|walks? of up to \S+), in .*$", "$1, in [TIME]"),
 ];
 
+/// On a slow or busy machine, a command says how far it has got.
+const PROGRESS: &Filters = &[(r"(?m)^after \d+ s: .*\n", "")];
+
 /// What depends on the course of a simulated run. For `sim` that changes with the core, and for
 /// `run` with the host's shell and libraries.
 const COURSE_OF_A_RUN: &Filters = &[
@@ -42,8 +45,9 @@ impl fmt::Display for Run {
             |word: &String| if word.contains(' ') { format!("'{word}'") } else { word.clone() };
         let command = Vec::from_iter(self.words.iter().map(quoted)).join(" ");
         let mut text = format!("$ {command}\n{}", self.stdout);
-        if !self.stderr.is_empty() {
-            write!(text, "--- stderr\n{}", self.stderr)?;
+        let stderr = filtered(self.stderr.clone(), PROGRESS);
+        if !stderr.is_empty() {
+            write!(text, "--- stderr\n{stderr}")?;
         }
         writeln!(text, "--- exit code {}", self.code)?;
         if let Some(folder) = &self.folder {

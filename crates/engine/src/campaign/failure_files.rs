@@ -11,6 +11,7 @@ use quorate_page::{ExplainedStep, TracedRun};
 use serde_json::json;
 
 use super::blame::violation_of;
+use super::shrink::end_of_search;
 use super::{
     Expected, Failure, FailureKind, FailureReport, Found, Happening, Outcome, Program, RunOptions,
     Schedule, ShrinkLimits, Shrunk, try_shrink,
@@ -98,9 +99,12 @@ pub fn investigate<S: Schedule>(
         let same = ours.iter().zip(&theirs).take_while(|(one, other)| one == other).count();
         (entry, theirs.split_off(same))
     });
+    // The variants get as much time as the shrinker had. One that passes can run for much longer than
+    // the failure did.
+    let end = end_of_search(Cancellation::current(), limits.time);
+    let variants = || schedule.try_variants(&outcome, limits, &artifacts.directory, program);
     if !failure.is_nondeterminism()
-        && let Some(text) =
-            schedule.try_variants(&outcome, limits, &artifacts.directory, program)?
+        && let Some(text) = end.scope(variants)?
     {
         failure.message += &format!("\n  {text}");
     }

@@ -138,7 +138,7 @@ pub fn shrink<S: Schedule>(
 }
 
 /// Due with `stop`, or once `time` has passed.
-fn end_of_search(stop: Cancellation, time: Option<Duration>) -> Cancellation {
+pub(super) fn end_of_search(stop: Cancellation, time: Option<Duration>) -> Cancellation {
     let watch = Stopwatch::start();
     Cancellation::when(move || stop.is_due() || watch.is_over(time))
 }

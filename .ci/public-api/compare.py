@@ -15,6 +15,8 @@ Json = Any
 # A crate's name, and an id in its file.
 Key = tuple[str, int]
 
+# These crates were released with the word that they have no stable API.
+INTERNAL_CRATES = {"quorate_cli_core", "quorate_cli_sim", "quorate_linux"}
 # Programs on stable Rust cannot name these.
 UNSTABLE_TRAITS = {"Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone"}
 # These keys of the JSON say nothing that their value does not.
@@ -28,7 +30,8 @@ def kind_and_body(item: Json) -> tuple[str, Json]:
 
 class Api:
     def __init__(self, folder: str, released: "Api | None" = None) -> None:
-        self.crates = {file.stem: json.loads(file.read_bytes()) for file in sorted(Path(folder).glob("quorate_*.json"))}
+        files = [file for file in sorted(Path(folder).glob("quorate_*.json")) if file.stem not in INTERNAL_CRATES]
+        self.crates = {file.stem: json.loads(file.read_bytes()) for file in files}
         if not self.crates:
             sys.exit(f"{folder} has no JSON of rustdoc")
         self.definitions = {

@@ -19,7 +19,7 @@ jobs:
         include:
           - { cache: lints, steps: fmt lock-files clippy docs scripts }
           - { cache: tests, steps: test sim }
-          - { cache: workbench, steps: workbench }
+          - { cache: workbench, steps: workbench all-scripts }
           - { cache: tests, steps: public-histories kill-nine upgrade packages }
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }
           - { cache: canaries, steps: canaries models debug-equals-release }

@@ -192,7 +192,7 @@ fn a_log_that_no_member_can_start_from_is_damaged_with_a_reason() {
     assert_snapshot!(folder.run("wal verify .").expect_code(1), @"
     $ quorate wal verify .
     damaged  .  (3 segments)
-      member/wal: segment 0000000000000002 of the write-ahead log is missing, though later ones are there; put the file back
+      member/wal: segment 0000000000000002 of the write-ahead log is missing, though later ones are there
     help:  in a cluster, put the file back if it was moved away; otherwise remove this member, empty its data directory and add it anew; alone, put the file back if it was moved away; otherwise restore a backup
     --- exit code 1
     ");

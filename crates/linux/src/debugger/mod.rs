@@ -1,6 +1,6 @@
 //! Serves gdb's remote protocol for one process of a run, which can go forward and back.
 //!
-//! The run has a thread of its own, where a [probe](crate::supervisor::probe) halts it. `replay`
+//! The run has a thread of its own, where a probe (`supervisor::probe`) halts it. `replay`
 //! moves it to any instruction, and `remote_target` and `process_files` answer gdb.
 
 mod connection;

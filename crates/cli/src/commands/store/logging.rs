@@ -229,7 +229,10 @@ mod tests {
         assert_eq!(said.lines().count(), 1, "{said}");
         let line: Value = serde_json::from_str(&said).expect(&said);
         assert_eq!((&line["level"], &line["msg"]), (&json!("panic"), &json!("two\nlines")));
-        assert!(line["caller"].to_string().starts_with("\"cli/logging.rs:"), "{line}");
+        assert!(
+            line["caller"].to_string().starts_with("\"cli/commands/store/logging.rs:"),
+            "{line}"
+        );
         assert!(line["stacktrace"].is_string());
     }
 }

@@ -93,7 +93,28 @@ fn a_wrong_client_is_named() {
         outcome("echo broken >&2; exit 1"),
         outcome("sleep 1000"),
     ];
-    assert_snapshot!(errors.map(Result::unwrap_err).join("\n\n"), @"");
+    assert_snapshot!(errors.map(Result::unwrap_err).join("\n\n"), @r#"
+    the client c0 has printed `hello`, but it is no JSON object; a client answers each line of its input with one line such as {"type":"ok","result":{"value":1}} or {"type":"info","error":"timeout"}, and prints all else to standard error
+
+    the client c0 has printed `{"type":"ok"}`, but the result of {"f":"read","key":"k1"} needs the field "value"; a client answers each line of its input with one line such as {"type":"ok","result":{"value":1}} or {"type":"info","error":"timeout"}, and prints all else to standard error
+
+    the client c0 has printed `{"type":"ok","result":{"value":[]}}`, but that does not answer {"f":"read","key":"k1"}: the result does not answer operation 1: invalid type: sequence, expected null, true, false, a whole number, a string or {"b64":"…"}; a client answers each line of its input with one line such as {"type":"ok","result":{"value":1}} or {"type":"info","error":"timeout"}, and prints all else to standard error
+
+    the client c0 keeps ending with exit code 1, and never answers; correct its command
+      Its last lines:
+      | broken
+
+    the client c0 has never answered; let it flush its output after each line
+      Its last lines:
+      | no answer within 3 s
+      | no answer within 3 s
+      | no answer within 3 s
+      | no answer within 3 s
+      | no answer within 3 s
+      | no answer within 3 s
+      | no answer within 3 s
+      | no answer within 3 s
+    "#);
     let failure = answering(r#"{"type":"fail","error":"refused"}"#).unwrap().failure.unwrap();
     assert_has(&failure.to_string(), &["NoRecovery", "refused"]);
 }
@@ -114,7 +135,17 @@ fn mistakes_about_transactions_are_named() {
         "consistency = 'serialisable'\nmodel = 'kv'",
         "operations = ['get']\nmodel = 'kv'\nworkload = 'list-append'",
     ];
-    assert_snapshot!(clients.map(|clients| error_in(&text(clients))).join("\n\n"), @"");
+    assert_snapshot!(clients.map(|clients| error_in(&text(clients))).join("\n\n"), @r#"
+    c.toml:5:9: a workload has the model kv; write `model = "kv"`
+
+    c.toml:5:12: there is no such workload; choose list-append, rw-register, broadcast, kafka, g-set, g-counter, pn-counter or unique-ids; correct the value at this place
+
+    c.toml:5:15: only a workload of transactions has a level; add `workload = "list-append"` or `"rw-register"`
+
+    c.toml:5:15: "serialisable" is not a consistency level: did you mean serializable?; correct the value at this place
+
+    c.toml:5:14: the workload chooses the operations; leave the list out
+    "#);
     let blind = cluster(&text("model = 'kv'\nworkload = 'list-append'"));
     assert_has(&run(&blind, 1).unwrap_err(), &["\"get\"", "needs the field \"value\""]);
 }
@@ -133,5 +164,21 @@ fn mistakes_of_a_cluster_file_have_a_place_and_a_remedy() {
         error("command = 'x'", "[faults.bit_rot]\ncount = 1\nfiles = 'log'"),
         error("command = 'x'", "[[triggered]]\nfault = 'crash'\non = 'renam'"),
     ];
-    assert_snapshot!(errors.join("\n\n"), @"");
+    assert_snapshot!(errors.join("\n\n"), @r#"
+    c.toml:2:11: there is no placeholder 'adress'; did you mean 'address'?
+
+    c.toml:5:10: an action with `steps` does nothing beside them; move its other fields into a step
+
+    c.toml:2:1: unknown field 'cuont'; did you mean 'count'? (known here: count, command, prepare, ready, program, environment, processors, file_system, disk_size, memory_size, strict_disks)
+
+    c.toml:2:9: there cannot be 0 nodes; give 1 to 250, in all tables together
+
+    c.toml:3:9: this is no regular expression: found open group without closing ')'; put a backslash before ( [ { * + ?
+
+    c.toml:5:7: there is no node '3'; the ids go from 0 to 0
+
+    c.toml:5:9: this fault needs to know a program's files or messages; leave it out
+
+    c.toml:5:1: there is no moment 'renam'; did you mean 'rename'?
+    "#);
 }

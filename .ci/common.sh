@@ -43,6 +43,18 @@ not_run() {
     exit 0
 }
 
+# expect STATUS PATTERN ARGUMENT…: runs $quorate, which has to end with the status and to print the pattern.
+expect() {
+    local said status=0
+    said=$("$quorate" "${@:3}" 2>&1) || status=$?
+    [[ $said != *'does not let quorate trace'* ]] || not_run "this machine forbids ptrace"
+    if [ "$status" != "$1" ] || ! grep -qE "$2" <<<"$said"; then
+        echo "$said"
+        echo "expected the status $1 and '$2' of: quorate ${*:3}" >&2
+        exit 1
+    fi
+}
+
 may_install() {
     [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null
 }

@@ -6,7 +6,7 @@ use insta::assert_snapshot;
 
 use crate::common::Workdir;
 use crate::prerequisites::may_trace;
-use crate::transcript::transcript;
+use crate::transcript::{outline, transcript};
 
 /// Answers each request with its own body, in which it applies its argument as a command of `sed`.
 const ECHO: &str = r#"#!/bin/sh
@@ -30,15 +30,15 @@ fn a_pass_has_figures_logs_and_a_command_for_its_page() {
     let flags = "--nodes n1,n2 --concurrency 2n --test-count 2 --from 1 --availability total \
                  --nemesis partition,pause --nemesis-interval 0.1 --log-stderr --log-net-recv --no-ssh";
     let run = folder.run(&format!("{TEST} {flags}")).expect_code(0);
-    for text in ["(100.00 %)", "msgs-per-op", "servers 0.00", "no violation in 2 schedules"] {
-        assert!(run.stdout.contains(text), "{text}: {run:#?}");
-    }
-    for text in ["--no-ssh has no meaning", "called n0, n1", "n1  the node is up", "c3  recv {"] {
-        assert!(run.stderr.contains(text), "{text}: {run:#?}");
+    for logged in ["n1  the node is up", "c3  recv {"] {
+        assert!(run.stderr.contains(logged), "{logged}: {run:#?}");
     }
     let (_, command) = run.stdout.split_once("for a page   quorate ").expect("it is printed");
     folder.run(command.lines().next().expect("it has a line")).expect_code(0);
     assert!(folder.join("out/maelstrom-echo-1/index.html").is_file());
+
+    let unlogged = flags.replace(" --log-stderr --log-net-recv", "");
+    assert_snapshot!(outline([folder.run(&format!("{TEST} {unlogged}"))]));
 
     let run = folder.run(&format!("{TEST} --seed 1 --format json")).expect_code(0);
     let figures = &run.json_lines()[0]["figures"];
@@ -51,15 +51,13 @@ fn a_failure_replays_in_a_moved_folder_and_its_history_can_be_checked() {
     folder.run(&format!("{TEST} --seed 7 --node-count 1 -- s/echo.3/wrong/")).expect_code(1);
     let moved = Workdir::new();
     std::fs::rename(folder.path(), moved.path()).expect("an empty folder can be replaced");
-    let said = moved.run("replay out/maelstrom-echo-7").expect_code(1).stdout;
-    assert!(said.contains("wrong") && said.contains("trace    the same"), "{said}");
+    let replayed = moved.run("replay out/maelstrom-echo-7").expect_code(1);
     moved.run("check out/maelstrom-echo-7/history.edn").expect_code(1);
     assert!(moved.read("out/maelstrom-echo-7/trace.jsonl").contains("init_ok"));
 
     // In `quorate run`, a node that never gets ready has the code 4.
-    let said =
-        moved.run(&format!("{TEST} --seed 1 --no-shrink --node-count 1 d")).expect_code(1).stdout;
-    assert!(said.contains("has not printed and flushed a line of init_ok"), "{said}");
+    let mute = moved.run(&format!("{TEST} --seed 1 --no-shrink --node-count 1 d")).expect_code(1);
+    assert_snapshot!(outline([replayed, mute]));
 }
 
 #[test]

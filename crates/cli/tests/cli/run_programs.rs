@@ -143,10 +143,8 @@ fn the_summary_lists_the_assertions_that_no_shard_has_reached() {
         shard.to_string()
     });
     let merge = format!("run --merge {}", Vec::from_iter(shards).join(" "));
-    for args in [&merge, "run cluster.toml --from 1 --seeds 8"] {
-        let said = folder.run(args).expect_code(0).stdout;
-        assert!(said.contains("\nnot reached  cluster: never\n"), "{said}");
-    }
+    let commands = [&merge, "run cluster.toml --from 1 --seeds 8"];
+    assert_snapshot!(outline(commands.map(|args| folder.run(args).expect_code(0))));
 }
 
 #[test]
@@ -166,11 +164,11 @@ fn a_pass_that_says_little_is_no_plain_pass() {
     let few = FORGETFUL.replace("exit 1", "true") + "[floors]\noperations = 9999";
     let lost = "fails_on = 'BUG'\n[faults.sync_error]\ncount = 1\n[nodes]\nready = 'up'\ncommand = \
         'echo up; [ {start} = 0 ] && while date >{data}/a && sync {data}/a; do sleep 1; done'";
-    for (cluster, warning) in [(few.as_str(), "too few operations"), (lost, "a node stayed down")] {
+    let runs = [few.as_str(), lost].map(|cluster| {
         folder.write("cluster.toml", cluster);
-        let said = folder.run("run cluster.toml --seed 1").stdout.replace("\n            ", "");
-        assert!(said.contains("\nwarning ") && said.contains(warning), "{said}");
-    }
+        folder.run("run cluster.toml --seed 1")
+    });
+    assert_snapshot!(outline(runs));
 }
 
 #[test]

@@ -35,6 +35,7 @@ const COURSE_OF_A_RUN: &Filters = &[
     (r"\S+ operations?, \S+ events?, \S+ run twice", "[N] operations, [N] events, [N] run twice"),
     (r"[\d,]+ events? in .* of simulated time", "[N] events in [TIME] of simulated time"),
     (r"(?m)^( +)\d.* simulated in", "$1[TIME] simulated in"),
+    (r"\b\d[\d.]*\.\.\d[\d.]*", "[RANGE]"),
     (r"(?m)^covered .*(\n {13}.*)*", "covered      [COVERAGE]"),
     (r"(?m)^(trace +(the same|another one): )\w+", "$1[HASH]"),
 ];

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use quorate_engine::campaign::{Coverage, Record, Report, Search, Searches};
+use quorate_engine::campaign::{Coverage, NEW_START, Record, Report, Search, Searches};
 use serde_json::{Value, json};
 
 use crate::flag_value_parsers::{count, plural};
@@ -79,14 +79,16 @@ pub(super) fn coverage(searches: &ByScenario) -> Option<String> {
     (!texts.is_empty()).then(|| texts.join(", "))
 }
 
-pub(super) fn to_json(searches: &ByScenario) -> Value {
+pub(super) fn to_json(report: &Report, searches: &ByScenario) -> Value {
     let program = |it: &Coverage| json!({ "program": it.program, "functions": it.functions, "reached": it.reached() });
-    let of_search = |search: &Search| {
+    let of_search = |name: &str, search: &Search| {
+        let scenario = report.scenarios.iter().find(|it| it.name == name);
         json!({
+            "starts": scenario.and_then(|it| it.runs.runs_with.get(NEW_START)).unwrap_or(&0),
             "features": search.features(),
             "runs_since_discovery": search.runs_since_discovery(),
             "coverage": Vec::from_iter(search.coverage().iter().map(program)),
         })
     };
-    searches.iter().map(|(name, search)| (name.clone(), of_search(search))).collect()
+    searches.iter().map(|(name, search)| (name.clone(), of_search(name, search))).collect()
 }

@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use quorate_engine::campaign::{
-    ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, NO_CHECK, Report, STAYED_DOWN, Shard,
+    ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, NEW_START, NO_CHECK, Report, STAYED_DOWN, Shard,
     Shortcoming, Tally,
 };
 use quorate_engine::trace::excerpt;
@@ -56,7 +56,7 @@ pub(crate) fn show(
     if output.is_json() {
         let mut line = report.to_json();
         if !searches.is_empty() {
-            line["search"] = searches::to_json(searches);
+            line["search"] = searches::to_json(report, searches);
         }
         return output.json(&line);
     }
@@ -123,6 +123,10 @@ impl Summary<'_> {
         );
         let mut lines = wrapped(&work, WIDTH - LABEL_WIDTH);
         lines.push(time);
+        if let Some(starts) = self.total.runs_with.get(NEW_START).filter(|it| **it < seeds) {
+            let others = "the other runs share one, and what programs drew at it";
+            lines.push(format!("{} of the cluster; {others}", plural(*starts, "start")));
+        }
         self.add("ran", Paint::bold, lines);
     }
 

@@ -61,7 +61,7 @@ pub use features::{BranchPoint, Coverage, Feature, FeatureKind, Fork, MAX_VALUES
 pub use foreign_text::Source;
 pub use merge::{MergeError, Merged, Overlap, merge, uneven_shards};
 pub use outcome::{
-    ANSWERED, CHECKPOINT_DIFFERED, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, PAIR_PREFIX,
+    ANSWERED, CHECKPOINT_DIFFERED, NEW_START, NO_ANSWER, NO_CHECK, NO_SERVER, Outcome, PAIR_PREFIX,
     RunOptions, STAYED_DOWN, UNDECIDED, owned_names,
 };
 pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};

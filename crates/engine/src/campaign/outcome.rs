@@ -24,6 +24,10 @@ pub const STAYED_DOWN: &str = "stayed_down";
 /// The entry of [`Outcome::faults`] for a run that went otherwise from a checkpoint than from the
 /// start.
 pub const CHECKPOINT_DIFFERED: &str = "checkpoint_differed";
+/// The entry of a [tally's](super::Tally) `runs_with` that counts the runs of a search which have
+/// started the system anew.
+#[doc(hidden)]
+pub const NEW_START: &str = "new_start";
 /// [`Outcome::empty`] of a run whose history the checker could not decide.
 pub const UNDECIDED: &str = "the history stayed undecided";
 

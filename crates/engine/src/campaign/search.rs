@@ -28,12 +28,15 @@ use crate::{Nanos, NoiseSeed, Seed, Stream};
 
 /// This many runs are planned ahead at the beginning. See [`Search::lookahead`].
 const MIN_LOOKAHEAD_RUNS: u64 = 4;
-/// New starts of the system may use `FREE_START_STEPS`, and one in `STEPS_PER_START_STEP` of the
-/// campaign's steps. See [`Search::can_afford_new_start`].
-const FREE_START_STEPS: u64 = 4_000;
-const STEPS_PER_START_STEP: u64 = 64;
+/// New starts of the system may use one in this many of the campaign's steps. See
+/// [`Search::can_afford_new_start`].
+const STEPS_PER_START_STEP: u64 = 8;
+/// Each of the first `RUNS_WITH_START_CREDIT` runs allows them `START_CREDIT_STEPS` more. Python
+/// takes about as many to start, and all of the credit is used up within some seconds.
+const START_CREDIT_STEPS: u64 = 500;
+const RUNS_WITH_START_CREDIT: u64 = 200;
 /// A run looks for a start that suits it among this many, since each try builds a schedule.
-const MAX_STARTS_TRIED: usize = 16;
+const MAX_STARTS_KEPT: usize = 16;
 /// One in this many runs for work or age is a soak run. The others inject faults into the state
 /// that a soak run has built up.
 const SOAK_ONE_IN: u64 = 3;
@@ -55,8 +58,11 @@ pub struct Search {
     /// The runs that come after those.
     planned: VecDeque<PlannedRun>,
     corpus: Corpus,
-    /// The seeds that have started the system, each with the point at which it was up.
+    /// The latest seeds that have started the system, each with the point at which it was up.
     starts: Vec<(Seed, BranchPoint)>,
+    /// What all starts have cost, in steps.
+    #[serde(default)]
+    start_steps: u64,
     #[serde(rename = "accounts")]
     budgets: Budgets,
     /// The number of runs, and of the features that were known after them.
@@ -201,6 +207,8 @@ impl Search {
             let start = features.iter().find(|feature| feature.kind == FeatureKind::Start);
             if let Some(point) = start.and_then(|feature| feature.moment) {
                 self.starts.push((run.lineage.root, point));
+                self.starts.drain(..self.starts.len().saturating_sub(MAX_STARTS_KEPT));
+                self.start_steps = self.start_steps.saturating_add(cost_of_start(point));
             }
         }
         features.retain(|feature| feature.kind != FeatureKind::Start);
@@ -217,12 +225,13 @@ impl Search {
         Some(run.lineage)
     }
 
-    /// How many of a run's steps repeat its parent's. The first forks were planned before the
-    /// length of their start was known, so their branch points say 0.
+    /// How many of a run's steps repeat its parent's, or belong to the start, which has a budget of
+    /// its own. The first forks were planned before the length of their start was known, so their
+    /// branch points say 0.
     fn inherited_steps(&self, lineage: &Lineage) -> u64 {
-        let Some(fork) = lineage.last_fork() else { return 0 };
+        let forked_at = lineage.last_fork().map_or(0, |fork| fork.moment.step);
         let start = self.starts.iter().rfind(|(root, _)| *root == lineage.root);
-        fork.moment.step.max(start.map_or(0, |(_, point)| point.step))
+        forked_at.max(start.map_or(0, |(_, point)| point.step))
     }
 
     fn note_discovery(&mut self) {
@@ -270,8 +279,7 @@ impl Search {
         }
         // The run is unguided, or its kind has no rare feature, so it branches off at a start. The
         // latest start is the likeliest to have a checkpoint.
-        let latest_starts = self.starts.iter().rev().take(MAX_STARTS_TRIED);
-        let mut lineages = latest_starts.map(|&(root, point)| {
+        let mut lineages = self.starts.iter().rev().map(|&(root, point)| {
             Lineage::of(root).forked(Fork::new(kind, point, seed.0, soak_steps), seed)
         });
         let lineage = lineages.find(|lineage| lineage.schedule(subject).is_some())?;
@@ -305,14 +313,22 @@ impl Search {
 
     /// Whether an unguided run may start the system anew.
     ///
-    /// Some settings, such as the clocks, differ only between starts, so more starts test more. But
-    /// booting tests little else. With a fixed part of the steps, a small program starts often, and
-    /// one that is slow to boot seldom. Each start is taken to cost as much as the latest.
+    /// Runs that share a start share all that a program draws there: the seeds of its generators and
+    /// hash tables, and its ids. The clocks differ only between starts too. But booting tests little
+    /// else. With a fixed part of the steps, a small program starts for most runs, and one that is
+    /// slow to boot seldom. A planned start is taken to cost as much as the latest.
     fn can_afford_new_start(&self) -> bool {
-        let starts = (self.starts.len() + self.planned_starts().count()) as u64;
-        let steps_each =
-            self.starts.last().map_or(0, |(_, up)| up.step.saturating_add(RUN_OVERHEAD_STEPS));
-        let allowed = FREE_START_STEPS + self.budgets.total_steps() / STEPS_PER_START_STEP;
-        starts.saturating_mul(steps_each) < allowed
+        let cost = self.starts.last().map_or(0, |(_, up)| cost_of_start(*up));
+        let planned = cost.saturating_mul(self.planned_starts().count() as u64);
+        let runs = self.runs + self.planned.len() as u64;
+        let credit = runs.min(RUNS_WITH_START_CREDIT) * START_CREDIT_STEPS;
+        let share = self.budgets.total_steps() / STEPS_PER_START_STEP;
+        self.start_steps.saturating_add(planned) < credit + share
     }
+}
+
+/// The cost, in steps, of a start that is over at this point. It has processes to create, and a
+/// checkpoint to take, however few steps it has.
+fn cost_of_start(up: BranchPoint) -> u64 {
+    up.step.saturating_add(RUN_OVERHEAD_STEPS)
 }

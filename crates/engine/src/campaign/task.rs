@@ -10,7 +10,7 @@ use super::seed_queue::Task;
 use super::shared_searches::Searches;
 use super::subject_traits::group_of;
 use super::{
-    CHECKPOINT_DIFFERED, Case, Failure, RunOptions, Schedule, Subject, Tally, nondeterminism,
+    CHECKPOINT_DIFFERED, Case, Failure, NEW_START, RunOptions, Schedule, Subject, Tally, nondeterminism,
 };
 use crate::stopwatch::CpuStopwatch;
 use crate::{NoiseSeed, Seed, Stream};
@@ -79,6 +79,9 @@ pub(super) fn run_task<S: Subject>(
     let failure = outcome.failure.clone();
     let group = group_of::<S::Schedule>(&outcome).unwrap_or_default();
     let observed = Observed::take(&mut outcome, failure.is_some());
-    let tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
+    let mut tally = Tally::of(outcome, twice, failure.is_some(), cpu.elapsed());
+    if lineage.is_some_and(Lineage::is_new_start) {
+        tally.runs_with.insert(NEW_START.to_owned(), 1);
+    }
     Ok(Counted { tally, failure, group, observed })
 }

@@ -112,7 +112,7 @@ impl RunFiles {
             })?;
         }
         if let Some(Head { schedule, expected, .. }) = Head::read(&folder.join("repro.toml")) {
-            run.title = Some(format!("{}, seed {}", schedule.scenario, schedule.seed));
+            run.title = Some(format!("{}, {}", schedule.scenario, schedule.run_name()));
             let text = |field| Some(expected.get(field)?.as_str()?.to_owned());
             let violated = text("violation").zip(text("message"));
             run.failure = violated.map(|(violation, message)| failure(folder, &violation, message));

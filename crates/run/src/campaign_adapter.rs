@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::campaign::{
-    Coverage, Expected, Fork, Limits, Outcome, Program, RunOptions, Schedule, ShrinkLimits,
-    Shrinker, Size, Subject, repro,
+    Coverage, Expected, Fork, Limits, Outcome, Program, RunName, RunOptions, Schedule,
+    ShrinkLimits, Shrinker, Size, Subject, repro,
 };
 use quorate_engine::trace::{Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
@@ -78,6 +78,14 @@ impl Schedule for Plan {
 
     fn origin(&self) -> (&str, Seed) {
         (&self.scenario, self.seed)
+    }
+
+    fn run_name(&self) -> RunName {
+        self.name.unwrap_or(RunName::Seed(self.seed))
+    }
+
+    fn with_run_name(self, name: RunName) -> Plan {
+        Plan { name: Some(name).filter(|name| *name != RunName::Seed(self.seed)), ..self }
     }
 
     fn run(self: &Arc<Self>, options: RunOptions) -> Result<Outcome, String> {

@@ -6,6 +6,7 @@ use std::fmt;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
+use quorate_engine::campaign::RunName;
 use quorate_engine::nemesis::WorldPlan;
 use quorate_engine::{DiskConfig, Nanos, NetworkConfig, NodeId, Seed, WorldTime};
 use quorate_history::{Consistency, Model};
@@ -28,6 +29,9 @@ pub struct Plan {
     /// The name of its cluster file, and the seed that drew it.
     pub(crate) scenario: String,
     pub(crate) seed: Seed,
+    /// The name of its run, if that seed alone does not draw it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) name: Option<RunName>,
     /// The [`KERNEL_REVISION`] of the quorate that has drawn it, or 0.
     #[serde(default)]
     pub(crate) kernel: u32,
@@ -365,7 +369,10 @@ impl Plan {
     pub(crate) fn start(&self) -> Plan {
         let mut start = self.clone();
         start.end_after(Nanos::ZERO);
-        (start.seed, start.settle, start.clients.floor) = (Seed(0), Nanos::ZERO, 0);
+        start.seed = Seed(0);
+        start.name = None;
+        start.settle = Nanos::ZERO;
+        start.clients.floor = 0;
         start
     }
 

@@ -8,6 +8,7 @@ use std::mem;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_engine::Seed;
 use quorate_engine::campaign::{
     CampaignOptions, Ended, Failed, Finding, Found, Plan, Record, Report, Schedule, Searches,
     ShrinkLimits, Subject, investigate, write_repro,
@@ -109,8 +110,7 @@ impl<'a, S: Subject> Observer<'a, S> {
                 if let Some((scenario, seed)) = finding.others.last()
                     && self.output.is_json()
                 {
-                    let line = finding.to_json(scenario, *seed);
-                    self.progress.suspend(|| self.output.json(&line));
+                    self.progress.suspend(|| self.print_json(finding, scenario, *seed));
                 }
                 if let Some(Err(error)) = self.keep_other(finding) {
                     self.report_write_error(&error);
@@ -126,6 +126,11 @@ impl<'a, S: Subject> Observer<'a, S> {
         {
             self.report_write_error(&error);
         }
+    }
+
+    fn print_json(&self, finding: &Finding, scenario: &str, seed: Seed) {
+        let searches = &self.campaign.searches;
+        self.output.json(&searches.read(|all| searches::run_to_json(all, finding, scenario, seed)));
     }
 
     /// Saves the last of a finding's runs if a search has chosen it. Another bug may hide behind
@@ -200,11 +205,11 @@ impl<'a, S: Subject> Observer<'a, S> {
         let Campaign { plan, options, out, shrink_time, .. } = self.campaign;
         let output = self.output;
         let number = report.failures.len().to_string();
-        let (scenario, seed) = found.schedule.origin();
+        let (scenario, _) = found.schedule.origin();
         let doing = if plan.shrink { "shrinking" } else { "writing" };
         if !found.failure.is_hang() {
             let what = found.failure.headline();
-            let place = format!("in scenario {scenario}, seed {seed}");
+            let place = format!("in scenario {scenario}, {}", found.schedule.run_name());
             let notice = format!("found failure {number}: {what}\n  {place}; {doing} its schedule");
             self.progress.suspend(|| output.message(notice));
         }
@@ -228,7 +233,7 @@ impl<'a, S: Subject> Observer<'a, S> {
             finding.repro = Some(written.artifacts.repro.clone());
         }
         self.progress.suspend(|| match &written {
-            _ if output.is_json() => output.json(&finding.to_json(&finding.scenario, finding.seed)),
+            _ if output.is_json() => self.print_json(finding, &finding.scenario, finding.seed),
             Ok(written) => output.data(format_failure(written, &number, output)),
             Err(_) => output.data(format_failure(found, &number, output)),
         });

@@ -58,9 +58,9 @@ pub(crate) fn run(paths: &[PathBuf], detail: Detail, output: &Output) -> Result<
         output.message(format_args!("shards are missing, like {}", missing.join(", ")));
         explain_missing_shards(paths, &files, &records, output);
     }
-    summary::failed_runs(&report, output);
     let mut learnt = searches::ByScenario::new();
     records.iter().for_each(|record| searches::add(&mut learnt, &record.searches));
+    summary::failed_runs(&report, &learnt, output);
     summary::show(&report, &learnt, None, detail, output);
     Ok(Exit::of_campaign(&report))
 }

@@ -171,7 +171,7 @@ pub fn run<S: Subject + 'static>(
         } else {
             output.message(format_args!("going on with {file} after {done}"));
         }
-        summary::failed_runs(&campaign.report, output);
+        campaign.searches.read(|searches| summary::failed_runs(&campaign.report, searches, output));
     } else if args.from.is_none() && args.seed.is_none() {
         output.message(format_args!("the first seed is {}", campaign.options.from));
     }

@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use quorate_engine::campaign::{Coverage, NEW_START, Record, Report, Search, Searches};
+use quorate_engine::Seed;
+use quorate_engine::campaign::{
+    Coverage, Finding, NEW_START, Record, Report, RunName, Search, Searches,
+};
 use serde_json::{Value, json};
 
 use crate::flag_value_parsers::{count, plural};
@@ -52,6 +55,24 @@ pub(super) fn pooled(
 /// Pools each search of `other` into that of the same scenario.
 pub(super) fn add(all: &mut ByScenario, other: &ByScenario) {
     other.iter().for_each(|(name, search)| all.entry(name.clone()).or_default().pool(search));
+}
+
+/// The name of a run that has failed.
+pub(super) fn run_name(searches: &ByScenario, scenario: &str, seed: Seed) -> RunName {
+    let of_search = searches.get(scenario).and_then(|search| search.name_of_failed(seed));
+    of_search.unwrap_or(RunName::Seed(seed))
+}
+
+/// The line of JSON for one of a failure's runs.
+pub(super) fn run_to_json(
+    searches: &ByScenario,
+    finding: &Finding,
+    scenario: &str,
+    seed: Seed,
+) -> Value {
+    let mut line = finding.to_json(scenario, seed);
+    line["name"] = json!(run_name(searches, scenario, seed).file_name(scenario));
+    line
 }
 
 /// What is still being discovered; `None` without a search.

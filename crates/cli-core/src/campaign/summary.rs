@@ -4,8 +4,8 @@
 use std::fmt::Write;
 
 use quorate_engine::campaign::{
-    ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, NEW_START, NO_CHECK, Report, STAYED_DOWN, Shard,
-    Shortcoming, Tally,
+    ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, NEW_START, NO_CHECK, Report, RunName,
+    STAYED_DOWN, Shard, Shortcoming, Tally,
 };
 use quorate_engine::trace::excerpt;
 use quorate_history::user_text::{printable, shell_path};
@@ -37,10 +37,10 @@ pub(crate) struct Detail {
 
 /// Prints a JSON line for each run that failed earlier or on another machine. The text summary
 /// lists these runs anyway.
-pub(crate) fn failed_runs(report: &Report, output: &Output) {
+pub(crate) fn failed_runs(report: &Report, searches: &ByScenario, output: &Output) {
     if output.is_json() {
         for (finding, scenario, seed) in report.failed_runs() {
-            output.json(&finding.to_json(scenario, seed));
+            output.json(&searches::run_to_json(searches, finding, scenario, seed));
         }
     }
 }
@@ -78,7 +78,7 @@ fn format(
     summary.add_runs();
     summary.add_search(searches, pairs);
     summary.add_missing();
-    summary.add_failures();
+    summary.add_failures(searches);
     summary.add_next_steps(resume);
     summary.add_verdict();
     summary.lines.join("\n")
@@ -207,7 +207,7 @@ impl Summary<'_> {
     }
 
     /// Adds each failure with its number of runs, and the command that replays it.
-    fn add_failures(&mut self) {
+    fn add_failures(&mut self, searches: &ByScenario) {
         let failures = &self.report.failures;
         let listed = if self.is_verbose { failures.len() } else { MAX_FAILURES_LISTED };
         for (finding, number) in failures.iter().take(listed).zip(1..) {
@@ -217,7 +217,7 @@ impl Summary<'_> {
                 headline = excerpt(&headline, WIDTH - LABEL_WIDTH - 2);
             }
             self.add(&format!("failure {number}"), Paint::bold_red, vec![headline]);
-            self.lines.push(runs_of(finding));
+            self.lines.push(runs_of(finding, searches));
         }
         if let more @ 1.. = failures.len().saturating_sub(listed) {
             self.add("", Paint::bold, vec![format!("and {more} more (--verbose has all)")]);
@@ -282,14 +282,18 @@ impl Summary<'_> {
 }
 
 /// The line with a failure's runs, and the command that replays the first.
-fn runs_of(finding: &Finding) -> String {
+fn runs_of(finding: &Finding, searches: &ByScenario) -> String {
     let Finding { scenario, seed, repro, .. } = finding;
     let runs = plural(finding.runs().count() as u64, "run");
+    let first = match searches::run_name(searches, scenario, *seed) {
+        RunName::Seed(seed) => format!("{scenario} {seed}"),
+        name => format!("{scenario}, {name}"),
+    };
     let Some(repro) = repro else {
-        return format!("    {runs}, first {scenario} {seed}: no repro file");
+        return format!("    {runs}, first {first}: no repro file");
     };
     let replay = format!("quorate replay {}", shell_path(repro));
-    let line = format!("    {runs}, first {scenario} {seed}: {replay}");
-    // The path names the scenario and the seed as well.
+    let line = format!("    {runs}, first {first}: {replay}");
+    // The path names the scenario and the run as well.
     if line.chars().count() > WIDTH { format!("    {runs}: {replay}") } else { line }
 }

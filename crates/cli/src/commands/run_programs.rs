@@ -13,6 +13,9 @@ use quorate_run::Cluster;
 
 const DEFAULT_SEEDS: u64 = 100;
 
+const SEED_HELP: &str = "Run this one seed of each cluster, decimal or 0x…. It does not repeat a run \
+    of a campaign that continued another one; 'quorate replay' does";
+
 const EXAMPLES: &str = "\
 A cluster file says how nodes and clients start. In quorate's source repository,
 docs/tutorial.md has a whole example, and docs/testing/any-program.md all fields.
@@ -35,7 +38,7 @@ Examples:
 #[command(after_help = EXAMPLES, mut_arg("seeds", |seeds| seeds
     .help("How many seeds of each cluster to run [default: 100; with --for, no limit]")
     .long_help(None)),
-    mut_arg("seed", |seed| seed.help("Run this one seed of each cluster, decimal or 0x…")))]
+    mut_arg("seed", |seed| seed.help(SEED_HELP)))]
 pub(crate) struct RunArgs {
     /// Cluster files
     #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge"])]

@@ -85,7 +85,7 @@ impl Lineage {
     }
 
     /// The seed by which its run is known.
-    fn own_seed(&self) -> Seed {
+    pub(super) fn own_seed(&self) -> Seed {
         self.forks.last().map_or(self.root, |(_, seed)| *seed)
     }
 

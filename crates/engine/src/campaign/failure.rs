@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::RunName;
 use crate::{Seed, WorldTime};
 
 const HANG: &str = "Hang";
@@ -135,8 +136,14 @@ impl Failure {
     /// [expectation](Failure::expectation), the place, and the rest of the message.
     #[must_use]
     pub fn heading(&self, scenario: &str, seed: Seed) -> String {
+        self.heading_of_run(scenario, RunName::Seed(seed))
+    }
+
+    /// Like [`Failure::heading`], for a run of any name.
+    #[must_use]
+    pub fn heading_of_run(&self, scenario: &str, run: RunName) -> String {
         let Failure { at, step, .. } = self;
-        let place = format!("in scenario {scenario}, seed {seed}, at {at}, step {step}");
+        let place = format!("in scenario {scenario}, {run}, at {at}, step {step}");
         let lines = [self.headline(), self.expectation(), place];
         Vec::from_iter(lines.into_iter().chain(self.details())).join("\n  ")
     }

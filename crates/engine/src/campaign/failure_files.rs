@@ -48,8 +48,9 @@ impl Artifacts {
     }
 }
 
-/// Shrinks a failure and writes it into the directory `NAME-SEED` below `out`. Once the thread's
-/// [`Cancellation`] is due, it writes the best schedule so far.
+/// Shrinks a failure and writes it into a directory below `out` that has
+/// [its name](super::RunName::file_name). Once the thread's [`Cancellation`] is due, it
+/// writes the best schedule so far.
 ///
 /// # Errors
 /// The operating system's error when a file cannot be written, a time-out for a run that
@@ -61,14 +62,12 @@ pub fn investigate<S: Schedule>(
     limits: ShrinkLimits,
     program: &Program,
 ) -> io::Result<FailureReport<S>> {
-    let (name, seed) = found.schedule.origin();
+    let (subject, _) = found.schedule.origin();
+    let name = found.schedule.run_name();
     if found.failure.is_hang() {
-        return Err(io::Error::new(
-            io::ErrorKind::TimedOut,
-            format!("seed {seed} of {name} hangs"),
-        ));
+        return Err(io::Error::new(io::ErrorKind::TimedOut, format!("{name} of {subject} hangs")));
     }
-    let artifacts = Artifacts::at::<S>(out.join(format!("{}-{seed}", name.replace("::", "-"))));
+    let artifacts = Artifacts::at::<S>(out.join(name.file_name(subject)));
     let write_original = |hash| {
         let schedule = found.schedule.saved_in(&artifacts.directory);
         let text = repro_text(&*schedule, Some(&found.failure), hash, program);
@@ -122,7 +121,8 @@ pub fn investigate<S: Schedule>(
     })
 }
 
-/// Writes only the schedule of a failure, as `NAME-SEED.toml` in `directory`.
+/// Writes only the schedule of a failure, into a file in `directory` that has
+/// [its name](super::RunName::file_name).
 ///
 /// # Errors
 /// The operating system's error when the file cannot be written.
@@ -131,10 +131,10 @@ pub fn write_repro<S: Schedule>(
     directory: &Path,
     program: &Program,
 ) -> io::Result<()> {
-    let (name, seed) = found.schedule.origin();
+    let name = found.schedule.run_name().file_name(found.schedule.origin().0);
     let text =
         repro_text(&*found.schedule.saved_in(directory), Some(&found.failure), None, program);
-    files::write(&directory.join(format!("{name}-{seed}.toml")), text.as_bytes())
+    files::write(&directory.join(format!("{name}.toml")), text.as_bytes())
 }
 
 /// Writes a run into a directory: its schedule, its history, its trace, its page, and the subject's
@@ -187,8 +187,8 @@ fn write_run<S: Schedule>(
     if let Some(finding) = finding.as_mut().filter(|it| it.operations.is_empty()) {
         finding.operations.clone_from(&outcome.refuting);
     }
-    let (name, seed) = schedule.origin();
-    let mut run = TracedRun::new(format!("{name}, seed {seed}"), history, &outcome.trace, finding);
+    let title = format!("{}, {}", schedule.origin().0, schedule.run_name());
+    let mut run = TracedRun::new(title, history, &outcome.trace, finding);
     let (mut operations, mut page) = (Vec::new(), Vec::new());
     history.write(&mut operations)?;
     files::write(&artifacts.history, &operations)?;

@@ -127,6 +127,7 @@ impl<S: Schedule> FailureReport<S> {
         json!({
             "scenario": scenario,
             "seed": seed,
+            "name": self.schedule.run_name().file_name(scenario),
             "violation": self.failure.violation,
             "guarantee": self.failure.statement,
             "message": self.failure.message,
@@ -196,8 +197,7 @@ fn abridged(entries: Vec<String>) -> Vec<String> {
 }
 
 fn heading(failure: &Failure, schedule: &impl Schedule) -> String {
-    let (scenario, seed) = schedule.origin();
-    failure.heading(scenario, seed)
+    failure.heading_of_run(schedule.origin().0, schedule.run_name())
 }
 
 impl<S: Schedule> fmt::Display for Found<S> {

@@ -23,6 +23,7 @@ mod outcome;
 mod report;
 pub mod repro;
 mod resume_file;
+mod run_name;
 mod run_tally;
 mod search;
 mod seed_queue;
@@ -67,6 +68,7 @@ pub use outcome::{
 pub use report::{Ended, Finding, MAX_RUNS_FOR_MARKS, Report, ScenarioReport, Shortcoming};
 pub use repro::{Expected, Program};
 pub use resume_file::{Plan, Record, RecordError};
+pub use run_name::RunName;
 pub use run_tally::Tally;
 pub use search::Search;
 use seed_queue::{Order, Queue, Task};
@@ -329,15 +331,12 @@ fn run_batches<'a, S: Subject + 'a>(
             && let Some((task, result)) = workers.next(stop, &hang_after)
         {
             let subject = &subjects[task.batch];
+            let name = name_of_next_run(subject.name(), task, searches, options);
             let Counted { tally, failure, group, observed } = match result {
                 Ok(run) => run,
                 Err(error) => {
                     workers.finish(&hang_after);
-                    return Err(error.about(format_args!(
-                        "{}, seed {}",
-                        subject.name(),
-                        task.seed
-                    )));
+                    return Err(error.about(format_args!("{}, {name}", subject.name())));
                 }
             };
             let hang = failure.as_ref().filter(|it| it.is_hang());
@@ -345,8 +344,12 @@ fn run_batches<'a, S: Subject + 'a>(
             // A run that hangs has no outcome from which its thread could take the group.
             let group = hang.map_or(group, S::Schedule::signature);
             report.count(task, &tally);
-            let lineage = searches.count(&**subject, observed, failure.as_ref(), seed_of);
-            let schedule = || Arc::new(schedule_of(&**subject, lineage.as_ref(), task.seed));
+            let named_failure = failure.as_ref().map(|failure| (name, failure));
+            let lineage = searches.count(&**subject, observed, named_failure, seed_of);
+            let schedule = || {
+                let schedule = schedule_of(&**subject, lineage.as_ref(), task.seed);
+                Arc::new(schedule.with_run_name(name))
+            };
             let failed = failure.map(|it| match report.note(task, &it, group) {
                 Some(index) => Failed::Again(index),
                 None => Failed::Anew(Found::new(schedule(), it)),
@@ -380,6 +383,20 @@ fn run_batches<'a, S: Subject + 'a>(
         Ended::TimeLimit
     };
     Ok(!hangs)
+}
+
+/// The name of the run that a campaign is about to count.
+fn name_of_next_run<S>(
+    subject: &str,
+    task: Task,
+    searches: &Searches,
+    options: &CampaignOptions<S>,
+) -> RunName {
+    if searches.is_next_a_fork(subject) {
+        RunName::InCampaign { from: options.from, shard: options.shard, number: task.index + 1 }
+    } else {
+        RunName::Seed(task.seed)
+    }
 }
 
 #[cfg(test)]

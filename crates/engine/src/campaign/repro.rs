@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use super::{Failure, Schedule};
+use super::{Failure, RunName, Schedule};
 use crate::document::{self, DocumentError};
 use crate::{Seed, TraceHash, files};
 
@@ -55,6 +55,15 @@ pub struct ScheduleHead {
     pub scenario: String,
     /// The seed that generated the schedule.
     pub seed: Seed,
+    name: Option<RunName>,
+}
+
+impl ScheduleHead {
+    /// See [`Schedule::run_name`].
+    #[must_use]
+    pub fn run_name(&self) -> RunName {
+        self.name.unwrap_or(RunName::Seed(self.seed))
+    }
 }
 
 impl Head {
@@ -168,10 +177,11 @@ impl Expected {
 pub fn to_text<S: Schedule + Serialize>(schedule: &S, expected: &Expected) -> String {
     let (subject, expected) = (S::SUBJECT.to_owned(), expected.clone());
     let body = toml::to_string(&File { format: FORMAT, subject, expected, schedule });
-    let (scenario, seed) = schedule.origin();
+    let (scenario, _) = schedule.origin();
+    let name = schedule.run_name();
     let scenario = printable(scenario).replace('\n', " ");
     format!(
-        "# A run of quorate's simulator, explicitly: scenario {scenario}, seed {seed}.\n\
+        "# A run of quorate's simulator, explicitly: scenario {scenario}, {name}.\n\
          # Run it again with: {}\n{}",
         schedule.replay_command(Path::new("THIS-FILE")),
         body.expect("a schedule fits into a TOML document")

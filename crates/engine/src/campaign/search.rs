@@ -16,14 +16,14 @@
 //! chosen by judgement, and none was measured by itself. Campaign records store these types, so a
 //! field that has been renamed keeps its old name there.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
 use super::budget::{self, Budgets, PendingRun, RUN_OVERHEAD_STEPS};
 use super::corpus::{Corpus, Lineage};
 use super::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork};
-use super::{Failure, NO_CHECK, Outcome, Subject};
+use super::{Failure, NO_CHECK, Outcome, RunName, Subject};
 use crate::{Nanos, NoiseSeed, Seed, Stream};
 
 /// This many runs are planned ahead at the beginning. See [`Search::lookahead`].
@@ -69,9 +69,12 @@ pub struct Search {
     discovered: Vec<(u64, u64)>,
     programs: BTreeSet<String>,
     coverage: Vec<Coverage>,
+    /// The names of the runs that have failed, by their own seeds.
+    #[serde(default)]
+    names: BTreeMap<Seed, RunName>,
     /// The last run that has failed, until it is taken.
     #[serde(skip)]
-    pub(super) failed: Option<(Lineage, Failure)>,
+    pub(super) failed: Option<(Lineage, RunName, Failure)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -148,10 +151,19 @@ impl Search {
         &self.coverage
     }
 
+    /// The name of a run that has failed, which a [report](super::Finding) lists by this seed.
+    #[must_use]
+    pub fn name_of_failed(&self, seed: Seed) -> Option<RunName> {
+        self.names.get(&seed).copied()
+    }
+
     /// Adds what another search of the same scenario has learnt.
     pub fn pool(&mut self, other: &Search) {
         self.corpus.pool(&other.corpus, self.runs);
         self.programs.extend(other.programs.iter().cloned());
+        for (seed, name) in &other.names {
+            self.names.entry(*seed).or_insert(*name);
+        }
         for theirs in &other.coverage {
             match self.coverage.iter_mut().find(|own| own.program == theirs.program) {
                 Some(own) => {
@@ -223,6 +235,12 @@ impl Search {
             self.note_discovery();
         }
         Some(run.lineage)
+    }
+
+    /// Notes whether the run that was counted last has failed.
+    pub(super) fn note_failure(&mut self, lineage: &Lineage, failure: Option<(RunName, &Failure)>) {
+        self.names.extend(failure.map(|(name, _)| (lineage.own_seed(), name)));
+        self.failed = failure.map(|(name, failure)| (lineage.clone(), name, failure.clone()));
     }
 
     /// How many of a run's steps repeat its parent's, or belong to the start, which has a budget of

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::corpus::Lineage;
 use super::search::{Observed, Search};
 use super::seed_queue::Task;
-use super::{Failure, Found, Subject};
+use super::{Failure, Found, RunName, Schedule as _, Subject};
 use crate::{Cancellation, Seed};
 
 /// A waiting worker looks this often whether it has been cancelled.
@@ -51,8 +51,8 @@ impl Searches {
 
     /// Takes the last run of a subject that has failed. Its seed alone may not repeat it.
     pub fn take_failure<S: Subject>(&self, subject: &S) -> Option<Found<S::Schedule>> {
-        let (lineage, failure) = self.lock().get_mut(subject.name())?.failed.take()?;
-        Some(Found::new(Arc::new(lineage.schedule(subject)?), failure))
+        let (lineage, name, failure) = self.lock().get_mut(subject.name())?.failed.take()?;
+        Some(Found::new(Arc::new(lineage.schedule(subject)?.with_run_name(name)), failure))
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Search>> {
@@ -84,18 +84,24 @@ impl Searches {
         None
     }
 
+    /// Whether the run of a subject that is counted next continues an earlier one.
+    pub(super) fn is_next_a_fork(&self, name: &str) -> bool {
+        let all = self.lock();
+        all.get(name).and_then(|search| search.planned(0)).is_some_and(|it| !it.is_new_start())
+    }
+
     /// Counts the next run of a subject, plans further ones, and returns the lineage of the run.
     pub(super) fn count(
         &self,
         subject: &impl Subject,
         observed: Observed,
-        failure: Option<&Failure>,
+        failure: Option<(RunName, &Failure)>,
         seed_of: impl Fn(u64) -> Seed,
     ) -> Option<Lineage> {
         let mut all = self.lock();
         let search = all.get_mut(subject.name()).filter(|_| subject.is_guided())?;
         let lineage = search.count(observed)?;
-        search.failed = failure.map(|failure| (lineage.clone(), failure.clone()));
+        search.note_failure(&lineage, failure);
         search.plan_ahead(subject, seed_of);
         self.0.has_planned.notify_all();
         Some(lineage)

@@ -12,8 +12,8 @@ use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 
 use super::{
-    Coverage, Expected, Failure, Fork, Happening, Outcome, Program, RunOptions, ShrinkLimits,
-    Shrinker, Size,
+    Coverage, Expected, Failure, Fork, Happening, Outcome, Program, RunName, RunOptions,
+    ShrinkLimits, Shrinker, Size,
 };
 use crate::trace::TraceEvent;
 use crate::{NodeId, ScheduledFault, Seed};
@@ -106,6 +106,18 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
 
     /// The subject's name, and the seed that generated the schedule.
     fn origin(&self) -> (&str, Seed);
+
+    /// The name of its run in reports and folders.
+    fn run_name(&self) -> RunName {
+        RunName::Seed(self.origin().1)
+    }
+
+    /// The same schedule under a name that a campaign gives it. The schedules of a
+    /// [guided](Subject::is_guided) subject should keep it, since their seeds do not tell them apart.
+    #[must_use]
+    fn with_run_name(self, _name: RunName) -> Self {
+        self
+    }
 
     /// Runs the schedule, and judges the run.
     ///

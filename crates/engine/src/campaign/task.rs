@@ -10,7 +10,8 @@ use super::seed_queue::Task;
 use super::shared_searches::Searches;
 use super::subject_traits::group_of;
 use super::{
-    CHECKPOINT_DIFFERED, Case, Failure, NEW_START, RunOptions, Schedule, Subject, Tally, nondeterminism,
+    CHECKPOINT_DIFFERED, Case, Failure, NEW_START, RunOptions, Schedule, Subject, Tally,
+    nondeterminism,
 };
 use crate::stopwatch::CpuStopwatch;
 use crate::{NoiseSeed, Seed, Stream};

@@ -62,6 +62,7 @@ impl Cluster {
         Plan {
             scenario: self.name.clone(),
             seed,
+            name: None,
             directory: self.directory.clone(),
             cluster_file: Some(self.file_name.clone()),
             origin: Some(self.directory.display().to_string().into()),

@@ -26,7 +26,7 @@ use quorate_engine::Seed;
 use quorate_engine::WorldTime;
 use quorate_engine::campaign::repro::{self, Head};
 use quorate_engine::campaign::{
-    self, Expected, Found, Outcome, RunOptions, Schedule, ShrinkLimits, investigate,
+    self, Expected, Found, Outcome, RunName, RunOptions, Schedule, ShrinkLimits, investigate,
 };
 use quorate_engine::stopwatch::Stopwatch;
 use quorate_history::Error;
@@ -278,6 +278,7 @@ fn compare<S: Subject>(
     }
     let comparison = Comparison {
         origin: schedule.origin(),
+        name: schedule.run_name(),
         same_violation: outcome.failure.as_ref().map(|it| &it.violation)
             == expected.violation.as_ref(),
         same_trace: outcome.trace_hash.to_string() == expected.trace_hash,
@@ -319,6 +320,7 @@ fn compare<S: Subject>(
 /// A replay, and the outcome that it is compared with.
 struct Comparison<'a> {
     origin: (&'a str, Seed),
+    name: RunName,
     outcome: &'a Outcome,
     expected: &'a Expected,
     same_violation: bool,
@@ -335,11 +337,18 @@ fn run_schedule(schedule: &Arc<impl Schedule>, path: &Path, trace: bool) -> Resu
 }
 
 fn to_json(comparison: &Comparison<'_>) -> serde_json::Value {
-    let Comparison { origin: (scenario, seed), outcome, expected, same_violation, same_trace } =
-        comparison;
+    let Comparison {
+        origin: (scenario, seed),
+        name,
+        outcome,
+        expected,
+        same_violation,
+        same_trace,
+    } = comparison;
     let mut line = json!({
         "scenario": scenario,
         "seed": seed,
+        "name": name.file_name(scenario),
         "violation": outcome.failure.as_ref().map(|failure| &failure.violation),
         "expected_violation": expected.violation,
         "same_violation": same_violation,
@@ -356,16 +365,16 @@ fn to_json(comparison: &Comparison<'_>) -> serde_json::Value {
 }
 
 fn format_text(comparison: &Comparison<'_>, paint: Paint) -> String {
-    let Comparison { origin: (scenario, seed), outcome, expected, same_violation, same_trace } =
+    let Comparison { origin: (scenario, _), name, outcome, expected, same_violation, same_trace } =
         comparison;
     let mut text = format!(
-        "scenario {scenario}, seed {seed}: {} in {} of simulated time\n",
+        "scenario {scenario}, {name}: {} in {} of simulated time\n",
         plural(outcome.events, "event"),
         RoundedNanos(outcome.lived.as_nanos()),
     );
     match &outcome.failure {
         Some(failure) => {
-            let heading = failure.heading(scenario, *seed);
+            let heading = failure.heading_of_run(scenario, *name);
             let (first, rest) = heading.split_once('\n').unwrap_or((&heading, ""));
             text = format!("{}\n{rest}\n{text}", paint.bold_red(first));
         }

@@ -75,14 +75,16 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
 
 fn failure(text: &mut String, finding: &Finding, from: &Path) {
     let runs = 1 + finding.others.len() as u64;
+    // The folder has the run's name, which is more than its seed if it continues another run.
+    let folder = finding.repro.as_ref().and_then(|repro| repro.parent()?.file_name());
+    let first = folder.map_or(finding.scenario.clone(), |name| name.display().to_string());
     let _ = write!(
         text,
-        "<article><h2>{}</h2><p>{}</p><p>{}, the first {} {}",
+        "<article><h2>{}</h2><p>{}</p><p>{}, the first in {}",
         escaped(&finding.failure().headline()),
         escaped(&finding.failure().expectation()),
         plural(runs, "run"),
-        escaped(&finding.scenario),
-        finding.seed,
+        escaped(&first),
     );
     if let Some(repro) = &finding.repro {
         let page = repro.with_file_name("index.html");

@@ -17,6 +17,7 @@ use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTim
 use quorate_history::Error;
 use quorate_history::user_text::printable;
 
+use crate::recording::Recording;
 use crate::run_mode::RunMode;
 use crate::simulation::{self, Run, coverage_of, drop_checkpoints};
 use crate::test_template::success_mark;
@@ -204,15 +205,18 @@ impl Schedule for Plan {
 }
 
 impl Plan {
-    /// Checks the plan, and runs it. A traced run also gets the file of all output.
+    /// Checks the plan, and runs it. A traced run also gets the file of all output, and notes what it
+    /// has taken from the host.
     fn simulate(self: &Arc<Self>, mode: RunMode) -> Result<Run, Error> {
         self.check()?;
-        let is_traced = matches!(mode, RunMode::FromStart { is_traced: true, .. });
-        let mut run = simulation::simulate(self, mode)?;
-        if is_traced {
-            let output = self.merged_output(&run.outcome.trace);
-            run.outcome.files.push((OUTPUT_FILE.to_owned(), output.into_bytes()));
+        if !matches!(mode, RunMode::FromStart { is_traced: true, .. }) {
+            return simulation::simulate(self, mode);
         }
+        let plan = Arc::new(self.noting_files());
+        let mut run = simulation::simulate(&plan, mode)?;
+        let output = self.merged_output(&run.outcome.trace);
+        run.outcome.files.push((OUTPUT_FILE.to_owned(), output.into_bytes()));
+        run.outcome.recorded = Recording::of(&plan, &run.outcome).to_table();
         Ok(run)
     }
 

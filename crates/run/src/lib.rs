@@ -9,6 +9,7 @@
 //! | `plan` | all of one run, as a repro file stores it |
 //! | `project_folder` | finds a repro file's programs, and shows them at a fixed path |
 //! | `archive` | copies of the host's files that a run has used, for another machine |
+//! | `recording`, `variants` | why a replay takes another course, and where to look for its failure then |
 //! | `test_template` | reads Antithesis' test templates, and draws a run's commands |
 //! | `maelstrom` | the clients, services and workloads of Maelstrom's protocol, as plain data |
 //! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
@@ -35,12 +36,14 @@ mod ext4_reruns;
 mod maelstrom;
 mod plan;
 mod project_folder;
+mod recording;
 mod run_mode;
 mod shrinking;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
 mod simulation;
 mod test_template;
 mod validate_plan;
+mod variants;
 
 pub use cluster::Cluster;
 #[expect(deprecated, reason = "the released names stay")]
@@ -48,7 +51,11 @@ pub use deprecated::{check_machine, debug};
 pub use maelstrom::{FiguresLog, RunFigures};
 pub use plan::Plan;
 pub use project_folder::way_between;
+#[doc(hidden)]
+pub use recording::{Change, Recording};
 pub use simulation::{try_check_machine, try_debug};
+#[doc(hidden)]
+pub use variants::{Nearby, search_variants};
 
 /// The names of the system calls that the supervisor answers, for the tests that compare them with
 /// Linux.

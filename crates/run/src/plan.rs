@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use crate::maelstrom::{ClientWorkload, MaelstromPlan, Workload};
 
 /// Counts the releases whose simulated kernel runs a plan otherwise than the one before.
-pub(crate) const KERNEL_REVISION: u32 = 2;
+pub(crate) const KERNEL_REVISION: u32 = 3;
 
 /// The programs of a run, and what happens to them. Its times count from the moment when nodes
 /// and clients are ready.

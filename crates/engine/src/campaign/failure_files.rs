@@ -11,6 +11,7 @@ use quorate_page::{ExplainedStep, TracedRun};
 use serde_json::json;
 
 use super::blame::violation_of;
+use super::repro::recorded_to_text;
 use super::shrink::end_of_search;
 use super::{
     Expected, Failure, FailureKind, FailureReport, Found, Happening, Outcome, Program, RunOptions,
@@ -68,19 +69,19 @@ pub fn investigate<S: Schedule>(
         return Err(io::Error::new(io::ErrorKind::TimedOut, format!("{name} of {subject} hangs")));
     }
     let artifacts = Artifacts::at::<S>(out.join(name.file_name(subject)));
-    let write_original = |hash| {
+    let write_original = |hash, recorded: &str| {
         let schedule = found.schedule.saved_in(&artifacts.directory);
-        let text = repro_text(&*schedule, Some(&found.failure), hash, program);
+        let text = repro_text(&*schedule, Some(&found.failure), hash, program) + recorded;
         files::write(&artifacts.repro_full, text.as_bytes())
     };
     // The schedule is saved even if the process is killed while it shrinks.
-    write_original(None)?;
+    write_original(None, "")?;
     // An undecided history shows no bug in the schedule, so it is not worth shrinking.
     let undecided = found.failure.kind == FailureKind::Undecided;
     let limits = if undecided { ShrinkLimits { reruns: 1, ..limits } } else { limits };
     let Shrunk { schedule, outcome, mut failure, reruns, passing, lacks_trace, original_hash } =
         try_shrink(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
-    write_original(original_hash)?;
+    write_original(original_hash, &recorded_to_text(&outcome.recorded))?;
     let hash = (!lacks_trace || original_hash.is_some()).then_some(outcome.trace_hash);
     let mut happened =
         write_run(&artifacts.directory, &*schedule, &outcome, Some(&failure), hash, program)?;
@@ -176,7 +177,7 @@ fn write_run<S: Schedule>(
 ) -> io::Result<Vec<Happening>> {
     let artifacts = Artifacts::at::<S>(directory.to_owned());
     let repro = repro_text(&*schedule.saved_in(directory), outcome.failure.as_ref(), hash, program);
-    files::write(&artifacts.repro, repro.as_bytes())?;
+    files::write(&artifacts.repro, (repro + &recorded_to_text(&outcome.recorded)).as_bytes())?;
     if let Some(Failure { kind, violation, statement, message, .. }) = failure {
         let fields = json!({ "kind": kind, "violation": violation, "guarantee": statement, "message": message });
         files::write(&directory.join("failure.json"), format!("{fields}\n").as_bytes())?;

@@ -75,6 +75,9 @@ pub struct Outcome {
     pub programs: Vec<String>,
     /// Whether the run began at a checkpoint.
     pub is_from_checkpoint: bool,
+    /// What a traced run has noted of its surroundings, for the table `[recorded]` of its repro file.
+    #[doc(hidden)]
+    pub recorded: toml::Table,
     /// The signature that was set with the failure.
     pub(crate) signature: Option<Signature>,
 }

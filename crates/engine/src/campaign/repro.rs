@@ -6,7 +6,7 @@ use std::path::Path;
 use std::{fmt, io};
 
 use quorate_history::user_text::printable;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -27,6 +27,9 @@ struct File<S> {
     subject: String,
     expected: Expected,
     schedule: S,
+    /// [`Head`] reads it, and [`recorded_to_text`] writes it.
+    #[serde(default, rename = "recorded", skip_serializing)]
+    _recorded: IgnoredAny,
 }
 
 /// The fields that every version of a repro file has, whatever its subject is.
@@ -43,6 +46,10 @@ pub struct Head {
     /// The table `[schedule]`.
     #[serde(default)]
     pub schedule: ScheduleHead,
+    /// The table `[recorded]`.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub recorded: toml::Table,
 }
 
 /// The fields that schedules of all subjects have.
@@ -176,7 +183,8 @@ impl Expected {
 /// If the schedule does not fit into a TOML document.
 pub fn to_text<S: Schedule + Serialize>(schedule: &S, expected: &Expected) -> String {
     let (subject, expected) = (S::SUBJECT.to_owned(), expected.clone());
-    let body = toml::to_string(&File { format: FORMAT, subject, expected, schedule });
+    let file = File { format: FORMAT, subject, expected, schedule, _recorded: IgnoredAny };
+    let body = toml::to_string(&file);
     let (scenario, _) = schedule.origin();
     let name = schedule.run_name();
     let scenario = printable(scenario).replace('\n', " ");
@@ -186,6 +194,15 @@ pub fn to_text<S: Schedule + Serialize>(schedule: &S, expected: &Expected) -> St
         schedule.replay_command(Path::new("THIS-FILE")),
         body.expect("a schedule fits into a TOML document")
     )
+}
+
+/// The end of a repro file, with [what its run has noted](super::Outcome::recorded).
+pub(super) fn recorded_to_text(recorded: &toml::Table) -> String {
+    if recorded.is_empty() {
+        return String::new();
+    }
+    let end = toml::Table::from_iter([("recorded".to_owned(), recorded.clone().into())]);
+    format!("\n# If a replay takes another course, it says what differs from this.\n{end}")
 }
 
 /// Reads a repro file.

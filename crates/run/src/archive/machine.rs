@@ -15,8 +15,8 @@ const FEATURES: [&str; 22] = [
 ];
 
 /// Each property by its name.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Machine(BTreeMap<String, String>);
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Machine(pub(crate) BTreeMap<String, String>);
 
 /// A property in which this machine differs from the one on which an archive was packed.
 #[derive(Clone, Debug, Serialize)]
@@ -31,7 +31,7 @@ pub struct Difference {
 }
 
 impl Machine {
-    pub(super) fn this() -> Machine {
+    pub(crate) fn this() -> Machine {
         let read = |path| std::fs::read_to_string(path).unwrap_or_default();
         let processors = read("/proc/cpuinfo");
         let field = |name: &str| {
@@ -53,7 +53,7 @@ impl Machine {
         Machine(properties.map(|(name, value)| (name.to_owned(), value)).into())
     }
 
-    pub(super) fn differences_from(&self, packed: &Machine) -> Vec<Difference> {
+    pub(crate) fn differences_from(&self, packed: &Machine) -> Vec<Difference> {
         let compare = |(name, here): (&String, &String)| {
             let packed = packed.0.get(name).filter(|packed| *packed != here)?.clone();
             Some(Difference { name: name.clone(), here: here.clone(), packed })

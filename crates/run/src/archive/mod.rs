@@ -3,7 +3,7 @@
 //! An archive is a `tar.gz` with a manifest, the repro file, and the contents of the files below
 //! `root`.
 
-mod machine;
+pub(crate) mod machine;
 mod manifest;
 mod pack;
 mod unpack;

@@ -2,6 +2,7 @@
 //! out and judges the runs.
 
 mod archive;
+mod divergence;
 mod project_args;
 mod serve_gdb;
 mod stop_for_debugger;
@@ -31,14 +32,15 @@ use quorate_engine::campaign::{
 use quorate_engine::stopwatch::Stopwatch;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
-use quorate_run::archive::{is_archive, is_extracted};
-use quorate_run::{Cluster, Plan};
+use quorate_run::archive::{Unpacked, is_archive, is_extracted};
+use quorate_run::{Cluster, Plan, Recording};
 #[cfg(feature = "store")]
 use quorate_sim::scenario::Scenario;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
 pub(super) use self::archive::refuse_archive;
+use self::divergence::{Divergence, SearchArgs, Stored};
 pub(super) use self::project_args::ProjectArgs;
 use crate::commands::run_programs::{is_cluster_file, read_cluster};
 use crate::commands::store;
@@ -73,6 +75,8 @@ pub(crate) struct ReplayArgs {
     pub(crate) gdb: Option<Option<String>>,
     #[command(flatten)]
     project: ProjectArgs,
+    #[command(flatten)]
+    search: SearchArgs,
 }
 
 const SHRINK_EXAMPLES: &str = "\
@@ -176,12 +180,18 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         return trail.replay(&args.what.to_string_lossy(), output);
     }
     let is_missing = args.seed.is_none() && !args.what.exists();
-    if is_missing || args.until.is_none() && args.gdb.is_none() {
-        with_subject!(&args.what, replay(args, output))
-    } else if subject_of(&args.what) == "run" {
+    let flags_for_programs = [
+        ("--gdb", args.gdb.is_some()),
+        ("--until", args.until.is_some()),
+        ("--variant", args.search.variant.is_some()),
+    ];
+    let flag = flags_for_programs.into_iter().find_map(|(flag, is_given)| is_given.then_some(flag));
+    let Some(flag) = flag.filter(|_| !is_missing) else {
+        return with_subject!(&args.what, replay(args, output));
+    };
+    if subject_of(&args.what) == "run" {
         replay_programs(args, output)
     } else {
-        let flag = if args.gdb.is_some() { "--gdb" } else { "--until" };
         Err(Error::with_remedy(
             format!("{} is not a run of 'quorate run', which {flag} needs", args.what.display()),
             "step through a run of the simulator with 'quorate view --serve'",
@@ -199,15 +209,21 @@ fn replay_programs(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     // Core files are of no use without their programs.
     let unpacked = is_archive(&args.what).then(|| archive::open(args, folder.as_deref(), output));
     let (unpacked, _files) = unpacked.transpose()?.unzip();
-    let loaded = match unpacked {
-        Some(it) => Loaded { schedule: it.plan, expected: Some(it.expected), directory: None },
+    let mut loaded = match unpacked {
+        Some(it) => Loaded::of_archive(it),
         None => load::<Cluster>(args, output)?,
     };
+    if let Some(number) = args.search.variant {
+        loaded.schedule = loaded.schedule.variant(number);
+        loaded.expected.iter_mut().for_each(|expected| expected.trace_hash.clear());
+    }
     let interrupt = Interrupt::listen()?;
     interrupt.cancelling(|| match (&args.gdb, stops_for_files.zip(folder)) {
         (Some(process), _) => {
             match serve_gdb::run(&loaded.schedule, time, process.as_deref(), &interrupt, output)? {
-                Some(outcome) => compare::<Cluster>(args, loaded, Some(outcome), output),
+                Some(outcome) => {
+                    compare::<Cluster>(args, loaded, Some(outcome), Some(&interrupt), output)
+                }
                 None => {
                     output.message("the run has not gone on to its end; gdb's 'quit' lets it");
                     Ok(Exit::Success)
@@ -217,12 +233,12 @@ fn replay_programs(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         (None, Some((time, folder))) => {
             stop_for_debugger::run(&loaded.schedule, time, &folder, output)
         }
-        (None, None) => compare::<Cluster>(args, loaded, None, output),
+        (None, None) => compare::<Cluster>(args, loaded, None, Some(&interrupt), output),
     })
 }
 
 fn replay<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
-    compare::<S>(args, load::<S>(args, output)?, None, output)
+    compare::<S>(args, load::<S>(args, output)?, None, None, output)
 }
 
 struct Loaded<S> {
@@ -230,6 +246,18 @@ struct Loaded<S> {
     expected: Option<Expected>,
     /// The folder of its programs.
     directory: Option<PathBuf>,
+    recording: Option<Recording>,
+}
+
+impl Loaded<Plan> {
+    fn of_archive(unpacked: Unpacked) -> Loaded<Plan> {
+        Loaded {
+            recording: Some(Recording::of_archive(&unpacked)),
+            schedule: unpacked.plan,
+            expected: Some(unpacked.expected),
+            directory: None,
+        }
+    }
 }
 
 fn load<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Loaded<S::Schedule>, Error> {
@@ -249,19 +277,23 @@ fn load<S: Subject>(args: &ReplayArgs, output: &Output) -> Result<Loaded<S::Sche
         },
     };
     let directory = args.project.apply(S::plan(&mut schedule), output)?;
-    Ok(Loaded { schedule, expected, directory })
+    let head = Head::read(&repro_file(path));
+    let recording = head.and_then(|head| Recording::from_table(head.recorded));
+    Ok(Loaded { schedule, expected, directory, recording })
 }
 
-/// Runs the schedule, unless there is an outcome already, and reports on it.
+/// Runs the schedule, unless there is an outcome already, and reports on it. `interrupt` is there
+/// if the caller already listens for ^C.
 fn compare<S: Subject>(
     args: &ReplayArgs,
-    Loaded { mut schedule, expected, directory }: Loaded<S::Schedule>,
+    Loaded { mut schedule, expected, directory, recording }: Loaded<S::Schedule>,
     outcome: Option<Outcome>,
+    interrupt: Option<&Interrupt>,
     output: &Output,
 ) -> Result<Exit, Error> {
     let (path, word) = (&args.what, shell_path(&args.what));
-    let is_of_older_kernel = S::plan(&mut schedule).is_some_and(|plan| plan.is_of_older_kernel());
-    let has_stalls = S::plan(&mut schedule).is_some_and(|plan| plan.has_stalls());
+    let is_stored = expected.is_some() && args.search.variant.is_none();
+    let stored_plan = S::plan(&mut schedule).filter(|_| is_stored).cloned();
     let schedule = Arc::new(schedule);
     let expected = match expected {
         Some(expected) => expected,
@@ -285,26 +317,34 @@ fn compare<S: Subject>(
         outcome: &outcome,
         expected: &expected,
     };
+    let recording = recording.as_ref();
+    let stored = stored_plan.as_ref().map(|plan| Stored { plan, expected: &expected, recording });
+    let mut divergence = stored.and_then(|stored| Divergence::of(stored, &outcome));
+    let mut exit = outcome.failure.as_ref().map_or(Exit::Success, |it| Exit::from(it.kind));
+    if !output.is_json() {
+        output.data(format_text(&comparison, divergence.as_ref(), output.paint()));
+    }
+    if let Some((plan, divergence)) = stored_plan.as_ref().zip(divergence.as_mut()) {
+        warn_of_other_build(plan, &outcome, output);
+        if args.gdb.is_none() {
+            let interrupt = interrupt.cloned().map_or_else(Interrupt::listen, Ok)?;
+            divergence.search(&args.search, &interrupt, output);
+            let unfound = if interrupt.is_raised() { Exit::Undecided } else { Exit::Success };
+            exit = exit.and(divergence.found().map_or(unfound, |it| Exit::from(it.kind)));
+        }
+        let replay = format!("quorate replay {word}{}", args.project.to_words());
+        let text = divergence.format_search(&replay, output.paint());
+        if !output.is_json() && !text.is_empty() {
+            output.data(text);
+        }
+    }
     if output.is_json() {
         let mut line = to_json(&comparison);
         if let Some(directory) = directory {
             line["directory"] = json!(directory.to_string_lossy());
         }
+        divergence.iter().for_each(|it| it.add_to_json(&mut line));
         output.json(&line);
-    } else {
-        output.data(format_text(&comparison, output.paint()));
-    }
-    if is_of_older_kernel && !comparison.same_trace {
-        output.message(
-            "an older quorate has recorded this run, and its simulated kernel has been corrected since; \
-             if the failure is gone, look for it again with 'quorate run'",
-        );
-    }
-    if has_stalls && !comparison.same_trace && outcome.failure.is_none() {
-        output.message(
-            "this run stalls threads at instructions of the build that it was found in, so its pass \
-             with another proves nothing; look for the failure again with 'quorate run'",
-        );
     }
     if args.seed.is_some() && !output.is_json() {
         output.message("the seed ran twice; 'outcome' and 'trace' compare these two runs");
@@ -314,7 +354,22 @@ fn compare<S: Subject>(
             ("its history, its trace and a smaller schedule", S::Schedule::SUBJECT);
         output.message(format_args!("for {files}: quorate {command} {word} --seed {seed}"));
     }
-    Ok(outcome.failure.map_or(Exit::Success, |failure| Exit::from(failure.kind)))
+    Ok(exit)
+}
+
+/// For a replay that has taken another course.
+fn warn_of_other_build(plan: &Plan, outcome: &Outcome, output: &Output) {
+    if plan.is_of_older_kernel() {
+        output.message(
+            "an older quorate has recorded this run, and its simulated kernel has been corrected since",
+        );
+    }
+    if plan.has_stalls() && outcome.failure.is_none() {
+        output.message(
+            "this run stalls threads at instructions of the build that it was found in, so its pass \
+             with another proves nothing",
+        );
+    }
 }
 
 /// A replay, and the outcome that it is compared with.
@@ -364,7 +419,11 @@ fn to_json(comparison: &Comparison<'_>) -> serde_json::Value {
     line
 }
 
-fn format_text(comparison: &Comparison<'_>, paint: Paint) -> String {
+fn format_text(
+    comparison: &Comparison<'_>,
+    divergence: Option<&Divergence<'_>>,
+    paint: Paint,
+) -> String {
     let Comparison { origin: (scenario, _), name, outcome, expected, same_violation, same_trace } =
         comparison;
     let mut text = format!(
@@ -377,6 +436,9 @@ fn format_text(comparison: &Comparison<'_>, paint: Paint) -> String {
             let heading = failure.heading_of_run(scenario, *name);
             let (first, rest) = heading.split_once('\n').unwrap_or((&heading, ""));
             text = format!("{}\n{rest}\n{text}", paint.bold_red(first));
+        }
+        None if divergence.is_some() => {
+            text += &format!("{}\n", paint.yellow("no violation, but this was not the stored run"));
         }
         None => text += &format!("{}\n", paint.bold_green("no violation")),
     }
@@ -396,7 +458,7 @@ fn format_text(comparison: &Comparison<'_>, paint: Paint) -> String {
     if !(*same_violation && *same_trace) && was != is {
         text += &format!("commit   {is}, it was {was}\n");
     }
-    text
+    text + &divergence.map(Divergence::format_changes).unwrap_or_default()
 }
 
 /// Finds a smaller schedule that fails in the same way, and writes its files.

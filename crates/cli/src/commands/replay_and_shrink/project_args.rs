@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use quorate_cli_core::output::Output;
 use quorate_history::Error;
+use quorate_history::user_text::shell_path;
 use quorate_run::Plan;
 
 #[derive(Debug, Args)]
@@ -22,6 +23,13 @@ pub(crate) struct ProjectArgs {
 impl ProjectArgs {
     pub(super) fn is_given(&self) -> bool {
         self.directory.is_some() || self.path.is_some()
+    }
+
+    /// The options as a command line has them, each after a space.
+    pub(super) fn to_words(&self) -> String {
+        let directory = self.directory.iter().map(|it| format!(" --directory {}", shell_path(it)));
+        let path = self.path.iter().map(|it| format!(" --path {}", shell_path(it)));
+        directory.chain(path).collect()
     }
 
     /// Changes the plan, if the run has one, and returns the folder of its programs. A message

@@ -1,0 +1,175 @@
+//! A replay of programs that has taken another course than the stored run: says why, and searches
+//! near the stored schedule for its failure.
+
+use std::time::Duration;
+
+use clap::Args;
+use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, parse_duration, plural};
+use quorate_cli_core::interrupt::Interrupt;
+use quorate_cli_core::output::{Output, Paint};
+use quorate_cli_core::progress::Progress;
+use quorate_engine::Cancellation;
+use quorate_engine::campaign::{Expected, Failure, Outcome, RunName, Schedule as _};
+use quorate_engine::stopwatch::Stopwatch;
+use quorate_history::user_text::{printable, shell_word};
+use quorate_run::{Change, Nearby, Plan, Recording, search_variants};
+use serde_json::{Value, json};
+
+/// Without `--search-for`, a search ends after this many runs or this time. So a small program gets
+/// its answer within seconds, and one as slow as Kafka still has some dozen runs.
+const DEFAULT_RUNS: u32 = 200;
+const DEFAULT_TIME: Duration = Duration::from_secs(300);
+/// An update of the system can change hundreds of files.
+const MAX_CHANGES_LISTED: usize = 6;
+
+#[derive(Debug, Args)]
+pub(super) struct SearchArgs {
+    /// If a failure of 'quorate run' does not come back, search near its schedule for this long
+    /// [default: 200 runs, or 5 minutes]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    #[arg(conflicts_with_all = ["no_search", "seed", "until", "gdb"])]
+    search_for: Option<Duration>,
+    /// Leave that search out
+    #[arg(long)]
+    no_search: bool,
+    /// Run the N-th variant of the stored schedule, which that search has named
+    #[arg(long, value_name = "N", conflicts_with_all = ["seed", "search_for"])]
+    pub(super) variant: Option<u32>,
+}
+
+/// What a repro file says about its run.
+pub(super) struct Stored<'a> {
+    pub(super) plan: &'a Plan,
+    pub(super) expected: &'a Expected,
+    pub(super) recording: Option<&'a Recording>,
+}
+
+/// Why a replay was not the stored run, and what has become of its failure.
+pub(super) struct Divergence<'a> {
+    stored: Stored<'a>,
+    /// `None` without a recording.
+    changes: Option<Vec<Change>>,
+    /// Whether the stored run has failed, and the replay has not in the same way.
+    has_lost_failure: bool,
+    search: Option<(Nearby, Duration)>,
+}
+
+impl Stored<'_> {
+    fn is_failure_of(&self, outcome: &Outcome) -> bool {
+        let violation = outcome.failure.as_ref().map(|failure| &failure.violation);
+        violation.is_some()
+            && violation == self.expected.violation.as_ref()
+            && self.recording.is_none_or(|recording| recording.has_case_of(outcome))
+    }
+}
+
+impl<'a> Divergence<'a> {
+    /// `None` if the replay was the stored run, as far as the file tells.
+    pub(super) fn of(stored: Stored<'a>, replay: &Outcome) -> Option<Divergence<'a>> {
+        let Expected { violation, trace_hash, .. } = stored.expected;
+        let has_lost_failure = violation.is_some() && !stored.is_failure_of(replay);
+        let has_diverged = match trace_hash.as_str() {
+            "" => has_lost_failure,
+            hash => hash != replay.trace_hash.to_string(),
+        };
+        has_diverged.then(|| Divergence {
+            changes: stored.recording.map(|recording| recording.changes(stored.plan)),
+            stored,
+            has_lost_failure,
+            search: None,
+        })
+    }
+
+    /// Runs variants of the stored schedule until one has its failure, if that was lost.
+    pub(super) fn search(&mut self, args: &SearchArgs, interrupt: &Interrupt, output: &Output) {
+        if !self.has_lost_failure || args.no_search {
+            return;
+        }
+        output.message("searching near the stored schedule for its failure; ^C ends the search");
+        let runs = if args.search_for.is_some() { u32::MAX } else { DEFAULT_RUNS };
+        let time_limit = args.search_for.or(Some(DEFAULT_TIME));
+        let progress = Progress::new(None);
+        let show = |nearby: &Nearby| {
+            let runs = nearby.runs.into();
+            progress.update(runs, format!("{} of the stored schedule", plural(runs, "variant")));
+        };
+        let is_wanted = |outcome: &Outcome| self.stored.is_failure_of(outcome);
+        let watch = Stopwatch::start();
+        let nearby = interrupt.cancelling(|| {
+            let stop = Cancellation::current();
+            let end = Cancellation::when(move || stop.is_due() || watch.is_over(time_limit));
+            end.scope(|| search_variants(self.stored.plan, runs, &is_wanted, &show))
+        });
+        self.search = Some((nearby, watch.elapsed()));
+    }
+
+    /// The stored failure, if the search has found it again.
+    pub(super) fn found(&self) -> Option<&Failure> {
+        self.search.as_ref()?.0.found.as_ref().map(|(_, failure)| failure)
+    }
+
+    /// The lines that say what differs.
+    pub(super) fn format_changes(&self) -> String {
+        let changes = self.changes.as_deref().unwrap_or_default();
+        let listed = changes.iter().take(MAX_CHANGES_LISTED);
+        let mut lines = Vec::from_iter(listed.map(|it| printable(&it.to_string()).into_owned()));
+        if let more @ 1.. = changes.len() - lines.len() {
+            lines.push(format!("and {} more, which --format json lists", count(more as u64)));
+        }
+        if self.changes.is_none() {
+            lines.push("perhaps a program or the machine, of which this file has no record".into());
+        } else if lines.is_empty() {
+            lines.push(
+                "no file that the run read, and not the machine: so quorate or the schedule".into(),
+            );
+        }
+        format!("differs  {}\n", lines.join("\n         "))
+    }
+
+    /// What the search has found, and what to do. `replay` is the command that has led here.
+    pub(super) fn format_search(&self, replay: &str, paint: Paint) -> String {
+        let Some((nearby, took)) = &self.search else {
+            let advice =
+                "next     the failure may still be there; a plain replay searches for it\n";
+            return if self.has_lost_failure { advice.to_owned() } else { String::new() };
+        };
+        let took = RoundedNanos(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX));
+        let effort =
+            format!("{} of the schedule, in {took}", plural(nearby.runs.into(), "variant"));
+        if let Some((number, failure)) = &nearby.found {
+            let (scenario, _) = self.stored.plan.origin();
+            let name = RunName::Variant(*number);
+            let folder = shell_word(format!("out/{}", name.file_name(scenario)));
+            return format!(
+                "search   {}: {effort}\n\n{}\n\n\
+                 next     for its files: {replay} --variant {number} --out {folder}\n",
+                paint.bold_red("has found the failure again"),
+                failure.heading_of_run(scenario, name),
+            );
+        }
+        let mut text = format!("search   has not found the failure: {effort}\n");
+        if let Some((number, failure)) = nearby.others.first() {
+            text += &format!(
+                "{}  {} failed in another way: {}\n         {replay} --variant {number}\n",
+                paint.yellow("warning"),
+                plural(nearby.others.len() as u64, "variant"),
+                failure.headline(),
+            );
+        }
+        text + "next     that proves no fix: search longer with --search-for 1h, and run the cluster \
+                again\n"
+    }
+
+    /// Adds its fields to the line of a replay.
+    pub(super) fn add_to_json(&self, line: &mut Value) {
+        let variant = |(number, failure): &(u32, Failure)| json!({ "variant": number, "violation": failure.violation, "message": failure.message });
+        line["differs"] = json!(self.changes);
+        if let Some((nearby, _)) = &self.search {
+            line["search"] = json!({
+                "runs": nearby.runs,
+                "found": nearby.found.as_ref().map(variant),
+                "others": Vec::from_iter(nearby.others.iter().map(variant)),
+            });
+        }
+    }
+}

@@ -178,6 +178,7 @@ impl CheckArgs {
 /// Judges and reports one history as `quorate check` does without options, for a command that
 /// already listens for ^C. If there is a `doubt`, a valid history is reported as unknown for that
 /// reason.
+#[cfg(feature = "store")]
 pub(crate) fn check_with_defaults(
     file: &Path,
     doubt: Option<String>,

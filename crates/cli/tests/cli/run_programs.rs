@@ -48,28 +48,28 @@ fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
     let said = found.stdout.clone();
     let replay = said.lines().find_map(|line| line.split_once("quorate replay ")).expect(&said).1;
     let failure = folder.join(replay.trim_end_matches("/repro.toml"));
-    // Which seed fails first depends on the host's shell, and so does the summary of the campaign.
-    let seed = replay.trim_start_matches("out/cluster-").trim_end_matches("/repro.toml");
-    let report = outline([found]).replace(&format!("cluster-{seed}"), "cluster-[SEED]");
-    let report = report.replace(&format!("seed {seed}"), "seed [SEED]");
+    // Which run fails first depends on the host's shell, and so does the summary of the campaign.
+    let name = said.split_once("in scenario cluster, ").and_then(|it| it.1.split_once(", at "));
+    let report = outline([found]).replace(replay.trim_end_matches("/repro.toml"), "out/[RUN]");
+    let report = report.replace(name.expect(&said).0, "[RUN]");
     assert_snapshot!(report.split_once("\nran  ").expect("it has a summary").0, @"
     $ quorate run cluster.toml --from 1 --max-failures 1
     failure 1: n0 has ended with exit code 1: the state is gone
       expected: a node ends by itself only if its disk has failed (NodeEnded)
-      in scenario cluster, seed [SEED], at [TIME], step [N]
+      in scenario cluster, [RUN], at [TIME], step [N]
       Its last lines:
       | the state is gone
 
     Shrunk in [SCHEDULE AND STEPS]
 
-    page     out/cluster-[SEED]/index.html
-    history  out/cluster-[SEED]/history.jsonl
-    trace    out/cluster-[SEED]/trace.jsonl
-    repro    out/cluster-[SEED]/repro.toml
-    unshrunk out/cluster-[SEED]/repro-full.toml
-    output   out/cluster-[SEED]/output.log
+    page     out/[RUN]/index.html
+    history  out/[RUN]/history.jsonl
+    trace    out/[RUN]/trace.jsonl
+    repro    out/[RUN]/repro.toml
+    unshrunk out/[RUN]/repro-full.toml
+    output   out/[RUN]/output.log
 
-    replay   quorate replay out/cluster-[SEED]/repro.toml
+    replay   quorate replay out/[RUN]/repro.toml
     commit   [COMMIT] (quorate [VERSION])
     ");
     let repro = read(&failure.join("repro.toml"));
@@ -96,10 +96,54 @@ fn each_run_that_fails_like_an_earlier_one_keeps_a_schedule_that_replays() {
     lines.retain(|line| line["like"].is_object());
     assert!(!lines.is_empty());
     for line in lines {
-        let [out, seed] = ["out", "seed"].map(|key| line[key].as_str().expect(key));
-        let again = folder.run(&format!("replay {out}/others/cluster-{seed}.toml"));
+        let [out, name] = ["out", "name"].map(|key| line[key].as_str().expect(key));
+        let again = folder.run(&format!("replay {out}/others/{name}.toml"));
         assert!(again.expect_code(1).stdout.contains("the state is gone"));
     }
+}
+
+/// The node draws a number as it starts, and tells it later.
+const DRAWS_AT_START: &str = r#"
+fails_on = "never"
+length = "200ms"
+settle = "0s"
+leave_out = ["stall"]
+[faults]
+[nodes]
+ready = "up"
+command = '''
+number=$(od -An -N4 -tu4 /dev/urandom); echo up; sleep 0.01
+echo '{"antithesis_assert":{"assert_type":"sometimes","message":"'${number##* }'","condition":true}}' \
+    >>$ANTITHESIS_SDK_LOCAL_OUTPUT; sleep 9999999'''
+"#;
+
+#[test]
+fn a_program_that_starts_quickly_draws_anew_in_many_runs() {
+    let Some(folder) = folder_with(DRAWS_AT_START) else {
+        return;
+    };
+    let run = folder.run("run cluster.toml --from 1 --seeds 40 --format json").expect_code(0);
+    let summary = run.json_lines().remove(0);
+    let numbers = summary["reached"].as_object().expect("marks").len();
+    assert_eq!(summary["search"]["cluster"]["starts"], numbers, "{summary}");
+    assert!(numbers >= 15, "{summary}");
+}
+
+#[test]
+fn a_run_that_continues_another_does_not_have_the_name_of_its_seed() {
+    let Some(folder) = folder_with(&format!("check = 'false'{DRAWS_AT_START}")) else { return };
+    let names = |args: &str| {
+        let run = folder.run(&format!("run {args} --format json")).expect_code(1);
+        Vec::from_iter(
+            run.json_lines().iter().filter_map(|it| it["name"].as_str().map(String::from)),
+        )
+    };
+    let of_campaign = ["cluster-5", "cluster-from-5-run-2"];
+    assert_eq!(names("cluster.toml --from 5 --seeds 2 --no-shrink"), of_campaign);
+    assert_eq!(names("--merge out"), of_campaign);
+    assert_eq!(names("cluster.toml --seed 6 --no-shrink"), ["cluster-6"]);
+    let replayed = folder.run("replay out/cluster-5/others/cluster-from-5-run-2.toml").stdout;
+    assert!(replayed.contains("in scenario cluster, run 2 of the campaign from seed 5, at"));
 }
 
 #[test]

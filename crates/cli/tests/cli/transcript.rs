@@ -19,6 +19,7 @@ const BUILD_AND_REAL_TIME: &Filters = &[
     (r"\S+ \(quorate \d[^)]*\)", "[COMMIT] (quorate [VERSION])"),
     (r"(operations?), \d[^)]*s\)", "$1, [TIME])"),
     (r"simulated in .* of processor time", "simulated in [TIME] ([TIME] of processor time"),
+    (r"(?m)(variants? of the schedule), in .*$", "$1, in [TIME]"),
     (r"(?m)(steps deep|walks? of up to \S+), in .*$", "$1, in [TIME]"),
 ];
 
@@ -36,6 +37,7 @@ const COURSE_OF_A_RUN: &Filters = &[
     (r"[\d,]+ events? in .* of simulated time", "[N] events in [TIME] of simulated time"),
     (r"(?m)^( +)\d.* simulated in", "$1[TIME] simulated in"),
     (r"\b\d[\d.]*\.\.\d[\d.]*", "[RANGE]"),
+    (r"(?m)^ +\S+ starts? of the cluster; .*\n", ""),
     (r"(?m)^covered .*(\n {13}.*)*", "covered      [COVERAGE]"),
     (r"(?m)^(trace +(the same|another one): )\w+", "$1[HASH]"),
 ];

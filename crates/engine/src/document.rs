@@ -83,7 +83,8 @@ fn error_in(place: Location, what: String, mut remedy: String) -> DocumentError 
     DocumentError { place, what, remedy, others: Vec::new() }
 }
 
-/// An error about the value at `path` (its tables' names and its own, joined by dots).
+/// An error about the value at `path` (its tables' names and its own, joined by dots). An element
+/// of a list has its position from 0 for a name.
 ///
 /// The error points at the innermost part of the path that is written down, since the wrong value
 /// may be a default.
@@ -94,17 +95,24 @@ pub fn error_at(file: &str, text: &str, path: &str, what: String, remedy: String
 
 fn offset_of(text: &str, path: &str) -> usize {
     let Ok(root) = DeTable::parse(text) else { return 0 };
-    let mut table = root.get_ref();
+    let root = DeValue::Table(root.into_inner());
+    let mut value = &root;
     let mut offset = 0;
     for name in path.split('.') {
-        let Some((key, value)) = table.get_key_value(name) else { break };
-        match value.get_ref() {
-            DeValue::Table(inner) => {
-                offset = key.span().start;
-                table = inner;
-            }
-            _ => return value.span().start,
-        }
+        let (start, inner) = match value {
+            DeValue::Table(table) => match table.get_key_value(name) {
+                Some((key, inner)) if inner.get_ref().is_table() => (key.span().start, inner),
+                Some((_, inner)) => (inner.span().start, inner),
+                None => break,
+            },
+            DeValue::Array(list) => match name.parse().ok().and_then(|at: usize| list.get(at)) {
+                Some(inner) => (inner.span().start, inner),
+                None => break,
+            },
+            _ => break,
+        };
+        offset = start;
+        value = inner.get_ref();
     }
     offset
 }
@@ -206,12 +214,13 @@ mod tests {
 
     #[test]
     fn an_error_points_to_the_value_of_a_path_or_to_the_innermost_table_that_exists() {
-        let text = "a = 1\n[b]\nc = 2\n[b.d]\ne = 'é'\n";
+        let text = "a = 1\n[b]\nc = 2\n[b.d]\ne = 'é'\n[[f]]\n[[f]]\ng = [1, 2]";
         for (path, place) in [
             ("a", "f:1:5"),
             ("b.c", "f:3:5"),
             ("b.d.e", "f:5:5"),
             ("b.d.missing", "f:4:4"),
+            ("f.1.g.1", "f:8:9"),
             ("missing.too", "f:1:1"),
         ] {
             let error = error_at("f", text, path, "what".into(), "remedy".into());

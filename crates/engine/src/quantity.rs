@@ -91,7 +91,7 @@ impl Quantity for Ppm {
 }
 
 impl Quantity for Bytes {
-    const HOW: &'static str = "a size in B, KiB or MiB, like 64KiB";
+    const HOW: &'static str = "a size in B, KiB, MiB or GiB, like 64KiB";
 
     fn read(text: &str) -> Option<Bytes> {
         units::parse_bytes(text, Syntax::Strict).map(Bytes)

@@ -25,7 +25,18 @@ pub struct Misfit {
     pub remedy: String,
 }
 
+/// As a path, this stands for the whole document.
+const WHOLE_DOCUMENT: &str = "";
+
 impl Misfit {
+    /// The same misfit, which any other mistake of the document may have caused. It is reported
+    /// only if there is none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn depending_on_all(self) -> Misfit {
+        Misfit { compared: &[WHOLE_DOCUMENT], ..self }
+    }
+
     fn paths(&self) -> impl Iterator<Item = &str> {
         std::iter::once(&self.path[..]).chain(self.compared.iter().copied())
     }
@@ -92,8 +103,9 @@ pub fn read_all<T: DeserializeOwned>(
             },
             Err(error) => {
                 let missing_field = error.0.missing_field;
+                let meant_fields = error.0.meant_fields.clone();
                 let error = locate(file, &draft.text, error);
-                let next = draft.without_mistake(&error.place, missing_field);
+                let next = draft.without_mistake(&error.place, missing_field, &meant_fields);
                 (error, next)
             }
         };
@@ -149,7 +161,12 @@ struct Entry {
 }
 
 impl Draft {
-    fn without_mistake(&self, place: &Location, missing_field: Option<&str>) -> Continuation {
+    fn without_mistake(
+        &self,
+        place: &Location,
+        missing_field: Option<&str>,
+        meant_fields: &[&str],
+    ) -> Continuation {
         let offset = self.offset_of_line(place.line)
             + self
                 .lines(place.line)
@@ -179,10 +196,24 @@ impl Draft {
         match entries.iter().filter(is_there).max_by_key(|entry| entry.path.len()) {
             Some(entry) => Continuation {
                 is_genuine: !self.has_changed(&entry.path),
-                draft: self.without(entry),
+                draft: self.without(entry).map(|draft| draft.lacking(entry, meant_fields)),
             },
-            None => Continuation { is_genuine: true, draft: None },
+            // Leaving out some lines may have broken the syntax of others.
+            None => Continuation {
+                is_genuine: self.changed.is_empty() || DeTable::parse(&self.text).is_ok(),
+                draft: None,
+            },
         }
+    }
+
+    /// Notes that an unknown entry may stand for one of these fields, whose absence is then no
+    /// further mistake.
+    fn lacking(mut self, unknown: &Entry, fields: &[&str]) -> Draft {
+        let table = &unknown.path[..unknown.path.rfind('.').map_or(0, |dot| dot + 1)];
+        let written = self.entries();
+        let paths = fields.iter().map(|field| format!("{table}{field}"));
+        self.changed.extend(paths.filter(|path| written.iter().all(|it| it.path != *path)));
+        self
     }
 
     /// The first of a misfit's values that the document sets. The others may be defaults.
@@ -208,7 +239,7 @@ impl Draft {
         let begin = self.offset_of_line(self.line_of(entry.name.start));
         let end = match self.is_header(entry) {
             // A table reaches up to the next one.
-            true => self.text[entry.name.end..].find("\n[").map(|next| entry.name.end + next),
+            true => self.next_header(entry).map(|start| start - 1),
             false => self.text[entry.end..].find('\n').map(|next| entry.end + next),
         };
         let lines = begin..end.unwrap_or(self.text.len());
@@ -219,6 +250,13 @@ impl Draft {
         let blank: String = self.text[lines.clone()].chars().filter(|c| *c == '\n').collect();
         draft.text.replace_range(lines, &blank);
         Some(draft)
+    }
+
+    /// The offset of the line with the first header after that of a table.
+    fn next_header(&self, table: &Entry) -> Option<usize> {
+        let headers = self.entries().into_iter().filter(|entry| self.is_header(entry));
+        let starts = headers.map(|entry| self.offset_of_line(self.line_of(entry.name.start)));
+        starts.filter(|start| *start > table.name.start).min()
     }
 
     /// Adds a stand-in for a missing entry, as this line.
@@ -259,13 +297,13 @@ impl Draft {
             path.strip_prefix(&changed[..])
                 .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         };
-        self.changed.iter().any(is_in)
+        self.changed.iter().any(|changed| path == WHOLE_DOCUMENT || is_in(changed))
     }
 
     fn entries(&self) -> Vec<Entry> {
         let mut entries = Vec::new();
         if let Ok(root) = DeTable::parse(&self.text) {
-            collect(root.get_ref(), "", &mut entries);
+            collect(&self.text, root.get_ref(), "", &mut entries);
         }
         entries
     }
@@ -303,20 +341,32 @@ impl Draft {
     }
 }
 
-fn collect(table: &DeTable<'_>, tables: &str, entries: &mut Vec<Entry>) {
+fn collect(text: &str, table: &DeTable<'_>, tables: &str, entries: &mut Vec<Entry>) {
     for (name, value) in table {
         let path = match tables {
             "" => name.get_ref().to_string(),
             _ => format!("{tables}.{}", name.get_ref()),
         };
-        let inner = match value.get_ref() {
-            DeValue::Table(inner) => Some(inner),
-            _ => None,
-        };
-        if let Some(inner) = inner {
-            collect(inner, &path, entries);
+        let mut is_table = false;
+        if let DeValue::Table(inner) = value.get_ref() {
+            is_table = true;
+            collect(text, inner, &path, entries);
+        }
+        let elements = value.get_ref().as_array().into_iter().flatten().enumerate();
+        for (position, element) in elements {
+            // The tables of a list that have `[[headers]]` can be left out one by one.
+            let header = &text[element.span().start..];
+            let length = header.find(']').filter(|_| header.starts_with("[["));
+            if let (Some(inner), Some(length)) = (element.get_ref().as_table(), length) {
+                is_table = true;
+                let path = format!("{path}.{position}");
+                collect(text, inner, &path, entries);
+                // The end of its header stands for the name that it lacks.
+                let end = element.span().start + length;
+                entries.push(Entry { path, name: end..end, end, is_table });
+            }
         }
         let end = value.span().end.max(name.span().end);
-        entries.push(Entry { path, name: name.span(), end, is_table: inner.is_some() });
+        entries.push(Entry { path, name: name.span(), end, is_table });
     }
 }

@@ -9,6 +9,7 @@ use std::fmt::{self, Display};
 use std::ops::Range;
 use std::vec;
 
+use quorate_history::closest;
 use serde::de::value::{MapAccessDeserializer, StrDeserializer};
 use serde::de::{self, DeserializeSeed, Error as _, Expected, Unexpected, Visitor};
 use toml::Spanned;
@@ -27,6 +28,8 @@ pub(super) struct Mistake {
     pub(super) offset: Option<usize>,
     /// The name of a field, if the mistake is that it is missing.
     pub(super) missing_field: Option<&'static str>,
+    /// If the mistake is an unknown field, those that its writer may have meant.
+    pub(super) meant_fields: Vec<&'static str>,
 }
 
 impl Error {
@@ -36,6 +39,7 @@ impl Error {
             remedy: remedy.into(),
             offset: None,
             missing_field: None,
+            meant_fields: Vec::new(),
         }))
     }
 
@@ -95,11 +99,20 @@ impl de::Error for Error {
     }
 
     fn unknown_variant(name: &str, known: &'static [&'static str]) -> Error {
-        Error::new(format!("unknown value '{name}'"), remedy_for_unknown(name, known))
+        // Unlike an unknown field, the entry may be required, so removing it is no remedy.
+        let remedy = match closest(name, known.iter().copied()) {
+            Some(_) => remedy_for_unknown(name, known),
+            None => format!("choose from {}", known.join(", ")),
+        };
+        Error::new(format!("unknown value '{name}'"), remedy)
     }
 
     fn unknown_field(name: &str, known: &'static [&'static str]) -> Error {
-        Error::new(format!("unknown field '{name}'"), remedy_for_unknown(name, known))
+        let mut error =
+            Error::new(format!("unknown field '{name}'"), remedy_for_unknown(name, known));
+        let similar = closest(name, known.iter().copied());
+        error.0.meant_fields = similar.map_or_else(|| known.to_vec(), |field| vec![field]);
+        error
     }
 
     fn missing_field(name: &'static str) -> Error {

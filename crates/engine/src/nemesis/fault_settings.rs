@@ -172,6 +172,7 @@ pub struct DownSpec {
     /// The number of these faults in a run.
     pub count: Within<u32>,
     /// How long each server stays down.
+    #[serde(alias = "lasts")]
     pub down: Within<Nanos>,
     /// How many servers each fault hits.
     #[serde(default = "one_server")]

@@ -120,7 +120,7 @@ fn every_limit_of_a_value_is_checked() {
         ("[triggers]\nshare = '20%'\ntimes = '0..3'", "the first moment is number 1"),
         ("[limits]\nentries_per_message = ['4', '0..4']", "lets nothing through"),
         ("[limits]\ninflight_messages = 0", "lets nothing through"),
-        ("[limits]\nuncommitted_bytes = '1'", "a size in B, KiB or MiB"),
+        ("[limits]\nuncommitted_bytes = '1'", "a size in B, KiB, MiB or GiB"),
         ("[leases]\nshare = '100%'\nbound = '51%'", "at most 50%"),
         ("[leases]\nbound = '1%'", "'share' is missing"),
         ("[holders]\nclients = 1\nttl = '0..3'", "too long to expire within a run"),

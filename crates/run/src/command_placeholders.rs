@@ -1,7 +1,7 @@
 //! The placeholders in a cluster file's commands, such as `{address}`.
 //!
 //! Other braces are the shell's or the program's and stay as they are: `${HOME}`, `{"a": 1}`,
-//! `{ print }`.
+//! `{print}`, `%{http_code}`.
 
 use std::collections::BTreeMap;
 
@@ -29,29 +29,103 @@ pub(crate) struct Values<'a> {
     pub(crate) expands_variables: bool,
 }
 
-impl Values<'_> {
-    /// Replaces the placeholders. The error is the name of one that is unknown.
-    pub(crate) fn expand(self, template: &str) -> Result<String, String> {
-        let (mut text, mut rest) = (String::new(), template);
-        while let Some((before, after)) = rest.split_once('{') {
-            text.push_str(before);
-            match inside_braces(after)
-                .filter(|inside| !before.ends_with('$') && self.is_placeholder(inside))
-            {
-                Some(inside) => {
-                    text.push_str(&self.value(inside)?);
-                    rest = &after[inside.len() + 1..];
-                }
-                None => {
-                    text.push('{');
-                    rest = after;
-                }
-            }
-        }
-        Ok(text + rest)
+/// A pair of braces in a text.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Braces<'a> {
+    pub(crate) text: &'a str,
+    /// The offset of the first brace.
+    start: usize,
+    pub(crate) inside: &'a str,
+}
+
+impl<'a> Braces<'a> {
+    /// Each pair comes before those within it.
+    pub(crate) fn all_in(text: &'a str) -> impl Iterator<Item = Braces<'a>> {
+        text.match_indices('{').filter_map(move |(start, _)| {
+            Some(Braces { text, start, inside: inside_braces(&text[start + 1..])? })
+        })
     }
 
-    fn is_placeholder(self, inside: &str) -> bool {
+    pub(crate) fn before(self) -> &'a str {
+        &self.text[..self.start]
+    }
+
+    fn end(self) -> usize {
+        self.start + self.inside.len() + 2
+    }
+
+    pub(crate) fn is_doubled(self) -> bool {
+        self.before().ends_with('{') && self.text[self.end()..].starts_with('}')
+    }
+
+    /// Whether they belong to the command even around a placeholder's name: as a variable of the
+    /// shell, of curl's formats, or of a Python program that has one of this name.
+    pub(crate) fn is_the_commands(self) -> bool {
+        self.before().ends_with(['$', '%'])
+            || self.is_in_f_string() && is_variable_in(self.text, self.inside)
+    }
+
+    fn is_in_f_string(self) -> bool {
+        let Some(quote) = self.before().rfind(['"', '\'']) else { return false };
+        let prefix = self.text[..quote].trim_end_matches(['"', '\\']);
+        prefix
+            .strip_suffix('f')
+            .is_some_and(|rest| rest.ends_with(|it: char| " \n(=,+[".contains(it)))
+    }
+}
+
+/// Whether a command, or a program within it, gives a variable of this name a value.
+pub(crate) fn is_variable_in(text: &str, name: &str) -> bool {
+    let is_of_word = |it: char| it.is_alphanumeric() || "_-./{".contains(it);
+    text.match_indices(name).any(|(start, _)| {
+        let before = &text[..start];
+        let after = &text[start + name.len()..];
+        if before.ends_with(is_of_word) || after.starts_with(is_of_word) {
+            return false;
+        }
+        // `id={id}` labels or keeps the placeholder's value, and `==` compares.
+        let value = after.trim_start().strip_prefix('=');
+        let is_assigned = value.is_some_and(|it| !it.starts_with(['=', '{']));
+        let mut earlier = before.rsplit([';', '\n']).next().unwrap_or_default().split_whitespace();
+        let binds = |word: &str| ["for", "read", "as", "def", "lambda", "import"].contains(&word);
+        // Only a list of names or some options may stand between the keyword and the name.
+        let keyword = earlier.rfind(|word| !word.ends_with(',') && !word.starts_with('-'));
+        is_assigned || keyword.is_some_and(|it| binds(it.trim_start_matches(['"', '\''])))
+    })
+}
+
+impl Values<'_> {
+    /// Replaces the placeholders. The error is the name of one that is part of its own value.
+    pub(crate) fn expand(self, template: &str) -> Result<String, String> {
+        self.expand_within(template, &[])
+    }
+
+    /// The template is part of the values of the `outer` variables.
+    fn expand_within(self, template: &str, outer: &[&str]) -> Result<String, String> {
+        let mut text = String::new();
+        let mut done = 0;
+        for braces in Braces::all_in(template) {
+            if braces.start >= done && self.knows(braces.inside) && !braces.is_the_commands() {
+                text += &template[done..braces.start];
+                text += &self.value(braces.inside, outer)?;
+                done = braces.end();
+            }
+        }
+        Ok(text + &template[done..])
+    }
+
+    /// Whether this is a placeholder when it stands in braces.
+    pub(crate) fn knows(self, inside: &str) -> bool {
+        let (group, name) = split_group(inside);
+        let is_known = match group {
+            Some(_) => ["address", "addresses", "count", "name"].contains(&name),
+            None => NAMES.contains(&name) || self.variables.contains_key(name),
+        };
+        (is_known || name.starts_with(EACH_PREFIX)) && self.members(group).next().is_some()
+    }
+
+    /// Whether this has the form of a placeholder, known or not.
+    pub(crate) fn resembles_placeholder(self, inside: &str) -> bool {
         let (group, name) = split_group(inside);
         // Only a cluster with groups can have meant one, rightly or not.
         let is_group = self.members(group).next().is_some()
@@ -67,12 +141,13 @@ impl Values<'_> {
         members.map(|(_, id)| Machine::Node(id))
     }
 
-    fn value(self, whole: &str) -> Result<String, String> {
+    fn value(self, whole: &str, outer: &[&str]) -> Result<String, String> {
         let (group, name) = split_group(whole);
         let first = self.members(group).next().ok_or(whole)?;
         let each = |template: &str| {
-            let each =
-                self.members(group).map(|machine| Values { machine, ..self }.expand(template));
+            let each = self
+                .members(group)
+                .map(|machine| Values { machine, ..self }.expand_within(template, outer));
             Ok(each.collect::<Result<Vec<_>, String>>()?.join(","))
         };
         match (name, name.strip_prefix(EACH_PREFIX)) {
@@ -80,13 +155,13 @@ impl Values<'_> {
             ("addresses", _) => each("{address}"),
             ("count", _) => Ok(self.members(group).count().to_string()),
             ("address" | "name", _) if group.is_some() => {
-                Values { machine: first, ..self }.own_value(name)
+                Values { machine: first, ..self }.own_value(name, outer)
             }
-            _ => self.own_value(whole),
+            _ => self.own_value(whole, outer),
         }
     }
 
-    fn own_value(self, name: &str) -> Result<String, String> {
+    fn own_value(self, name: &str, outer: &[&str]) -> Result<String, String> {
         Ok(match name {
             "id" => match self.machine {
                 Machine::Client(id) => id.to_string(),
@@ -101,13 +176,11 @@ impl Values<'_> {
             "start" => self.start.to_string(),
             "seed" => self.seed.to_string(),
             "quorate" => format!("'{}'", self.quorate.replace('\'', r"'\''")),
+            _ if outer.contains(&name) => return Err(name.to_owned()),
             _ if self.expands_variables => {
-                // A value that leads back to its own name ends as an unknown one.
-                let mut others = self.variables.clone();
-                let value = others.remove(name).ok_or(name)?;
-                Values { variables: &others, ..self }.expand(&value)?
+                self.expand_within(&self.variables[name], &[outer, &[name]].concat())?
             }
-            _ => self.variables.get(name).cloned().ok_or(name)?,
+            _ => self.variables[name].clone(),
         })
     }
 }
@@ -183,9 +256,6 @@ mod tests {
         assert_eq!(expand("{id} {web.count} {count} {db.address}").unwrap(), "0 2 3 10.0.0.1");
         assert_eq!(expand("{web.each:{id}@{address}}").unwrap(), "0@10.0.0.2,1@10.0.0.3");
         assert_eq!(expand("{self.size}").unwrap(), "{self.size}");
-        assert_eq!(expand("{dbb.address}"), Err("dbb.address".to_owned()));
-        assert_eq!(expand("{wep.addresses}"), Err("wep.addresses".to_owned()));
-        assert_eq!(expand("{web.adress}"), Err("web.adress".to_owned()));
     }
 
     #[test]
@@ -203,7 +273,18 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_name_is_an_error() {
-        assert_eq!(expand("{each:{adress}}"), Err("adress".to_owned()));
+    fn the_braces_of_other_programs_stay() {
+        for command in [
+            "curl -w '%{http_code} %{size}'",
+            "awk '{print} {n++} END {exit}'",
+            "jq '{key, value} | {total}'",
+            "find . -exec rm {} + ; echo ${data} {a,b} {1..3}",
+            "tool --format '{{range .Items}}{{.Name}}{{end}}'",
+            r#"python3 -c 'for id in range(3): count = 2; print(f"id={id} {count} {other}")'"#,
+        ] {
+            assert_eq!(expand(command).unwrap(), command);
+        }
+        let script = r#"python3 -c 'print(f"id={id} in {data}")'"#;
+        assert_eq!(expand(script).unwrap(), r#"python3 -c 'print(f"id=1 in /quorate/data")'"#);
     }
 }

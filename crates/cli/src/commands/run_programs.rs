@@ -70,6 +70,7 @@ pub(crate) fn read_cluster(path: &Path) -> Result<Cluster, Error> {
 pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
     let clusters = args.clusters.iter().map(|file| read_cluster(file.as_ref()));
     let mut clusters = clusters.collect::<Result<Vec<_>, _>>()?;
+    clusters.iter().flat_map(Cluster::warnings).for_each(|warning| output.warning(warning));
     for (name, value) in &args.set {
         // `--resume` names no cluster files.
         if !clusters.is_empty() && !clusters.iter_mut().any(|cluster| cluster.set(name, value)) {

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use quorate_engine::Nanos;
 use quorate_engine::nemesis::{
-    ClocksSpec, DiskSpec, FaultsSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
+    ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
 };
 use quorate_engine::quantity::{Choices, Within};
 use quorate_linux::machine_settings::{FileSystem, User, default_disk_bytes, default_memory_bytes};
 
 use super::clients::ClientsSpec;
 use super::disruptions::{ActionSpec, TriggeredSpec};
+use super::fault_tables::FaultTables;
 use super::node_specs::{Group, NodeOverride};
 
 /// A front end begins with the default, and sets what its user has said. It has to add at least one
@@ -39,7 +40,7 @@ pub(crate) struct Description {
     pub(crate) vary: BTreeMap<String, Vec<String>>,
     pub(crate) actions: BTreeMap<String, ActionSpec>,
     /// Without these two, the cluster gets the default mixture of faults.
-    pub(crate) faults: Option<FaultsSpec>,
+    pub(crate) faults: Option<FaultTables>,
     pub(crate) triggered: Vec<TriggeredSpec>,
     /// Kinds of faults to leave out of the default mixture.
     pub(crate) leave_out: Vec<String>,

@@ -9,7 +9,7 @@ use crate::plan::StepNodes;
 
 /// A moment with this prefix is a line of output. A regular expression may follow after a colon.
 pub(super) const OUTPUT: &str = "output";
-/// The names of the actions that the default mixture has.
+/// The kinds of faults that are carried out as actions.
 pub(super) const RESET: &str = "reset";
 pub(super) const RESTART: &str = "restart";
 pub(super) const KILL: &str = "kill";
@@ -18,6 +18,7 @@ pub(super) const KILL: &str = "kill";
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ActionSpec {
+    #[serde(default = "once")]
     pub(crate) count: Within<u32>,
     /// The nodes to choose from; left out: all.
     pub(crate) nodes: Option<Vec<u32>>,
@@ -78,11 +79,12 @@ impl StepSpec {
 pub(crate) struct TriggeredSpec {
     pub(crate) fault: TriggeredKind,
     pub(crate) on: String,
-    #[serde(default = "first")]
+    #[serde(default = "once")]
     pub(crate) times: Within<u32>,
     /// When the counting begins.
     #[serde(default = "at_once")]
     pub(crate) after: Within<Nanos>,
+    #[serde(alias = "down")]
     pub(crate) lasts: Option<Within<Nanos>>,
 }
 
@@ -94,7 +96,7 @@ pub(crate) enum TriggeredKind {
     PowerLoss,
 }
 
-fn first() -> Within<u32> {
+fn once() -> Within<u32> {
     Within::exactly(1)
 }
 

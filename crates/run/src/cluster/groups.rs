@@ -1,11 +1,12 @@
 //! The nodes of all groups, and the faults that groups have or are spared.
 
-use quorate_engine::nemesis::{FaultKind, FaultsSpec, Nemesis};
+use quorate_engine::nemesis::{FaultKind, Nemesis};
 use quorate_engine::{Fault, NodeId, NoiseSeed, ScheduledFault, Seed, Stream};
 use quorate_linux::machine_settings::Stall;
 
 use super::description::Description;
 use super::disruptions::{KILL, RESET, RESTART};
+use super::fault_tables::FaultTables;
 use crate::plan::NodePlan;
 
 /// These strike between groups too, so they are the cluster's and not a group's.
@@ -49,9 +50,9 @@ impl Description {
         nodes
     }
 
-    pub(super) fn nemesis_of_group(&self, faults: &FaultsSpec) -> Nemesis {
+    pub(super) fn nemesis_of_group(&self, faults: &FaultTables) -> Nemesis {
         let mut nemesis = self.nemesis();
-        nemesis.faults = faults.clone();
+        nemesis.faults = faults.of_engine();
         nemesis.swarm = None;
         nemesis.worlds = None;
         nemesis.triggers = None;

@@ -9,6 +9,7 @@ use quorate_linux::machine_settings::Moment;
 
 use super::description::Description;
 use super::disruptions::{ActionSpec, KILL, OUTPUT, RESET, RESTART, output_pattern};
+use super::fault_tables::{ActionFaults, FaultTables};
 use crate::plan::NodePlan;
 
 impl Description {
@@ -20,7 +21,7 @@ impl Description {
     pub(super) fn nemesis(&self) -> Nemesis {
         let mut nemesis = Nemesis::swarm(self.time_unit, self.length);
         if !self.has_default_faults() {
-            nemesis.faults = self.faults.clone().unwrap_or_default();
+            nemesis.faults = self.faults.as_ref().map(FaultTables::of_engine).unwrap_or_default();
             nemesis.swarm = None;
             nemesis.worlds = None;
             nemesis.triggers = None;
@@ -45,10 +46,47 @@ impl Description {
         nemesis
     }
 
-    /// Its own actions, and those of the default mixture.
+    /// Its own actions, and those that carry out its faults.
     pub(super) fn all_actions(&self) -> BTreeMap<String, ActionSpec> {
+        let mut all = self.actions_of_faults();
+        all.extend(self.actions.clone());
+        all
+    }
+
+    pub(super) fn actions_of_faults(&self) -> BTreeMap<String, ActionSpec> {
+        let nodes = self.node_plans();
+        let usual = |kind| ActionFaults { kind, count: Within::new(0, 3), down: None };
+        let of_cluster = match self.has_default_faults() {
+            true => Vec::from([RESET, RESTART, KILL].map(usual)),
+            false => self.faults.iter().flat_map(FaultTables::of_actions).collect(),
+        };
+        let mut all = BTreeMap::new();
+        for faults in of_cluster {
+            if !self.leave_out.iter().any(|kind| kind == faults.kind) {
+                all.extend(self.actions_for(faults, &nodes, |node| !node.is_spared(faults.kind)));
+            }
+        }
+        for group in &self.groups {
+            for faults in group.faults.iter().flat_map(FaultTables::of_actions) {
+                let actions = self.actions_for(faults, &nodes, |node| node.group == group.name);
+                let group = group.name.as_deref().unwrap_or_default();
+                all.extend(
+                    actions.into_iter().map(|(name, it)| (format!("{name} in {group}"), it)),
+                );
+            }
+        }
+        all
+    }
+
+    /// The actions, each with its name, by which faults of one kind strike some of the nodes.
+    fn actions_for(
+        &self,
+        ActionFaults { kind, count, down }: ActionFaults,
+        nodes: &[NodePlan],
+        is_struck: impl Fn(&NodePlan) -> bool,
+    ) -> Vec<(String, ActionSpec)> {
         let none = ActionSpec {
-            count: Within::new(0, 3),
+            count,
             nodes: None,
             group: None,
             resets: false,
@@ -59,27 +97,28 @@ impl Description {
             then: None,
             steps: Vec::new(),
         };
-        let down = Some(Within::new(Nanos::ZERO, self.time_unit * 3));
-        let nodes = self.node_plans();
-        let mut defaults = vec![
-            (RESET, RESET.to_owned(), ActionSpec { resets: true, ..none.clone() }),
-            (RESTART, RESTART.to_owned(), ActionSpec { down, ..none.clone() }),
-        ];
-        let programs = nodes.iter().map(NodePlan::programs).filter(|programs| programs.len() > 1);
-        for (name, _) in programs.flatten() {
-            let action = ActionSpec { down, kills: Some(name.clone()), ..none.clone() };
-            defaults.push((KILL, format!("{KILL} {name}"), action));
-        }
-        let mut all = BTreeMap::new();
-        for (kind, name, action) in defaults.into_iter().filter(|_| self.has_default_faults()) {
-            let mut targets = self.targets(&action);
-            targets.retain(|id| !nodes[*id as usize].is_spared(kind));
-            if !targets.is_empty() && !self.leave_out.iter().any(|other| other == kind) {
-                all.insert(name, ActionSpec { nodes: Some(targets), ..action });
-            }
-        }
-        all.extend(self.actions.clone());
-        all
+        let down = down.or(Some(Within::new(Nanos::ZERO, self.time_unit * 3)));
+        let kill = |(name, _)| {
+            (format!("{KILL} {name}"), ActionSpec { down, kills: Some(name), ..none.clone() })
+        };
+        // The default mixture has crashes for the nodes with only one program.
+        let is_named = |node: &NodePlan| {
+            let group = self.groups.iter().find(|group| group.name == node.group);
+            !self.has_default_faults()
+                || group.is_some_and(|it| it.faults.is_some() && is_struck(node))
+        };
+        let killable = nodes.iter().filter(|node| node.programs().len() > 1 || is_named(node));
+        let mut actions = match kind {
+            RESET => vec![(kind.to_owned(), ActionSpec { resets: true, ..none.clone() })],
+            RESTART => vec![(kind.to_owned(), ActionSpec { down, ..none.clone() })],
+            _ => killable.flat_map(NodePlan::programs).map(kill).collect(),
+        };
+        actions.retain_mut(|(_, action)| {
+            let mut targets = self.targets(action);
+            targets.retain(|id| is_struck(&nodes[*id as usize]));
+            !action.nodes.insert(targets).is_empty()
+        });
+        actions
     }
 
     /// The nodes from which an action chooses.

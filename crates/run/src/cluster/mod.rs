@@ -7,6 +7,7 @@ mod bursts;
 mod clients;
 mod description;
 mod disruptions;
+mod fault_tables;
 mod fork_plan;
 mod generate_plan;
 mod groups;
@@ -16,12 +17,17 @@ mod validate;
 mod validate_clients;
 mod validate_commands;
 mod validate_nodes;
+mod validate_placeholders;
+mod warnings;
 
 use std::path::{Path, PathBuf};
+
+use quorate_engine::document::DocumentError;
 
 pub(crate) use self::clients::{ClientKind, ClientsSpec, HistorySpec};
 pub(crate) use self::description::{Description, MachinesSpec};
 pub(crate) use self::disruptions::{ActionSpec, TriggeredSpec, output_pattern};
+pub(crate) use self::fault_tables::FaultTables;
 pub(crate) use self::node_specs::{Group, NodeOverride};
 pub(crate) use self::validate::{Checked, require};
 use crate::maelstrom::FiguresLog;
@@ -39,6 +45,7 @@ pub struct Cluster {
     path: Option<String>,
     pub(crate) description: Description,
     figures: FiguresLog,
+    pub(crate) warnings: Vec<DocumentError>,
 }
 
 impl Cluster {
@@ -61,8 +68,16 @@ impl Cluster {
             directory,
             description,
             figures: FiguresLog::default(),
+            warnings: Vec::new(),
         };
         cluster.without_listing(Path::new("out"))
+    }
+
+    /// What is valid in its file, but probably not meant.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn warnings(&self) -> &[DocumentError] {
+        &self.warnings
     }
 
     /// The figures of its runs so far, if its nodes are Maelstrom's.

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::nemesis::FaultsSpec;
 use serde::Deserialize;
 
+use super::fault_tables::FaultTables;
 use crate::plan::NodeProgram;
 
 /// Nodes of one kind.
@@ -26,7 +26,7 @@ pub(crate) struct Group {
     #[serde(default)]
     pub(crate) leave_out: Vec<String>,
     /// These replace the cluster's faults, except for those of the network.
-    pub(crate) faults: Option<FaultsSpec>,
+    pub(crate) faults: Option<FaultTables>,
 }
 
 /// What differs for one node.

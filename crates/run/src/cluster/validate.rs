@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use quorate_engine::Nanos;
 use quorate_engine::document::{Lookalike, Misfit, misfit};
-use quorate_engine::nemesis::Nemesis;
-use quorate_engine::quantity::Choices;
+use quorate_engine::quantity::{Choices, Within};
 use quorate_history::closest;
 
 use super::description::Description;
-use super::disruptions::{StepSpec, output_pattern};
+use super::disruptions::{ActionSpec, StepSpec, output_pattern};
+use super::fault_tables::FaultTables;
 use crate::command_placeholders::NAMES;
 
 /// Each role's machines have their addresses in one block of 256.
@@ -33,6 +33,7 @@ pub(crate) fn require(
 pub(super) fn require_known(path: &str, kind: &str, name: &str, known: &[&str]) -> Checked {
     let remedy = match closest(name, known.iter().copied()) {
         Some(near) => format!("did you mean '{near}'?"),
+        None if known.is_empty() => format!("leave it out, or add that {kind}"),
         None => format!("choose from {}", known.join(", ")),
     };
     require(known.contains(&name), path, format!("there is no {kind} '{name}'"), remedy)
@@ -59,6 +60,18 @@ pub(super) fn check_pattern(path: &str, pattern: &str) -> Checked {
 
 impl Description {
     pub(crate) fn check(&self) -> Checked {
+        self.check_single_values()?;
+        // These look at several values, and a mistake in one makes others seem wrong.
+        let relations = || {
+            self.check_nodes()?;
+            self.clients.check()?;
+            self.check_actions()?;
+            self.check_commands()
+        };
+        relations().map_err(Misfit::depending_on_all)
+    }
+
+    fn check_single_values(&self) -> Checked {
         let times = [
             ("length", self.length),
             ("time_unit", self.time_unit),
@@ -91,11 +104,7 @@ impl Description {
             "write what a bad line has",
         )?;
         self.check_machines()?;
-        self.check_nodes()?;
-        self.clients.check()?;
-        self.check_faults()?;
-        self.check_actions()?;
-        self.check_commands()
+        self.check_faults()
     }
 
     fn check_machines(&self) -> Checked {
@@ -125,99 +134,123 @@ impl Description {
     pub(super) fn check_kinds(
         &self,
         table: &str,
-        nemesis: &Nemesis,
+        faults: Option<&FaultTables>,
         leave_out: &[String],
     ) -> Checked {
-        let names = self.fault_names();
-        if let Some(kind) =
-            nemesis.faults.kinds().into_iter().find(|it| !names.contains(&it.name()))
-        {
-            let what = "this fault needs to know a program's files or messages";
-            misfit(&format!("{table}faults.{}", kind.name()), what, "leave it out")?;
+        for faults in faults.into_iter().flat_map(FaultTables::of_actions) {
+            check_amounts(&format!("{table}faults.{}", faults.kind), faults.count, faults.down)?;
         }
+        let names = self.fault_names();
         let path = format!("{table}leave_out");
         leave_out.iter().try_for_each(|name| require_known(&path, "kind of fault", name, &names))
     }
 
     fn check_faults(&self) -> Checked {
         let nemesis = self.nemesis();
-        self.check_kinds("", &nemesis, &self.leave_out)?;
+        self.check_kinds("", self.faults.as_ref(), &self.leave_out)?;
         let known: Vec<&str> = nemesis.moments.iter().map(String::as_str).collect();
-        let chosen =
+        let check_moment = |path: &str, moment: &str| match output_pattern(moment) {
+            Some(pattern) => check_pattern(path, pattern),
+            None => require_known(path, "moment", moment, &known),
+        };
+        let mut chosen =
             self.triggers.iter().flat_map(|triggers| &triggers.moments).flat_map(Choices::all);
-        let moments = chosen.map(|moment| ("triggers.moments", moment));
-        for (path, moment) in
-            moments.chain(self.triggered.iter().map(|fault| ("triggered", &fault.on)))
-        {
-            match output_pattern(moment) {
-                Some(pattern) => check_pattern(path, pattern)?,
-                None => require_known(path, "moment", moment, &known)?,
-            }
-        }
-        for fault in &self.triggered {
-            require(fault.times.least > 0, "triggered", "`times` counts from 1", "give 1 or more")?;
-            let longest = fault.after.most.max(fault.lasts.map_or(Nanos::ZERO, |lasts| lasts.most));
+        chosen.try_for_each(|moment| check_moment("triggers.moments", moment))?;
+        for (position, fault) in self.triggered.iter().enumerate() {
+            let path = |field: &str| format!("triggered.{position}.{field}");
+            check_moment(&path("on"), &fault.on)?;
             require(
-                longest <= MAX_TIME,
-                "triggered",
-                format!("{longest} is too long"),
-                "give at most a day",
+                fault.times.least > 0,
+                &path("times"),
+                "`times` counts from 1",
+                "give 1 or more",
             )?;
+            check_duration(&path("after"), Some(fault.after))?;
+            check_duration(&path("lasts"), fault.lasts)?;
         }
         nemesis.check()
     }
 
     fn check_actions(&self) -> Checked {
+        let of_faults = self.actions_of_faults();
         for (name, action) in &self.actions {
             let path = format!("actions.{name}");
-            let steps = action.all_steps();
+            // An action replaces one of the default mixture, but not one that the file asks for.
+            require(
+                self.has_default_faults() || !of_faults.contains_key(name),
+                &path,
+                format!("[faults.{name}] has this name too"),
+                "give the action another name",
+            )?;
             require(
                 action.steps.is_empty() || !action.own_step().does_something(),
                 &path,
                 "an action with `steps` does nothing beside them",
                 "move its other fields into a step",
             )?;
-            require(
-                steps.iter().all(StepSpec::does_something),
-                &path,
-                "the action or one of its steps does nothing",
-                "add `command`, `down`, `then`, `kills`, `resets` or `fails_read`",
-            )?;
-            let fits = action.count.most <= MAX_ACTIONS
-                && steps.iter().filter_map(|step| step.down).all(|down| down.most <= MAX_TIME);
-            require(
-                fits,
-                &path,
-                "its count or time is too large",
-                format!("give at most {MAX_ACTIONS}, and a day"),
-            )?;
-            let nodes = self.node_plans();
-            let are_nodes =
-                |ids: &Vec<u32>| !ids.is_empty() && ids.iter().all(|id| *id < nodes.len() as u32);
-            let remedy = format!("name some of 0 to {}", nodes.len() - 1);
-            require(
-                action.nodes.iter().all(are_nodes),
-                &format!("{path}.nodes"),
-                "these are no nodes",
-                remedy,
-            )?;
-            let groups = Vec::from_iter(self.groups.iter().filter_map(|it| it.name.as_deref()));
-            let programs =
-                BTreeSet::from_iter(nodes.iter().flat_map(|it| it.programs()).map(|it| it.0));
-            let programs = Vec::from_iter(programs.iter().map(String::as_str));
-            if let Some(name) = &action.group {
-                require_known(&format!("{path}.group"), "group", name, &groups)?;
+            check_amounts(&path, action.count, None)?;
+            for (position, step) in action.all_steps().iter().enumerate() {
+                match action.steps.is_empty() {
+                    true => self.check_step(&path, step)?,
+                    false => self.check_step(&format!("{path}.steps.{position}"), step)?,
+                }
             }
-            for name in steps.iter().flat_map(|step| &step.kills) {
-                require_known(&format!("{path}.kills"), "program", name, &programs)?;
-            }
-            require(
-                !self.targets(action).is_empty(),
-                &path,
-                "no node fits its `nodes`, `group` and `kills`",
-                "name a program that those nodes have",
-            )?;
+            self.check_targets(&path, action)?;
         }
         Ok(())
     }
+
+    fn check_step(&self, path: &str, step: &StepSpec) -> Checked {
+        require(
+            step.does_something(),
+            path,
+            "this does nothing",
+            "add `command`, `down`, `then`, `kills`, `resets` or `fails_read`",
+        )?;
+        check_duration(&format!("{path}.down"), step.down)?;
+        require(
+            step.fails_read.is_none_or(|read| read.least > 0),
+            &format!("{path}.fails_read"),
+            "the reads count from 1",
+            "give 1 or more",
+        )?;
+        let Some(name) = &step.kills else { return Ok(()) };
+        let nodes = self.node_plans();
+        let programs =
+            BTreeSet::from_iter(nodes.iter().flat_map(|it| it.programs()).map(|it| it.0));
+        let programs = Vec::from_iter(programs.iter().map(String::as_str));
+        require_known(&format!("{path}.kills"), "program", name, &programs)
+    }
+
+    fn check_targets(&self, path: &str, action: &ActionSpec) -> Checked {
+        let count = self.node_plans().len() as u32;
+        require(
+            action.nodes.iter().all(|ids| !ids.is_empty() && ids.iter().all(|id| *id < count)),
+            &format!("{path}.nodes"),
+            "these are no nodes",
+            format!("name some of 0 to {}", count - 1),
+        )?;
+        if let Some(name) = &action.group {
+            let groups = Vec::from_iter(self.groups.iter().filter_map(|it| it.name.as_deref()));
+            require_known(&format!("{path}.group"), "group", name, &groups)?;
+        }
+        require(
+            !self.targets(action).is_empty(),
+            path,
+            "no node fits its `nodes`, `group` and `kills`",
+            "name nodes of that group, and a program that they have",
+        )
+    }
+}
+
+/// Checks the `count` and the `down` of a table.
+fn check_amounts(table: &str, count: Within<u32>, down: Option<Within<Nanos>>) -> Checked {
+    let remedy = format!("give at most {MAX_ACTIONS}");
+    require(count.most <= MAX_ACTIONS, &format!("{table}.count"), "these are too many", remedy)?;
+    check_duration(&format!("{table}.down"), down)
+}
+
+fn check_duration(path: &str, time: Option<Within<Nanos>>) -> Checked {
+    let longest = time.map_or(Nanos::ZERO, |time| time.most);
+    require(longest <= MAX_TIME, path, format!("{longest} is too long"), "give at most a day")
 }

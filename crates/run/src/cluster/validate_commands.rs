@@ -6,9 +6,8 @@ use quorate_engine::document::{Lookalike, misfit};
 
 use super::clients::ClientKind;
 use super::description::Description;
-use super::validate::{Checked, require, require_known};
-use crate::command_placeholders::{NAMES, Values, is_name};
-use crate::plan::Machine;
+use super::validate::{Checked, require};
+use crate::command_placeholders::{NAMES, is_name};
 
 impl Description {
     pub(super) fn check_commands(&self) -> Checked {
@@ -24,46 +23,46 @@ impl Description {
             require(
                 !values.is_empty(),
                 &path,
-                "these are no values for a command",
-                "give a list of texts or numbers",
+                "the list is empty",
+                "give at least one text or number",
             )?;
         }
-        // All values of a placeholder stand side by side, so that none can lead back to it.
-        let variables: BTreeMap<_, _> =
-            self.vary.iter().map(|(name, values)| (name.clone(), values.join(" "))).collect();
-        let values = Values {
-            machine: Machine::Node(0),
-            nodes: &self.node_plans(),
-            start: 0,
-            seed: 0,
-            quorate: "",
-            variables: &variables,
-            expands_variables: true,
-        };
-        let of_groups = self.groups.iter().flat_map(|group| &group.name).flat_map(|group| {
-            ["address", "addresses", "count", "name"].map(|name| format!("{group}.{name}"))
-        });
-        let own = Vec::from_iter(self.vary.keys().cloned().chain(of_groups));
-        let known: Vec<&str> = NAMES.into_iter().chain(own.iter().map(String::as_str)).collect();
-        for (path, template) in self.texts() {
+        for (table, environment) in self.environments() {
+            let is_wrong = |name: &&String| name.is_empty() || name.contains(['=', '\0']);
+            if let Some(name) = environment.keys().find(is_wrong) {
+                let what = format!("'{name}' cannot be the name of a variable");
+                misfit::<()>(
+                    &format!("{table}.environment.{name}"),
+                    what,
+                    "write NAME = \"value\"",
+                )?;
+            }
+        }
+        for (path, text) in self.texts() {
             require(
-                !template.contains('\0'),
+                !text.contains('\0'),
                 &path,
                 "a command cannot hold a zero byte",
                 "take it out",
             )?;
-            if let Err(name) = values.expand(template) {
-                require_known(&path, "placeholder", &name, &known)?;
-                let what = format!("the placeholder '{name}' is part of its own value");
-                misfit::<()>(&format!("vary.{name}"), what, "take it out")?;
-            }
-            check_characters(&path, template)?;
+            check_characters(&path, text)?;
         }
-        Ok(())
+        self.check_placeholders().map(drop)
+    }
+
+    /// All tables of variables, each with the path of the table that has it.
+    pub(super) fn environments(&self) -> Vec<(String, &BTreeMap<String, String>)> {
+        let mut all = vec![
+            ("nodes".to_owned(), &self.machines.environment),
+            ("clients".to_owned(), &self.clients.environment),
+        ];
+        all.extend(self.groups.iter().map(|group| (group.path(), &group.environment)));
+        all.extend(self.overrides.iter().map(|(id, it)| (format!("node.{id}"), &it.environment)));
+        all
     }
 
     /// All texts with placeholders, each with its path.
-    fn texts(&self) -> Vec<(String, &String)> {
+    pub(super) fn texts(&self) -> Vec<(String, &String)> {
         let mut all = Vec::new();
         for (name, values) in &self.vary {
             all.extend(values.iter().map(|value| (format!("vary.{name}"), value)));
@@ -72,10 +71,6 @@ impl Description {
             ("setup".to_owned(), self.setup.as_ref()),
             ("check".to_owned(), self.check.as_ref()),
         ];
-        let mut environments = vec![
-            ("nodes".to_owned(), &self.machines.environment),
-            ("clients".to_owned(), &self.clients.environment),
-        ];
         for group in &self.groups {
             let table = group.path();
             texts.push((format!("{table}.command"), group.command.as_ref()));
@@ -83,12 +78,10 @@ impl Description {
             for (name, program) in &group.program {
                 all.push((format!("{table}.program.{name}.command"), &program.command));
             }
-            environments.push((table, &group.environment));
         }
         for (id, node) in &self.overrides {
             texts.push((format!("node.{id}.command"), node.command.as_ref()));
             texts.push((format!("node.{id}.prepare"), node.prepare.as_ref()));
-            environments.push((format!("node.{id}"), &node.environment));
         }
         texts.push(("clients.command".to_owned(), self.clients.kind.command()));
         if let ClientKind::Etcd { endpoints, options } = &self.clients.kind {
@@ -98,11 +91,14 @@ impl Description {
         for (name, action) in &self.actions {
             texts.push((format!("actions.{name}.command"), action.command.as_ref()));
             texts.push((format!("actions.{name}.then"), action.then.as_ref()));
-            let of_steps = action.steps.iter().flat_map(|step| [&step.command, &step.then]);
-            texts.extend(of_steps.map(|text| (format!("actions.{name}.steps"), text.as_ref())));
+            for (position, step) in action.steps.iter().enumerate() {
+                let path = format!("actions.{name}.steps.{position}");
+                texts.push((format!("{path}.command"), step.command.as_ref()));
+                texts.push((format!("{path}.then"), step.then.as_ref()));
+            }
         }
         all.extend(texts.into_iter().filter_map(|(path, text)| Some((path, text?))));
-        for (table, environment) in environments {
+        for (table, environment) in self.environments() {
             let path = |name| format!("{table}.environment.{name}");
             all.extend(environment.iter().map(|(name, value)| (path(name), value)));
         }
@@ -110,9 +106,14 @@ impl Description {
     }
 }
 
+/// Whether the text at a path is the value of a variable, which no shell reads.
+pub(super) fn is_of_variable(path: &str) -> bool {
+    path.contains(".environment.")
+}
+
 /// Refuses characters that would make a command differ from what its reader sees.
 fn check_characters(path: &str, text: &str) -> Checked {
-    let (found, how) = match path.contains(".environment.") {
+    let (found, how) = match is_of_variable(path) {
         true => (Lookalike::unseen_in(text), "set the variable in the command, in straight quotes"),
         false => (Lookalike::as_syntax(text), "put it in straight quotes"),
     };

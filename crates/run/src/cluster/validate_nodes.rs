@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engine::document::{Misfit, misfit, mismatch};
+use quorate_engine::document::{Misfit, misfit};
 
 use super::description::Description;
 use super::groups::NETWORK_FAULTS;
@@ -40,9 +40,20 @@ impl Description {
             let programs = node.programs();
             let name = Machine::Node(id).name(&nodes);
             if programs.first().is_none_or(|(_, main)| main.command.trim().is_empty()) {
-                let remedy = format!("add `command = \"…\"` to [{table}]");
-                let what = format!("node {id} has no command");
-                mismatch::<()>(&format!("{table}.command"), &["group", "groups"], what, remedy)?;
+                let table = match self.overrides.get(&id).is_some_and(|it| it.command.is_some()) {
+                    true => format!("node.{id}"),
+                    false => table.clone(),
+                };
+                let remedy = match node.group.is_none() && self.groups.len() > 1 {
+                    true => format!("give [{table}] a `command`, or move its `count` into a group"),
+                    false => format!("add `command = \"…\"` to [{table}]"),
+                };
+                let field = if programs.is_empty() { "count" } else { "command" };
+                misfit::<()>(
+                    &format!("{table}.{field}"),
+                    format!("{name} has no command"),
+                    remedy,
+                )?;
             }
             require(
                 node.ready.is_none() || node.command.is_some(),
@@ -61,7 +72,7 @@ impl Description {
         group.name.iter().try_for_each(|name| check_name(&table, name))?;
         check_programs(&table, group.ready.as_ref(), &group.program)?;
         let nemesis = self.nemesis_of_group(&group.faults.clone().unwrap_or_default());
-        self.check_kinds(&format!("{table}."), &nemesis, &group.leave_out)?;
+        self.check_kinds(&format!("{table}."), group.faults.as_ref(), &group.leave_out)?;
         let kinds = nemesis.faults.kinds();
         if let Some(kind) = kinds.iter().map(|it| it.name()).find(|it| NETWORK_FAULTS.contains(it))
         {

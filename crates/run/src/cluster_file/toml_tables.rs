@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 
 use quorate_engine::Nanos;
 use quorate_engine::nemesis::{
-    ClocksSpec, DiskSpec, FaultsSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
+    ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
 };
 use quorate_engine::quantity::{Bytes, Choices, Quantity, Within, single};
 use quorate_history::{Consistency, Error, Model};
 use quorate_linux::machine_settings::{FileSystem, User};
 use serde::{Deserialize, Deserializer};
 
-use crate::cluster::{ActionSpec, Group, NodeOverride, TriggeredSpec};
+use crate::cluster::{ActionSpec, FaultTables, Group, NodeOverride, TriggeredSpec};
 use crate::maelstrom::{ClientWorkload, MaelstromSpec};
 use crate::plan::{NodeProgram, Protocol};
 
@@ -62,7 +62,7 @@ pub(super) struct ClusterFile {
     pub(super) actions: BTreeMap<String, ActionSpec>,
     #[serde(default)]
     pub(super) triggered: Vec<TriggeredSpec>,
-    pub(super) faults: Option<FaultsSpec>,
+    pub(super) faults: Option<FaultTables>,
     pub(super) swarm: Option<SwarmSpec>,
     pub(super) worlds: Option<WorldsSpec>,
     pub(super) triggers: Option<TriggersSpec>,
@@ -112,7 +112,7 @@ impl<'de> Deserialize<'de> for NodeNumber {
         number.map(NodeNumber).ok_or_else(|| {
             quorate_engine::document::refusal(Error::with_remedy(
                 format!("there is no node '{text}'"),
-                "write [nodes] for all nodes, or [node.0] for the first",
+                "give its number, as in [node.0] for the first, or write [nodes] for all nodes",
             ))
         })
     }

@@ -179,6 +179,6 @@ fn mistakes_of_a_cluster_file_have_a_place_and_a_remedy() {
 
     c.toml:5:9: this fault needs to know a program's files or messages; leave it out
 
-    c.toml:5:1: there is no moment 'renam'; did you mean 'rename'?
+    c.toml:7:6: there is no moment 'renam'; did you mean 'rename'?
     "#);
 }

@@ -1,0 +1,35 @@
+//! Finds what is valid in a description, but probably not meant.
+
+use quorate_engine::document::Misfit;
+use quorate_engine::nemesis::FaultKind;
+
+use super::description::Description;
+use super::fault_tables::FaultTables;
+use super::validate::require;
+
+impl Description {
+    /// It has to have been [checked](Description::check).
+    pub(crate) fn warnings(&self) -> Vec<Misfit> {
+        let mut warnings = self.check_placeholders().unwrap_or_default();
+        for kind in self.faults.iter().flat_map(FaultTables::kinds) {
+            let strikes = require(
+                !self.leave_out.iter().any(|other| other == kind),
+                &format!("faults.{kind}"),
+                "these faults never strike, since `leave_out` has their kind",
+                "remove one of the two",
+            );
+            warnings.extend(strikes.err());
+        }
+        let kinds = self.faults.iter().flat_map(|faults| faults.of_engine().kinds());
+        for kind in kinds.filter(|kind| kind.needs_two_servers()).map(FaultKind::name) {
+            let strikes = require(
+                self.node_plans().len() > 1,
+                &format!("faults.{kind}"),
+                "these faults strike between nodes, and there is only one",
+                "raise the `count` of nodes, or remove the table",
+            );
+            warnings.extend(strikes.err());
+        }
+        warnings
+    }
+}

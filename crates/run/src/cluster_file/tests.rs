@@ -1,0 +1,236 @@
+//! One mistake gives one error, at its line, and the manual has the parser's fields.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use quorate_engine::Seed;
+use quorate_engine::document::DocumentError;
+use quorate_engine::nemesis::{SwarmSpec, TriggersSpec, WorldsSpec};
+
+use super::layout::fields_of;
+use super::toml_tables::{ClientsTable, ClusterFile, NodesTable};
+use crate::Cluster;
+use crate::cluster::{ActionSpec, FaultTables, Group, TriggeredSpec};
+
+const MANUAL: &str = include_str!("../../../../docs/testing/any-program.md");
+const NODES: &str = "[nodes]\ncommand = 'x'";
+
+/// In a text, `|` ends a line, and `NODES` stands for a whole table of nodes.
+fn read(text: &str) -> Result<Cluster, DocumentError> {
+    Cluster::from_text(Path::new("c.toml"), &text.replace('|', "\n").replace("NODES", NODES))
+}
+
+/// Each file has `«wrong→right»` where it is mistaken, and comes with a part of its error. That has
+/// to be the only one and to point at the wrong text, and the right text has to be accepted.
+#[rustfmt::skip]
+const MISTAKES: &[(&str, &str)] = &[
+    ("[nodes]|«comand→command» = 'x'", "did you mean 'command'?"),
+    ("[group.a]|«cmd→command» = 'x'", "known here: count, command"),
+    ("[«Nodes→nodes»]|command = 'x'", "did you mean 'nodes'?"),
+    ("[«node→nodes»]|count = 3|command = 'x'", "below [nodes]"),
+    ("[«group→group.a»]|command = 'x'", "below [group.NAME]"),
+    ("«[[group]]→[group.a]»|command = 'x'", "below [group.NAME]"),
+    ("«[[nodes]]→[nodes]»|command = 'x'", "write [nodes] with a `count`"),
+    ("«→[nodes]|»command = 'x'|ready = 'up'", "below the header [nodes]"),
+    ("«→check = 'true'|»NODES«|check = 'true'→»", "above the file's first header"),
+    ("NODES|«→[clients]|»model = 'etcd'", "below the header [clients]"),
+    ("[group.a]|command = 'x'|«→[nodes]|»disk_size = '1GiB'", "below [nodes]"),
+    ("NODES|[«nodes.faults→faults».write_error]|count = 1", "begin its header with [faults"),
+    ("[group.«A→a»]|command = 'x'", "cannot be a name"),
+    ("[group.a]|«cuont→count» = 3|command = 'x'|[node.2]|command = 'y'", "'count'?"),
+    ("[group.a]|command = 'x {b.address}'|[«gruop→group».b]|command = 'y'", "'group'?"),
+    ("[nodes]|«count = 3→»|[group.a]|command = 'x'", "move its `count` into a group"),
+    ("[nodes.«programs→program».a]|command = 'x'", "'program'?"),
+    ("[nodes.program.a]|«comand→command» = 'x'", "'command'?"),
+    ("[nodes]|program.a = «'x'→{ command = 'x' }»", "below [nodes.program.NAME]"),
+    ("NODES|[node.«n0→0»]|command = 'y'", "give its number"),
+    ("NODES|disk_size = «2→'2GiB'»", "GiB"),
+    ("NODES|environment = { «'A=b' = ''→A = 'b'» }", "NAME = "),
+    ("directory = '«missing→src»'|NODES", "there is no folder"),
+    ("NODES|[clients]|count = 2|«comand→command» = 'c'", "'command'?"),
+    ("NODES|[clients]|«modle→model» = 'kv'|operations = ['get']|command = 'c'", "'model'?"),
+    ("NODES|[clients]|model = '«registr→register»'|operations = ['read']|command = 'c'", "'register'?"),
+    ("NODES|[clients]|model = 'etcd'|protocol = '«event→events»'|command = 'c'", "'events'?"),
+    ("NODES|[clients]|workload = '«lists→list-append»'|consistency = 'causal'|command = 'c'", "list-append"),
+    ("NODES|[[triggered]]|fault = 'crash'|on = '«fsync→sync»'", "'sync'?"),
+    ("NODES|[[triggered]]|fault = 'crash'|on = 'sync'|[[triggered]]|fault = 'pause'|on = '«recv→receive»'", "moment"),
+    ("NODES|[[triggered]]|fault = '«kill→crash»'|on = 'sync'", "choose from crash"),
+    ("NODES|[[triggered]]|«falt→fault» = 'crash'|on = 'sync'", "'fault'?"),
+    ("NODES|[[triggered]]|fault = 'crash'|on = 'sync'|times = «0→1»", "counts from 1"),
+    ("NODES|«[[triggered]]→[[triggered]]|on = 'sync'»|fault = 'crash'", "'on' is missing"),
+    ("NODES|[[«trigger→triggered»]]|fault = 'crash'|on = 'sync'", "[[triggered]]?"),
+    ("NODES|[[«trigerred→triggered»]]|fault = 'crash'|on = 'sync'", "unknown field 'trigerred'"),
+    ("NODES|[faults.pause]|count = 1|«down→lasts» = '1s'", "known here: count, lasts"),
+    ("NODES|[faults.«restrat→restart»]|count = 1", "'restart'?"),
+    ("NODES|[faults.reset]|count = «99999→9»", "at most 10000"),
+    ("NODES|«[faults.bit_rot]|count = 1→»", "leave it out"),
+    ("NODES|«[faults.stall]|count = 1→»", "remove this table"),
+    ("«faults = ['reset']→[faults.reset]|count = 1»|NODES", "[faults.KIND]"),
+    ("NODES|[«actions→actions.a»]|count = 1|command = 'y'", "below [actions.NAME]"),
+    ("NODES|[actions.a]|«comand→command» = 'y'", "'command'?"),
+    ("NODES|[actions.a]|kills = '«server→main»'", "choose from main"),
+    ("NODES|[actions.a]|command = 'y'|«group = 'g'→»", "leave it out"),
+    ("NODES|[actions.a]|fails_read = «0→1»", "count from 1"),
+    ("NODES|[actions.a]|steps = [|{ down = '1s' },|{ «comand→command» = 'b' },|]", "'command'?"),
+    ("NODES|[actions.a]|steps = [|{ down = '1s' },|{ command = '{«dta→data»}' },|]", "'data'?"),
+    ("NODES|[actions.a]|[[actions.a.steps]]|kills = '«z→main»'", "choose from main"),
+    ("[nodes]|command = 'x {size}'|[vary]|size = «5→[5]»", "[brackets]"),
+    ("[nodes]|command = 'x {size}'|[vary]|size = [«→5»]", "at least one"),
+    ("[nodes]|command = 'x {size}'|[«varry→vary»]|size = [1]", "'vary'?"),
+    ("[nodes]|command = 'x {«adress→address»}'", "'address'?"),
+    ("[nodes]|command = 'x \"{«adress→address»}:1\"'", "'address'?"),
+    ("[nodes]|command = 'x {each:{«nmae→name»}}'", "'name'?"),
+    ("[nodes]|command = \"jq '{«date→ date »}'\"", "write { date }"),
+    ("[nodes]|command = 'x {port}'«→|[vary]|port = [1]»", "add your own to [vary]"),
+    ("NODES|environment.HOST = '{«adress→address»}'", "'address'?"),
+    ("[group.web]|command = 'x {«wep→web».addresses}'", "'web.addresses'?"),
+    ("[group.web]|command = 'x {web.«adress→address»}'", "'web.address'?"),
+    ("NODES|[vary]|a = ['«{a}→b»']", "part of its own value"),
+    ("NODES|[maelstrom]|«worklod→workload» = 'echo'", "'workload'?"),
+];
+
+#[test]
+fn one_mistake_gives_one_error_at_its_line_and_its_remedy_works() {
+    let choice = regex_lite::Regex::new("«([^→]*)→([^»]*)»").unwrap();
+    for (file, expected) in MISTAKES {
+        let error = read(&choice.replace_all(file, "$1")).expect_err(file);
+        assert!(error.to_string().contains(expected), "{file}: {error}");
+        assert_eq!(error.others, [], "{file}");
+        let before = choice.replace_all(&file[..file.rfind('«').unwrap()], "$1");
+        let before = format!("{before}{}", if file.contains("«|") { "|" } else { "" });
+        let line = before.replace("NODES", "|").matches('|').count() + 1;
+        assert_eq!(error.place.line, line, "{file}: {error}");
+        read(&choice.replace_all(file, "$2")).expect(file);
+    }
+}
+
+#[test]
+fn independent_mistakes_are_reported_together() {
+    let error = read("lenght = '1s'|year = 1|NODES|[[triggered]]|fault = 'crash'|on = 'x'");
+    let error = error.unwrap_err();
+    let lines = Vec::from_iter([&error].into_iter().chain(&error.others).map(|it| it.place.line));
+    assert_eq!(lines, [1, 2, 7]);
+}
+
+fn warnings(command: &str) -> Vec<String> {
+    let cluster =
+        Cluster::from_text(Path::new("c.toml"), &format!("[nodes]\ncommand = '''{command} '''"));
+    cluster.expect(command).warnings().iter().map(|it| it.what.clone()).collect()
+}
+
+#[test]
+fn the_braces_of_other_programs_are_accepted_without_a_word() {
+    for command in [
+        "curl -w %{http_code} -w '%{time_total}' {address}",
+        r#"awk '{print}' | sh -c "awk '{exit}'" "$(awk '{next}')""#,
+        "jq '{key}' | xargs -I{} git show HEAD^{tree} # or {other}",
+        "tool --format '{{range .Items}}{{.Name}}{{end}}' {{addresses}}",
+        r#"data={data}; for name in a b; do echo "${data} ${name} ${other}"; done"#,
+        r#"python3 -c "date = 1; i = 2; print(f'{date} {i}')""#,
+        "cat <<END\nit's {state_of_mind}\nEND",
+    ] {
+        assert_eq!(warnings(command), [""; 0], "{command}");
+    }
+}
+
+#[test]
+fn braces_that_are_probably_mistakes_get_a_warning() {
+    insta::assert_snapshot!(warnings(r#"x ${data} ${data} {{id}} {NAME} "{port}""#).join("\n"), @"
+    ${data} is a variable of the shell, which nothing sets
+    {{id}} gives the placeholder's value in a pair of braces
+    {NAME} is no placeholder, and stays as it is
+    {port} is no placeholder, and stays as it is
+    ");
+}
+
+#[test]
+fn faults_that_never_strike_get_a_warning() {
+    let file = "leave_out = ['reset']|NODES|[faults.reset]|count = 1|\
+                [faults.partition]|count = 1|lasts = '1s'";
+    let lines = Vec::from_iter(read(file).unwrap().warnings().iter().map(|it| it.place.line));
+    assert_eq!(lines, [4, 6]);
+}
+
+#[test]
+fn restarts_resets_and_kills_have_tables_in_a_cluster_and_in_a_group() {
+    let file = "[faults.restart]|count = 2|down = '1s'|[faults.reset]|count = 1|[group.a]|command = 'x'|\
+                [group.b]|command = 'x'|faults.kill = { count = 1, lasts = '2s' }|\
+                [actions.look]|group = 'a'|command = 'true'";
+    let plan = read(file).unwrap().plan(Seed(1));
+    let mut actions =
+        Vec::from_iter(plan.actions.iter().map(|it| it.describe(&plan.name_of(it.node))));
+    actions.sort();
+    insta::assert_snapshot!(actions.join("\n"), @"
+    kill main in b of b: its program 'main' is killed and stays down for 2 s
+    look of a: a command runs on its machine
+    reset of a: its connections are reset
+    restart of a: it gets SIGTERM and stays down for 1 s
+    restart of a: it gets SIGTERM and stays down for 1 s
+    ");
+}
+
+fn in_backticks(text: &str) -> impl Iterator<Item = &str> {
+    text.split('`').skip(1).step_by(2)
+}
+
+/// The cells of the rows of the manual's tables that have this header.
+fn rows(header: &str) -> impl Iterator<Item = Vec<&str>> {
+    let tables = MANUAL.split(header).skip(1);
+    let lines = tables.flat_map(|table| table.lines().skip(2).take_while(|it| it.starts_with('|')));
+    lines.map(|line| line.split('|').skip(1).collect())
+}
+
+#[test]
+fn the_manuals_tables_have_exactly_the_fields_of_the_parser() {
+    let mut documented = BTreeSet::new();
+    let mut table = "";
+    for name in rows("| field | default | meaning |").flat_map(|row| in_backticks(row[0])) {
+        match name.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
+            Some(header) => table = header,
+            None => _ = documented.insert((table, name)),
+        }
+    }
+    let tables = [
+        ("", fields_of::<ClusterFile>()),
+        ("nodes", fields_of::<NodesTable>()),
+        ("clients", fields_of::<ClientsTable>()),
+        ("swarm", fields_of::<SwarmSpec>()),
+        ("worlds", fields_of::<WorldsSpec>()),
+        ("triggers", fields_of::<TriggersSpec>()),
+    ];
+    let parsed =
+        tables.iter().flat_map(|(table, fields)| fields.iter().map(move |it| (*table, *it)));
+    let parsed = BTreeSet::from_iter(parsed);
+    let unknown = Vec::from_iter(documented.difference(&parsed));
+    assert_eq!(unknown, [&("", "floors.operations")]);
+    // The others are tables, whose headers the manual has to have.
+    for (_, name) in parsed.difference(&documented) {
+        let forms =
+            [format!("[{name}]"), format!("[{name}."), format!("\n{name}."), format!("`{name}.")];
+        assert!(forms.iter().any(|form| MANUAL.contains(form)), "{name}");
+    }
+    for name in
+        [fields_of::<Group>(), fields_of::<ActionSpec>(), fields_of::<TriggeredSpec>()].concat()
+    {
+        let forms = [format!("`{name}`"), format!("{name} = ")];
+        assert!(forms.iter().any(|form| MANUAL.contains(form)), "{name}");
+    }
+}
+
+#[test]
+fn each_kind_of_fault_in_the_manual_has_a_table_and_can_be_left_out() {
+    let kinds = BTreeSet::from_iter(rows("| of | kinds |").flat_map(|row| in_backticks(row[1])));
+    assert_eq!(kinds, fields_of::<FaultTables>().iter().copied().collect());
+    read(&format!("leave_out = {:?}|NODES", Vec::from_iter(kinds))).unwrap();
+}
+
+#[test]
+fn the_manuals_examples_are_accepted() {
+    for block in MANUAL.split("```toml\n").skip(1) {
+        let (example, _) = block.split_once("```").unwrap();
+        let nodes =
+            if example.contains("[nodes]") { "" } else { "[nodes]\ncount = 2\ncommand = 'x'" };
+        let cluster = Cluster::from_text(Path::new("c.toml"), &format!("{example}{nodes}"));
+        assert_eq!(cluster.expect(example).warnings(), [], "{example}");
+    }
+}

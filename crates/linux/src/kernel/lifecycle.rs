@@ -13,7 +13,7 @@ use super::descriptors::FileKind;
 use super::fs::Directory;
 use super::ids::{AddressSpace, JobId, ProcessId, ThreadId};
 use super::net::Envelope;
-use super::notices::{ExitStatus, Notice, OutputStream, Refusal};
+use super::notices::{ExitStatus, Notice, OutputStream, ProcessEnd, Refusal};
 use super::output::Output;
 use super::scheduler::WaitKey;
 use super::signals::{MAX_SIGNAL, Recipient, SignalInfo};
@@ -126,6 +126,7 @@ impl Kernel {
         self.signals.forget(Recipient::Process(id));
         self.timers.remove_those_of(id, None);
         self.descriptors.take_all(id).into_iter().for_each(|file| self.close_file(id, file));
+        let abandoned_ports = self.abandoned_ports(id);
         self.set_directory(id, Directory::Host(PathBuf::new()));
         self.set_program(id, None);
         if self.ipc[node.index()].semaphores.undo(id) {
@@ -155,9 +156,26 @@ impl Kernel {
         if let Some(status) = self.processes.note_end(job, id, status) {
             self.world.notices.push_back(Notice::Ended { job, status });
             self.kill_job(job);
-        } else if has_failed && self.processes.has_job(job) {
-            self.world.notices.push_back(Notice::ProcessFailed { job, program, status });
+        } else if (has_failed || !abandoned_ports.is_empty()) && self.processes.has_job(job) {
+            let end = ProcessEnd { job, program, status, has_failed, abandoned_ports };
+            self.world.notices.push_back(Notice::ProcessEnded(end));
         }
+    }
+
+    /// The ports of a process that has closed its files, unless another process goes on with one. So
+    /// a daemon's parent, a worker, and a server that has handed its socket on have none.
+    fn abandoned_ports(&self, id: ProcessId) -> Vec<u16> {
+        let process = &self.processes[id];
+        let is_served = |port: &u16| self.served_ports(process.node).any(|other| other == *port);
+        match process.closed_ports.iter().any(is_served) {
+            true => Vec::new(),
+            false => Vec::from_iter(process.closed_ports.iter().copied()),
+        }
+    }
+
+    /// The ports that programs have chosen for serving other machines from this one.
+    pub fn served_ports(&self, node: NodeId) -> impl Iterator<Item = u16> {
+        self.network.served_ports(node)
     }
 
     /// Lets a machine's connections reach only one other machine.

@@ -43,7 +43,7 @@ pub use self::ids::JobId;
 use self::ids::ThreadId;
 use self::ipc::Ipc;
 use self::net::Network;
-pub use self::notices::{Execution, ExitStatus, Notice, OutputStream};
+pub use self::notices::{Execution, ExitStatus, Notice, OutputStream, ProcessEnd};
 use self::processes::Processes;
 use self::scheduler::{Scheduler, WaitKey};
 use self::signals::Signals;

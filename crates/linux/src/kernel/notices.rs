@@ -23,12 +23,8 @@ pub enum Notice {
         job: JobId,
         status: ExitStatus,
     },
-    /// A process has failed, and its job goes on.
-    ProcessFailed {
-        job: JobId,
-        program: Arc<Execution>,
-        status: ExitStatus,
-    },
+    /// A process has failed or has left a port unserved, and its job goes on.
+    ProcessEnded(ProcessEnd),
     /// A job takes connections or datagrams from other machines.
     Listening {
         job: JobId,
@@ -52,6 +48,17 @@ pub enum OutputStream {
     Error,
     /// What the job writes to a file of [`Kernel::assertion_files`](super::Kernel).
     Assertions,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProcessEnd {
+    pub job: JobId,
+    pub program: Arc<Execution>,
+    pub status: ExitStatus,
+    /// Whether the process has a program of its own, and that has not succeeded.
+    pub has_failed: bool,
+    /// The ports at which it has listened, if no other process listens at any of them.
+    pub abandoned_ports: Vec<u16>,
 }
 
 /// The program that a process has executed.

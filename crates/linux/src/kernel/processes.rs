@@ -1,5 +1,6 @@
 //! Jobs, processes and threads, with ids of the simulation.
 
+use std::collections::BTreeSet;
 use std::ops::{Index, IndexMut};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -60,6 +61,8 @@ pub struct Process {
     pub(crate) nice: i32,
     /// Whether it has a program of its own, and not that of its parent.
     pub(crate) has_executed: bool,
+    /// The ports of the listening sockets that it has closed, by itself or by its end.
+    pub(super) closed_ports: BTreeSet<u16>,
     pub(super) is_stopped: bool,
     /// A stop or its end, until the parent has learnt of it.
     pub(crate) change: Option<ExitStatus>,
@@ -129,6 +132,7 @@ impl Processes {
             parent_death_signal: 0,
             nice: 0,
             has_executed: true,
+            closed_ports: BTreeSet::new(),
             is_stopped: false,
             change: None,
             used: Nanos::ZERO,
@@ -146,6 +150,7 @@ impl Processes {
             alarm: None,
             parent_death_signal: 0,
             has_executed: false,
+            closed_ports: BTreeSet::new(),
             change: None,
             used: Nanos::ZERO,
             ..self[parent].clone()

@@ -298,7 +298,7 @@ fn refuse_stuck(kernel: &mut Kernel, process: ProcessId, stuck: Stuck, spin_limi
                 kernel.world.config.memory_bytes >> 20
             ),
             "give it smaller caches or a smaller heap, look for a leak, \
-             or raise `memory_size` in [nodes]",
+             or raise `memory_size` in the table [nodes], which holds for groups too",
         ),
     };
     kernel.refuse(process, action, remedy);

@@ -41,14 +41,14 @@ impl Dispatcher<'_> {
         match notice {
             Notice::Output { job, stream, line } => self.handle_output(job, stream, &line),
             Notice::Ended { job, status } => self.handle_end(job, status),
-            Notice::ProcessFailed { job, program, status } => {
-                parts.nodes.handle_failed_process(cx, job, program, status);
+            Notice::ProcessEnded(end) => {
+                parts.nodes.handle_process_end(cx, end);
                 Ok(())
             }
             Notice::Listening { job, program } => {
                 cx.supervisor.breakpoints().note_server(&program.name);
                 let Some((node, number)) = cx.jobs.program_of(job) else { return Ok(()) };
-                parts.nodes.handle_listening(&parts.clients, node, number, &program);
+                parts.nodes.handle_listening(&parts.clients, node, number, &program, cx.now());
                 phases.go_on_if_ready(cx, parts)
             }
             Notice::Deadlock(threads) => {

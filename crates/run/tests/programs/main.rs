@@ -13,6 +13,7 @@ mod assertions;
 mod bad_input;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod differential;
+mod ended_servers;
 mod ext4_reruns;
 mod groups_and_programs;
 mod isolation_levels;
@@ -51,6 +52,7 @@ fn main() {
         ["@assert-from-threads"] => assertions::assert_from_threads(),
         ["@maelstrom", workload, mistake] => maelstrom_node::serve(workload, mistake),
         ["@queue-client", mistake] => maelstrom_node::queue_client(mistake),
+        ["@listener", port, seconds, manner] => ended_servers::listen(port, seconds, manner),
         ["@probe", name] => syscall_probes::run(name),
         _ => {
             let forbidden = quorate_run::try_check_machine().err();
@@ -66,6 +68,7 @@ fn main() {
                 isolation_levels::tests(),
                 maelstrom::tests(),
                 bad_input::tests(),
+                ended_servers::tests(),
                 ext4_reruns::tests(),
                 killed_writes::tests(),
                 last_reads::tests(),

@@ -51,6 +51,20 @@ impl Network {
         others.filter(move |it| it.protocol == self[id].protocol)
     }
 
+    /// The port of a file, if that is a socket which listens to other machines at a port that its
+    /// program has chosen.
+    pub(in crate::kernel) fn served_port(&self, id: FileId) -> Option<u16> {
+        let socket = self.sockets.get(&id)?;
+        let is_udp_server = socket.protocol == Protocol::Udp && socket.remote.is_none();
+        let serves = socket.has_listened || is_udp_server;
+        (serves && socket.is_public() && socket.binding.keeps_port)
+            .then(|| socket.endpoint().port())
+    }
+
+    pub(in crate::kernel) fn served_ports(&self, node: NodeId) -> impl Iterator<Item = u16> {
+        self.ports[node.index()].receivers.iter().filter_map(|(_, id)| self.served_port(*id))
+    }
+
     pub(super) fn check_port(&self, id: FileId) -> Result<(), Errno> {
         let mut others = self.holders(id, self[id].endpoint().port());
         if others.any(|it| it.excludes(&self[id])) { Err(Errno::EADDRINUSE) } else { Ok(()) }

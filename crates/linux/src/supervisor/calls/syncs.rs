@@ -28,11 +28,12 @@ pub(super) fn check_shortage(call: &mut Call<'_>) -> Answer<()> {
         None => return Ok(()),
         Some(Shortage::Disk) => (
             "has stored more in a mapped file than its disk can hold",
-            "raise `disk_size` in [nodes]",
+            "raise `disk_size` in the table [nodes], which holds for groups too",
         ),
         Some(Shortage::Memory) => (
             "writes more than fits into memory, where simulated files are kept",
-            "lower `disk_size` in [nodes], or give quorate more memory",
+            "give quorate more memory, or lower `disk_size` in the table [nodes], which holds for \
+             groups too",
         ),
     };
     Err(NoResult::Refused { action: action.to_owned(), remedy })

@@ -1,10 +1,13 @@
 //! Processes of a node that fail while others of the same command go on, as in `a & b & wait`.
+//!
+//! A server that exits with 0 has failed too. But helpers and the parents of daemons exit like that
+//! all the time, so such an end counts only if it leaves the process's ports unserved.
 
 use std::sync::Arc;
 
 use quorate_engine::trace::Entity;
 use quorate_engine::{Nanos, NodeId, WorldTime};
-use quorate_linux::kernel::{Execution, ExitStatus, JobId};
+use quorate_linux::kernel::{Execution, ExitStatus, JobId, ProcessEnd};
 
 use super::Nodes;
 use crate::early_exit::{EarlyExit, LastLines, Symptom};
@@ -23,6 +26,11 @@ pub(super) struct FailedProcess {
     at: WorldTime,
     /// Whether it has listened, in this or an earlier life of the node, and nobody has stopped it.
     is_server: bool,
+    /// The ports that it has left unserved, if only they show that it was a server.
+    ports: Vec<u16>,
+    /// Whether it may have been a helper that listens for one task: it was short-lived, or began
+    /// when the node served already. Its ports are not missed then, as long as the node has others.
+    may_be_helper: bool,
     /// Whether an error of the disk explains its end.
     is_excused: bool,
     last_lines: LastLines,
@@ -39,6 +47,19 @@ impl FailedProcess {
         server.began >= self.at
     }
 
+    /// Whether nothing has taken over its work.
+    fn is_missing(&self, cx: &Context<'_>, node: NodeId, job: JobId) -> bool {
+        let mut living = cx.kernel.processes.programs_of(job);
+        if self.ports.is_empty() {
+            return living.all(|it| it.arguments != self.program.arguments);
+        }
+        // An older process with the same arguments is the wrapper that has forked it.
+        let is_back =
+            living.any(|it| it.arguments == self.program.arguments && it.began >= self.at);
+        let mut served = cx.kernel.served_ports(node);
+        !is_back && !served.any(|port| self.may_be_helper || self.ports.contains(&port))
+    }
+
     fn fail_run(&self, cx: &Context<'_>, node: NodeId) -> EarlyExit {
         let FailedProcess { program, status, at, last_lines, .. } = self;
         let text = format!(
@@ -50,33 +71,41 @@ impl FailedProcess {
         );
         // The nodes of a group may run copies of one program, such as `server-0` and `server-1`.
         let name = cx.plan.within_group(node, &program.name.replace(char::is_numeric, ""));
-        let symptom = Symptom::of_exit(text, &name, status.signal(), last_lines);
+        let mut symptom = Symptom::of_exit(text, &name, status.signal(), last_lines);
+        symptom.about.extend(entities_of_end(program));
         EarlyExit::NodeEnded(symptom.on([node]))
     }
 }
 
 impl Nodes {
-    pub(in crate::simulation) fn handle_failed_process(
+    pub(in crate::simulation) fn handle_process_end(
         &mut self,
         cx: &mut Context<'_>,
-        job: JobId,
-        program: Arc<Execution>,
-        status: ExitStatus,
+        end: ProcessEnd,
     ) {
+        let ProcessEnd { job, program, status, has_failed, abandoned_ports } = end;
         let Some((id, number)) = cx.jobs.program_of(job) else { return };
         let now = cx.now();
         let node = &mut self.all[id.index()];
-        let is_server = node.servers.contains(&program.arguments);
-        if !is_server && now.since(program.began) < MIN_LIFE || node.is_stopping {
+        let is_failed_server = has_failed && node.servers.contains(&program.arguments);
+        // What ends before its program says that it is ready belongs to the start.
+        let is_starting = node.programs[number].awaits_line();
+        let ports = if is_failed_server || is_starting { Vec::new() } else { abandoned_ports };
+        let is_server = is_failed_server || !ports.is_empty();
+        let is_short_lived = now.since(program.began) < MIN_LIFE;
+        if !is_server && (is_short_lived || !has_failed) || node.is_stopping {
             return;
         }
-        let about = vec![Entity::topic("process-ends"), Entity::text(&*program.name)];
+        let is_late = node.programs[number].first_listened.is_some_and(|at| at < program.began);
+        let about = entities_of_end(&program);
         cx.note_step(id, format!("its process `{}` ends with {status}", program.name), about);
         cx.after(GRACE, ScheduledEvent::Abandoned(job));
         let disk = &cx.kernel.storage[id.index()].disk;
         let failed = &mut node.programs[number].failed;
         failed.retain(|earlier| earlier.program.arguments != program.arguments);
         failed.push(FailedProcess {
+            may_be_helper: !ports.is_empty() && (is_short_lived || is_late),
+            ports,
             program,
             status,
             at: now,
@@ -89,10 +118,7 @@ impl Nodes {
     /// The failed processes of a job that nobody has started again.
     fn missing_from(&self, cx: &Context<'_>, job: JobId) -> Vec<&FailedProcess> {
         let Some((id, number)) = cx.jobs.program_of(job) else { return Vec::new() };
-        let is_missing = |failed: &&FailedProcess| {
-            cx.kernel.processes.programs_of(job).all(|it| it.arguments != failed.program.arguments)
-        };
-        self[id].programs[number].failed.iter().filter(is_missing).collect()
+        self[id].programs[number].failed.iter().filter(|it| it.is_missing(cx, id, job)).collect()
     }
 
     /// Judges a job that has had the time to replace a failed process. After an error of the disk it
@@ -110,7 +136,9 @@ impl Nodes {
             return Ok(Some(failed.status));
         }
         // A shell that is paused, or that has begun something new, may yet start the server again.
+        // After a helper, the server itself may still be starting.
         let may_recover = cx.kernel.is_paused(node)
+            || failed.may_be_helper
             || cx.kernel.processes.programs_of(job).any(|it| it.began >= failed.at);
         if failed.is_server && !may_recover { Err(failed.fail_run(cx, node)) } else { Ok(None) }
     }
@@ -118,7 +146,12 @@ impl Nodes {
     /// Fails if a server has ended by itself, and is not back.
     pub(in crate::simulation) fn require_servers(&self, cx: &Context<'_>) -> RunResult {
         for (id, job) in cx.jobs.iter().filter(|(_, job)| !may_stay_down(cx, job.node)) {
-            let missing = self.missing_from(cx, id);
+            let Some((node, number)) = cx.jobs.program_of(id) else { continue };
+            let mut missing = self.missing_from(cx, id);
+            // A loop may start a server anew for each request.
+            if self[node].programs[number].replaces_servers {
+                missing.retain(|it| it.ports.is_empty() || cx.now().since(it.at) >= GRACE);
+            }
             if let Some(failed) = missing.iter().find(|it| it.is_server && !it.is_excused) {
                 return Err(failed.fail_run(cx, job.node));
             }
@@ -137,13 +170,14 @@ impl Nodes {
                 text +=
                     &format!("\n  The process `{name}` of {node} has ended with {status} at {at}.");
             }
-            let errors = job.last_lines.fatal_errors();
-            if !errors.is_empty() {
-                text += &format!("\n  The last errors of {node}:\n  | {}", errors.join("\n  | "));
-            }
         }
         text
     }
+}
+
+/// By these the explanation of a failure finds the step in which the process has ended.
+fn entities_of_end(program: &Execution) -> Vec<Entity> {
+    vec![Entity::topic("process-ends"), Entity::text(&program.name)]
 }
 
 /// Whether a node's disk is such that it may refuse to start.

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::Index;
 
 use quorate_engine::trace::Kind;
-use quorate_engine::{Count, Nanos, NodeId};
+use quorate_engine::{Count, Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{ExitStatus, JobId};
 use regex_lite::Regex;
 
@@ -60,6 +60,10 @@ struct RunningProgram {
     /// How many reasons there are to keep this program down, beside those for its node.
     holds: u32,
     failed: Vec<FailedProcess>,
+    /// When one of its processes has first listened, since its start.
+    first_listened: Option<WorldTime>,
+    /// Whether one of its processes has ever begun to listen after another one had failed.
+    replaces_servers: bool,
 }
 
 /// What the end of a program means, if it does not fail the run.
@@ -84,6 +88,8 @@ impl Node {
             starts: 0,
             holds: 0,
             failed: Vec::new(),
+            first_listened: None,
+            replaces_servers: false,
         };
         Node {
             programs: plan.programs().into_iter().map(program).collect(),
@@ -154,6 +160,7 @@ impl Nodes {
             program.starts += 1;
             program.is_ready = false;
             program.failed.clear();
+            program.first_listened = None;
             if is_down {
                 node.is_serving = false;
                 let storage = &mut cx.kernel.storage[id.index()];
@@ -267,7 +274,7 @@ impl Nodes {
         let mut text = format!("{who} has ended with {status}{}", job.last_lines.explanation());
         if cx.kernel.storage[id.index()].usage.was_full {
             text += "\n  Its files have filled its disk or its temporary folders. If it needs more \
-                     space, raise `disk_size` in [nodes].";
+                     space, raise `disk_size` in the table [nodes], which holds for groups too.";
         }
         if cx.phase() == Phase::Starting {
             text += "\n  No fault has struck yet. If all seeds fail like this, correct the node's command.";

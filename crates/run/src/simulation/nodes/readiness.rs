@@ -1,16 +1,23 @@
 //! When nodes are ready: at their first start, and again after the faults.
 
-use quorate_engine::NodeId;
+use quorate_engine::{NodeId, WorldTime};
 use quorate_linux::kernel::Execution;
 use regex_lite::Regex;
 
-use super::{Node, Nodes};
+use super::{Node, Nodes, RunningProgram};
 use crate::simulation::clients::Clients;
 use crate::simulation::context::Context;
 use crate::simulation::jobs::Role;
 
 /// As the value of `ready`, it stands for the SDKs' message and for no line of output.
 const SETUP_COMPLETE: &str = "setup_complete";
+
+impl RunningProgram {
+    /// Whether it has yet to print the line by which it is ready.
+    pub(super) fn awaits_line(&self) -> bool {
+        !self.is_ready && self.ready.as_ref().is_some_and(|it| it.as_str() != SETUP_COMPLETE)
+    }
+}
 
 impl Node {
     /// The pattern of a line for which the node still waits.
@@ -38,10 +45,14 @@ impl Nodes {
         id: NodeId,
         number: usize,
         server: &Execution,
+        now: WorldTime,
     ) {
         let node = &mut self.all[id.index()];
         node.servers.insert(server.arguments.clone());
-        node.programs[number].failed.retain(|failed| !failed.is_replaced_by(server));
+        let program = &mut node.programs[number];
+        program.first_listened.get_or_insert(now);
+        program.replaces_servers |= !program.failed.is_empty();
+        program.failed.retain(|failed| !failed.is_replaced_by(server));
         // Maelstrom's nodes serve on their standard input, and not on a socket.
         if !matches!(clients, Clients::Maelstrom(_)) {
             self.set_serving(id);
@@ -63,8 +74,7 @@ impl Nodes {
     ) -> bool {
         let node = &mut self.all[id.index()];
         let program = &mut node.programs[number];
-        let awaited =
-            program.ready.as_ref().filter(|it| !program.is_ready && it.as_str() != SETUP_COMPLETE);
+        let awaited = program.ready.as_ref().filter(|_| program.awaits_line());
         let is_awaited = awaited.is_some_and(|pattern| pattern.is_match(line));
         if is_awaited {
             program.is_ready = true;

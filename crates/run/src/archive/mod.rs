@@ -23,11 +23,15 @@ const MANIFEST: &str = "manifest.json";
 const REPRO: &str = "repro.toml";
 const CONTENTS: &str = "root";
 
-/// Whether a file begins as archives do.
+/// Whether a file begins as archives do, or has the name of one. It may be cut short, or empty.
 #[must_use]
 pub fn is_archive(path: &Path) -> bool {
     let head = head_of(path, 512);
-    head.starts_with(GZIP_MAGIC) || head.starts_with(&[MANIFEST.as_bytes(), &[0]].concat())
+    let first_name = [MANIFEST.as_bytes(), &[0]].concat();
+    let begins_as = |magic: &[u8]| head.starts_with(magic) || magic.starts_with(&head);
+    let has_name = path.extension().is_some_and(|it| it == "gz" || it == "tgz" || it == "tar");
+    !head.is_empty() && (begins_as(GZIP_MAGIC) || begins_as(&first_name))
+        || has_name && path.is_file()
 }
 
 /// Whether a repro file was taken out of an archive, with the files around it.

@@ -21,6 +21,7 @@ use super::manifest::{FORMAT, Manifest};
 use super::{CONTENTS, GZIP_MAGIC, MANIFEST, REPRO};
 use crate::Plan;
 
+const BLOCK_BYTES: usize = 512;
 const MAX_TEXT_BYTES: u64 = 256 << 20;
 
 /// An archive that is ready to run.
@@ -47,7 +48,12 @@ pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
             _ if error.raw_os_error().is_some() => "check its permissions, and the space in TMPDIR",
             _ => "ask for another copy of what 'quorate pack' wrote",
         };
-        Error::with_remedy(format!("cannot unpack {name}: {error}"), remedy)
+        let why = match error.kind() {
+            _ if archive.metadata().is_ok_and(|it| it.len() == 0) => "it is empty".to_owned(),
+            io::ErrorKind::UnexpectedEof => "it is cut short".to_owned(),
+            _ => error.to_string(),
+        };
+        Error::with_remedy(format!("cannot unpack {name}: {why}"), remedy)
     };
     let (manifest, text, host) = extract(archive, folder).map_err(failed)?;
     let (plan, expected) = repro::parse::<Plan>(&format!("{name}/{REPRO}"), &text)?;
@@ -73,9 +79,12 @@ fn extract(archive: &Path, folder: &Path) -> io::Result<(Manifest, String, Copie
     let mut file = BufReader::new(File::open(archive)?);
     // Some browsers decompress what they download.
     let is_compressed = file.fill_buf()?.starts_with(GZIP_MAGIC);
+    if !is_compressed && !is_start_of_tar(file.fill_buf()?) {
+        return Err(io::Error::other("it is no archive of 'quorate pack'"));
+    }
     let stream: Box<dyn Read> =
         if is_compressed { Box::new(GzDecoder::new(file)) } else { Box::new(file) };
-    let mut tar = tar::Archive::new(stream);
+    let mut tar = tar::Archive::new(stream.chain(CutShort));
     let mut members = tar.entries()?;
     let mut next = |name: &Path| match members.next().transpose()? {
         Some(member) if member.path()? == name => Ok(member),
@@ -122,9 +131,28 @@ fn extract(archive: &Path, folder: &Path) -> io::Result<(Manifest, String, Copie
     for (path, target) in &host.links {
         symlink(host.locate(&path.with_file_name(target)), host.within_root(path))?;
     }
+    // The members end at a block of zeros, and a second one follows.
+    members.try_for_each(|member| member.map(drop))?;
+    let mut rest = tar.into_inner();
+    rest.read_exact(&mut [0; BLOCK_BYTES])?;
     // The checksum comes at the very end.
-    io::copy(&mut tar.into_inner(), &mut io::sink())?;
+    io::copy(&mut rest.into_inner().0, &mut io::sink())?;
     Ok((manifest, repro, host))
+}
+
+/// Follows an archive's bytes. The crate `tar` takes their end for that of the member that it reads.
+struct CutShort;
+
+impl Read for CutShort {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        Err(io::ErrorKind::UnexpectedEof.into())
+    }
+}
+
+/// Whether a file with these first bytes can be an archive without compression, or a part of one.
+fn is_start_of_tar(head: &[u8]) -> bool {
+    let is_cut_in_magic = GZIP_MAGIC.starts_with(head);
+    is_cut_in_magic || head.iter().zip(MANIFEST.as_bytes()).all(|(one, other)| one == other)
 }
 
 fn parse(text: &str) -> io::Result<Manifest> {

@@ -22,6 +22,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 use std::env;
 use std::ffi::OsString;
+use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{ColorChoice, CommandFactory, FromArgMatches};
@@ -62,8 +63,14 @@ fn main() -> ExitCode {
 
 /// Parses the command line. clap prints help and usage errors itself and exits, unless an error has
 /// to be logged as JSON.
-fn parse(grammar: clap::Command, words: Vec<OsString>, output: &Output) -> Result<Cli, Error> {
-    let matches = grammar.try_get_matches_from(words);
+fn parse(mut grammar: clap::Command, words: Vec<OsString>, output: &Output) -> Result<Cli, Error> {
+    let matches = grammar.try_get_matches_from_mut(&words).or_else(|error| {
+        let lacks_path = error.kind() == clap::error::ErrorKind::MissingRequiredArgument;
+        match with_path_before_gdb(words).filter(|_| lacks_path) {
+            Some(words) => grammar.try_get_matches_from(words),
+            None => Err(error),
+        }
+    });
     match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => Ok(cli),
         Err(error) if error.use_stderr() && output.logs_json() => {
@@ -110,6 +117,17 @@ fn with_help_flag(mut line: Vec<OsString>) -> Vec<OsString> {
         line.push("--help".into());
     }
     line
+}
+
+/// Turns `replay --gdb FOLDER` into `replay FOLDER --gdb`. The option's value may be left out, and
+/// clap takes the next word for it.
+fn with_path_before_gdb(mut line: Vec<OsString>) -> Option<Vec<OsString>> {
+    let option = line.iter().position(|word| word == "--gdb")?;
+    let path = Path::new(line.get(option + 1)?);
+    // A misspelt name in an existing folder is a path too, and gets the error of a missing file.
+    (path.exists() || path.parent().is_some_and(Path::is_dir)).then_some(())?;
+    line.swap(option, option + 1);
+    Some(line)
 }
 
 fn help_color() -> ColorChoice {

@@ -1,6 +1,7 @@
 //! The report of a failure: as text for people, and as a line of JSON.
 
 use std::fmt;
+use std::path::Path;
 use std::sync::Arc;
 
 use quorate_history::units::TimeUnit;
@@ -8,7 +9,7 @@ use quorate_judge::text::{count, plural};
 use serde_json::{Value, json};
 
 use super::{Artifacts, Failure, Program, Schedule};
-use crate::WorldTime;
+use crate::{WorldTime, files};
 
 /// A report lists only this many events of the passing run.
 const MAX_PASSING_EVENTS_LISTED: usize = 6;
@@ -139,13 +140,16 @@ impl<S: Schedule> FailureReport<S> {
 
     fn write_schedule(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (before, now) = (self.before, self.schedule.size());
-        // Most subjects plan nothing but faults.
-        let only_faults = before.changes + before.operations == 0;
         let list = |size: Size, word: fn(u64, &str) -> String| {
             let [faults, changes, operations] =
                 [(size.faults, "fault"), (size.changes, "change"), (size.operations, "operation")]
                     .map(|(number, noun)| word(number as u64, noun));
-            if only_faults { faults } else { format!("{faults}, {changes} and {operations}") }
+            // A subject whose clients draw their operations during the run has none in its schedule.
+            match (before.changes, before.operations) {
+                (0, 0) => faults,
+                (_, 0) => format!("{faults} and {changes}"),
+                _ => format!("{faults}, {changes} and {operations}"),
+            }
         };
         let (had, has) = (list(before, plural), list(now, |number, _| count(number)));
         match self.reruns {
@@ -173,6 +177,14 @@ impl<S: Schedule> FailureReport<S> {
         }
         Ok(())
     }
+}
+
+/// `quorate check` refuses a history without operations, so a report does not point to one.
+fn has_operations(history: &Path) -> bool {
+    let is_invocation = |line: &str| {
+        serde_json::from_str::<Value>(line).is_ok_and(|event| event["type"] == "invoke")
+    };
+    files::read(history).is_ok_and(|text| text.lines().any(is_invocation))
 }
 
 /// The description of a schedule with each line once, and without the end of a long one.
@@ -219,6 +231,7 @@ impl<S: Schedule> fmt::Display for FailureReport<S> {
         let own = own.filter(|(_, file)| file.exists());
         let usual = [("page", page), ("history", history), ("trace", trace), ("repro", repro)];
         let usual = usual.into_iter().chain([("unshrunk", repro_full)]);
+        let usual = usual.filter(|(_, file)| *file != history || has_operations(history));
         for (label, file) in usual.map(|(label, file)| (label, file.clone())).chain(own) {
             write!(f, "\n{label:<8} {}", file.display())?;
         }

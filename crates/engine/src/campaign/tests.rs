@@ -163,7 +163,6 @@ fn a_failure_of_the_subjects_own_kind_is_shrunk_and_leaves_its_files() {
         0.000000 s  n0 runs
 
     page     out/toy-3/index.html
-    history  out/toy-3/history.jsonl
     trace    out/toy-3/trace.jsonl
     repro    out/toy-3/repro.toml
     unshrunk out/toy-3/repro-full.toml

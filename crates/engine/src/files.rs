@@ -43,6 +43,10 @@ pub fn remove(path: &Path) -> io::Result<()> {
     std::fs::remove_file(path)
 }
 
+pub(crate) fn remove_directory_if_empty(path: &Path) {
+    std::fs::remove_dir(path).ok();
+}
+
 /// Creates a directory, and the missing ones above it.
 pub fn make_directory(path: &Path) -> io::Result<()> {
     std::fs::create_dir_all(path)

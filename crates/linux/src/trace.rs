@@ -11,11 +11,13 @@ use crate::DATA_DIRECTORY;
 pub struct Trace {
     events: Option<Vec<TraceEvent>>,
     steps: u64,
+    /// If it is set, only about this many events are kept from the beginning and from the end.
+    pub max_events_at_each_end: Option<usize>,
 }
 
 impl Trace {
     pub(crate) fn new(is_on: bool) -> Trace {
-        Trace { events: is_on.then(Vec::new), steps: 0 }
+        Trace { events: is_on.then(Vec::new), steps: 0, max_events_at_each_end: None }
     }
 
     pub(crate) fn is_on(&self) -> bool {
@@ -45,6 +47,11 @@ impl Trace {
         fill(&mut step);
         events.push(step);
         self.steps += 1;
+        if let Some(kept) = self.max_events_at_each_end.filter(|kept| events.len() > 3 * kept) {
+            let text = "some steps are left out here, since there are too many".to_owned();
+            let gap = TraceEvent::of_world(events[kept].time, Kind::Note { text });
+            events.splice(kept..events.len() - kept, [gap]);
+        }
     }
 
     pub(crate) fn disk(

@@ -122,7 +122,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
             }
             // The trace knows when planned faults struck, and which nodes.
             EventKind::Fault(fault) if page.events.is_empty() || fault["at_ns"].is_null() => {
-                faults.extend(timeline_lanes::fault(event.time.0, fault));
+                faults.extend(timeline_lanes::fault(event.time.0, fault, page.events));
             }
             EventKind::Fault(_) => {}
             EventKind::Note(text) => {
@@ -132,7 +132,7 @@ pub(crate) fn of(page: &TracedRun<'_>) -> PageData {
     }
     for event in page.events {
         if let Kind::Fault { fault, .. } = &event.kind {
-            faults.extend(timeline_lanes::fault(event.time, fault));
+            faults.extend(timeline_lanes::fault(event.time, fault, page.events));
         }
     }
     let (columns, texts) = to_columns(page, &operations);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::Value as Json;
 
-use crate::trace::{Kind, TraceEvent};
+use crate::trace::{Kind, TraceEvent, name_of};
 
 /// A labelled interval of time.
 #[derive(Debug, Serialize)]
@@ -27,7 +27,7 @@ pub(crate) struct Member {
 }
 
 /// The span of a fault from a history or a trace, which took effect at `time`.
-pub(crate) fn fault(time: u64, fault: &Json) -> Option<Span> {
+pub(crate) fn fault(time: u64, fault: &Json, events: &[TraceEvent]) -> Option<Span> {
     let kind = fault["kind"].as_str()?;
     let lasts = fault["for_ns"].as_u64().or_else(|| fault["down_for_ns"].as_u64());
     let nodes = |field: &str| {
@@ -35,7 +35,7 @@ pub(crate) fn fault(time: u64, fault: &Json) -> Option<Span> {
             Json::Array(nodes) => nodes.iter().filter_map(Json::as_u64).collect(),
             node => node.as_u64().into_iter().collect::<Vec<_>>(),
         };
-        nodes.iter().map(|node| format!("n{node}")).collect::<Vec<_>>().join(" ")
+        nodes.iter().map(|node| name_of(events, *node as u32)).collect::<Vec<_>>().join(" ")
     };
     let mut text = kind.replace('_', " ");
     for field in ["node", "nodes", "from", "to"] {

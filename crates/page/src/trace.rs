@@ -77,6 +77,17 @@ pub struct TraceEvent {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failure: Vec<Entity>,
+    /// In the first event, the names of the nodes by their numbers. A node may take steps, or be
+    /// struck by a fault, before a [`Kind::Boot`] names it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<String>,
+}
+
+/// The name of a node that has not been named by its start.
+pub(crate) fn name_of(events: &[TraceEvent], node: u32) -> String {
+    let listed = events.first().and_then(|first| first.names.get(node as usize));
+    listed.cloned().unwrap_or_else(|| format!("n{node}"))
 }
 
 /// The kind of an event. Those from `Dropped` on belong to the world, the others to a node.

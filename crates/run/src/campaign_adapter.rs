@@ -17,6 +17,7 @@ use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTim
 use quorate_history::Error;
 use quorate_history::user_text::printable;
 
+use crate::maelstrom::HISTORY_FILE;
 use crate::recording::Recording;
 use crate::run_mode::RunMode;
 use crate::simulation::{self, Run, coverage_of, drop_checkpoints};
@@ -73,6 +74,7 @@ impl Subject for Cluster {
 impl Schedule for Plan {
     const SUBJECT: &'static str = "run";
     const NAMED_FILES: &'static [(&'static str, &'static str)] = &[("output", OUTPUT_FILE)];
+    const OTHER_FILES: &'static [&'static str] = &[HISTORY_FILE, ext4_reruns::FOLDER];
     const NONDETERMINISM: &'static str = "a file of the host that has changed between the runs; \
         code that is generated at run time and asks the real processor (cpuid, rdrand); the \
         processor's number (rdpid); a signal from outside";
@@ -103,6 +105,10 @@ impl Schedule for Plan {
 
     fn try_explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, Error> {
         Ok(self.simulate(RunMode::FromCheckpoint { common: Some(common) })?.outcome)
+    }
+
+    fn run_until_error(self: &Arc<Self>) -> Option<Outcome> {
+        self.simulate(RunMode::UntilError).ok().map(|run| run.outcome)
     }
 
     fn faults(&self) -> &[ScheduledFault] {
@@ -209,7 +215,7 @@ impl Plan {
     /// has taken from the host.
     fn simulate(self: &Arc<Self>, mode: RunMode) -> Result<Run, Error> {
         self.check()?;
-        if !matches!(mode, RunMode::FromStart { is_traced: true, .. }) {
+        if !matches!(mode, RunMode::FromStart { is_traced: true, .. } | RunMode::UntilError) {
             return simulation::simulate(self, mode);
         }
         let plan = Arc::new(self.noting_files());
@@ -263,6 +269,8 @@ impl Plan {
 
     /// The output of all programs, with the faults between, in simulated time.
     fn merged_output(&self, trace: &[TraceEvent]) -> String {
+        let names = trace.first().into_iter().flat_map(|first| &first.names);
+        let width = names.map(String::len).fold(3, usize::max);
         let mut log = String::new();
         for event in trace {
             let name =
@@ -287,7 +295,7 @@ impl Plan {
                 let line = printable(&line);
                 let _ = writeln!(
                     log,
-                    "{:4}.{:06} {name:3} {line}",
+                    "{:4}.{:06} {name:width$} {line}",
                     event.time / 1_000_000_000,
                     event.time % 1_000_000_000 / 1000
                 );

@@ -1,13 +1,14 @@
 //! Why a run ends early.
 
 use std::collections::VecDeque;
-use std::sync::LazyLock;
 
 use quorate_engine::NodeId;
 use quorate_engine::campaign::{Case, ClassifiedFailure, Failure, FailureKind};
-use quorate_engine::trace::{Entity, excerpt};
+use quorate_engine::trace::Entity;
 use quorate_history::Error;
-use regex_lite::Regex;
+
+use crate::printed_errors::PrintedErrors;
+pub(crate) use crate::printed_errors::{QUOTED_CHARACTERS, quote};
 
 const NODE_ENDED: &str = "NodeEnded";
 const ASSERTION_FAILED: &str = "AssertionFailed";
@@ -15,17 +16,6 @@ const COMMAND_FAILED: &str = "CommandFailed";
 const FORBIDDEN_OUTPUT: &str = "ForbiddenOutput";
 /// How much of a program's output a message quotes.
 const QUOTED_LINES: usize = 8;
-const QUOTED_ERRORS: usize = 4;
-pub(crate) const QUOTED_CHARACTERS: usize = 300;
-
-const CAUSE: &str = "Caused by: ";
-/// The pattern is slow, and each of its matches has one of these words.
-const FATAL_WORDS: [&str; 5] = ["panic", "error", "exception", "fatal", "assertion"];
-/// Matches the fatal-error messages of common languages. Stack frames are indented.
-static FATAL_ERROR_PATTERN: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r#"^(panic: |[\w.]*(Error|Exception)\b)|\bPANIC:|^\S.*(panicked at|\b(?i:fatal|assertion)\b|"level":"panic"|\([\w:]*Error\)$)"#;
-    Regex::new(pattern).expect("the pattern is valid")
-});
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum EarlyExit {
@@ -141,36 +131,12 @@ impl EarlyExit {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LastLines {
     lines: VecDeque<String>,
-    /// The last lines that look like fatal errors, and differ in more than their digits.
-    fatal_errors: Vec<String>,
-    /// The error that began the chain which ends in the last of them.
-    cause: Option<String>,
-    awaits: Awaited,
-}
-
-/// What the next line without indentation is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Awaited {
-    #[default]
-    Anything,
-    /// Python names the error after its frames.
-    Error,
-    /// Rust names the place of a panic, and then its message.
-    Message,
-}
-
-pub(crate) fn quote(line: &str) -> String {
-    excerpt(line, QUOTED_CHARACTERS).replace(char::is_control, " ")
-}
-
-fn is_fatal_error(line: &str) -> bool {
-    let lower = line.to_ascii_lowercase();
-    FATAL_WORDS.iter().any(|word| lower.contains(word)) && FATAL_ERROR_PATTERN.is_match(line)
+    errors: PrintedErrors,
 }
 
 impl LastLines {
     pub(crate) fn push(&mut self, line: &str) {
-        self.note_error(line);
+        self.errors.push(line);
         if self.lines.len() == QUOTED_LINES {
             self.lines.pop_front();
         }
@@ -182,39 +148,12 @@ impl LastLines {
         });
     }
 
-    fn note_error(&mut self, line: &str) {
-        if line.trim().is_empty() || line.starts_with(char::is_whitespace) {
-            return;
-        }
-        let awaited = std::mem::take(&mut self.awaits);
-        if line.contains(CAUSE)
-            && let Some(cause) = quote(line).strip_prefix(CAUSE)
-        {
-            self.cause = Some(cause.to_owned());
-        } else if let (Awaited::Message, Some(place)) = (awaited, self.fatal_errors.last_mut()) {
-            place.extend([" ", &quote(line)]);
-        } else if line.starts_with("Traceback (most recent call last)") {
-            self.awaits = Awaited::Error;
-        } else if awaited == Awaited::Error || is_fatal_error(line) {
-            let error = quote(line);
-            let words = |error: &str| error.replace(char::is_numeric, "");
-            self.fatal_errors.retain(|earlier| words(earlier) != words(&error));
-            self.fatal_errors.drain(..self.fatal_errors.len().saturating_sub(QUOTED_ERRORS - 1));
-            self.fatal_errors.push(error);
-            self.cause = None;
-            if line.contains("panicked at") && line.ends_with(':') {
-                self.awaits = Awaited::Message;
-            }
-        }
-    }
-
     pub(crate) fn is_empty(&self) -> bool {
         self.lines.is_empty()
     }
 
-    /// A server that hangs often repeats one error, behind which its cause would be lost.
-    pub(crate) fn fatal_errors(&self) -> &[String] {
-        &self.fatal_errors
+    pub(crate) fn errors(&self) -> &PrintedErrors {
+        &self.errors
     }
 
     /// The words that best say why the program has ended.
@@ -225,10 +164,7 @@ impl LastLines {
     /// The same, with this text between an error and its cause.
     fn reason_with(&self, separator: &str) -> Option<String> {
         let last = self.lines.iter().map(|line| quote(line)).rfind(|line| !line.trim().is_empty());
-        match (self.fatal_errors.last(), &self.cause) {
-            (Some(error), Some(cause)) => Some(format!("{error}{separator}{cause}")),
-            (error, cause) => error.or(cause.as_ref()).cloned().or(last),
-        }
+        self.errors.last_with_cause(separator).or(last)
     }
 
     /// The rest of a sentence about the program's end, and further lines.
@@ -240,10 +176,13 @@ impl LastLines {
     pub(crate) fn quoted(&self) -> String {
         match self.lines.is_empty() {
             true => "\n  It has printed nothing.".to_owned(),
-            false => self.lines.iter().fold("\n  Its last lines:".to_owned(), |text, line| {
-                format!("{text}\n  | {}", quote(line))
-            }),
+            false => self.quoted_as("Its last lines"),
         }
+    }
+
+    pub(crate) fn quoted_as(&self, title: &str) -> String {
+        let lines = self.lines.iter().map(|line| format!("\n  | {}", quote(line)));
+        format!("\n  {title}:{}", String::from_iter(lines))
     }
 }
 

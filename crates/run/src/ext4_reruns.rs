@@ -15,6 +15,7 @@ use quorate_linux::machine_settings::FileSystem;
 use crate::Plan;
 
 const MAX_RERUNS: u32 = 16;
+pub(crate) const FOLDER: &str = "ext4";
 const CAMPAIGN: &str = "a campaign with `file_system = \"ext4\"` in [nodes]";
 
 /// `None` if the model of the disk has no part in the failure. A failing rerun is written into the
@@ -39,7 +40,7 @@ pub(crate) fn report(
         let variant = Arc::new(variant);
         let Ok(rerun) = variant.run(RunOptions { trace: true }) else { break };
         if rerun.signature().as_ref() == Some(&signature) {
-            campaign::write(&folder.join("ext4"), &*variant, &rerun, program)?;
+            campaign::write(&folder.join(FOLDER), &*variant, &rerun, program)?;
             let text = "It fails on ext4 too: the folder `ext4` beside the repro has such a run.";
             return Ok(Some(text.to_owned()));
         }

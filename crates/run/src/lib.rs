@@ -35,6 +35,7 @@ mod early_exit;
 mod ext4_reruns;
 mod maelstrom;
 mod plan;
+mod printed_errors;
 mod project_folder;
 mod recording;
 mod run_mode;

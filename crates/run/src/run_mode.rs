@@ -14,6 +14,8 @@ pub(crate) enum RunMode {
         /// folder.
         until: Option<(WorldTime, PathBuf)>,
     },
+    /// A run that was aborted is repeated with a trace. The error ends it, but is not returned.
+    UntilError,
     /// The run begins at the nearest of the calling thread's checkpoints, and leaves new ones. It
     /// has no trace, which would lack all that came before.
     FromCheckpoint {

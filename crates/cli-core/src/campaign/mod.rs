@@ -181,6 +181,12 @@ pub fn run<S: Subject + 'static>(
     let on_run = &mut |report: &mut _, failed| observer.on_run(report, failed);
     let Campaign { searches, options, .. } = &campaign;
     let ran = campaign::try_run(&mut report, searches, options, interrupt.flag(), on_run);
+    let ran = ran.map_err(|error| {
+        let program = build_info::current();
+        let out = &campaign.out;
+        interrupt
+            .cancelling(|| campaign::save_aborted(error, &report, searches, options, out, &program))
+    });
     if let (Err(error), 0) = (&ran, report.total().seeds) {
         return Err(error.clone());
     }

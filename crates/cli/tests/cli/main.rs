@@ -26,6 +26,7 @@ mod prerequisites;
 mod record;
 mod remedies;
 mod restore_and_migrate;
+mod run_folders;
 mod run_programs;
 mod run_user_files;
 mod serve;

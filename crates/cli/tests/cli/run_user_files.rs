@@ -71,6 +71,10 @@ fn what_a_shell_would_misread_is_refused_with_its_cause() {
     $ quorate run cluster.toml --from 1 --seeds 1 --no-shrink
     --- stderr
     error: cluster, seed 1: on n0, `sh` runs the script [FOLDER]/verdict.sh, which ends its lines with a carriage return (CRLF or CR)
+      The last lines of n0:
+      | /quorate/host/_/_/_/_/_/_
+      | up
+      The run is saved in out/cluster-1, its output in out/cluster-1/output.log
     help:  save it as UTF-8 without a byte-order mark, with Unix line endings (LF)
     --- exit code 2
     ");

@@ -15,7 +15,7 @@ use super::repro::recorded_to_text;
 use super::shrink::end_of_search;
 use super::{
     Expected, Failure, FailureKind, FailureReport, Found, Happening, Outcome, Program, RunOptions,
-    Schedule, ShrinkLimits, Shrunk, try_shrink,
+    Schedule, ShrinkLimits, Shrunk, stale_files, try_shrink,
 };
 use crate::{Cancellation, TraceHash, WorldTime, files, trace};
 
@@ -37,7 +37,7 @@ pub struct Artifacts {
 }
 
 impl Artifacts {
-    fn at<S: Schedule>(directory: PathBuf) -> Artifacts {
+    pub(super) fn at<S: Schedule>(directory: PathBuf) -> Artifacts {
         Artifacts {
             history: directory.join("history.jsonl"),
             repro: directory.join(format!("{}.toml", S::FILE)),
@@ -74,6 +74,7 @@ pub fn investigate<S: Schedule>(
         let text = repro_text(&*schedule, Some(&found.failure), hash, program) + recorded;
         files::write(&artifacts.repro_full, text.as_bytes())
     };
+    stale_files::remove::<S>(&artifacts.directory, Some(&found.failure))?;
     // The schedule is saved even if the process is killed while it shrinks.
     write_original(None, "")?;
     // An undecided history shows no bug in the schedule, so it is not worth shrinking.
@@ -150,6 +151,7 @@ pub fn write<S: Schedule>(
     outcome: &Outcome,
     program: &Program,
 ) -> io::Result<Vec<Happening>> {
+    stale_files::remove::<S>(directory, outcome.failure.as_ref())?;
     let hash = Some(outcome.trace_hash);
     write_run(directory, schedule, outcome, outcome.failure.as_ref(), hash, program)
 }

@@ -8,6 +8,7 @@
 //! [`investigate`] shrinks a failure and writes its folder. [`until_failure`] is the shortcut for
 //! tests.
 
+mod aborted_run;
 mod blame;
 mod budget;
 mod classified_failure;
@@ -33,6 +34,7 @@ mod shrink;
 mod signature;
 #[cfg(test)]
 mod signature_tests;
+mod stale_files;
 mod subject_traits;
 mod task;
 mod workers;
@@ -50,6 +52,8 @@ use quorate_history::user_text::printable;
 use crate::Seed;
 use crate::stopwatch::Stopwatch;
 
+#[doc(hidden)]
+pub use aborted_run::{save_aborted, write_aborted};
 #[doc(hidden)]
 pub use classified_failure::ClassifiedFailure;
 pub use failure::{Failure, FailureKind};

@@ -36,14 +36,15 @@ pub(super) fn explain<S: Schedule>(schedule: &Arc<S>, ends: [Option<&Failure>; 2
             let same = first.iter().zip(&other).take_while(|(one, other)| one == other).count();
             let (one, other) = (first.get(same), other.get(same));
             let event = one.or(other).expect("one trace goes on").clone();
-            let words = format!("first at {}: {}", name(&event), difference(one, other));
+            let words =
+                format!("first at {}: {}", name(&**schedule, &event), difference(one, other));
             (Some(event), words)
         }
         // No traced run differed. The run that did had diverged by the step at which it failed.
         None => {
             let end = ends.into_iter().flatten().map(|failure| failure.step).min();
             let event = first.iter().rfind(|event| event.step.is_some() && event.step < end);
-            let words = event.map(|event| format!("at the latest at {}", name(event)));
+            let words = event.map(|event| format!("at the latest at {}", name(&**schedule, event)));
             (event.cloned(), words.unwrap_or("but not in the events that a trace has".to_owned()))
         }
     };
@@ -62,9 +63,10 @@ pub(super) fn explain<S: Schedule>(schedule: &Arc<S>, ends: [Option<&Failure>; 2
         .at(WorldTime::from_nanos(time), step.unwrap_or(0))
 }
 
-fn name(event: &TraceEvent) -> String {
+fn name(schedule: &impl Schedule, event: &TraceEvent) -> String {
     let kind = json!(event.kind)["event"].as_str().unwrap_or_default().to_owned();
-    let node = event.node.map(|node| format!(" of n{node}")).unwrap_or_default();
+    let node = event.node.map(|node| format!(" of {}", schedule.node_name(crate::NodeId(node))));
+    let node = node.unwrap_or_default();
     format!("the event '{kind}'{node} at {}", WorldTime::from_nanos(event.time))
 }
 

@@ -110,6 +110,15 @@ impl Outcome {
         }
     }
 
+    /// Adds lines to the message of the run's failure, which keeps its signature.
+    #[doc(hidden)]
+    pub fn add_to_message(&mut self, lines: &str) {
+        self.signature = self.signature();
+        if let Some(failure) = &mut self.failure {
+            failure.message += lines;
+        }
+    }
+
     /// The signature of the run's failure.
     #[doc(hidden)]
     #[must_use]

@@ -99,6 +99,10 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     const FILE: &'static str = "repro";
     /// Those of [`Outcome::files`] that a report points to: a label and the name of each.
     const NAMED_FILES: &'static [(&'static str, &'static str)] = &[];
+    /// The other names that a run may add to its folder: of files, and of the folders of
+    /// [variants](Schedule::try_variants). They are removed before another run is written there.
+    #[doc(hidden)]
+    const OTHER_FILES: &'static [&'static str] = &[];
     /// The usual reasons why two runs of one schedule differ.
     const NONDETERMINISM: &'static str = "the order of a HashMap or HashSet; a real clock; random \
         numbers that do not come from the seed; threads; real files or sockets; state that \
@@ -150,6 +154,12 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// Like [`Schedule::run`].
     fn try_explore(self: &Arc<Self>, common: BTreeSet<u64>) -> Result<Outcome, Error> {
         self.explore(common).map_err(Error::new)
+    }
+
+    /// Repeats a run that has ended with an error, and returns its trace and its files up to there.
+    #[doc(hidden)]
+    fn run_until_error(self: &Arc<Self>) -> Option<Outcome> {
+        None
     }
 
     /// The schedule's faults.

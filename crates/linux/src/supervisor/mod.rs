@@ -68,6 +68,10 @@ impl Supervisor {
         self.probe = Some(Probe::new(link));
     }
 
+    pub fn has_debugger(&self) -> bool {
+        self.probe.is_some()
+    }
+
     pub fn breakpoints(&mut self) -> &mut Breakpoints {
         &mut self.tracees.breakpoints
     }

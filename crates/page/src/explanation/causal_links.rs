@@ -67,7 +67,7 @@ impl<'a> CausalLinks<'a> {
     }
 
     pub(crate) fn name(&self, node: u32) -> String {
-        self.names.get(&node).cloned().unwrap_or_else(|| format!("n{node}"))
+        self.names.get(&node).cloned().unwrap_or_else(|| crate::trace::name_of(self.events, node))
     }
 
     /// A node counts as a server if it uses a disk or has no name of its own. Clients have names.

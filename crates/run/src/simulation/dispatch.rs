@@ -58,7 +58,8 @@ impl Dispatcher<'_> {
             Notice::Moment { node, moment } => parts.reach(cx, node, |it| it.is_for(moment)),
             Notice::Refused(refusal) => {
                 let name = cx.plan.name_of(refusal.node);
-                let what = format!("on {name}, `{}` {}", refusal.program, refusal.action);
+                let lines = cx.jobs.output.last_lines_of(cx.plan, refusal.node);
+                let what = format!("on {name}, `{}` {}{lines}", refusal.program, refusal.action);
                 Err(EarlyExit::cannot_run(what, refusal.remedy))
             }
         }
@@ -196,6 +197,7 @@ fn log_line(
     cx.kernel.world.note_text(FeatureKind::Output, line);
     let output = if stream == OutputStream::Output { Output::Stdout } else { Output::Stderr };
     cx.trace_step(node, Kind::Run, |step| step.output.push(output(line.to_owned())));
+    cx.jobs.output.push(node, line, cx.kernel.now());
     let last_lines = &mut cx.jobs.get_mut(id).expect("the job runs").last_lines;
     last_lines.push(line);
     if cx.checks.fails_on.as_ref().is_some_and(|pattern| pattern.is_match(line)) {

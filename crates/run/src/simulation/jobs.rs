@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_engine::NodeId;
 use quorate_linux::kernel::JobId;
 
+use super::machine_output::MachineOutput;
 use crate::early_exit::LastLines;
 
 #[derive(Clone, Debug, Default)]
@@ -12,6 +13,7 @@ pub(super) struct Jobs {
     running: BTreeMap<JobId, Job>,
     /// The machines on which a job has ever run.
     used_machines: BTreeSet<NodeId>,
+    pub(super) output: MachineOutput,
 }
 
 #[derive(Clone, Debug)]

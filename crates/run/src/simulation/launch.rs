@@ -14,10 +14,14 @@ use quorate_linux::debugger::{self, Link};
 
 use super::agenda::Phase;
 use super::checkpoints::Checkpoints;
+use super::outcome::conclude_aborted;
 use super::threads::{on_own_thread, with_checkpoints};
 use super::{PAUSE_STEPS, Run, Simulation};
 use crate::plan::Plan;
 use crate::run_mode::RunMode;
+
+/// A run may have been aborted for printing millions of lines, whose trace would take a gigabyte.
+const ABORTED_EVENTS_AT_EACH_END: usize = 50_000;
 
 /// Runs a plan. The error says why it cannot be run.
 pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
@@ -28,6 +32,7 @@ pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
             with_checkpoints(move |checkpoints| from_checkpoint(&plan, common, checkpoints))
         }
         RunMode::FromCheckpoint { .. } => on_own_thread(move || from_start(&plan, false, None)),
+        RunMode::UntilError => on_own_thread(move || until_error(&plan)),
         RunMode::FromStart { is_traced, until } => {
             on_own_thread(move || from_start(&plan, is_traced, until))
         }
@@ -42,6 +47,13 @@ fn from_start(
 ) -> Result<Run, Error> {
     let until = until.as_ref().map(|(time, folder)| (*time, folder.as_path()));
     Simulation::new(plan, is_traced).map_err(cannot_trace)?.run(until, &mut |_, _| {})
+}
+
+fn until_error(plan: &Plan) -> Result<Run, Error> {
+    let mut run = Simulation::new(plan, true).map_err(cannot_trace)?;
+    run.state.kernel.world.trace.max_events_at_each_end = Some(ABORTED_EVENTS_AT_EACH_END);
+    let ended = run.go_until(WorldTime::from_nanos(u64::MAX), &mut |_, _| {});
+    Ok(conclude_aborted(run, ended))
 }
 
 fn from_checkpoint(

@@ -28,6 +28,7 @@ mod features;
 mod history;
 mod jobs;
 mod launch;
+mod machine_output;
 mod nodes;
 mod operator_actions;
 mod outcome;

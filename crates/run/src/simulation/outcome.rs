@@ -5,18 +5,25 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorate_engine::campaign::{NO_CHECK, Outcome, STAYED_DOWN, owned_names};
+use quorate_engine::trace::Kind;
 use quorate_engine::{Nanos, WorldTime};
 use quorate_history::Error;
 use quorate_linux::binary::Binary;
-use quorate_linux::kernel::Kernel;
+use quorate_linux::kernel::{Kernel, Notice, OutputStream};
 use quorate_linux::machine_settings::Stall;
 use quorate_linux::supervisor::Supervisor;
 
 use super::agenda::Phase;
 use super::context::RunResult;
+use super::jobs::Jobs;
+use super::machine_output::MachineOutput;
 use super::{Simulation, State, features};
 use crate::early_exit::EarlyExit;
 use crate::plan::Plan;
+
+/// What a program gets for the rest of a stack trace. Python reads a file for each of its frames.
+const STACK_TRACE_TIME: Nanos = Nanos::from_millis(100);
+const STACK_TRACE_STEPS: u64 = 2_000;
 
 #[derive(Debug)]
 pub(crate) struct Run {
@@ -38,6 +45,14 @@ impl Run {
         };
         self.stalled.iter().map(named).collect()
     }
+
+    /// Adds the errors that the nodes have printed to its failure, whatever the kind of that is.
+    fn with_errors(mut self, plan: &Plan, output: &MachineOutput) -> Run {
+        if let Some(failure) = &self.outcome.failure {
+            self.outcome.add_to_message(&output.errors_beside(plan, &failure.message));
+        }
+        self
+    }
 }
 
 /// Leaves the nodes' files in `folder`, if there is one. The error says why the plan cannot be run.
@@ -47,18 +62,20 @@ pub(super) fn conclude(
     folder: Option<&Path>,
 ) -> Result<Run, Error> {
     let Simulation { plan, state, supervisor, .. } = simulation;
-    let State { mut kernel, phase, history, checks, parts, phases, .. } = state;
+    let State { mut kernel, phase, mut jobs, history, checks, parts, phases, .. } = state;
     // On an early return too, the processes end before their kernel does.
     let mut supervisor = supervisor;
     // Whatever the end of a cancelled run looks like, it says nothing about the programs.
     if supervisor.is_cancelled() {
-        return Err(Error::with_remedy("the run was cancelled", "run it again"));
+        return Err(cancelled());
     }
     let mut outcome = Outcome::default();
     if let Err(EarlyExit::Void(why)) = ended {
         outcome.empty = Some(why);
     }
-    let failure = ended.err().map_or(Ok(None), EarlyExit::into_failure)?;
+    let has_forbidden_line = matches!(ended, Err(EarlyExit::ForbiddenOutput(_)));
+    let failure = ended.err().map_or(Ok(None), EarlyExit::into_failure);
+    let failure = failure.map_err(|error| with_output(error, plan, &jobs.output))?;
     let core_files = match folder {
         Some(folder) => {
             leave_nodes_in(folder, plan, &mut kernel, &supervisor).map_err(|error| {
@@ -76,12 +93,13 @@ pub(super) fn conclude(
     let recorded = parts.clients.are_recorded().then(|| history.read(&mut outcome.trace));
     let recorded = recorded.transpose().map_err(|error| {
         let what = format!("the clients' events are no history: {error}");
-        Error::with_remedy(what, "let them print the events of docs/formats.md")
+        let error = Error::with_remedy(what, "let them print the events of docs/formats.md");
+        with_output(error, plan, &jobs.output)
     })?;
     outcome.files.extend(history.into_file().filter(|_| kernel.world.config.is_traced));
 
     let breakpoints = supervisor.breakpoints();
-    outcome.programs.extend(breakpoints.coverage.take().into_iter().flat_map(|it| it.programs));
+    outcome.programs.extend(breakpoints.coverage.iter().flat_map(|it| it.programs.clone()));
     let mut stalled = std::mem::take(&mut breakpoints.stalled);
     for (stall, _) in &mut stalled {
         stall.from = phases.timeline.plan_time(stall.from);
@@ -93,6 +111,9 @@ pub(super) fn conclude(
     };
     let fault_time = phases.timeline.plan_time(end).since(WorldTime::ZERO);
 
+    if has_forbidden_line && !supervisor.has_debugger() {
+        finish_stack_trace(&mut supervisor, &mut kernel, &mut jobs)?;
+    }
     // The programs end before the checker takes its memory.
     drop((supervisor, kernel));
     if let Some(history) = recorded {
@@ -101,7 +122,56 @@ pub(super) fn conclude(
     } else if !checks.has_checked {
         outcome.empty.get_or_insert(NO_CHECK);
     }
-    Ok(Run { outcome, core_files, fault_time, stalled })
+    Ok(Run { outcome, core_files, fault_time, stalled }.with_errors(plan, &jobs.output))
+}
+
+/// Concludes a traced run that was expected to be aborted. It is not judged.
+pub(super) fn conclude_aborted(mut simulation: Simulation<'_>, ended: RunResult) -> Run {
+    let State { kernel, history, .. } = &mut simulation.state;
+    if let Err(EarlyExit::CannotRun(error)) = ended {
+        let text = format!("the run is aborted: {}", error.what.lines().next().unwrap_or_default());
+        kernel.world.trace.event(kernel.now(), || Kind::Note { text });
+    }
+    let mut outcome = Outcome::default();
+    record_kernel(simulation.plan, kernel, &mut outcome);
+    outcome.history = history.read(&mut outcome.trace).ok();
+    Run { outcome, core_files: Vec::new(), fault_time: Nanos::ZERO, stalled: Vec::new() }
+}
+
+fn cancelled() -> Error {
+    Error::with_remedy("the run was cancelled", "run it again")
+}
+
+/// A line that fails a run is often the first of a stack trace. So its program goes on for a moment
+/// after the run has been recorded, only for the failure's message.
+fn finish_stack_trace(
+    supervisor: &mut Supervisor,
+    kernel: &mut Kernel,
+    jobs: &mut Jobs,
+) -> Result<(), Error> {
+    let Some(machine) = jobs.output.latest() else { return Ok(()) };
+    let end = kernel.now().saturating_add(STACK_TRACE_TIME);
+    let last_step = kernel.world.steps + STACK_TRACE_STEPS;
+    while jobs.output.is_within_error(machine)
+        && let Some(notice) = supervisor.run_until(kernel, end, last_step)
+    {
+        if let Notice::Output { job, stream, line } = notice
+            && stream != OutputStream::Assertions
+            && jobs.get(job).is_some_and(|job| job.node == machine)
+        {
+            jobs.output.push(machine, &line, kernel.now());
+        }
+    }
+    if supervisor.is_cancelled() { Err(cancelled()) } else { Ok(()) }
+}
+
+/// Adds the nodes' errors to the reason why a run is aborted, and the last lines unless it has some.
+fn with_output(mut error: Error, plan: &Plan, output: &MachineOutput) -> Error {
+    if let Some(machine) = output.latest().filter(|_| error.what.lines().count() == 1) {
+        error.what += &output.last_lines_of(plan, machine);
+    }
+    error.what += &output.errors_beside(plan, &error.what);
+    error
 }
 
 /// Moves what the kernel has counted and traced into an outcome.
@@ -109,6 +179,9 @@ fn record_kernel(plan: &Plan, kernel: &mut Kernel, outcome: &mut Outcome) {
     outcome.features = features::take(kernel);
     let world = &mut kernel.world;
     outcome.trace = world.trace.take();
+    if let Some(first) = outcome.trace.first_mut() {
+        first.names = Vec::from_iter(world.config.machines.iter().map(|it| it.name.clone()));
+    }
     outcome.trace_hash = world.hash;
     outcome.events = world.steps;
     outcome.lived = world.now.since(WorldTime::ZERO);

@@ -25,6 +25,7 @@ mod operator_procedures;
 #[cfg(unix)]
 mod own_workloads;
 mod planted_mistakes;
+mod printed_errors;
 mod processes_and_processor;
 mod sample_store;
 mod search;
@@ -70,6 +71,7 @@ fn main() {
                 bad_input::tests(),
                 ended_servers::tests(),
                 ext4_reruns::tests(),
+                printed_errors::tests(),
                 killed_writes::tests(),
                 last_reads::tests(),
                 search::tests(),

@@ -295,15 +295,20 @@ fn compare<S: Subject>(
     let is_stored = expected.is_some() && args.search.variant.is_none();
     let stored_plan = S::plan(&mut schedule).filter(|_| is_stored).cloned();
     let schedule = Arc::new(schedule);
+    let save = |error| match &args.out {
+        Some(out) => campaign::write_aborted(error, &schedule, out, &build_info::current()),
+        None => error,
+    };
     let expected = match expected {
         Some(expected) => expected,
         // The schedule runs twice, since no earlier run was recorded.
         None => {
-            let first = run_schedule(&schedule, path, false)?;
+            let first = run_schedule(&schedule, path, false).map_err(save)?;
             Expected::new(first.failure.as_ref(), first.trace_hash, &build_info::current())
         }
     };
-    let outcome = outcome.map_or_else(|| run_schedule(&schedule, path, args.out.is_some()), Ok)?;
+    let outcome = outcome.map_or_else(|| run_schedule(&schedule, path, args.out.is_some()), Ok);
+    let outcome = outcome.map_err(save)?;
     if let Some(out) = &args.out {
         campaign::write(out, &*schedule, &outcome, &build_info::current())
             .map_err(|error| cannot_write(out, &error))?;

@@ -1,6 +1,7 @@
 //! `quorate replay --until`: stops a run of `quorate run` for a look with a debugger.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use quorate_cli_core::build_info;
 use quorate_cli_core::exit_codes::Exit;
@@ -29,7 +30,9 @@ pub(super) fn run(
     folder: &Path,
     output: &Output,
 ) -> Result<Exit, Error> {
-    let (outcome, cores) = plan.try_run_until(time, folder)?;
+    let (outcome, cores) = plan.try_run_until(time, folder).map_err(|error| {
+        engine::write_aborted(error, &Arc::new(plan.clone()), folder, &build_info::current())
+    })?;
     engine::write(folder, plan, &outcome, &build_info::current())
         .map_err(|error| Error::unwritable(folder, &error))?;
     let stopped = WorldTime::ZERO + outcome.lived;

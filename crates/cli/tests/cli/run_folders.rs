@@ -1,0 +1,118 @@
+//! Tests what `quorate run` and `replay` leave in the folder of a run, and what a report says of it.
+#![expect(clippy::disallowed_methods, reason = "the tests read folders")]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use insta::assert_snapshot;
+
+use crate::common::{Workdir, read};
+use crate::run_programs::folder_with;
+
+const ONE_SEED: &str = "run cluster.toml --seed 1 --no-shrink";
+
+/// A node that says the file `word`.
+const PARROT: &str = "length = '1s'\nsettle = '0s'\nfails_on = 'BUG'\n[faults]\n\
+    [actions.look]\ncommand = 'true'\n\
+    [nodes]\nready = 'up'\ncommand = 'echo up; sleep 0.5; cat word; exec sleep 999'";
+
+fn names_in(folder: &Path) -> Vec<String> {
+    let entries = fs::read_dir(folder).expect("a folder").flatten();
+    let mut names = Vec::from_iter(entries.map(|it| it.file_name().to_string_lossy().into_owned()));
+    names.sort();
+    names
+}
+
+/// The folder of the one run that has left any.
+fn saved_run(folder: &Workdir) -> PathBuf {
+    let entries = fs::read_dir(folder.join("out")).expect("a folder").flatten();
+    entries.map(|it| it.path()).find(|it| it.is_dir()).expect("a run is saved")
+}
+
+#[test]
+fn an_aborted_run_shows_its_last_lines_and_leaves_a_folder_that_replays() {
+    let cluster = "[group.db]\ncommand = 'echo no key; echo >report.txt'";
+    let Some(folder) = folder_with(cluster) else { return };
+    assert_snapshot!(folder.run(ONE_SEED).expect_refusal(), @"
+    $ quorate run cluster.toml --seed 1 --no-shrink
+    --- stderr
+    error: cluster, seed 1: on db, `sh` creates [FOLDER]/report.txt, which lies outside of its data directory
+      The last lines of db:
+      | no key
+      The run is saved in out/cluster-1, its output in out/cluster-1/output.log
+    help:  tell it to keep its files in {data} or /tmp
+    --- exit code 2
+    ");
+    let log = read(&folder.join("out/cluster-1/output.log"));
+    assert!(log.contains("db  no key") && log.contains("the run is aborted"), "{log}");
+    let again = folder.run("replay out/cluster-1 --out again").expect_refusal();
+    assert!(again.stderr.contains("report.txt"), "{again}");
+    assert_eq!(read(&folder.join("again/output.log")), log);
+}
+
+#[test]
+fn a_run_that_a_search_has_chosen_is_saved_as_it_was_aborted() {
+    let cluster = "length = '1s'\nsettle = '0s'\ncheck = 'true'\n[faults.crash]\ncount = '0..2'\n\
+        down = '1ms'\n[nodes]\nready = 'up'\n\
+        command = '[ {start} = 2 ] && no-such-program; [ $? = 127 ] && exit 127; echo up; exec sleep 999'";
+    let Some(folder) = folder_with(cluster) else { return };
+    folder.run("run cluster.toml --from 1 --jobs 2").expect_code(2);
+    assert!(read(&saved_run(&folder).join("output.log")).contains("the run is aborted"));
+}
+
+#[test]
+fn a_replay_into_the_folder_of_a_failure_leaves_only_its_own_files() {
+    let Some(folder) = folder_with(PARROT) else { return };
+    folder.write("word", "BUG\n");
+    folder.run(ONE_SEED).expect_code(1);
+    let saved = folder.join("out/cluster-1");
+    fs::create_dir(saved.join("others")).expect("it is made");
+    fs::copy(saved.join("repro.toml"), saved.join("others/a.toml")).expect("it is copied");
+    folder.write("out/cluster-1/notes.txt", "mine");
+    let of_failure = names_in(&saved);
+    folder.run("replay out/cluster-1 --out out/cluster-1").expect_code(1);
+    assert_eq!(names_in(&saved), of_failure);
+
+    folder.write("word", "fine\n");
+    folder.run("replay out/cluster-1 --out out/cluster-1");
+    let of_pass =
+        ["history.jsonl", "index.html", "notes.txt", "output.log", "repro.toml", "trace.jsonl"];
+    assert_eq!(names_in(&saved), of_pass);
+}
+
+#[test]
+fn a_report_counts_and_names_no_operations_that_its_schedule_lacks() {
+    let Some(folder) = folder_with(PARROT) else { return };
+    folder.write("word", "BUG\n");
+    let said = folder.run(ONE_SEED).expect_code(1).stdout;
+    assert!(said.contains("Not shrunk: 0 faults and 1 change:"), "{said}");
+    assert!(!said.contains("history.jsonl"), "{said}");
+}
+
+#[test]
+fn a_folder_after_the_option_gdb_is_not_taken_for_a_process() {
+    let folder = Workdir::with("repro.toml", "");
+    let error = |args| folder.run(args).expect_refusal().stderr;
+    assert_eq!(error("replay --gdb repro.toml"), error("replay repro.toml --gdb"));
+    assert!(error("replay --gdb n0").contains("required arguments"));
+}
+
+#[test]
+fn an_archive_is_refused_wherever_it_is_cut() {
+    let Some(folder) = folder_with(PARROT) else { return };
+    folder.write("word", "BUG\n");
+    folder.run(ONE_SEED).expect_code(1);
+    folder.run("pack out/cluster-1 --out a.tar.gz").expect_code(0);
+    let compressed = fs::read(folder.join("a.tar.gz")).expect("the archive");
+    let mut plain = Vec::new();
+    std::io::copy(&mut flate2::read::GzDecoder::new(&compressed[..]), &mut plain).expect("gzip");
+    for whole in [compressed, plain] {
+        let from_end = [1, 512, 1024, 1536, 100_000].map(|missing| whole.len() - missing);
+        for length in [0, 1, 5, 512, 700].into_iter().chain(from_end) {
+            fs::write(folder.join("cut.tar"), &whole[..length]).expect("a file");
+            let said = folder.run("replay cut.tar").expect_refusal().stderr;
+            let why = if length == 0 { "it is empty" } else { "it is cut short" };
+            assert!(said.contains(why) && said.contains("quorate pack"), "{length}: {said}");
+        }
+    }
+}

@@ -1,0 +1,53 @@
+//! Saves a run that has ended with an error instead of a verdict. What its programs have printed
+//! mostly shows the reason.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use quorate_history::Error;
+use quorate_history::user_text::shell_path;
+
+use super::task::schedule_of;
+use super::{CampaignOptions, Program, Report, Schedule, Searches, Subject, name_of_next_run, write};
+
+/// Writes the run at which [`try_run`](super::try_run) has ended with `error` into a folder below
+/// `out`. Returns the error with the name of that folder.
+pub fn save_aborted<S: Subject>(
+    error: Error,
+    report: &Report,
+    searches: &Searches,
+    options: &CampaignOptions<S>,
+    out: &Path,
+    program: &Program,
+) -> Error {
+    // The report has all runs before that one.
+    let Some(task) = options.queue(report).next() else { return error };
+    let subject = &*options.batches[task.batch].scenario;
+    let assignment = subject.is_guided().then(|| searches.wait_for(subject.name(), task)).flatten();
+    let lineage = assignment.as_ref().map(|it| &it.lineage);
+    let name = name_of_next_run(subject.name(), task, searches, options);
+    let schedule = Arc::new(schedule_of(subject, lineage, task.seed).with_run_name(name));
+    let folder = out.join(name.file_name(subject.name()));
+    write_aborted(error, &schedule, &folder, program)
+}
+
+/// Writes the run of a schedule that has ended with `error` into a folder. Returns the error with
+/// the name of that folder, or as it is if the run has not begun.
+pub fn write_aborted<S: Schedule>(
+    mut error: Error,
+    schedule: &Arc<S>,
+    folder: &Path,
+    program: &Program,
+) -> Error {
+    let Some(outcome) = schedule.run_until_error() else { return error };
+    let shown = shell_path(folder);
+    if let Err(why) = write(folder, &**schedule, &outcome, program) {
+        error.what += &format!("\n  The run cannot be saved in {shown}: {why}");
+        return error;
+    }
+    error.what += &format!("\n  The run is saved in {shown}");
+    for (label, name) in S::NAMED_FILES {
+        error.what += &format!(", its {label} in {}", shell_path(folder.join(name)));
+    }
+    error
+}

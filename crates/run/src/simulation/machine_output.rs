@@ -1,0 +1,74 @@
+//! What the machines have printed, across all their commands and restarts, for the messages of a
+//! run that has failed or was aborted.
+
+use std::collections::BTreeMap;
+
+use quorate_engine::{NodeId, WorldTime};
+
+use crate::early_exit::LastLines;
+use crate::plan::Plan;
+use crate::printed_errors::PrintedError;
+
+/// A message has the errors of at most this many nodes, so that it fits a screen.
+const MAX_QUOTED_NODES: usize = 3;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct MachineOutput {
+    by_machine: BTreeMap<NodeId, Printed>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Printed {
+    lines: LastLines,
+    last_line_at: WorldTime,
+}
+
+impl MachineOutput {
+    pub(super) fn push(&mut self, machine: NodeId, line: &str, now: WorldTime) {
+        let printed = self.by_machine.entry(machine).or_default();
+        printed.lines.push(line);
+        printed.last_line_at = now;
+    }
+
+    /// Whether a machine may be in the middle of a stack trace.
+    pub(super) fn is_within_error(&self, machine: NodeId) -> bool {
+        self.by_machine.get(&machine).is_some_and(|it| it.lines.errors().is_within_error())
+    }
+
+    /// The machine that has printed the latest line.
+    pub(super) fn latest(&self) -> Option<NodeId> {
+        self.by_machine.iter().max_by_key(|(_, printed)| printed.last_line_at).map(|(id, _)| *id)
+    }
+
+    /// Further lines for a message, with the end of a machine's output.
+    pub(super) fn last_lines_of(&self, plan: &Plan, machine: NodeId) -> String {
+        let Some(printed) = self.by_machine.get(&machine) else { return String::new() };
+        printed.lines.quoted_as(&format!("The last lines of {}", plan.name_of(machine)))
+    }
+
+    /// Further lines for a message, with the errors of the nodes that it does not quote yet. Nodes
+    /// with a stack trace come first, and an error that several have printed is shown once.
+    pub(super) fn errors_beside(&self, plan: &Plan, message: &str) -> String {
+        let errors_of = |id| Some((id, self.by_machine.get(&id)?.lines.errors().most_telling()));
+        let mut nodes = Vec::from_iter(plan.node_ids().filter_map(errors_of));
+        nodes.sort_by_key(|(_, errors)| !errors.iter().any(|error| error.has_stack()));
+        let mut shown: Vec<&PrintedError> = Vec::new();
+        let mut paragraphs = Vec::new();
+        for (node, mut errors) in nodes {
+            errors
+                .retain(|it| !it.is_quoted_in(message) && !shown.iter().any(|one| one.is_like(it)));
+            let Some(last) = errors.last() else { continue };
+            // Only one stack trace of a node is shown, and the other errors have a line each.
+            let with_stack = errors.iter().rfind(|it| it.has_stack()).unwrap_or(last);
+            let lines = errors.iter().flat_map(|it| match it == with_stack {
+                true => &it.lines[..],
+                false => std::slice::from_ref(&it.summary),
+            });
+            let lines = String::from_iter(lines.map(|line| format!("\n  | {line}")));
+            paragraphs.push(format!("\n  The last errors of {}:{lines}", plan.name_of(node)));
+            shown.extend(errors);
+        }
+        paragraphs.truncate(MAX_QUOTED_NODES);
+        paragraphs.concat()
+    }
+}

@@ -1,0 +1,78 @@
+//! Each kind of failure shows the errors that the nodes have printed, and machines have their names.
+
+use std::sync::Arc;
+
+use libtest_mimic::Trial;
+use quorate_engine::Seed;
+use quorate_engine::campaign::{self, Program, RunOptions, Schedule as _, Subject as _};
+
+use crate::{cluster, run, tests};
+
+pub(crate) fn tests() -> Vec<Trial> {
+    tests![
+        each_kind_of_failure_shows_a_stack_trace_of_a_node_that_lives_on,
+        a_stack_trace_does_not_change_the_signature,
+        machines_have_their_names_before_their_programs_start,
+    ]
+}
+
+const TRACEBACK: &str = "Traceback (most recent call last):\n  |   File log.py\n  | Torn: record 3";
+
+/// A node that prints a traceback at its first start, and then many other lines.
+fn troubled(top: &str, rest: &str) -> String {
+    format!(
+        "length = '1s'\nsettle = '0s'\nstart_timeout = '5s'\nrecovery_timeout = '5s'\n{top}\n\
+         [faults.crash]\ncount = 1\ndown = '1ms'\n[group.db]\nready = 'up'\ncommand = '''\n\
+         [ {{start}} = 0 ] && for line in 'Traceback (most recent call last):' '  File log.py' \
+         'Torn: record 3'; do echo \"$line\" >&2; done; seq 20; echo up; exec sleep 999'''\n{rest}"
+    )
+}
+
+fn answering(answer: &str) -> String {
+    format!(
+        "[clients]\ncount = 1\nmodel = 'register'\noperations = ['read']\n\
+         command = '''while read op; do echo '{answer}'; done'''"
+    )
+}
+
+fn each_kind_of_failure_shows_a_stack_trace_of_a_node_that_lives_on() {
+    let files = [
+        ("CheckFailed", troubled("check = 'false'", "")),
+        ("ForbiddenOutput", troubled("fails_on = 'Traceback'", "")),
+        ("NotReady", troubled("setup = 'sleep 99'", "")),
+        ("NoRecovery", troubled("", &answering(r#"{"type":"fail","error":"no"}"#))),
+        ("CommandFailed", troubled("", "[clients]\ncommand = 'false'")),
+        (
+            "linearizability",
+            troubled("", &answering(r#"{"type":"ok","result":{"value":'$((n += 1))'}}"#)),
+        ),
+    ];
+    for (violation, text) in files {
+        let failure = run(&cluster(&text), 1).unwrap().failure.unwrap();
+        assert_eq!(failure.violation, violation);
+        let expected = format!("The last errors of db:\n  | {TRACEBACK}");
+        assert!(failure.message.ends_with(&expected), "{failure}");
+        let untraced = Arc::new(cluster(&text).schedule(Seed(1))).run(RunOptions::default());
+        assert_eq!(untraced.unwrap().failure, Some(failure));
+    }
+    let aborted = run(&cluster(&troubled("", &answering("nonsense"))), 1).unwrap_err();
+    assert!(aborted.contains("| up\n") && aborted.ends_with(TRACEBACK), "{aborted}");
+}
+
+fn a_stack_trace_does_not_change_the_signature() {
+    let text = troubled("check = 'false'", "");
+    let signature = |text: &str| run(&cluster(text), 1).unwrap().signature().unwrap();
+    assert_eq!(signature(&text), signature(&text.replace("Torn", "Gone")));
+}
+
+fn machines_have_their_names_before_their_programs_start() {
+    let text = "[group.cache]\ncommand = 'sleep 1; exit 1'\n\
+                [group.store]\nprepare = 'echo ERROR: no key; sleep 9'\ncommand = 'true'";
+    let plan = Arc::new(cluster(text).schedule(Seed(1)));
+    let outcome = plan.run(RunOptions { trace: true }).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let steps = campaign::write(folder.path(), &*plan, &outcome, &Program::default()).unwrap();
+    let steps = Vec::from_iter(steps.iter().map(|step| step.text.as_str()));
+    assert!(steps.iter().any(|step| step.starts_with("store ")), "{steps:?}");
+    assert!(!steps.iter().any(|step| step.starts_with("n1 ")), "{steps:?}");
+}

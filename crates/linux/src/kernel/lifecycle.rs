@@ -16,7 +16,7 @@ use super::net::Envelope;
 use super::notices::{ExitStatus, Notice, OutputStream, ProcessEnd, Refusal};
 use super::output::Output;
 use super::scheduler::WaitKey;
-use super::signals::{MAX_SIGNAL, Recipient, SignalInfo};
+use super::signals::{MAX_SIGNAL, Recipient, SignalInfo, SignalSet, UNBLOCKABLE};
 
 impl Kernel {
     /// Starts a job on a machine, which has power from then on. Without `has_input` it reads
@@ -210,6 +210,19 @@ impl Kernel {
         self.scheduler.wake_all(WaitKey::Child(parent));
         if !self.signals.action(parent, libc::SIGCHLD).has(libc::SA_NOCLDSTOP) {
             self.raise(Recipient::Process(parent), change.as_signal(id));
+        }
+    }
+
+    /// Changes the signals that a thread blocks. The other threads take over those of the process
+    /// that were left to it.
+    pub(crate) fn set_mask(&mut self, id: ThreadId, mask: SignalSet) {
+        let thread = &mut self.processes[id];
+        let added = mask & !thread.mask;
+        thread.mask = mask & !UNBLOCKABLE;
+        let process = thread.process;
+        if added & self.signals.pending(id, process) != 0 {
+            let others = self.processes[process].threads.iter().filter(|it| **it != id);
+            others.for_each(|other| self.scheduler.wake(*other));
         }
     }
 

@@ -13,6 +13,7 @@ use super::credentials::Credentials;
 use super::fs::{Directory, InodeId};
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
 use super::notices::{Execution, ExitStatus};
+use super::signals::SignalSet;
 
 /// Ids of threads and processes begin above this one.
 const FIRST_ID: u32 = 100;
@@ -82,6 +83,8 @@ pub struct Thread {
     /// kernel.
     pub(crate) has_exited: bool,
     pub(crate) used: Nanos,
+    /// The signals that it blocks.
+    pub(crate) mask: SignalSet,
 }
 
 /// The processes that a call such as `kill` or `wait4` means.
@@ -172,7 +175,10 @@ impl Processes {
         self.created += 1;
         let (id, node) = (ThreadId(FIRST_ID + self.created), self[process].node);
         let used = Nanos::ZERO;
-        self.insert_thread(id, Thread { process, node, clear_at_exit: 0, has_exited: false, used });
+        self.insert_thread(
+            id,
+            Thread { process, node, clear_at_exit: 0, has_exited: false, used, mask: 0 },
+        );
         id
     }
 

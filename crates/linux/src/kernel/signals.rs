@@ -1,7 +1,6 @@
 //! Pending signals, and what each process does about them.
 //!
-//! A signal is pending here, never in Linux. Linux keeps each thread's mask, since the return from
-//! a handler changes it without a stop.
+//! Linux knows nothing of either. Each thread's mask is among the data of that thread.
 
 use std::collections::BTreeMap;
 
@@ -23,6 +22,9 @@ const HARMLESS: SignalSet = bit(libc::SIGCHLD)
     | bit(libc::SIGTSTP)
     | bit(libc::SIGTTIN)
     | bit(libc::SIGTTOU);
+
+/// No mask holds these, and their actions cannot be changed.
+pub(crate) const UNBLOCKABLE: SignalSet = bit(libc::SIGKILL) | bit(libc::SIGSTOP);
 
 pub(crate) type SignalSet = u64;
 
@@ -132,6 +134,8 @@ impl Signals {
     pub(super) fn exec(&mut self, process: ProcessId, caller: ThreadId) {
         let actions = self.actions.entry(process).or_default();
         actions.retain(|_, action| action.handler == libc::SIG_IGN);
+        let ignore = SignalAction { handler: libc::SIG_IGN, ..SignalAction::default() };
+        actions.values_mut().for_each(|action| *action = ignore);
         if let Some(pending) = self.pending.remove(&Recipient::Thread(caller)) {
             self.pending.insert(Recipient::Thread(process.first_thread()), pending);
         }

@@ -197,7 +197,9 @@ impl Breakpoints {
             let (code, offset) = space.find(tracee.breakpoint_address())?;
             Some((space, code, offset, code.binary.hidden_byte(offset)?))
         });
-        let Some((space, Code { binary, is_watched, .. }, offset, hidden)) = found else {
+        let Some((space, Code { binary, is_watched, .. }, offset, hidden)) =
+            found.filter(|_| tracee.is_after_int3())
+        else {
             return Trap::Other(Stop::Signal(nix::libc::SIGTRAP));
         };
         if *is_watched && binary.blocks().binary_search(&offset).is_ok() {

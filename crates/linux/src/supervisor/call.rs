@@ -66,7 +66,7 @@ impl<'a> Call<'a> {
     /// Whether a signal would interrupt the call if that waited.
     pub(super) fn has_pending_signals(&self) -> bool {
         let pending = self.kernel.signals.pending_with_effect(self.thread, self.process);
-        pending != 0 && pending & !self.tracees[self.thread].mask() != 0
+        pending & !self.kernel.processes[self.thread].mask != 0
     }
 
     pub(super) fn read_clock(&self, kind: ClockKind) -> u64 {

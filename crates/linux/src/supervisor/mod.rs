@@ -159,9 +159,9 @@ impl Supervisor {
             [ClockKind::Monotonic, ClockKind::RealTime].map(|kind| world.read_clock(node, kind));
         self.tracees.pages.set_clocks(monotonic, real_time, readings);
         let (stop, stall) =
-            self.tracees.take_turn(kernel, id, |kernel, tracees, signal| match &mut self.probe {
-                Some(probe) => probe.resume(kernel, tracees, id, signal),
-                None => tracees.resume(kernel, id, signal),
+            self.tracees.take_turn(kernel, id, |kernel, tracees| match &mut self.probe {
+                Some(probe) => probe.resume(kernel, tracees, id),
+                None => tracees.resume(kernel, id),
             });
         let (tracee, tracer) = self.tracees.get(id);
         if tracer.stuck() == Some(Stuck::Spinning) && kernel.scheduler.has_stalled_thread() {

@@ -19,7 +19,6 @@ use super::tracees::Tracees;
 use crate::kernel::Kernel;
 use crate::kernel::fs::Mounts;
 use crate::kernel::ids::{AddressSpace, ProcessId, ThreadId};
-use crate::kernel::signals::bit;
 use crate::tracee::{Stop, Tracee};
 
 /// A process, for as long as it runs one program.
@@ -206,7 +205,6 @@ impl Probe {
         kernel: &mut Kernel,
         tracees: &mut Tracees,
         id: ThreadId,
-        mut signal: Option<Signal>,
     ) -> Stop {
         let process = kernel.processes[id].process;
         let image = (process, kernel.processes[process].address_space);
@@ -214,13 +212,10 @@ impl Probe {
         let is_watched = self.goal.debuggee.is_some_and(|it| it.image == image)
             && (self.goal.stepped == Some(id) || !self.goal.breakpoints.is_empty());
         if !is_watched {
-            return tracees.resume(kernel, id, signal);
+            return tracees.resume(kernel, id);
         }
         let (tracee, tracer) = tracees.get(id);
         tracee.leave_call(tracer);
-        let blocks_traps =
-            |tracees: &Tracees| tracees[id].mask() & bit(Signal::SIGTRAP as i32) != 0;
-        let (scratch, mut is_blocked) = (tracees[id].scratch, blocks_traps(tracees));
         loop {
             let address = tracees[id].tracee.registers.rip;
             let is_wanted =
@@ -232,23 +227,18 @@ impl Probe {
                     StopReason::InTurn { thread: id, address, is_beginning },
                 );
             }
-            let ((tracee, tracer), has_signal) = (tracees.get(id), signal.is_some());
+            let (tracee, tracer) = tracees.get(id);
             let moved = if self.is_abandoned {
                 Err(Stop::Interrupted)
-            } else if has_signal || is_wanted(&self.goal) {
-                tracee.step_instruction(tracer, signal.take())
+            } else if is_wanted(&self.goal) {
+                tracee.step_instruction(tracer)
             } else {
                 self.stands_at = None;
                 let choose = &mut |count| kernel.scheduler.chance.below(count);
-                tracee.resume_until(tracer, &self.goal.breakpoints, None, choose)
+                tracee.resume_until(tracer, &self.goal.breakpoints, choose)
             };
             if let Err(stop) = moved {
                 return stop;
-            } else if has_signal {
-                // A handler has its own mask.
-                is_blocked = blocks_traps(tracees);
-            } else if is_blocked {
-                tracee.block_traps(tracer, scratch);
             }
             (self.stands_at, is_beginning) = (None, false);
         }

@@ -33,7 +33,8 @@ pub(super) fn emulate(
     if signal == libc::SIGSEGV {
         return read_counter(tracee, world.read_clock(node, ClockKind::Monotonic));
     }
-    let replaced = (signal == libc::SIGTRAP).then(|| tracee.skip_replaced())??;
+    let replaced =
+        (signal == libc::SIGTRAP && tracee.is_after_int3()).then(|| tracee.skip_replaced())??;
     let registers = tracee.registers_mut();
     match replaced {
         Replaced::Cpuid => {

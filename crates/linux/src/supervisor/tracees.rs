@@ -18,7 +18,6 @@ use super::futex_words::release_robust_futexes;
 use crate::binary::Binary;
 use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, IdMap, ProcessId, ThreadId};
-use crate::kernel::signals::SignalSet;
 use crate::machine_settings::Stall;
 use crate::tracee::{SharedPages, Stop, Tracee, Tracer};
 
@@ -50,14 +49,6 @@ impl RealThread {
     pub(super) fn host_proc(&self) -> PathBuf {
         format!("/proc/{}", self.tracee.tid).into()
     }
-
-    /// The signals that it blocks.
-    pub(super) fn mask(&self) -> SignalSet {
-        let status = std::fs::read(self.host_proc().join("status")).unwrap_or_default();
-        let status = String::from_utf8_lossy(&status);
-        let digits = status.lines().find_map(|line| line.strip_prefix("SigBlk:"));
-        digits.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok()).unwrap_or(0)
-    }
 }
 
 impl Tracees {
@@ -79,15 +70,10 @@ impl Tracees {
         (&mut self.threads[id].tracee, &mut self.tracer)
     }
 
-    /// Lets a thread run until its next stop. `signal` is the one that it is to get.
-    pub(super) fn resume(
-        &mut self,
-        kernel: &mut Kernel,
-        id: ThreadId,
-        signal: Option<Signal>,
-    ) -> Stop {
+    /// Lets a thread run until its next stop.
+    pub(super) fn resume(&mut self, kernel: &mut Kernel, id: ThreadId) -> Stop {
         let choose = &mut |count| kernel.scheduler.chance.below(count);
-        self.threads[id].tracee.resume(&mut self.tracer, signal, choose)
+        self.threads[id].tracee.resume(&mut self.tracer, choose)
     }
 
     /// Lets a thread run past the breakpoints at which it does not stall. `resume` is
@@ -96,16 +82,16 @@ impl Tracees {
         &mut self,
         kernel: &mut Kernel,
         id: ThreadId,
-        mut resume: impl FnMut(&mut Kernel, &mut Tracees, Option<Signal>) -> Stop,
+        mut resume: impl FnMut(&mut Kernel, &mut Tracees) -> Stop,
     ) -> (Stop, Option<(Stall, Arc<Binary>)>) {
-        let (process, thread) = (kernel.processes[id].process, &mut self.threads[id]);
-        let (tracee, mut signal) = (&mut thread.tracee, thread.fault_signal.take());
+        let process = kernel.processes[id].process;
+        let tracee = &mut self.threads[id].tracee;
         self.breakpoints.prepare(kernel, process, tracee);
         // Linux finds one thread at once, and looks at all parked processes otherwise.
         tracee.is_leader =
             id == process.first_thread() && kernel.processes[process].threads.len() > 1;
         loop {
-            let stop = resume(kernel, self, signal.take());
+            let stop = resume(kernel, self);
             let tracee = &mut self.threads[id].tracee;
             let trap = match stop {
                 Stop::Call => {

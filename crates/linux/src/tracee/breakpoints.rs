@@ -4,13 +4,17 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 
-use nix::libc;
+use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace;
 
 use super::{Stop, Tracee, Tracer};
 use crate::PAGE_BYTES;
 
 pub(crate) const INT3: u8 = 0xcc;
+const PUSHF: u8 = 0x9c;
+const POPF: u8 = 0x9d;
+/// The flag that makes the processor trap after each instruction.
+const TRAP_FLAG: u64 = 0x100;
 
 impl Tracee {
     /// Its memory as a file, through which the tracer can write to protected pages too.
@@ -50,6 +54,14 @@ impl Tracee {
         self.registers.rip.wrapping_sub(1)
     }
 
+    /// Whether an `int3` has caused the `SIGTRAP` at which the thread has stopped. A program has
+    /// other instructions for that too, and can step through itself.
+    pub(crate) fn is_after_int3(&self) -> bool {
+        let is_stepping = self.registers.eflags & TRAP_FLAG != 0;
+        self.memory().read(self.breakpoint_address(), 1).is_ok_and(|byte| byte == [INT3])
+            && (!is_stepping || self.has_hit_breakpoint())
+    }
+
     /// Removes the breakpoint that the thread has hit. `hidden` is the program's own byte.
     pub(crate) fn remove_breakpoint(&mut self, hidden: u8) {
         self.registers_mut().rip -= 1;
@@ -68,12 +80,34 @@ impl Tracee {
 
     /// Carries out one instruction, unless the thread stops for another reason.
     pub(super) fn step(&mut self, tracer: &mut Tracer) -> Result<(), Stop> {
+        let before = self.registers;
         loop {
             match self.run_to_stop(tracer, |tid| ptrace::step(tid, None)) {
-                Stop::Signal(libc::SIGTRAP) if !self.has_hit_breakpoint() => return Ok(()),
+                Stop::Signal(libc::SIGTRAP) if self.is_own_step(&before) => break,
                 Stop::Signal(libc::SIGSTOP) => {}
                 stop => return Err(stop),
             }
+        }
+        self.hide_trap_flag(&before);
+        Ok(())
+    }
+
+    /// Whether the program would not have got the `SIGTRAP` after a step without that step.
+    fn is_own_step(&self, before: &user_regs_struct) -> bool {
+        before.eflags & TRAP_FLAG == 0 && !self.has_hit_breakpoint()
+    }
+
+    /// `pushf` copies the flag by which the tracer steps, and after `popf` Linux takes that flag
+    /// for the program's.
+    fn hide_trap_flag(&mut self, before: &user_regs_struct) {
+        let memory = self.memory();
+        let byte_at = |address| memory.read(address, 1).map_or(0, |byte| byte[0]);
+        let user_regs_struct { rip, rsp, eflags, .. } = self.registers;
+        if rsp < before.rsp && rip == before.rip + 1 && byte_at(before.rip) == PUSHF {
+            let _ = memory.write(rsp + 1, &[byte_at(rsp + 1) & !(TRAP_FLAG >> 8) as u8]);
+        }
+        if eflags & TRAP_FLAG != 0 && byte_at(before.rip) != POPF {
+            self.registers_mut().eflags &= !TRAP_FLAG;
         }
     }
 

@@ -20,8 +20,7 @@ use super::{NO_CALL, Stop, Tracee, Tracer};
 
 /// A thread's state beside its registers: the area of `xsave`, and then these.
 const SIGNAL_STACK: u64 = 4096;
-const SIGNAL_MASK: u64 = SIGNAL_STACK + 24;
-const NAME: u64 = SIGNAL_MASK + 8;
+const NAME: u64 = SIGNAL_STACK + 24;
 const STATE_BYTES: usize = NAME as usize + 16;
 const PROCESS_FLAGS: i32 = libc::CLONE_PARENT | libc::SIGCHLD;
 const THREAD_FLAGS: i32 = libc::CLONE_VM
@@ -184,7 +183,6 @@ impl Tracee {
 
     fn save_state(&mut self, tracer: &mut Tracer, scratch: u64) -> io::Result<Vec<u8>> {
         self.memory().write(scratch, &[0; STATE_BYTES])?;
-        self.try_execute(tracer, Sysno::rt_sigprocmask, &[0, 0, scratch + SIGNAL_MASK, 8])?;
         self.try_execute(tracer, Sysno::prctl, &[libc::PR_GET_NAME as u64, scratch + NAME])?;
         self.run_state_code(tracer, SAVE_OFFSET, scratch, [0, scratch + SIGNAL_STACK]);
         Ok(self.memory().read(scratch, STATE_BYTES)?)
@@ -192,8 +190,6 @@ impl Tracee {
 
     fn restore_state(&mut self, tracer: &mut Tracer, scratch: u64, state: &[u8]) -> io::Result<()> {
         self.memory().write(scratch, state)?;
-        let mask = [libc::SIG_SETMASK as u64, scratch + SIGNAL_MASK, 0, 8];
-        self.try_execute(tracer, Sysno::rt_sigprocmask, &mask)?;
         self.try_execute(tracer, Sysno::prctl, &[libc::PR_SET_NAME as u64, scratch + NAME])?;
         // This fails for a first thread that is on its signal stack, which it has inherited.
         self.run_state_code(tracer, RESTORE_OFFSET, scratch, [scratch + SIGNAL_STACK, 0]);

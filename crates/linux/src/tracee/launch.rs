@@ -205,13 +205,8 @@ fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
         memory.write_words(scratch, [wanted.min(hard); 2])?;
         execute(Sysno::setrlimit, &[resource.into(), scratch])?;
     }
-    // A shell that has started quorate in the background, or under `nohup`, makes it ignore these.
-    memory.write_words(scratch, [0; 4])?;
-    for signal in
-        [libc::SIGHUP, libc::SIGINT, libc::SIGQUIT, libc::SIGTSTP, libc::SIGTTIN, libc::SIGTTOU]
-    {
-        execute(Sysno::rt_sigaction, &[signal as u64, scratch, 0, 8])?;
-    }
+    // Linux would change the action of a blocked signal to report a breakpoint.
+    memory.write_words(scratch, [0])?;
     execute(Sysno::rt_sigprocmask, &[libc::SIG_SETMASK as u64, scratch, 0, 8])?;
     // Older kernels lack this call, and quorate itself leaves nothing open.
     let _ = execute(Sysno::close_range, &[3, u32::MAX.into(), 0]);

@@ -76,7 +76,7 @@ impl Memory {
     }
 
     /// Writes a structure of 64-bit fields.
-    pub(super) fn write_words<const N: usize>(
+    pub(crate) fn write_words<const N: usize>(
         self,
         address: u64,
         words: [u64; N],

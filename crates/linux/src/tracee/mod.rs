@@ -119,19 +119,17 @@ impl Tracee {
         &mut self.registers
     }
 
-    /// Lets the thread run until its next system call or signal. `signal` is the one at which it
-    /// has stopped, if it is to get that. `choose` draws a number below the given one, if the
-    /// thread spins.
+    /// Lets the thread run until its next system call or signal. It does not get the signal at
+    /// which it has stopped. `choose` draws a number below the given one, if the thread spins.
     pub(crate) fn resume(
         &mut self,
         tracer: &mut Tracer,
-        mut signal: Option<Signal>,
         choose: &mut dyn FnMut(u64) -> u64,
     ) -> Stop {
         tracer.watchdog.restart();
         loop {
             tracer.watchdog.allow_interruptions(true);
-            let stop = self.run_to_stop(tracer, |tid| ptrace::cont(tid, signal));
+            let stop = self.run_to_stop(tracer, |tid| ptrace::cont(tid, None));
             tracer.watchdog.allow_interruptions(false);
             // Only the watchdog sends this signal.
             if stop != Stop::Signal(libc::SIGSTOP) {
@@ -140,7 +138,6 @@ impl Tracee {
             if let Some(stop) = self.follow_loop(tracer, choose) {
                 return stop;
             }
-            signal = None;
         }
     }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use iced_x86::{Decoder, DecoderOptions};
 use nix::libc;
-use nix::sys::signal::Signal;
 use syscalls::Sysno;
 
 use super::breakpoints::INT3;
@@ -27,14 +26,13 @@ impl Tracee {
         &mut self,
         tracer: &mut Tracer,
         addresses: &BTreeSet<u64>,
-        signal: Option<Signal>,
         choose: &mut dyn FnMut(u64) -> u64,
     ) -> Result<(), Stop> {
         let memory = self.memory();
         let byte_at = |address: u64| Some(memory.read(address, 1).ok()?[0]);
         let hidden = Vec::from_iter(addresses.iter().filter_map(|at| Some((*at, byte_at(*at)?))));
         hidden.iter().for_each(|(at, _)| self.write_code(*at, INT3));
-        let stop = self.resume(tracer, signal, choose);
+        let stop = self.resume(tracer, choose);
         // A compiler in the program may have put other code there.
         let left = hidden.iter().filter(|(at, _)| byte_at(*at) == Some(INT3));
         left.for_each(|(at, byte)| self.write_code(*at, *byte));
@@ -45,17 +43,9 @@ impl Tracee {
         Ok(())
     }
 
-    /// Carries out one instruction with all its repetitions, or enters the handler of a signal.
-    pub(crate) fn step_instruction(
-        &mut self,
-        tracer: &mut Tracer,
-        signal: Option<Signal>,
-    ) -> Result<(), Stop> {
+    /// Carries out one instruction with all its repetitions.
+    pub(crate) fn step_instruction(&mut self, tracer: &mut Tracer) -> Result<(), Stop> {
         tracer.watchdog.restart();
-        if let Some(signal) = signal {
-            let stop = self.enter_handler(tracer, signal);
-            return if stop == Stop::Signal(libc::SIGTRAP) { Ok(()) } else { Err(stop) };
-        }
         let at = self.registers.rip;
         // `pushf` and `syscall` would keep a copy of the flag that makes the processor step.
         let len = match self.memory().read(at, 2).as_deref() {
@@ -64,7 +54,7 @@ impl Tracee {
             _ => None,
         };
         if let Some(len) = len {
-            return self.resume_until(tracer, &[at + len].into(), None, &mut |_| 0);
+            return self.resume_until(tracer, &[at + len].into(), &mut |_| 0);
         }
         self.step(tracer)?;
         if self.registers.rip != at {
@@ -75,15 +65,8 @@ impl Tracee {
         let code = code.unwrap_or_default();
         let instruction = Decoder::with_ip(64, &code, at, DecoderOptions::NONE).decode();
         match instruction.has_rep_prefix() || instruction.has_repne_prefix() {
-            true => self.resume_until(tracer, &[instruction.next_ip()].into(), None, &mut |_| 0),
+            true => self.resume_until(tracer, &[instruction.next_ip()].into(), &mut |_| 0),
             false => Ok(()),
-        }
-    }
-
-    /// Blocks `SIGTRAP` again, which Linux has unblocked to report a breakpoint or a step.
-    pub(crate) fn block_traps(&mut self, tracer: &mut Tracer, scratch: u64) {
-        if self.memory().write_words(scratch, [1 << (libc::SIGTRAP - 1)]).is_ok() {
-            self.execute(tracer, Sysno::rt_sigprocmask, &[libc::SIG_BLOCK as u64, scratch, 0, 8]);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
+use std::process::Command;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, LazyLock};
 
@@ -30,6 +31,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         a_deadlock_is_reported_with_its_stacks,
         the_twins_with_proper_locks_pass,
         stalls_end_with_the_faults,
+        breakpoints_leave_the_signals_of_a_program_alone,
         a_run_from_a_checkpoint_is_the_run_from_the_start,
         the_states_of_a_file_guide_to_a_deep_bug_at_any_number_of_jobs,
         an_idle_soak_run_lasts_for_hours,
@@ -121,6 +123,19 @@ fn the_twins_with_proper_locks_pass() {
                 && !coverage.unreached.iter().any(|it| it == name)
         );
     }
+}
+
+fn breakpoints_leave_the_signals_of_a_program_alone() {
+    let folder = tempfile::tempdir().unwrap();
+    let program = compile("traps", folder.path());
+    let on_linux = Command::new(&program).arg("once").current_dir(&folder).output().unwrap();
+    assert!(on_linux.status.success(), "{on_linux:?}");
+    let cluster = cluster(&format!(
+        "length = '500ms'\ntime_unit = '50ms'\nsettle = '0s'\nfails_on = 'changed'\n\
+         [nodes]\ncommand = 'exec {program}'\nready = 'ready'\n[faults]"
+    ));
+    let (found, report, _) = search(&cluster, 20, 2);
+    assert!(found.is_none() && report.total().faults["stall"] > 0, "{found:?}");
 }
 
 /// Stalls of seconds would outlast the time for the recovery.

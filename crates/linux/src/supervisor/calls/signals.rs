@@ -4,16 +4,21 @@ use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
-use syscalls::Sysno;
 
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::{Process, Selection};
-use crate::kernel::signals::{MAX_SIGNAL, Recipient, SignalAction, SignalInfo, SignalSet};
+use crate::kernel::signals::{
+    MAX_SIGNAL, Recipient, SignalAction, SignalInfo, SignalSet, UNBLOCKABLE,
+};
 use crate::supervisor::abi::{Siginfo, Timespec};
 use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, fail, require};
 use crate::supervisor::arguments::{Argument as _, Fd, Ptr};
 use crate::supervisor::call::Call;
+use crate::supervisor::signal_delivery::{SAVED_MASK_OFFSET, as_trap, set_real_handler};
+
+/// Linux's `UAPI_SA_FLAGS`. It drops all others, so that a program can ask which it has.
+const KNOWN_ACTION_FLAGS: u64 = 0xdc00_0807;
 
 /// `signalfd_siginfo`.
 #[derive(Clone, Copy, Debug, Default, Pod, Zeroable)]
@@ -35,7 +40,6 @@ fn check_set_len(len: usize) -> Answer<()> {
     require(len == size_of::<SignalSet>(), Errno::EINVAL)
 }
 
-/// Linux gets the action too, for the signals that instructions cause.
 pub(super) fn set_action(
     call: &mut Call<'_>,
     signal: i32,
@@ -48,25 +52,55 @@ pub(super) fn set_action(
     let is_fixed = [libc::SIGKILL, libc::SIGSTOP].contains(&signal);
     require((1..=MAX_SIGNAL).contains(&signal) && !(is_fixed && new.is_some()), Errno::EINVAL)?;
     let before = call.kernel.signals.action(call.process, signal);
-    if let Some(action) = action {
+    if let Some(mut action) = action {
+        action.flags &= KNOWN_ACTION_FLAGS;
+        action.mask &= !UNBLOCKABLE;
         let threads = &call.kernel.processes[call.process].threads;
         call.kernel.signals.set_action(call.process, threads, signal, action);
+        if as_trap(signal).is_some() && action.handler > libc::SIG_IGN {
+            set_real_handler(call.tracees, call.thread, signal, action);
+        }
     }
-    // Linux does not know that the handler has run, and was reset.
-    if before.has(libc::SA_RESETHAND) && before.handler == libc::SIG_DFL {
-        call.execute(
-            Sysno::rt_sigaction,
-            &[signal as u64, new.map_or(0, |it| it.address), 0, len as u64],
-        )?;
-        return call.store(old, before);
+    call.store(old, before)
+}
+
+pub(super) fn set_mask(
+    call: &mut Call<'_>,
+    how: i32,
+    new: Option<Ptr<SignalSet>>,
+    old: Option<Ptr<SignalSet>>,
+    len: usize,
+) -> Answer {
+    check_set_len(len)?;
+    let before = call.kernel.processes[call.thread].mask;
+    if let Some(new) = new {
+        let set = call.load(new)?;
+        let mask = match how {
+            libc::SIG_BLOCK => before | set,
+            libc::SIG_UNBLOCK => before & !set,
+            libc::SIG_SETMASK => set,
+            _ => return fail(Errno::EINVAL),
+        };
+        call.kernel.set_mask(call.thread, mask);
+    }
+    call.store(old, before)
+}
+
+/// Takes the mask out of the handler's frame, and leaves the rest of that to Linux.
+pub(super) fn return_from_handler(call: &mut Call<'_>) -> Answer {
+    let context = call.tracees[call.thread].tracee.registers.rsp;
+    let saved = Ptr::<SignalSet>::at(context.wrapping_add(SAVED_MASK_OFFSET));
+    if let Ok(mask) = call.load(saved) {
+        call.kernel.set_mask(call.thread, mask);
+        call.store(saved, 0)?;
     }
     Err(NoResult::Passed)
 }
 
 pub(super) fn pending(call: &mut Call<'_>, to: Ptr<u8>, len: usize) -> Answer {
     require(len <= size_of::<SignalSet>(), Errno::EINVAL)?;
-    let set =
-        call.kernel.signals.pending(call.thread, call.process) & call.tracees[call.thread].mask();
+    let set = call.kernel.signals.pending(call.thread, call.process)
+        & call.kernel.processes[call.thread].mask;
     call.store_all(to, &set.to_le_bytes()[..len]).map(|_| 0)
 }
 

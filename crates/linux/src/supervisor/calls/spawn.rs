@@ -92,6 +92,7 @@ pub(super) fn clone(
     call.tracees[call.process.first_thread()].tracee.is_leader = true;
     let (child_memory, scratch) = (tracee.memory(), call.tracees[call.thread].scratch);
     call.tracees.add(child, tracee, scratch);
+    call.kernel.processes[child].mask = call.kernel.processes[call.thread].mask;
     if has(libc::CLONE_PARENT_SETTID) {
         call.store(parent_word, child.0)?;
     }

@@ -287,8 +287,8 @@ table! { c:
 
     // Signals
     rt_sigaction(signal, new, old, len) => signals::set_action(c, signal, new, old, len),
-    // Either may unblock a pending signal.
-    rt_sigprocmask | rt_sigreturn() => Err(NoResult::Passed),
+    rt_sigprocmask(how, new, old, len) => signals::set_mask(c, how, new, old, len),
+    rt_sigreturn() => signals::return_from_handler(c),
     rt_sigpending(to, len) => signals::pending(c, to, len),
     rt_sigsuspend(mask, len) => signals::suspend(c, mask, len),
     pause() => block([], OnSignal::Fail),

@@ -1,5 +1,7 @@
 //! What a system call remembers while it waits.
 
+use std::collections::BTreeMap;
+
 use super::clocks::Deadline;
 use super::fs::{Lock, SyncScope};
 use super::ids::{FileId, ThreadId};
@@ -10,6 +12,11 @@ use super::signals::SignalSet;
 pub(crate) struct Progress {
     /// Whether the call has blocked before.
     pub(crate) is_retry: bool,
+    /// A reference to the file behind each descriptor that the call used before it blocked. The
+    /// call goes on with these, whatever other threads do to the descriptors.
+    pub(crate) held: BTreeMap<u32, FileId>,
+    /// The number that the call has set aside for its result. Linux has a placeholder there.
+    pub(crate) reserved: Option<u32>,
     pub(crate) deadline: Option<Deadline>,
     /// Whether the call may end late.
     pub(crate) has_slack: bool,

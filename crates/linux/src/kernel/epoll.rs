@@ -53,13 +53,19 @@ impl Epoll {
         is_wanted
     }
 
-    pub(super) fn is_ready(&self, readiness: impl Fn(FileId) -> Events) -> bool {
-        let is_ready =
-            |key: &Key| self.interests.get(key).is_some_and(|it| readiness(key.0) & it.events != 0);
-        self.candidates.iter().any(is_ready)
+    /// The interests that are ready, each with those of its events that are.
+    pub(super) fn ready(
+        &self,
+        readiness: impl Fn(FileId) -> Events,
+    ) -> impl Iterator<Item = Interest> {
+        self.candidates.iter().filter_map(move |key| {
+            let interest = self.interests.get(key)?;
+            let events = readiness(key.0) & interest.events;
+            (events != 0).then_some(Interest { events, ..*interest })
+        })
     }
 
-    /// Up to `limit` interests, each with its events that are ready.
+    /// Takes up to `limit` of those.
     pub(super) fn take_ready(
         &mut self,
         limit: usize,

@@ -12,9 +12,11 @@ use super::credentials::Credentials;
 use super::descriptors::FileKind;
 use super::fs::Directory;
 use super::ids::{AddressSpace, JobId, ProcessId, ThreadId};
+use super::limits;
 use super::net::Envelope;
 use super::notices::{ExitStatus, Notice, OutputStream, ProcessEnd, Refusal};
 use super::output::Output;
+use super::processes::Process;
 use super::scheduler::WaitKey;
 use super::signals::{MAX_SIGNAL, Recipient, SignalInfo, SignalSet, UNBLOCKABLE};
 
@@ -107,6 +109,7 @@ impl Kernel {
     }
 
     pub(crate) fn remove_thread(&mut self, id: ThreadId) {
+        self.release_held_files(id);
         self.scheduler.remove(id);
         self.processes.remove_thread(id);
         self.signals.forget(Recipient::Thread(id));
@@ -224,6 +227,17 @@ impl Kernel {
             let others = self.processes[process].threads.iter().filter(|it| **it != id);
             others.for_each(|other| self.scheduler.wake(*other));
         }
+    }
+
+    /// Whether `RLIMIT_SIGPENDING` lets a process have another queued signal or another timer.
+    pub(crate) fn has_room_for_signal(&self, id: ProcessId) -> bool {
+        let count = |(id, process): (ProcessId, &Process)| {
+            let threads = process.threads.iter().map(|thread| Recipient::Thread(*thread));
+            let queues = threads.chain([Recipient::Process(id)]);
+            queues.map(|queue| self.signals.count(queue)).sum::<usize>() + self.timers.count_of(id)
+        };
+        let used = self.processes.of_same_user(id).map(count).sum::<usize>();
+        (used as u64) < self.processes[id].limits[limits::SIGPENDING].soft
     }
 
     /// Sends a signal, if its recipient still exists.

@@ -19,6 +19,7 @@ pub mod ids;
 mod inode_uses;
 pub(crate) mod ipc;
 mod lifecycle;
+pub(crate) mod limits;
 pub(crate) mod net;
 mod notices;
 mod open_files;

@@ -1,5 +1,6 @@
 //! Opens and closes files of every kind, and tells those who wait for them.
 
+use std::collections::btree_map::Entry;
 use std::path::Path;
 
 use nix::fcntl::OFlag;
@@ -10,7 +11,7 @@ use super::Kernel;
 use super::descriptors::{FileKind, MAX_EVENT_COUNT};
 use super::epoll::{Events, Interest, Key, with_synonyms};
 use super::fs::{InodeId, LockOwner};
-use super::ids::{FileId, JobId, ProcessId};
+use super::ids::{FileId, JobId, ProcessId, ThreadId};
 use super::net::{Network, Socket};
 use super::output::Tee;
 use super::scheduler::WaitKey;
@@ -81,6 +82,31 @@ impl Kernel {
         }
     }
 
+    /// Lets a call that begins to wait hold the files behind these descriptors.
+    pub(crate) fn hold_files(&mut self, thread: ThreadId, descriptors: &[u32]) {
+        let process = self.processes[thread].process;
+        let Some(call) = self.scheduler.call(thread) else { return };
+        for descriptor in descriptors {
+            if let Entry::Vacant(entry) = call.held.entry(*descriptor)
+                && let Some(file) = self.descriptors.get(process, *descriptor)
+            {
+                self.descriptors.retain(*entry.insert(file));
+            }
+        }
+    }
+
+    /// Releases the files that a thread's call holds.
+    pub(crate) fn release_held_files(&mut self, thread: ThreadId) {
+        let held = self.scheduler.call(thread).map(|call| std::mem::take(&mut call.held));
+        held.into_iter().flatten().for_each(|(_, file)| self.release_file(file));
+    }
+
+    /// The numbers that the waiting calls of a process have set aside.
+    pub(crate) fn reserved_descriptors(&self, process: ProcessId) -> impl Iterator<Item = u32> {
+        let threads = self.processes[process].threads.iter();
+        threads.filter_map(|thread| self.scheduler.progress(*thread)?.reserved)
+    }
+
     /// Releases the locks that an owner holds on the inode of a file.
     fn release_locks(&mut self, node: NodeId, file: FileId, owner: LockOwner) {
         let storage = &mut self.storage[node.index()];
@@ -136,7 +162,9 @@ impl Kernel {
             FileKind::Inotify => readable(
                 self.storage[self.descriptors[id].node.index()].tree.inotify.has_events(id),
             ),
-            FileKind::Epoll(epoll) => readable(epoll.is_ready(|file| self.readiness(file))),
+            FileKind::Epoll(epoll) => {
+                readable(epoll.ready(|file| self.readiness(file)).next().is_some())
+            }
         })
     }
 
@@ -152,6 +180,12 @@ impl Kernel {
         let events = self.readiness(key.0);
         let wake = &mut |file| self.scheduler.wake_all(WaitKey::File(file));
         self.descriptors.notify_epoll(epoll, key, events, wake);
+    }
+
+    /// What [`Kernel::take_events`] would return.
+    pub(crate) fn peek_events(&self, id: FileId, limit: usize) -> Option<Vec<Interest>> {
+        let FileKind::Epoll(epoll) = &self.descriptors[id].kind else { return None };
+        Some(epoll.ready(|file| self.readiness(file)).take(limit).collect())
     }
 
     /// Up to `limit` events of an epoll. `None` for another file.

@@ -12,6 +12,7 @@ use quorate_engine::{Nanos, NodeId};
 use super::credentials::Credentials;
 use super::fs::{Directory, InodeId};
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
+use super::limits::Limits;
 use super::notices::{Execution, ExitStatus};
 use super::signals::SignalSet;
 
@@ -52,6 +53,7 @@ pub struct Process {
     pub(crate) program: Option<InodeId>,
     pub(crate) umask: u32,
     pub(crate) credentials: Credentials,
+    pub(crate) limits: Limits,
     pub(crate) address_space: AddressSpace,
     /// Whether its parent waits in `vfork` for it.
     pub(crate) suspends_parent: bool,
@@ -129,6 +131,7 @@ impl Processes {
             program: None,
             umask: 0o022,
             credentials: Credentials::default(),
+            limits: Limits::default(),
             address_space: AddressSpace::default(),
             suspends_parent: false,
             alarm: None,
@@ -277,6 +280,16 @@ impl Processes {
 
     pub(crate) fn all(&self) -> impl Iterator<Item = (ProcessId, &Process)> {
         self.processes.iter().map(|(id, process)| (*id, process))
+    }
+
+    /// The processes on the machine of this one that have its real user. Some limits count for all
+    /// of them together.
+    pub(crate) fn of_same_user(
+        &self,
+        id: ProcessId,
+    ) -> impl Iterator<Item = (ProcessId, &Process)> {
+        let user_of = |process: &Process| (process.node, process.credentials.user.real);
+        self.all().filter(move |(_, other)| user_of(other) == user_of(&self[id]))
     }
 
     /// The number of threads, or that of processes if many have ended and are not reaped.

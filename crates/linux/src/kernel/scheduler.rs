@@ -261,6 +261,10 @@ impl Scheduler {
         self.tasks[id].call.as_mut()
     }
 
+    pub(crate) fn progress(&self, id: ThreadId) -> Option<&Progress> {
+        self.tasks.get(&id)?.call.as_ref()
+    }
+
     /// Records that the present call has changed nothing.
     pub(crate) fn note_idle_call(&mut self, id: ThreadId) {
         let task = &mut self.tasks[id];

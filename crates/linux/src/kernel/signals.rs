@@ -11,7 +11,7 @@ use super::ids::{ProcessId, ThreadId};
 
 pub(crate) const MAX_SIGNAL: i32 = 64;
 /// From this one on, signals queue up. The others are pending at most once.
-const FIRST_REAL_TIME_SIGNAL: i32 = 32;
+pub(crate) const FIRST_REAL_TIME_SIGNAL: i32 = 32;
 /// Without a handler these signals do nothing. A process has no terminal here, so none of them
 /// stops it.
 const HARMLESS: SignalSet = bit(libc::SIGCHLD)
@@ -48,8 +48,12 @@ pub(crate) struct SignalInfo {
 }
 
 impl SignalInfo {
+    pub(crate) fn new(signal: i32, code: i32, sender: u32, value: u64) -> SignalInfo {
+        SignalInfo { signal, code, sender, value }
+    }
+
     pub(crate) fn from_kernel(signal: i32) -> SignalInfo {
-        SignalInfo { signal, code: libc::SI_KERNEL, sender: 0, value: 0 }
+        SignalInfo::new(signal, libc::SI_KERNEL, 0, 0)
     }
 }
 
@@ -156,6 +160,10 @@ impl Signals {
         {
             pending.push(info);
         }
+    }
+
+    pub(super) fn count(&self, recipient: Recipient) -> usize {
+        self.pending.get(&recipient).map_or(0, Vec::len)
     }
 
     /// The signals that are pending for a thread or for its process.

@@ -1,5 +1,6 @@
 //! Timers that send a signal or make a file readable.
 
+use nix::libc;
 use quorate_engine::NodeId;
 
 use super::clocks::{ClockKind, Deadline};
@@ -44,6 +45,14 @@ impl Timer {
         }
     }
 
+    /// The number by which its process knows a timer of `timer_create`.
+    fn number(&self) -> Option<u32> {
+        match self.effect {
+            Effect::Signal { info, .. } if info.code == libc::SI_TIMER => Some(info.sender),
+            _ => None,
+        }
+    }
+
     fn queue(&mut self, world: &mut World, id: TimerId) {
         self.setting += 1;
         if let Some(due) = self.due {
@@ -71,6 +80,11 @@ impl Timers {
 
     pub(crate) fn owner(&self, id: TimerId) -> Option<ProcessId> {
         self.0.get(&id)?.owner()
+    }
+
+    /// The number of timers that a process has got from `timer_create`.
+    pub(super) fn count_of(&self, process: ProcessId) -> usize {
+        self.0.values().filter(|it| it.owner() == Some(process) && it.number().is_some()).count()
     }
 
     /// The interval, and the time that is left.

@@ -1,11 +1,13 @@
 //! A system call under way: its caller, and what every handler needs of it.
 
+use std::cell::RefCell;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use bytemuck::Pod;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
+use nix::libc;
 use quorate_engine::NodeId;
 use syscalls::Sysno;
 
@@ -20,8 +22,10 @@ use crate::kernel::credentials::Credentials;
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Actor, Storage, Tree};
 use crate::kernel::ids::{FileId, ProcessId, ThreadId};
+use crate::kernel::limits;
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::WaitKey;
+use crate::kernel::signals::{Recipient, SignalInfo};
 use crate::kernel::world::World;
 use crate::tracee::Memory;
 
@@ -35,6 +39,8 @@ pub(super) struct Call<'a> {
     pub(super) memory: Memory,
     /// Whether the call has blocked before. A handler runs again whenever its thread is woken.
     pub(super) is_retry: bool,
+    /// The descriptors that the handler has looked up.
+    used: RefCell<Vec<u32>>,
 }
 
 /// The caller, and its machine.
@@ -43,7 +49,7 @@ impl<'a> Call<'a> {
         let is_retry = kernel.scheduler.call(thread).is_some_and(|call| call.is_retry);
         let (process, node) = (kernel.processes[thread].process, kernel.processes[thread].node);
         let memory = tracees[thread].tracee.memory();
-        Call { kernel, tracees, thread, process, node, memory, is_retry }
+        Call { kernel, tracees, thread, process, node, memory, is_retry, used: RefCell::default() }
     }
 
     pub(super) fn caller(&mut self) -> &mut Process {
@@ -52,6 +58,11 @@ impl<'a> Call<'a> {
 
     pub(super) fn credentials(&self) -> &Credentials {
         &self.kernel.processes[self.process].credentials
+    }
+
+    /// The caller's soft limit of a resource.
+    pub(super) fn limit(&self, resource: u32) -> u64 {
+        self.kernel.processes[self.process].limits[resource].soft
     }
 
     pub(super) fn actor(&self) -> Actor {
@@ -67,6 +78,12 @@ impl<'a> Call<'a> {
     pub(super) fn has_pending_signals(&self) -> bool {
         let pending = self.kernel.signals.pending_with_effect(self.thread, self.process);
         pending & !self.kernel.processes[self.thread].mask != 0
+    }
+
+    /// Sends the caller a signal that the call causes. Linux names the caller as its sender.
+    pub(super) fn raise(&mut self, signal: i32) {
+        let info = SignalInfo::new(signal, libc::SI_USER, self.process.0, 0);
+        self.kernel.raise(Recipient::Thread(self.thread), info);
     }
 
     pub(super) fn read_clock(&self, kind: ClockKind) -> u64 {
@@ -125,6 +142,13 @@ impl Call<'_> {
         linux_answer(tracee.execute(tracer, call, arguments))
     }
 
+    /// Opens a file that the supervisor needs in the caller for a moment, whatever its limit.
+    pub(super) fn open_beyond_limit(&mut self, path: &[u8], flags: i32) -> Answer {
+        let path = self.write_scratch(path)?;
+        let (tracee, tracer) = self.tracees.get(self.thread);
+        linux_answer(tracee.open_beyond_limit(tracer, path, flags))
+    }
+
     /// Puts an argument for [`Call::execute`] into the caller's memory, and returns its address.
     pub(super) fn write_scratch(&self, bytes: &[u8]) -> Answer {
         let scratch = self.tracees[self.thread].scratch;
@@ -177,6 +201,20 @@ impl Call<'_> {
         self.kernel.scheduler.note_idle_call(self.thread);
     }
 
+    /// Keeps the files that the call has used open while it waits.
+    pub(super) fn hold_files(&mut self) {
+        self.kernel.hold_files(self.thread, &self.used.take());
+    }
+
+    /// Gives back what the call has kept while it waited.
+    pub(super) fn end_wait(&mut self) {
+        self.kernel.release_held_files(self.thread);
+        let progress = self.kernel.scheduler.call(self.thread);
+        if let Some(number) = progress.and_then(|it| it.reserved.take()) {
+            let _ = self.execute(Sysno::close, &[number.into()]);
+        }
+    }
+
     /// Waits for a file, unless that is non-blocking or the call's time is over.
     pub(super) fn block_on_file<T>(&mut self, file: FileId, may_wait: bool) -> Answer<T> {
         if may_wait && !self.kernel.descriptors[file].is_nonblocking() && !self.is_timed_out() {
@@ -198,7 +236,22 @@ impl Call<'_> {
 
     /// Like [`Call::file`], for the few calls that take a descriptor of `O_PATH` too.
     pub(super) fn file_or_place(&self, fd: Fd) -> Answer<FileId> {
-        self.kernel.descriptors.get(self.process, fd.0).ok_or(NoResult::Passed)
+        self.used.borrow_mut().push(fd.0);
+        match self.held_file(fd).or_else(|| self.kernel.descriptors.get(self.process, fd.0)) {
+            Some(file) => Ok(file),
+            None if self.is_reserved(fd) => fail(Errno::EBADF),
+            None => Err(NoResult::Passed),
+        }
+    }
+
+    /// The file that was behind a descriptor when the call began to wait.
+    pub(super) fn held_file(&self, fd: Fd) -> Option<FileId> {
+        self.kernel.scheduler.progress(self.thread)?.held.get(&fd.0).copied()
+    }
+
+    /// Whether a call that waits has set this number aside.
+    pub(super) fn is_reserved(&self, fd: Fd) -> bool {
+        self.kernel.reserved_descriptors(self.process).any(|number| number == fd.0)
     }
 
     /// Where Linux shows one of the caller's descriptors.
@@ -208,7 +261,7 @@ impl Call<'_> {
 
     /// Whether Linux knows this descriptor.
     pub(super) fn is_open(&self, fd: Fd) -> bool {
-        self.host_link(fd).symlink_metadata().is_ok()
+        self.host_link(fd).symlink_metadata().is_ok() && !self.is_reserved(fd)
     }
 
     /// Answers a call on a file of the host that is not to reach Linux.
@@ -216,11 +269,39 @@ impl Call<'_> {
         require(self.is_open(fd) && self.file_or_place(fd).is_err(), Errno::EBADF).and(answer)
     }
 
+    /// Fails unless the caller can have this many more descriptors. Linux finds that out before a
+    /// call has any effect.
+    pub(super) fn require_free_descriptors(&self, count: usize) -> Answer<()> {
+        let limit = self.limit(limits::NOFILE) as u32;
+        let is_free = |number: &u32| {
+            self.kernel.descriptors.get(self.process, *number).is_none()
+                && self.host_link(Fd(*number)).symlink_metadata().is_err()
+        };
+        // The highest numbers are the last to be taken.
+        require((0..limit).rev().filter(is_free).take(count).count() == count, Errno::EMFILE)
+    }
+
+    /// Sets the lowest free number aside for the next [`Call::add_descriptor`].
+    pub(super) fn reserve_descriptor(&mut self) -> Answer<()> {
+        if self.progress().reserved.is_none() {
+            let number = self.execute(Sysno::eventfd2, &[0, libc::O_CLOEXEC as u64])?;
+            self.progress().reserved = Some(number as u32);
+        }
+        Ok(())
+    }
+
     /// Hands a reference to a file over to a new descriptor. `flags` may ask for close-on-exec and
     /// no blocking.
     pub(super) fn add_descriptor(&mut self, file: FileId, flags: OFlag) -> Answer {
         self.kernel.descriptors[file].flags |= flags & OFlag::O_NONBLOCK;
-        let fd = self.execute(Sysno::eventfd2, &[0, (flags & OFlag::O_CLOEXEC).bits() as u64]);
+        let on_exec = flags & OFlag::O_CLOEXEC;
+        let fd = match self.progress().reserved.take().map(u64::from) {
+            None => self.execute(Sysno::eventfd2, &[0, on_exec.bits() as u64]),
+            Some(fd) if on_exec.is_empty() => {
+                self.execute(Sysno::fcntl, &[fd, libc::F_SETFD as u64, 0]).map(|_| fd)
+            }
+            Some(fd) => Ok(fd),
+        };
         match fd {
             Ok(fd) => self.kernel.set_descriptor(self.process, fd as u32, Some(file)),
             Err(_) => self.kernel.release_file(file),

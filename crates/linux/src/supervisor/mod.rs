@@ -44,7 +44,7 @@ use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::world::World;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice};
 use crate::machine_settings::Stall;
-use crate::tracee::{MAX_CLOCK_READS, SHELL, Stop, Stuck, core_dump, launch};
+use crate::tracee::{MAX_CLOCK_READS, SHELL, Stop, Stuck, core_dump, host_limit, launch};
 pub use crate::tracee::{Program, adopt_orphans, try_tracing};
 
 /// It must stay on the thread that made it, and that thread must have no other children.
@@ -105,6 +105,7 @@ impl Supervisor {
         let directory = host.locate(program.directory.clone());
         let tracee = launch(&mut self.tracees.tracer, program, shell.as_ref())?;
         let process = kernel.start_job(node, program.shown_directory.clone(), has_input);
+        kernel.processes[process].limits.lower_to(host_limit);
         self.tracees.add(process.first_thread(), tracee, 0);
         self.tracees.prepare_program(kernel, process)?;
         if let Some(shell) = &shell {
@@ -210,6 +211,11 @@ impl Supervisor {
         let (number, registers) = self.tracees[id].tracee.call();
         let mut call = Call::new(kernel, &mut self.tracees, id);
         let (answer, process) = (calls::dispatch(&mut call, number, registers), call.process);
+        match answer {
+            Err(NoResult::Blocked { .. }) => call.hold_files(),
+            _ if call.is_retry && call.kernel.processes.thread(id).is_some() => call.end_wait(),
+            _ => {}
+        }
         call.tree().free_unused();
         call.kernel.notify_watchers(call.node);
         if kernel.processes.thread(id).is_none() {

@@ -16,6 +16,7 @@ use syscalls::Sysno;
 
 use super::abi::Siginfo;
 use super::answer::OnSignal;
+use super::call::Call;
 use super::tracees::Tracees;
 use crate::kernel::ids::ThreadId;
 use crate::kernel::processes::Thread;
@@ -71,6 +72,7 @@ pub(super) fn interrupt_call(
     let Some(info) = next_handled_signal(kernel, id, mask) else {
         return kernel.processes.thread(id).is_none();
     };
+    Call::new(kernel, tracees, id).end_wait();
     let action = kernel.signals.action(kernel.processes[id].process, info.signal);
     match on_signal == OnSignal::Restart && action.has(libc::SA_RESTART) {
         true => tracees[id].tracee.repeat_call(),

@@ -132,6 +132,14 @@ impl SavedProcess {
     }
 }
 
+/// Converts the result of a call that a thread was made to carry out.
+pub(super) fn io_result(result: i64) -> io::Result<u64> {
+    match result {
+        -4095..0 => Err(io::Error::from_raw_os_error(-result as i32)),
+        _ => Ok(result as u64),
+    }
+}
+
 impl Tracee {
     pub(super) fn try_execute(
         &mut self,
@@ -139,10 +147,7 @@ impl Tracee {
         call: Sysno,
         arguments: &[u64],
     ) -> io::Result<u64> {
-        match self.execute(tracer, call, arguments) {
-            failed @ -4095..0 => Err(io::Error::from_raw_os_error(-failed as i32)),
-            result => Ok(result as u64),
-        }
+        io_result(self.execute(tracer, call, arguments))
     }
 
     fn duplicate(&mut self, tracer: &mut Tracer, flags: i32) -> io::Result<Tracee> {

@@ -202,7 +202,7 @@ fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
     for (resource, wanted) in limits {
         execute(Sysno::getrlimit, &[resource.into(), scratch])?;
         let [_, hard] = memory.read_words(scratch)?;
-        memory.write_words(scratch, [wanted.min(hard); 2])?;
+        memory.write_words(scratch, [wanted.min(hard), hard])?;
         execute(Sysno::setrlimit, &[resource.into(), scratch])?;
     }
     // Linux would change the action of a blocked signal to report a breakpoint.

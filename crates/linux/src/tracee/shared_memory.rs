@@ -14,6 +14,7 @@ use nix::libc;
 use rustix::fs::{MemfdFlags, SeekFrom, memfd_create, seek};
 use syscalls::Sysno;
 
+use super::fork::io_result;
 use super::memory_map::ANONYMOUS_NAME;
 use super::{Mapping, SharedPages, Tracee, Tracer};
 use crate::PAGE_BYTES;
@@ -152,7 +153,7 @@ impl SharedMapping {
         process.memory().write(scratch, &SharedPages::path_of(&file))?;
         let access =
             if mapping.is_shared && self.may_write { libc::O_RDWR } else { libc::O_RDONLY };
-        let descriptor = process.try_execute(tracer, Sysno::open, &[scratch, access as u64])?;
+        let descriptor = io_result(process.open_beyond_limit(tracer, scratch, access))?;
         let protection = (libc::PROT_READ * i32::from(mapping.is_readable))
             | (libc::PROT_WRITE * i32::from(mapping.is_writable))
             | (libc::PROT_EXEC * i32::from(mapping.is_executable));

@@ -171,11 +171,13 @@ impl SharedPages {
         let (memory, mut path) = (tracee.memory(), SharedPages::path_of(&self.0));
         let on_stack = tracee.registers.rsp - 256;
         memory.write(on_stack, &path)?;
-        let mut execute = |call, arguments: &[u64]| match tracee.execute(tracer, call, arguments) {
-            failed @ -4095..0 => Err(Errno::from_raw(-failed as i32)),
-            result => Ok(result as u64),
+        let checked = |result: i64| match result {
+            -4095..0 => Err(Errno::from_raw(-result as i32)),
+            _ => Ok(result as u64),
         };
-        let file = execute(Sysno::open, &[on_stack, libc::O_RDWR as u64])?;
+        let file = checked(tracee.open_beyond_limit(tracer, on_stack, libc::O_RDWR))?;
+        let mut execute =
+            |call, arguments: &[u64]| checked(tracee.execute(tracer, call, arguments));
         let (read_write, shared) =
             ((libc::PROT_READ | libc::PROT_WRITE) as u64, libc::MAP_SHARED as u64);
         let pages = execute(Sysno::mmap, &[0, SIZE, read_write, shared, file, 0])?;

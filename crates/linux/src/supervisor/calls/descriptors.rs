@@ -20,9 +20,20 @@ pub(super) fn close(call: &mut Call<'_>, fd: Fd) -> Answer {
 
 pub(super) fn close_range(call: &mut Call<'_>, first: Fd, last: Fd, flags: u32) -> Answer {
     let flags = flags & !libc::CLOSE_RANGE_UNSHARE;
-    let result = call.execute(Sysno::close_range, &[first.into(), last.into(), flags.into()]);
+    let mut reserved = Vec::from_iter(call.kernel.reserved_descriptors(call.process));
+    reserved.retain(|number| (first.0..=last.0).contains(number));
+    reserved.sort_unstable();
+    // Linux must not close the placeholders of those numbers, so it gets the ranges between them.
+    let mut start = u64::from(first);
+    require(first.0 <= last.0 && flags & !libc::CLOSE_RANGE_CLOEXEC == 0, Errno::EINVAL)?;
+    for end in reserved.into_iter().map(u64::from).chain([u64::from(last) + 1]) {
+        if start < end {
+            call.execute(Sysno::close_range, &[start, end - 1, flags.into()])?;
+        }
+        start = end + 1;
+    }
     forget_closed(call);
-    result
+    Ok(0)
 }
 
 /// Closes the simulated files whose placeholders Linux has closed.
@@ -36,6 +47,10 @@ pub(super) fn forget_closed(call: &mut Call<'_>) {
 
 /// Any call that copies a descriptor and returns the copy. Linux alone reads its other arguments.
 pub(super) fn duplicate(call: &mut Call<'_>, name: Sysno, fd: Fd, others: &[u64]) -> Answer {
+    require(!call.is_reserved(fd), Errno::EBADF)?;
+    if let (Sysno::dup2 | Sysno::dup3, [new, ..]) = (name, others) {
+        require(!(call.is_reserved(Fd(*new as u32)) && call.is_open(fd)), Errno::EBUSY)?;
+    }
     let copy = call.execute(name, &[&[fd.into()], others].concat())?;
     if Fd(copy as u32) != fd {
         let file = call.file_or_place(fd).ok();
@@ -46,6 +61,7 @@ pub(super) fn duplicate(call: &mut Call<'_>, name: Sysno, fd: Fd, others: &[u64]
 }
 
 pub(super) fn fcntl(call: &mut Call<'_>, fd: Fd, command: i32, argument: Variant) -> Answer {
+    require(!call.is_reserved(fd), Errno::EBADF)?;
     match command {
         libc::F_GETFD | libc::F_SETFD => Err(NoResult::Passed),
         libc::F_DUPFD | libc::F_DUPFD_CLOEXEC => {

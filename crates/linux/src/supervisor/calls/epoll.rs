@@ -63,10 +63,13 @@ pub(super) fn wait(
     let epoll = call.file(fd)?;
     require(limit > 0, Errno::EINVAL)?;
     call.set_timeout(timeout);
-    let ready = call.kernel.take_events(epoll, limit as usize).ok_or(Errno::EINVAL)?;
-    if ready.is_empty() {
+    let ready = call.kernel.peek_events(epoll, limit as usize).ok_or(Errno::EINVAL)?;
+    let events = ready.into_iter().map(|Interest { events, data }| EpollEvent { events, data });
+    // Events that cannot be written stay for the next call.
+    let count = call.store_all(to, &Vec::from_iter(events))?;
+    call.kernel.take_events(epoll, limit as usize);
+    if count == 0 {
         block_or_time_out(call, vec![WaitKey::File(epoll)])?;
     }
-    let events = ready.into_iter().map(|Interest { events, data }| EpollEvent { events, data });
-    call.store_all(to, &Vec::from_iter(events))
+    Ok(count)
 }

@@ -10,6 +10,7 @@ use super::syncs::{self, usable};
 use super::target::{Target, refuse_change};
 use crate::kernel::fs::{Allocation, FileSync, InodeId, OpenInode, SyncKind, WRITE};
 use crate::kernel::ids::FileId;
+use crate::kernel::limits;
 use crate::supervisor::answer::{Answer, NoResult, done, fail, require};
 use crate::supervisor::arguments::Fd;
 use crate::supervisor::buffers::Buffers;
@@ -39,6 +40,15 @@ fn check_transfer(
     let is_aligned = at.is_multiple_of(SECTOR_BYTES) && buffers.is_aligned(SECTOR_BYTES);
     let fits = at.saturating_add(buffers.len() as u64) <= i64::MAX as u64;
     require(fits && (!is_direct || is_aligned || buffers.len() == 0), Errno::EINVAL)
+}
+
+/// Fails if the caller may not give a file this length.
+fn require_within_limit(call: &mut Call<'_>, len: u64) -> Answer<()> {
+    if len > call.limit(limits::FSIZE) {
+        call.raise(libc::SIGXFSZ);
+        return fail(Errno::EFBIG);
+    }
+    Ok(())
 }
 
 /// Repeats `part`, which gets the count so far, until it moves less than it could. An error after
@@ -103,10 +113,12 @@ pub(super) fn write_as(
     let is_appending = flags.contains(OFlag::O_APPEND);
     let at = if is_appending { call.tree()[inode].len() } else { offset.unwrap_or(position) };
     check_transfer(call, inode, flags, at, from)?;
-    let written = in_parts(from.len(), |moved| {
+    require_within_limit(call, at + 1)?;
+    let len = (call.limit(limits::FSIZE) - at).min(from.len() as u64) as usize;
+    let written = in_parts(len, |moved| {
+        let bytes = from.read(moved, PART_BYTES.min(len - moved))?;
         let (storage, world) = call.storage();
-        let count =
-            storage.write(world, inode, at + moved as u64, &from.read(moved, PART_BYTES)?)?;
+        let count = storage.write(world, inode, at + moved as u64, &bytes)?;
         syncs::check_shortage(call).map(|()| count)
     })?;
     if let Some(tee) = &mut call.kernel.descriptors[id].tee {
@@ -134,6 +146,9 @@ pub(super) fn seek(call: &mut Call<'_>, fd: Fd, offset: i64, from: i32) -> Answe
 }
 
 pub(super) fn set_len(call: &mut Call<'_>, inode: InodeId, len: u64) -> Answer {
+    if call.tree()[inode].format() == libc::S_IFREG && len > call.tree()[inode].len() {
+        require_within_limit(call, len)?;
+    }
     let (storage, world) = call.storage();
     done(storage.set_len(world, inode, len))
 }
@@ -175,6 +190,9 @@ pub(super) fn fallocate(call: &mut Call<'_>, fd: Fd, mode: i32, offset: i64, len
     let inode =
         inode.filter(|it| call.tree()[*it].format() == libc::S_IFREG).ok_or(Errno::ENODEV)?;
     let bytes = offset as u64..offset as u64 + len as u64;
+    if extends && bytes.end > call.tree()[inode].len() {
+        require_within_limit(call, bytes.end)?;
+    }
     let (storage, world) = call.storage();
     done(storage.allocate(world, inode, bytes, Allocation { reserves, zeroes, extends }))
 }

@@ -137,10 +137,7 @@ pub(super) fn shmat(call: &mut Call<'_>, id: i32, address: u64, flags: i32) -> A
         (_, false) => libc::MAP_FIXED_NOREPLACE,
     };
     let memory = call.tracees.segments.get(&(call.node, id)).ok_or(Errno::ENOMEM)?;
-    let fd = call.execute(
-        Sysno::open,
-        &[call.write_scratch(&SharedPages::path_of(memory))?, access as u64],
-    )?;
+    let fd = call.open_beyond_limit(&SharedPages::path_of(memory), access)?;
     let mapped = call.execute(
         Sysno::mmap,
         &[address, len, protection as u64, (libc::MAP_SHARED | place) as u64, fd, 0],

@@ -81,7 +81,14 @@ pub(super) fn lock_range(call: &mut Call<'_>, fd: Fd, command: i32, at: Ptr<Rang
     });
     if !is_question {
         let may_wait = matches!(command, libc::F_SETLKW | libc::F_OFD_SETLKW);
-        return lock.map_or(Ok(0), |lock| set(call, lock, may_wait));
+        let Some(lock) = lock else { return Ok(0) };
+        set(call, lock.clone(), may_wait)?;
+        // Nothing would release a process's lock whose descriptor was closed during the wait.
+        if !is_of_file && call.kernel.descriptors.get(call.process, fd.0) != file {
+            set(call, Lock { kind: LockKind::Unlock, ..lock }, false)?;
+            return fail(Errno::EBADF);
+        }
+        return Ok(0);
     }
     let conflict = lock.and_then(|lock| call.storage().0.locks.conflict(&lock));
     let free = RangeLock { kind: libc::F_UNLCK as i16, ..request };

@@ -98,7 +98,10 @@ pub(super) fn recvmsg(
     let header = call.load(at)?;
     let Received { len, envelope, is_truncated } =
         receive_message(call, id, &header.buffers(call)?, flags)?;
-    let space = if header.control == 0 { 0 } else { header.control_len };
+    // Descriptors whose numbers cannot be written are closed, like those that have no room.
+    let has_files = envelope.as_ref().is_some_and(|it| !it.files.is_empty());
+    let is_bad = has_files && call.load(Ptr::<u8>::at(header.control)).is_err();
+    let space = if header.control == 0 || is_bad { 0 } else { header.control_len };
     let control = ancillary::deliver(call, id, envelope.as_ref(), space, flags);
     for (offset, bytes) in &control.messages {
         call.store_all(Ptr::<u8>::at(header.control).field(*offset), bytes)?;

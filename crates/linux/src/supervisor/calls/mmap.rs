@@ -83,7 +83,7 @@ pub(super) fn map(
     syncs::check_shortage(call)?;
     let Some(copy) = call.storage().0.copy_for_mapping(id) else { return fail(Errno::ENODEV) };
     let path = SharedPages::path_of(copy?);
-    let copy = call.execute(Sysno::open, &[call.write_scratch(&path)?, access.bits() as u64])?;
+    let copy = call.open_beyond_limit(&path, access.bits())?;
     let mapped = map(call, flags, copy, offset);
     call.execute(Sysno::close, &[copy])?;
     if mapped.is_ok() && stores {

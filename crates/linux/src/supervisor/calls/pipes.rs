@@ -20,6 +20,7 @@ pub(super) fn of(call: &Call<'_>, id: FileId) -> Option<u32> {
 pub(super) fn create(call: &mut Call<'_>, fds: Ptr<[u32; 2]>, flags: OFlag) -> Answer {
     let known = OFlag::O_CLOEXEC | OFlag::O_NONBLOCK | OFlag::O_DIRECT;
     require(known.contains(flags), Errno::EINVAL)?;
+    call.require_free_descriptors(2)?;
     // A bad address must leave no descriptors behind.
     call.store(fds, call.load(fds)?)?;
     let ends = call.kernel.with_network(|net, world| net.add_pipe(world, call.node));

@@ -2,9 +2,11 @@
 
 use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
+use nix::fcntl::OFlag;
 use nix::libc::{self, EPOLLERR, EPOLLIN, EPOLLOUT, EPOLLPRI};
 
 use crate::kernel::epoll::{ALWAYS_REPORTED_EVENTS, Events};
+use crate::kernel::limits;
 use crate::kernel::scheduler::WaitKey;
 use crate::supervisor::abi::Time;
 use crate::supervisor::answer::{Answer, OnSignal, block, require};
@@ -27,13 +29,15 @@ pub(super) fn milliseconds(timeout: i32) -> Option<u64> {
     u64::try_from(timeout).ok().map(|timeout| timeout * 1_000_000)
 }
 
-/// The events of a descriptor. A simulated file is added to the `keys`.
+/// The events of a descriptor. A simulated file is added to the `keys`. Unlike other calls these look
+/// their descriptors up anew after a wait, though only the files that they hold can end that.
 fn events_of(call: &Call<'_>, fd: Fd, keys: &mut Vec<WaitKey>) -> Option<Events> {
-    let Ok(file) = call.file(fd) else {
-        return call.answer_for_host(fd, Ok(0)).ok().map(|_| EPOLLIN | EPOLLOUT);
+    keys.extend(call.file(fd).map(WaitKey::File));
+    let Some(file) = call.kernel.descriptors.get(call.process, fd.0) else {
+        return call.is_open(fd).then_some(EPOLLIN | EPOLLOUT);
     };
-    keys.push(WaitKey::File(file));
-    Some(call.kernel.readiness(file))
+    let is_place = call.kernel.descriptors[file].flags.contains(OFlag::O_PATH);
+    (!is_place).then(|| call.kernel.readiness(file))
 }
 
 /// Ends a call that has found nothing ready.
@@ -65,7 +69,7 @@ pub(super) fn poll(
     count: u32,
     timeout: Option<u64>,
 ) -> Answer {
-    require(count <= MAX_DESCRIPTORS, Errno::EINVAL)?;
+    require(call.is_retry || u64::from(count) <= call.limit(limits::NOFILE), Errno::EINVAL)?;
     call.set_timeout(timeout);
     let (mut entries, mut keys) = (call.load_all(at, count as usize)?, Vec::new());
     for entry in &mut entries {
@@ -100,7 +104,10 @@ pub(super) fn select<const UNIT: u64>(
         let asked = call.load_all(set, count.div_ceil(64) as usize)?;
         let mut result = vec![0; asked.len()];
         for fd in (0..count).filter(|fd| asked[*fd as usize / 64] >> (fd % 64) & 1 == 1) {
-            if events_of(call, Fd(fd), &mut keys).ok_or(Errno::EBADF)? & wanted != 0 {
+            let events = events_of(call, Fd(fd), &mut keys);
+            // A descriptor that was closed during the wait counts as ready.
+            require(events.is_some() || call.is_retry, Errno::EBADF)?;
+            if events.is_none_or(|events| events & wanted != 0) {
                 result[fd as usize / 64] |= 1 << (fd % 64);
                 ready += 1;
             }

@@ -23,8 +23,8 @@ use crate::supervisor::call::Call;
 /// The memory use that `/proc` reports for every process.
 const USED_PAGES: u64 = 8192;
 /// Linux's own files, which show nothing of the host.
-const REAL_FILES: [&str; 5] = ["auxv", "cmdline", "comm", "environ", "limits"];
-const OWN_FILES: [&str; 6] = ["maps", "mountinfo", "mounts", "stat", "statm", "status"];
+const REAL_FILES: [&str; 4] = ["auxv", "cmdline", "comm", "environ"];
+const OWN_FILES: [&str; 7] = ["limits", "maps", "mountinfo", "mounts", "stat", "statm", "status"];
 
 /// The process on the caller's machine that has this id, or a thread with it.
 pub(super) fn process_named(call: &Call<'_>, name: &str) -> Option<ProcessId> {
@@ -83,6 +83,7 @@ pub(super) fn find(
             return Ok(PseudoLookup::Ends(Target::on_host(call, call.host_proc_of(id).join(name))));
         }
         (_, ["maps"]) => text(memory_map(call, id)),
+        (_, ["limits"]) => text(call.kernel.processes[id].limits.table()),
         (_, ["mounts"]) => text(mount_table::mounts()),
         (_, ["mountinfo"]) => text(mount_table::mountinfo()),
         _ => None,

@@ -9,7 +9,7 @@ use crate::kernel::descriptors::FileKind;
 use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::{Process, Selection};
 use crate::kernel::signals::{
-    MAX_SIGNAL, Recipient, SignalAction, SignalInfo, SignalSet, UNBLOCKABLE,
+    FIRST_REAL_TIME_SIGNAL, MAX_SIGNAL, Recipient, SignalAction, SignalInfo, SignalSet, UNBLOCKABLE,
 };
 use crate::supervisor::abi::{Siginfo, Timespec};
 use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, fail, require};
@@ -161,7 +161,11 @@ fn send(call: &mut Call<'_>, to: Recipient, signal: i32, info: Option<Ptr<Siginf
         (None, Recipient::Thread(_)) => (libc::SI_TKILL, 0),
         (Some(info), _) => call.load(info).map(|info| (info.code, info.value))?,
     };
-    call.kernel.raise(to, SignalInfo { signal, code, sender: call.process.0, value });
+    if signal >= FIRST_REAL_TIME_SIGNAL && code != libc::SI_USER {
+        let (Recipient::Process(ProcessId(id)) | Recipient::Thread(ThreadId(id))) = to;
+        require(call.kernel.has_room_for_signal(call.named_process(id)?), Errno::EAGAIN)?;
+    }
+    call.kernel.raise(to, SignalInfo::new(signal, code, call.process.0, value));
     Ok(0)
 }
 

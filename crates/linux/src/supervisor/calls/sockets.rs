@@ -133,6 +133,7 @@ pub(super) fn pair(
     fds: Ptr<[u32; 2]>,
 ) -> Answer {
     let ((_, protocol, flags), own) = (split_type(family, kind, number)?, identity(call));
+    call.require_free_descriptors(2)?;
     call.store(fds, call.load(fds)?)?;
     require(protocol.is_unix(), Errno::EOPNOTSUPP)?;
     let ends = call.kernel.with_network(|net, world| net.pair(world, call.node, protocol, own));
@@ -146,9 +147,6 @@ pub(super) fn add_pair(
     flags: OFlag,
 ) -> Answer {
     let [first, second] = ends.map(|end| add_descriptor(call, end, flags));
-    if let (Ok(first), Err(_)) = (&first, &second) {
-        take_back(call, *first)?;
-    }
     call.store(fds, [first? as u32, second? as u32])
 }
 
@@ -195,11 +193,18 @@ pub(super) fn accept(
 ) -> Answer {
     call.file(fd)?;
     require(TYPE_FLAGS.contains(flags), Errno::EINVAL)?;
+    if !call.is_retry {
+        call.require_free_descriptors(1)?;
+    }
     let id = of(call, fd)?;
     let Some(connection) = call.kernel.with_network(|net, _| net.accept(id))? else {
         let is_shut = get(call, id).protocol.is_unix() && get(call, id).is_read_shut();
         require(!is_shut || call.kernel.descriptors[id].is_nonblocking(), Errno::EINVAL)?;
-        return wait(call, id, libc::SO_RCVTIMEO, true);
+        let answer = wait(call, id, libc::SO_RCVTIMEO, true);
+        if let Err(NoResult::Blocked { .. }) = answer {
+            call.reserve_descriptor()?;
+        }
+        return answer;
     };
     let fd = add_descriptor(call, connection, flags)?;
     let stored = store_address(call, connection, address, len, get(call, connection).remote());

@@ -15,9 +15,10 @@ use super::{descriptors, pidfd};
 use crate::kernel::Execution;
 use crate::kernel::fs::Directory;
 use crate::kernel::ids::ProcessId;
+use crate::kernel::limits;
 use crate::kernel::scheduler::WaitKey;
 use crate::supervisor::answer::{
-    Answer, NoResult, OnSignal, block, fail, linux_answer, unsupported,
+    Answer, NoResult, OnSignal, block, fail, linux_answer, require, unsupported,
 };
 use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
@@ -71,6 +72,11 @@ pub(super) fn clone(
     } else if is_thread != has(libc::CLONE_FILES) {
         return unsupported("clone with descriptors that are shared otherwise than among threads");
     }
+    require_room_for_thread(call)?;
+    if has(libc::CLONE_PIDFD) {
+        call.require_free_descriptors(1)?;
+        call.store(parent_word, call.load(parent_word)?)?;
+    }
     // Each process becomes a child of the tracer, so that Linux sends no program a signal.
     let real_flags = (flags.bits() & !SIMULATED_FLAGS | libc::CLONE_PARENT) as u32;
     let (parent, tracer) = call.tracees.get(call.thread);
@@ -79,7 +85,7 @@ pub(super) fn clone(
         stop => return linux_answer(parent.result(stop)),
     };
     parent.finish(tracer);
-    let tracee = parent.child(tracer, tid, !is_thread)?;
+    let mut tracee = parent.child(tracer, tid, !is_thread)?;
     let child = if is_thread {
         call.kernel.add_thread(call.process)
     } else {
@@ -87,27 +93,39 @@ pub(super) fn clone(
         call.kernel.processes[process].suspends_parent = has(libc::CLONE_VFORK);
         let [old, new] = [call.process, process].map(|it| call.kernel.processes[it].address_space);
         call.tracees.breakpoints.fork(old, new);
+        // The calls that have set these numbers aside do not wait in the child.
+        for number in call.kernel.reserved_descriptors(call.process) {
+            tracee.execute(&mut call.tracees.tracer, Sysno::close, &[number.into()]);
+        }
         process.first_thread()
     };
     call.tracees[call.process.first_thread()].tracee.is_leader = true;
     let (child_memory, scratch) = (tracee.memory(), call.tracees[call.thread].scratch);
     call.tracees.add(child, tracee, scratch);
     call.kernel.processes[child].mask = call.kernel.processes[call.thread].mask;
+    // The child exists, so Linux passes over bad addresses for its id.
     if has(libc::CLONE_PARENT_SETTID) {
-        call.store(parent_word, child.0)?;
+        let _ = call.store(parent_word, child.0);
     }
     if has(libc::CLONE_PIDFD) {
         let fd = pidfd::open(call, child.0 as i32, OFlag::empty())?;
         call.store(parent_word, fd as u32)?;
     }
     if has(libc::CLONE_CHILD_SETTID) {
-        child_memory.write(child_word.address, &child.0.to_le_bytes())?;
+        let _ = child_memory.write(child_word.address, &child.0.to_le_bytes());
     }
     if has(libc::CLONE_CHILD_CLEARTID) {
         call.kernel.processes[child].clear_at_exit = child_word.address;
     }
     call.progress().child = Some(child);
     wait_in_vfork(call)
+}
+
+/// `RLIMIT_NPROC` counts a user's threads, and the processes that nobody has reaped.
+fn require_room_for_thread(call: &Call<'_>) -> Answer<()> {
+    let processes = call.kernel.processes.of_same_user(call.process);
+    let count = processes.map(|(_, it)| it.threads.len().max(1) as u64).sum::<u64>();
+    require(count < call.limit(limits::NPROC) || call.credentials().is_privileged(), Errno::EAGAIN)
 }
 
 /// Returns the child's id once its parent may go on.
@@ -153,8 +171,7 @@ fn execute_copy(
     [arguments, environment]: [u64; 2],
     name: String,
 ) -> Answer<()> {
-    let path = call.write_scratch(&SharedPages::path_of(copy))?;
-    let fd = call.execute(Sysno::open, &[path, libc::O_CLOEXEC as u64])?;
+    let fd = call.open_beyond_limit(&SharedPages::path_of(copy), libc::O_CLOEXEC)?;
     let all = [fd, call.write_scratch(&[0])?, arguments, environment, libc::AT_EMPTY_PATH as u64];
     if let Err(failure) = load_program(call, Sysno::execveat, &all, name.clone()) {
         call.execute(Sysno::close, &[fd])?;

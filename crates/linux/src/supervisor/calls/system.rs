@@ -3,10 +3,10 @@
 use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
-use syscalls::Sysno;
 
 use super::time;
 use crate::kernel::clocks::{ClockKind, SECOND};
+use crate::kernel::limits::Limit;
 use crate::kernel::signals::MAX_SIGNAL;
 use crate::supervisor::abi::{Time, Usage};
 use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
@@ -67,17 +67,25 @@ pub(super) fn times(call: &mut Call<'_>, to: Option<Ptr<[u64; 4]>>) -> Answer {
     Ok(time::read(call, libc::CLOCK_MONOTONIC)? / TICK)
 }
 
-/// Linux keeps the limits.
 pub(super) fn prlimit(
     call: &mut Call<'_>,
     id: u32,
     resource: u32,
-    new: Ptr<[u64; 2]>,
-    old: Ptr<[u64; 2]>,
+    new: Option<Ptr<Limit>>,
+    old: Option<Ptr<Limit>>,
 ) -> Answer {
-    let process = &call.kernel.processes[call.named_process(id)?];
-    let real = call.tracees[*process.threads.first().ok_or(Errno::ESRCH)?].tracee.tid.as_raw();
-    call.execute(Sysno::prlimit64, &[real as u64, resource.into(), new.address, old.address])
+    let new = new.map(|new| call.load(new)).transpose()?;
+    let id = call.named_process(id)?;
+    let is_root = call.credentials().is_privileged();
+    let process = &mut call.kernel.processes[id];
+    let before = process.limits.get(resource)?;
+    if let Some(new) = new {
+        process.limits.set(resource, new, is_root)?;
+        if let Some(thread) = process.threads.first() {
+            call.tracees[*thread].tracee.set_limit(resource, new.soft);
+        }
+    }
+    call.store(old, before)
 }
 
 pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: Variant) -> Answer {

@@ -320,6 +320,8 @@ table! { c:
     times(to) => system::times(c, to),
     prctl(option, argument) => system::prctl(c, option, argument),
     prlimit64(id, resource, new, old) => system::prlimit(c, id, resource, new, old),
+    getrlimit(resource, old) => system::prlimit(c, 0, resource, None, Some(old)),
+    setrlimit(resource, new) => system::prlimit(c, 0, resource, Some(new), None),
     sched_getaffinity(id, len, to) => scheduling::affinity(c, id, len, to),
     sched_setaffinity(id, len, mask) => scheduling::set_affinity(c, id, len, mask),
     sched_getscheduler(id) => scheduling::process(c, id).map(|_| libc::SCHED_OTHER as u64),
@@ -350,8 +352,7 @@ table! { c:
     setfsuid(id) => users::set_for_files(c, User, id),
     setfsgid(id) => users::set_for_files(c, Group, id),
     setgroups(count, from) => users::setgroups(c, count, from),
-    getrlimit | setrlimit | mincore
-        | sched_get_priority_min | sched_get_priority_max() => Err(NoResult::Passed),
+    mincore | sched_get_priority_min | sched_get_priority_max() => Err(NoResult::Passed),
     // These concern only how fast the real machine is.
     ioprio_set | ioprio_get | mlock | mlock2 | munlock | mlockall | munlockall() => Ok(0),
     // Programs expect kernels without these, and use older calls then.

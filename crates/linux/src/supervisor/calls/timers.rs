@@ -116,6 +116,7 @@ pub(super) fn create(
     result: Ptr<u32>,
 ) -> Answer {
     let (clock, id, owner) = (kind_of(clock)?, TimerId(call.kernel.world.new_id()), call.process);
+    require(call.kernel.has_room_for_signal(owner), Errno::EAGAIN)?;
     let alarm = SignalEvent {
         value: id.0.into(),
         signal: libc::SIGALRM,

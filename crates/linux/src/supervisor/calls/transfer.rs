@@ -8,7 +8,6 @@ use nix::sys::socket::MsgFlags;
 use super::sockets;
 use crate::kernel::ids::FileId;
 use crate::kernel::net::{Envelope, Protocol, State};
-use crate::kernel::signals::{Recipient, SignalInfo};
 use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
 use crate::supervisor::buffers::Buffers;
 use crate::supervisor::call::Call;
@@ -84,7 +83,7 @@ fn send_stream(call: &mut Call<'_>, id: FileId, from: &Buffers, sending: Sending
 }
 
 pub(super) fn raise_broken_pipe(call: &mut Call<'_>) {
-    call.kernel.raise(Recipient::Thread(call.thread), SignalInfo::from_kernel(libc::SIGPIPE));
+    call.raise(libc::SIGPIPE);
 }
 
 /// Ends a call, or lets it wait until it has moved `wanted` bytes in all.
@@ -224,8 +223,14 @@ fn receive_datagram(
             false => sockets::wait(call, id, libc::SO_RCVTIMEO, may_wait),
         };
     };
-    let (len, whole) = (into.write(0, &incoming.bytes)?, incoming.whole_len as u64);
+    let written = into.write(0, &incoming.bytes);
     take(call, id, &incoming.envelope, incoming.bytes.len(), flags.contains(MsgFlags::MSG_PEEK));
+    // Unlike the bytes of a stream, a datagram is lost if the buffer is bad.
+    if written.is_err() {
+        incoming.envelope.simulated_files().for_each(|file| call.kernel.release_file(file));
+    }
+    let len = written?;
+    let whole = incoming.whole_len as u64;
     let reported = if flags.contains(MsgFlags::MSG_TRUNC) { whole } else { len };
     Ok(Received { len: reported, envelope: Some(incoming.envelope), is_truncated: len < whole })
 }

@@ -33,6 +33,9 @@ impl Kernel {
             }
             Fault::ClockJump { node, by } => {
                 self.world.machines[node.index()].clocks.jump(*by);
+                for file in self.timers.note_jump(*node) {
+                    self.notify(file, nix::libc::EPOLLIN);
+                }
                 true
             }
             Fault::Pause { .. } | Fault::ClockDrift { .. } => true,

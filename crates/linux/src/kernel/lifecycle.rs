@@ -1,4 +1,4 @@
-//! Creates and ends jobs, processes and threads in all parts, and sends signals.
+//! Creates and ends jobs, processes and threads in all parts.
 
 use std::path::PathBuf;
 
@@ -12,13 +12,11 @@ use super::credentials::Credentials;
 use super::descriptors::FileKind;
 use super::fs::Directory;
 use super::ids::{AddressSpace, JobId, ProcessId, ThreadId};
-use super::limits;
 use super::net::Envelope;
 use super::notices::{ExitStatus, Notice, OutputStream, ProcessEnd, Refusal};
 use super::output::Output;
-use super::processes::Process;
 use super::scheduler::WaitKey;
-use super::signals::{MAX_SIGNAL, Recipient, SignalInfo, SignalSet, UNBLOCKABLE};
+use super::signals::{Recipient, SignalInfo};
 
 impl Kernel {
     /// Starts a job on a machine, which has power from then on. Without `has_input` it reads
@@ -151,10 +149,7 @@ impl Kernel {
         }
         for orphan in orphans {
             let signal = self.processes.get(orphan).map_or(0, |it| it.parent_death_signal);
-            self.raise(
-                Recipient::Process(orphan),
-                SignalInfo { signal, code: libc::SI_USER, sender: id.0, value: 0 },
-            );
+            self.raise(Recipient::Process(orphan), SignalInfo::new(signal, libc::SI_USER, id.0, 0));
         }
         if let Some(status) = self.processes.note_end(job, id, status) {
             self.world.notices.push_back(Notice::Ended { job, status });
@@ -200,72 +195,6 @@ impl Kernel {
             self.scheduler.wake_all(WaitKey::Child(parent));
         }
     }
-
-    fn set_stopped(&mut self, id: ProcessId, is_stopped: bool) {
-        let process = &mut self.processes[id];
-        if std::mem::replace(&mut process.is_stopped, is_stopped) == is_stopped {
-            return;
-        }
-        let change = if is_stopped { ExitStatus::STOPPED } else { ExitStatus::CONTINUED };
-        process.change = Some(change);
-        self.scheduler.reconsider_paused(process.node);
-        let Some(parent) = process.parent else { return };
-        self.scheduler.wake_all(WaitKey::Child(parent));
-        if !self.signals.action(parent, libc::SIGCHLD).has(libc::SA_NOCLDSTOP) {
-            self.raise(Recipient::Process(parent), change.as_signal(id));
-        }
-    }
-
-    /// Changes the signals that a thread blocks. The other threads take over those of the process
-    /// that were left to it.
-    pub(crate) fn set_mask(&mut self, id: ThreadId, mask: SignalSet) {
-        let thread = &mut self.processes[id];
-        let added = mask & !thread.mask;
-        thread.mask = mask & !UNBLOCKABLE;
-        let process = thread.process;
-        if added & self.signals.pending(id, process) != 0 {
-            let others = self.processes[process].threads.iter().filter(|it| **it != id);
-            others.for_each(|other| self.scheduler.wake(*other));
-        }
-    }
-
-    /// Whether `RLIMIT_SIGPENDING` lets a process have another queued signal or another timer.
-    pub(crate) fn has_room_for_signal(&self, id: ProcessId) -> bool {
-        let count = |(id, process): (ProcessId, &Process)| {
-            let threads = process.threads.iter().map(|thread| Recipient::Thread(*thread));
-            let queues = threads.chain([Recipient::Process(id)]);
-            queues.map(|queue| self.signals.count(queue)).sum::<usize>() + self.timers.count_of(id)
-        };
-        let used = self.processes.of_same_user(id).map(count).sum::<usize>();
-        (used as u64) < self.processes[id].limits[limits::SIGPENDING].soft
-    }
-
-    /// Sends a signal, if its recipient still exists.
-    pub(crate) fn raise(&mut self, recipient: Recipient, info: SignalInfo) {
-        let id = match recipient {
-            Recipient::Process(process) => Some(process),
-            Recipient::Thread(thread) => self.processes.thread(thread).map(|it| it.process),
-        };
-        let is_alive = |id: &ProcessId| self.processes.get(*id).is_some_and(|it| it.is_alive());
-        let Some(id) = id.filter(is_alive) else { return };
-        match info.signal {
-            libc::SIGKILL => return self.end_process(id, ExitStatus::KILLED),
-            libc::SIGSTOP => return self.set_stopped(id, true),
-            libc::SIGCONT => self.set_stopped(id, false),
-            1..=MAX_SIGNAL => {}
-            _ => return,
-        }
-        self.signals.add(recipient, info);
-        match recipient {
-            Recipient::Thread(thread) => self.scheduler.wake(thread),
-            Recipient::Process(_) => {
-                self.processes[id].threads.iter().for_each(|thread| self.scheduler.wake(*thread));
-            }
-        }
-        for file in self.descriptors.signal_files(id) {
-            self.notify(file, libc::EPOLLIN);
-        }
-    }
 }
 
 impl ExitStatus {
@@ -277,6 +206,6 @@ impl ExitStatus {
             (_, Some(code)) => (libc::CLD_EXITED, code),
             (_, None) => (libc::CLD_KILLED, self.0),
         };
-        SignalInfo { signal: libc::SIGCHLD, code, sender: child.0, value: value as u64 }
+        SignalInfo::new(libc::SIGCHLD, code, child.0, value as u64)
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! Each part owns its data, and imports only parts below it. None knows of ptrace or of a program's
 //! memory, so a [`Kernel`] can be cloned and tested without a process. The files `open_files`,
-//! `inode_uses`, `lifecycle` and `fault_effects` carry one part's effects to the others.
+//! `inode_uses`, `lifecycle`, `signal_effects` and `fault_effects` carry one part's effects to the
+//! others.
 
 pub(crate) mod call_progress;
 pub(crate) mod clocks;
@@ -26,6 +27,7 @@ mod open_files;
 pub(crate) mod output;
 pub(crate) mod processes;
 pub(crate) mod scheduler;
+mod signal_effects;
 pub(crate) mod signals;
 pub(crate) mod timers;
 pub(crate) mod world;
@@ -124,7 +126,7 @@ impl Kernel {
                 self.schedule_write_back();
             }
             Event::Network(event) => self.with_network(|net, world| net.handle(world, event)),
-            Event::Timer(id, setting) => match self.timers.fire(&mut self.world, id, setting) {
+            Event::Timer(id, setting) => match self.timers.fire(id, setting) {
                 Some(Effect::Readable(file)) => self.notify(file, nix::libc::EPOLLIN),
                 Some(Effect::Signal { recipient, info, .. }) => self.raise(recipient, info),
                 None => {}

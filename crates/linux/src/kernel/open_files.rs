@@ -154,7 +154,7 @@ impl Kernel {
             FileKind::Event { count, .. } => {
                 readable(*count > 0) | if *count < MAX_EVENT_COUNT { EPOLLOUT } else { 0 }
             }
-            FileKind::Timer(timer) => readable(self.timers.has_expired(*timer)),
+            FileKind::Timer(timer) => readable(self.timers.is_readable(*timer)),
             FileKind::Signals(set) => readable(self.has_signal_of(*set)),
             FileKind::Process(id) => {
                 readable(self.processes.get(*id).is_none_or(|it| !it.is_alive()))

@@ -59,6 +59,8 @@ pub struct Process {
     pub(crate) suspends_parent: bool,
     /// The timer of `alarm` and `setitimer`.
     pub(crate) alarm: Option<TimerId>,
+    /// How many timers it has got from `timer_create`.
+    pub(crate) timers_created: u32,
     /// The signal that it gets when its parent ends, or 0.
     pub(crate) parent_death_signal: i32,
     pub(crate) nice: i32,
@@ -135,6 +137,7 @@ impl Processes {
             address_space: AddressSpace::default(),
             suspends_parent: false,
             alarm: None,
+            timers_created: 0,
             parent_death_signal: 0,
             nice: 0,
             has_executed: true,
@@ -154,6 +157,7 @@ impl Processes {
             address_space,
             suspends_parent: false,
             alarm: None,
+            timers_created: 0,
             parent_death_signal: 0,
             has_executed: false,
             closed_ports: BTreeSet::new(),

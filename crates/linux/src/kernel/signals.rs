@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use bytemuck::{Pod, Zeroable};
 use nix::libc;
 
-use super::ids::{ProcessId, ThreadId};
+use super::ids::{ProcessId, ThreadId, TimerId};
 
 pub(crate) const MAX_SIGNAL: i32 = 64;
 /// From this one on, signals queue up. The others are pending at most once.
@@ -45,11 +45,15 @@ pub(crate) struct SignalInfo {
     pub(crate) code: i32,
     pub(crate) sender: u32,
     pub(crate) value: u64,
+    /// The timer of `timer_create` that has sent it.
+    pub(crate) timer: Option<TimerId>,
+    /// How often that has expired again before the signal was taken.
+    pub(crate) overruns: u32,
 }
 
 impl SignalInfo {
     pub(crate) fn new(signal: i32, code: i32, sender: u32, value: u64) -> SignalInfo {
-        SignalInfo { signal, code, sender, value }
+        SignalInfo { signal, code, sender, value, timer: None, overruns: 0 }
     }
 
     pub(crate) fn from_kernel(signal: i32) -> SignalInfo {
@@ -92,21 +96,8 @@ impl Signals {
         self.actions.get(&process).and_then(|all| all.get(&signal)).copied().unwrap_or_default()
     }
 
-    /// A signal that is ignored from now on is no longer pending for the process or its `threads`.
-    pub(crate) fn set_action(
-        &mut self,
-        process: ProcessId,
-        threads: &[ThreadId],
-        signal: i32,
-        action: SignalAction,
-    ) {
+    pub(super) fn set_action(&mut self, process: ProcessId, signal: i32, action: SignalAction) {
         self.actions.entry(process).or_default().insert(signal, action);
-        if self.disposition(process, signal) == Disposition::Ignore {
-            let threads = threads.iter().map(|thread| Recipient::Thread(*thread));
-            for recipient in threads.chain([Recipient::Process(process)]) {
-                while self.take(recipient, bit(signal)).is_some() {}
-            }
-        }
     }
 
     /// What `SA_RESETHAND` does.
@@ -133,7 +124,7 @@ impl Signals {
         self.actions.insert(child, self.actions.get(&parent).cloned().unwrap_or_default());
     }
 
-    /// A new program has no handlers. Its only thread keeps the signals of the one that has asked
+    /// A new program has no handlers and no timers. Its only thread keeps the signals of the one that has asked
     /// for it.
     pub(super) fn exec(&mut self, process: ProcessId, caller: ThreadId) {
         let actions = self.actions.entry(process).or_default();
@@ -142,6 +133,9 @@ impl Signals {
         actions.values_mut().for_each(|action| *action = ignore);
         if let Some(pending) = self.pending.remove(&Recipient::Thread(caller)) {
             self.pending.insert(Recipient::Thread(process.first_thread()), pending);
+        }
+        for recipient in [Recipient::Process(process), Recipient::Thread(process.first_thread())] {
+            self.pending.entry(recipient).or_default().retain(|info| info.timer.is_none());
         }
     }
 
@@ -155,15 +149,18 @@ impl Signals {
 
     pub(super) fn add(&mut self, recipient: Recipient, info: SignalInfo) {
         let pending = self.pending.entry(recipient).or_default();
+        // Each timer has a place of its own in the queue.
         if info.signal >= FIRST_REAL_TIME_SIGNAL
+            || info.timer.is_some()
             || pending.iter().all(|other| other.signal != info.signal)
         {
             pending.push(info);
         }
     }
 
+    /// The pending signals, without those of timers.
     pub(super) fn count(&self, recipient: Recipient) -> usize {
-        self.pending.get(&recipient).map_or(0, Vec::len)
+        self.pending.get(&recipient).into_iter().flatten().filter(|it| it.timer.is_none()).count()
     }
 
     /// The signals that are pending for a thread or for its process.
@@ -182,16 +179,13 @@ impl Signals {
         (1..=MAX_SIGNAL).filter(has_effect).fold(0, |set, signal| set | bit(signal))
     }
 
-    /// Delivers those of a thread's pending signals in `set` that have no effect.
-    pub(crate) fn drop_ignored(&mut self, thread: ThreadId, process: ProcessId, set: SignalSet) {
-        let ignored = set & !self.pending_with_effect(thread, process);
-        for recipient in [Recipient::Thread(thread), Recipient::Process(process)] {
-            while self.take(recipient, ignored).is_some() {}
-        }
+    /// Drops the signal of a timer that is set anew or deleted.
+    pub(crate) fn withdraw(&mut self, timer: TimerId) {
+        self.pending.values_mut().for_each(|queue| queue.retain(|it| it.timer != Some(timer)));
     }
 
     /// Takes the lowest pending signal that is in `set`.
-    pub(crate) fn take(&mut self, recipient: Recipient, set: SignalSet) -> Option<SignalInfo> {
+    pub(super) fn take(&mut self, recipient: Recipient, set: SignalSet) -> Option<SignalInfo> {
         let pending = self.pending.get_mut(&recipient)?;
         let wanted = pending.iter().enumerate().filter(|(_, info)| set & bit(info.signal) != 0);
         let (position, _) = wanted.min_by_key(|(_, info)| info.signal)?;
@@ -221,8 +215,8 @@ mod tests {
     fn a_new_program_has_no_handlers_and_ignores_what_the_old_one_did() {
         let (mut signals, child) = (Signals::default(), ProcessId(102));
         let action = |handler| SignalAction { handler, ..SignalAction::default() };
-        signals.set_action(PROCESS, &[], libc::SIGTERM, action(0x4000));
-        signals.set_action(PROCESS, &[], libc::SIGPIPE, action(libc::SIG_IGN));
+        signals.set_action(PROCESS, libc::SIGTERM, action(0x4000));
+        signals.set_action(PROCESS, libc::SIGPIPE, action(libc::SIG_IGN));
         signals.fork(PROCESS, child);
         signals.exec(child, child.first_thread());
         let of = |it| [libc::SIGTERM, libc::SIGPIPE].map(|signal| signals.disposition(it, signal));

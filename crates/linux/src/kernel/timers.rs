@@ -1,5 +1,9 @@
 //! Timers that send a signal or make a file readable.
+//!
+//! As in Linux, a timer that has expired rests until its signal is taken or its file is read. Only
+//! then does it count the intervals that have passed, so a short interval costs nothing meanwhile.
 
+use nix::errno::Errno;
 use nix::libc;
 use quorate_engine::NodeId;
 
@@ -17,11 +21,23 @@ struct Timer {
     clock: ClockKind,
     due: Option<Deadline>,
     interval: u64,
-    /// How often it has expired since it was set or read.
-    expirations: u64,
+    /// Whether `due` has passed, and nobody has learnt of that yet.
+    has_expired: bool,
+    /// The expirations beyond the first that its last signal has stood for.
+    overruns: u64,
+    on_jump: OnJump,
     /// Counts the events queued for this timer. Only the last one is valid.
     setting: u64,
     effect: Effect,
+}
+
+/// What a timer does when the real-time clock jumps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum OnJump {
+    GoOn,
+    Report,
+    /// It has a jump to report.
+    Pending,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,9 +69,18 @@ impl Timer {
         }
     }
 
+    /// How often it has been due since `due`, and when it is due next.
+    fn catch_up(&self, world: &World) -> (u64, Option<Deadline>) {
+        let Some(Deadline::Local(clock, due)) = self.due else { return (0, None) };
+        let late = world.read_clock(self.node, clock).saturating_sub(due);
+        let times = 1 + late.checked_div(self.interval).unwrap_or(0);
+        let next = due.saturating_add(times.saturating_mul(self.interval));
+        (times, (self.interval > 0).then_some(Deadline::Local(clock, next)))
+    }
+
     fn queue(&mut self, world: &mut World, id: TimerId) {
         self.setting += 1;
-        if let Some(due) = self.due {
+        if let Some(due) = self.due.filter(|_| !self.has_expired) {
             let at = world.clocks(self.node).world_time(due);
             world.events.push(at, Event::Timer(id, self.setting));
         }
@@ -64,8 +89,17 @@ impl Timer {
 
 impl Timers {
     pub(crate) fn add(&mut self, id: TimerId, node: NodeId, clock: ClockKind, effect: Effect) {
-        let timer =
-            Timer { node, clock, due: None, interval: 0, expirations: 0, setting: 0, effect };
+        let timer = Timer {
+            node,
+            clock,
+            due: None,
+            interval: 0,
+            has_expired: false,
+            overruns: 0,
+            on_jump: OnJump::GoOn,
+            setting: 0,
+            effect,
+        };
         self.0.insert(id, timer);
     }
 
@@ -78,8 +112,9 @@ impl Timers {
         self.0.retain(|id, timer| timer.owner() != Some(process) || Some(*id) == keep);
     }
 
-    pub(crate) fn owner(&self, id: TimerId) -> Option<ProcessId> {
-        self.0.get(&id)?.owner()
+    /// The timer of `timer_create` that has this number in a process.
+    pub(crate) fn find(&self, process: ProcessId, number: u32) -> Option<TimerId> {
+        self.0.ids(|it| it.owner() == Some(process) && it.number() == Some(number)).pop()
     }
 
     /// The number of timers that a process has got from `timer_create`.
@@ -90,7 +125,13 @@ impl Timers {
     /// The interval, and the time that is left.
     pub(crate) fn get(&self, world: &World, id: TimerId) -> Setting {
         let timer = &self.0[id];
-        let time = timer.due.map_or(0, |due| world.clocks(timer.node).left_until(due, world.now));
+        let due = match timer.effect {
+            _ if !timer.has_expired => timer.due,
+            // `getitimer` shows no time while the signal is pending.
+            Effect::Signal { .. } if timer.number().is_none() => None,
+            _ => timer.catch_up(world).1,
+        };
+        let time = due.map_or(0, |due| world.clocks(timer.node).left_until(due, world.now));
         Setting { time, interval: timer.interval }
     }
 
@@ -100,16 +141,71 @@ impl Timers {
             true => Deadline::Local(timer.clock, to.time),
             false => world.clocks(timer.node).after(world.now, to.time),
         });
-        (timer.interval, timer.expirations) = (to.interval, 0);
+        // Only a file keeps its interval while it is off.
+        timer.interval = if to.time > 0 || timer.owner().is_none() { to.interval } else { 0 };
+        timer.has_expired = false;
+        timer.overruns = 0;
         timer.queue(world, id);
     }
 
-    pub(super) fn has_expired(&self, id: TimerId) -> bool {
-        self.0[id].expirations > 0
+    /// Whether a read of its file would not wait.
+    pub(super) fn is_readable(&self, id: TimerId) -> bool {
+        self.0[id].has_expired || self.0[id].on_jump == OnJump::Pending
     }
 
-    pub(crate) fn take_expirations(&mut self, id: TimerId) -> u64 {
-        std::mem::take(&mut self.0[id].expirations)
+    /// How often a timer has expired since it was set or asked. It goes on from here.
+    pub(crate) fn take_expirations(&mut self, world: &mut World, id: TimerId) -> u64 {
+        let timer = &mut self.0[id];
+        if !std::mem::take(&mut timer.has_expired) {
+            return 0;
+        }
+        let (times, next) = timer.catch_up(world);
+        timer.due = next;
+        timer.overruns = times - 1;
+        timer.queue(world, id);
+        times
+    }
+
+    /// Linux counts no further than an `int` goes.
+    pub(crate) fn overruns(&self, id: TimerId) -> u32 {
+        self.0[id].overruns.min(i32::MAX as u64) as u32
+    }
+
+    /// `TFD_TIMER_CANCEL_ON_SET`, which only a timer of real time heeds.
+    pub(crate) fn report_jumps(&mut self, id: TimerId, is_on: bool) {
+        let timer = &mut self.0[id];
+        timer.on_jump = match timer.on_jump {
+            _ if !is_on || timer.clock != ClockKind::RealTime => OnJump::GoOn,
+            OnJump::Pending => OnJump::Pending,
+            _ => OnJump::Report,
+        };
+    }
+
+    /// A machine's real-time clock has jumped. Returns the files that are readable by that.
+    pub(super) fn note_jump(&mut self, node: NodeId) -> Vec<FileId> {
+        let mut files = Vec::new();
+        for timer in self.0.values_mut().filter(|it| it.node == node && it.on_jump != OnJump::GoOn)
+        {
+            timer.on_jump = OnJump::Pending;
+            if let Effect::Readable(file) = timer.effect {
+                files.push(file);
+            }
+        }
+        files
+    }
+
+    /// Fails once after a jump that the timer has to report.
+    pub(crate) fn take_jump(&mut self, id: TimerId) -> Result<(), Errno> {
+        let timer = &mut self.0[id];
+        if timer.on_jump != OnJump::Pending {
+            return Ok(());
+        }
+        timer.on_jump = OnJump::Report;
+        // An expiration is lost with that, and the timer stands still until it is set again.
+        if std::mem::take(&mut timer.has_expired) {
+            timer.due = None;
+        }
+        Err(Errno::ECANCELED)
     }
 
     /// Works out again when a machine's timers are due, after its clocks have changed.
@@ -119,15 +215,9 @@ impl Timers {
     }
 
     /// Handles a timer's event. `None` if a later setting has superseded it.
-    pub(super) fn fire(&mut self, world: &mut World, id: TimerId, setting: u64) -> Option<Effect> {
+    pub(super) fn fire(&mut self, id: TimerId, setting: u64) -> Option<Effect> {
         let timer = self.0.get_mut(&id).filter(|timer| timer.setting == setting)?;
-        let Deadline::Local(clock, due) = timer.due? else { return None };
-        let late = world.read_clock(timer.node, clock).saturating_sub(due);
-        let times = 1 + late.checked_div(timer.interval).unwrap_or(0);
-        timer.expirations += times;
-        let next = Deadline::Local(clock, due.saturating_add(times * timer.interval));
-        timer.due = (timer.interval > 0).then_some(next);
-        timer.queue(world, id);
+        timer.has_expired = true;
         Some(timer.effect)
     }
 }
@@ -149,7 +239,7 @@ mod tests {
 
     fn fire_next(timers: &mut Timers, world: &mut World) -> Option<Effect> {
         let Some(Event::Timer(id, setting)) = world.next_event() else { panic!("none is queued") };
-        timers.fire(world, id, setting)
+        timers.fire(id, setting)
     }
 
     #[test]
@@ -157,8 +247,31 @@ mod tests {
         let (mut timers, mut world) = started(Setting { time: 100, interval: 30 });
         world.now = world.now + Nanos::from_nanos(170);
         assert_eq!(fire_next(&mut timers, &mut world), Some(Effect::Readable(FileId(2))));
-        assert_eq!(timers.take_expirations(ID), 3);
+        assert_eq!(timers.take_expirations(&mut world, ID), 3);
         assert_eq!(timers.get(&world, ID), Setting { time: 20, interval: 30 });
+    }
+
+    #[test]
+    fn an_expired_timer_has_no_events_until_it_is_read() {
+        let (mut timers, mut world) = started(Setting { time: 1, interval: 1 });
+        assert!(fire_next(&mut timers, &mut world).is_some());
+        assert_eq!(world.next_event(), None);
+        world.now = world.now + Nanos::from_secs(1);
+        assert_eq!(timers.take_expirations(&mut world, ID), 1_000_000_001);
+        assert!(fire_next(&mut timers, &mut world).is_some());
+    }
+
+    #[test]
+    fn a_jump_is_reported_once_by_the_timers_that_ask_for_it() {
+        let (mut timers, _) = started(Setting { time: 100, interval: 0 });
+        let [asks, other] = [3, 4].map(TimerId);
+        for id in [asks, other] {
+            timers.add(id, NodeId(0), ClockKind::RealTime, Effect::Readable(FileId(id.0)));
+        }
+        [ID, asks].into_iter().for_each(|id| timers.report_jumps(id, true));
+        assert_eq!(timers.note_jump(NodeId(0)), [FileId(3)]);
+        assert_eq!([ID, asks, other].map(|id| timers.is_readable(id)), [false, true, false]);
+        assert_eq!([(); 2].map(|()| timers.take_jump(asks)), [Err(Errno::ECANCELED), Ok(())]);
     }
 
     #[test]
@@ -166,7 +279,7 @@ mod tests {
         let (mut timers, mut world) = started(Setting { time: 100, interval: 0 });
         timers.set(&mut world, ID, Setting { time: 500, interval: 0 }, false);
         assert_eq!(fire_next(&mut timers, &mut world), None);
-        assert!(!timers.has_expired(ID));
+        assert!(!timers.is_readable(ID));
         assert!(fire_next(&mut timers, &mut world).is_some());
         assert_eq!((world.now.as_nanos(), world.next_event()), (500, None));
     }

@@ -38,6 +38,7 @@ pub(super) struct Siginfo {
     pub(super) code: i32,
     padding: u32,
     sender: u32,
+    /// A timer has its overruns here.
     user: u32,
     pub(super) value: u64,
     rest: [u64; 12],
@@ -46,10 +47,14 @@ pub(super) struct Siginfo {
 impl Siginfo {
     /// `user` is the real one of the sender.
     pub(super) fn new(
-        SignalInfo { signal, code, sender, value }: SignalInfo,
+        SignalInfo { signal, code, sender, value, overruns, .. }: SignalInfo,
         user: u32,
     ) -> Siginfo {
-        let user = if code == libc::SI_TIMER { 0 } else { user };
+        let user = match code {
+            libc::SI_TIMER => overruns,
+            libc::SI_KERNEL => 0,
+            _ => user,
+        };
         Siginfo { signal, code, sender, user, value, ..Siginfo::default() }
     }
 }

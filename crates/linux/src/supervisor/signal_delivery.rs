@@ -91,8 +91,8 @@ fn next_handled_signal(kernel: &mut Kernel, id: ThreadId, mask: SignalSet) -> Op
     let is_left_to_it = first == id || kernel.processes[first].has_exited;
     let shared = if is_left_to_it { !mask } else { !mask & kernel.processes[first].mask };
     loop {
-        let own = kernel.signals.take(Recipient::Thread(id), !mask);
-        let info = own.or_else(|| kernel.signals.take(Recipient::Process(process), shared))?;
+        let own = kernel.take_signal(Recipient::Thread(id), !mask);
+        let info = own.or_else(|| kernel.take_signal(Recipient::Process(process), shared))?;
         match kernel.signals.disposition(process, info.signal) {
             Disposition::Ignore => {}
             Disposition::Handle => return Some(info),

@@ -35,7 +35,10 @@ pub(super) fn read(call: &mut Call<'_>, id: FileId, into: &Buffers, offset: Opti
             }
             counter(taken)
         }
-        FileKind::Timer(timer) => counter(call.kernel.timers.take_expirations(*timer)),
+        &mut FileKind::Timer(timer) => {
+            call.kernel.timers.take_jump(timer)?;
+            counter(call.kernel.timers.take_expirations(&mut call.kernel.world, timer))
+        }
         &mut FileKind::Signals(set) => signals::next_records(call, set, into.len())?,
     };
     match bytes {

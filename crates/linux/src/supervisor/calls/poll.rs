@@ -29,6 +29,20 @@ pub(super) fn milliseconds(timeout: i32) -> Option<u64> {
     u64::try_from(timeout).ok().map(|timeout| timeout * 1_000_000)
 }
 
+/// Sets the call's deadline, and replaces the timeout with the time that is left, which it returns.
+pub(super) fn count_down<const UNIT: u64>(
+    call: &mut Call<'_>,
+    timeout: Option<Ptr<Time<UNIT>>>,
+) -> Answer<Option<u64>> {
+    let given = call.load_time(timeout)?;
+    call.set_timeout(given);
+    let left = call.time_left();
+    if left != given {
+        let _ = call.store(timeout, Time::of(left.unwrap_or(0)));
+    }
+    Ok(left)
+}
+
 /// The events of a descriptor. A simulated file is added to the `keys`. Unlike other calls these look
 /// their descriptors up anew after a wait, though only the files that they hold can end that.
 fn events_of(call: &Call<'_>, fd: Fd, keys: &mut Vec<WaitKey>) -> Option<Events> {
@@ -56,7 +70,7 @@ fn interruptible(call: &mut Call<'_>, keys: Vec<WaitKey>) -> Answer<Vec<WaitKey>
     let Some(mask) = call.progress().mask else { return Ok(keys) };
     match call.kernel.signals.pending_with_effect(call.thread, call.process) & !mask {
         0 => {
-            call.kernel.signals.drop_ignored(call.thread, call.process, !mask);
+            call.kernel.drop_ignored_signals(call.thread, !mask);
             Ok(keys)
         }
         _ => block(keys, OnSignal::Fail),
@@ -95,9 +109,7 @@ pub(super) fn select<const UNIT: u64>(
 ) -> Answer {
     const EVENTS: [Events; 3] = [EPOLLIN | ALWAYS_REPORTED_EVENTS, EPOLLOUT | EPOLLERR, EPOLLPRI];
     require(count <= MAX_DESCRIPTORS, Errno::EINVAL)?;
-    call.set_timeout(call.load_time(timeout)?);
-    let left = call.time_left().unwrap_or(0);
-    let _ = call.store(timeout, Time::of(left));
+    count_down(call, timeout)?;
     let (mut keys, mut ready, mut results) = (Vec::new(), 0, Vec::new());
     for (set, wanted) in sets.into_iter().zip(EVENTS) {
         let Some(set) = set else { continue };

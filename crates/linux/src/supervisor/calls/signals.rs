@@ -29,7 +29,11 @@ struct SignalRecord {
     code: i32,
     sender: u32,
     user: u32,
-    unused: [u32; 5],
+    descriptor: i32,
+    timer: u32,
+    band: u32,
+    overruns: u32,
+    trap: u32,
     status: u32,
     number: u32,
     pointer: u64,
@@ -55,8 +59,7 @@ pub(super) fn set_action(
     if let Some(mut action) = action {
         action.flags &= KNOWN_ACTION_FLAGS;
         action.mask &= !UNBLOCKABLE;
-        let threads = &call.kernel.processes[call.process].threads;
-        call.kernel.signals.set_action(call.process, threads, signal, action);
+        call.kernel.set_action(call.process, signal, action);
         if as_trap(signal).is_some() && action.handler > libc::SIG_IGN {
             set_real_handler(call.tracees, call.thread, signal, action);
         }
@@ -194,9 +197,8 @@ pub(super) fn suspend(call: &mut Call<'_>, mask: Ptr<SignalSet>, len: usize) -> 
 }
 
 fn take(call: &mut Call<'_>, set: SignalSet) -> Option<SignalInfo> {
-    let signals = &mut call.kernel.signals;
-    let own = signals.take(Recipient::Thread(call.thread), set);
-    own.or_else(|| signals.take(Recipient::Process(call.process), set))
+    let own = call.kernel.take_signal(Recipient::Thread(call.thread), set);
+    own.or_else(|| call.kernel.take_signal(Recipient::Process(call.process), set))
 }
 
 pub(super) fn wait(
@@ -246,8 +248,13 @@ pub(super) fn next_records(
 ) -> Answer<Option<Vec<u8>>> {
     require(len >= size_of::<SignalRecord>(), Errno::EINVAL)?;
     let user = call.credentials().user.real;
-    let encode = |SignalInfo { signal, code, sender, value }| {
-        let record = SignalRecord { signal, code, sender, user, ..SignalRecord::default() };
+    let encode = |SignalInfo { signal, code, sender, value, overruns, .. }| {
+        let record = SignalRecord { signal, code, ..SignalRecord::default() };
+        let record = match code {
+            libc::SI_TIMER => SignalRecord { timer: sender, overruns, ..record },
+            libc::SI_KERNEL => record,
+            _ => SignalRecord { sender, user, ..record },
+        };
         match code {
             1.. => SignalRecord { status: value as u32, ..record },
             _ => SignalRecord { number: value as u32, pointer: value, ..record },

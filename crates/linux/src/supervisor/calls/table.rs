@@ -89,7 +89,7 @@ table! { c:
     poll(entries, count, timeout) => poll::poll(c, entries, count, poll::milliseconds(timeout)),
     ppoll(entries, count, timeout: Option<Ptr<Timespec>>, mask, len) => {
         signals::block_in_call(c, mask, len)?;
-        poll::poll(c, entries, count, c.load_time(timeout)?)
+        poll::count_down(c, timeout).and_then(|left| poll::poll(c, entries, count, left))
     },
     select(count, read, write, urgent, timeout: Option<Ptr<Timeval>>) =>
         poll::select(c, count, [read, write, urgent], timeout),
@@ -125,13 +125,11 @@ table! { c:
     alarm(seconds) => timers::alarm(c, seconds),
     getitimer(which, to: Ptr<[Timeval; 2]>) =>
         timers::of_alarm(c, which).and_then(|timer| timers::get(c, timer, Some(to))),
-    setitimer(which, new: Ptr<[Timeval; 2]>, old) =>
-        timers::of_alarm(c, which).and_then(|timer| timers::set(c, timer, 0, new, old)),
+    setitimer(which, new, old) => timers::set_alarm(c, which, new, old),
     timer_create(clock, event, id) => timers::create(c, clock, event, id),
     timer_gettime(id, to: Ptr<[Timespec; 2]>) => timers::get(c, timers::own(c, id)?, Some(to)),
-    timer_settime(id, flags, new: Ptr<[Timespec; 2]>, old) =>
-        timers::set(c, timers::own(c, id)?, flags, new, old),
-    timer_getoverrun(id) => timers::own(c, id).map(|_| 0),
+    timer_settime(id, flags, new, old) => timers::set_own(c, id, flags, new, old),
+    timer_getoverrun(id) => Ok(c.kernel.timers.overruns(timers::own(c, id)?).into()),
     timer_delete(id) => timers::delete(c, id),
     timerfd_create(clock, flags) => timers::create_file(c, clock, flags),
     timerfd_gettime(fd, to: Ptr<[Timespec; 2]>) => timers::get(c, timers::of_file(c, fd)?, Some(to)),

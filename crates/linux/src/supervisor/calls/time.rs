@@ -5,7 +5,7 @@ use nix::libc;
 
 use crate::kernel::clocks::{ClockKind, Deadline, SECOND};
 use crate::supervisor::abi::{Time, Timespec};
-use crate::supervisor::answer::{Answer, OnSignal, block, fail, require};
+use crate::supervisor::answer::{Answer, OnSignal, block, fail};
 use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
 
@@ -24,6 +24,16 @@ pub(super) fn kind_of(clock: i32) -> Result<ClockKind, Errno> {
         | libc::CLOCK_MONOTONIC_COARSE
         | libc::CLOCK_BOOTTIME => Ok(ClockKind::Monotonic),
         _ => Err(Errno::EINVAL),
+    }
+}
+
+/// It also fails for the clocks that can only be read.
+pub(super) fn kind_to_wait_for(clock: i32) -> Result<ClockKind, Errno> {
+    match clock {
+        libc::CLOCK_MONOTONIC_RAW | libc::CLOCK_MONOTONIC_COARSE | libc::CLOCK_REALTIME_COARSE => {
+            Err(Errno::EOPNOTSUPP)
+        }
+        _ => kind_of(clock),
     }
 }
 
@@ -70,10 +80,7 @@ pub(super) fn sleep(
 ) -> Answer {
     let is_absolute = flags & libc::TIMER_ABSTIME != 0;
     if !call.is_retry {
-        let is_only_read =
-            [libc::CLOCK_MONOTONIC_RAW, libc::CLOCK_MONOTONIC_COARSE, libc::CLOCK_REALTIME_COARSE];
-        require(!is_only_read.contains(&clock), Errno::EOPNOTSUPP)?;
-        let (clock, time) = (kind_of(clock)?, call.load(time)?.nanoseconds()?);
+        let (clock, time) = (kind_to_wait_for(clock)?, call.load(time)?.nanoseconds()?);
         match is_absolute {
             true => call.progress().deadline = Some(Deadline::Local(clock, time)),
             false => call.set_timeout(Some(time)),

@@ -5,14 +5,14 @@ use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
 
-use super::time::kind_of;
+use super::time::{kind_of, kind_to_wait_for};
 use crate::kernel::clocks::{ClockKind, SECOND};
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::ids::{ThreadId, TimerId};
 use crate::kernel::signals::{MAX_SIGNAL, Recipient, SignalInfo};
 use crate::kernel::timers::{Effect, Setting};
-use crate::supervisor::abi::{Time, Timespec};
-use crate::supervisor::answer::{Answer, fail, require};
+use crate::supervisor::abi::{Time, Timespec, Timeval};
+use crate::supervisor::answer::{Answer, done, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
 
@@ -35,18 +35,22 @@ pub(super) fn get<const UNIT: u64>(
     call.store(to, [interval, time].map(Time::of))
 }
 
-pub(super) fn set<const UNIT: u64>(
+fn load_setting<const UNIT: u64>(call: &Call<'_>, from: Ptr<[Time<UNIT>; 2]>) -> Answer<Setting> {
+    let [interval, time] = call.load(from)?.map(Time::nanoseconds);
+    Ok(Setting { interval: interval?, time: time? })
+}
+
+/// The timer is set even if its old setting cannot be written.
+fn set<const UNIT: u64>(
     call: &mut Call<'_>,
     id: TimerId,
     flags: i32,
-    new: Ptr<[Time<UNIT>; 2]>,
+    new: Setting,
     old: Option<Ptr<[Time<UNIT>; 2]>>,
 ) -> Answer {
-    let [interval, time] = call.load(new)?.map(Time::nanoseconds);
-    let setting = Setting { interval: interval?, time: time? };
-    get(call, id, old)?;
-    call.kernel.timers.set(&mut call.kernel.world, id, setting, flags & libc::TIMER_ABSTIME != 0);
-    Ok(0)
+    let stored = get(call, id, old);
+    call.kernel.timers.set(&mut call.kernel.world, id, new, flags & libc::TIMER_ABSTIME != 0);
+    stored
 }
 
 pub(super) fn create_file(call: &mut Call<'_>, clock: i32, flags: OFlag) -> Answer {
@@ -68,12 +72,13 @@ pub(super) fn set_file(
     new: Ptr<[Timespec; 2]>,
     old: Option<Ptr<[Timespec; 2]>>,
 ) -> Answer {
-    require(
-        flags & !(libc::TFD_TIMER_ABSTIME | libc::TFD_TIMER_CANCEL_ON_SET) == 0,
-        Errno::EINVAL,
-    )?;
-    call.load(new)?.into_iter().try_for_each(|time| time.nanoseconds().map(drop))?;
-    set(call, of_file(call, fd)?, flags, new, old)
+    const REPORTS_JUMPS: i32 = libc::TFD_TIMER_ABSTIME | libc::TFD_TIMER_CANCEL_ON_SET;
+    let new = load_setting(call, new)?;
+    require(flags & !REPORTS_JUMPS == 0, Errno::EINVAL)?;
+    let id = of_file(call, fd)?;
+    call.kernel.timers.report_jumps(id, flags == REPORTS_JUMPS);
+    set(call, id, flags, new, old)?;
+    done(if new.time > 0 { call.kernel.timers.take_jump(id) } else { Ok(()) })
 }
 
 pub(super) fn of_file(call: &Call<'_>, fd: Fd) -> Answer<TimerId> {
@@ -100,6 +105,18 @@ pub(super) fn of_alarm(call: &mut Call<'_>, which: i32) -> Answer<TimerId> {
     Ok(*call.caller().alarm.insert(id))
 }
 
+/// Without a setting it switches the timer off.
+pub(super) fn set_alarm(
+    call: &mut Call<'_>,
+    which: i32,
+    new: Option<Ptr<[Timeval; 2]>>,
+    old: Option<Ptr<[Timeval; 2]>>,
+) -> Answer {
+    let new = new.map_or(Ok(Setting { time: 0, interval: 0 }), |new| load_setting(call, new))?;
+    let id = of_alarm(call, which)?;
+    set(call, id, 0, new, old)
+}
+
 pub(super) fn alarm(call: &mut Call<'_>, seconds: u32) -> Answer {
     let id = of_alarm(call, libc::ITIMER_REAL)?;
     let (timers, world) = (&mut call.kernel.timers, &mut call.kernel.world);
@@ -115,10 +132,13 @@ pub(super) fn create(
     event: Option<Ptr<SignalEvent>>,
     result: Ptr<u32>,
 ) -> Answer {
-    let (clock, id, owner) = (kind_of(clock)?, TimerId(call.kernel.world.new_id()), call.process);
+    let clock = kind_to_wait_for(clock)?;
+    let id = TimerId(call.kernel.world.new_id());
+    let owner = call.process;
+    let number = call.caller().timers_created;
     require(call.kernel.has_room_for_signal(owner), Errno::EAGAIN)?;
     let alarm = SignalEvent {
-        value: id.0.into(),
+        value: number.into(),
         signal: libc::SIGALRM,
         how: libc::SIGEV_SIGNAL,
         thread: 0,
@@ -133,19 +153,34 @@ pub(super) fn create(
         libc::SIGEV_SIGNAL | libc::SIGEV_THREAD => (signal, Recipient::Process(owner)),
         _ => return fail(Errno::EINVAL),
     };
-    let info = SignalInfo { signal, code: libc::SI_TIMER, sender: id.0, value };
-    call.store(result, id.0)?;
+    let info =
+        SignalInfo { timer: Some(id), ..SignalInfo::new(signal, libc::SI_TIMER, number, value) };
+    call.store(result, number)?;
+    call.caller().timers_created += 1;
     call.kernel.timers.add(id, call.node, clock, Effect::Signal { owner, recipient, info });
     Ok(0)
 }
 
-pub(super) fn own(call: &Call<'_>, id: u32) -> Answer<TimerId> {
-    let id = TimerId(id);
-    require(call.kernel.timers.owner(id) == Some(call.process), Errno::EINVAL).map(|()| id)
+pub(super) fn own(call: &Call<'_>, number: u32) -> Answer<TimerId> {
+    Ok(call.kernel.timers.find(call.process, number).ok_or(Errno::EINVAL)?)
 }
 
-pub(super) fn delete(call: &mut Call<'_>, id: u32) -> Answer {
-    let id = own(call, id)?;
+pub(super) fn set_own(
+    call: &mut Call<'_>,
+    number: u32,
+    flags: i32,
+    new: Option<Ptr<[Timespec; 2]>>,
+    old: Option<Ptr<[Timespec; 2]>>,
+) -> Answer {
+    let new = load_setting(call, new.ok_or(Errno::EINVAL)?)?;
+    let id = own(call, number)?;
+    call.kernel.signals.withdraw(id);
+    set(call, id, flags, new, old)
+}
+
+pub(super) fn delete(call: &mut Call<'_>, number: u32) -> Answer {
+    let id = own(call, number)?;
+    call.kernel.signals.withdraw(id);
     call.kernel.timers.remove(id);
     Ok(0)
 }

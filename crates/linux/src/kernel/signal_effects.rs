@@ -1,0 +1,120 @@
+//! Sends and takes signals, with what that does to threads, files and timers.
+
+use nix::libc;
+
+use super::Kernel;
+use super::ids::{ProcessId, ThreadId};
+use super::limits;
+use super::notices::ExitStatus;
+use super::processes::Process;
+use super::scheduler::WaitKey;
+use super::signals::{
+    Disposition, MAX_SIGNAL, Recipient, SignalAction, SignalInfo, SignalSet, UNBLOCKABLE, bit,
+};
+
+impl Kernel {
+    /// Sends a signal, if its recipient still exists.
+    pub(crate) fn raise(&mut self, recipient: Recipient, info: SignalInfo) {
+        let id = match recipient {
+            Recipient::Process(process) => Some(process),
+            Recipient::Thread(thread) => self.processes.thread(thread).map(|it| it.process),
+        };
+        let is_alive = |id: &ProcessId| self.processes.get(*id).is_some_and(|it| it.is_alive());
+        let Some(id) = id.filter(is_alive) else { return };
+        match info.signal {
+            libc::SIGKILL => return self.end_process(id, ExitStatus::KILLED),
+            libc::SIGSTOP => return self.set_stopped(id, true),
+            libc::SIGCONT => self.set_stopped(id, false),
+            1..=MAX_SIGNAL => {}
+            _ => return,
+        }
+        self.signals.add(recipient, info);
+        match recipient {
+            Recipient::Thread(thread) => self.scheduler.wake(thread),
+            Recipient::Process(_) => {
+                self.processes[id].threads.iter().for_each(|thread| self.scheduler.wake(*thread));
+            }
+        }
+        for file in self.descriptors.signal_files(id) {
+            self.notify(file, libc::EPOLLIN);
+        }
+    }
+
+    fn set_stopped(&mut self, id: ProcessId, is_stopped: bool) {
+        let process = &mut self.processes[id];
+        if std::mem::replace(&mut process.is_stopped, is_stopped) == is_stopped {
+            return;
+        }
+        let change = if is_stopped { ExitStatus::STOPPED } else { ExitStatus::CONTINUED };
+        process.change = Some(change);
+        self.scheduler.reconsider_paused(process.node);
+        let Some(parent) = process.parent else { return };
+        self.scheduler.wake_all(WaitKey::Child(parent));
+        if !self.signals.action(parent, libc::SIGCHLD).has(libc::SA_NOCLDSTOP) {
+            self.raise(Recipient::Process(parent), change.as_signal(id));
+        }
+    }
+
+    /// Takes the lowest pending signal that is in `set`. A timer that has sent it goes on.
+    pub(crate) fn take_signal(&mut self, from: Recipient, set: SignalSet) -> Option<SignalInfo> {
+        let mut info = self.signals.take(from, set)?;
+        if let Some(timer) = info.timer {
+            self.timers.take_expirations(&mut self.world, timer);
+            info.overruns = self.timers.overruns(timer);
+        }
+        // The signal of `setitimer` may have merged with one from elsewhere.
+        if let (Recipient::Process(process), libc::SIGALRM) = (from, info.signal)
+            && let Some(alarm) = self.processes[process].alarm
+        {
+            self.timers.take_expirations(&mut self.world, alarm);
+        }
+        Some(info)
+    }
+
+    /// A signal that is ignored from now on is no longer pending for the process or its threads.
+    pub(crate) fn set_action(&mut self, process: ProcessId, signal: i32, action: SignalAction) {
+        self.signals.set_action(process, signal, action);
+        if self.signals.disposition(process, signal) == Disposition::Ignore {
+            for thread in self.processes[process].threads.clone() {
+                self.drop_signals(thread, bit(signal));
+            }
+        }
+    }
+
+    /// Delivers those of a thread's pending signals in `set` that have no effect.
+    pub(crate) fn drop_ignored_signals(&mut self, thread: ThreadId, set: SignalSet) {
+        let process = self.processes[thread].process;
+        self.drop_signals(thread, set & !self.signals.pending_with_effect(thread, process));
+    }
+
+    fn drop_signals(&mut self, thread: ThreadId, set: SignalSet) {
+        for from in [Recipient::Thread(thread), Recipient::Process(self.processes[thread].process)]
+        {
+            while self.take_signal(from, set).is_some() {}
+        }
+    }
+
+    /// Changes the signals that a thread blocks. The other threads take over those of the process
+    /// that were left to it.
+    pub(crate) fn set_mask(&mut self, id: ThreadId, mask: SignalSet) {
+        let thread = &mut self.processes[id];
+        let added = mask & !thread.mask;
+        thread.mask = mask & !UNBLOCKABLE;
+        let process = thread.process;
+        if added & self.signals.pending(id, process) != 0 {
+            let others = self.processes[process].threads.iter().filter(|it| **it != id);
+            others.for_each(|other| self.scheduler.wake(*other));
+        }
+    }
+
+    /// Whether `RLIMIT_SIGPENDING` lets a process have another queued signal or another timer.
+    pub(crate) fn has_room_for_signal(&self, id: ProcessId) -> bool {
+        let count = |(id, process): (ProcessId, &Process)| {
+            let threads = process.threads.iter().map(|thread| Recipient::Thread(*thread));
+            let queues = threads.chain([Recipient::Process(id)]);
+            queues.map(|queue| self.signals.count(queue)).sum::<usize>() + self.timers.count_of(id)
+        };
+        let used = self.processes.of_same_user(id).map(count).sum::<usize>();
+        (used as u64) < self.processes[id].limits[limits::SIGPENDING].soft
+    }
+}

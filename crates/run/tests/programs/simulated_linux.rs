@@ -35,8 +35,13 @@ pub(crate) fn tests() -> Vec<Trial> {
 
 /// A cluster that only runs a script.
 pub(crate) fn script(script: &str) -> Cluster {
+    script_with(script, "")
+}
+
+/// The same, with further settings.
+pub(crate) fn script_with(script: &str, settings: &str) -> Cluster {
     cluster(&format!(
-        "length = '1ms'\nspin_limit = '2s'\nsetup = '''cd {{data}}; {script}'''\n\
+        "{settings}\nlength = '1ms'\nspin_limit = '2s'\nsetup = '''cd {{data}}; {script}'''\n\
          [nodes]\ncommand = 'echo up; exec sleep 1000'\nready = 'up'\n[faults]"
     ))
 }

@@ -1,7 +1,7 @@
 //! Describes the calls from which sequences are drawn, as syzkaller does.
 //!
-//! On Linux a sequence must never wait for long, and must stay in its folder, on loopback and among
-//! its own processes.
+//! On Linux a sequence must never wait for long in its first thread, and must stay in its folder,
+//! on loopback and among its own processes.
 
 use std::ops::Range;
 
@@ -165,7 +165,7 @@ fn any_of(descriptions: &[Description]) -> Union<BoxedStrategy<Vec<Call>>> {
 impl Description {
     pub(super) fn new(name: Sysno, arguments: Vec<Choice>) -> Description {
         let arguments = Vec::from_iter(arguments.into_iter().map(|choice| choice.0));
-        let call = move |arguments| vec![Call { name, arguments, varies: false, saves: None }];
+        let call = move |arguments| vec![Call::new(name, arguments)];
         Description { names: vec![name], calls: arguments.prop_map(call).boxed(), weight: 1 }
     }
 
@@ -185,6 +185,12 @@ impl Description {
     /// Later calls can use the result, which varies.
     pub(super) fn saves(self, variable: Variable) -> Description {
         self.varies().change_last(move |call| call.saves = Some(variable))
+    }
+
+    /// A second thread makes the call, and may wait in it while the first makes those that follow.
+    /// A signal ends it if they do not.
+    pub(super) fn waits(self) -> Description {
+        self.change_last(|call| call.waits = true)
     }
 
     pub(super) fn and(self, next: Description) -> Description {

@@ -7,6 +7,7 @@ mod events;
 mod executables;
 mod inotify;
 mod internet;
+mod limits;
 mod locks;
 mod named_pipes;
 mod paths;
@@ -18,8 +19,10 @@ mod signals;
 mod sockets;
 mod timers;
 mod unlike_linux;
+mod waiting;
 
 use std::collections::BTreeSet;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -34,8 +37,8 @@ use nix::unistd::Pid;
 use proptest::test_runner::{Config, TestCaseError, TestError, TestRunner};
 
 use self::description::Area;
-use self::program::{Call, OWN_CALLS, Program, Step};
-use crate::simulated_linux::script;
+use self::program::{Call, OWN_CALLS, Program, Step, paused_process};
+use crate::simulated_linux::script_with;
 use crate::{output, run, test, tests};
 
 type Describe = fn() -> Area;
@@ -50,6 +53,9 @@ const AREAS: &[(&str, Describe)] = &[
     ("events", events::area),
     ("contents", contents::area),
     ("timers", timers::area),
+    ("expired timers", timers::expired),
+    ("limits", limits::area),
+    ("waiting threads", waiting::area),
     ("processes", processes::area),
     ("futexes", shared_memory::futexes),
     ("system v", shared_memory::system_v),
@@ -88,7 +94,7 @@ fn the_other_calls_have_fixed_answers() {
     let (mut calls, mut expected) = (Vec::new(), Vec::new());
     for (answer, names) in unlike_linux::CALLS {
         for name in *names {
-            calls.push(Call { name: *name, arguments: Vec::new(), varies: false, saves: None });
+            calls.push(Call::new(*name, Vec::new()));
             expected.push(answer.map_or_else(
                 |errno| format!("{name}() = {errno:?}"),
                 |()| format!("{name}() = 0"),
@@ -152,23 +158,49 @@ fn on_linux(command: &str, folder: &Path) -> Vec<String> {
         shell.uid(ORDINARY_USER).gid(ORDINARY_USER);
     }
     shell.args(["-c", command]).current_dir(data).process_group(0);
-    let shell = shell.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
+    let mut shell = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let (group, (ended, end)) = (Pid::from_raw(shell.id() as i32), mpsc::channel::<()>());
     thread::spawn(move || {
         if end.recv_timeout(TIME_LIMIT) == Err(mpsc::RecvTimeoutError::Timeout) {
             killpg(group, Signal::SIGKILL).unwrap();
         }
     });
-    let printed = shell.wait_with_output().unwrap().stdout;
+    let mut input = shell.stdin.take().unwrap();
+    let mut lines = Vec::new();
+    for line in BufReader::new(shell.stdout.take().unwrap()).lines().map(Result::unwrap) {
+        match paused_process(&line) {
+            Some(process) => {
+                while !do_other_threads_rest(process) {
+                    thread::sleep(Duration::from_micros(200));
+                }
+                input.write_all(b"\n").unwrap();
+            }
+            None => lines.push(line),
+        }
+    }
+    shell.wait().unwrap();
     drop(ended);
     // The sequence may have left directories that their owner could not empty.
     assert!(Command::new("chmod").args(["-R", "u+rwx"]).arg(folder).status().unwrap().success());
-    String::from_utf8(printed).unwrap().lines().map(str::to_owned).collect()
+    lines
+}
+
+/// Whether all threads of a process but its first sleep in a call or have ended.
+fn do_other_threads_rest(process: u32) -> bool {
+    let threads = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    threads.filter(|thread| thread.file_name() != *process.to_string()).all(|thread| {
+        let status = fs::read_to_string(thread.path().join("status"));
+        status.ok().is_none_or(|status| status.contains("State:\tS"))
+    })
 }
 
 fn simulated(command: &str) -> Vec<String> {
-    match run(&script(command), 1) {
-        Ok(outcome) => output(&outcome).into_iter().skip(1).map(str::to_owned).collect(),
+    // Each pause of a program takes a simulated second.
+    match run(&script_with(command, "start_timeout = '1h'"), 1) {
+        Ok(outcome) => {
+            let lines = output(&outcome).into_iter().skip(1);
+            lines.filter(|line| paused_process(line).is_none()).map(str::to_owned).collect()
+        }
         Err(refusal) => vec![refusal.to_uppercase()],
     }
 }

@@ -26,6 +26,14 @@ const UNSET: u64 = 0x3fff_f000;
 const LINE: u32 = CODE + 0x80_0000;
 /// The registers of a call's arguments, by their numbers in instructions.
 const REGISTERS: [u8; 6] = [7, 6, 2, 10, 8, 9];
+/// The second thread's stack ends here.
+const THREAD_STACK: u32 = LINE + 0x70_0000;
+/// It holds the second thread's id until that has ended.
+const THREAD_ID: Variable = Variable(VARIABLE_COUNT as u8 - 1);
+const PAUSED_PROCESS: Variable = Variable(VARIABLE_COUNT as u8 - 2);
+pub(super) const SA_RESTORER: i32 = 0x400_0000;
+/// It ends the second thread's call, if nothing else has.
+const INTERRUPTION: i32 = libc::SIGURG;
 const RAX: u8 = 0;
 const RCX: u8 = 1;
 
@@ -73,6 +81,14 @@ pub(super) struct Call {
     pub(super) varies: bool,
     /// It gets the result of a success.
     pub(super) saves: Option<Variable>,
+    /// Whether a second thread makes it, while the first goes on with the other calls of its step.
+    pub(super) waits: bool,
+}
+
+impl Call {
+    pub(super) fn new(name: Sysno, arguments: Vec<Argument>) -> Call {
+        Call { name, arguments, varies: false, saves: None, waits: false }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -117,6 +133,17 @@ pub(super) struct Program {
     restorer: u32,
 }
 
+/// The bytes that a line of letters stands for.
+fn decode(line: &str) -> Vec<u8> {
+    let pairs = line.as_bytes().chunks_exact(2).filter(|pair| pair[0] >= b'a');
+    pairs.map(|pair| (pair[0] - b'a') << 4 | (pair[1] - b'a')).collect()
+}
+
+/// The process that says by this line that it waits for its other threads to rest.
+pub(super) fn paused_process(line: &str) -> Option<u32> {
+    decode(line).try_into().ok().map(u32::from_le_bytes)
+}
+
 impl Variable {
     fn address(self) -> u32 {
         assert!(usize::from(self.0) < VARIABLE_COUNT);
@@ -139,7 +166,7 @@ impl Program {
         program.store(RAX, OWN_ID.address());
         for step in steps {
             match step {
-                Step::Calls(calls) => calls.iter().for_each(|call| program.add_call(call)),
+                Step::Calls(calls) => program.add_calls(calls),
                 Step::Child(calls) => program.add_child(calls),
             }
         }
@@ -162,8 +189,7 @@ impl Program {
 
     /// What a printed line says of its call. Other lines stay as they are.
     pub(super) fn describe(&self, line: &str) -> String {
-        let pairs = line.as_bytes().chunks_exact(2).filter(|pair| pair[0] >= b'a');
-        let bytes = Vec::from_iter(pairs.map(|pair| (pair[0] - b'a') << 4 | (pair[1] - b'a')));
+        let bytes = decode(line);
         let Some(words) = bytes.as_chunks().0.first_chunk() else { return line.to_owned() };
         let [record, result, signals] = words.map(i64::from_le_bytes);
         let (call, compared) = &self.records[&(record as u32)];
@@ -206,8 +232,23 @@ impl Program {
         self.syscall(Sysno::rt_sigreturn, &[]);
     }
 
-    /// A record is its own address, the result, the signals since the last one, and the arguments.
+    fn add_calls(&mut self, calls: &[Call]) {
+        for part in calls.chunk_by(|_, next| !next.waits) {
+            match part {
+                [first, meanwhile @ ..] if first.waits => self.add_thread(first, meanwhile),
+                _ => part.iter().for_each(|call| self.add_call(call)),
+            }
+        }
+    }
+
     fn add_call(&mut self, call: &Call) {
+        let record = self.make_call(call);
+        self.print_record(record);
+    }
+
+    /// Returns the call's record: its own address, the result, the signals since the last one, and
+    /// the arguments.
+    fn make_call(&mut self, call: &Call) -> u32 {
         let record = self.data_end();
         self.add_data([u64::from(record), 0, 0].map(u64::to_le_bytes).as_flattened());
         let compared = self.syscall(call.name, &call.arguments);
@@ -217,19 +258,66 @@ impl Program {
             self.store(RAX, variable.address());
             self.land(failed);
         }
+        self.records.insert(record, (call.clone(), compared));
+        record
+    }
+
+    fn print_record(&mut self, record: u32) {
         self.load(RAX, SIGNALS);
         self.store(RAX, record + 16);
         self.set(RAX, 0);
         self.store(RAX, SIGNALS);
-        self.print(record..compared.iter().map(|range| range.end).fold(record + 24, u32::max));
-        self.records.insert(record, (call.clone(), compared));
+        let ends = self.records[&record].1.iter().map(|range| range.end);
+        self.print(record..ends.fold(record + 24, u32::max));
+    }
+
+    /// The first thread makes a call only while the second one sleeps or has ended, so the two never
+    /// race. The result of the second one is printed last.
+    fn add_thread(&mut self, waiting: &Call, meanwhile: &[Call]) {
+        use Argument::{Address, EmptyHandler, Restorer, Value, Words};
+        let number = |number: i32| Argument::Number(number.into());
+        let action =
+            Words(vec![EmptyHandler, number(SA_RESTORER), Restorer, number(0)], Vec::new());
+        self.syscall(Sysno::rt_sigaction, &[number(INTERRUPTION), action, number(0), number(8)]);
+        let shared = libc::CLONE_VM | libc::CLONE_FS | libc::CLONE_FILES | libc::CLONE_SIGHAND;
+        let flags =
+            shared | libc::CLONE_THREAD | libc::CLONE_PARENT_SETTID | libc::CLONE_CHILD_CLEARTID;
+        let stack = Argument::Number(THREAD_STACK.into());
+        self.syscall(Sysno::clone, &[number(flags), stack, Address(THREAD_ID), Address(THREAD_ID)]);
+        let in_first_thread = self.jump_on_result(0x85);
+        let record = self.make_call(waiting);
+        self.syscall(Sysno::exit, &[]);
+        self.land(in_first_thread);
+        self.wait_for_rest();
+        for call in meanwhile {
+            self.add_call(call);
+            self.wait_for_rest();
+        }
+        let process = Value(PAUSED_PROCESS);
+        self.syscall(Sysno::tgkill, &[process, Value(THREAD_ID), number(INTERRUPTION)]);
+        self.wait_for_rest();
+        self.print_record(record);
+    }
+
+    /// Waits until the process's other threads sleep or have ended. On Linux the test sees to that:
+    /// it gets the process's id as a line, and answers with a byte. In the simulator there is no
+    /// input, and a sleep ends only after the others have had their turns.
+    fn wait_for_rest(&mut self) {
+        self.syscall(Sysno::getpid, &[]);
+        self.store(RAX, PAUSED_PROCESS.address());
+        self.print(PAUSED_PROCESS.address()..PAUSED_PROCESS.address() + 4);
+        self.syscall(Sysno::read, &[0, LINE.into(), 1].map(Argument::Number));
+        let is_answered = self.jump_on_result(0x85);
+        let second = Argument::Words([1, 0].map(Argument::Number).into(), Vec::new());
+        self.syscall(Sysno::nanosleep, &[second]);
+        self.land(is_answered);
     }
 
     fn add_child(&mut self, calls: &[Call]) {
         let how = [Sysno::fork, Sysno::vfork, Sysno::clone][calls.len() % 3];
         self.syscall(how, &[Argument::Number(libc::SIGCHLD.into())]);
         let (failed, in_parent) = (self.jump_on_result(0x88), self.jump_on_result(0x85));
-        calls.iter().for_each(|call| self.add_call(call));
+        self.add_calls(calls);
         let how = [Sysno::exit, Sysno::exit_group][calls.len() % 2];
         self.syscall(how, &[Argument::Number(calls.len() as i64)]);
         self.land(in_parent);

@@ -3,11 +3,10 @@
 use nix::libc::*;
 
 use super::description::{Area, Choice, call, choices, fd, fields, flags, one_of, output, words};
-use super::program::{Argument, LAST_CHILD, Variable};
+use super::program::{Argument, LAST_CHILD, SA_RESTORER, Variable};
 
 /// A child signals only itself, since on Linux its parent would run beside it.
 const SENDER: Variable = Variable(2);
-const SA_RESTORER: i32 = 0x400_0000;
 /// Linux delivers the lowest first, and queues only the last two.
 const SIGNALS: [i32; 6] = [SIGUSR1, SIGUSR2, SIGCHLD, SIGWINCH, 34, 35];
 

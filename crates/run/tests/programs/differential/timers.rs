@@ -2,7 +2,9 @@
 
 use nix::libc::*;
 
-use super::description::{Area, Choice, call, choices, fields, halves, one_of, some, words};
+use super::description::{
+    Area, Choice, call, choices, fields, halves, one_of, output, some, words,
+};
 use super::program::{Argument, Variable};
 
 const TIMER: Variable = Variable(2);
@@ -65,6 +67,86 @@ pub(super) fn area() -> Area {
                 .and(call!(timer_settime: TIMER, [0, TIMER_ABSTIME], soon(), 0))
                 .and(wait())
                 .and(call!(timer_delete: TIMER)),
+        ],
+    }
+}
+
+/// Linux's first real-time signal that the C library does not use.
+const QUEUED: i32 = 34;
+
+/// Timers that have expired, some of them many times.
+///
+/// A busy machine can delay any call, so no count may depend on real time. These timers begin one
+/// nanosecond after 1970 and have intervals of fifty or a hundred years, or are due once.
+pub(super) fn expired() -> Area {
+    const CENTURY: i64 = 100 * 365 * 86_400;
+    let both = || words(choices![1_i64 << (SIGALRM - 1) | 1 << (QUEUED - 1)], &[]);
+    let no_time = || words(choices![0, 0], &[]);
+    let interval = || fields(32, std::slice::from_ref(&(0..16)));
+    let take = || call!(rt_sigtimedwait: both(), fields(128, &[0..12, 24..28]), no_time(), 8);
+    let sleep = |nanoseconds: i32| call!(nanosleep: words(choices![0, nanoseconds], &[]), 0);
+    let create = |signal: i32| {
+        let event = words(choices![1..9, halves(signal, SIGEV_SIGNAL), 0, 0, 0, 0, 0, 0], &[]);
+        call!(timer_create: CLOCK_REALTIME, event, Argument::Address(TIMER))
+    };
+    // It waits for a signal without taking it.
+    let await_signal = || {
+        call!(signalfd4: -1, both(), 8, 0)
+            .and(call!(poll: words(choices![halves(3, i32::from(POLLIN))], &[]), 1, -1))
+            .and(call!(close: 3))
+    };
+    // Linux and the simulator agree that fifty years have passed since 1970, and not a hundred.
+    let long_ago = || words(choices![[0, CENTURY / 2, CENTURY], 0, 0, 1], &[]);
+    let often = || words(choices![0, 100, 0, 100], &[]);
+    let off = || words(choices![[0, 7], 0, 0, 0], &[]);
+    Area {
+        first: vec![call!(rt_sigprocmask: SIG_BLOCK, both(), 0, 8)],
+        then: vec![
+            // The signal has the number of the timer, and its overruns.
+            create(SIGALRM)
+                .and(call!(timer_settime: TIMER, TIMER_ABSTIME, long_ago(), 0))
+                .and(call!(rt_sigtimedwait: both(), fields(128, &[0..12, 20..28]), 0, 8))
+                .and(call!(timer_getoverrun: TIMER))
+                .and(call!(timer_settime: TIMER, 0, off(), interval()))
+                .and(call!(timer_gettime: TIMER, output(32)))
+                .and(call!(timer_delete: TIMER)),
+            create(QUEUED)
+                .and(call!(timer_settime: TIMER, TIMER_ABSTIME, long_ago(), 0))
+                .and(call!(signalfd4: -1, both(), 8, 0))
+                .and(call!(read: 3, fields(256, &[0..24, 28..56]), 256))
+                .and(call!(close: 3))
+                .and(call!(timer_delete: TIMER)),
+            // A timer has one pending signal, however many intervals pass.
+            create(QUEUED)
+                .and(call!(timer_settime: TIMER, TIMER_ABSTIME, words(choices![CENTURY / 2, 0, 0, 1], &[]), 0))
+                .and(await_signal())
+                .and(call!(timer_gettime: TIMER, interval()))
+                .and(take())
+                .and(take())
+                .and(call!(timer_delete: TIMER)),
+            // That of `setitimer` rests meanwhile.
+            call!(setitimer: ITIMER_REAL, often(), 0)
+                .and(await_signal())
+                .and(sleep(1_000_000))
+                .and(call!(getitimer: ITIMER_REAL, output(32)))
+                .and(call!(setitimer: ITIMER_REAL, one_of(choices![off(), 0]), one_of(choices![output(32), 8])))
+                .and(call!(getitimer: ITIMER_REAL, output(32)))
+                .and(call!(rt_sigtimedwait: both(), fields(128, &[0..12, 16..24]), no_time(), 8))
+                .and(take()),
+            call!(timerfd_create: CLOCK_REALTIME, 0)
+                .and(call!(timerfd_settime: 3, TFD_TIMER_ABSTIME, long_ago(), 0))
+                .and(call!(read: 3, output(8), 8))
+                .and(call!(timerfd_settime: 3, 0, off(), one_of(choices![interval(), 8])))
+                .and(call!(timerfd_gettime: 3, output(32)))
+                .and(call!(close: 3)),
+            call!(timer_create: [CLOCK_MONOTONIC_RAW, CLOCK_REALTIME_COARSE], 0, output(4)),
+            // A child has no timers, and its parent's go on.
+            call!(alarm: [0, 100_000]).varies(),
+            call!(getitimer: ITIMER_REAL, fields(32, &[0..16, 18..24])),
+            // A signal ends these, and they say that more than 3,584 seconds are left.
+            call!(nanosleep: words(choices![3839, 0], &[]), fields(16, &[1..4, 4..8])).waits(),
+            call!(ppoll: 0, 0, words(choices![3840, 0], &[1..4, 4..8]), 0, 0).waits(),
+            call!(select: 0, 0, 0, 0, words(choices![3840, 0], &[1..4, 4..8])).waits(),
         ],
     }
 }

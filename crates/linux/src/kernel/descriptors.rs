@@ -87,6 +87,14 @@ impl Descriptors {
         self.files.ids(|file| matches!(file.kind, FileKind::Process(it) if it == process))
     }
 
+    /// The outputs of all jobs.
+    pub(super) fn outputs(&self) -> impl Iterator<Item = &Output> {
+        self.files.values().filter_map(|file| match &file.kind {
+            FileKind::Output(output) => Some(output),
+            _ => None,
+        })
+    }
+
     /// Adds an open file with one reference.
     pub(crate) fn add_file(&mut self, id: FileId, node: NodeId, kind: FileKind, flags: OFlag) {
         let (flags, watchers) = (flags & STATUS_FLAGS, Vec::new());

@@ -14,7 +14,7 @@ use super::fs::Directory;
 use super::ids::{AddressSpace, JobId, ProcessId, ThreadId};
 use super::net::Envelope;
 use super::notices::{ExitStatus, Notice, OutputStream, ProcessEnd, Refusal};
-use super::output::Output;
+use super::output::{Output, UnfinishedLine};
 use super::scheduler::WaitKey;
 use super::signals::{Recipient, SignalInfo};
 
@@ -56,6 +56,11 @@ impl Kernel {
         if let Some(input) = self.processes.input_of(job) {
             self.with_network(|net, world| net.send(world, input, bytes, Envelope::default()));
         }
+    }
+
+    /// What the running jobs have printed since their last newlines.
+    pub fn unfinished_lines(&self) -> impl Iterator<Item = UnfinishedLine> {
+        self.descriptors.outputs().filter_map(Output::unfinished_line)
     }
 
     /// Sends a signal to each process of a job, as a service manager does.
@@ -126,7 +131,12 @@ impl Kernel {
         self.to_kill.push(threads);
         self.signals.forget(Recipient::Process(id));
         self.timers.remove_those_of(id, None);
-        self.descriptors.take_all(id).into_iter().for_each(|file| self.close_file(id, file));
+        for file in self.descriptors.take_all(id) {
+            if let FileKind::Output(output) = &mut self.descriptors[file].kind {
+                output.is_cut |= status.is_requested();
+            }
+            self.close_file(id, file);
+        }
         let abandoned_ports = self.abandoned_ports(id);
         self.set_directory(id, Directory::Host(PathBuf::new()));
         self.set_program(id, None);

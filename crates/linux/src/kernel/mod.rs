@@ -47,6 +47,7 @@ use self::ids::ThreadId;
 use self::ipc::Ipc;
 use self::net::Network;
 pub use self::notices::{Execution, ExitStatus, Notice, OutputStream, ProcessEnd};
+pub use self::output::UnfinishedLine;
 use self::processes::Processes;
 use self::scheduler::{Scheduler, WaitKey};
 use self::signals::Signals;
@@ -110,6 +111,11 @@ impl Kernel {
 
     pub fn now(&self) -> WorldTime {
         self.world.now
+    }
+
+    /// The oldest notice that the simulation has not got yet.
+    pub fn take_notice(&mut self) -> Option<Notice> {
+        self.world.notices.pop_front()
     }
 
     pub fn is_paused(&self, node: NodeId) -> bool {

@@ -18,6 +18,16 @@ pub enum Notice {
         stream: OutputStream,
         line: String,
     },
+    /// A job has printed the beginning of a line.
+    LineBegun {
+        job: JobId,
+    },
+    /// A job was killed within a line, which might have gone on.
+    CutLine {
+        job: JobId,
+        stream: OutputStream,
+        line: String,
+    },
     /// A job's last process has ended, and not by a fault.
     Ended {
         job: JobId,

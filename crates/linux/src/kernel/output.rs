@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_engine::WorldTime;
 use serde::de::IgnoredAny;
 
 use super::ids::{JobId, ProcessId, ThreadId};
@@ -41,26 +42,59 @@ pub(crate) struct Output {
     stream: OutputStream,
     /// The line that is not complete yet.
     line: Vec<u8>,
+    /// When that has last grown.
+    written: WorldTime,
+    /// Whether a process that might have completed it has been killed since.
+    pub(super) is_cut: bool,
+}
+
+/// What a running job has printed since its last newline.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnfinishedLine {
+    pub job: JobId,
+    pub stream: OutputStream,
+    pub text: String,
+    /// When it has last grown.
+    pub written: WorldTime,
 }
 
 impl Output {
     pub(crate) fn new(job: JobId, stream: OutputStream) -> Output {
-        Output { job, stream, line: Vec::new() }
+        Output { job, stream, line: Vec::new(), written: WorldTime::ZERO, is_cut: false }
     }
 
-    pub(crate) fn write(&mut self, bytes: &[u8], notices: &mut impl Extend<Notice>) {
+    pub(crate) fn write(
+        &mut self,
+        bytes: &[u8],
+        now: WorldTime,
+        notices: &mut impl Extend<Notice>,
+    ) {
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let begins = self.line.is_empty();
             self.line.extend_from_slice(part);
+            self.written = now;
+            self.is_cut = false;
             if part.ends_with(b"\n") || self.line.len() > MAX_LINE_BYTES {
                 notices.extend(self.flush());
+            } else if begins && self.stream != OutputStream::Assertions {
+                notices.extend([Notice::LineBegun { job: self.job }]);
             }
         }
     }
 
+    pub(super) fn unfinished_line(&self) -> Option<UnfinishedLine> {
+        let Output { job, stream, written, .. } = *self;
+        let text = || String::from_utf8_lossy(&self.line).trim_end_matches(['\n', '\r']).to_owned();
+        (!self.line.is_empty()).then(|| UnfinishedLine { job, stream, text: text(), written })
+    }
+
     pub(crate) fn flush(&mut self) -> Option<Notice> {
-        let line = Some(std::mem::take(&mut self.line)).filter(|line| !line.is_empty())?;
-        let line = String::from_utf8_lossy(&line).trim_end_matches(['\n', '\r']).to_owned();
-        Some(Notice::Output { job: self.job, stream: self.stream, line })
+        let UnfinishedLine { job, stream, text: line, .. } = self.unfinished_line()?;
+        self.line = Vec::new();
+        Some(match self.is_cut {
+            true => Notice::CutLine { job, stream, line },
+            false => Notice::Output { job, stream, line },
+        })
     }
 }
 
@@ -99,11 +133,12 @@ mod tests {
         let (job, stream) = (JobId(1), OutputStream::Error);
         let (mut output, mut notices) = (Output::new(job, stream), Vec::new());
         for part in ["on", "e\r\ntwo\nth", "ree"] {
-            output.write(part.as_bytes(), &mut notices);
+            output.write(part.as_bytes(), WorldTime::ZERO, &mut notices);
         }
         notices.extend(output.flush());
         let line = |line: &str| Notice::Output { job, stream, line: line.to_owned() };
-        assert_eq!(notices, ["one", "two", "three"].map(line));
+        let begun = || Notice::LineBegun { job };
+        assert_eq!(notices, [begun(), line("one"), line("two"), begun(), line("three")]);
     }
 
     #[test]

@@ -129,7 +129,7 @@ impl Supervisor {
             if let Some(probe) = &mut self.probe {
                 probe.between_turns(kernel, &self.tracees);
             }
-            if let Some(notice) = kernel.world.notices.pop_front() {
+            if let Some(notice) = kernel.take_notice() {
                 return Some(notice);
             } else if kernel.handle_due_event() {
                 continue;

@@ -35,6 +35,8 @@ pub(super) enum ScheduledEvent {
     Release(NodeId, Option<usize>),
     /// A job has had the time to replace a process that has failed.
     Abandoned(JobId),
+    /// A line that lacks its newline may have made a job ready.
+    UnfinishedLine(JobId),
     Action(ActionEvent),
     Client(ClientEvent),
 }

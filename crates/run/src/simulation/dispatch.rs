@@ -1,9 +1,6 @@
 //! Hands each event of a run to the part that it is for: the kernel's notices, the plan's entries,
 //! and what the parts have scheduled.
 
-use quorate_engine::NodeId;
-use quorate_engine::campaign::{Case, FeatureKind, Source};
-use quorate_engine::trace::{Entity, Kind, Output};
 use quorate_linux::kernel::{ExitStatus, JobId, Notice, OutputStream};
 use quorate_linux::machine_settings::Moment;
 
@@ -11,12 +8,13 @@ use super::agenda::{Phase, ScheduledEvent};
 use super::clients::Clients;
 use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
+use super::line_extent::Extent;
 use super::nodes::ProgramEnd;
 use super::parts::Parts;
 use super::phases::{Phases, deadlock};
 use super::timeline::Planned;
-use super::{assertions, features};
-use crate::early_exit::{EarlyExit, Symptom, quote};
+use super::{assertions, features, output_lines};
+use crate::early_exit::{EarlyExit, Symptom};
 
 /// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
 const EXEC_FAILURE_CODES: [i32; 2] = [126, 127];
@@ -40,6 +38,13 @@ impl Dispatcher<'_> {
         let Dispatcher { cx, parts, phases } = self;
         match notice {
             Notice::Output { job, stream, line } => self.handle_output(job, stream, &line),
+            Notice::LineBegun { job } => {
+                output_lines::watch_for_readiness(cx, parts, job);
+                Ok(())
+            }
+            Notice::CutLine { job, stream, line } => {
+                output_lines::log_last_line(cx, parts, job, stream, &line, Extent::Beginning)
+            }
             Notice::Ended { job, status } => self.handle_end(job, status),
             Notice::ProcessEnded(end) => {
                 parts.nodes.handle_process_end(cx, end);
@@ -107,6 +112,12 @@ impl Dispatcher<'_> {
                 Some(status) => self.handle_end(job, status),
                 None => Ok(()),
             },
+            ScheduledEvent::UnfinishedLine(job) => {
+                match output_lines::check_readiness(cx, parts, job) {
+                    true => phases.go_on_if_ready(cx, parts),
+                    false => Ok(()),
+                }
+            }
             ScheduledEvent::Action(event) => parts.actions.handle(cx, &mut parts.nodes, event),
             ScheduledEvent::Client(event) => {
                 let report = parts.clients.handle(cx, event)?;
@@ -126,7 +137,9 @@ impl Dispatcher<'_> {
 
     fn handle_output(&mut self, id: JobId, stream: OutputStream, line: &str) -> RunResult {
         let Dispatcher { cx, parts, phases } = self;
-        let Some(&Job { node, role, .. }) = cx.jobs.get(id) else { return Ok(()) };
+        let Some(&Job { node, role, .. }) = cx.jobs.get(id) else {
+            return output_lines::log_last_line(cx, parts, id, stream, line, Extent::Whole);
+        };
         match (stream, role, &mut parts.clients) {
             (OutputStream::Assertions, ..) => {
                 assertions::handle_line(cx, node, line, |cx| phases.complete_setup(cx, parts, id))
@@ -140,9 +153,9 @@ impl Dispatcher<'_> {
                 programs.handle_line(cx, index, line)
             }
             _ => {
-                log_line(cx, id, node, stream, line)?;
+                output_lines::log_line(cx, id, node, stream, line, Extent::Whole)?;
                 if let Role::Program(number) = role
-                    && parts.nodes.handle_line(node, number, line)
+                    && parts.nodes.handle_line(node, number, line, Extent::Whole)
                 {
                     phases.go_on_if_ready(cx, parts)?;
                 }
@@ -184,33 +197,6 @@ impl Dispatcher<'_> {
             }
         }
     }
-}
-
-/// Keeps and traces a line that belongs to no protocol. Fails if the plan forbids it.
-fn log_line(
-    cx: &mut Context<'_>,
-    id: JobId,
-    node: NodeId,
-    stream: OutputStream,
-    line: &str,
-) -> RunResult {
-    cx.kernel.world.note_text(FeatureKind::Output, line);
-    let output = if stream == OutputStream::Output { Output::Stdout } else { Output::Stderr };
-    cx.trace_step(node, Kind::Run, |step| step.output.push(output(line.to_owned())));
-    cx.jobs.output.push(node, line, cx.kernel.now());
-    let last_lines = &mut cx.jobs.get_mut(id).expect("the job runs").last_lines;
-    last_lines.push(line);
-    if cx.checks.fails_on.as_ref().is_some_and(|pattern| pattern.is_match(line)) {
-        let name = cx.plan.name_of(node);
-        let line = quote(line);
-        let symptom = Symptom {
-            message: format!("{name} has printed: {line}{}", last_lines.quoted()),
-            case: Case::of_foreign_text(&cx.plan.within_group(node, &line), Source::Output),
-            about: vec![Entity::Text(line)],
-        };
-        return Err(EarlyExit::ForbiddenOutput(symptom.on([node])));
-    }
-    Ok(())
 }
 
 /// Fails if a command could not be executed, or if `prepare`, `setup` or `check` has failed. The

@@ -11,6 +11,8 @@ use crate::early_exit::LastLines;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Jobs {
     running: BTreeMap<JobId, Job>,
+    /// Those that have just ended. The kernel may still have lines of theirs.
+    ended: BTreeMap<JobId, Job>,
     /// The machines on which a job has ever run.
     used_machines: BTreeSet<NodeId>,
     pub(super) output: MachineOutput,
@@ -21,6 +23,8 @@ pub(super) struct Job {
     pub(super) node: NodeId,
     pub(super) role: Role,
     pub(super) last_lines: LastLines,
+    /// Whether a look at its unfinished lines is scheduled.
+    pub(super) is_watched: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,15 +50,26 @@ pub(super) enum Role {
 impl Jobs {
     pub(super) fn add(&mut self, id: JobId, node: NodeId, role: Role) {
         self.used_machines.insert(node);
-        self.running.insert(id, Job { node, role, last_lines: LastLines::default() });
+        self.running
+            .insert(id, Job { node, role, last_lines: LastLines::default(), is_watched: false });
     }
 
     pub(super) fn remove(&mut self, id: JobId) -> Option<Job> {
-        self.running.remove(&id)
+        self.running.remove(&id).inspect(|job| _ = self.ended.insert(id, job.clone()))
     }
 
     pub(super) fn remove_all_on(&mut self, node: NodeId) {
-        self.running.retain(|_, job| job.node != node);
+        let ids = Vec::from_iter(self.iter().filter(|(_, job)| job.node == node).map(|(id, _)| id));
+        ids.into_iter().for_each(|id| _ = self.remove(id));
+    }
+
+    /// The kernel has no more notices.
+    pub(super) fn forget_ended(&mut self) {
+        self.ended.clear();
+    }
+
+    pub(super) fn running_or_ended(&mut self, id: JobId) -> Option<&mut Job> {
+        self.running.get_mut(&id).or(self.ended.get_mut(&id))
     }
 
     pub(super) fn get(&self, id: JobId) -> Option<&Job> {

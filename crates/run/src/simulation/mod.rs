@@ -10,6 +10,7 @@
 //! | this one, `outcome` | advance the run from event to event, and conclude it |
 //! | `dispatch` | hands each event to the part that it is for |
 //! | `phases`, `timeline` | lead from the start through the faults to the last check |
+//! | `output_lines` | logs what the jobs print, with or without a newline |
 //! | `faults` | the faults that wait for a moment, and those that last |
 //! | `operator_actions` | the actions and procedures that are under way |
 //! | `nodes` | the nodes' programs: their starts, their readiness and their ends |
@@ -28,10 +29,12 @@ mod features;
 mod history;
 mod jobs;
 mod launch;
+mod line_extent;
 mod machine_output;
 mod nodes;
 mod operator_actions;
 mod outcome;
+mod output_lines;
 mod parts;
 mod phases;
 mod threads;
@@ -117,7 +120,11 @@ impl<'a> Simulation<'a> {
     /// Runs to the end, or to a time at which it leaves the nodes' files in a folder.
     fn run(mut self, until: Option<(WorldTime, &Path)>, pause: Pause<'_>) -> Result<Run, Error> {
         let end = until.map_or(WorldTime::from_nanos(u64::MAX), |(time, _)| time);
-        let ended = self.go_until(end, pause);
+        let mut ended = self.go_until(end, pause);
+        if ended.is_err() || self.state.phase == Phase::Over {
+            let Dispatcher { mut cx, parts, .. } = self.dispatcher();
+            ended = output_lines::finish_output(&mut cx, parts, ended);
+        }
         outcome::conclude(self, ended, until.map(|(_, folder)| folder))
     }
 
@@ -161,6 +168,7 @@ impl<'a> Simulation<'a> {
             } else if kernel.world.steps >= timeline.last_step() {
                 self.dispatcher().handle_planned(Planned::End)?;
             } else {
+                self.state.jobs.forget_ended();
                 pause(self, None);
                 next_pause = self.state.kernel.world.steps + PAUSE_STEPS;
                 continue;

@@ -32,6 +32,7 @@ mod search;
 mod shipped_files;
 mod simulated_linux;
 mod syscall_probes;
+mod unfinished_lines;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -74,6 +75,7 @@ fn main() {
                 printed_errors::tests(),
                 killed_writes::tests(),
                 last_reads::tests(),
+                unfinished_lines::tests(),
                 search::tests(),
                 shipped_files::tests(),
                 assertions::tests(),

@@ -9,7 +9,7 @@ pub(super) fn print(world: &mut World, output: &mut Output, bytes: &[u8]) -> Ans
         action: format!("goes on printing, and the run's programs have printed {limit}"),
         remedy: "lower its level of logging, or send its output to /dev/null",
     })?;
-    output.write(bytes, &mut world.notices);
+    output.write(bytes, world.now, &mut world.notices);
     world.hash_bytes(bytes);
     Ok(bytes.len() as u64)
 }

@@ -8,6 +8,7 @@ use super::{Node, Nodes, RunningProgram};
 use crate::simulation::clients::Clients;
 use crate::simulation::context::Context;
 use crate::simulation::jobs::Role;
+use crate::simulation::line_extent::Extent;
 
 /// As the value of `ready`, it stands for the SDKs' message and for no line of output.
 const SETUP_COMPLETE: &str = "setup_complete";
@@ -65,17 +66,23 @@ impl Nodes {
         node.note_readiness();
     }
 
+    /// Whether the program at this position has yet to print the line by which it is ready.
+    pub(in crate::simulation) fn awaits_line(&self, id: NodeId, number: usize) -> bool {
+        self[id].programs[number].awaits_line()
+    }
+
     /// The program at this position has printed a line. Returns whether that makes it ready.
     pub(in crate::simulation) fn handle_line(
         &mut self,
         id: NodeId,
         number: usize,
         line: &str,
+        extent: Extent,
     ) -> bool {
         let node = &mut self.all[id.index()];
         let program = &mut node.programs[number];
         let awaited = program.ready.as_ref().filter(|_| program.awaits_line());
-        let is_awaited = awaited.is_some_and(|pattern| pattern.is_match(line));
+        let is_awaited = awaited.is_some_and(|pattern| extent.matches(pattern, line));
         if is_awaited {
             program.is_ready = true;
             node.note_readiness();
@@ -122,7 +129,13 @@ impl Nodes {
         };
         // Maelstrom's messages are not among a node's last lines.
         let has_messages = matches!(clients, Clients::Maelstrom(_));
-        let job = job.filter(|job| !has_messages || !job.last_lines.is_empty());
-        (what, job.map(|job| job.last_lines.quoted()).unwrap_or_default())
+        let mut lines = job.map(|job| job.last_lines.clone());
+        for line in cx.kernel.unfinished_lines() {
+            if cx.jobs.get(line.job).is_some_and(|job| job.node == id) {
+                lines.get_or_insert_default().push(&line.text);
+            }
+        }
+        let lines = lines.filter(|lines| !has_messages || !lines.is_empty());
+        (what, lines.map(|lines| lines.quoted()).unwrap_or_default())
     }
 }

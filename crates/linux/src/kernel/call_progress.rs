@@ -24,8 +24,8 @@ pub(crate) struct Progress {
     pub(crate) mask: Option<SignalSet>,
     /// How many bytes the call has sent or received.
     pub(crate) moved: u64,
-    /// The descriptor and the end of a named pipe that wait for the other side.
-    pub(crate) pipe_end: Option<(u32, FileId)>,
+    /// Whether `SIGSTOP` has stopped the process during the wait.
+    pub(crate) was_stopped: bool,
     /// The lock for which the call waits.
     pub(crate) lock: Option<Lock>,
     /// How many messages it has sent or received.

@@ -134,7 +134,9 @@ impl Kernel {
             Event::Network(event) => self.with_network(|net, world| net.handle(world, event)),
             Event::Timer(id, setting) => match self.timers.fire(id, setting) {
                 Some(Effect::Readable(file)) => self.notify(file, nix::libc::EPOLLIN),
-                Some(Effect::Signal { recipient, info, .. }) => self.raise(recipient, info),
+                Some(Effect::Signal { owner, recipient, info }) => {
+                    self.raise_for_timer(owner, recipient, info);
+                }
                 None => {}
             },
         }

@@ -47,11 +47,28 @@ impl Kernel {
         }
         let change = if is_stopped { ExitStatus::STOPPED } else { ExitStatus::CONTINUED };
         process.change = Some(change);
+        for thread in &process.threads {
+            if let Some(call) = self.scheduler.call(*thread).filter(|call| call.is_retry) {
+                call.was_stopped = true;
+                self.scheduler.wake(*thread);
+            }
+        }
         self.scheduler.reconsider_paused(process.node);
         let Some(parent) = process.parent else { return };
         self.scheduler.wake_all(WaitKey::Child(parent));
         if !self.signals.action(parent, libc::SIGCHLD).has(libc::SA_NOCLDSTOP) {
             self.raise(Recipient::Process(parent), change.as_signal(id));
+        }
+    }
+
+    /// Sends the signal of a timer that has expired. One that would be ignored is not sent, so the
+    /// timer rests.
+    pub(super) fn raise_for_timer(&mut self, owner: ProcessId, to: Recipient, info: SignalInfo) {
+        let (Recipient::Process(ProcessId(id)) | Recipient::Thread(ThreadId(id))) = to;
+        let mask = self.processes.thread(ThreadId(id)).map_or(0, |thread| thread.mask);
+        let is_ignored = self.signals.action(owner, info.signal).handler == libc::SIG_IGN;
+        if !is_ignored || mask & bit(info.signal) != 0 {
+            self.raise(to, info);
         }
     }
 
@@ -73,7 +90,15 @@ impl Kernel {
 
     /// A signal that is ignored from now on is no longer pending for the process or its threads.
     pub(crate) fn set_action(&mut self, process: ProcessId, signal: i32, action: SignalAction) {
+        let was_ignored = self.signals.action(process, signal).handler == libc::SIG_IGN;
         self.signals.set_action(process, signal, action);
+        if was_ignored {
+            // Those of `timer_create` go on, but that of `setitimer` rests until it is set again.
+            for (timer, recipient, info) in self.timers.resting(process, signal) {
+                self.signals.withdraw(timer);
+                self.raise(recipient, info);
+            }
+        }
         if self.signals.disposition(process, signal) == Disposition::Ignore {
             for thread in self.processes[process].threads.clone() {
                 self.drop_signals(thread, bit(signal));

@@ -122,6 +122,24 @@ impl Timers {
         self.0.values().filter(|it| it.owner() == Some(process) && it.number().is_some()).count()
     }
 
+    /// A process's timers of `timer_create` that wait for this signal to be taken.
+    pub(super) fn resting(
+        &self,
+        process: ProcessId,
+        signal: i32,
+    ) -> Vec<(TimerId, Recipient, SignalInfo)> {
+        let expired = self.0.values().filter(|timer| timer.has_expired);
+        let signals = expired.filter_map(|timer| match timer.effect {
+            Effect::Signal { owner, recipient, info }
+                if (owner, info.signal) == (process, signal) =>
+            {
+                Some((info.timer?, recipient, info))
+            }
+            _ => None,
+        });
+        signals.collect()
+    }
+
     /// The interval, and the time that is left.
     pub(crate) fn get(&self, world: &World, id: TimerId) -> Setting {
         let timer = &self.0[id];

@@ -20,6 +20,16 @@ impl<const UNIT: u64> Time<UNIT> {
         Time([nanoseconds / SECOND, nanoseconds % SECOND / UNIT])
     }
 
+    /// `select` takes any number of microseconds.
+    pub(super) fn carried(self) -> Self {
+        let [seconds, fraction] = self.0;
+        let per_second = SECOND / UNIT;
+        match UNIT > 1 && fraction as i64 >= 0 {
+            true => Time([seconds.wrapping_add(fraction / per_second), fraction % per_second]),
+            false => self,
+        }
+    }
+
     pub(super) fn nanoseconds(self) -> Result<u64, Errno> {
         let [seconds, fraction] = self.0;
         match (seconds as i64) >= 0 && fraction < SECOND / UNIT {

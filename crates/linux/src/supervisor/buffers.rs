@@ -79,6 +79,19 @@ impl Buffers {
         Ok(self.memory.read_parts(&self.range(skip, limit.min(MAX_TRANSFER_BYTES)))?)
     }
 
+    /// Like [`Buffers::read`], for a file, which takes the bytes before a bad address.
+    pub(super) fn read_mapped(&self, skip: usize, limit: usize) -> Answer<Vec<u8>> {
+        match self.copied {
+            Some(_) => self.read(skip, limit),
+            None => Ok(self.memory.read_mapped(&self.range(skip, limit))?),
+        }
+    }
+
+    /// Like [`Buffers::write`], for a file, which fills them up to a bad address. The bytes fit.
+    pub(super) fn write_mapped(&self, skip: usize, bytes: &[u8]) -> Answer {
+        Ok(self.memory.write_mapped(&self.range(skip, bytes.len()), bytes)? as u64)
+    }
+
     pub(super) fn read_all(&self) -> Answer<Vec<u8>> {
         self.read(0, usize::MAX)
     }

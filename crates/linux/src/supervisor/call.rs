@@ -196,6 +196,11 @@ impl Call<'_> {
         self.time_left() == Some(0)
     }
 
+    /// For the few calls that Linux does not resume after their process was stopped.
+    pub(super) fn fail_after_stop(&mut self) -> Answer<()> {
+        require(!self.progress().was_stopped, Errno::EINTR)
+    }
+
     /// Records that the call changes nothing.
     pub(super) fn note_idle(&mut self) {
         self.kernel.scheduler.note_idle_call(self.thread);
@@ -282,12 +287,12 @@ impl Call<'_> {
     }
 
     /// Sets the lowest free number aside for the next [`Call::add_descriptor`].
-    pub(super) fn reserve_descriptor(&mut self) -> Answer<()> {
-        if self.progress().reserved.is_none() {
-            let number = self.execute(Sysno::eventfd2, &[0, libc::O_CLOEXEC as u64])?;
-            self.progress().reserved = Some(number as u32);
+    pub(super) fn reserve_descriptor(&mut self) -> Answer<u32> {
+        if let Some(number) = self.progress().reserved {
+            return Ok(number);
         }
-        Ok(())
+        let number = self.execute(Sysno::eventfd2, &[0, libc::O_CLOEXEC as u64])?;
+        Ok(*self.progress().reserved.insert(number as u32))
     }
 
     /// Hands a reference to a file over to a new descriptor. `flags` may ask for close-on-exec and

@@ -47,25 +47,31 @@ impl Memory {
 
     /// Reads several parts, each an address and a length, as one.
     pub(crate) fn read_parts(self, parts: &[(u64, usize)]) -> nix::Result<Vec<u8>> {
-        let len = parts.iter().map(|(_, len)| len).sum();
-        let mut bytes = vec![0; len];
-        match len == 0
-            || process_vm_readv(self.0, &mut [IoSliceMut::new(&mut bytes)], &remote(parts))
-                == Ok(len)
-        {
-            true => Ok(bytes),
-            false => Err(Errno::EFAULT),
+        let len: usize = parts.iter().map(|(_, len)| len).sum();
+        Some(self.read_mapped(parts)?).filter(|bytes| bytes.len() == len).ok_or(Errno::EFAULT)
+    }
+
+    /// The same up to the first bad address. It fails only if that comes first.
+    pub(crate) fn read_mapped(self, parts: &[(u64, usize)]) -> nix::Result<Vec<u8>> {
+        let mut bytes = vec![0; parts.iter().map(|(_, len)| len).sum()];
+        if !bytes.is_empty() {
+            let len = process_vm_readv(self.0, &mut [IoSliceMut::new(&mut bytes)], &remote(parts));
+            bytes.truncate(len.map_err(|_| Errno::EFAULT)?);
         }
+        Ok(bytes)
     }
 
     /// Scatters `bytes` over parts whose lengths add up to theirs.
     pub(crate) fn write_parts(self, parts: &[(u64, usize)], bytes: &[u8]) -> nix::Result<()> {
-        match bytes.is_empty()
-            || process_vm_writev(self.0, &[IoSlice::new(bytes)], &remote(parts)) == Ok(bytes.len())
-        {
-            true => Ok(()),
-            false => Err(Errno::EFAULT),
+        if self.write_mapped(parts, bytes)? == bytes.len() { Ok(()) } else { Err(Errno::EFAULT) }
+    }
+
+    /// The same up to the first bad address. It fails only if that comes first.
+    pub(crate) fn write_mapped(self, parts: &[(u64, usize)], bytes: &[u8]) -> nix::Result<usize> {
+        if bytes.is_empty() {
+            return Ok(0);
         }
+        process_vm_writev(self.0, &[IoSlice::new(bytes)], &remote(parts)).map_err(|_| Errno::EFAULT)
     }
 
     /// Reads a structure of 64-bit fields.

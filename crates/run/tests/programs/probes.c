@@ -8,11 +8,13 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/sem.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 // A child is killed while it holds a mutex and a semaphore for which its parent waits.
@@ -106,6 +108,40 @@ static void thread_names(void) {
     puts(name);
 }
 
+// Linux does not resume `epoll_wait` after a stop. The parent tries until it meets the child there.
+static void stopped_wait(void) {
+    struct epoll_event event;
+    int status = 0, child = fork();
+    if (child == 0) _exit(epoll_wait(epoll_create1(0), &event, 1, -1) == -1 ? errno : 0);
+    do {
+        usleep(1000), kill(child, SIGSTOP);
+        waitpid(child, &status, WUNTRACED);
+    } while (WIFSTOPPED(status) && kill(child, SIGCONT) == 0);
+    printf("has ended: %d\nwith: %d\n", WIFEXITED(status), WEXITSTATUS(status));
+}
+
+// A timer with a very short interval goes on once its signal is no longer ignored.
+static void ignored_timer(void) {
+    timer_t timer;
+    sigset_t alarm;
+    signal(SIGALRM, SIG_IGN);
+    timer_create(CLOCK_MONOTONIC, NULL, &timer);
+    timer_settime(timer, 0, &(struct itimerspec){{0, 10}, {0, 10}}, NULL);
+    printf("has slept: %d\n", usleep(100000));
+    sigemptyset(&alarm), sigaddset(&alarm, SIGALRM), sigprocmask(SIG_BLOCK, &alarm, NULL);
+    signal(SIGALRM, SIG_DFL);
+    printf("signal: %d\n", sigwaitinfo(&alarm, NULL));
+}
+
+// A file is read and written up to the first bad address.
+static void half_mapped_buffer(void) {
+    char *buffer = mmap(NULL, 8192, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    int file = memfd_create("file", 0);
+    if (munmap(buffer + 4096, 4096) != 0 || ftruncate(file, 20000) != 0) return;
+    printf("written: %zd\n", write(file, buffer, 8192));
+    printf("read: %zd\n", read(file, buffer, 8192));
+}
+
 int main(int count, char **arguments) {
     const char *name = count == 2 ? arguments[1] : "";
     if (strcmp(name, "dying-owner") == 0) dying_owner();
@@ -114,5 +150,8 @@ int main(int count, char **arguments) {
     if (strcmp(name, "processor") == 0) processor();
     if (strcmp(name, "endless-threads") == 0) endless_threads();
     if (strcmp(name, "thread-names") == 0) thread_names();
+    if (strcmp(name, "stopped-wait") == 0) stopped_wait();
+    if (strcmp(name, "ignored-timer") == 0) ignored_timer();
+    if (strcmp(name, "half-mapped-buffer") == 0) half_mapped_buffer();
     return 0;
 }

@@ -41,7 +41,16 @@ fn build_probes() -> (TempDir, String) {
 
 fn processes_wait_for_each_other_as_in_linux() {
     let (_folder, program) = build_probes();
-    for name in ["dying-owner", "shared-futex", "changes-of-children", "thread-names"] {
+    let names = [
+        "dying-owner",
+        "shared-futex",
+        "changes-of-children",
+        "thread-names",
+        "stopped-wait",
+        "ignored-timer",
+        "half-mapped-buffer",
+    ];
+    for name in names {
         let real =
             String::from_utf8(Command::new(&program).arg(name).output().unwrap().stdout).unwrap();
         assert!(real.lines().count() > 1, "{name}: {real}");

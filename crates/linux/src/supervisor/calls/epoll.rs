@@ -63,6 +63,7 @@ pub(super) fn wait(
     let epoll = call.file(fd)?;
     require(limit > 0, Errno::EINVAL)?;
     call.set_timeout(timeout);
+    call.fail_after_stop()?;
     let ready = call.kernel.peek_events(epoll, limit as usize).ok_or(Errno::EINVAL)?;
     let events = ready.into_iter().map(|Interest { events, data }| EpollEvent { events, data });
     // Events that cannot be written stay for the next call.

@@ -78,7 +78,7 @@ pub(super) fn read(call: &mut Call<'_>, id: FileId, offset: Option<u64>, into: &
     let (storage, world) = call.storage();
     let count = in_parts(into.len(), |moved| {
         let len = PART_BYTES.min(into.len() - moved);
-        into.write(moved, &storage.read(world, id, Some(at + moved as u64), len)?)
+        into.write_mapped(moved, &storage.read(world, id, Some(at + moved as u64), len)?)
     })?;
     if offset.is_none() && is_regular {
         opened(call, id, Errno::EINVAL)?.offset = at + count;
@@ -116,7 +116,7 @@ pub(super) fn write_as(
     require_within_limit(call, at + 1)?;
     let len = (call.limit(limits::FSIZE) - at).min(from.len() as u64) as usize;
     let written = in_parts(len, |moved| {
-        let bytes = from.read(moved, PART_BYTES.min(len - moved))?;
+        let bytes = from.read_mapped(moved, PART_BYTES.min(len - moved))?;
         let (storage, world) = call.storage();
         let count = storage.write(world, inode, at + moved as u64, &bytes)?;
         syncs::check_shortage(call).map(|()| count)

@@ -33,8 +33,8 @@ pub(super) fn open(
     flags: OFlag,
     mode: u32,
 ) -> Answer {
-    if let Some(end) = call.progress().pipe_end {
-        return named_pipes::wait_for_partner(call, end);
+    if let Some(number) = call.progress().reserved {
+        return named_pipes::wait_for_partner(call, number, flags);
     }
     let flags = if flags.contains(OFlag::O_PATH) { flags & FLAGS_OF_PLACE } else { flags };
     let (creates, is_unnamed) = (flags.contains(OFlag::O_CREAT), flags.contains(TMPFILE_BIT));

@@ -34,7 +34,7 @@ pub(super) fn count_down<const UNIT: u64>(
     call: &mut Call<'_>,
     timeout: Option<Ptr<Time<UNIT>>>,
 ) -> Answer<Option<u64>> {
-    let given = call.load_time(timeout)?;
+    let given = timeout.map(|at| call.load(at)?.carried().nanoseconds()).transpose()?;
     call.set_timeout(given);
     let left = call.time_left();
     if left != given {

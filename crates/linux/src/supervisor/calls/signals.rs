@@ -215,7 +215,7 @@ pub(super) fn wait(
             .store(result, Siginfo::new(info, call.credentials().user.real))
             .map(|_| info.signal as u64),
         None if call.is_timed_out() => fail(Errno::EAGAIN),
-        None => block([], OnSignal::Fail),
+        None => call.fail_after_stop().and(block([], OnSignal::Fail)),
     }
 }
 

@@ -47,7 +47,7 @@ pub(super) fn wait<T>(call: &mut Call<'_>, id: FileId, option: i32, may_wait: bo
     call.set_timeout(timeout);
     match call.block_on_file(id, may_wait) {
         Err(NoResult::Blocked { .. }) if timeout.is_some() => {
-            block([WaitKey::File(id)], OnSignal::Fail)
+            call.fail_after_stop().and(block([WaitKey::File(id)], OnSignal::Fail))
         }
         answer => answer,
     }

@@ -13,7 +13,7 @@ use syscalls::Sysno;
 
 const CODE: u32 = 0x40_0000;
 /// The data follow the code in one segment.
-const DATA: u32 = CODE + 0x4_0000;
+const DATA: u32 = CODE + 0x10_0000;
 const HEADER_BYTES: usize = 120;
 /// A word into which the handler of signals mixes each signal that it gets.
 const SIGNALS: u32 = DATA;
@@ -23,7 +23,7 @@ const VARIABLE_COUNT: usize = 16;
 /// No process has this id, and nothing is mapped at this address.
 const UNSET: u64 = 0x3fff_f000;
 /// The line is put together here, in zeroed memory beyond the file.
-const LINE: u32 = CODE + 0x80_0000;
+const LINE: u32 = CODE + 0xc0_0000;
 /// The registers of a call's arguments, by their numbers in instructions.
 const REGISTERS: [u8; 6] = [7, 6, 2, 10, 8, 9];
 /// The second thread's stack ends here.
@@ -131,6 +131,7 @@ pub(super) struct Program {
     records: BTreeMap<u32, (Call, Vec<Range<u32>>)>,
     handler: u32,
     restorer: u32,
+    pause: u32,
 }
 
 /// The bytes that a line of letters stands for.
@@ -160,6 +161,7 @@ impl Program {
         }
         let start = program.jump(&[0xe9]);
         program.add_handler();
+        program.add_pause();
         program.land(start);
         program.syscall(Sysno::close_range, &[3, u32::MAX.into()].map(Argument::Number));
         program.syscall(Sysno::getpid, &[]);
@@ -299,10 +301,17 @@ impl Program {
         self.print_record(record);
     }
 
-    /// Waits until the process's other threads sleep or have ended. On Linux the test sees to that:
-    /// it gets the process's id as a line, and answers with a byte. In the simulator there is no
-    /// input, and a sleep ends only after the others have had their turns.
     fn wait_for_rest(&mut self) {
+        // call pause
+        self.code.push(0xe8);
+        self.code.extend(self.pause.wrapping_sub(self.here() + 4).to_le_bytes());
+    }
+
+    /// A function that waits until the process's other threads sleep or have ended. On Linux the
+    /// test sees to that: it gets the process's id as a line, and answers with a byte. In the
+    /// simulator there is no input, and a sleep ends only after the others have had their turns.
+    fn add_pause(&mut self) {
+        self.pause = self.here();
         self.syscall(Sysno::getpid, &[]);
         self.store(RAX, PAUSED_PROCESS.address());
         self.print(PAUSED_PROCESS.address()..PAUSED_PROCESS.address() + 4);
@@ -311,6 +320,8 @@ impl Program {
         let second = Argument::Words([1, 0].map(Argument::Number).into(), Vec::new());
         self.syscall(Sysno::nanosleep, &[second]);
         self.land(is_answered);
+        // ret
+        self.code.push(0xc3);
     }
 
     fn add_child(&mut self, calls: &[Call]) {

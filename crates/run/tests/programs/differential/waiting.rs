@@ -72,6 +72,11 @@ fn pipes() -> Vec<Description> {
     let spliced = [&ends[..], &[call!(close: 6), call!(poll: entry(5, POLLIN), 1, 0)]].concat();
     let others = vec![
         step(full, call!(write: 3, input(5), 5), vec![drain, call!(close: 4)]).times(2),
+        call!(close_range: 3, 8, 0).and(call!(open: "fifo", O_RDONLY).waits()).and(some(vec![
+            call!(close: 3),
+            call!(dup: 9),
+            call!(open: "fifo", O_WRONLY | O_NONBLOCK),
+        ])),
         step(pipe.clone().and(pipe.clone()), call!(splice: 3, 0, 6, 0, 8, 0), spliced),
     ];
     [readers(&pipe, call!(read: 3, output(8), 8), &ends), others].concat()
@@ -148,6 +153,7 @@ pub(super) fn area() -> Area {
         first: vec![
             call!(rt_sigprocmask: SIG_BLOCK, blocked, 0, 8),
             call!(creat: "lock", 0o600),
+            call!(mknod: "fifo", S_IFIFO | 0o600),
             // It takes the place of other files, and is never readable.
             call!(eventfd2: 0, EFD_NONBLOCK).and(call!(dup2: 4, 9)),
         ],

@@ -3,10 +3,13 @@
 //! Our models start every register as null. Another initial value becomes a write that precedes all
 //! other operations.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod inference;
+
+use std::collections::BTreeSet;
 
 use serde_json::json;
 
+pub(crate) use self::inference::InferredInitial;
 use crate::{
     ClientId, Data, Event, EventKind, EventLocation, History, KvOp, KvResult, Model, Op, OpResult,
     OperationId, RegisterOp, RegisterResult, Step, Time, Value,
@@ -14,18 +17,6 @@ use crate::{
 
 /// The field of the header's source that holds the initial value, if such writes were inserted.
 const INITIAL_VALUE_FIELD: &str = "registers_start_with";
-
-/// The initial value that a history suggests, and how certain it is.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum InferredInitial {
-    /// Some operation adds to a register, so the registers are counters and start at 0.
-    Counter,
-    /// All reads before the first write return this value, and no client writes it.
-    Agreed(Value),
-    /// The first reads agree, but the value is written later, or only one client saw it. It may be
-    /// a wrong answer, so it counts only if the caller sets it.
-    Doubtful(Value),
-}
 
 impl History {
     /// Whether [`History::starting_with`] applies: the model is `register`, or the history has
@@ -73,65 +64,6 @@ impl History {
         let history = Self::new(header, events).expect("whole operations come before all others");
         history.with_locations(locations)
     }
-
-    /// Infers the initial value from the reads that completed before any write of their register
-    /// did. They all have to return the same non-null value; reads of a concurrent write do not
-    /// count.
-    pub(crate) fn infer_initial(&self) -> Option<InferredInitial> {
-        let asked = || self.events().iter().filter_map(invoked);
-        if self.model() == Model::Register
-            && asked().any(|op| matches!(op, Op::Register(RegisterOp::Add { .. })))
-        {
-            return Some(InferredInitial::Counter);
-        }
-        if !self.has_registers() {
-            return None;
-        }
-        let (value, clients) = self.read_at_first()?;
-        let is_written = asked().any(|op| writes(op).iter().any(|(_, written)| *written == value));
-        // Most stores answer 0 before the first write.
-        let is_seen = clients > 1 || value == Value::Integer(0);
-        Some(if is_written || !is_seen {
-            InferredInitial::Doubtful(value)
-        } else {
-            InferredInitial::Agreed(value)
-        })
-    }
-
-    /// The value on which all reads before the first writes agree, unless it is null, and how many
-    /// clients saw it.
-    fn read_at_first(&self) -> Option<(Value, usize)> {
-        let (mut begun, mut written) = (BTreeMap::<_, Vec<Value>>::new(), BTreeSet::new());
-        let mut open: BTreeMap<OperationId, &Op> = BTreeMap::new();
-        let (mut start, mut clients) = (None, BTreeSet::new());
-        for event in self.events() {
-            let EventKind::Operation { id, step, client } = &event.kind else { continue };
-            if let Step::Invoke(op) = step {
-                for (key, value) in writes(op).into_iter().filter(|it| !written.contains(it.0)) {
-                    begun.entry(key).or_default().push(value);
-                }
-                open.insert(*id, op);
-                continue;
-            }
-            let Some(op) = open.remove(id) else { continue };
-            let answers = if let Step::Ok(answer) = step { reads(op, answer) } else { Vec::new() };
-            for (key, value) in answers {
-                let may_be_new = begun.get(key).is_some_and(|begun| begun.contains(&value));
-                if written.contains(key) || may_be_new {
-                    continue;
-                }
-                clients.insert(client);
-                if value == Value::Null || *start.get_or_insert_with(|| value.clone()) != value {
-                    return None;
-                }
-            }
-            for (key, _) in writes(op) {
-                begun.remove(key);
-                written.insert(key);
-            }
-        }
-        Some((start?, clients.len()))
-    }
 }
 
 fn invoked(event: &Event) -> Option<&Op> {
@@ -152,48 +84,6 @@ fn keys(op: &Op) -> Vec<&Data> {
         Op::Kv(KvOp::Txn { ops }) => ops.iter().map(KvOp::key).collect(),
         Op::Kv(op) => vec![op.key()],
         Op::Etcd(_) => Vec::new(),
-    }
-}
-
-/// The keys and values that an operation may write.
-fn writes<'o>(op: &'o Op) -> Vec<(&'o Data, Value)> {
-    match op {
-        Op::Register(
-            RegisterOp::Write { key, value } | RegisterOp::Cas { key, new: value, .. },
-        ) => {
-            vec![(key, value.clone())]
-        }
-        Op::Kv(KvOp::Txn { ops }) => {
-            let put = |op: &'o KvOp| match op {
-                KvOp::Put { key, value } => Some((key, register_of(value))),
-                _ => None,
-            };
-            ops.iter().filter_map(put).collect()
-        }
-        _ => Vec::new(),
-    }
-}
-
-/// The keys and values that an operation read.
-fn reads<'o>(op: &'o Op, answer: &OpResult) -> Vec<(&'o Data, Value)> {
-    match (op, answer) {
-        (
-            Op::Register(RegisterOp::Read { key }),
-            OpResult::Register(RegisterResult::Read { value: Some(value) }),
-        ) => vec![(key, value.clone())],
-        (Op::Kv(KvOp::Txn { ops }), OpResult::Kv(KvResult::Txn { responses: Some(responses) })) => {
-            let read = |(op, answer): (&'o KvOp, &KvResult)| match (op, answer) {
-                // A list ends with a space, and starts empty.
-                (KvOp::Get { key }, KvResult::Get { value: Some(value) })
-                    if !value.ends_with(b" ") =>
-                {
-                    Some((key, register_of(value)))
-                }
-                _ => None,
-            };
-            ops.iter().zip(responses).filter_map(read).collect()
-        }
-        _ => Vec::new(),
     }
 }
 
@@ -274,29 +164,6 @@ mod tests {
         let id = recorder.invoke(Time(100), ClientId(1), write);
         recorder.ok(Time(101), id, RegisterResult::Write {});
         recorder.into_history()
-    }
-
-    #[test]
-    fn a_start_is_the_value_on_which_all_reads_before_the_first_write_agree() {
-        let shown = |reads: &[(u64, i64)]| {
-            let reads: Vec<_> = reads.iter().map(|(client, it)| (*client, (*it).into())).collect();
-            history(&reads, 5).infer_initial()
-        };
-        assert_eq!(shown(&[(1, 7), (2, 7)]), Some(InferredInitial::Agreed(7.into())));
-        assert_eq!(shown(&[(1, 7), (2, 8)]), None);
-        assert_eq!(
-            shown(&[(1, 7), (1, 7)]),
-            Some(InferredInitial::Doubtful(7.into())),
-            "one client"
-        );
-        assert_eq!(
-            shown(&[(1, 0)]),
-            Some(InferredInitial::Agreed(0.into())),
-            "nearly all start so"
-        );
-        let later = Some(InferredInitial::Doubtful(5.into()));
-        assert_eq!(shown(&[(1, 5), (2, 5)]), later, "it is written only later");
-        assert_eq!(history(&[(1, Value::Null), (2, Value::Null)], 5).infer_initial(), None);
     }
 
     #[test]

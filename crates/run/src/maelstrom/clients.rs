@@ -1,6 +1,10 @@
 //! The built-in clients. Each talks to one node, and waits for one reply at a time.
+//!
+//! A node may be silent under faults. But once they have ended, each client repeats the kinds of
+//! operations whose last request got no reply, until the node says something, be it an error. So a
+//! node that hangs fails the run, and one that only refuses does not.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use quorate_engine::{Nanos, Stream};
 use serde_json::{Map, Value, json};
@@ -9,22 +13,27 @@ use super::errors::Failure;
 use super::figures::OperationCounts;
 use super::generator::{Generator, highest_offsets};
 use super::message::{Address, Message};
-use super::results::{check_result, field_of};
+use super::results::check_reply;
 use super::{Effect, Effects, MaelstromPlan, Workload};
 use crate::early_exit::quote;
 
 const TIMEOUT: Nanos = Nanos::from_secs(5);
 /// A request of `lin-kv` times out after this long, or after ten latencies.
 const REGISTER_TIMEOUT: Nanos = Nanos::from_secs(1);
-/// The pauses after a final read that has succeeded, and after one that has not.
+/// After the faults, the pauses after an operation that has succeeded, and after one that has not.
 const FINAL_PAUSE: Nanos = Nanos::from_millis(20);
 const BACK_OFF: Nanos = Nanos::from_millis(500);
+const LIST_COMMITTED_OFFSETS: &str = "list_committed_offsets";
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Timer {
     NextOperation,
-    FinalRead(u32),
-    Timeout { client: u32, msg_id: u64 },
+    /// A client goes on with what it has to do after the faults.
+    Continue(u32),
+    Timeout {
+        client: u32,
+        msg_id: u64,
+    },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +42,8 @@ enum Phase {
     Working,
     /// An operation is due, and all clients are busy.
     Saturated,
+    /// The clients repeat what has had no reply.
+    Recovery,
     FinalReads,
 }
 
@@ -53,8 +64,12 @@ pub(super) struct Clients {
 struct Client {
     last_msg_id: u64,
     open: Option<Operation>,
-    /// The logs that it has polled last.
+    /// The logs for which it has last got the committed offsets.
     assigned: Vec<String>,
+    /// The requests that have timed out, with the names of their operations.
+    overdue: BTreeMap<u64, String>,
+    /// The names of the operations for which no reply has come since a timeout.
+    unanswered: BTreeSet<String>,
     final_answers: u32,
     is_done: bool,
     last_error: String,
@@ -69,6 +84,8 @@ struct Operation {
     result: Value,
     /// The last message that looked like a reply, and named no request.
     stray: Option<String>,
+    /// Maelstrom would not have sent it, so it does not count in the figures.
+    is_repetition: bool,
 }
 
 impl Clients {
@@ -94,37 +111,56 @@ impl Clients {
         self.phase = Phase::Idle;
     }
 
+    pub(super) fn begin_recovery(&mut self, effects: &mut Effects) {
+        self.begin_round(Phase::Recovery, effects);
+    }
+
     pub(super) fn begin_final_reads(&mut self, effects: &mut Effects) {
-        self.phase = Phase::FinalReads;
+        self.begin_round(Phase::FinalReads, effects);
+    }
+
+    /// Begins a phase that lasts until each client is done.
+    fn begin_round(&mut self, phase: Phase, effects: &mut Effects) {
+        self.phase = phase;
+        self.all.iter_mut().for_each(|client| client.is_done = false);
         for client in 0..self.plan.concurrency {
             if self.all[client as usize].open.is_none() {
-                self.final_read(client, effects);
+                self.continue_round(client, effects);
             }
         }
+    }
+
+    pub(super) fn are_done(&self) -> bool {
+        self.all.iter().all(|client| client.is_done)
     }
 
     pub(super) fn wake(&mut self, timer: Timer, effects: &mut Effects) {
         match timer {
             Timer::NextOperation if self.phase == Phase::Working => self.next_operation(effects),
             Timer::NextOperation => {}
-            Timer::FinalRead(client) => self.final_read(client, effects),
-            Timer::Timeout { client, msg_id } => {
-                let Client { last_msg_id, open, .. } = &self.all[client as usize];
-                let Some(open) = open.as_ref().filter(|_| *last_msg_id == msg_id) else { return };
-                let stray = open
-                    .stray
-                    .iter()
-                    .map(|it| format!(", only `{it}` without in_reply_to {msg_id}"));
-                let other = open.requests.front().filter(|request| **request != open.operation);
-                let request = other.map(|it| format!(" to {}", name(it))).unwrap_or_default();
-                let text = format!(
-                    "no reply{request} within {}{}",
-                    self.timeout(),
-                    String::from_iter(stray)
-                );
-                self.complete(client, Some(Failure::of_timeout(text)), effects);
-            }
+            Timer::Continue(client) => self.continue_round(client, effects),
+            Timer::Timeout { client, msg_id } => self.time_out(client, msg_id, effects),
         }
+    }
+
+    fn time_out(&mut self, id: u32, msg_id: u64, effects: &mut Effects) {
+        let timeout = self.timeout();
+        let client = &mut self.all[id as usize];
+        let Some(open) = client.open.as_ref().filter(|_| client.last_msg_id == msg_id) else {
+            return;
+        };
+        let kind = name(&open.operation).to_owned();
+        // Otherwise a node whose replies are all late could never show that it works.
+        if !open.is_repetition {
+            client.unanswered.insert(kind.clone());
+        }
+        client.overdue.insert(msg_id, kind);
+        let stray =
+            open.stray.iter().map(|it| format!(", only `{it}` without in_reply_to {msg_id}"));
+        let other = open.requests.front().filter(|request| **request != open.operation);
+        let request = other.map(|it| format!(" to {}", name(it))).unwrap_or_default();
+        let text = format!("no reply{request} within {timeout}{}", String::from_iter(stray));
+        self.complete(id, Some(Failure::of_timeout(text)), effects);
     }
 
     fn timeout(&self) -> Nanos {
@@ -148,32 +184,46 @@ impl Clients {
         effects.push_back(Effect::Wake(pause, Timer::NextOperation));
     }
 
-    fn final_read(&mut self, id: u32, effects: &mut Effects) {
+    fn continue_round(&mut self, id: u32, effects: &mut Effects) {
         let client = &mut self.all[id as usize];
-        let read =
-            || self.generator.final_operation(id as usize, client.final_answers, &mut self.chance);
-        if let Some(read) = self.plan.workload.has_final_reads().then(read).flatten() {
-            return self.invoke(id, read, effects);
+        let chance = &mut self.chance;
+        let next = if self.phase == Phase::Recovery {
+            let kind = client.unanswered.first();
+            kind.map(|kind| self.generator.draw_named(kind, id as usize, chance))
+        } else if self.plan.workload.has_final_reads() {
+            self.generator.final_operation(id as usize, client.final_answers, chance)
+        } else {
+            None
+        };
+        if let Some(operation) = next {
+            return self.invoke(id, operation, effects);
         }
         client.is_done = true;
-        effects.extend(self.all.iter().all(|client| client.is_done).then_some(Effect::Done));
+        effects.extend(self.are_done().then_some(Effect::Done));
     }
 
     fn invoke(&mut self, id: u32, operation: Value, effects: &mut Effects) {
         let client = &mut self.all[id as usize];
         let mut requests = VecDeque::from([operation.clone()]);
         // A consumer of logs asks for the committed offsets when it turns to other logs.
-        let keys = operation["offsets"].as_object().into_iter().flat_map(Map::keys);
-        let keys = Vec::from_iter(keys.cloned());
+        let keys = logs_of(&operation);
         if !keys.is_empty() && keys != client.assigned && operation["final"] != true {
-            requests.push_front(json!({ "f": "list_committed_offsets", "keys": keys }));
-            client.assigned = keys;
+            requests.push_front(json!({ "f": LIST_COMMITTED_OFFSETS, "keys": keys }));
         }
         self.last_id += 1;
-        self.counts.entry(name(&operation).to_owned()).or_default().invoked += 1;
+        let is_repetition = self.phase == Phase::Recovery;
+        if !is_repetition {
+            self.counts.entry(name(&operation).to_owned()).or_default().invoked += 1;
+        }
         effects.push_back(record(id, self.last_id, "invoke", "op", operation.clone()));
-        let (result, stray) = (Value::Null, None);
-        client.open = Some(Operation { id: self.last_id, operation, requests, result, stray });
+        client.open = Some(Operation {
+            id: self.last_id,
+            operation,
+            requests,
+            result: Value::Null,
+            stray: None,
+            is_repetition,
+        });
         self.proceed(id, effects);
     }
 
@@ -200,6 +250,9 @@ impl Clients {
         effects: &mut Effects,
     ) -> Result<(), String> {
         let (client, body) = (&mut self.all[id as usize], Value::from(reply.body()));
+        if let Some(kind) = body["in_reply_to"].as_u64().and_then(|it| client.overdue.remove(&it)) {
+            client.unanswered.remove(&kind);
+        }
         let Some(open) = &mut client.open else { return Ok(()) };
         if body["in_reply_to"] != client.last_msg_id {
             let is_late = body["in_reply_to"]
@@ -210,16 +263,27 @@ impl Clients {
         }
         let request = open.requests.pop_front().unwrap_or_default();
         if body["type"] == "error" {
+            client.unanswered.remove(name(&open.operation));
             self.complete(id, Some(Failure::of_error(&body)), effects);
             return Ok(());
         }
-        check_reply(self.plan.workload, &request, &body)
-            .map_err(|why| format!("as the reply to {}, {why}", name(&request)))?;
+        check_reply(self.plan.workload, &request, &body)?;
         if request == open.operation {
             // A consumer commits what it has polled.
             let offsets = Some(highest_offsets(&body)).filter(|offsets| !offsets.is_empty());
             open.requests.extend(offsets.map(|it| json!({ "f": "commit_offsets", "offsets": it })));
             open.result = body;
+        } else if name(&request) == LIST_COMMITTED_OFFSETS {
+            // A consumer keeps its place in the logs that it had before.
+            let keys = logs_of(&open.operation);
+            let new = keys.iter().filter(|key| !client.assigned.contains(key));
+            let committed = new.filter_map(|key| Some((key, body["offsets"][key].as_i64()?)));
+            open.operation = self.generator.poll_from(id as usize, committed);
+            open.requests = VecDeque::from([open.operation.clone()]);
+            client.assigned = keys;
+        }
+        if open.requests.is_empty() {
+            client.unanswered.remove(name(&open.operation));
         }
         self.proceed(id, effects);
         Ok(())
@@ -231,10 +295,15 @@ impl Clients {
 
     fn complete(&mut self, id: u32, failure: Option<Failure>, effects: &mut Effects) {
         let client = &mut self.all[id as usize];
-        let Some(Operation { id: number, operation, result, .. }) = client.open.take() else {
+        let Some(Operation { id: number, operation, result, is_repetition, .. }) =
+            client.open.take()
+        else {
             return;
         };
-        let counts = self.counts.entry(name(&operation).to_owned()).or_default();
+        let counts = match is_repetition {
+            true => &mut OperationCounts::default(),
+            false => self.counts.entry(name(&operation).to_owned()).or_default(),
+        };
         let pause = if failure.is_some() { BACK_OFF } else { FINAL_PAUSE };
         effects.push_back(match failure {
             None => {
@@ -261,17 +330,29 @@ impl Clients {
         });
         match self.phase {
             Phase::Saturated => self.begin(effects),
-            Phase::FinalReads => effects.push_back(Effect::Wake(pause, Timer::FinalRead(id))),
+            Phase::Recovery | Phase::FinalReads => {
+                effects.push_back(Effect::Wake(pause, Timer::Continue(id)));
+            }
             Phase::Idle | Phase::Working => {}
         }
     }
 
-    pub(super) fn missing_read(&self) -> (String, String) {
-        let late = self.all.iter().enumerate().find(|(_, client)| !client.is_done);
-        let (id, error) = late.map_or((0, ""), |(id, client)| (id, &client.last_error));
-        let cause = if error.is_empty() { "" } else { "\n  Its last error came from " };
-        (format!("the client c{id} had not got its last answers"), format!("{cause}{error}"))
+    /// What a client that is not done waits for, and a further line about its last error.
+    pub(super) fn missing_answer(&self) -> Option<(String, String)> {
+        let (id, client) = (0..).zip(&self.all).find(|(_, client)| !client.is_done)?;
+        let what = match client.unanswered.first().filter(|_| self.phase == Phase::Recovery) {
+            Some(kind) => format!("n{} still gave no reply to {kind}", id % self.nodes),
+            None => format!("the client c{id} had not got its last answers"),
+        };
+        let error = &client.last_error;
+        let cause = if error.is_empty() { "" } else { "\n  The last error came from " };
+        Some((what, format!("{cause}{error}")))
     }
+}
+
+/// The logs that an operation polls.
+fn logs_of(operation: &Value) -> Vec<String> {
+    operation["offsets"].as_object().into_iter().flat_map(Map::keys).cloned().collect()
 }
 
 fn name(operation: &Value) -> &str {
@@ -281,19 +362,4 @@ fn name(operation: &Value) -> &str {
 fn record(client: u32, id: u64, kind: &str, field: &str, value: Value) -> Effect {
     let event = Map::from_iter([("type".to_owned(), kind.into()), (field.to_owned(), value)]);
     Effect::Record { client, id, event }
-}
-
-/// Maelstrom refuses a reply with a field too many, so a node that passes here passes there.
-fn check_reply(workload: Workload, request: &Value, body: &Value) -> Result<(), String> {
-    let kind = name(request);
-    if body["type"] != format!("{kind}_ok") {
-        return Err(format!("it needs the type \"{kind}_ok\" or \"error\""));
-    }
-    check_result(workload, request, body)?;
-    let own = field_of(workload, kind).map(|field| field.name);
-    let is_extra = |field: &&String| {
-        !["type", "msg_id", "in_reply_to"].into_iter().chain(own).any(|known| known == *field)
-    };
-    let extra = body.as_object().into_iter().flat_map(Map::keys).find(is_extra);
-    extra.map_or(Ok(()), |field| Err(format!("it must not have the field {}", json!(field))))
 }

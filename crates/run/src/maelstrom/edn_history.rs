@@ -1,5 +1,5 @@
-//! The clients' history, written as Maelstrom's `history.edn`. So the checker judges a run exactly
-//! as it judges that file.
+//! The clients' history, written as Maelstrom's `history.edn`. So the checker judges a run as it
+//! judges that file, except that it need not guess how registers start.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -112,7 +112,11 @@ impl EdnHistory {
     pub(crate) fn read(&self, trace: &mut [TraceEvent]) -> Result<History, ReadError> {
         let (format, rules) = (Some(FileFormat::JepsenEdn), Some(self.workload.rules()));
         let text = self.text.as_bytes();
-        let history = History::read_as(text, format, rules, HISTORY_FILE, &mut Remarks::default())?;
+        let mut remarks = Remarks::default();
+        let mut history = History::read_as(text, format, rules, HISTORY_FILE, &mut remarks)?;
+        if remarks.initial.is_some() {
+            history = history.starting_with(&quorate_history::Value::Null);
+        }
         let id_on_line = history.events().iter().enumerate().filter_map(|(at, event)| {
             let EventKind::Operation { id, .. } = event.kind else { return None };
             Some((history.location(at)?.line, id.0))

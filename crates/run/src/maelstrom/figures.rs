@@ -8,8 +8,6 @@ use quorate_engine::campaign::{Case, Failure, FailureKind, Outcome};
 use quorate_engine::{Count, Seed, WorldTime};
 use serde::Serialize;
 
-use super::MaelstromPlan;
-
 /// The violation of a run in which too few operations have succeeded.
 pub(crate) const UNAVAILABLE: &str = "Unavailable";
 const NEVER_SERVED: &str = "a kind of operation never succeeded, and nodes were stopped";
@@ -64,6 +62,10 @@ impl FiguresLog {
         self.lock().clone()
     }
 
+    pub(super) fn add(&self, seed: Seed, figures: RunFigures) {
+        self.lock().entry(seed).or_insert(figures);
+    }
+
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Seed, RunFigures>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -78,13 +80,13 @@ impl PartialEq for FiguresLog {
 
 impl Eq for FiguresLog {}
 
+/// The figures of a run. It fails if less than `required_ppm` of its operations have succeeded.
 pub(super) fn conclude(
-    plan: &MaelstromPlan,
-    seed: Seed,
+    required_ppm: Option<u32>,
     counts: &BTreeMap<String, OperationCounts>,
     messages: MessageCounts,
     outcome: &mut Outcome,
-) {
+) -> RunFigures {
     let sum = |count: fn(&OperationCounts) -> u64| counts.values().map(count).sum();
     let latencies = outcome.history.as_ref().and_then(SetFigures::of).map(|it| it.stable_latencies);
     let figures = RunFigures {
@@ -106,16 +108,16 @@ pub(super) fn conclude(
         outcome.empty.get_or_insert(NEVER_SERVED);
     }
     if outcome.failure.as_ref().is_none_or(|failure| failure.kind == FailureKind::Undecided)
-        && let Some(failure) = check_availability(plan, counts, unserved, &figures)
+        && let Some(failure) = check_availability(required_ppm, counts, unserved, &figures)
     {
         let failure = failure.at(WorldTime::ZERO + outcome.lived, outcome.events);
         outcome.set_failure(Some(failure.in_case(Case::Any)));
     }
-    plan.figures.lock().entry(seed).or_insert(figures);
+    figures
 }
 
 fn check_availability(
-    plan: &MaelstromPlan,
+    required_ppm: Option<u32>,
     counts: &BTreeMap<String, OperationCounts>,
     unserved: Option<(&String, &OperationCounts)>,
     &RunFigures { operations, ok, .. }: &RunFigures,
@@ -128,7 +130,7 @@ fn check_availability(
         let what = format!("no {name} has succeeded, of {}", counts.invoked);
         return Some(failure("each kind of operation succeeds at least once", what, counts));
     }
-    let ppm = plan.availability_ppm.filter(|ppm| ok * 1_000_000 < operations * u64::from(*ppm))?;
+    let ppm = required_ppm.filter(|ppm| ok * 1_000_000 < operations * u64::from(*ppm))?;
     let statement = format!("at least {} % of the operations succeed", f64::from(ppm) / 1e4);
     let worst = counts.values().max_by_key(|counts| counts.invoked - counts.ok)?;
     Some(failure(&statement, format!("only {ok} of {operations} operations have succeeded"), worst))

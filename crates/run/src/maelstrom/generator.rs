@@ -70,6 +70,22 @@ impl Generator {
 
     pub(crate) fn draw(&mut self, client: usize, chance: &mut Stream) -> Value {
         let reads = chance.below(2) == 0;
+        self.draw_read_or_change(client, reads, chance)
+    }
+
+    /// A new operation with the name of one that was drawn before.
+    pub(super) fn draw_named(&mut self, name: &str, client: usize, chance: &mut Stream) -> Value {
+        let reads = matches!(name, "read" | "poll");
+        // Only a register has two kinds of changes.
+        loop {
+            let operation = self.draw_read_or_change(client, reads, chance);
+            if operation["f"] == name {
+                return operation;
+            }
+        }
+    }
+
+    fn draw_read_or_change(&mut self, client: usize, reads: bool, chance: &mut Stream) -> Value {
         match self.workload {
             Workload::Echo => json!({ "f": "echo", "echo": format!("echo {}", self.new_value()) }),
             Workload::UniqueIds => json!({ "f": "generate" }),
@@ -180,6 +196,18 @@ impl Generator {
         let poll = json!({ "f": "poll", "offsets": consumer.offsets });
         self.consumers.insert(client, consumer);
         poll
+    }
+
+    /// Moves a client to the committed offsets of some of its logs, and returns its poll from there.
+    pub(super) fn poll_from<'a>(
+        &mut self,
+        client: usize,
+        committed: impl Iterator<Item = (&'a String, i64)>,
+    ) -> Value {
+        let consumer = self.consumers.entry(client).or_default();
+        // A node may say -1 for a log of which nothing is committed.
+        consumer.offsets.extend(committed.map(|(key, offset)| (key.clone(), offset.max(0))));
+        json!({ "f": "poll", "offsets": consumer.offsets })
     }
 
     /// A client reads all logs from their beginnings, until it has seen their known ends. It takes

@@ -1,4 +1,5 @@
-//! Messages and their addresses. A message travels as the line that its sender has printed.
+//! Messages and their addresses. A message travels as the line that its sender has printed, and its
+//! receiver gets the body in a new envelope.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -78,12 +79,14 @@ pub(crate) struct Message {
     pub(super) src: Address,
     pub(crate) dest: Address,
     pub(crate) line: String,
+    /// Its number among all messages of the run, which it gets when it is sent.
+    pub(super) id: u64,
 }
 
 impl Message {
     pub(super) fn new(src: Address, dest: Address, body: impl fmt::Display) -> Message {
         let line = format!(r#"{{"src":"{src}","dest":"{dest}","body":{body}}}"#);
-        Message { sender: src, src, dest, line }
+        Message { sender: src, src, dest, line, id: 0 }
     }
 
     /// Reads a line that a node has printed. The error says what is wrong with the line.
@@ -110,8 +113,21 @@ impl Message {
         if !field("body")?.starts_with('{') {
             return Err("its \"body\" is no object".to_owned());
         }
-        let (src, dest) = (address("src")?, address("dest")?);
-        Ok(Message { sender: Address::Node(node), src, dest, line: line.to_owned() })
+        if fields.get("id").is_some_and(|id| id.get().parse::<i128>().is_err()) {
+            return Err("its \"id\" is no integer; leave that field out".to_owned());
+        }
+        let src = address("src")?;
+        let dest = address("dest")?;
+        Ok(Message { sender: Address::Node(node), src, dest, line: line.to_owned(), id: 0 })
+    }
+
+    /// The line that a node reads. Maelstrom writes these fields in this order.
+    pub(crate) fn as_input(&self) -> String {
+        let Message { id, src, dest, line, .. } = self;
+        let fields: Fields<'_> =
+            serde_json::from_str(line).expect("it was parsed when it was sent");
+        let body = fields["body"].get();
+        format!("{{\"id\":{id},\"src\":\"{src}\",\"dest\":\"{dest}\",\"body\":{body}}}\n")
     }
 
     pub(super) fn is_between_servers(&self) -> bool {
@@ -187,6 +203,7 @@ mod tests {
             ("", "no JSON object"),
             (r#"{"src":"n0","dest":"n1"}"#, "no \"body\""),
             (r#"{"src":"n0","dest":"n1","body":[]}"#, "no object"),
+            (r#"{"id":null,"src":"n0","dest":"n1","body":{}}"#, "\"id\" is no integer"),
             (r#"{"src":"n0","dst":"n1","body":{}}"#, "the field \"dst\""),
             (r#"{"src":null,"dest":"n1","body":{}}"#, "\"src\" is none"),
             (r#"{"src":"n0","dest":"n2","body":{}}"#, "\"dest\" is none"),
@@ -195,6 +212,13 @@ mod tests {
             let error = parse(line).unwrap_err();
             assert!(error.contains(reason), "{line}: {error}");
         }
+    }
+
+    #[test]
+    fn a_receiver_gets_the_id_of_the_network_and_not_that_of_the_sender() {
+        let sent = parse(r#" {"body": {"a":1}, "dest": "n1", "id": 3, "src": "c0"}"#).unwrap();
+        let input = Message { id: 8, ..sent }.as_input();
+        assert_eq!(input.trim_end(), r#"{"id":8,"src":"c0","dest":"n1","body":{"a":1}}"#);
     }
 
     #[test]

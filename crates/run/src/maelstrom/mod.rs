@@ -59,7 +59,7 @@ pub(crate) enum Effect {
     },
     /// This node has answered its first messages.
     Ready(u32),
-    /// The clients have got their last answers.
+    /// The clients have got the answers of the recovery, or their last ones.
     Done,
 }
 
@@ -107,6 +107,15 @@ impl Maelstrom {
         self.clients.end();
     }
 
+    pub(crate) fn begin_recovery(&mut self) {
+        self.clients.begin_recovery(&mut self.effects);
+    }
+
+    /// Whether the nodes have answered all that the clients have asked after the faults.
+    pub(crate) fn has_recovered(&self) -> bool {
+        self.clients.are_done()
+    }
+
     pub(crate) fn begin_final_reads(&mut self) {
         self.clients.begin_final_reads(&mut self.effects);
     }
@@ -115,8 +124,9 @@ impl Maelstrom {
         self.clients.wake(timer, &mut self.effects);
     }
 
-    /// Counts a message, and draws its latency. Clients have none, since it would hide anomalies.
-    pub(crate) fn send(&mut self, message: &Message) -> Nanos {
+    /// Numbers a message, and draws its latency. Clients have none, since it would hide anomalies.
+    pub(crate) fn send(&mut self, message: &mut Message) -> Nanos {
+        message.id = self.messages.servers + self.messages.clients;
         if message.is_between_servers() {
             self.messages.servers += 1;
             self.plan.draw_latency(&mut self.latencies)
@@ -185,16 +195,35 @@ impl Maelstrom {
         self.setup.missing(node)
     }
 
-    /// Which client is not done, and a further line about its last error.
-    pub(crate) fn missing_read(&self) -> (String, String) {
-        self.clients.missing_read()
+    /// What a client that is not done waits for, and a further line about its last error.
+    pub(crate) fn missing_answer(&self) -> Option<(String, String)> {
+        self.clients.missing_answer()
     }
 
     /// Judges a run by its history and its availability, and logs its figures.
-    pub(crate) fn judge(&self, history: History, seed: Seed, outcome: &mut Outcome) {
-        // A workload that needs answers after the faults has waited for them.
+    pub(crate) fn judge(
+        &self,
+        history: History,
+        seed: Seed,
+        has_only_partitions: bool,
+        outcome: &mut Outcome,
+    ) {
+        let has_failed_before = outcome.failure.is_some();
+        // The run has waited for the answers after the faults.
         outcome.judge(history, WorldTime::ZERO);
-        figures::conclude(&self.plan, seed, &self.clients.counts, self.messages, outcome);
+        if let Some(failure) = outcome.failure.as_mut().filter(|_| !has_failed_before)
+            && let Some(start) = outcome.history.as_ref().and_then(History::suggested_initial)
+        {
+            let right = self.plan.workload.answer_for_unwritten_key();
+            failure.message += &format!(
+                "\n  A read of a key that nobody has written has to get {right}, and not {start}."
+            );
+        }
+        // Maelstrom's checker rejects an echo without its answer, but it never stops a node.
+        let is_total = self.plan.workload == Workload::Echo && has_only_partitions;
+        let required_ppm = self.plan.availability_ppm.or(is_total.then_some(1_000_000));
+        let figures = figures::conclude(required_ppm, &self.clients.counts, self.messages, outcome);
+        self.plan.figures.add(seed, figures);
     }
 }
 

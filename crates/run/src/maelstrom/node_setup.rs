@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::message::{Address, Message};
+use super::results::check_reply;
 use super::topology::Topology;
 use super::{Effect, Effects, MaelstromPlan, Workload};
 use crate::early_exit::quote;
@@ -65,6 +66,9 @@ impl NodeSetup {
         };
         if body["type"] != format!("{kind}_ok") {
             return Err(format!("the reply to {kind} needs the type \"{kind}_ok\""));
+        } else if kind == "topology" {
+            // Maelstrom looks only at the type of the reply to `init`.
+            check_reply(Workload::Broadcast, &json!({ "f": kind }), &body)?;
         }
         let Some(topology) = self.topology.filter(|_| kind == "init") else {
             effects.push_back(Effect::Ready(node));

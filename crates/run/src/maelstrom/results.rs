@@ -1,6 +1,6 @@
 //! What the result of each request has to hold. As in Maelstrom, null counts as an empty list.
 
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 
 use super::Workload;
 
@@ -50,6 +50,27 @@ fn has_length(value: &Value, length: usize) -> bool {
     value.as_array().is_some_and(|list| list.len() == length)
 }
 
+/// Refuses the body of a reply that Maelstrom would refuse, if only for a field too many.
+pub(super) fn check_reply(workload: Workload, request: &Value, body: &Value) -> Result<(), String> {
+    let kind = request["f"].as_str().unwrap_or_default();
+    let own = field_of(workload, kind).map(|field| field.name);
+    let is_extra = |field: &&String| {
+        !["type", "msg_id", "in_reply_to"].into_iter().chain(own).any(|known| known == *field)
+    };
+    let why = if body["type"] != format!("{kind}_ok") {
+        format!("it needs the type \"{kind}_ok\" or \"error\"")
+    } else if let Err(why) = check_result(workload, request, body) {
+        why
+    } else if let Some(field) = body.as_object().into_iter().flat_map(Map::keys).find(is_extra) {
+        format!("it must not have the field {}", json!(field))
+    } else if body.get("msg_id").is_some_and(|id| !id.is_i64() && !id.is_u64()) {
+        "it needs an integer in \"msg_id\", or no such field".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(format!("as the reply to {kind}, {why}"))
+}
+
 /// Refuses a result that lacks what the checker judges, or that answers another operation.
 pub(crate) fn check_result(
     workload: Workload,
@@ -82,9 +103,16 @@ pub(crate) fn check_result(
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+
+    #[test]
+    fn a_reply_has_an_integer_as_its_id_or_none() {
+        let is_accepted = |id: Value| {
+            let body = json!({ "type": "add_ok", "in_reply_to": 1, "msg_id": id });
+            check_reply(Workload::GSet, &json!({ "f": "add" }), &body).is_ok()
+        };
+        assert_eq!([json!(0), json!(null), json!("4")].map(is_accepted), [true, false, false]);
+    }
 
     #[test]
     fn a_result_of_another_shape_is_refused() {

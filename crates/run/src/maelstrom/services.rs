@@ -41,7 +41,10 @@ impl Services {
             }
             (Service::LinTso, _) => error(10, "lin-tso supports only ts"),
             (_, Some(kind @ ("read" | "write" | "cas"))) => {
-                self.access(service, request.src, &Access { kind, fields: &fields })
+                // Maelstrom's `lww-kv` ignores this field, and the others take any truthy value.
+                let flag = fields.get("create_if_not_exists").filter(|_| service != Service::LwwKv);
+                let creates = flag.is_some_and(|raw| !matches!(raw.get(), "false" | "null"));
+                self.access(service, request.src, &Access { kind, fields: &fields, creates })
             }
             _ => error(10, &format!("{} supports only read, write and cas", service.name())),
         };
@@ -77,6 +80,8 @@ fn error(code: u32, text: &str) -> String {
 struct Access<'a> {
     kind: &'a str,
     fields: &'a Fields<'a>,
+    /// Whether a `cas` creates a key that is missing.
+    creates: bool,
 }
 
 /// The same text for all ways to write a value.
@@ -102,7 +107,7 @@ impl Access<'_> {
             ("cas", Some(value)) if canonical(value) != canonical(self.field("from")) => {
                 (error(22, &format!("current value {value} is not {}", self.field("from"))), None)
             }
-            ("cas", _) if value.is_some() || self.field("create_if_not_exists") == "true" => {
+            ("cas", _) if value.is_some() || self.creates => {
                 (ok, Some(self.field("to").to_owned()))
             }
             _ => (error(20, "key does not exist"), None),
@@ -218,6 +223,7 @@ mod tests {
         let requests = [cas(0, false), cas(0, true), cas(0, true), cas(5, false), json!({})];
         let codes = requests.map(|request| ask(0, request)["code"].as_u64());
         assert_eq!(codes, [Some(20), None, Some(22), None, Some(10)]);
+        assert_eq!(asker(Service::LwwKv)(0, cas(0, true))["code"], 20);
         let mut ask = asker(Service::LinTso);
         assert_eq!([0, 1].map(|node| ask(node, json!({ "type": "ts" }))["ts"].clone()), [0, 1]);
     }

@@ -42,6 +42,11 @@ impl Workload {
         matches!(self, Broadcast | GSet | GCounter | PnCounter | Kafka)
     }
 
+    /// What a node answers to a read of a register that nobody has written, in words.
+    pub(super) fn answer_for_unwritten_key(self) -> &'static str {
+        if self == Workload::LinKv { "the error 20 or null" } else { "null" }
+    }
+
     pub(crate) fn has_transactions(self) -> bool {
         matches!(self, Workload::TxnListAppend | Workload::TxnRwRegister)
     }

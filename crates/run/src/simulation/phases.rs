@@ -286,6 +286,9 @@ fn awaited(cx: &Context<'_>, parts: &Parts) -> RunResult<(String, String)> {
         Ok((format!("the procedure '{}' of {name} had not ended", action.name), String::new()))
     } else if cx.phase() == Phase::Check {
         Ok(("`check` had not ended".to_owned(), String::new()))
+    } else if let (Clients::Maelstrom(_), Some(late)) = (clients, nodes.late_one()) {
+        // A node that is not set up gets no requests, so its clients can say nothing about it.
+        Ok(nodes.lateness(cx, clients, late))
     } else if let Some(unfinished) = clients.unfinished(cx)? {
         Ok(unfinished)
     } else {

@@ -17,7 +17,7 @@ const PARTITIONS: &str = "nemesis = ['partition']\nnemesis_interval = '1s'";
 const KILLS: &str = "nemesis = ['kill', 'pause']\nnemesis_interval = '200ms'";
 
 /// Each workload, further settings, and a mistake that it has to catch with them.
-const MISTAKES: [(&str, &str, &str); 13] = [
+const MISTAKES: [(&str, &str, &str); 14] = [
     ("echo", "", "short-buffer"),
     ("unique-ids", "", "clock"),
     ("unique-ids", KILLS, "counter-in-memory"),
@@ -28,6 +28,7 @@ const MISTAKES: [(&str, &str, &str); 13] = [
     ("lin-kv", "", "seq-kv"),
     ("lin-kv", "", "lww-kv"),
     ("lin-kv", "", "lost-key"),
+    ("lin-kv", "", "default-value"),
     ("kafka", "", "blind-write"),
     ("txn-list-append", "consistency = 'serializable'", "blind-write"),
     ("txn-rw-register", "", "blind-write"),
@@ -45,6 +46,10 @@ pub(crate) fn tests() -> Vec<Trial> {
     let others = tests![
         maelstrom_failures_shrink_and_replay,
         maelstrom_reports_name_the_breach_of_the_protocol,
+        maelstrom_reports_a_node_that_hangs_on_one_kind_of_request,
+        maelstrom_accepts_a_node_that_is_late_or_refuses,
+        maelstrom_consumers_begin_at_the_committed_offset,
+        maelstrom_says_what_an_unwritten_key_holds,
         maelstrom_counts_messages_and_delays_them,
         maelstrom_sets_a_restarted_node_up_again,
         maelstrom_workloads_judge_client_programs,
@@ -96,15 +101,51 @@ fn maelstrom_reports_name_the_breach_of_the_protocol() {
         ("chatter", "MalformedMessage", "all else to standard error\n  | echoing"),
         ("extra-field", "MalformedMessage", "must not have the field \"node\""),
         ("unaddressed-init", "NotReady", "but no init_ok with \"in_reply_to\": 1"),
-        ("unaddressed", "Unavailable", "without in_reply_to"),
+        ("unaddressed", "NoRecovery", "without in_reply_to"),
         ("storm", "EventBudget", "passing on what it has seen"),
         ("busy", "Unavailable", "error 11 (temporarily-unavailable)"),
     ] {
-        let (_, failure) = first_failure(&nodes("echo", "availability = 1", mistake));
+        let (_, failure) = first_failure(&nodes("echo", "", mistake));
         assert!(failure.violation == violation && failure.message.contains(words), "{failure}");
     }
     let (_, failure) = first_failure(&nodes("g-set", "", "mute"));
     assert!(failure.violation == "NoRecovery" && failure.message.contains("no reply"), "{failure}");
+}
+
+fn maelstrom_reports_a_node_that_hangs_on_one_kind_of_request() {
+    for (workload, request, operation) in [
+        ("unique-ids", "generate", "generate"),
+        ("broadcast", "broadcast", "broadcast"),
+        ("lin-kv", "cas", "cas"),
+        ("kafka", "list_committed_offsets", "poll"),
+        ("txn-rw-register", "txn", "txn"),
+    ] {
+        let (_, failure) = first_failure(&nodes(workload, "", &format!("n1-ignores-{request}")));
+        let words = format!("n1 still gave no reply to {operation}");
+        assert!(failure.violation == "NoRecovery" && failure.message.contains(&words), "{failure}");
+    }
+}
+
+fn maelstrom_accepts_a_node_that_is_late_or_refuses() {
+    for (manner, error) in [
+        ("n1-is-late", "no reply within"),
+        ("n1-ignores-the-first", "no reply within"),
+        ("n1-refuses", "temporarily-unavailable"),
+    ] {
+        let outcome = run(&nodes("lin-kv", "", manner), 0).unwrap();
+        assert_eq!((outcome.failure, outcome.empty), (None, None), "{manner}");
+        assert!(String::from_utf8_lossy(&outcome.files[0].1).contains(error), "{manner}");
+    }
+}
+
+fn maelstrom_consumers_begin_at_the_committed_offset() {
+    let (_, failure) = first_failure(&nodes("kafka", "", "ends-at-committed-offset"));
+    assert_eq!(failure.kind, FailureKind::Panic, "{failure}");
+}
+
+fn maelstrom_says_what_an_unwritten_key_holds() {
+    let (_, failure) = first_failure(&nodes("txn-rw-register", "", "default-value"));
+    assert!(failure.message.ends_with("has to get null, and not -1."), "{failure}");
 }
 
 fn maelstrom_counts_messages_and_delays_them() {

@@ -7,6 +7,10 @@ use std::time::{Duration, SystemTime};
 use serde_json::{Value, json};
 
 const GOSSIP_INTERVAL: Duration = Duration::from_millis(500);
+/// Longer than a client of `lin-kv` waits.
+const LATENESS: Duration = Duration::from_millis(1500);
+/// No log of a test gets this long.
+const FALSE_COMMITTED_OFFSET: u64 = 700;
 
 struct Node {
     workload: String,
@@ -33,7 +37,9 @@ pub(crate) fn serve(workload: &str, mistake: &str) {
     });
     std::thread::spawn(move || {
         for line in std::io::stdin().lines() {
-            messages.send(serde_json::from_str(&line.unwrap()).unwrap()).unwrap();
+            let message: Value = serde_json::from_str(&line.unwrap()).unwrap();
+            assert!(message["id"].is_u64(), "Maelstrom numbers each message");
+            messages.send(message).unwrap();
         }
     });
     let (deferred, id, peers, elements, sums) = Default::default();
@@ -92,7 +98,17 @@ impl Node {
 
     fn reply(&mut self, request: &Value) {
         let (body, kind) = (&request["body"], request["body"]["type"].as_str().unwrap());
-        let mut reply = self.answer(kind, body);
+        // Some mistakes are those of one node, which has its name only after `init`.
+        let mut reply = match self.mistake.strip_prefix(&format!("{}-", self.id)) {
+            Some("ignores-the-first") if body["msg_id"] == 1 => return,
+            Some(manner) if manner.strip_prefix("ignores-") == Some(kind) => return,
+            Some("refuses") => json!({ "type": "error", "code": 11 }),
+            Some("is-late") => {
+                std::thread::sleep(LATENESS);
+                self.answer(kind, body)
+            }
+            _ => self.answer(kind, body),
+        };
         if reply["type"].is_null() {
             reply["type"] = format!("{kind}_ok").into();
         }
@@ -110,6 +126,20 @@ impl Node {
             ("mute", "read") if self.elements.len() > 9 => return,
             ("busy", "echo") if body["msg_id"] == 2 => {
                 reply = json!({ "type": "error", "code": 11, "in_reply_to": 2 });
+            }
+            ("default-value", "read") if reply["code"] == 20 => {
+                reply = json!({ "type": "read_ok", "value": -1, "in_reply_to": body["msg_id"] });
+            }
+            ("default-value", "txn") => {
+                let parts = reply["txn"].as_array_mut().unwrap().iter_mut();
+                parts.filter(|part| part[2].is_null()).for_each(|part| part[2] = json!(-1));
+            }
+            ("ends-at-committed-offset", "list_committed_offsets") => {
+                reply["offsets"][body["keys"][0].as_str().unwrap()] = FALSE_COMMITTED_OFFSET.into();
+            }
+            ("ends-at-committed-offset", "poll") => {
+                let mut offsets = body["offsets"].as_object().unwrap().values();
+                assert!(offsets.all(|offset| offset != FALSE_COMMITTED_OFFSET));
             }
             _ => {}
         }
@@ -212,7 +242,15 @@ fn apply(state: &mut Value, kind: &str, body: &Value) -> Value {
             let offsets = body["offsets"].as_object().unwrap();
             return json!({ "msgs": BTreeMap::from_iter(offsets.iter().map(page)) });
         }
-        "list_committed_offsets" => return json!({ "offsets": {} }),
+        "commit_offsets" => {
+            for (key, offset) in body["offsets"].as_object().unwrap() {
+                state["committed"][key] = offset.clone();
+            }
+        }
+        "list_committed_offsets" => {
+            let committed = state["committed"].as_object().cloned().unwrap_or_default();
+            return json!({ "offsets": committed });
+        }
         "txn" => {
             let mut parts = list(&body["txn"]);
             for part in &mut parts {

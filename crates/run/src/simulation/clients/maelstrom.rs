@@ -38,12 +38,12 @@ impl MessageNetwork {
         self.carry_out_effects(cx)
     }
 
-    /// One change makes at most one node ready, or else ends the final reads.
+    /// One change makes at most one node ready, or else ends a round of the clients.
     fn carry_out_effects(&mut self, cx: &mut Context<'_>) -> Report {
         let mut report = Report::Nothing;
         while let Some(effect) = self.maelstrom.effects.pop_front() {
             match effect {
-                Effect::Send(message) => self.send(cx, &message),
+                Effect::Send(message) => self.send(cx, message),
                 Effect::Wake(time, timer) => cx.after(time, ClientEvent::Timer(timer)),
                 Effect::Record { client, id, event } => {
                     let node = self.in_trace(cx, Address::Client(client));
@@ -65,7 +65,7 @@ impl MessageNetwork {
         line: &str,
     ) -> RunResult {
         let message = self.maelstrom.parse(node.0, line).map_err(EarlyExit::MalformedMessage)?;
-        self.send(cx, &message);
+        self.send(cx, message);
         self.maelstrom.check_budget(cx.now()).map_err(EarlyExit::Storm)
     }
 
@@ -79,10 +79,10 @@ impl MessageNetwork {
         node
     }
 
-    fn send(&mut self, cx: &mut Context<'_>, message: &Message) {
+    fn send(&mut self, cx: &mut Context<'_>, mut message: Message) {
         let from = self.in_trace(cx, message.sender);
         let to = self.in_trace(cx, message.dest);
-        let latency = self.maelstrom.send(message);
+        let latency = self.maelstrom.send(&mut message);
         let sent = self.sent.entry((from, to)).or_default();
         let number = std::mem::replace(sent, *sent + 1);
         let delays = match message.is_between_nodes() {
@@ -128,7 +128,7 @@ impl MessageNetwork {
             return Ok(self.carry_out_effects(cx));
         };
         // The pipe takes any amount, so a slow node has a queue and stalls no other.
-        cx.kernel.write_input(job, format!("{}\n", message.line).as_bytes());
+        cx.kernel.write_input(job, message.as_input().as_bytes());
         Ok(Report::Delivered(to))
     }
 }

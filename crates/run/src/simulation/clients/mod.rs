@@ -7,14 +7,14 @@ mod programs;
 mod workload;
 
 use quorate_engine::campaign::Outcome;
-use quorate_engine::{NodeId, WorldTime};
+use quorate_engine::{Fault, NodeId, WorldTime};
 use quorate_history::History;
 use quorate_linux::kernel::ExitStatus;
 
 use self::drivers::Drivers;
 use self::maelstrom::MessageNetwork;
 use self::programs::Programs;
-use super::agenda::{ClientEvent, Phase};
+use super::agenda::ClientEvent;
 use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
 use crate::plan::{Branch, Plan};
@@ -115,7 +115,9 @@ impl Clients {
                 Report::Nothing
             }
             Clients::Drivers(_) => drivers::finish(cx),
-            Clients::Maelstrom(_) => Report::RoundDone,
+            Clients::Maelstrom(network) => {
+                network.change(cx, |maelstrom| maelstrom.begin_recovery())
+            }
         }
     }
 
@@ -124,7 +126,7 @@ impl Clients {
         match self {
             Clients::Programs(_) => false,
             Clients::Drivers(_) => drivers::working(cx).is_empty(),
-            Clients::Maelstrom(_) => true,
+            Clients::Maelstrom(network) => network.maelstrom.has_recovered(),
         }
     }
 
@@ -190,9 +192,7 @@ impl Clients {
             Clients::Programs(programs) => Some(programs.unfinished(cx)?),
             Clients::Drivers(_) => drivers::unfinished(cx)
                 .map(|(command, lines)| (format!("{command} had not ended"), lines)),
-            Clients::Maelstrom(network) => {
-                (cx.phase() == Phase::LastReads).then(|| network.maelstrom.missing_read())
-            }
+            Clients::Maelstrom(network) => network.maelstrom.missing_answer(),
         })
     }
 
@@ -207,7 +207,12 @@ impl Clients {
         match self {
             Clients::Programs(programs) => programs.judge(plan, history, healed, outcome),
             Clients::Drivers(_) => unreachable!("drivers leave no history"),
-            Clients::Maelstrom(network) => network.maelstrom.judge(history, plan.seed, outcome),
+            Clients::Maelstrom(network) => {
+                let mut faults = plan.world.faults.iter();
+                let has_only_partitions = plan.actions.is_empty()
+                    && faults.all(|it| matches!(it.fault, Fault::Partition { .. }));
+                network.maelstrom.judge(history, plan.seed, has_only_partitions, outcome);
+            }
         }
     }
 }

@@ -128,12 +128,17 @@ pub(crate) fn run(args: &CheckArgs, output: &Output) -> Result<Exit, Error> {
                     drawn = render_history::draw(file, args.from, judgement, page, output);
                 }
                 if certificates.is_some() && judgement.proof().is_none() {
-                    output.message(format_args!("{}: no certificate: the verdict is unknown, or beyond the verifier (docs/limits.md)", name_of(file)));
+                    let why = match judgement.verdict() {
+                        Verdict::Unknown { .. } => "the verdict is unknown",
+                        _ => "this verdict is beyond the verifier (docs/limits.md)",
+                    };
+                    output.message(format_args!("{}: no certificate: {why}", name_of(file)));
                 }
             }
             Err(error) => {
                 if output.is_json() {
-                    output.json(&ErrorLine { file: file.display().to_string(), error: &error.what });
+                    output
+                        .json(&ErrorLine { file: file.display().to_string(), error: &error.what });
                 }
                 output.error(error);
             }

@@ -14,6 +14,7 @@ use quorate_history::{
 };
 
 use crate::decompress_and_decode::decode;
+use crate::jepsen_store;
 use crate::memory_budget::MemoryBudget;
 use crate::unchecked_input_notes::{notes, report_lines};
 use quorate_history::Error;
@@ -93,6 +94,7 @@ pub(crate) fn read_noting(
         budget,
         remarks,
     )
+    .map_err(|error| jepsen_store::refusal(file).unwrap_or(error))
 }
 
 /// Reinterprets a parsed history as the workload that the caller chose.
@@ -159,6 +161,10 @@ pub(crate) fn read_from(
         Some(format) => (
             format!("{name} holds no operation, read as {}", format.name()),
             "leave --from out, and the content shows the format",
+        ),
+        None if history.header().source.get("format").is_some_and(|it| it == "jepsen-log") => (
+            format!("{name} holds no operation"),
+            "check that the test got to its operations; if it logs none, name its history.edn",
         ),
         None => (
             format!("{name} holds no operation"),

@@ -24,7 +24,7 @@
 //! | stage | modules |
 //! | --- | --- |
 //! | options | `judge`, `limits`, `memory_budget` |
-//! | reading | [`input`], `decompress_and_decode` |
+//! | reading | [`input`], `decompress_and_decode`, `jepsen_store` |
 //! | checking | `streaming`, `by_model`, `by_consistency_level` |
 //! | certificates | `find_and_verify_evidence`, `certificate_files`, `verification` |
 //! | result | `judgement`, `json_report`, `verdict_scope`, `unchecked_input_notes` |
@@ -40,6 +40,7 @@ mod explain_violation;
 mod find_and_verify_evidence;
 mod guarantee_report;
 pub mod input;
+mod jepsen_store;
 mod json_report;
 mod judge;
 mod judgement;

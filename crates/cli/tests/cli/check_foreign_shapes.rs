@@ -298,6 +298,25 @@ fn joined_logs_are_judged_by_the_dates_of_their_lines() {
 }
 
 #[test]
+fn a_file_of_a_run_that_has_no_history_is_refused_with_the_name_of_one_that_has() {
+    let folder = Workdir::with("history.txt", "0\t:invoke\t:read\tnil\n");
+    std::fs::create_dir(folder.join("node-logs")).expect("the folder is ours");
+    let files = [
+        ("test.jepsen", "JEPSEN\0\0\0\x01"),
+        ("results.edn", "{:valid? false, :op {:process 1}}"),
+        ("timeline.html", "<html>"),
+        ("node-logs/n1.log", "starting"),
+        ("history.edn", ""),
+        ("jepsen.log", "INFO [main] jepsen.core: Running test"),
+    ];
+    let runs = files.map(|(name, text)| {
+        folder.write(name, text);
+        folder.run(&format!("check {name}")).expect_refusal()
+    });
+    assert_snapshot!(transcript(runs));
+}
+
+#[test]
 fn a_second_header_is_named() {
     let header = r#"{"format":"quorate-history","version":1,"model":"register"}"#;
     assert_snapshot!(check(&format!("{header}\n{header}\n"), &[]).expect_refusal(), @"

@@ -36,7 +36,7 @@ pub(super) enum Kind {
     Sequence,
     Set,
     Map,
-    /// A symbol, a character or a regular expression.
+    /// A symbol, a var, a character or a regular expression.
     Other,
 }
 
@@ -303,6 +303,11 @@ impl<'a> Forms<'a> {
         let kind = match self.peek() {
             Some(b'{') => self.list(b'}', depth).map(|()| Kind::Set)?,
             Some(b'"') => self.quoted().map(|_| Kind::Other)?,
+            // Clojure prints a var as `#'name`.
+            Some(b'\'') => {
+                self.skip_token();
+                Kind::Other
+            }
             _ => {
                 // A tag names a Clojure type. The form keeps the kind of the tagged value, so a
                 // record is a map.

@@ -103,7 +103,7 @@ pub(super) struct Fields<'a> {
 
 impl<'a> Fields<'a> {
     #[inline]
-    fn set(&mut self, name: Form<'a>, value: Form<'a>) {
+    pub(super) fn set(&mut self, name: Form<'a>, value: Form<'a>) {
         let field = match name.word() {
             Some("value") => &mut self.value,
             // Jepsen's records write nil for a field that was omitted.

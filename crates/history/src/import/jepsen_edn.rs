@@ -8,14 +8,14 @@ use super::event_order::{LateEvents, sort};
 use super::event_pairing::{ClientNumbers, Event, NEMESIS, Type, events_of, of_clients};
 use super::named_processes::parse_with_clients;
 use super::workloads::transactions::{self, Transactions};
-use super::{Import, ImportError, porcupine, workloads};
+use super::{Import, ImportError, porcupine, unreadable_errors, workloads};
 use crate::jepsen_workload_names::NO_REAL_TIME;
 use crate::{History, Reason};
 
 /// The number of events at the start of a file that decide whether it is streamed.
 const HEAD_EVENTS: usize = 256;
 
-pub(super) fn read(forms: Forms<'_>, import: &mut Import<'_>) -> Result<History, ImportError> {
+pub(super) fn read<'a>(forms: Forms<'a>, import: &mut Import<'a>) -> Result<History, ImportError> {
     let remarks = import.remarks.clone();
     if let Some(history) = stream(forms, import) {
         return Ok(history);
@@ -36,9 +36,13 @@ pub(super) fn read_porcupine(import: &mut Import<'_>) -> Result<History, ImportE
 /// All events in real-time order, each completion after an invocation.
 fn ordered_events<'a>(
     forms: Forms<'a>,
-    import: &mut Import<'_>,
+    import: &mut Import<'a>,
 ) -> Result<Vec<Event<'a>>, ImportError> {
-    let mut events = parse_with_clients(import, |clients| events_of(forms, clients).collect())?;
+    let text = import.text;
+    let mut events = parse_with_clients(import, |clients| {
+        let events: Result<Vec<_>, _> = events_of(forms, clients).collect();
+        events.or_else(|error| unreadable_errors::events_despite(error, text, clients))
+    })?;
     if let Some(unnamed) = of_clients(&events).find(|event| !event.names_process)
         && of_clients(&events).any(|event| event.names_process)
     {

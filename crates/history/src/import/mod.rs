@@ -31,6 +31,7 @@ mod jepsen_log;
 mod micro_ops;
 mod named_processes;
 mod porcupine;
+mod unreadable_errors;
 mod workloads;
 
 #[cfg(test)]
@@ -89,13 +90,16 @@ impl FileFormat {
     fn of(start: &str) -> Option<Self> {
         let text = start.trim_start();
         let first_line = text.lines().next().unwrap_or("");
+        if jepsen_log::is_json(first_line) || jepsen_log::is_event(first_line) {
+            return Some(Self::JepsenLog);
+        }
         if text.is_empty() || first_line.contains("\"format\"") {
             return Some(Self::Quorate);
         }
         let has = |part: &str| text.contains(part);
         let is_json = text.trim_start_matches(['[', '{', ' ', '\t', '\r', '\n']).starts_with('"');
         let is_edn = text.starts_with(['{', '[', '(', '#', ';']) && !is_json;
-        if is_edn && (has(":process") || has(":type") && !has(jepsen_log::LOGGER)) {
+        if is_edn && (has(":process") || has(":type") && !jepsen_log::names_logger(text)) {
             let first = Forms::of(text).next().and_then(Result::ok);
             let has_key = first.is_some_and(|event| {
                 let f = event.get("f").and_then(edn::Form::word);
@@ -109,7 +113,7 @@ impl FileFormat {
         if text.starts_with(['{', '[']) && has_events {
             return Some(Self::JepsenJson);
         }
-        if text.contains(jepsen_log::LOGGER) || jepsen_log::is_event(first_line) {
+        if jepsen_log::names_logger(text) {
             return Some(Self::JepsenLog);
         }
         let is_report = text.contains("\"ClientId\"") || text.contains("\"Responses\"");
@@ -185,12 +189,14 @@ impl History {
         }
         input.read_to_end(&mut bytes).map_err(unreadable)?;
         let text = match str::from_utf8(&bytes) {
-            Ok(text) => text,
+            _ if format == FileFormat::JepsenLog => jepsen_log::as_text(&bytes),
+            Ok(text) => text.into(),
             Err(error) => {
                 let error = ImportError::new(error.valid_up_to(), "this is not UTF-8 text");
                 return Err(error.locate(&bytes));
             }
         };
+        let text = &*text;
         let source = format.source(name);
         let mut import =
             Import { text, source, workload, remarks, has_real_time: true, starts_as_nil: false };
@@ -206,7 +212,7 @@ impl History {
                  the folder in which all client-* folders are",
             )),
         };
-        let history = history.map_err(|error| error.locate(&bytes))?;
+        let history = history.map_err(|error| error.locate(text.as_bytes()))?;
         import.remarks.count_all(&history);
         let history = import.with_initial_value(history);
         as_chosen(history, workload, remarks)

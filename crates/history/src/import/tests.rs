@@ -82,6 +82,120 @@ fn a_log_becomes_a_register_whose_failed_swaps_lost() {
     assert_eq!(lines(&read(None, log).expect("a log")), expected);
 }
 
+/// What Jepsen may print as the error of an operation.
+const ERRORS: [&str; 8] = [
+    "indeterminate: expected ) but got \"]\\q",
+    "[:no-leader term 4; try n2 {",
+    "indeterminate: throw+: {:type :fail :reason :busy}",
+    "#object[java.net.SocketException 0x5e \"reset\"]\tat last",
+    "#error {\n :cause \"closed\"\n :via\n [{:type java.io.IOException}]}",
+    "timeout\n\tat jepsen.util$retry.invoke(util.clj:9)\n\tat jepsen.print.Op 7 :ok :read 1",
+    "gave up in jepsen.util: 7 :ok :read 1",
+    "the server has sent:\n7 :ok :read 1",
+];
+
+fn kinds_of_events(history: &History) -> String {
+    let lines = lines(history);
+    let events = lines.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+    Vec::from_iter(events.map(|event| event["type"].as_str().unwrap().to_owned())).join(" ")
+}
+
+#[test]
+fn each_kind_of_log_is_read_whatever_its_errors_contain() {
+    let as_json = |event: &str| {
+        let time = "2031-05-06T07:08:09.010Z";
+        serde_json::json!({ "@timestamp": time, "logger_name": "jepsen.print", "message": event })
+            .to_string()
+    };
+    let layouts: [&dyn Fn(&str) -> String; 5] = [
+        &str::to_owned,
+        &|event| format!("2031-05-06 07:08:09,010{{GMT}}\tINFO\t[worker 1] jepsen.util: {event}"),
+        &|event| format!("2031-05-06 07:08:09,010{{GMT}}\tINFO\t[worker 1] jepsen.print: {event}"),
+        &|event| format!("INFO [2031-05-06 07:08:09,010] worker 1 - jepsen.print {event}"),
+        &as_json,
+    ];
+    for (layout, error) in layouts.iter().flat_map(|layout| ERRORS.map(|error| (layout, error))) {
+        let events = [
+            "1\t:invoke\t:write\t6".to_owned(),
+            ":nemesis\t:info\t:kill\t{\"n1\" #error {\n :cause \"gone\"}}".to_owned(),
+            format!("1\t:info\t:write\t6\t{error}"),
+            "2\t:invoke\t:read\tnil".to_owned(),
+            "2\t:ok\t:read\t6".to_owned(),
+        ];
+        let log = events.map(|event| layout(&event)).join("\n");
+        let history = read(None, &log).unwrap_or_else(|refusal| panic!("{log}\n{refusal}"));
+        assert_eq!(kinds_of_events(&history), "invoke note info invoke ok", "{log}");
+    }
+}
+
+#[test]
+fn a_log_may_have_a_long_beginning_and_another_encoding() {
+    let mut log = b"INFO [main] jepsen.core: Running test \xa9\n".repeat(5_000);
+    log.extend(b"INFO [worker 0] jepsen.print: 0\t:invoke\t:write\t\"caf\xe9\"\n");
+    let history = History::read_any(&log[..], None, "a file").expect("a log");
+    assert!(lines(&history).contains("caf\u{e9}"));
+}
+
+#[test]
+fn a_history_in_edn_is_read_whatever_its_errors_contain() {
+    let history = |error: &str| {
+        format!(
+            "{{:index 0, :type :invoke, :process 1, :f :write, :value 6}}\n\
+             {{:index 1, :type :info, :process :nemesis, :f :kill, :value {error}}}\n\
+             {{:index 2, :type :info, :process 1, :f :write, :value 6, :error {error}}}\n\
+             {{:index 3, :type :invoke, :process 2, :f :read, :value nil}}\n\
+             {{:index 4, :type :ok, :process 2, :f :read, :value 6}}\n"
+        )
+    };
+    for error in [
+        "#error {\n :cause \"a\"\n :via\n [{:at [a.B$c <init> \"B.java\" 7]}]}",
+        "{:data {:in #'a.b/c, :of #object[a.B 0x5e \"}\"], :with #:a{:b 1}}}",
+        ":no leader",
+        ":expected ) but got ]",
+        ":expected (",
+        ":stray } here",
+        "#<Socket closed; 5 \"inches>",
+    ] {
+        let read = read(None, &history(error)).unwrap_or_else(|it| panic!("{error}: {it}"));
+        assert_eq!(kinds_of_events(&read), "invoke note info invoke ok", "{error}");
+    }
+    let answer_is_unreadable = history(":a").replace(":read, :value 6", ":read, :value [6");
+    assert!(read(None, &answer_is_unreadable).unwrap_err().starts_with("line 5"));
+    let whole = history(":no leader at all");
+    let cut = &whole[..whole.rfind(" at all").unwrap()];
+    assert!(read(None, cut).unwrap_err().starts_with("line 3"));
+}
+
+#[test]
+fn a_failed_swap_is_no_mismatch_in_a_log_that_gives_no_errors() {
+    let log = "0 :invoke :cas [nil 1]\n0 :fail :cas [nil 1]\n";
+    assert_eq!(kinds_of_events(&read(None, log).unwrap()), "invoke ok");
+    let log = format!("{log}0 :invoke :write 2\n0 :fail :write 2\n");
+    assert_eq!(kinds_of_events(&read(None, &log).unwrap()), "invoke fail invoke fail");
+}
+
+#[test]
+fn the_final_reads_of_maelstrom_are_found_in_files_that_do_not_mark_them() {
+    let call =
+        |process, f, value| format!("{process} :invoke :{f} {value}\n{process} :ok :{f} {value}\n");
+    let workload = |text: &str| read(None, text).unwrap().header().workload().unwrap().name();
+    let work = call(0, "add", "2") + &call(1, "read", "0") + &call(2, "add", "1");
+    let round =
+        |processes: &[u32]| String::from_iter(processes.iter().map(|it| call(*it, "read", "3")));
+    assert_eq!(workload(&(work.clone() + &round(&[2, 0, 1]))), "pn-counter");
+    assert_eq!(workload(&(work.clone() + &round(&[2, 0, 3]))), "counter", "1 has not read");
+
+    let logged =
+        |events: &str| String::from_iter(events.lines().map(|it| format!("jepsen.util: {it}\n")));
+    let log = format!(
+        "INFO [node n0] maelstrom.db: Setting up n0\n{}INFO [worker 0] a.b: Waiting for recovery...\n{}",
+        logged(&work),
+        logged(&round(&[0])),
+    );
+    assert_eq!(workload(&log), "pn-counter");
+    assert_eq!(workload(&log.replace("maelstrom", "other")), "counter");
+}
+
 #[test]
 fn events_without_times_of_their_own_keep_the_order_of_the_file() {
     let edn = "[{:process 0, :type :invoke, :f :write, :value [:x \"a b\"], :time 900}\
@@ -431,7 +545,7 @@ fn an_unknown_format_is_refused_with_the_known_ones() {
         ],
     );
     expect_refusals(Some(FileFormat::EtcdReport), &[("{}", part)]);
-    let error = History::read_any(&b"jepsen.util - \xff"[..], None, "a file").expect_err("no text");
+    let error = History::read_any(&b"{:process 0 :f\xff"[..], None, "a file").expect_err("no text");
     assert_eq!(error.to_string(), "line 1, column 15: this is not UTF-8 text");
 }
 

@@ -2,7 +2,7 @@
 //! appends its argument to the key `broadcast` or `add`, and a read gets its answer from the key
 //! `read` or `final-read`. The workload's own rules judge them, not those of the model `kv`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::counters;
 use crate::import::canonical_values::ListWriter;
@@ -13,6 +13,9 @@ use crate::{KvOp, KvResult, Model, Op, OpResult, WorkloadKind};
 
 /// Maelstrom lets the cluster settle for this long before the final reads.
 const SETTLING_NANOSECONDS: u64 = 10_000_000_000;
+/// With fewer clients, a random mixture of operations often ends with one read by each. With three,
+/// one in 36 does.
+const MIN_FINAL_READERS: usize = 3;
 
 pub(super) fn has_final_reads(events: &[Event<'_>]) -> bool {
     invocations(events).any(|event| event.is_final && event.f == "read")
@@ -48,6 +51,45 @@ pub(super) fn unmarked_final_reads(events: &[Event<'_>]) -> Option<usize> {
 pub(super) fn mark_final_reads(events: &mut [Event<'_>], import: &mut Import<'_>) {
     if let Some(first) = unmarked_final_reads(events).filter(|_| !has_final_reads(events)) {
         import.assume("the reads after the last pause of 10 s are final, as in Maelstrom's g-set");
+        events[first..].iter_mut().for_each(|event| event.is_final = true);
+    }
+}
+
+/// Marks the final reads of a `history.txt`, which has neither marks nor times. Maelstrom ends a
+/// test of a broadcast, a set or a counter with one read by each client, after all else is over.
+pub(in crate::import) fn mark_last_round_as_final(
+    events: &mut [Event<'_>],
+    import: &mut Import<'_>,
+) {
+    use WorkloadKind::{Broadcast, GSet, PnCounter};
+    let is_of_maelstrom = |event: &Event<'_>| match event.f {
+        // Its sets are vectors, and its counters plain numbers.
+        "read" => !event.value.text.starts_with('#'),
+        "add" | "broadcast" => event.value.integer().is_some() || event.kind != Type::Invoke,
+        _ => false,
+    };
+    let min_readers = match import.workload {
+        Some(Broadcast | GSet | PnCounter) => 1,
+        None if of_clients(events).all(is_of_maelstrom) => MIN_FINAL_READERS,
+        _ => return,
+    };
+    let last_events = BTreeMap::from_iter(of_clients(events).map(|it| (it.process, it.kind)));
+    let mut readers = BTreeSet::new();
+    let mut first = events.len();
+    for (at, event) in events.iter().enumerate().rev().filter(|(_, it)| it.process.is_some()) {
+        if event.f != "read" || readers.contains(&event.process) {
+            break;
+        } else if event.kind == Type::Invoke {
+            readers.insert(event.process);
+            first = at;
+        }
+    }
+    // An unknown outcome ends a process.
+    let has_each_read =
+        last_events.iter().all(|(process, kind)| *kind == Type::Info || readers.contains(process));
+    let has_updates = invocations(events).any(|event| event.f != "read");
+    if has_each_read && has_updates && readers.len() >= min_readers {
+        import.assume("the last read of each client is final, as in Maelstrom's tests");
         events[first..].iter_mut().for_each(|event| event.is_final = true);
     }
 }

@@ -18,6 +18,7 @@ use self::bank::Bank;
 use self::counters::Counters;
 use self::echo::Echo;
 use self::eventual::Eventual;
+pub(super) use self::eventual::mark_last_round_as_final;
 use self::fifo_queues::FifoQueues;
 use self::kafka::Kafka;
 use self::mutex::Mutex;

@@ -11,6 +11,7 @@
 )]
 
 mod memory_overlay;
+mod page_cache;
 mod shared_mem_disk;
 
 use std::collections::BTreeMap;
@@ -294,16 +295,6 @@ fn create_private(folder: &Path) -> io::Result<()> {
     std::fs::DirBuilder::new().mode(0o700).create(folder)
 }
 
-/// Drops a file's clean pages from the cache. After a failed sync Linux counts pages as clean that
-/// it could not write, and the next start has to read what the medium holds. The kernel may ignore
-/// this advice, so log and store do not rely on it.
-fn evict(file: &File) {
-    #[cfg(target_os = "linux")]
-    let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
-    #[cfg(not(target_os = "linux"))]
-    let _ = file;
-}
-
 /// Converts an error of the operating system.
 fn disk_error(path: &DiskPath, operation: &'static str, error: &io::Error) -> DiskError {
     let path = path.clone();
@@ -336,6 +327,16 @@ impl ReadDisk for FsDisk {
 
     fn len(&self, file: &DiskPath) -> Result<u64, DiskError> {
         self.reading(file, "look up the file's length", |real| Ok(real.metadata()?.len()))
+    }
+
+    fn data_end(&self, file: &DiskPath) -> Result<u64, DiskError> {
+        self.reading(file, "look up the end of the file's data", page_cache::data_end)
+    }
+
+    fn read_uncached(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        let direct = page_cache::read_direct(&self.real(file), offset, len);
+        let direct = direct.map_err(|error| disk_error(file, "read the file", &error))?;
+        direct.map_or_else(|| self.read(file, offset, len), Ok)
     }
 
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
@@ -407,7 +408,11 @@ impl Disk for FsDisk {
     }
 
     fn sync(&mut self, file: &DiskPath) -> Result<(), DiskError> {
-        self.writing(file, "sync the file", |real| real.sync_data().inspect_err(|_| evict(real)))
+        // After a failed sync Linux counts pages as clean that it could not write, and the next
+        // start has to read what the medium holds.
+        self.writing(file, "sync the file", |real| {
+            real.sync_data().inspect_err(|_| page_cache::evict_from(real, 0))
+        })
     }
 
     fn sync_dir(&mut self, dir: &DiskPath) -> Result<(), DiskError> {

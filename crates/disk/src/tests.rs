@@ -323,3 +323,69 @@ fn a_reader_sees_what_is_written_and_keeps_the_folder_locked() {
     drop(reader);
     FsDisk::open(folder.path()).expect("nobody has it any more");
 }
+
+/// Whether the folder is on ext4, XFS or Btrfs, which report holes and read directly.
+#[cfg(target_os = "linux")]
+fn is_on_a_device(folder: &TempDir) -> bool {
+    let kind = rustix::fs::statfs(folder.path()).expect("the folder is there").f_type;
+    [0xef53, 0x5846_5342, 0x9123_683e].contains(&kind)
+}
+
+/// The bytes that this thread has read from devices, if the kernel counts them.
+#[cfg(target_os = "linux")]
+fn bytes_from_devices() -> Option<u64> {
+    let counters = std::fs::read_to_string("/proc/thread-self/io").ok()?;
+    counters.lines().find_map(|line| line.strip_prefix("read_bytes: "))?.parse().ok()
+}
+
+#[test]
+fn an_uncached_read_gives_the_same_bytes_at_any_alignment() {
+    let folder = folder();
+    let mut disk = disk(&folder);
+    let file = path("file");
+    let content = Vec::from_iter((0..20_001_u32).map(|number| (number % 251) as u8));
+    disk.create(&file).expect("it is new");
+    disk.write(&file, 0, &content).expect("there is space");
+    for offset in [0, 1, 4095, 4096, 16_384, 20_000, 20_001, 30_000] {
+        for len in [0, 1, 4096, 5000, usize::MAX] {
+            let read = disk.read_uncached(&file, offset, len);
+            assert_eq!(read, disk.read(&file, offset, len), "{len} bytes at {offset}");
+        }
+    }
+    assert!(matches!(disk.read_uncached(&path("none"), 0, 1), Err(DiskError::NotFound { .. })));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn an_uncached_read_reaches_the_device_though_the_file_is_cached() {
+    let folder = folder();
+    let mut disk = disk(&folder);
+    let file = path("file");
+    disk.create(&file).expect("it is new");
+    disk.write(&file, 0, &vec![7; 1 << 20]).expect("there is space");
+    disk.sync(&file).expect("a healthy disk");
+    let Some(before) = bytes_from_devices().filter(|_| is_on_a_device(&folder)) else { return };
+    let reader = disk.reader().expect("a reader");
+    quorate_vfs::Uncached(&reader).read(&file, 0, 1 << 20).expect("a healthy disk");
+    assert!(bytes_from_devices() >= Some(before + (1 << 20)));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn preallocated_space_is_no_data_though_it_is_cached() {
+    let folder = folder();
+    let mut disk = disk(&folder);
+    let file = path("file");
+    disk.create(&file).expect("it is new");
+    disk.set_len(&file, 16 << 20).expect("there is space");
+    // The second write leaves a hole before it. Neither is synced when it is first looked for.
+    for written in [10, 5 << 20] {
+        disk.write(&file, written - 1, &[1]).expect("there is space");
+        assert!(disk.data_end(&file).expect("it is there") >= written);
+        disk.sync(&file).expect("a healthy disk");
+        disk.read(&file, 0, usize::MAX).expect("a healthy disk");
+        let end = disk.data_end(&file).expect("it is there");
+        assert!(end >= written);
+        assert!(end <= written + (2 << 20) || !is_on_a_device(&folder), "{end} after {written}");
+    }
+}

@@ -34,4 +34,9 @@ impl<V: DiskView> ReadDisk for V {
         let bytes = self.source().read(file, offset, len)?;
         Ok(self.shown(file, offset, bytes))
     }
+
+    fn read_uncached(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        let bytes = self.source().read_uncached(file, offset, len)?;
+        Ok(self.shown(file, offset, bytes))
+    }
 }

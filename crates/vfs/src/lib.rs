@@ -25,6 +25,7 @@ mod failing_disk;
 mod mem;
 mod op;
 mod path;
+mod uncached;
 
 use bytes::Bytes;
 
@@ -35,6 +36,8 @@ pub use failing_disk::CutOff;
 pub use mem::{DiskFailure, FaultCounts, MemDisk, MemFile, PowerLoss, Unsynced};
 pub use op::DiskOp;
 pub use path::DiskPath;
+#[doc(hidden)]
+pub use uncached::Uncached;
 
 /// The unit in which a disk writes: at a loss of power a sector has either its old or its new
 /// content. Disks with larger sectors also guarantee this for 512 bytes.
@@ -69,6 +72,15 @@ pub trait ReadDisk {
     /// # Errors
     /// [`DiskError::NotFound`] if there is no such file.
     fn read(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError>;
+
+    /// Like [`read`](ReadDisk::read), but from the medium, which may have rotted below an intact
+    /// copy in the page cache. A disk without such a cache needs no method of its own.
+    ///
+    /// # Errors
+    /// [`DiskError::NotFound`] if there is no such file.
+    fn read_uncached(&self, file: &DiskPath, offset: u64, len: usize) -> Result<Bytes, DiskError> {
+        self.read(file, offset, len)
+    }
 }
 
 /// Files that can be changed, with the guarantees that the [module](self) states.

@@ -129,11 +129,26 @@ pub fn segment(
     disk: &dyn ReadDisk,
     segment: &Segment,
     chain: Option<u32>,
+    show: impl FnMut(SegmentItem),
+) -> Result<Option<u32>, WalError> {
+    segment_until(disk, segment, chain, show, || false)
+}
+
+/// Like [`segment`], but reads no further once `is_done` says so.
+///
+/// # Errors
+/// [`WalError::Disk`] if the disk fails.
+#[doc(hidden)]
+pub fn segment_until(
+    disk: &dyn ReadDisk,
+    segment: &Segment,
+    chain: Option<u32>,
     mut show: impl FnMut(SegmentItem),
+    is_done: impl Fn() -> bool,
 ) -> Result<Option<u32>, WalError> {
     let name = SegmentName { sequence: segment.sequence, first_index: segment.first_index };
     let mut scan = Scan::open(disk, &segment.file, name, chain)?;
-    loop {
+    while !is_done() {
         let offset = scan.at;
         let bad = match scan.next()? {
             Item::Record { kind, data, .. } => {
@@ -178,6 +193,7 @@ pub fn segment(
         }
         scan.resume(&resume);
     }
+    Ok(None)
 }
 
 fn public_seal(seal: &crate::record::seal::Seal) -> Seal {

@@ -79,14 +79,17 @@ impl Member {
     #[must_use]
     pub fn owner_of(disk: &dyn Disk) -> Option<(u64, NodeId)> {
         let (segments, _) = inspect::segments(disk, &Layout::default().wal).ok()?;
-        let mut owner = None;
-        inspect::segment(disk, segments.first()?, None, |found| {
-            if let ItemKind::Metadata(metadata) = found.what {
-                owner = owner.take().or_else(|| Metadata::decode(metadata).ok());
+        let owner = std::cell::Cell::new(None);
+        let note = |found: inspect::SegmentItem| {
+            if let ItemKind::Metadata(metadata) = found.what
+                && let Ok(Metadata { node_id, cluster_id }) = Metadata::decode(metadata)
+            {
+                owner.set(Some((cluster_id, NodeId(node_id))));
             }
-        })
-        .ok()?;
-        owner.map(|Metadata { node_id, cluster_id }| (cluster_id, NodeId(node_id)))
+        };
+        let is_found = || owner.get().is_some();
+        inspect::segment_until(disk, segments.first()?, None, note, is_found).ok()?;
+        owner.get()
     }
 
     /// Whether `path` is the store's directory or lies in it.

@@ -57,8 +57,8 @@ pub struct Config {
     pub snapshot_retry_ns: u64,
     /// The store's files and cache.
     pub store: quorate_mvcc::StoreOptions,
-    /// The limit on the store's size, on disk and in memory together, in bytes (etcd's
-    /// `--quota-backend-bytes`); `None` for no limit.
+    /// The limit on the [size of the store's history](quorate_mvcc::Store::taken_bytes), in bytes
+    /// (etcd's `--quota-backend-bytes`); `None` for no limit.
     pub quota_bytes: Option<u64>,
     /// How watches are served.
     pub watches: quorate_mvcc::WatchOptions,

@@ -55,6 +55,8 @@ pub(crate) struct Compactor {
     swept: Revision,
     /// During a sweep, the oldest revision that the index can still serve.
     intact_from: Revision,
+    /// During a sweep, the size of the history when the sweep became due.
+    bytes_before_sweep: u64,
     pins: Pins,
     /// The last compaction whose merges have ended as well.
     merged: Revision,
@@ -84,6 +86,7 @@ impl Compactor {
         keyspace.compact(revision)?;
         if self.sweep.is_none() {
             self.intact_from = previous;
+            self.bytes_before_sweep = keyspace.log().history_size.bytes();
         }
         if keyspace.log().storage.is_some() {
             self.is_blocked = false;
@@ -115,6 +118,9 @@ impl Compactor {
             && let Some((cursor, began)) = self.sweep.take()
         {
             self.sweep(keyspace, &cursor, began);
+            if self.swept == began {
+                self.bytes_before_sweep = keyspace.log().history_size.bytes();
+            }
             return Progress::default();
         }
         let progress = self.merge(keyspace, disk, budget);
@@ -127,6 +133,23 @@ impl Compactor {
 
     pub(crate) fn is_at_work(&self) -> bool {
         self.sweep.is_some() || self.merge.is_some()
+    }
+
+    /// The size of the history for the quota.
+    ///
+    /// Until a sweep has ended, nobody knows how much its compaction frees. Writes since then count
+    /// only at its end, or a slow sweep would fill a store that has room. At least half of the
+    /// history always counts, so that a sweep which is stuck does not lift the quota.
+    pub(crate) fn taken_bytes(&self, keyspace: &Keyspace) -> u64 {
+        let bytes = keyspace.log().history_size.bytes();
+        match self.sweep {
+            Some(_) => self.bytes_before_sweep.clamp(bytes / 2, bytes),
+            None => bytes,
+        }
+    }
+
+    pub(crate) fn has_swept(&self) -> bool {
+        self.sweep.is_none()
     }
 
     pub(crate) fn has_carried_out(&self, keyspace: &Keyspace, compaction: Revision) -> bool {
@@ -311,9 +334,10 @@ impl Compactor {
         segment.is_mostly_dead() || (self.is_space_wanted() && is_partly_dead)
     }
 
-    /// Whether a small dead fraction justifies a merge.
+    /// Whether a small dead fraction justifies a merge. Such merges take long, so they wait for a
+    /// sweep that is due, unless an operator has requested them.
     fn is_space_wanted(&self) -> bool {
-        self.is_space_short || self.is_defragmenting
+        (self.is_space_short && self.has_swept()) || self.is_defragmenting
     }
 }
 

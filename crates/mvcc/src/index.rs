@@ -38,9 +38,6 @@ pub(crate) use compaction_sweep::Cursor;
 use chunk::{Chunk, MAX_KEYS, Transition, fence};
 use live_key_counts::LivingCounts;
 
-/// The largest size of a change in the index, without the key.
-pub(crate) const BYTES_PER_CHANGE: u64 = 64;
-
 /// All keys that a read at or above the last compaction can see, deleted ones included.
 #[derive(Clone, Debug)]
 pub(crate) struct Index {

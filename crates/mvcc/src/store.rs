@@ -24,7 +24,6 @@ use quorate_vfs::DiskOp;
 
 use crate::compaction::Compactor;
 use crate::incremental_delete::LongWrite;
-use crate::index::BYTES_PER_CHANGE;
 use crate::keyspace::Keyspace;
 use crate::lease::table::Leases;
 use crate::revision::Revision;
@@ -136,16 +135,18 @@ impl Store {
         self.keyspace.log().uses().collect()
     }
 
-    /// The size of the store's files, including pending writes, plus that of its index in memory.
-    /// Compactions shrink both.
+    /// The size that counts against a quota: the keys and values of the readable history, and up to
+    /// 41 bytes for each change. The same history takes at least as much in etcd. Compactions shrink
+    /// it, and dead records in the files do not count.
     pub fn taken_bytes(&self) -> u64 {
-        let bytes = |segment: SegmentUse| {
-            let files = segment.data_bytes + segment.keys_bytes;
-            // An upper bound: each indexed change has a record, and the keys file holds its key.
-            let index = segment.records * BYTES_PER_CHANGE + segment.keys_bytes;
-            files + index
-        };
-        self.keyspace.log().uses().map(bytes).sum()
+        self.compactor.taken_bytes(&self.keyspace)
+    }
+
+    /// The size of the segments' files, including dead records and pending writes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn file_bytes(&self) -> u64 {
+        self.keyspace.log().uses().map(|segment| segment.data_bytes + segment.keys_bytes).sum()
     }
 
     /// The work since the store was opened: visited keys, and records read or written. A unit takes

@@ -5,6 +5,9 @@ use quorate_member::{Activity, Alarm, Health, KnownMember, Member, Version};
 use quorate_mvcc::Revision;
 use quorate_raft::{LogIndex, NodeId, Role, Term};
 
+/// etcdctl and etcd's alerts divide by the size, so an empty store must not report 0.
+const MIN_DB_SIZE: u64 = 4096;
+
 /// A member's Raft state, and the state of its store.
 #[derive(Clone, Debug)]
 pub(crate) struct MemberStatus {
@@ -25,9 +28,8 @@ pub(crate) struct MemberStatus {
     pub(crate) has_auth: bool,
     /// The number of writes that wait to be committed.
     pub(crate) proposals: usize,
-    /// The size of the store on disk in bytes, and the part of it that belongs to readable keys.
-    pub(crate) bytes: u64,
-    pub(crate) live_bytes: u64,
+    /// etcd's `dbSize`: the size of the store as its quota counts it, but at least a page.
+    pub(crate) db_size: u64,
     pub(crate) alarms: Vec<Alarm>,
     /// The members of the cluster, by the configuration that is applied.
     pub(crate) members: Vec<KnownMember>,
@@ -48,6 +50,7 @@ pub(crate) struct Statistics {
     pub(crate) compact_revision: Revision,
     /// The size of the store as its quota counts it.
     pub(crate) taken_bytes: u64,
+    pub(crate) file_bytes: u64,
     pub(crate) keys: u64,
     pub(crate) leases: usize,
     pub(crate) watch_streams: usize,
@@ -63,7 +66,6 @@ pub(crate) struct Statistics {
 impl MemberStatus {
     pub(crate) fn of(member: &Member) -> MemberStatus {
         let view = member.view();
-        let segments = member.store().segments();
         MemberStatus {
             member: view.id,
             term: view.durable.term,
@@ -77,8 +79,7 @@ impl MemberStatus {
             is_disk_stalled: member.is_disk_stalled(),
             has_auth: member.cluster_state().auth().is_enabled(),
             proposals: member.proposals(),
-            bytes: segments.iter().map(|segment| segment.data_bytes + segment.keys_bytes).sum(),
-            live_bytes: segments.iter().map(|segment| segment.live_bytes).sum(),
+            db_size: member.store().taken_bytes().max(MIN_DB_SIZE),
             alarms: member.cluster_state().alarms().list(None).collect(),
             members: member.members(),
             newcomer: member.newcomer(),
@@ -97,6 +98,7 @@ impl Statistics {
             auth_revision: member.cluster_state().auth().revision(),
             compact_revision: store.compact_revision(),
             taken_bytes: store.taken_bytes(),
+            file_bytes: store.file_bytes(),
             keys: store.key_count(),
             leases: store.leases().len(),
             watch_streams: watches.stream_count(),

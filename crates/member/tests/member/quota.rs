@@ -122,6 +122,65 @@ fn guarantee_32_little_that_was_deleted_everywhere_makes_room_too() {
     assert!(group.members[1].is_full());
     look_after_stores(&mut group);
     assert!(!group.members[1].is_full());
+    assert!(group.members[1].store().file_bytes() <= QUOTA_BYTES);
+    assert!(group.members[0].store().file_bytes() > QUOTA_BYTES, "it has no quota");
+}
+
+fn compact(group: &mut Group) {
+    let revision = group.members[0].store().revision();
+    assert_eq!(result(group, 0, Request::Compact(CompactRequest { revision })), Ok(()));
+}
+
+#[test]
+fn guarantee_32_dead_records_do_not_fill_the_quota() {
+    let mut group = led();
+    for number in 0..24 {
+        assert_eq!(result(&mut group, 0, large(number)), Ok(()));
+    }
+    for round in 0..12 {
+        for number in 0..3 {
+            assert_eq!(result(&mut group, 1, large((round * 3 + number) * 7 % 24)), Ok(()));
+        }
+        compact(&mut group);
+        look_after_stores(&mut group);
+    }
+    let sizes = Vec::from_iter(group.members.iter().map(|member| member.store().taken_bytes()));
+    assert_eq!(sizes, [sizes[0]; 3], "members count alike, though their files differ");
+    group.power_loss(1);
+    group.beat(0);
+    look_after_stores(&mut group);
+    assert_eq!(group.members[1].store().taken_bytes(), sizes[0]);
+}
+
+#[test]
+fn guarantee_32_small_keys_count_no_more_than_in_etcd() {
+    let mut group = led();
+    // In etcd each of these takes 41 bytes and its key, or more.
+    let keys = QUOTA_BYTES / (41 + 9);
+    for first in (0..keys).step_by(100) {
+        let put = |number| PutRequest { key: format!("{number:09}").into(), ..Default::default() };
+        let success = (first..first + 100).map(put).map(RequestOp::Put).collect();
+        let txn = Request::Txn(TxnRequest { success, ..TxnRequest::default() });
+        assert_eq!(result(&mut group, 1, txn), Ok(()));
+    }
+    assert_eq!(group.members[1].store().taken_bytes(), QUOTA_BYTES);
+    assert_eq!(result(&mut group, 1, put("a", "1")), Ok(()));
+    assert_eq!(result(&mut group, 1, put("a", "2")), Err(Error::NoSpace));
+}
+
+#[test]
+fn guarantee_32_writes_go_on_while_a_sweep_is_due_but_not_for_ever() {
+    let mut group = led();
+    for _ in 0..27 {
+        assert_eq!(result(&mut group, 0, large(0)), Ok(()));
+    }
+    compact(&mut group);
+    let mut written = 0;
+    while result(&mut group, 1, large(written)).is_ok() {
+        written += 1;
+        assert!(written < 40, "no timer fires, so the sweep never comes");
+    }
+    assert!(written > 27, "{written}");
 }
 
 #[test]

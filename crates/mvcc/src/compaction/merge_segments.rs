@@ -239,7 +239,7 @@ fn switch_step(
                 }
                 None if from == Some(to) => {}
                 None if entry.record.is_tombstone => note_kept(keyspace.log_mut(), target, &entry),
-                None => keyspace.log_mut().note_dead(to),
+                None => keyspace.log_mut().note_dead_copy(to),
             }
         }
     }

@@ -26,6 +26,7 @@ impl Keyspace {
         value_len: usize,
         location: Location,
     ) -> Result<(), &'static str> {
+        self.log.history_size.add(location);
         self.index
             .load(record, value_len, location, self.compacted, |dead| self.log.note_dead(dead))
     }

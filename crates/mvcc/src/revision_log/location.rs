@@ -57,6 +57,12 @@ impl Location {
             exponent => (mantissa + (1 << MANTISSA_BITS)) << (exponent - 1),
         }
     }
+
+    /// A lower bound of the record's size on the disk, at most one part in 128 too low.
+    pub(crate) fn least_size(self) -> u64 {
+        let bound = self.size_bound();
+        bound - (bound >> MANTISSA_BITS)
+    }
 }
 
 #[cfg(test)]
@@ -102,6 +108,7 @@ mod tests {
                 let (bound, size) = (location.size_bound(), u64::from(size));
                 assert!(bound >= size, "{size} became {bound}");
                 assert!(bound <= size + size / 64, "{size} became {bound}");
+                assert!((size - size / 128..=size).contains(&location.least_size()), "{size}");
             }
         }
     }

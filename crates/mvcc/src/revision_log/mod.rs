@@ -11,6 +11,7 @@ mod batched_reads;
 pub(crate) mod cache;
 pub(crate) mod damage;
 mod data_file_scan;
+mod history_size;
 pub(crate) mod keys_file;
 pub(crate) mod location;
 mod merging;
@@ -28,6 +29,7 @@ use quorate_vfs::{Disk, DiskOp, DiskPath};
 use self::cache::Cache;
 use self::damage::{ChangeId, Damage, DamagedPart, Defect};
 pub(crate) use self::data_file_scan::{DataScan, ScannedRecord, rebuild_keys};
+use self::history_size::HistorySize;
 use self::keys_file::{KeysEntry, KeysReader, KeysWriter};
 pub(crate) use self::location::{Location, Slot};
 pub(crate) use self::record::Record;
@@ -99,6 +101,7 @@ pub(crate) struct RevisionLog {
     /// The last keys block that was searched. Widespread damage usually needs the same block again.
     keys_block: RefCell<Option<KeysBlock>>,
     pub(crate) meter: Meter,
+    pub(crate) history_size: HistorySize,
 }
 
 impl Default for RevisionLog {
@@ -130,6 +133,7 @@ impl RevisionLog {
             cache: RefCell::new(Cache::new(cache_bytes)),
             keys_block: RefCell::new(None),
             meter: Meter::default(),
+            history_size: HistorySize::default(),
         };
         log.begin_tail();
         log
@@ -148,6 +152,7 @@ impl RevisionLog {
     pub(crate) fn push(&mut self, record: Record) -> Location {
         self.meter.add(CHANGE_WORK + u64::from(record.frame_len()));
         let location = self.next_location(&record);
+        self.history_size.add(location);
         let slot = location.slot();
         let segment = self.segment_mut(slot);
         if segment.info.records == 0 {
@@ -177,7 +182,9 @@ impl RevisionLog {
     /// If the log has [ended a transaction](Self::end_transaction) since then.
     pub(crate) fn roll_back(&mut self, savepoint: Savepoint) {
         assert!(savepoint.recent >= self.encoded, "encoded records cannot be rolled back");
-        self.recent.truncate(savepoint.recent);
+        for UnwrittenRecord { slot, offset, record, .. } in self.recent.drain(savepoint.recent..) {
+            self.history_size.remove(Location::new(slot, offset, record.frame_len()));
+        }
         let slot = self.tail_slot();
         let tail = self.segment_mut(slot);
         assert!(savepoint.end <= tail.end, "a transaction adds to the tail");
@@ -353,12 +360,20 @@ impl RevisionLog {
 
     /// Accounts for a change that no read can see any more.
     pub(crate) fn note_dead(&mut self, location: Location) {
+        self.history_size.remove(location);
+        self.note_dead_copy(location);
+    }
+
+    /// Accounts for a record to which the index does not point. Its change may have died while a
+    /// merge copied it.
+    pub(crate) fn note_dead_copy(&mut self, location: Location) {
         self.segment_mut(location.slot()).dead_bytes += location.size_bound();
     }
 
     /// Frees the dead records of an in-memory log.
     pub(crate) fn forget(&mut self, dead: &BTreeSet<Location>) {
         assert!(self.storage.is_none(), "a log with a directory drops records by merging segments");
+        dead.iter().for_each(|location| self.history_size.remove(*location));
         self.recent.retain(|recent| {
             !dead.contains(&Location::new(recent.slot, recent.offset, recent.record.frame_len()))
         });

@@ -48,6 +48,13 @@ impl Store {
         self.compactor.is_at_work()
     }
 
+    /// Whether the index has dropped all changes that compactions have ended.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_swept(&self) -> bool {
+        self.compactor.has_swept()
+    }
+
     /// Sets whether space is short. Then segments are merged even if only a small part of them is
     /// dead, which otherwise costs more writing than it is worth.
     pub fn save_space(&mut self, is_short: bool) {

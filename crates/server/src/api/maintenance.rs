@@ -13,10 +13,6 @@ use crate::ETCD_VERSION;
 use crate::member_channel::Cleanup;
 use crate::net::stubs::etcdserverpb::maintenance_server::Maintenance;
 
-/// The size of the store's directory itself. It keeps the reported size above 0: etcdctl divides by
-/// it.
-const DIRECTORY_BYTES: u64 = 4096;
-
 #[derive(Clone, Debug)]
 pub(crate) struct MaintenanceService {
     pub(crate) api: Api,
@@ -89,8 +85,9 @@ impl Maintenance for MaintenanceService {
             header: Some(header),
             storage_version: ETCD_VERSION.to_owned(),
             version: ETCD_VERSION.to_owned(),
-            db_size: to_wire(DIRECTORY_BYTES + status.bytes),
-            db_size_in_use: to_wire(DIRECTORY_BYTES + status.live_bytes),
+            db_size: to_wire(status.db_size),
+            // No defragmentation would make room under the quota.
+            db_size_in_use: to_wire(status.db_size),
             db_size_quota: to_wire(self.quota_bytes.unwrap_or(0)),
             leader: status.leader.map_or(0, |leader| leader.0),
             raft_index: status.commit.0,

@@ -140,7 +140,12 @@ async fn a_physical_compaction_is_answered_when_the_store_has_shrunk() {
     let compaction = CompactionRequest { revision: 13, physical: true };
     client.kv.compact(compaction).await.expect("it is compacted");
     let status = client.maintenance.status(StatusRequest {}).await.expect("it answers");
-    assert!(status.get_ref().db_size < 600_000, "{status:?}");
+    assert!((490_000..510_000).contains(&status.get_ref().db_size), "{status:?}");
+    let metrics = crate::metrics::scrape(&server).await;
+    assert!(metrics["quorate_store_files_bytes"] < 600_000.0, "{metrics:?}");
+    for name in ["quorate_quota_used_bytes", "etcd_mvcc_db_total_size_in_bytes"] {
+        assert_eq!(metrics[name], status.get_ref().db_size as f64, "{name}");
+    }
     server.stop().await;
 }
 

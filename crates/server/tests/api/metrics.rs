@@ -43,7 +43,7 @@ const DASHBOARD_METRICS: &[&str] = &[
 ];
 
 /// The value of each metric, by name and labels.
-async fn scrape(server: &Running) -> BTreeMap<String, f64> {
+pub(crate) async fn scrape(server: &Running) -> BTreeMap<String, f64> {
     let body = get(&server.client_url, "/metrics").await.body;
     let lines = body.lines().filter(|line| line.contains(' ') && !line.starts_with('#'));
     let values = lines.map(|line| {

@@ -16,8 +16,8 @@
 //! - Queue length, for AsDocumented, for `TooManyRequests`. The queues also hold the member's own
 //!   requests and its peers'. They have to be empty at rest.
 //! - Store size and files, for AsDocumented, for `NoSpace`; `SlowHash`, `SlowScrub`. The size
-//!   includes the index and unwritten data. At rest, the real files are compared with the readable
-//!   history.
+//!   includes what is not swept yet. FullOnlyWithData compares it with the readable history after
+//!   each sweep, and at rest the real files are compared with that too.
 //! - `holds_lease()`, for LeaseExclusion. An unused lease has no visible effect. ReadsConfirmed
 //!   derives the lease of each read.
 //! - A pending change, no commit in its term, missing voters, a lagging learner, for AsDocumented
@@ -123,6 +123,7 @@ invariants! { |schedule, members|
     revision_monotonic => revision_monotonic::RevisionMonotonic::new(members);
     inflight_limits => inflight_limits::WithinLimits::new(members, schedule.cluster.limits.clone());
     history_retention => history_retention::KeepsHistory::new(schedule.history_kept());
+    full_only_with_data => full_only_with_data::FullOnlyWithData::new(members);
     lease_exclusion => lease_exclusion::LeaseExclusion::default();
     reference_model, no_early_expiry, watch_prefix => reference_model::AsDocumented::new(schedule);
     place_kept => place_kept::PlaceKept;

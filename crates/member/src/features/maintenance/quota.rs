@@ -1,9 +1,11 @@
 //! Enforces the store's quota.
 //!
-//! The quota bounds the store's files and its index in memory together. A member that exceeds it
-//! refuses writes that need space, and raises the alarm NOSPACE through the log. From that entry on
-//! every member refuses such writes. So an entry's outcome depends only on the log, never on one
-//! member's disk.
+//! The quota bounds the readable history. A member that exceeds it refuses writes that need space,
+//! and raises the alarm NOSPACE through the log. From that entry on every member refuses such
+//! writes. So an entry's outcome depends only on the log, never on one member's disk.
+//!
+//! Dead records do not count, since it is the member's own choice when it merges them away. It does
+//! so eagerly while its files exceed the quota, for which the operator has reserved the disk.
 
 use crate::action_queue::Actions;
 use crate::api::alarms::{Alarm, AlarmKind, AlarmRequest};
@@ -47,11 +49,12 @@ impl Quota {
         }
     }
 
-    /// Makes a full store free space eagerly, and proposes the alarm until it is active.
+    /// Makes a store with large files free space eagerly, and proposes the alarm until it is active.
     pub(crate) fn raise_alarm_if_full(&mut self, core: &mut Core, actions: &mut Actions) {
         let alarm = Alarm { member: core.config.id, kind: AlarmKind::NoSpace };
         let is_full = core.is_full();
-        core.state.store.save_space(is_full);
+        let store = &mut core.state.store;
+        store.save_space(core.config.quota_bytes.is_some_and(|quota| store.file_bytes() > quota));
         if !self.needs_alarm {
             return;
         }

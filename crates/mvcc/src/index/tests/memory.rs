@@ -2,6 +2,9 @@
 
 use super::*;
 
+/// The largest size of a change in the index, without the key.
+const BYTES_PER_CHANGE: u64 = 64;
+
 #[test]
 fn a_key_without_a_past_costs_five_words_and_its_location() {
     assert_eq!(size_of::<KeyIndex>(), 40 + size_of::<Location>());
@@ -35,7 +38,7 @@ fn memory_a_key_stays_within_what_the_headers_say() {
     for (what, bytes, limit) in measured {
         assert!(bytes <= limit, "{what}: {bytes} bytes a key");
     }
-    // The quota relies on this bound of the memory.
+    // By this bound the quota limits the memory too.
     for writes in [1, 2, 3, 8] {
         let bytes = bytes_a_key(KEYS / 10, shuffled(KEYS / 10), writes);
         let limit = writes * (BYTES_PER_CHANGE + 31);

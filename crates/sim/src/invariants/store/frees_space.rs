@@ -64,16 +64,20 @@ fn store(member: &Member, disk: &MemDisk, segment_bytes: u64) -> Option<Symptom>
     if held <= NEW_FILES * segment_bytes {
         return None;
     }
-    let live = live_bytes(member, disk)?;
+    let live = history_bytes(member, disk, |key, value| 2 * key + value + MAX_RECORD_OVERHEAD)?;
     (held > MAX_AMPLIFICATION * live + NEW_FILES * segment_bytes).then(|| {
         Symptom::new("store", format!("{held} bytes of its store, of which {live} are alive"))
     })
 }
 
-/// An upper bound on the size of the readable history; `None` if a read fails.
-fn live_bytes(member: &Member, disk: &MemDisk) -> Option<u64> {
-    let size =
-        |change: &Change| 2 * change.kv.key.len() + change.kv.value.len() + MAX_RECORD_OVERHEAD;
+/// The size of the readable history, given that of a change by the lengths of its key and its
+/// value; `None` if a read fails.
+pub(super) fn history_bytes(
+    member: &Member,
+    disk: &MemDisk,
+    size: impl Fn(usize, usize) -> usize,
+) -> Option<u64> {
+    let size = |change: &Change| size(change.kv.key.len(), change.kv.value.len());
     let mut history = HistoryReader::begin(member.store());
     let mut live = 0;
     loop {

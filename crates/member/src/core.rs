@@ -17,6 +17,8 @@ pub(crate) struct Core {
     pub(crate) is_reconfiguration_strict: bool,
     /// How much each kind of long work may do in one step. Never zero.
     pub(crate) step_limit: u64,
+    /// The time from the beginning of one round of scrubbing to the next; `None` for no scrubbing.
+    pub(crate) scrub_interval_ns: Option<u64>,
     pub(crate) consensus: Consensus,
     pub(crate) state: AppliedState,
 }

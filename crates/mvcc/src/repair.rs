@@ -7,7 +7,7 @@
 mod from_local_copies;
 
 use bytes::Bytes;
-use quorate_vfs::{Disk, DiskOp};
+use quorate_vfs::{Disk, DiskOp, Uncached};
 
 use crate::compaction::Compactor;
 use crate::keyspace::Keyspace;
@@ -85,7 +85,8 @@ impl<'a> Repairer<'a> {
         Ok(())
     }
 
-    /// Reads a damaged record again, and returns whether it is intact or gone.
+    /// Reads a damaged record again, and returns whether it is intact or gone. If only the page
+    /// cache has it intact, that copy repairs the medium.
     pub(crate) fn recheck_record(
         &mut self,
         segment: SegmentId,
@@ -94,15 +95,21 @@ impl<'a> Repairer<'a> {
     ) -> bool {
         let Some(slot) = self.keyspace.log().slot_of(segment) else { return true };
         let segment = self.keyspace.log().segment(slot);
-        let is_intact =
-            self.keyspace.log().keys_entry(segment, offset, disk).is_some_and(|entry| {
-                let mut piece = (0, Bytes::new());
-                check_record(self.keyspace.log(), segment, &entry, &mut piece, disk).is_ok()
-            });
-        if is_intact {
-            self.resume_merges();
+        let log = self.keyspace.log();
+        let Some(entry) = log.keys_entry(segment, offset, disk) else { return false };
+        let mut cached = (0, Bytes::new());
+        if check_record(log, segment, &entry, &mut cached, disk).is_err() {
+            return false;
         }
-        is_intact
+        match check_record(log, segment, &entry, &mut (0, Bytes::new()), &Uncached(disk)) {
+            Ok(()) => {
+                self.resume_merges();
+                true
+            }
+            Err(damage) => log
+                .frame_bytes(segment, &entry, &mut cached, disk)
+                .is_ok_and(|frame| self.repair(&damage, &frame[HEADER_BYTES..], disk).is_ok()),
+        }
     }
 
     /// Drops a damaged record, unless reads can still see it.
@@ -148,7 +155,8 @@ impl<'a> Repairer<'a> {
             .expect("a store with files has a directory")
             .dir
             .clone();
-        if check_keys(&dir, &segment.info, disk).is_ok() {
+        let is_intact = |disk: &dyn Disk| check_keys(&dir, &segment.info, disk).is_ok();
+        if is_intact(disk) && is_intact(&Uncached(disk)) {
             // Only the read was wrong. The file stays as it is, since manifests have its checksum.
             self.resume_merges();
             return Ok(());

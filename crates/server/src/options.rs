@@ -41,7 +41,7 @@ pub struct Options {
     pub timing: Timing,
     /// The number of applied entries after which a snapshot is taken; not 0.
     pub snapshot_count: u64,
-    /// How much the store may take, on disk and in memory together, in bytes; `None` for no limit.
+    /// How large the store's readable history may be, in bytes; `None` for no limit.
     pub quota_bytes: Option<u64>,
     /// How much memory the answer to one request may take, in bytes. The default does not apply to
     /// lists, which are streamed: see
@@ -465,7 +465,7 @@ impl Default for Timing {
     }
 }
 
-fn nanos(duration: Duration) -> u64 {
+pub(crate) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX / 4)
 }
 

@@ -15,6 +15,9 @@ pub use tls::{CertificateRules, TlsProtocol, TlsVersion};
 /// etcd's default.
 const DEFAULT_BCRYPT_COST: u32 = 10;
 
+/// As often as members compare their data. A round over a full default quota takes seven minutes.
+const DEFAULT_SCRUB_INTERVAL: Duration = Duration::from_secs(60 * 60);
+
 /// A server's settings. Begin with [`Settings::new`], and change fields from there.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -28,6 +31,9 @@ pub struct Settings {
     pub force_new_cluster: bool,
     /// Whether the member acknowledges writes without waiting for its disk to hold them.
     pub unsafe_no_fsync: bool,
+    /// How often the member reads all of its files from the disk, to find damage before it needs
+    /// them; `None` for never.
+    pub scrub_interval: Option<Duration>,
     /// The cost of the hashes of new passwords, from 4 to 31. As in etcd, any other stands for 10.
     pub bcrypt_cost: u32,
     /// The URLs that serve the JSON gateway, health and metrics. If there are any,
@@ -112,6 +118,7 @@ impl Settings {
             strict_reconfig_check: true,
             force_new_cluster: false,
             unsafe_no_fsync: false,
+            scrub_interval: Some(DEFAULT_SCRUB_INTERVAL),
             bcrypt_cost: DEFAULT_BCRYPT_COST,
             listen_client_http_urls: Vec::new(),
             enable_grpc_gateway: true,

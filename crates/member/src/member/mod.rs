@@ -140,6 +140,7 @@ impl Member {
                 config,
                 now: Time(0),
                 is_reconfiguration_strict: true,
+                scrub_interval_ns: Some(0),
                 // A start applies all that its log says is committed: no peer waits for it yet.
                 step_limit: u64::MAX,
                 consensus: Consensus::new(raft, journal, read_lease),
@@ -236,6 +237,13 @@ impl Member {
     /// (etcd's `--strict-reconfig-check`). The default is true.
     pub fn set_strict_reconfiguration(&mut self, is_strict: bool) {
         self.core.is_reconfiguration_strict = is_strict;
+    }
+
+    /// Sets the time from the beginning of one round of scrubbing to the next, in nanoseconds;
+    /// `None` turns scrubbing off. By default each round follows the last at once.
+    #[doc(hidden)]
+    pub fn set_scrub_interval(&mut self, interval_ns: Option<u64>) {
+        self.core.scrub_interval_ns = interval_ns;
     }
 
     /// Sets how much each kind of long work may do for one input, in the units of

@@ -26,6 +26,7 @@ mod recovery_without_snapshot;
 mod repair_from_peer;
 mod request_limits;
 mod restore_from_backup;
+mod scrubbing;
 mod snapshots;
 mod unrepairable_store;
 mod watches;

@@ -24,9 +24,17 @@ pub struct SnapshotScrubber {
     /// Whether this is the second read of a file that did not match. The first read may have been
     /// misdirected.
     is_rereading: bool,
+    rounds: u64,
 }
 
 impl SnapshotScrubber {
+    /// The number of completed rounds.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn rounds(&self) -> u64 {
+        self.rounds
+    }
+
     /// Reads about `budget` bytes more, from where the last step ended. Returns whether a file was
     /// read to its end and does not match its snapshot.
     pub fn step(
@@ -44,7 +52,7 @@ impl SnapshotScrubber {
         });
         // Several manifests may name a segment, with different lengths.
         let Some(info) = left.min_by_key(|info| (info.id, Reverse(info.data.len))) else {
-            *self = SnapshotScrubber::default();
+            *self = SnapshotScrubber { rounds: self.rounds + 1, ..SnapshotScrubber::default() };
             return false;
         };
         let (file, whole) = match self.is_keys_file {

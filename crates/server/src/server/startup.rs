@@ -26,7 +26,7 @@ use crate::member_channel::{self, MemberHandle, Outbox};
 use crate::member_registry::MemberRegistry;
 use crate::metrics::Metrics;
 use crate::net::{self, Clock, Signer, Spawner};
-use crate::options::{Identity, InitialMember};
+use crate::options::{Identity, InitialMember, nanos};
 use crate::peer::{Links, PeerService};
 use crate::settings::Settings;
 
@@ -62,6 +62,7 @@ pub(super) fn assemble(
     let (mut member, recovery) = Member::start(config.clone(), &mut disk, clock.now())
         .map_err(|error| StartError::Recovery { data_dir: data_dir.clone(), error })?;
     member.set_strict_reconfiguration(settings.strict_reconfig_check);
+    member.set_scrub_interval(settings.scrub_interval.map(nanos));
     member.set_initial_members(identity.members.iter().map(InitialMember::as_known).collect());
     check_name(options, identity, &member)?;
 

@@ -5,9 +5,10 @@
 //! segment, and takes snapshots until it no longer needs the older segments. A crash during a
 //! repair loses nothing further.
 
-use quorate_vfs::Disk;
+use quorate_vfs::{Disk, Uncached};
 use quorate_wal::{LogScrubber, Rot};
 
+use super::scrub_pace::ScrubPace;
 use crate::api::damage_counters::Health;
 use crate::core::Core;
 use crate::features::snapshots::Snapshots;
@@ -16,6 +17,7 @@ use crate::features::snapshots::Snapshots;
 #[derive(Debug, Default)]
 pub(crate) struct LogRepair {
     scrubber: LogScrubber,
+    pace: ScrubPace,
     /// Whether the log was damaged at the last check.
     is_damaged: bool,
     last: Option<Rot>,
@@ -40,10 +42,16 @@ impl LogRepair {
         snapshots: &Snapshots,
         disk: &dyn Disk,
     ) {
-        let LogRepair { scrubber, is_damaged, last, health } = self;
+        let LogRepair { scrubber, pace, is_damaged, last, health } = self;
+        let disk = &Uncached(disk);
+        let is_due = pace.is_due(scrubber.rounds(), core);
         let journal = &mut core.consensus.journal;
         let rounds = scrubber.rounds();
-        let rot = journal.scrub(scrubber, disk, core.config.scrub_bytes as u64);
+        let budget = core.config.scrub_bytes as u64;
+        let rot = if is_due { journal.scrub(scrubber, disk, budget) } else { None };
+        if rot.is_some() {
+            pace.repeat_round();
+        }
         let was_damaged = std::mem::replace(is_damaged, journal.is_log_damaged());
         if was_damaged && !*is_damaged {
             health.logs_renewed += 1;

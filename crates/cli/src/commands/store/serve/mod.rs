@@ -137,8 +137,8 @@ pub(crate) struct ServeArgs {
     /// Take a snapshot, which shortens the log, after this many writes
     #[arg(long, value_name = "N", default_value = "10000", value_parser = parse_count::<NonZeroU64>)]
     snapshot_count: NonZeroU64,
-    /// The store's quota, for disk and memory together; beyond it the member refuses writes and
-    /// raises an alarm [0: 2 GiB; below 0: no limit]
+    /// The quota for the keys, the values and their history; beyond it the member refuses writes
+    /// and raises an alarm [0: 2 GiB; below 0: no limit]
     #[arg(long, value_name = "BYTES", default_value = "0", allow_negative_numbers = true,
           value_parser = parse_quota)]
     quota_backend_bytes: i64,
@@ -179,6 +179,9 @@ pub(crate) struct ServeArgs {
     /// How often members compare their data
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = parse_duration)]
     compact_hash_check_time: Duration,
+    /// How often the member reads all of its files from the disk, to find damage [0: never]
+    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = parse_interval)]
+    scrub_interval: Duration,
     /// How many log entries to keep before a snapshot's index, for members that lag a little
     /// [default: half of --snapshot-count]
     #[arg(long, value_name = "N", value_parser = parse_number::<u64>)]
@@ -247,6 +250,11 @@ fn parse_quota(text: &str) -> Result<i64, String> {
         .or_else(|_| parse_bytes(text).map(|bytes| i64::try_from(bytes).unwrap_or(i64::MAX)))
 }
 
+/// Parses the interval of a task that zero turns off.
+fn parse_interval(text: &str) -> Result<Duration, String> {
+    if matches!(text, "0" | "0s") { Ok(Duration::ZERO) } else { parse_duration(text) }
+}
+
 fn parse_answer_bytes(text: &str) -> Result<u64, String> {
     const MIN_BYTES: u64 = 2 << 20;
     let bytes = parse_bytes(text)?;
@@ -302,6 +310,7 @@ fn to_settings(args: &ServeArgs) -> Result<Settings, Error> {
     settings.strict_reconfig_check = args.strict_reconfig_check;
     settings.force_new_cluster = args.force_new_cluster;
     settings.unsafe_no_fsync = args.unsafe_no_fsync;
+    settings.scrub_interval = Some(args.scrub_interval).filter(|interval| !interval.is_zero());
     settings.list_memory_bytes = args.list_memory_bytes;
     settings.max_list_bytes = args.max_answer_bytes;
     settings.bcrypt_cost = args.bcrypt_cost;

@@ -20,9 +20,10 @@ use std::collections::BTreeSet;
 use quorate_mvcc::{
     ChangeId, Damage, DamagedPart, RepairError, Scrubber, SegmentId, SnapshotScrubber, Store,
 };
-use quorate_vfs::Disk;
+use quorate_vfs::{Disk, Uncached};
 
 use self::local_repair::LostRecord;
+use super::scrub_pace::ScrubPace;
 use crate::action_queue::{Action, Actions};
 use crate::api::damage_counters::Health;
 use crate::api::inputs_and_outputs::{HaltReason, Timer};
@@ -35,8 +36,10 @@ use crate::time::Time;
 #[derive(Debug, Default)]
 pub(crate) struct StoreMaintenance {
     scrubber: Scrubber,
+    pace: ScrubPace,
     /// Scrubs the segments that only snapshots name.
     snapshot_scrubber: SnapshotScrubber,
+    snapshot_pace: ScrubPace,
     damaged: Vec<KnownDamage>,
     /// A record that a single-member cluster can recover from no file.
     lost: Option<LostRecord>,
@@ -143,14 +146,20 @@ impl StoreMaintenance {
     ) {
         self.carry_out_compactions(core, actions, disk);
         let (store, budget) = (&core.state.store, core.config.scrub_bytes);
-        if self.damaged.len() < MAX_PENDING_REPAIRS {
-            for damage in self.scrubber.step(store, disk, budget) {
+        let medium = &Uncached(disk);
+        let is_due = self.pace.is_due(self.scrubber.rounds(), core);
+        if is_due && self.damaged.len() < MAX_PENDING_REPAIRS {
+            for damage in self.scrubber.step(store, medium, budget) {
+                self.pace.repeat_round();
                 let before = self.health.found;
                 self.note_damage(damage);
                 self.health.found_by_scrubbing += self.health.found - before;
             }
         }
-        if self.snapshot_scrubber.step(store, &snapshots.kept_manifests(), disk, budget) {
+        if self.snapshot_pace.is_due(self.snapshot_scrubber.rounds(), core)
+            && self.snapshot_scrubber.step(store, &snapshots.kept_manifests(), medium, budget)
+        {
+            self.snapshot_pace.repeat_round();
             self.health.snapshots_replaced += 1;
             actions.push(Action::ReplaceSnapshot);
         }

@@ -161,6 +161,7 @@ pub(super) const FLAGS: &[(&str, Handling)] = &[
     ("unsafe-no-fsync", Switch),
     // Flags that only quorate has.
     ("list-memory-bytes", Supported),
+    ("scrub-interval", Supported),
     ("max-answer-bytes", Supported),
     ("max-client-connections", Supported),
     ("client-cert-allowed-cn", Supported),

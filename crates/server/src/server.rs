@@ -100,7 +100,7 @@ impl Server {
         prepare(options)?;
         let reader = disk.reader()?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
-        assemble(settings, &identity, listeners, disk, reader)
+        assemble(settings, &identity, listeners, disk, reader).await
     }
 
     /// Starts a member on any disk, of which `reader` is a second handle for reading.
@@ -128,7 +128,7 @@ impl Server {
         let options = &settings.options;
         let listeners = Listeners::bind(settings, &settings.addresses()?).await?;
         let identity = identify(options, &mut disk, listeners.certificates.as_ref()).await?;
-        assemble(settings, &identity, listeners, disk, reader)
+        assemble(settings, &identity, listeners, disk, reader).await
     }
 
     /// Facts about the server.

@@ -6,6 +6,7 @@
 mod admission;
 mod join;
 mod link;
+mod probe;
 mod protocol_version;
 mod service;
 mod wire;
@@ -14,4 +15,5 @@ pub(crate) use admission::Admission;
 pub use join::JoinError;
 pub(crate) use join::{KnownCluster, introduce};
 pub(crate) use link::Links;
+pub(crate) use probe::first_to_listen;
 pub(crate) use service::PeerService;

@@ -2,8 +2,18 @@
 //! other members. It keeps its store, its id and its cluster's id.
 //!
 //! Unlike etcd, the member also commits the entries that it did not know to be committed: a client
-//! may have got an answer for them. And the flag acts once: the file `member/forced` says that the
-//! last start had it, so that a forgotten flag does not split a cluster that has grown again.
+//! may have got an answer for them.
+//!
+//! The file `member/forced` says that the last start had the flag too. Then it may have been
+//! forgotten in a unit file, or a resource manager may have set it again after another loss. It acts
+//! only where that can neither lose a write nor split the cluster:
+//! - The others have no quorum without this member. So it has every committed entry, and they
+//!   cannot go on behind a partition.
+//! - The flag has acted on this member's data before. One that had it since its first start shares
+//!   a unit file with the others, and only one of them may go on alone.
+//! - None of the others takes a connection for a while.
+
+use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -18,7 +28,41 @@ use quorate_wal::{Recovered, SnapshotId, Wal, WalError, WalOptions};
 use tracing::warn;
 
 use crate::error::StartError;
+use crate::net::Certificates;
+use crate::options::Url;
+use crate::peer::first_to_listen;
 use crate::settings::Settings;
+
+/// How long a flag that was set before waits for the other members, which may be starting too.
+const WAIT_IN_ELECTION_TIMEOUTS: u32 = 5;
+/// The content of `member/forced` if the flag has acted on a member that had data.
+const HAS_ACTED: &[u8] = b"forced\n";
+
+/// What is left to do about the flag once the member has recovered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Flag {
+    /// It is not set, or has acted just now.
+    Settled,
+    /// The last start had it too.
+    Repeated { has_acted: bool },
+}
+
+/// Why a flag that the last start had too has no effect.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum Ignored {
+    #[error("this member is the only one")]
+    Alone,
+    #[error("the other members may have a quorum without this one")]
+    OthersHaveQuorum,
+    #[error("this member may have had it since its first start, like the others")]
+    NeverActed,
+    #[error("this member's log has lost entries")]
+    InDoubt,
+    #[error("the address of member {:x} is not known", .0.0)]
+    NoAddress(NodeId),
+    #[error("another member listens at {0}")]
+    Listens(Url),
+}
 
 /// Why the log was not changed.
 #[derive(Debug)]
@@ -34,38 +78,118 @@ impl<E: Into<RecoveryError>> From<E> for ForceError {
     }
 }
 
-/// Makes the member on this disk the only one of its cluster, if the settings ask for that and
-/// those of its last start did not. The directory `member` has to exist.
-pub(crate) fn apply(settings: &Settings, disk: &mut dyn Disk) -> Result<(), StartError> {
-    let data_dir = settings.options.data_dir.display().to_string();
-    apply_once(settings.force_new_cluster, disk).map_err(|refusal| match refusal {
-        ForceError::Incomplete => StartError::CannotForce { data_dir },
-        ForceError::Recovery(error) => StartError::Recovery { data_dir, error },
-    })
+impl ForceError {
+    fn at_start(self, settings: &Settings) -> StartError {
+        let data_dir = settings.options.data_dir.display().to_string();
+        match self {
+            ForceError::Incomplete => StartError::CannotForce { data_dir },
+            ForceError::Recovery(error) => StartError::Recovery { data_dir, error },
+        }
+    }
 }
 
-fn apply_once(is_set: bool, disk: &mut dyn Disk) -> Result<(), ForceError> {
+/// Makes the member on this disk the only one of its cluster, if the settings ask for that and
+/// those of its last start did not. The directory `member` has to exist.
+pub(super) fn apply(settings: &Settings, disk: &mut dyn Disk) -> Result<Flag, StartError> {
+    apply_once(settings.force_new_cluster, disk).map_err(|error| error.at_start(settings))
+}
+
+/// Whether a repeated flag has to act again, by [`apply_again`]. Warns if it has no effect.
+pub(super) fn is_due_again<'a>(
+    flag: Flag,
+    member: &Member,
+    settings: &Settings,
+    certificates: Option<&'a Arc<Certificates>>,
+) -> impl Future<Output = bool> + use<'a> {
+    let wait = WAIT_IN_ELECTION_TIMEOUTS * settings.options.timing.election_timeout;
+    let peers = match flag {
+        Flag::Settled => None,
+        Flag::Repeated { has_acted } => Some(removable_peers(member, has_acted)),
+    };
+    async move {
+        let ignored = match peers {
+            None => return false,
+            Some(Err(ignored)) => ignored,
+            Some(Ok(urls)) => match first_to_listen(&urls, wait, certificates).await {
+                Some(url) => Ignored::Listens(url),
+                None => {
+                    warn!("--force-new-cluster acts again: no other member listened for {wait:?}");
+                    return true;
+                }
+            },
+        };
+        warn!(
+            "--force-new-cluster has no effect, since the last start had it too, and {ignored}; to \
+             force a new cluster anyway, delete the file member/forced in the data directory"
+        );
+        false
+    }
+}
+
+/// Removes the other members once more. No member may be running on the disk.
+pub(super) fn apply_again(
+    settings: &Settings,
+    own: NodeId,
+    disk: &mut dyn Disk,
+) -> Result<(), StartError> {
+    remove_others(own, disk, &Layout::default().wal).map_err(|error| error.at_start(settings))
+}
+
+/// The URLs of the other members, if it is safe to remove them.
+fn removable_peers(member: &Member, has_acted: bool) -> Result<Vec<Url>, Ignored> {
+    let view = member.view();
+    let others = Vec::from_iter(member.peers().into_iter().filter(|peer| peer.id != view.id));
+    if others.is_empty() {
+        return Err(Ignored::Alone);
+    }
+    // The others may lack the changes that are not committed.
+    let uncommitted = view.membership.changes(view.commit.next(), view.log.last_index());
+    let mut indexes = uncommitted.map(|(index, _)| index).chain([view.commit]);
+    if indexes.any(|index| view.membership.at(index).1.has_quorum(|id| id != view.id)) {
+        return Err(Ignored::OthersHaveQuorum);
+    }
+    if view.abstains {
+        return Err(Ignored::InDoubt);
+    }
+    if !has_acted {
+        return Err(Ignored::NeverActed);
+    }
+    let mut urls = Vec::new();
+    for peer in others {
+        let before = urls.len();
+        urls.extend(peer.attributes.peer_urls.iter().filter_map(|url| url.parse::<Url>().ok()));
+        if urls.len() == before {
+            return Err(Ignored::NoAddress(peer.id));
+        }
+    }
+    Ok(urls)
+}
+
+fn apply_once(is_set: bool, disk: &mut dyn Disk) -> Result<Flag, ForceError> {
     let Layout { member: directory, wal, .. } = Layout::default();
     let marker = directory.join("forced");
-    let was_set = match disk.len(&marker) {
-        Err(DiskError::NotFound { .. }) => false,
-        len => len.map(|_| true)?,
+    let marker_len = match disk.len(&marker) {
+        Err(DiskError::NotFound { .. }) => None,
+        len => Some(len?),
     };
-    match (was_set, is_set) {
-        (false, false) => return Ok(()),
-        (true, false) => disk.remove(&marker)?,
-        (true, true) => warn!(
-            "--force-new-cluster has no effect, since the last start had it too; to force a new \
-             cluster again, start the member once without it"
-        ),
-        (false, true) => {
-            if let Some((_, id)) = Member::owner_of(disk) {
+    match (marker_len, is_set) {
+        (None, false) => return Ok(Flag::Settled),
+        (Some(len), true) => return Ok(Flag::Repeated { has_acted: len > 0 }),
+        (Some(_), false) => disk.remove(&marker)?,
+        (None, true) => {
+            let owner = Member::owner_of(disk);
+            if let Some((_, id)) = owner {
                 remove_others(id, disk, &wal)?;
             }
             disk.create(&marker)?;
+            if owner.is_some() {
+                disk.write(&marker, 0, HAS_ACTED)?;
+                disk.sync(&marker)?;
+            }
         }
     }
-    Ok(disk.sync_dir(&directory)?)
+    disk.sync_dir(&directory)?;
+    Ok(Flag::Settled)
 }
 
 fn remove_others(own: NodeId, disk: &mut dyn Disk, directory: &DiskPath) -> Result<(), ForceError> {

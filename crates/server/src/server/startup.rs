@@ -44,7 +44,7 @@ const MAX_MANIFEST_BYTES: usize = 64 << 20;
 const MAX_LEADERLESS_ELECTION_TIMEOUTS: u32 = 3;
 
 /// Recovers the member and starts everything around it.
-pub(super) fn assemble(
+pub(super) async fn assemble(
     settings: &Settings,
     identity: &Identity,
     listeners: Listeners,
@@ -58,13 +58,15 @@ pub(super) fn assemble(
     let config = options.member_config(identity, first_request_id());
     let (handle, inbox) = member_channel::open(&config);
     let data_dir = options.data_dir.display().to_string();
-    force_new_cluster::apply(settings, &mut disk)?;
-    let (mut member, recovery) = Member::start(config.clone(), &mut disk, clock.now())
-        .map_err(|error| StartError::Recovery { data_dir: data_dir.clone(), error })?;
-    member.set_strict_reconfiguration(settings.strict_reconfig_check);
-    member.set_scrub_interval(settings.scrub_interval.map(nanos));
-    member.set_initial_members(identity.members.iter().map(InitialMember::as_known).collect());
-    check_name(options, identity, &member)?;
+    let flag = force_new_cluster::apply(settings, &mut disk)?;
+    let (mut member, recovery) = recover(settings, identity, &config, &mut disk, &clock)?;
+    let certificates = listeners.certificates.as_ref();
+    if force_new_cluster::is_due_again(flag, &member, settings, certificates).await {
+        drop(member);
+        force_new_cluster::apply_again(settings, identity.id, &mut disk)?;
+        // The first recovery has met whatever damage there was.
+        (member, _) = recover(settings, identity, &config, &mut disk, &clock)?;
+    }
 
     let (metrics, faults) = (Metrics::default(), Faults::none());
     let (stop, stopping) = watch::channel(false);
@@ -100,6 +102,23 @@ pub(super) fn assemble(
         listeners,
         _member_thread: startup.thread,
     })
+}
+
+fn recover(
+    settings: &Settings,
+    identity: &Identity,
+    config: &Config,
+    disk: &mut dyn Disk,
+    clock: &Clock,
+) -> Result<(Member, Recovery), StartError> {
+    let data_dir = settings.options.data_dir.display().to_string();
+    let (mut member, recovery) = Member::start(config.clone(), disk, clock.now())
+        .map_err(|error| StartError::Recovery { data_dir, error })?;
+    member.set_strict_reconfiguration(settings.strict_reconfig_check);
+    member.set_scrub_interval(settings.scrub_interval.map(nanos));
+    member.set_initial_members(identity.members.iter().map(InitialMember::as_known).collect());
+    check_name(&settings.options, identity, &member)?;
+    Ok((member, recovery))
 }
 
 /// The settings and handles that the parts of a starting server share.

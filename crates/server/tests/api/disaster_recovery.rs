@@ -5,10 +5,11 @@ use std::path::Path;
 use quorate_backup::Backup;
 use quorate_proto::etcdserverpb::MemberListRequest;
 use quorate_server::client::{self, ClusterClient};
-use quorate_server::{Options, RunError, Settings};
+use quorate_server::{InitialState, Options, RunError, Settings};
 use tempfile::TempDir;
 
 use crate::cluster::members;
+use crate::membership::{add, members_of};
 use crate::support::{Running, TEST_TIMEOUT, all, alone, put, until_ok};
 
 /// The backup of a store with one key.
@@ -96,4 +97,55 @@ async fn a_forced_member_goes_on_alone_with_its_data_and_ids_and_expels_the_othe
         assert!(matches!(ended, Err(RunError::Removed)), "{ended:?}");
         server.stop().await;
     }
+}
+
+async fn start_forced(options: &Options) -> Running {
+    let mut settings = Settings::new(options.clone());
+    settings.force_new_cluster = true;
+    Running::start_with(&settings).await
+}
+
+async fn member_count(server: &Running) -> usize {
+    let listed = members_of(server).member_list(MemberListRequest::default()).await;
+    listed.expect("it answers").into_inner().members.len()
+}
+
+#[tokio::test]
+async fn a_flag_that_stays_set_acts_at_each_loss_of_the_only_peer_and_not_while_that_listens() {
+    let folder = TempDir::new().expect("a folder");
+    let options = members(folder.path(), 2);
+    for server in start_ready(&options).await {
+        server.stop().await;
+    }
+    let peer_url = &options[1].listen_peer_urls[0];
+    for loss in ["1", "2"] {
+        let mut survivor = start_forced(&options[0]).await;
+        survivor.is_ready().await;
+        write(&survivor, loss, loss).await;
+        assert_eq!(member_count(&survivor).await, 1);
+
+        add(&survivor, peer_url, false).await;
+        let data_dir = folder.path().join(loss);
+        let joins =
+            Options { data_dir, initial_state: InitialState::Existing, ..options[1].clone() };
+        let mut peer = Running::start(&joins).await;
+        peer.is_ready().await;
+        survivor.stop().await;
+        let mut survivor = start_forced(&options[0]).await;
+        survivor.is_ready().await;
+        write(&peer, loss, loss).await;
+        assert_eq!(member_count(&survivor).await, 2);
+        peer.stop().await;
+        survivor.stop().await;
+    }
+    // A peer that is still recovering listens, and answers nothing.
+    let address = peer_url.to_string().replace("http://", "");
+    let recovering = std::net::TcpListener::bind(address).expect("the peer has stopped");
+    let survivor = start_forced(&options[0]).await;
+    assert_eq!(member_count(&survivor).await, 2);
+    survivor.stop().await;
+    drop(recovering);
+    let survivor = start_forced(&options[0]).await;
+    assert_eq!(values(&survivor).await, ["1", "2"]);
+    survivor.stop().await;
 }

@@ -119,3 +119,30 @@ fn a_member_that_lacks_entries_is_refused() {
         }
     }
 }
+
+#[test]
+fn a_repeated_flag_removes_only_members_that_have_no_quorum_without_this_one() {
+    let [two, three] = [2, 3].map(NodeId);
+    let refusal = |founders, changes: &[Change], has_acted| {
+        removable_peers(&start(&mut founded(founders, changes), None), has_acted).err()
+    };
+    assert_eq!(refusal(1, &[], true), Some(Ignored::Alone));
+    assert_eq!(refusal(3, &[], true), Some(Ignored::OthersHaveQuorum));
+    // The others may have, or may lack, a change that is not committed.
+    assert_eq!(refusal(3, &[Remove(three)], true), Some(Ignored::OthersHaveQuorum));
+    assert_eq!(refusal(2, &[AddVoter(three)], true), Some(Ignored::OthersHaveQuorum));
+    assert_eq!(refusal(2, &[AddLearner(three)], false), Some(Ignored::NeverActed));
+    assert_eq!(refusal(2, &[AddLearner(three)], true), Some(Ignored::NoAddress(two)));
+}
+
+#[test]
+fn a_flag_that_was_set_at_the_first_start_has_not_acted() {
+    let mut empty = MemDisk::new();
+    empty.create_dir(&Layout::default().member).expect("a healthy disk");
+    for (mut disk, has_acted) in [(empty, false), (founded(2, &[]), true)] {
+        assert_eq!(apply_once(true, &mut disk).expect("a healthy disk"), Flag::Settled);
+        disk.power_loss(|_| false);
+        let repeated = apply_once(true, &mut disk).expect("a healthy disk");
+        assert_eq!(repeated, Flag::Repeated { has_acted });
+    }
+}

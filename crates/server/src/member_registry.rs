@@ -66,7 +66,9 @@ impl MemberRegistry {
     pub(crate) fn own_urls(&self, own: NodeId) -> Vec<String> {
         let peers = self.peers();
         let listed = peers.listed.get(&own).map_or(&[][..], |it| &it.peer_urls);
-        let further = peers.configured.iter().map(Url::to_string).filter(|it| !listed.contains(it));
+        let is_listed =
+            |url: &Url| listed.iter().flat_map(|it| it.parse()).any(|it| url.is_same(&it));
+        let further = peers.configured.iter().filter(|url| !is_listed(url)).map(Url::to_string);
         listed.iter().cloned().chain(further).collect()
     }
 
@@ -79,7 +81,8 @@ impl MemberRegistry {
         let mut all = BTreeMap::from_iter(peers.listed.iter().map(|(id, it)| (*id, parse(it))));
         for (id, given) in &peers.callers {
             let urls = all.entry(*id).or_default();
-            let further = Vec::from_iter(given.iter().filter(|url| !urls.contains(url)).cloned());
+            let is_new = |url: &&Url| !urls.iter().any(|known| known.is_same(url));
+            let further = Vec::from_iter(given.iter().filter(is_new).cloned());
             urls.extend(further);
         }
         all

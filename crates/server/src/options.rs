@@ -1,5 +1,6 @@
 //! The options of a server, and their validation.
 
+mod address;
 mod auth_tokens;
 mod url;
 
@@ -14,6 +15,7 @@ use quorate_member::{Attributes, Config, Retention, Version};
 use quorate_raft::NodeId;
 
 use crate::ids;
+pub(crate) use address::Host;
 pub use auth_tokens::{LoginTokens, SignedTokens};
 pub(crate) use url::SocketAddress;
 pub use url::Url;
@@ -186,7 +188,7 @@ pub enum OptionsError {
         /// The names of the founders.
         known: String,
     },
-    /// Two founders have the same URLs, so they would get the same id.
+    /// Two founders have a URL in common.
     #[error("members of the initial cluster share their URLs")]
     SharedUrls,
     /// Elections would depose leaders after a few late heartbeats.
@@ -362,14 +364,15 @@ impl Options {
             let known = members.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
             return Err(OptionsError::UnknownName { name: self.name.clone(), known });
         };
-        let mut ids: Vec<NodeId> = founders.iter().map(|founder| founder.id).collect();
-        ids.sort_unstable();
-        if ids.windows(2).any(|pair| pair[0] == pair[1]) {
-            return Err(OptionsError::SharedUrls);
+        for (number, founder) in founders.iter().enumerate() {
+            let mut earlier = founders[..number].iter().flat_map(|other| &other.peer_urls);
+            if earlier.any(|taken| founder.peer_urls.iter().any(|url| url.is_same(taken))) {
+                return Err(OptionsError::SharedUrls);
+            }
         }
         Ok(Identity {
             id: id_of(urls),
-            cluster_id: ids::cluster_id(ids),
+            cluster_id: ids::cluster_id(founders.iter().map(|founder| founder.id)),
             members: founders,
             joins: self.initial_state == InitialState::Existing,
         })
@@ -539,6 +542,7 @@ mod tests {
             ("http://0.0.0.0:2380", "http://10.0.0.1:2380", true),
             ("http://[::]:2380", "http://10.0.0.1:2380", true),
             ("http://10.0.0.1:2380", "http://one.example:2380", true),
+            ("http://10.0.0.1:2380", "http://[::ffff:10.0.0.1]:2380", true),
             ("http://127.0.0.1:2380", "http://127.0.0.1:2480", false),
             ("http://0.0.0.0:2380", "http://10.0.0.1:2480", false),
             ("http://127.0.0.1:2380", "http://10.0.0.1:2380", false),
@@ -579,10 +583,11 @@ mod tests {
         };
         let message = refused(&|options| options.name = "c".to_owned());
         assert!(message.contains("no member 'c', only a, b"), "{message}");
-        let message = refused(&|options| {
-            options.initial_cluster = "a=http://h:1,b=http://h:1".parse().expect("a cluster");
-        });
-        assert!(message.contains("share their URLs"), "{message}");
+        for cluster in ["a=http://h:1,b=http://h:1", "a=http://h:1,b=http://h:2,b=http://H:1"] {
+            let cluster: InitialCluster = cluster.parse().expect("a cluster");
+            let message = refused(&|options| options.initial_cluster = cluster.clone());
+            assert!(message.contains("share their URLs"), "{message}");
+        }
         let message =
             refused(&|options| options.timing.heartbeat_interval = Duration::from_secs(1));
         assert!(message.contains("make it at least 5s"), "{message}");

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_member::{KnownMember, MembersRequest, Request as MemberRequest, ResponseBody};
+use quorate_member::{Error, KnownMember, MembersRequest, Request as MemberRequest, ResponseBody};
 use quorate_proto::etcdserverpb as pb;
 use quorate_raft::NodeId;
 use tonic::metadata::MetadataMap;
@@ -11,6 +11,7 @@ use tonic::{Request, Response, Status};
 use super::{Api, Caller, Privilege, wrong_kind};
 use crate::member_channel::Refusal;
 use crate::net::stubs::etcdserverpb::cluster_server::Cluster;
+use crate::options::Url;
 
 const ADMISSION_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -30,6 +31,21 @@ impl ClusterService {
             }
             (_, other) => wrong_kind("request about members", &other),
         }
+    }
+
+    /// Reads the peer URLs of a request about a member. One that another member has in a different
+    /// spelling gets that spelling, so that it is refused as taken. The replicated list itself has
+    /// to compare texts, or members of different releases would apply an update differently.
+    async fn peer_urls(&self, of: NodeId, texts: &[String]) -> Result<Vec<String>, Status> {
+        let (_, status) = self.0.member_status().await?;
+        let others = status.members.iter().chain(&status.joining).filter(|other| other.id != of);
+        let taken = Vec::from_iter(others.flat_map(|other| &other.attributes.peer_urls));
+        let spell = |text: &String| {
+            let url: Url = text.parse().map_err(|_| Refusal::Member(Error::BadUrls))?;
+            let same = taken.iter().find(|it| it.parse().is_ok_and(|it| url.is_same(&it)));
+            Ok(same.map_or_else(|| url.to_string(), |same| (*same).clone()))
+        };
+        texts.iter().map(spell).collect()
     }
 
     /// Waits until the only voter has accepted a second one. The cluster commits nothing until the
@@ -75,8 +91,8 @@ impl Cluster for ClusterService {
         let (metadata, _, message) = request.into_parts();
         // The id is random, so no member has or ever had it.
         let id = NodeId(rand::random::<u64>().max(1));
-        let (peer_urls, is_learner) = (message.peer_ur_ls, message.is_learner);
-        let add = MembersRequest::Add { id, peer_urls, is_learner };
+        let peer_urls = self.peer_urls(id, &message.peer_ur_ls).await?;
+        let add = MembersRequest::Add { id, peer_urls, is_learner: message.is_learner };
         let (header, members) = tokio::select! {
             biased;
             answer = self.call(&metadata, add) => answer?,
@@ -101,8 +117,9 @@ impl Cluster for ClusterService {
         request: Request<pb::MemberUpdateRequest>,
     ) -> Result<Response<pb::MemberUpdateResponse>, Status> {
         let (metadata, _, message) = request.into_parts();
-        let update =
-            MembersRequest::Update { id: NodeId(message.id), peer_urls: message.peer_ur_ls };
+        let id = NodeId(message.id);
+        let peer_urls = self.peer_urls(id, &message.peer_ur_ls).await?;
+        let update = MembersRequest::Update { id, peer_urls };
         let (header, members) = self.call(&metadata, update).await?;
         Ok(Response::new(pb::MemberUpdateResponse { header, members }))
     }

@@ -26,7 +26,8 @@ impl Cors {
     pub(super) fn allows_websocket(&self, request: &HeaderMap) -> bool {
         let text = |name| request.get(name).map(|value| value.to_str().unwrap_or_default());
         let Some(origin) = text(ORIGIN) else { return true };
-        let is_own = origin.split_once("://").is_some_and(|(_, host)| Some(host) == text(HOST));
+        let hosts = origin.split_once("://").zip(text(HOST));
+        let is_own = hosts.is_some_and(|((_, host), own)| host.eq_ignore_ascii_case(own));
         is_own || self.allowed_origin(request).is_some()
     }
 
@@ -34,6 +35,9 @@ impl Cors {
         if self.0.is_empty() || self.0.iter().any(|origin| origin == "*") {
             return Some(HeaderValue::from_static("*"));
         }
-        request.get(ORIGIN).filter(|origin| self.0.iter().any(|listed| listed == *origin)).cloned()
+        // Browsers send an origin in lower case, however the operator has written it.
+        let is_listed =
+            |origin: &[u8]| self.0.iter().any(|it| origin.eq_ignore_ascii_case(it.as_bytes()));
+        request.get(ORIGIN).filter(|origin| is_listed(origin.as_bytes())).cloned()
     }
 }

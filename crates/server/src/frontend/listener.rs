@@ -80,8 +80,12 @@ impl Listeners {
             let backlog = if *serves == PortKind::Peers { PEER_BACKLOG } else { BACKLOG };
             let socket =
                 ListeningSocket::bind(socket, settings.connections.reuse_port, backlog).await?;
-            let bound =
-                |url: &Url| socket.address().map_or(url.clone(), Url::of).with_tls(url.is_tls());
+            let bound = |url: &Url| match socket.address() {
+                // A wildcard stays as it was written, whichever kind of socket serves it.
+                Some(bound) => Url::of((url.ip().unwrap_or(bound.ip()), bound.port()).into())
+                    .with_tls(url.is_tls()),
+                None => url.clone(),
+            };
             let port = Port {
                 urls: urls.iter().map(bound).collect(),
                 access: PortAccess::new(*serves, settings),

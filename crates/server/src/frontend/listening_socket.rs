@@ -1,7 +1,7 @@
 //! Listening TCP and Unix sockets, and their accepted connections.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv6Addr, SocketAddr};
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -59,6 +59,7 @@ impl ListeningSocket {
         match self {
             ListeningSocket::Tcp(listener) => {
                 let (stream, from) = listener.accept().await?;
+                let from = SocketAddr::new(from.ip().to_canonical(), from.port());
                 // These fail only if the connection has ended, which its first read will show.
                 let _ = stream.set_nodelay(true);
                 let keepalive = TcpKeepalive::new().with_time(TCP_KEEPALIVE);
@@ -82,13 +83,24 @@ impl Drop for ListeningSocket {
 }
 
 fn bind_tcp(address: SocketAddr, reuse_port: bool, backlog: u32) -> io::Result<TcpListener> {
-    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    let (socket, address) = match address.ip().is_unspecified().then(dual_stack) {
+        Some(Ok(socket)) => (socket, SocketAddr::from((Ipv6Addr::UNSPECIFIED, address.port()))),
+        _ if address.is_ipv4() => (TcpSocket::new_v4()?, address),
+        _ => (TcpSocket::new_v6()?, address),
+    };
     socket.set_reuseaddr(true)?;
     if reuse_port {
         socket.set_reuseport(true)?;
     }
     socket.bind(address)?;
     socket.listen(backlog)
+}
+
+/// A socket for both IPv4 and IPv6, if the system has one. As in etcd, a wildcard stands for both.
+fn dual_stack() -> io::Result<TcpSocket> {
+    let socket = TcpSocket::new_v6()?;
+    SockRef::from(&socket).set_only_v6(false)?;
+    Ok(socket)
 }
 
 /// Replaces the socket that a killed process has left, but no other file, and no socket in use.

@@ -7,6 +7,7 @@ use tonic::body::Body;
 use tonic::{Code, Status};
 
 use super::gateway;
+use crate::options::Host;
 use crate::settings::{PortKind, Settings};
 
 /// The rules of one port.
@@ -15,18 +16,19 @@ pub(super) struct PortAccess {
     pub(super) serves: PortKind,
     pub(super) logs_in_by_certificate: bool,
     has_gateway: bool,
-    host_whitelist: Vec<String>,
+    host_whitelist: Vec<Host>,
 }
 
 impl PortAccess {
     pub(super) fn new(serves: PortKind, settings: &Settings) -> PortAccess {
         let takes_any =
             serves == PortKind::Metrics || settings.host_whitelist.iter().any(|it| it == "*");
+        let hosts = settings.host_whitelist.iter().map(|host| Host::of(host));
         PortAccess {
             serves,
             logs_in_by_certificate: settings.client_certificates.client_cert_auth,
             has_gateway: settings.enable_grpc_gateway,
-            host_whitelist: if takes_any { Vec::new() } else { settings.host_whitelist.clone() },
+            host_whitelist: if takes_any { Vec::new() } else { hosts.collect() },
         }
     }
 
@@ -56,9 +58,12 @@ impl PortAccess {
             return true;
         }
         let header = || Authority::try_from(request.headers().get(HOST)?.as_bytes()).ok();
-        request.uri().authority().cloned().or_else(header).is_some_and(|named| {
-            self.host_whitelist.iter().any(|host| host == named.host().trim_matches(['[', ']']))
-        })
+        request
+            .uri()
+            .authority()
+            .cloned()
+            .or_else(header)
+            .is_some_and(|named| self.host_whitelist.contains(&Host::of(named.host())))
     }
 }
 

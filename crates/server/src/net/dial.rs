@@ -43,19 +43,21 @@ pub(crate) async fn dial(
 }
 
 async fn connect(url: &Url, certificates: Option<&Certificates>) -> io::Result<Box<dyn Socket>> {
+    // A certificate has an IPv4 address as such, not mapped to IPv6.
+    let host = url.ip().map_or_else(|| url.host().to_owned(), |ip| ip.to_string());
     let socket: Box<dyn Socket> = match url.path() {
         Some(path) => Box::new(UnixStream::connect(path).await?),
         None => {
             let local = certificates.and_then(|it| it.peer_addresses.local);
-            Box::new(connect_to_host(url.host(), url.port().unwrap_or_default(), local).await?)
+            Box::new(connect_to_host(&host, url.port().unwrap_or_default(), local).await?)
         }
     };
     if !url.is_tls() {
         return Ok(socket);
     }
     let certificates = certificates.ok_or_else(|| io::Error::other("TLS is not set up"))?;
-    certificates.peer_addresses.add_dialled(url.host());
-    let name = ServerName::try_from(url.host().to_owned()).map_err(io::Error::other)?;
+    certificates.peer_addresses.add_dialled(&host);
+    let name = ServerName::try_from(host).map_err(io::Error::other)?;
     let handshake = TlsConnector::from(certificates.client()).connect(name, socket);
     match within(HANDSHAKE_TIMEOUT, "the TLS handshake", handshake).await {
         Ok(socket) => Ok(Box::new(socket)),

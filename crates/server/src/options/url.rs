@@ -1,13 +1,15 @@
 //! The URLs of members, and the sockets that they stand for.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use super::OptionsError;
+use super::address::{Address, Host};
 
 /// A URL: `http://HOST:PORT` or `unix://PATH`, and with TLS `https://HOST:PORT` or `unixs://PATH`.
+/// Two URLs are equal only if they are spelt alike.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Url {
     is_tls: bool,
@@ -45,7 +47,7 @@ impl Url {
     /// The host's address, if the URL has one and not a name.
     #[must_use]
     pub fn ip(&self) -> Option<IpAddr> {
-        self.port().and(self.host().parse().ok())
+        self.port().and(self.host().parse().ok()).map(|ip: IpAddr| ip.to_canonical())
     }
 
     /// The same URL with TLS, or without.
@@ -93,34 +95,78 @@ impl Url {
         }
     }
 
+    /// The socket that it stands for.
+    pub(crate) fn address(&self) -> Address {
+        match &self.target {
+            Target::Tcp { host, port } => Address::tcp(Host::of(host), *port),
+            Target::Unix(_) => Address::Unix(self.path().expect("it is a Unix socket").to_owned()),
+        }
+    }
+
+    /// Whether both URLs are spellings of the same one.
+    pub(crate) fn is_same(&self, other: &Url) -> bool {
+        self.is_tls == other.is_tls && self.address() == other.address()
+    }
+
+    /// Whether two lists have the same URLs, in any order and spelling.
+    pub(crate) fn are_same(ours: &[Url], theirs: &[Url]) -> bool {
+        all_match(ours, theirs, Url::is_same)
+    }
+
+    /// Whether two lists have the same URLs, in any order and spelling. As in etcd, a name also
+    /// stands for its addresses. This may block, but resolves only names that differ.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn resolve_alike(ours: &[Url], theirs: &[Url]) -> bool {
+        let resolve = |url: &Url, port| Vec::from_iter(Address::resolve(url.host(), port));
+        let share_address = |one: &Url, other: &Url| match one.port() {
+            Some(port) if (one.is_tls, one.port()) == (other.is_tls, other.port()) => {
+                let addresses = resolve(one, port);
+                resolve(other, port).iter().any(|address| addresses.contains(address))
+            }
+            _ => false,
+        };
+        Url::are_same(ours, theirs)
+            || all_match(ours, theirs, |one, other| one.is_same(other) || share_address(one, other))
+    }
+
     /// Whether this URL and another one may lead to the same listener. They do not if their ports
     /// or their addresses differ. A host name may stand for any address.
     pub(super) fn covers(&self, other: &Url) -> bool {
-        let same_host = match (self.listen_address(), other.listen_address()) {
-            (Ok(SocketAddress::Tcp(own)), Ok(SocketAddress::Tcp(other))) => {
-                own.ip().is_unspecified() || own.ip() == other.ip()
+        match (self.address(), other.address()) {
+            (Address::Tcp(Host::Ip(own), port), Address::Tcp(Host::Ip(other), other_port)) => {
+                port == other_port && (own.is_unspecified() || own == other)
             }
-            _ => self.path() == other.path(),
-        };
-        self.port() == other.port() && same_host
+            (Address::Tcp(_, port), Address::Tcp(_, other_port)) => port == other_port,
+            (own, other) => own == other,
+        }
     }
 
     /// Whether it stands for all addresses of a machine.
     pub(super) fn is_wildcard(&self) -> bool {
-        matches!(self.listen_address(), Ok(SocketAddress::Tcp(it)) if it.ip().is_unspecified())
+        self.ip().is_some_and(|ip| ip.is_unspecified())
     }
 
     /// As in etcd, a server listens at an address, not at a name whose address may change.
     pub(crate) fn listen_address(&self) -> Result<SocketAddress, OptionsError> {
-        let Target::Tcp { host, port } = &self.target else {
-            return Ok(SocketAddress::Unix(self.path().expect("it is a Unix socket").to_owned()));
-        };
-        let address = match &host[..] {
-            "localhost" => Ok(SocketAddr::from((Ipv4Addr::LOCALHOST, *port))),
-            _ => format!("{host}:{port}").parse(),
-        };
-        address.map(SocketAddress::Tcp).map_err(|_| OptionsError::ListenHost(self.clone()))
+        match self.address() {
+            Address::Unix(path) => Ok(SocketAddress::Unix(path)),
+            Address::Tcp(Host::Ip(ip), port) => Ok(SocketAddress::Tcp(SocketAddr::new(ip, port))),
+            // An IPv6 address with a zone is no `IpAddr`.
+            Address::Tcp(Host::Name(host), port) => format!("{host}:{port}")
+                .parse()
+                .map(SocketAddress::Tcp)
+                .map_err(|_| OptionsError::ListenHost(self.clone())),
+        }
     }
+}
+
+/// Whether each URL of either list matches one of the other.
+fn all_match(ours: &[Url], theirs: &[Url], matches: impl Fn(&Url, &Url) -> bool) -> bool {
+    let are_in = |urls: &[Url], list: &[Url]| {
+        urls.iter().all(|url| list.iter().any(|listed| matches(url, listed)))
+    };
+    are_in(ours, theirs) && are_in(theirs, ours)
 }
 
 fn is_name(host: &str) -> bool {
@@ -131,7 +177,7 @@ fn is_name(host: &str) -> bool {
 impl FromStr for Url {
     type Err = OptionsError;
 
-    /// As in etcd, spaces around the URL do not count.
+    /// As in etcd, spaces around the URL do not count, and neither does the case of its scheme.
     fn from_str(text: &str) -> Result<Url, OptionsError> {
         let tcp = |rest: &str| {
             let (host, port) = rest.strip_prefix("//")?.rsplit_once(':')?;
@@ -142,9 +188,10 @@ impl FromStr for Url {
         let unix = |rest: &str| {
             (!rest.trim_start_matches('/').is_empty()).then(|| Target::Unix(rest.to_owned()))
         };
-        let (is_tls, target) = match text.trim().split_once(':') {
-            Some((scheme @ ("http" | "https"), rest)) => (scheme == "https", tcp(rest)),
-            Some((scheme @ ("unix" | "unixs"), rest)) => (scheme == "unixs", unix(rest)),
+        let (scheme, rest) = text.trim().split_once(':').unwrap_or_default();
+        let (is_tls, target) = match &scheme.to_ascii_lowercase()[..] {
+            scheme @ ("http" | "https") => (scheme == "https", tcp(rest)),
+            scheme @ ("unix" | "unixs") => (scheme == "unixs", unix(rest)),
             _ => (false, None),
         };
         Ok(Url { is_tls, target: target.ok_or_else(|| OptionsError::Url(text.to_owned()))? })
@@ -164,6 +211,43 @@ impl fmt::Display for Url {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn urls(text: &str) -> Vec<Url> {
+        text.split(',').map(|url| url.parse().expect("a URL")).collect()
+    }
+
+    #[test]
+    fn urls_are_the_same_exactly_if_they_spell_one_address() {
+        let groups = [
+            "http://127.0.0.1:1,HTTP://LocalHost:01,http://[::ffff:127.0.0.1]:1,http://localhost.:1",
+            "https://127.0.0.1:1,https://[::FFFF:7f00:1]:1",
+            "http://127.0.0.1:2",
+            "http://[::1]:1,http://[0:0:0:0:0:0:0:1]:1,http://[::0001]:1",
+            "http://[2001:db8::a]:1,http://[2001:0DB8:0::A]:1",
+            "http://0.0.0.0:1,http://[::]:1,http://[0::0]:1",
+            "http://one.example:1,http://One.EXAMPLE.:1",
+            "unix:///run/one,unix:/run/one,UNIX:///run//./one",
+            "unix:///run/One",
+        ];
+        for (one, other) in groups.iter().flat_map(|one| groups.map(|other| (*one, other))) {
+            for url in urls(one) {
+                assert!(urls(other).iter().all(|it| it.is_same(&url) == (one == other)), "{url}");
+            }
+        }
+    }
+
+    #[test]
+    fn lists_are_compared_in_any_order_and_names_by_their_addresses() {
+        let alike = |ours, theirs| Url::resolve_alike(&urls(ours), &urls(theirs));
+        assert!(alike("http://[::1]:1,http://localhost:2", "http://127.0.0.1:2,http://[0::1]:1"));
+        assert!(!alike("http://[::1]:1,http://[::1]:2", "http://[::1]:1"));
+        assert!(!alike("http://[::1]:1", "http://[::1]:1,http://[::1]:2"));
+        // To us this is a name. The system resolves it without asking anybody.
+        assert!(alike("http://127.1:1", "http://127.0.0.1:1"));
+        for other in ["http://127.0.0.2:1", "http://127.0.0.1:2", "https://127.0.0.1:1"] {
+            assert!(!alike("http://127.1:1", other), "{other}");
+        }
+    }
 
     #[test]
     fn urls_are_read_as_they_are_written() {

@@ -1,5 +1,6 @@
 //! A joining member queries the existing members for its own id and the cluster's.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,8 +10,8 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Response;
 
 use super::link::{cause, connect};
-use crate::net::Certificates;
 use crate::net::stubs::quoratepb::peer_client::PeerClient;
+use crate::net::{Certificates, spawn_blocking};
 use crate::options::{InitialMember, Url};
 
 /// How long one member may take to answer, once it is dialled.
@@ -56,7 +57,7 @@ pub(crate) async fn introduce(
                     failure = JoinError::Alone(Some(format!("{url}: {why}")));
                 }
                 Err(_) => {}
-                Ok(introduced) => match find(&urls, introduced) {
+                Ok(introduced) => match find(own, introduced).await {
                     Some(cluster) => return Ok(cluster),
                     None => failure = JoinError::Unknown(urls.join(",")),
                 },
@@ -77,21 +78,24 @@ async fn query(url: &Url, certificates: Option<&Arc<Certificates>>) -> Result<In
     introduced.map(Response::into_inner).map_err(|status| status.message().to_owned())
 }
 
-fn find(own: &[String], introduced: Introduced) -> Option<KnownCluster> {
-    let is_own = |urls: &[String]| {
-        let mut urls = urls.to_vec();
-        urls.sort_unstable();
-        urls == own
-    };
-    let id = introduced.members.iter().find(|member| is_own(&member.peer_urls))?.id;
-    let members = introduced.members.into_iter().map(|member| InitialMember {
+async fn find(own: &[Url], introduced: Introduced) -> Option<KnownCluster> {
+    let members = Vec::from_iter(introduced.members.into_iter().map(|member| InitialMember {
         id: NodeId(member.id),
         name: member.name,
         peer_urls: member.peer_urls.iter().filter_map(|url| url.parse().ok()).collect(),
-    });
-    Some(KnownCluster {
-        cluster_id: introduced.cluster_id,
-        id: NodeId(id),
-        members: members.collect(),
-    })
+    }));
+    let own = own.to_vec();
+    let identify = move || {
+        // An older cluster may have two spellings of one address. A member must not take the id of
+        // another, so the strictest comparison that matches has to match only one.
+        let is_spelt_alike =
+            |ours: &[Url], theirs: &[Url]| BTreeSet::from_iter(ours) == BTreeSet::from_iter(theirs);
+        let comparisons = [is_spelt_alike, Url::are_same, Url::resolve_alike];
+        let mut matches = comparisons.iter().map(|is_alike| {
+            Vec::from_iter(members.iter().filter(|member| is_alike(&own, &member.peer_urls)))
+        });
+        let [member] = matches.find(|found| !found.is_empty())?[..] else { return None };
+        Some(KnownCluster { cluster_id: introduced.cluster_id, id: member.id, members })
+    };
+    spawn_blocking(identify).await.ok()?
 }

@@ -2,6 +2,7 @@
 //! etcd's own client.
 #![cfg(not(madsim))]
 
+mod addresses;
 mod auth;
 mod auth_changes;
 mod certificate_helpers;

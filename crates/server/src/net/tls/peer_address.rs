@@ -9,6 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::task::JoinSet;
 
 use super::x509::Certificate;
+use crate::options::Host;
 
 /// The member's own source address, and the hosts of its peers.
 #[derive(Debug)]
@@ -55,7 +56,9 @@ impl PeerAddresses {
         for host in hosts {
             lookups.spawn_blocking(move || {
                 let addresses = dns_lookup::lookup_host(&host);
-                addresses.is_ok_and(|addresses| addresses.into_iter().any(|it| it == from))
+                addresses.is_ok_and(|addresses| {
+                    addresses.into_iter().any(|it| it.to_canonical() == from)
+                })
             });
         }
         if !names.is_empty() {
@@ -81,7 +84,9 @@ impl PeerAddresses {
 /// Whether the result of a reverse lookup matches a certificate's name. Here etcd lets a wildcard
 /// match several labels.
 fn matches(pattern: &str, name: &str) -> bool {
-    let name = name.trim_end_matches('.');
+    let (Host::Name(pattern), Host::Name(name)) = (Host::of(pattern), Host::of(name)) else {
+        return false;
+    };
     match pattern.strip_prefix('*').filter(|suffix| suffix.starts_with('.')) {
         Some(suffix) => name.ends_with(suffix),
         None => name == pattern,
@@ -97,6 +102,7 @@ mod tests {
         assert!(matches("*.store.example", "one.store.example."));
         assert!(matches("*.example", "one.store.example"));
         assert!(matches("one.example", "one.example"));
+        assert!(matches("*.Store.example", "one.store.EXAMPLE"));
         for other in ["store.example", "bookstore.example", "one.store.example.org"] {
             assert!(!matches("*.store.example", other), "{other}");
         }

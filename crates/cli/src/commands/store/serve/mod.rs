@@ -4,7 +4,6 @@
 pub(crate) mod etcd_flags;
 mod network_flags;
 
-use std::collections::BTreeSet;
 use std::num::{NonZeroU32, NonZeroU64};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
@@ -374,12 +373,12 @@ fn to_options(args: &ServeArgs) -> Result<Options, Error> {
         peer_tls: args.tls.of_peers(),
     };
     let own = options.initial_cluster.urls_of(&options.name);
-    if let (Some(own), [_, ..]) = (own, &initial_advertise_peer_urls[..]) {
-        let sorted = |urls: &[Url]| urls.iter().cloned().collect::<BTreeSet<_>>();
-        if sorted(own) != sorted(&initial_advertise_peer_urls) && !options.has_data() {
-            let what = "--initial-advertise-peer-urls and --initial-cluster give different URLs for this member";
-            return Err(Error::with_remedy(what, "name the same URLs in both"));
-        }
+    if let (Some(own), [_, ..]) = (own, &initial_advertise_peer_urls[..])
+        && !options.has_data()
+        && !Url::resolve_alike(own, &initial_advertise_peer_urls)
+    {
+        let what = "--initial-advertise-peer-urls and --initial-cluster give different URLs for this member";
+        return Err(Error::with_remedy(what, "name the same URLs in both"));
     }
     Ok(options)
 }

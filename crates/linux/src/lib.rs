@@ -12,6 +12,7 @@
 //! | `kernel` | processes, clocks, disks and a network, as plain data |
 //! | `tracee` | holds the real threads, by ptrace and seccomp |
 //! | `binary` | the functions, instructions and symbols of programs and libraries |
+//! | `sdk_library` | the library that Antithesis' SDKs load |
 //! | `trace` | collects the events of a run |
 //! | `host_files` | the host's files as a run sees them |
 //! | `machine_settings` | file systems, users, scheduling and stalls |
@@ -38,6 +39,7 @@ cfg_if::cfg_if! {
         pub mod binary;
         pub mod debugger;
         pub mod kernel;
+        mod sdk_library;
         pub mod supervisor;
         mod trace;
         mod tracee;
@@ -54,5 +56,7 @@ pub const MAX_OPEN_FILES: u64 = 16_384;
 pub const DATA_DIRECTORY: &str = "/quorate/data";
 /// Here each machine can read the data directories of all, under their names.
 const MACHINES_DIRECTORY: &str = "/quorate/machines";
+/// Where machines have the script of `kernel::SdkFiles`.
+pub const STOP_FAULTS_PROGRAM: &str = "/usr/bin/antithesis-stop-faults";
 /// Each machine has these to itself, and they are empty after a loss of power.
 pub const TEMPORARY_FOLDERS: [&str; 4] = ["/tmp", "/var/tmp", "/dev/shm", "/run"];

@@ -160,6 +160,9 @@ pub(crate) struct Machines {
     pub(crate) strict_disks: bool,
     #[serde(default, skip_serializing_if = "User::is_default")]
     pub(crate) user: User,
+    /// Whether they have `libvoidstar.so` and `ANTITHESIS_STOP_FAULTS`. Those of 0.4.0 had not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) sdk_files: bool,
     /// In seconds since 1970.
     pub(crate) start_date: u64,
     #[serde(rename = "spin_limit_ns")]

@@ -3,6 +3,7 @@
 
 use std::ffi::OsStr;
 use std::fs::File;
+use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
@@ -16,8 +17,16 @@ use gdbstub::target::ext::host_io::{
     HostIoOpen, HostIoOpenFlags, HostIoOpenMode, HostIoOpenOps, HostIoPread, HostIoPreadOps,
     HostIoResult, HostIoStat,
 };
+use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::remote_target::{RemoteTarget, copy_part};
+use crate::sdk_library;
+
+/// A file in memory.
+fn file_with(contents: &[u8]) -> io::Result<File> {
+    let file = File::from(memfd_create("library", MemfdFlags::CLOEXEC)?);
+    file.write_all_at(contents, 0).map(|()| file)
+}
 
 impl RemoteTarget {
     fn real(&self, shown: &Path) -> PathBuf {
@@ -81,7 +90,11 @@ impl HostIoOpen for RemoteTarget {
         _: HostIoOpenFlags,
         _: HostIoOpenMode,
     ) -> HostIoResult<u32, Self> {
-        let file = File::open(self.real(OsStr::from_bytes(name).as_ref()))?;
+        let path = Path::new(OsStr::from_bytes(name));
+        let file = match sdk_library::is_at(path) {
+            true => file_with(&sdk_library::IMAGE)?,
+            false => File::open(self.real(path))?,
+        };
         let fd = self.files.last_key_value().map_or(0, |(last, _)| last + 1);
         self.files.insert(fd, file);
         Ok(fd)

@@ -27,6 +27,7 @@ pub struct Config {
     pub processors: u32,
     /// What a perfect clock shows at the start, in seconds since 1970.
     pub start_date: u64,
+    pub sdk_files: Option<SdkFiles>,
     pub view: HostView,
     pub host: HostFiles,
     pub is_traced: bool,
@@ -37,6 +38,12 @@ pub struct MachineConfig {
     pub name: String,
     pub address: Ipv4Addr,
     pub clock: NodeConfig,
+}
+
+/// Each machine has the library of Antithesis' SDKs, and a program that asks for a quiet period.
+#[derive(Clone, Debug)]
+pub struct SdkFiles {
+    pub stop_faults_script: &'static str,
 }
 
 #[cfg(test)]
@@ -70,6 +77,7 @@ impl Config {
             user: User::default(),
             processors: 2,
             start_date: 1_700_000_000,
+            sdk_files: None,
             view: HostView::default(),
             host: HostFiles::Own,
             is_traced: false,

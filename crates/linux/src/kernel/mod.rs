@@ -38,7 +38,7 @@ use std::sync::Arc;
 
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
-pub use self::config::{Config, MachineConfig};
+pub use self::config::{Config, MachineConfig, SdkFiles};
 use self::descriptors::Descriptors;
 use self::fs::{Mounts, Storage, Storages};
 use self::futexes::Futexes;

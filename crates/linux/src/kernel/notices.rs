@@ -56,7 +56,8 @@ pub enum Notice {
 pub enum OutputStream {
     Output,
     Error,
-    /// What the job writes to a file of [`Kernel::assertion_files`](super::Kernel).
+    /// What the job writes to a file of [`Kernel::assertion_files`](super::Kernel), or sends
+    /// through the SDKs' library.
     Assertions,
 }
 

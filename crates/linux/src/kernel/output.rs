@@ -9,7 +9,7 @@ use super::ids::{JobId, ProcessId, ThreadId};
 use super::notices::{Notice, OutputStream};
 
 /// A longer line is reported in parts.
-const MAX_LINE_BYTES: usize = 64 << 20;
+pub(crate) const MAX_LINE_BYTES: usize = 64 << 20;
 
 /// What all programs of a run may print together. A failing run keeps all of it.
 const MAX_BYTES: usize = 512 << 20;

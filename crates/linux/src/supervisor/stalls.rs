@@ -60,6 +60,8 @@ pub struct Stalls {
     /// Counts the changes of the wanted places.
     pub(super) generation: u64,
     pub(super) has_shared_memory: bool,
+    /// No stall begins before this time.
+    pub quiet_until: WorldTime,
     /// The latest places that have reached a shared mapping, or lie just before one that has.
     shared_places: Vec<(u32, u32)>,
 }
@@ -221,7 +223,8 @@ impl Stalls {
                 == (node, place.offset, place.call.map(|it| it.0))
                 && it.program == place.binary.name
         };
-        if let Some(position) = self.pending.iter().position(is_due) {
+        let is_quiet = now < self.quiet_until;
+        if let Some(position) = self.pending.iter().position(is_due).filter(|_| !is_quiet) {
             let Some(fewer) = self.pending[position].skips.checked_sub(1) else {
                 return Verdict::Stall(self.pending.remove(position));
             };
@@ -229,7 +232,14 @@ impl Stalls {
             return Verdict::Pass;
         }
         let sampler = self.sampler.as_mut().filter(|_| self.nodes.contains(&node));
-        sampler.map_or(Verdict::Unwanted, |it| it.judge(node, place, now, &mut self.shared_places))
+        let is_listed = is_quiet && self.pending.iter().any(is_due);
+        let shared_places = &mut self.shared_places;
+        match sampler.map_or(Verdict::Unwanted, |it| it.judge(node, place, now, shared_places)) {
+            Verdict::Stall(_) if is_quiet => Verdict::Pass,
+            // A stall of the list needs its breakpoint after the quiet period.
+            Verdict::Unwanted if is_listed => Verdict::Pass,
+            verdict => verdict,
+        }
     }
 }
 

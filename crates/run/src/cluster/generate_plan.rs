@@ -93,6 +93,7 @@ impl Cluster {
                 loss_seed: 0,
                 strict_disks: description.machines.strict_disks,
                 user: description.machines.user,
+                sdk_files: true,
                 start_date: start_of_year(description.machines.year),
                 spin_limit: description.spin_limit,
                 start_timeout: description.start_timeout,

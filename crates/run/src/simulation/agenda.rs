@@ -31,6 +31,8 @@ pub(super) enum ScheduledEvent {
     /// All nodes have been ready for a moment.
     Setup,
     FaultOver(usize),
+    /// A quiet period ends, unless a longer one has been asked for.
+    QuietPeriodOver,
     /// One hold on a node ends, or on the program at this position.
     Release(NodeId, Option<usize>),
     /// A job has had the time to replace a process that has failed.

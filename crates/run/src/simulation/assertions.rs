@@ -1,17 +1,18 @@
 //! The messages of Antithesis' SDKs: assertions, the end of the setup, and events.
 
-use quorate_engine::NodeId;
 use quorate_engine::campaign::{Case, FeatureKind};
 use quorate_engine::trace::{Entity, Kind};
+use quorate_engine::{Nanos, NodeId};
 use quorate_history::user_text::printable;
 use quorate_linux::kernel::features::{magnitude, name_of};
 use serde_json::{Map, Value, json};
 
 use super::context::{Context, RunResult};
+use super::quiet_periods;
 use crate::early_exit::{EarlyExit, Symptom, quote};
 use crate::project_folder::SHOWN_FOLDER;
 
-/// The SDKs write to the file that this variable names.
+/// An SDK that cannot load `libvoidstar.so` writes to the file that this variable names.
 pub(super) const FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 /// Scripts append to [`FILE_NAME`] in the folder that this variable names.
 pub(super) const FOLDER_VARIABLE: &str = "ANTITHESIS_OUTPUT_DIR";
@@ -21,6 +22,13 @@ pub(super) const FOLDER: &str = "/run";
 /// Whether an SDK, and not the program, has printed this line on standard output.
 pub(super) fn is_chatter(line: &str) -> bool {
     line.starts_with("Assertion output will be sent to")
+}
+
+/// What a message asks of the run.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Request {
+    CompleteSetup,
+    StopFaults(Nanos),
 }
 
 /// An evaluation of an assertion, or only its declaration.
@@ -71,12 +79,12 @@ fn place(location: &Value) -> String {
     file.into_iter().chain(function).collect()
 }
 
-/// Takes a line that a job has written to the file of assertions.
+/// Takes a line that a job has written to the file of assertions, or has sent through the library.
 pub(super) fn handle_line(
     cx: &mut Context<'_>,
     node: NodeId,
     line: &str,
-    mut complete_setup: impl FnMut(&mut Context<'_>) -> RunResult,
+    mut carry_out: impl FnMut(&mut Context<'_>, Request) -> RunResult,
 ) -> RunResult {
     let name = cx.plan.name_of(node);
     let refuse = |why: &str| {
@@ -97,7 +105,12 @@ pub(super) fn handle_line(
                 "antithesis_setup" if fields["status"] == "complete" => {
                     let about = vec![Entity::topic("setup-complete")];
                     cx.note_step(node, "says that the setup is complete".to_owned(), about);
-                    complete_setup(cx)?;
+                    carry_out(cx, Request::CompleteSetup)?;
+                }
+                quiet_periods::MESSAGE => {
+                    let seconds = fields.as_str().and_then(|text| text.parse::<f64>().ok());
+                    let seconds = seconds.ok_or_else(|| refuse("it has no number of seconds"))?;
+                    carry_out(cx, Request::StopFaults(Nanos::from_nanos((seconds * 1e9) as u64)))?;
                 }
                 "antithesis_guidance" => note_guidance(cx, &fields),
                 _ if key == "assert_type" || fields.get("assert_type").is_some() => {

@@ -5,12 +5,14 @@ use std::path::Path;
 
 use quorate_engine::NodeId;
 use quorate_engine::trace::{Entity, Kind};
+use quorate_linux::STOP_FAULTS_PROGRAM;
 use quorate_linux::kernel::JobId;
 use quorate_linux::supervisor::Program;
 
 use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE};
 use super::context::{Context, RunResult};
 use super::jobs::Role;
+use super::quiet_periods;
 use crate::command_placeholders::Values;
 use crate::early_exit::EarlyExit;
 use crate::plan::Machine;
@@ -42,6 +44,8 @@ impl Context<'_> {
         let in_folder = Path::new(&program.environment[FOLDER_VARIABLE]).join(FILE_NAME);
         let named = (&program.environment[FILE_VARIABLE]).into();
         self.kernel.assertion_files.extend([in_folder, named]);
+        // The script that stops the faults writes to this one, whatever the variables say.
+        self.kernel.assertion_files.insert(Path::new(FOLDER).join(FILE_NAME));
         let has_input = match role {
             Role::Client(_) | Role::Driver => true,
             Role::Program(_) => plan.maelstrom.is_some(),
@@ -93,6 +97,9 @@ impl Context<'_> {
         environment.retain(|name, _| plan.maelstrom.is_none() || name != "PYTHONUNBUFFERED");
         environment.insert(FOLDER_VARIABLE.to_owned(), FOLDER.to_owned());
         environment.insert(FILE_VARIABLE.to_owned(), format!("{FOLDER}/{FILE_NAME}"));
+        if plan.machines.sdk_files {
+            environment.insert(quiet_periods::VARIABLE.to_owned(), STOP_FAULTS_PROGRAM.to_owned());
+        }
         let own = match machine {
             Machine::Node(_) => &plan.nodes[node.index()].environment,
             Machine::Client(_) => &plan.clients.environment,

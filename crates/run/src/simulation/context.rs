@@ -24,6 +24,8 @@ pub(super) struct Context<'a> {
     pub(super) kernel: &'a mut Kernel,
     /// All parts read it, and only [`Phases`](super::phases::Phases) changes it.
     pub(super) phase: &'a mut Phase,
+    /// The end of the last quiet period that a program has asked for.
+    pub(super) quiet_until: &'a mut WorldTime,
     pub(super) agenda: &'a mut EventQueue<ScheduledEvent>,
     pub(super) jobs: &'a mut Jobs,
     pub(super) history: &'a mut HistoryLines,
@@ -58,6 +60,15 @@ impl Context<'_> {
 
     pub(super) fn phase(&self) -> Phase {
         *self.phase
+    }
+
+    pub(super) fn is_quiet(&self) -> bool {
+        self.now() < *self.quiet_until
+    }
+
+    /// Whether a fault or an action may begin.
+    pub(super) fn may_disrupt(&self) -> bool {
+        self.phase() == Phase::Faults && !self.is_quiet()
     }
 
     /// Schedules an event. Those of one time come in the order of these calls.

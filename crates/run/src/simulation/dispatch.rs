@@ -5,6 +5,7 @@ use quorate_linux::kernel::{ExitStatus, JobId, Notice, OutputStream};
 use quorate_linux::machine_settings::Moment;
 
 use super::agenda::{Phase, ScheduledEvent};
+use super::assertions::Request;
 use super::clients::Clients;
 use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
@@ -13,7 +14,7 @@ use super::nodes::ProgramEnd;
 use super::parts::Parts;
 use super::phases::{Phases, deadlock};
 use super::timeline::Planned;
-use super::{assertions, features, output_lines};
+use super::{assertions, features, output_lines, quiet_periods};
 use crate::early_exit::{EarlyExit, Symptom};
 
 /// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
@@ -104,6 +105,10 @@ impl Dispatcher<'_> {
             ScheduledEvent::FaultOver(number) => {
                 parts.faults.end(cx, &mut parts.nodes, &mut parts.clients, number)
             }
+            ScheduledEvent::QuietPeriodOver => {
+                quiet_periods::handle_end(cx, parts);
+                Ok(())
+            }
             ScheduledEvent::Release(node, program) => {
                 parts.nodes.release(cx, &mut parts.clients, node, program)?;
                 phases.go_on_if_ready(cx, parts)
@@ -142,7 +147,10 @@ impl Dispatcher<'_> {
         };
         match (stream, role, &mut parts.clients) {
             (OutputStream::Assertions, ..) => {
-                assertions::handle_line(cx, node, line, |cx| phases.complete_setup(cx, parts, id))
+                assertions::handle_line(cx, node, line, |cx, request| match request {
+                    Request::CompleteSetup => phases.complete_setup(cx, parts, id),
+                    Request::StopFaults(lasts) => quiet_periods::begin(cx, parts, lasts),
+                })
             }
             (OutputStream::Output, ..) if assertions::is_chatter(line) => Ok(()),
             (OutputStream::Output, Role::Program(0), Clients::Maelstrom(network)) => {

@@ -52,6 +52,9 @@ impl Faults {
     ) -> RunResult {
         let planned = &cx.plan.world.faults[number];
         let Some(trigger) = &planned.on else {
+            if cx.is_quiet() {
+                return Ok(());
+            }
             return self.begin(cx, nodes, actions, number, planned.clone());
         };
         let pattern = output_pattern(&trigger.moment).and_then(|pattern| Regex::new(pattern).ok());
@@ -71,11 +74,11 @@ impl Faults {
     }
 
     /// Tells the kernel which nodes crash at their next write, which they may then not complete.
-    fn announce_crashes(&self, cx: &mut Context<'_>) {
+    pub(super) fn announce_crashes(&self, cx: &mut Context<'_>) {
         let plan = cx.plan;
         let faults = self.waiting.iter().filter(|it| it.left == 1 && it.is_for(Moment::Write));
         let mut faults = faults.map(|it| &plan.world.faults[it.number].fault);
-        let crash = faults.find(|fault| matches!(fault, Fault::Crash { .. }));
+        let crash = faults.find(|fault| matches!(fault, Fault::Crash { .. }) && !cx.is_quiet());
         let nodes = plan.node_ids().zip(&plan.nodes);
         let struck = nodes.filter(|(_, node)| crash.is_some_and(|it| !node.is_spared(it.kind())));
         cx.kernel.world.faults.crash_at_write = struck.map(|(id, _)| id).collect();
@@ -92,7 +95,7 @@ impl Faults {
         is_for_it: impl Fn(&PendingTrigger) -> bool,
     ) -> RunResult {
         let plan = cx.plan;
-        let is_awaited = self.waiting.iter().any(&is_for_it);
+        let is_awaited = self.waiting.iter().any(&is_for_it) && !cx.is_quiet();
         let Some(own) = plan.nodes.get(node.index()).filter(|_| is_awaited) else { return Ok(()) };
         let is_due = |waiting: &mut PendingTrigger| {
             let counts = is_for_it(waiting)
@@ -145,7 +148,7 @@ impl Faults {
         victims(&planned.fault).iter().try_for_each(|node| nodes.release(cx, clients, *node, None))
     }
 
-    /// Ends all faults.
+    /// Ends all faults for good.
     pub(super) fn heal(
         &mut self,
         cx: &mut Context<'_>,
@@ -153,12 +156,24 @@ impl Faults {
         clients: &mut Clients,
     ) -> RunResult {
         self.drop_waiting(cx);
+        self.end_all(cx, nodes, clients)?;
+        let machines = (0..cx.plan.world.nodes.len() as u32).collect();
+        cx.trace_event(|| Kind::Healed { nodes: machines });
+        Ok(())
+    }
+
+    /// Ends the faults that have begun.
+    pub(super) fn end_all(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        clients: &mut Clients,
+    ) -> RunResult {
         while let Some(number) = self.lasting.keys().next() {
             self.end(cx, nodes, clients, *number)?;
         }
         cx.kernel.heal();
-        let machines = (0..cx.plan.world.nodes.len() as u32).collect();
-        cx.trace_event(|| Kind::Healed { nodes: machines });
+        self.announce_crashes(cx);
         Ok(())
     }
 }

@@ -12,6 +12,7 @@
 //! | `phases`, `timeline` | lead from the start through the faults to the last check |
 //! | `output_lines` | logs what the jobs print, with or without a newline |
 //! | `faults` | the faults that wait for a moment, and those that last |
+//! | `quiet_periods` | stops the faults for a time, when a program asks for that |
 //! | `operator_actions` | the actions and procedures that are under way |
 //! | `nodes` | the nodes' programs: their starts, their readiness and their ends |
 //! | `clients` | each kind of clients |
@@ -37,6 +38,7 @@ mod outcome;
 mod output_lines;
 mod parts;
 mod phases;
+mod quiet_periods;
 mod threads;
 mod timeline;
 
@@ -88,6 +90,7 @@ struct Simulation<'a> {
 struct State {
     kernel: Kernel,
     phase: Phase,
+    quiet_until: WorldTime,
     agenda: EventQueue<ScheduledEvent>,
     jobs: Jobs,
     history: HistoryLines,
@@ -101,6 +104,7 @@ impl<'a> Simulation<'a> {
         let state = State {
             kernel: Kernel::new(kernel_config(plan, is_traced)?),
             phase: Phase::Starting,
+            quiet_until: WorldTime::ZERO,
             agenda: EventQueue::new(),
             jobs: Jobs::default(),
             history: HistoryLines::new(plan),
@@ -186,12 +190,14 @@ impl<'a> Simulation<'a> {
     }
 
     fn dispatcher(&mut self) -> Dispatcher<'_> {
-        let State { kernel, phase, agenda, jobs, history, checks, parts, phases } = &mut self.state;
+        let State { kernel, phase, quiet_until, agenda, jobs, history, checks, parts, phases } =
+            &mut self.state;
         let cx = Context {
             plan: self.plan,
             supervisor: &mut self.supervisor,
             kernel,
             phase,
+            quiet_until,
             agenda,
             jobs,
             history,
@@ -231,6 +237,7 @@ fn kernel_config(plan: &Plan, is_traced: bool) -> io::Result<Config> {
         scheduling: plan.scheduling,
         processors: plan.machines.processors,
         start_date: plan.machines.start_date,
+        sdk_files: plan.machines.sdk_files.then_some(quiet_periods::SDK_FILES),
         view: plan.host_view()?,
         host: plan.host.clone(),
         is_traced,

@@ -6,7 +6,7 @@ use nix::sys::signal::Signal;
 use quorate_engine::{Nanos, NodeId};
 use quorate_linux::kernel::ExitStatus;
 
-use super::agenda::{ActionEvent, Phase, StepId};
+use super::agenda::{ActionEvent, StepId};
 use super::context::{Context, RunResult};
 use super::jobs::Role;
 use super::nodes::Nodes;
@@ -40,7 +40,6 @@ impl Actions {
         event: ActionEvent,
     ) -> RunResult {
         match event {
-            ActionEvent::Begin(_) if cx.phase() != Phase::Faults => Ok(()),
             ActionEvent::Begin(number) => self.begin(cx, nodes, number),
             ActionEvent::Step(id, at) => self.begin_step_at(cx, nodes, id, at),
             ActionEvent::Command(id, at) => self.run_command(cx, nodes, id, at),
@@ -57,6 +56,9 @@ impl Actions {
         nodes: &mut Nodes,
         number: usize,
     ) -> RunResult {
+        if !cx.may_disrupt() {
+            return Ok(());
+        }
         if cx.plan.actions[number].is_procedure && self.procedure_under_way(cx.plan).is_some() {
             cx.after(RETRY_DELAY, ActionEvent::Begin(number));
             return Ok(());
@@ -85,7 +87,7 @@ impl Actions {
         at: NodeId,
     ) -> RunResult {
         // A procedure that is left halfway may leave a cluster that cannot recover.
-        if cx.phase() != Phase::Faults && !cx.plan.actions[id.action].is_procedure {
+        if !cx.may_disrupt() && !cx.plan.actions[id.action].is_procedure {
             return Ok(());
         }
         if !nodes[at].is_running() || self.steps.contains_key(&at) {
@@ -103,7 +105,7 @@ impl Actions {
             let connections = cx.kernel.with_network(|net, world| net.reset_connections(world, at));
             cx.count("connection_reset", connections as u64);
         }
-        if let Some(number) = step.fails_read.filter(|_| cx.phase() == Phase::Faults) {
+        if let Some(number) = step.fails_read.filter(|_| cx.may_disrupt()) {
             cx.kernel.storage[at.index()].disk.fail_read(number);
         }
         if let Some(kill) = &step.kills {
@@ -184,7 +186,7 @@ impl Actions {
         self.steps.remove(&at);
         record(cx, id, at, false);
         if let Some(down) = step(cx.plan, id).down {
-            nodes.end_stop(cx, at, down);
+            nodes.end_stop(cx, at, if cx.is_quiet() { Nanos::ZERO } else { down });
         }
         let left = self.unfinished_nodes.entry(id.action).or_default();
         *left -= 1;

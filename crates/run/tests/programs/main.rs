@@ -27,7 +27,9 @@ mod own_workloads;
 mod planted_mistakes;
 mod printed_errors;
 mod processes_and_processor;
+mod quiet_periods;
 mod sample_store;
+mod sdk_library;
 mod search;
 mod shipped_files;
 mod simulated_linux;
@@ -79,6 +81,8 @@ fn main() {
                 search::tests(),
                 shipped_files::tests(),
                 assertions::tests(),
+                sdk_library::tests(),
+                quiet_periods::tests(),
                 #[cfg(unix)]
                 own_workloads::tests(),
                 groups_and_programs::tests(),

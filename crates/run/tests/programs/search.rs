@@ -47,7 +47,7 @@ fn node(arguments: &str, more: &str) -> Cluster {
     ))
 }
 
-fn search(
+pub(crate) fn search(
     cluster: &Cluster,
     seeds: u64,
     jobs: usize,

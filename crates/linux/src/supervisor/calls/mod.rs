@@ -32,6 +32,7 @@ mod process_files;
 mod pseudo_files;
 mod scheduling;
 mod scripts;
+mod sdk_files;
 mod signals;
 mod socket_options;
 mod sockets;

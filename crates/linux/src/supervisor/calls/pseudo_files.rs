@@ -61,7 +61,7 @@ pub(super) fn find(
                 text_of(call, &names).map(|text| InodeKind::File(Contents::of(text.as_bytes())))
             }
         },
-        _ => return Ok(None),
+        _ => return Ok(super::sdk_files::find(call, path).map(PseudoLookup::Ends)),
     };
     Ok(Some(PseudoLookup::Ends(Target::pseudo(call, path.to_owned(), kind))))
 }

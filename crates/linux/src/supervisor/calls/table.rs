@@ -43,6 +43,9 @@ macro_rules! table {
                     $handler
                 })*
                 Some(name) => unsupported(format!("the system call {name}")),
+                None if number == crate::sdk_library::SEND_MESSAGE => {
+                    super::sdk_files::send_message($c, next(), next())
+                }
                 None => unsupported(format!("system call number {number}")),
             }
         }

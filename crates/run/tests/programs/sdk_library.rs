@@ -1,0 +1,85 @@
+//! Machines have the library through which Antithesis' SDKs draw numbers and send assertions.
+
+use std::process::Command;
+use std::sync::{Arc, LazyLock};
+
+use libtest_mimic::Trial;
+use quorate_engine::Seed;
+use quorate_engine::campaign::{RunOptions, Schedule as _, Subject as _, repro, try_shrink};
+use quorate_run::{Cluster, Plan};
+
+use crate::processes_and_processor::compile;
+use crate::search::search;
+use crate::{assert_replays_from_its_file, cluster, output, run, test, tests};
+
+const FOLDER: &str = env!("CARGO_TARGET_TMPDIR");
+static PROGRAM: LazyLock<String> = LazyLock::new(|| compile("sdk_library", FOLDER.as_ref()));
+
+pub(crate) fn tests() -> Vec<Trial> {
+    let mut tests = tests![
+        runs_that_share_their_start_draw_different_numbers,
+        a_failure_behind_a_draw_is_found_and_replays,
+        each_message_of_the_library_is_heard_once,
+        a_plan_of_an_older_release_has_no_library,
+    ];
+    let builds = [
+        ("cc", "-static", "up"),
+        ("musl-gcc", "-pie", "up"),
+        ("musl-gcc", "-static", "up, without the library"),
+    ];
+    for (compiler, flag, says) in builds {
+        let name = format!("a program of {compiler} {flag} sees the library if it can load it");
+        tests.push(test(&name, move || another_build_says(compiler, flag, says)));
+    }
+    tests
+}
+
+fn node(command: &str) -> Cluster {
+    cluster(&format!(
+        "length = '500ms'\nsettle = '0s'\nleave_out = ['stall']\nfails_on = 'never'\n[faults]\n\
+         [nodes]\ncommand = 'exec {command}'\nready = 'up'"
+    ))
+}
+
+fn runs_that_share_their_start_draw_different_numbers() {
+    let (found, report, _) = search(&node(&PROGRAM), 24, 1);
+    let reached = report.total().reached;
+    let draws = reached.keys().filter(|mark| mark.starts_with("drew ")).count();
+    // A fork from after the draw repeats its parent's.
+    assert!(found.is_none() && draws >= 8, "{reached:?}");
+}
+
+fn a_failure_behind_a_draw_is_found_and_replays() {
+    let cluster = node(&format!("{} 5", *PROGRAM));
+    let found = search(&cluster, 600, 1).0.expect("a run fails");
+    assert_eq!(found.failure.headline(), "the assertion \"the draw is harmless\" is false");
+    let shrunk = try_shrink(&*found.schedule, &found.failure, cluster.limits().shrink).unwrap();
+    assert_replays_from_its_file(&shrunk);
+}
+
+fn each_message_of_the_library_is_heard_once() {
+    let outcome = run(&node(&PROGRAM), 1).unwrap();
+    assert_eq!(outcome.failure, None);
+    assert_eq!(Vec::from_iter(outcome.marks.into_values()), [1; 4]);
+}
+
+fn a_plan_of_an_older_release_has_no_library() {
+    let command = format!("sh -c \"echo ${{ANTITHESIS_STOP_FAULTS-unset}}; exec {}\"", *PROGRAM);
+    let expected = repro::Expected::new(None, Default::default(), &repro::Program::default());
+    let text = node(&command).schedule(Seed(1)).to_text(&expected);
+    let (plan, _) =
+        repro::parse::<Plan>("repro.toml", &text.replace("sdk_files = true", "")).unwrap();
+    let outcome = Arc::new(plan).run(RunOptions { trace: true }).unwrap();
+    assert_eq!(output(&outcome), ["unset", "up, without the library"]);
+}
+
+fn another_build_says(compiler: &str, flag: &str, says: &str) {
+    let program = format!("{FOLDER}/sdk_library-{compiler}{flag}");
+    let source = format!("{}/tests/programs/sdk_library.c", env!("CARGO_MANIFEST_DIR"));
+    let built = Command::new(compiler).args([flag, "-o", &program, &source]).output();
+    if !built.is_ok_and(|it| it.status.success()) {
+        return eprintln!("NOT RUN: {compiler} {flag} builds no program here");
+    }
+    let outcome = run(&node(&program), 1).unwrap();
+    assert_eq!((output(&outcome), &outcome.failure), (vec![says], &None));
+}

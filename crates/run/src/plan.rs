@@ -171,6 +171,10 @@ pub(crate) struct Machines {
     pub(crate) start_timeout: Nanos,
     #[serde(rename = "recovery_timeout_ns")]
     pub(crate) recovery_timeout: Nanos,
+    /// How long a command of a template may run outside the time of the faults. In 0.4.0 it had
+    /// only what was left of the other two.
+    #[serde(rename = "command_timeout_ns", skip_serializing_if = "Option::is_none")]
+    pub(crate) command_timeout: Option<Nanos>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

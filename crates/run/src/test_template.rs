@@ -143,6 +143,7 @@ fn entries(directory: &Path, folder: &str) -> io::Result<(Vec<String>, Vec<Strin
         let name = entry?.file_name().to_string_lossy().into_owned();
         let path = format!("{folder}/{name}");
         match directory.join(&path).is_dir() {
+            _ if is_leftover(&name) => {}
             true if !name.starts_with("helper_") => folders.push(path),
             false if CommandKind::of(&path).is_some() => commands.push(path),
             // `Template::check` refuses it.
@@ -155,6 +156,31 @@ fn entries(directory: &Path, folder: &str) -> io::Result<(Vec<String>, Vec<Strin
     commands.sort();
     folders.sort();
     Ok((commands, folders))
+}
+
+/// Whether an editor, `patch`, a merge or a package manager has left a file or a folder behind.
+/// Such a copy keeps the prefix and the permissions of its original.
+fn is_leftover(name: &str) -> bool {
+    const ENDINGS: [&str; 12] = [
+        "bak",
+        "backup",
+        "old",
+        "orig",
+        "rej",
+        "save",
+        "swp",
+        "swo",
+        "tmp",
+        "dpkg-old",
+        "dpkg-dist",
+        "rpmsave",
+    ];
+    // nano numbers its further copies, as in `a.save.1`.
+    let ending = name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.');
+    let ending = ending.rsplit_once('.').map(|(_, ending)| ending.to_ascii_lowercase());
+    name.starts_with(['.', '#'])
+        || name.ends_with('~')
+        || ending.is_some_and(|ending| ENDINGS.contains(&ending.as_str()))
 }
 
 fn is_misspelt(name: &str) -> bool {

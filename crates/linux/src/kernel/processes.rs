@@ -265,6 +265,13 @@ impl Processes {
         own.filter(|it| it.has_executed).map(|it| &*it.execution)
     }
 
+    /// The programs of a job's living processes that have no living child to wait for.
+    pub fn innermost_programs_of(&self, job: JobId) -> impl Iterator<Item = &Execution> {
+        let own = move || self.all().filter(move |(_, it)| it.job == job && it.is_alive());
+        let has_child = move |id: ProcessId| own().any(|(_, it)| it.parent == Some(id));
+        own().filter(move |(id, _)| !has_child(*id)).map(|(_, it)| &*it.execution)
+    }
+
     pub(super) fn has_job(&self, job: JobId) -> bool {
         self.jobs.contains_key(&job)
     }

@@ -24,6 +24,8 @@ pub(crate) struct Description {
     pub(crate) time_unit: Nanos,
     pub(crate) start_timeout: Nanos,
     pub(crate) recovery_timeout: Nanos,
+    /// How long a command of a template may run outside the time of the faults.
+    pub(crate) command_timeout: Option<Nanos>,
     pub(crate) spin_limit: Nanos,
     /// How long the cluster is left alone before the last reads.
     pub(crate) settle: Option<Within<Nanos>>,
@@ -68,6 +70,14 @@ pub(crate) struct MachinesSpec {
     pub(crate) environment: BTreeMap<String, String>,
 }
 
+impl Description {
+    /// A test suite takes minutes. A longer default would make each hanging command costly, since
+    /// the nodes run for all that time.
+    pub(super) fn command_timeout(&self) -> Nanos {
+        self.command_timeout.unwrap_or((self.recovery_timeout * 10).max(self.start_timeout))
+    }
+}
+
 impl Default for Description {
     fn default() -> Description {
         Description {
@@ -75,6 +85,7 @@ impl Default for Description {
             time_unit: Nanos::from_millis(500),
             start_timeout: Nanos::from_secs(60),
             recovery_timeout: Nanos::from_secs(60),
+            command_timeout: None,
             spin_limit: Nanos::from_secs(10),
             settle: None,
             setup: None,

@@ -98,6 +98,7 @@ impl Cluster {
                 spin_limit: description.spin_limit,
                 start_timeout: description.start_timeout,
                 recovery_timeout: description.recovery_timeout,
+                command_timeout: Some(description.command_timeout()),
             },
             scheduling: scheduling(description, &mut draw.stream("scheduling", 0)),
             preemption: preemption(

@@ -77,6 +77,7 @@ impl Description {
             ("time_unit", self.time_unit),
             ("start_timeout", self.start_timeout),
             ("recovery_timeout", self.recovery_timeout),
+            ("command_timeout", self.command_timeout.unwrap_or(MAX_TIME)),
             ("spin_limit", self.spin_limit),
             ("clients.timeout", self.clients.timeout),
             ("clients.think", self.clients.think().most.max(Nanos::from_nanos(1))),

@@ -27,6 +27,7 @@ impl ClusterFile {
             time_unit: self.time_unit.unwrap_or(usual.time_unit),
             start_timeout: self.start_timeout.unwrap_or(usual.start_timeout),
             recovery_timeout: self.recovery_timeout.unwrap_or(usual.recovery_timeout),
+            command_timeout: self.command_timeout,
             spin_limit: self.spin_limit.unwrap_or(usual.spin_limit),
             settle: self.settle,
             setup: self.setup,

@@ -33,6 +33,8 @@ pub(super) struct ClusterFile {
     #[serde(default, deserialize_with = "given")]
     pub(super) recovery_timeout: Option<Nanos>,
     #[serde(default, deserialize_with = "given")]
+    pub(super) command_timeout: Option<Nanos>,
+    #[serde(default, deserialize_with = "given")]
     pub(super) spin_limit: Option<Nanos>,
     pub(super) year: Option<u32>,
     #[serde(default)]

@@ -68,6 +68,11 @@ pub(super) enum ClientEvent {
     /// The next driver of the template starts, or its next `anytime_` command.
     Driver,
     Anytime,
+    /// The run looks whether the clients' entrypoints only keep their machines running.
+    WatchEntrypoints,
+    /// The run looks whether it still waits for the drivers before an `eventually_` command. It has
+    /// waited since this step.
+    WatchDrivers(u64),
     /// A message of Maelstrom's protocol arrives. It has this number on its link.
     Arrival(Message, u64),
     Timer(Timer),

@@ -54,6 +54,18 @@ impl Phases {
         parts: &mut Parts,
         ended: Phase,
     ) -> RunResult {
+        if let Some(more) = extension(cx, parts, ended) {
+            cx.after(more, ScheduledEvent::EndOf(ended));
+            return Ok(());
+        }
+        // At Antithesis the test begins when any program has called `setup_complete`.
+        if (ended, cx.phase()) == (Phase::Starting, Phase::WarmUp)
+            && parts.nodes.is_set_up()
+            && let Some(report) = parts.clients.skip_entrypoints(cx)?
+        {
+            cx.after(cx.plan.machines.start_timeout, ScheduledEvent::EndOf(ended));
+            return self.follow(cx, parts, report);
+        }
         let is_overdue = match ended {
             Phase::Recovery if cx.plan.settle > Nanos::ZERO => cx.phase() <= Phase::Recovery,
             Phase::Recovery | Phase::LastReads => true,
@@ -233,6 +245,21 @@ impl Phases {
     }
 }
 
+/// How much longer a phase may take whose usual time is over. A template's commands have a time of
+/// their own, but nodes and procedures do not get more by it.
+fn extension(cx: &Context<'_>, parts: &Parts, ended: Phase) -> Option<Nanos> {
+    let Parts { nodes, clients, .. } = parts;
+    let usual = match ended {
+        _ if nodes.has_lost_one() => return None,
+        Phase::Starting if cx.phase() < Phase::Faults => cx.plan.machines.start_timeout,
+        Phase::Recovery | Phase::LastReads => cx.plan.machines.recovery_timeout,
+        _ => return None,
+    };
+    let is_cluster_late = cx.phase() == Phase::Healed || nodes.late_one().is_some();
+    let end = clients.deadline(cx).filter(|_| !is_cluster_late)?;
+    (end > cx.now()).then(|| end.since(cx.now()).min(usual))
+}
+
 fn not_ready(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
     let Parts { nodes, clients, .. } = parts;
     let (what, lines) = match (nodes.late_one(), clients.unfinished_command(cx)) {
@@ -244,7 +271,7 @@ fn not_ready(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
             ("`setup` has not ended".to_owned(), lines)
         }
     };
-    let timeout = cx.plan.machines.start_timeout;
+    let timeout = clients.exceeded_timeout(cx).unwrap_or(cx.plan.machines.start_timeout);
     let ended = nodes.failed_processes(cx);
     let advice = match clients {
         Clients::Maelstrom(_) => "",
@@ -262,7 +289,7 @@ fn no_recovery(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
         Ok(found) => found,
         Err(ended) => return ended,
     };
-    let timeout = cx.plan.machines.recovery_timeout;
+    let timeout = parts.clients.exceeded_timeout(cx).unwrap_or(cx.plan.machines.recovery_timeout);
     let ended = parts.nodes.failed_processes(cx);
     let is_late = cx.phase() > Phase::Recovery && cx.plan.settle > Nanos::ZERO;
     let since = if is_late { "the cluster had settled" } else { "the faults had ended" };

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use libtest_mimic::Trial;
 use quorate_engine::Seed;
-use quorate_engine::campaign::{Schedule as _, Subject as _, try_shrink};
+use quorate_engine::campaign::{Outcome, Schedule as _, Subject as _, try_shrink};
 use quorate_run::Cluster;
 use tempfile::TempDir;
 
@@ -33,6 +33,11 @@ pub(crate) fn tests() -> Vec<Trial> {
         the_commands_of_a_template_keep_their_order,
         each_kind_of_command_can_fail_a_run,
         a_template_waits_for_the_clients_command,
+        a_template_does_not_wait_for_a_command_that_only_sleeps,
+        a_templates_command_may_take_longer_than_the_recovery,
+        a_long_command_gives_the_nodes_no_more_time,
+        some_runs_let_a_long_driver_end_before_an_eventually_command,
+        the_backups_of_commands_never_run,
         a_bad_template_is_refused,
         nodes_have_to_come_back_after_the_faults,
         shrinking_keeps_the_commands_that_others_count_on,
@@ -145,6 +150,85 @@ fn a_template_waits_for_the_clients_command() {
         );
         assert_eq!(outcome.failure, None);
     }
+}
+
+fn a_template_does_not_wait_for_a_command_that_only_sleeps() {
+    for end in ["sleep infinity", "exec sleep 365d", "sleep inf & wait", "tail -f /dev/null"] {
+        let command = format!("command = 'sleep 3; echo healthy; {end}'");
+        let (_folder, cluster) = template(&["singleton_driver_a"], "", &command);
+        let outcome = run(&cluster.unwrap(), 1).unwrap();
+        assert_eq!(outcome.failure, None);
+        assert_eq!(output(&outcome)[1..3], ["healthy", "+singleton_driver_a"]);
+    }
+    let waits = "[clients]\ntemplates = '.'\ncommand = 'while sleep 9; do :; done'";
+    let failure = run_scripts(&[("anytime_a", "sleep 1")], &format!("{NODE}\n{waits}"), 1).failure;
+    assert_eq!(failure.unwrap().violation, "NotReady");
+    let complete =
+        r#"echo "{\"antithesis_setup\":{\"status\":\"complete\"}}" >>/run/sdk.jsonl; sleep"#;
+    let text = format!("{}\n{waits}", NODE.replace("sleep", complete));
+    assert_eq!(run_scripts(&[("anytime_a", "sleep 1")], &text, 1).failure, None);
+}
+
+/// Runs a cluster file whose own folder has commands with these names and scripts.
+fn run_scripts(commands: &[(&str, &str)], text: &str, seed: u64) -> Outcome {
+    let folder = TempDir::new().unwrap();
+    for (name, script) in commands {
+        let path = folder.path().join(name);
+        fs::write(&path, format!("#!/bin/sh\n{script}")).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    run(&Cluster::from_text(&folder.path().join("cluster.toml"), text).unwrap(), seed).unwrap()
+}
+
+/// A node that outlives all commands, and the template in the cluster file's folder.
+fn with_template(settings: &str) -> String {
+    format!("{settings}\n{}\n[clients]\ntemplates = '.'", NODE.replace("999", "1d"))
+}
+
+fn a_templates_command_may_take_longer_than_the_recovery() {
+    for name in COMMANDS {
+        let beside = if name.contains("driver") { "anytime_b" } else { "parallel_driver_b" };
+        let commands = [(name, "sleep 400; echo done"), (beside, "sleep 1")];
+        for settings in ["", "settle = '0s'\ncheck = 'sleep 50'"] {
+            let outcome = run_scripts(&commands, &with_template(settings), 1);
+            assert_eq!(
+                (&outcome.failure, output(&outcome).contains(&"done")),
+                (&None, true),
+                "{name}"
+            );
+        }
+        let failure = run_scripts(&commands, &with_template("command_timeout = '300s'"), 1).failure;
+        let message = failure.unwrap().message;
+        assert!(message.contains(name) && message.contains("raise `command_timeout`"), "{message}");
+    }
+}
+
+fn a_long_command_gives_the_nodes_no_more_time() {
+    let kill = "\n[actions.stop]\ncount = 1\nkills = 'main'\ndown = '100s'";
+    let outcome =
+        run_scripts(&[("singleton_driver_a", "sleep 400")], &(with_template("") + kill), 1);
+    let failure = outcome.failure.unwrap();
+    assert!(failure.headline().ends_with("an action has not let n0 start"), "{failure}");
+}
+
+fn some_runs_let_a_long_driver_end_before_an_eventually_command() {
+    let has_ended = |script: &str, seed: u64| {
+        let commands = [("singleton_driver_a", script), ("eventually_a", "echo last")];
+        let outcome = run_scripts(&commands, &with_template(""), seed);
+        assert_eq!((&outcome.failure, output(&outcome).last()), (&None, Some(&"last")));
+        output(&outcome).contains(&"done")
+    };
+    let ended = Vec::from_iter((0..12).filter(|seed| has_ended("sleep 100; echo done", *seed)));
+    assert!((1..12).contains(&ended.len()), "{ended:?}");
+    assert!(!has_ended("sleep 1d; echo done", ended[0]));
+}
+
+fn the_backups_of_commands_never_run() {
+    let backups = ["~", ".~2~", ".bak", ".orig", ".sh.save.1"].map(|it| format!("anytime_a{it}"));
+    let others = ["anytime_a", "#anytime_a#", ".anytime_a.swp", "anytime_b.v2"];
+    let names = Vec::from_iter(backups.iter().map(String::as_str).chain(others));
+    let required = template(&names, "", "").1.unwrap().must_reach();
+    assert_eq!(required, ["bank/anytime_a succeeds", "bank/anytime_b.v2 succeeds"]);
 }
 
 fn a_bad_template_is_refused() {

@@ -2,10 +2,11 @@
 //! has to end with the exit code 0.
 
 use quorate_engine::trace::Kind;
-use quorate_engine::{Nanos, NodeId, NoiseSeed, Seed, Stream};
+use quorate_engine::{Nanos, NodeId, NoiseSeed, Seed, Stream, WorldTime};
 use quorate_history::user_text::shell_word;
 use quorate_linux::kernel::{ExitStatus, JobId};
 
+use super::entrypoints::{self, PREPARING};
 use super::{FINISH, Report};
 use crate::early_exit::{EarlyExit, Symptom};
 use crate::plan::Plan;
@@ -14,21 +15,27 @@ use crate::simulation::context::{Context, RunResult};
 use crate::simulation::jobs::{Job, Role};
 use crate::test_template::{CommandKind, success_mark};
 
-const PREPARING: Role = Role::Entrypoint { is_ready: false };
 const MIN_PAUSE: Nanos = Nanos::from_millis(1);
+/// A driver that takes longer than the faults would never succeed if an `eventually_` command always
+/// killed it. So one run in this many waits for it.
+const WAIT_FOR_DRIVERS_ONE_IN: u64 = 3;
+/// The driver may never end, so that wait is also limited to about the steps of an ordinary run.
+const MAX_WAIT_STEPS: u64 = 1_000_000;
+const WATCH_INTERVAL: Nanos = Nanos::from_secs(1);
 
 #[derive(Clone, Debug)]
 pub(in crate::simulation) struct Drivers {
     chance: Stream,
     /// The serial driver that waits for the other drivers to end.
     next_serial: Option<usize>,
-    /// Whether any of the template's commands was started.
-    has_begun: bool,
+    /// When a command of the template has last begun or ended, or when the faults have ended. It is
+    /// `None` until the first one begins.
+    last_change: Option<WorldTime>,
 }
 
 impl Drivers {
     pub(super) fn new(plan: &Plan) -> Drivers {
-        Drivers { chance: stream(plan.workload_seed), next_serial: None, has_begun: false }
+        Drivers { chance: stream(plan.workload_seed), next_serial: None, last_change: None }
     }
 
     pub(super) fn begin_branch(&mut self, seed: Seed) {
@@ -39,6 +46,7 @@ impl Drivers {
     pub(super) fn warm_up(&mut self, cx: &mut Context<'_>) -> RunResult<Report> {
         if !cx.plan.clients.template.is_empty() {
             start_on_each_machine(cx, PREPARING)?;
+            entrypoints::watch(cx);
         }
         self.run_first_command(cx)
     }
@@ -48,8 +56,8 @@ impl Drivers {
         &mut self,
         cx: &mut Context<'_>,
     ) -> RunResult<Report> {
-        let is_preparing = cx.jobs.find(|job| job.role == PREPARING).is_some();
-        if cx.phase() != Phase::WarmUp || self.has_begun || is_preparing {
+        let has_begun = self.last_change.is_some();
+        if cx.phase() != Phase::WarmUp || has_begun || entrypoints::are_preparing(cx) {
             return Ok(Report::Nothing);
         }
         match commands(cx.plan, &[CommandKind::First]).first() {
@@ -110,7 +118,7 @@ impl Drivers {
     fn start_command(&mut self, cx: &mut Context<'_>, number: usize) -> RunResult {
         let machine = *self.chance.pick(&machines(cx.plan));
         let command = format!("exec {}", shell_word(&cx.plan.clients.template[number]));
-        self.has_begun = true;
+        self.last_change = Some(cx.now());
         cx.start_job(machine, Role::Template(number), &command, 0).map(drop)
     }
 
@@ -137,6 +145,7 @@ impl Drivers {
             return Err(EarlyExit::CommandFailed(symptom.on([job.node])));
         }
         if let Role::Template(number) = job.role {
+            self.last_change = Some(cx.now());
             let mark = success_mark(&cx.plan.clients.template[number]);
             *cx.checks.marks.entry(mark).or_default() += 1;
         }
@@ -152,19 +161,57 @@ impl Drivers {
         cx.checks.has_checked = true;
         Ok(done_unless_working(cx))
     }
+
+    /// Tells the commands that the faults are over. A template with an `eventually_` command mostly
+    /// does not wait for them.
+    pub(super) fn finish(&mut self, cx: &mut Context<'_>) -> Report {
+        self.last_change = self.last_change.map(|_| cx.now());
+        let is_interrupted = !commands(cx.plan, &[CommandKind::Eventually]).is_empty();
+        let may_wait = is_interrupted
+            && cx.plan.machines.command_timeout.is_some()
+            && self.chance.below(WAIT_FOR_DRIVERS_ONE_IN) == 0;
+        for job in working(cx) {
+            cx.kernel.write_input(job, FINISH);
+            if is_interrupted && (!may_wait || has_succeeded_before(cx, job)) {
+                cx.kill_job(job);
+            }
+        }
+        if may_wait {
+            cx.after(WATCH_INTERVAL, ClientEvent::WatchDrivers(cx.kernel.world.steps));
+        }
+        done_unless_working(cx)
+    }
+
+    /// Kills the drivers for which the run has waited since a step, before their time is over.
+    pub(super) fn watch(&mut self, cx: &mut Context<'_>, first_step: u64) -> Report {
+        let working = working(cx);
+        if cx.phase() != Phase::Recovery || working.is_empty() {
+            return Report::Nothing;
+        }
+        let has_time = self.deadline(cx) > Some(cx.now() + WATCH_INTERVAL);
+        if has_time && cx.kernel.world.steps - first_step < MAX_WAIT_STEPS {
+            cx.after(WATCH_INTERVAL, ClientEvent::WatchDrivers(first_step));
+            return Report::Nothing;
+        }
+        working.into_iter().for_each(|job| cx.kill_job(job));
+        self.last_change = Some(cx.now());
+        Report::RoundDone
+    }
+
+    /// Until when the run has to wait for the template's commands, or for what follows them.
+    pub(super) fn deadline(&self, cx: &Context<'_>) -> Option<WorldTime> {
+        let machines = &cx.plan.machines;
+        let command_timeout = machines.command_timeout?;
+        let is_working = cx.jobs.find(works).is_some();
+        let timeout = if is_working { command_timeout } else { machines.recovery_timeout };
+        Some(self.last_change?.saturating_add(timeout))
+    }
 }
 
-/// Tells the commands that the faults are over. A template with an `eventually_` command does not
-/// wait for them.
-pub(super) fn finish(cx: &mut Context<'_>) -> Report {
-    let is_interrupted = !commands(cx.plan, &[CommandKind::Eventually]).is_empty();
-    for job in working(cx) {
-        cx.kernel.write_input(job, FINISH);
-        if is_interrupted {
-            cx.kill_job(job);
-        }
-    }
-    done_unless_working(cx)
+/// Whether the command of a job of the template has succeeded earlier in the run.
+fn has_succeeded_before(cx: &Context<'_>, id: JobId) -> bool {
+    let Some(Role::Template(number)) = cx.jobs.get(id).map(|job| job.role) else { return false };
+    cx.checks.marks.contains_key(&success_mark(&cx.plan.clients.template[number]))
 }
 
 /// The commands that have to end before the run goes on.
@@ -177,7 +224,15 @@ pub(super) fn unfinished(cx: &Context<'_>) -> Option<(String, String)> {
     let job = cx.jobs.find(works).or_else(|| cx.jobs.find(|job| job.role == PREPARING))?;
     let hint = match job.role {
         Role::Driver => {
-            "\n  It has been given `finish`. A client that answers operations needs a `model`."
+            "\n  It has been given `finish`. A client that answers operations needs a `model`.\
+             \n  If it only takes longer, raise `recovery_timeout`."
+        }
+        Role::Template(_) => {
+            "\n  If it only takes longer, raise `command_timeout`, which is ten times \
+             `recovery_timeout` by default."
+        }
+        PREPARING => {
+            "\n  It has to call `setup_complete`, to exit, or to go on to `sleep infinity`."
         }
         _ => "",
     };

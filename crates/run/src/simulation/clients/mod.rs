@@ -2,12 +2,13 @@
 
 mod answers;
 mod drivers;
+mod entrypoints;
 mod maelstrom;
 mod programs;
 mod workload;
 
 use quorate_engine::campaign::Outcome;
-use quorate_engine::{Fault, NodeId, WorldTime};
+use quorate_engine::{Fault, Nanos, NodeId, WorldTime};
 use quorate_history::History;
 use quorate_linux::kernel::ExitStatus;
 
@@ -114,7 +115,7 @@ impl Clients {
                 programs.begin_final_round(cx);
                 Report::Nothing
             }
-            Clients::Drivers(_) => drivers::finish(cx),
+            Clients::Drivers(drivers) => drivers.finish(cx),
             Clients::Maelstrom(network) => {
                 network.change(cx, |maelstrom| maelstrom.begin_recovery())
             }
@@ -154,6 +155,13 @@ impl Clients {
             (Clients::Drivers(drivers), ClientEvent::Anytime) => {
                 drivers.start_anytime(cx).map(|()| Report::Nothing)
             }
+            (Clients::Drivers(drivers), ClientEvent::WatchEntrypoints) => {
+                entrypoints::watch(cx);
+                drivers.run_first_command(cx)
+            }
+            (Clients::Drivers(drivers), ClientEvent::WatchDrivers(first_step)) => {
+                Ok(drivers.watch(cx, first_step))
+            }
             (Clients::Maelstrom(network), ClientEvent::Arrival(message, number)) => {
                 network.deliver(cx, &message, number)
             }
@@ -180,6 +188,28 @@ impl Clients {
         }
     }
 
+    /// Begins a template although it still waits for entrypoints. `None` if it waits for none.
+    pub(super) fn skip_entrypoints(&mut self, cx: &mut Context<'_>) -> RunResult<Option<Report>> {
+        match self {
+            Clients::Drivers(drivers) if entrypoints::are_preparing(cx) => {
+                entrypoints::take_all_as_ready(cx);
+                drivers.run_first_command(cx).map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Until when the run has to wait for a template's commands, or for what follows them.
+    pub(super) fn deadline(&self, cx: &Context<'_>) -> Option<WorldTime> {
+        if let Clients::Drivers(drivers) = self { drivers.deadline(cx) } else { None }
+    }
+
+    /// The plan's `command_timeout`, if a command of a template has used it up.
+    pub(super) fn exceeded_timeout(&self, cx: &Context<'_>) -> Option<Nanos> {
+        let is_exceeded = self.deadline(cx)? <= cx.now() && !drivers::working(cx).is_empty();
+        cx.plan.machines.command_timeout.filter(|_| is_exceeded)
+    }
+
     /// The driver's command for which the run waits, and what it has printed.
     pub(super) fn unfinished_command(&self, cx: &Context<'_>) -> Option<(String, String)> {
         matches!(self, Clients::Drivers(_)).then(|| drivers::unfinished(cx))?
@@ -190,6 +220,8 @@ impl Clients {
     pub(super) fn unfinished(&self, cx: &Context<'_>) -> RunResult<Option<(String, String)>> {
         Ok(match self {
             Clients::Programs(programs) => Some(programs.unfinished(cx)?),
+            // The command is not to blame while it has time left.
+            Clients::Drivers(drivers) if drivers.deadline(cx) > Some(cx.now()) => None,
             Clients::Drivers(_) => drivers::unfinished(cx)
                 .map(|(command, lines)| (format!("{command} had not ended"), lines)),
             Clients::Maelstrom(network) => network.maelstrom.missing_answer(),

@@ -95,6 +95,10 @@ impl Nodes {
         self.is_set_up = true;
     }
 
+    pub(in crate::simulation) fn is_set_up(&self) -> bool {
+        self.is_set_up
+    }
+
     /// A node for which the run has to wait. One that has never shown that it is ready only has to
     /// run, once a node has said that the setup is complete.
     pub(in crate::simulation) fn late_one(&self) -> Option<NodeId> {

@@ -17,6 +17,7 @@ use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTim
 use quorate_history::Error;
 use quorate_history::user_text::printable;
 
+use crate::known_failures::names_of_command;
 use crate::maelstrom::HISTORY_FILE;
 use crate::recording::Recording;
 use crate::run_mode::RunMode;
@@ -41,12 +42,18 @@ impl Subject for Cluster {
     fn digest(&self) -> String {
         let mut hasher = DigestHasher::default();
         std::hash::Hasher::write(&mut hasher, self.text.as_bytes());
+        for name in BTreeSet::from_iter(&self.description.known_failures) {
+            std::hash::Hasher::write(&mut hasher, format!("\n{name:?}").as_bytes());
+        }
         format!("{:016x}", std::hash::Hasher::finish(&hasher))
     }
 
     fn must_reach(&self) -> Vec<String> {
         let templates = self.description.clients.kind.templates();
-        templates.iter().flat_map(|it| &it.0).map(|path| success_mark(path)).collect()
+        let is_known = |name: &str| self.description.known_failures.iter().any(|it| it == name);
+        let commands = templates.iter().flat_map(|it| &it.0);
+        let required = commands.filter(|path| !names_of_command(path).any(is_known));
+        required.map(|path| success_mark(path)).collect()
     }
 
     fn limits(&self) -> Limits {

@@ -33,6 +33,7 @@ mod command_placeholders;
 mod deprecated;
 mod early_exit;
 mod ext4_reruns;
+mod known_failures;
 mod maelstrom;
 mod plan;
 mod printed_errors;

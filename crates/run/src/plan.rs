@@ -1,7 +1,7 @@
 //! The full description of one run. A seed draws it from a cluster file, and a repro file stores
 //! it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
@@ -66,6 +66,9 @@ pub struct Plan {
     /// A regular expression for the lines of output that fail the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) fails_on: Option<String>,
+    /// The names of the failures that are only counted.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) known_failures: BTreeSet<String>,
     /// How long the cluster is left alone after it has recovered, until the last reads.
     #[serde(default, rename = "settle_ns")]
     pub(crate) settle: Nanos,

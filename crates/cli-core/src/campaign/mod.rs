@@ -1,6 +1,7 @@
 //! Begins campaigns and resumes them, for any kind of [`Subject`]. The engine carries out and
 //! judges the runs.
 
+mod counted_runs;
 mod live_reporting;
 mod merge;
 mod searches;

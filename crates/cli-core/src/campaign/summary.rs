@@ -5,12 +5,13 @@ use std::fmt::Write;
 
 use quorate_engine::campaign::{
     ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, NEW_START, NO_CHECK, Report, RunName,
-    STAYED_DOWN, Shard, Shortcoming, Tally,
+    STAYED_DOWN, Shard, Shortcoming, Tally, only_counts_runs,
 };
 use quorate_engine::trace::excerpt;
 use quorate_history::user_text::{printable, shell_path};
 use quorate_judge::text::wrapped;
 
+use super::counted_runs;
 use super::searches::{self, ByScenario};
 use super::tables::{self, Pairs};
 use crate::exit_codes::shortcomings;
@@ -58,6 +59,7 @@ pub(crate) fn show(
         if !searches.is_empty() {
             line["search"] = searches::to_json(report, searches);
         }
+        counted_runs::add_to_json(&report.total(), &mut line);
         return output.json(&line);
     }
     let paint = output.paint();
@@ -78,6 +80,7 @@ fn format(
     summary.add_runs();
     summary.add_search(searches, pairs);
     summary.add_missing();
+    summary.add_counted_runs();
     summary.add_failures(searches);
     summary.add_next_steps(resume);
     summary.add_verdict();
@@ -163,7 +166,7 @@ impl Summary<'_> {
         if !missing.is_empty() {
             self.add("not reached", Paint::yellow, self.abridged(&missing, MAX_MISSING_LINES));
         } else if self.report.scenarios.iter().all(|scenario| scenario.unreached.is_empty())
-            && self.total.reached.keys().any(|mark| mark != ANSWERED)
+            && self.total.reached.keys().any(|mark| mark != ANSWERED && !only_counts_runs(mark))
         {
             self.add("reached", Paint::bold, vec!["all that is required".to_owned()]);
         }
@@ -193,6 +196,15 @@ impl Summary<'_> {
             )
         });
         Some(Vec::from_iter(texts).join("; ")).filter(|text| !text.is_empty())
+    }
+
+    fn add_counted_runs(&mut self) {
+        for text in counted_runs::warnings(&self.total) {
+            self.add("warning", Paint::yellow, self.abridged(&text, MAX_MISSING_LINES));
+        }
+        let known = counted_runs::known_failures(&self.total);
+        let lines = known.iter().flat_map(|text| wrapped(text, WIDTH - LABEL_WIDTH));
+        self.add("set aside", Paint::yellow, lines.collect());
     }
 
     fn abridged(&self, text: &str, max_lines: usize) -> Vec<String> {

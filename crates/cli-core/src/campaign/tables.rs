@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use quorate_engine::campaign::{Finding, PAIR_PREFIX, Report, ScenarioReport, Tally};
+use quorate_engine::campaign::{
+    Finding, PAIR_PREFIX, Report, ScenarioReport, Tally, only_counts_runs,
+};
 use quorate_judge::text::wrapped;
 
 use crate::flag_value_parsers::{count, plural};
@@ -26,7 +28,7 @@ pub(super) fn format(report: &Report, pairs: Pairs, paint: Paint) -> String {
     for (mark, count) in counts(&total.reached) {
         match mark.strip_prefix("exception:") {
             Some(name) => exceptions.push((name.to_owned(), count)),
-            None if mark.starts_with(PAIR_PREFIX) => {}
+            None if mark.starts_with(PAIR_PREFIX) || only_counts_runs(&mark) => {}
             None => marks.push((mark, count)),
         }
     }

@@ -4,6 +4,7 @@
 pub(crate) mod check;
 pub(crate) mod convert_history;
 pub(crate) mod generate_history;
+mod known_failures;
 pub(crate) mod maelstrom;
 pub(crate) mod pack;
 pub(crate) mod replay_and_shrink;

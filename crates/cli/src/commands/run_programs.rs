@@ -11,6 +11,8 @@ use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run::Cluster;
 
+use super::known_failures::KnownFailureArgs;
+
 const DEFAULT_SEEDS: u64 = 100;
 
 const SEED_HELP: &str = "Run this one seed of each cluster, decimal or 0x…. It does not repeat a run \
@@ -51,6 +53,8 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "DIR", conflicts_with_all = ["merge", "seed"])]
     pool: Vec<PathBuf>,
     #[command(flatten)]
+    known_failures: KnownFailureArgs,
+    #[command(flatten)]
     campaign: CampaignArgs,
 }
 
@@ -85,10 +89,12 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         for (name, value) in &args.set {
             cluster.set(name, value);
         }
+        args.known_failures.apply(&mut cluster, &args.campaign)?;
         Ok(cluster.without_listing(out))
     };
     let words = args.set.iter().map(|(name, value)| shell_word(format!("{name}={value}")));
-    let repeated = words.fold(String::new(), |text, word| text + " --set " + &word);
+    let repeated =
+        words.fold(args.known_failures.repeated(), |text, word| text + " --set " + &word);
     let RunArgs { clusters, campaign, pool, .. } = args;
     let extras = campaign::Extras { repeated: &repeated, pool, ..Default::default() };
     campaign::run(clusters.clone(), DEFAULT_SEEDS, &find, campaign, extras, output)

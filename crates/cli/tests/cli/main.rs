@@ -15,6 +15,7 @@ mod gdb;
 mod generate_history;
 mod inspect_store;
 mod json_logs;
+mod known_failures;
 mod maelstrom;
 mod markdown_commands;
 mod model;

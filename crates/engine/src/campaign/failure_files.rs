@@ -109,6 +109,9 @@ pub fn investigate<S: Schedule>(
     {
         failure.message += &format!("\n  {text}");
     }
+    if let Some(advice) = outcome.advice.as_ref().filter(|_| !failure.is_nondeterminism()) {
+        failure.message += &format!("\n  {advice}");
+    }
     Ok(FailureReport {
         not_shrunk: failure.is_nondeterminism().then(|| "its runs differ".to_owned()),
         failure,

@@ -78,6 +78,9 @@ pub struct Outcome {
     /// What a traced run has noted of its surroundings, for the table `[recorded]` of its repro file.
     #[doc(hidden)]
     pub recorded: toml::Table,
+    /// A last line for the report of the failure, which says how to set it aside.
+    #[doc(hidden)]
+    pub advice: Option<String>,
     /// The signature that was set with the failure.
     pub(crate) signature: Option<Signature>,
 }
@@ -105,6 +108,7 @@ impl Outcome {
         self.signature = failure.as_ref().map(ClassifiedFailure::signature);
         let (failure, about) = failure.map(|it| (it.failure, it.about)).unzip();
         self.failure = failure;
+        self.advice = None;
         if let Some(last) = self.trace.last_mut() {
             last.failure = about.unwrap_or_default();
         }

@@ -168,7 +168,7 @@ impl ScenarioReport {
         let is_new =
             |(mark, count): &(&String, &u64)| **count == 0 && !self.unreached.contains(mark);
         let declared = Vec::from_iter(runs.reached.iter().filter(is_new).map(|it| it.0.clone()));
-        self.unreached.extend(declared);
+        self.unreached.extend(declared.into_iter().filter(|mark| !super::only_counts_runs(mark)));
         self.runs.add(runs);
         let Tally { reached, faults, .. } = &self.runs;
         self.unreached.retain(|mark| {

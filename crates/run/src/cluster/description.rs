@@ -32,6 +32,8 @@ pub(crate) struct Description {
     pub(crate) setup: Option<String>,
     pub(crate) check: Option<String>,
     pub(crate) fails_on: Option<String>,
+    /// The names of the failures that are only counted.
+    pub(crate) known_failures: Vec<String>,
     pub(crate) machines: MachinesSpec,
     /// The nodes have their numbers in the order of these.
     pub(crate) groups: Vec<Group>,
@@ -91,6 +93,7 @@ impl Default for Description {
             setup: None,
             check: None,
             fails_on: None,
+            known_failures: Vec::new(),
             machines: MachinesSpec::default(),
             groups: Vec::new(),
             overrides: BTreeMap::new(),

@@ -76,6 +76,7 @@ impl Cluster {
             setup: description.setup.clone(),
             check: description.check.clone(),
             fails_on: description.fails_on.clone(),
+            known_failures: description.known_failures.iter().cloned().collect(),
             settle: description
                 .settle
                 .map_or(settle.unwrap_or(MIN_SETTLE.max(description.time_unit * 20)), |settle| {

@@ -23,6 +23,7 @@ mod warnings;
 use std::path::{Path, PathBuf};
 
 use quorate_engine::document::DocumentError;
+use quorate_history::Error;
 
 pub(crate) use self::clients::{ClientKind, ClientsSpec, HistorySpec};
 pub(crate) use self::description::{Description, MachinesSpec};
@@ -94,6 +95,19 @@ impl Cluster {
         // A resumed campaign compares this source to detect a changed cluster.
         self.text += &format!("\n# {name} = {value:?}");
         true
+    }
+
+    /// Sets the failures of a name aside, as an entry of `known_failures` in the file does. Runs
+    /// then only count them, and go on if they can.
+    ///
+    /// # Errors
+    /// If the name is empty.
+    pub fn add_known_failure(&mut self, name: &str) -> Result<(), Error> {
+        crate::known_failures::check_name(name).map_err(|[what, remedy]| {
+            Error::with_remedy(format!("the known failure '{name}': {what}"), remedy)
+        })?;
+        self.description.known_failures.push(name.to_owned());
+        Ok(())
     }
 
     /// Keeps a folder out of the programs' listings, since the caller will write to it. A program

@@ -104,6 +104,10 @@ impl Description {
             "an empty pattern matches every line",
             "write what a bad line has",
         )?;
+        for name in &self.known_failures {
+            crate::known_failures::check_name(name)
+                .or_else(|[what, remedy]| misfit("known_failures", what, remedy))?;
+        }
         self.check_machines()?;
         self.check_faults()
     }

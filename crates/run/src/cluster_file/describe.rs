@@ -33,6 +33,7 @@ impl ClusterFile {
             setup: self.setup,
             check: self.check,
             fails_on: self.fails_on,
+            known_failures: self.known_failures,
             machines: MachinesSpec {
                 processors: nodes.processors.unwrap_or(usual.machines.processors),
                 file_system: nodes.file_system,

@@ -42,6 +42,8 @@ pub(super) struct ClusterFile {
     pub(super) setup: Option<String>,
     pub(super) check: Option<String>,
     pub(super) fails_on: Option<String>,
+    #[serde(default)]
+    pub(super) known_failures: Vec<String>,
     pub(super) settle: Option<Within<Nanos>>,
     #[serde(default)]
     pub(super) floors: FloorsTable,

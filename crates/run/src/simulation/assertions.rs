@@ -1,6 +1,6 @@
 //! The messages of Antithesis' SDKs: assertions, the end of the setup, and events.
 
-use quorate_engine::campaign::{Case, FeatureKind};
+use quorate_engine::campaign::{Case, FeatureKind, SDK_ERROR_PREFIX};
 use quorate_engine::trace::{Entity, Kind};
 use quorate_engine::{Nanos, NodeId};
 use quorate_history::user_text::printable;
@@ -8,6 +8,7 @@ use quorate_linux::kernel::features::{magnitude, name_of};
 use serde_json::{Map, Value, json};
 
 use super::context::{Context, RunResult};
+use super::jobs::Job;
 use super::quiet_periods;
 use crate::early_exit::{EarlyExit, Symptom, quote};
 use crate::project_folder::SHOWN_FOLDER;
@@ -19,9 +20,16 @@ pub(super) const FOLDER_VARIABLE: &str = "ANTITHESIS_OUTPUT_DIR";
 pub(super) const FILE_NAME: &str = "sdk.jsonl";
 pub(super) const FOLDER: &str = "/run";
 
-/// Whether an SDK, and not the program, has printed this line on standard output.
-pub(super) fn is_chatter(line: &str) -> bool {
-    line.starts_with("Assertion output will be sent to")
+/// Go's SDK reports this assertion as false in each program that was built without cgo. It is about
+/// Antithesis' instrumentation, and not about the program, whose assertions and draws work anyway.
+const LACKS_CGO: &str = "Go application under test compiled with CGO enabled";
+
+/// Whether an SDK, and not the program, has printed this line on standard output. Without the
+/// library, Python's SDK prints a greeting and then an empty line.
+pub(super) fn is_chatter(job: &mut Job, line: &str) -> bool {
+    let is_greeting = line.starts_with("Assertion output will be sent to");
+    let follows_greeting = std::mem::replace(&mut job.has_just_greeted, is_greeting);
+    is_greeting || follows_greeting && line.is_empty()
 }
 
 /// What a message asks of the run.
@@ -99,6 +107,7 @@ pub(super) fn handle_line(
     for message in serde_json::Deserializer::from_str(line).into_iter::<Map<String, Value>>() {
         for (key, fields) in message.map_err(|_| refuse("it is no JSON object"))? {
             match key.as_str() {
+                "antithesis_assert" if fields["id"] == LACKS_CGO => {}
                 "antithesis_assert" => {
                     judge(cx, node, Assertion::read(&fields).map_err(refuse)?, &fields)?;
                 }
@@ -113,6 +122,11 @@ pub(super) fn handle_line(
                     carry_out(cx, Request::StopFaults(Nanos::from_nanos((seconds * 1e9) as u64)))?;
                 }
                 "antithesis_guidance" => note_guidance(cx, &fields),
+                "antithesis_error" => note_error(cx, node, &fields),
+                "antithesis_warning" => {
+                    let text = message_in(&fields);
+                    cx.note_step(node, format!("its SDK warns: {text}"), vec![Entity::Text(text)]);
+                }
                 _ if key == "assert_type" || fields.get("assert_type").is_some() => {
                     return Err(refuse(
                         "an assertion has to be the value of \"antithesis_assert\"",
@@ -128,6 +142,19 @@ pub(super) fn handle_line(
         }
     }
     Ok(())
+}
+
+/// An SDK has failed, as when it cannot write the details of an assertion. The tested system is not
+/// to blame, but the user has to know that something is missing.
+fn note_error(cx: &mut Context<'_>, node: NodeId, fields: &Value) {
+    let text = message_in(fields);
+    cx.checks.marks.insert(format!("{SDK_ERROR_PREFIX}{text}"), 1);
+    cx.note_step(node, format!("its SDK has failed: {text}"), vec![Entity::Text(text)]);
+}
+
+fn message_in(fields: &Value) -> String {
+    let text = fields["message"].as_str().map_or_else(|| fields.to_string(), str::to_owned);
+    printable(&quote(&text)).into_owned()
 }
 
 /// An SDK says how near a comparison is to holding, or which parts of a condition hold.
@@ -155,14 +182,16 @@ fn judge(cx: &mut Context<'_>, node: NodeId, assertion: Assertion, fields: &Valu
             format!("{headline}\n  on {}{}", cx.plan.name_of(node), place(&fields["location"]));
         let details = Some(&fields["details"]).filter(|it| !it.is_null() && **it != json!({}));
         text.extend(details.map(|it| format!("\n  details: {}", quote(&it.to_string()))));
-        cx.trace_step(node, Kind::Run, |step| {
-            step.error = Some(headline);
-            // The message has only an excerpt of the details.
-            step.notes.extend(details.cloned());
-        });
         let about = vec![Entity::text(&message)];
-        let symptom = Symptom { message: text, case: Case::Assertion(message), about };
-        return Err(EarlyExit::AssertionFailed(symptom.on([node])));
+        let symptom = Symptom { message: text, case: Case::Assertion(message.clone()), about };
+        if let Err(exit) = cx.fail_unless_known(EarlyExit::AssertionFailed(symptom.on([node]))) {
+            cx.trace_step(node, Kind::Run, |step| {
+                step.error = Some(headline);
+                // The message has only an excerpt of the details.
+                step.notes.extend(details.cloned());
+            });
+            return Err(exit);
+        }
     }
     // That something was reached shows nothing to be right.
     cx.checks.has_checked |= is_satisfied && fields["assert_type"] == "always"

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_engine::campaign::KNOWN_FAILURE_PREFIX;
 use quorate_engine::trace::{Entity, Kind, TraceEvent};
 use quorate_engine::{EventQueue, Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::{JobId, Kernel};
@@ -43,12 +44,20 @@ pub(super) struct Checks {
     pub(super) marks: BTreeMap<String, u64>,
 }
 
+/// The mark that counts the runs with a known failure. Each run declares it, so that a campaign also
+/// learns of the names that never occur.
+pub(super) fn known_mark(name: &str) -> String {
+    format!("{KNOWN_FAILURE_PREFIX}{name}")
+}
+
 impl Checks {
     pub(super) fn new(plan: &Plan) -> Checks {
         Checks {
             fails_on: plan.fails_on.as_ref().and_then(|pattern| Regex::new(pattern).ok()),
             has_checked: plan.fails_on.is_some(),
-            marks: BTreeMap::new(),
+            marks: BTreeMap::from_iter(
+                plan.known_failures.iter().map(|name| (known_mark(name), 0)),
+            ),
         }
     }
 }

@@ -113,9 +113,13 @@ impl Dispatcher<'_> {
                 parts.nodes.release(cx, &mut parts.clients, node, program)?;
                 phases.go_on_if_ready(cx, parts)
             }
-            ScheduledEvent::Abandoned(job) => match parts.nodes.judge_abandoned(cx, job)? {
-                Some(status) => self.handle_end(job, status),
-                None => Ok(()),
+            ScheduledEvent::Abandoned(job) => match parts.nodes.judge_abandoned(cx, job) {
+                Ok(Some(status)) => self.handle_end(job, status),
+                Ok(None) => Ok(()),
+                Err(exit) => {
+                    let Some((node, number)) = cx.jobs.program_of(job) else { return Err(exit) };
+                    parts.nodes.restart_if_known(cx, node, number, exit)
+                }
             },
             ScheduledEvent::UnfinishedLine(job) => {
                 match output_lines::check_readiness(cx, parts, job) {
@@ -142,9 +146,13 @@ impl Dispatcher<'_> {
 
     fn handle_output(&mut self, id: JobId, stream: OutputStream, line: &str) -> RunResult {
         let Dispatcher { cx, parts, phases } = self;
-        let Some(&Job { node, role, .. }) = cx.jobs.get(id) else {
+        let Some(job) = cx.jobs.get_mut(id) else {
             return output_lines::log_last_line(cx, parts, id, stream, line, Extent::Whole);
         };
+        if stream == OutputStream::Output && assertions::is_chatter(job, line) {
+            return Ok(());
+        }
+        let Job { node, role, .. } = *job;
         match (stream, role, &mut parts.clients) {
             (OutputStream::Assertions, ..) => {
                 assertions::handle_line(cx, node, line, |cx, request| match request {
@@ -152,7 +160,6 @@ impl Dispatcher<'_> {
                     Request::StopFaults(lasts) => quiet_periods::begin(cx, parts, lasts),
                 })
             }
-            (OutputStream::Output, ..) if assertions::is_chatter(line) => Ok(()),
             (OutputStream::Output, Role::Program(0), Clients::Maelstrom(network)) => {
                 network.handle_line(cx, node, line)?;
                 parts.reach(cx, node, |it| it.is_for(Moment::Send) || it.is_for_line(line))
@@ -181,12 +188,13 @@ impl Dispatcher<'_> {
                 parts.nodes.start(cx, &mut parts.clients, job.node)?;
                 phases.go_on_if_ready(cx, parts)
             }
-            Role::Program(number) => match parts.nodes.handle_end(cx, &job, number, status)? {
-                ProgramEnd::Expected => Ok(()),
-                ProgramEnd::NodeStopped => {
+            Role::Program(number) => match parts.nodes.handle_end(cx, &job, number, status) {
+                Err(exit) => parts.nodes.restart_if_known(cx, job.node, number, exit),
+                Ok(ProgramEnd::Expected) => Ok(()),
+                Ok(ProgramEnd::NodeStopped) => {
                     parts.actions.handle_stop(cx, &mut parts.nodes, job.node)
                 }
-                ProgramEnd::NodeLost => {
+                Ok(ProgramEnd::NodeLost) => {
                     phases.shorten_recovery(cx, parts);
                     Ok(())
                 }

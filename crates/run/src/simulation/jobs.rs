@@ -25,6 +25,8 @@ pub(super) struct Job {
     pub(super) last_lines: LastLines,
     /// Whether a look at its unfinished lines is scheduled.
     pub(super) is_watched: bool,
+    /// Whether its last line on standard output was the greeting of an SDK.
+    pub(super) has_just_greeted: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,8 +52,9 @@ pub(super) enum Role {
 impl Jobs {
     pub(super) fn add(&mut self, id: JobId, node: NodeId, role: Role) {
         self.used_machines.insert(node);
-        self.running
-            .insert(id, Job { node, role, last_lines: LastLines::default(), is_watched: false });
+        let last_lines = LastLines::default();
+        let job = Job { node, role, last_lines, is_watched: false, has_just_greeted: false };
+        self.running.insert(id, job);
     }
 
     pub(super) fn remove(&mut self, id: JobId) -> Option<Job> {

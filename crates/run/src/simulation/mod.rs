@@ -13,6 +13,7 @@
 //! | `output_lines` | logs what the jobs print, with or without a newline |
 //! | `faults` | the faults that wait for a moment, and those that last |
 //! | `quiet_periods` | stops the faults for a time, when a program asks for that |
+//! | `set_aside` | counts the known failures, and lets the run go on after them |
 //! | `operator_actions` | the actions and procedures that are under way |
 //! | `nodes` | the nodes' programs: their starts, their readiness and their ends |
 //! | `clients` | each kind of clients |
@@ -39,6 +40,7 @@ mod output_lines;
 mod parts;
 mod phases;
 mod quiet_periods;
+mod set_aside;
 mod threads;
 mod timeline;
 

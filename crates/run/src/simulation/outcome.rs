@@ -17,8 +17,9 @@ use super::agenda::Phase;
 use super::context::RunResult;
 use super::jobs::Jobs;
 use super::machine_output::MachineOutput;
-use super::{Simulation, State, features};
+use super::{Simulation, State, features, set_aside};
 use crate::early_exit::EarlyExit;
+use crate::known_failures::FailureNames;
 use crate::plan::Plan;
 
 /// What a program gets for the rest of a stack trace. Python reads a file for each of its frames.
@@ -62,7 +63,7 @@ pub(super) fn conclude(
     folder: Option<&Path>,
 ) -> Result<Run, Error> {
     let Simulation { plan, state, supervisor, .. } = simulation;
-    let State { mut kernel, phase, mut jobs, history, checks, parts, phases, .. } = state;
+    let State { mut kernel, phase, mut jobs, history, mut checks, parts, phases, .. } = state;
     // On an early return too, the processes end before their kernel does.
     let mut supervisor = supervisor;
     // Whatever the end of a cancelled run looks like, it says nothing about the programs.
@@ -75,7 +76,9 @@ pub(super) fn conclude(
     }
     let has_forbidden_line = matches!(ended, Err(EarlyExit::ForbiddenOutput(_)));
     let failure = ended.err().map_or(Ok(None), EarlyExit::into_failure);
-    let failure = failure.map_err(|error| with_output(error, plan, &jobs.output))?;
+    let mut failure = failure.map_err(|error| with_output(error, plan, &jobs.output))?;
+    let known = failure.take_if(|failure| set_aside::count(plan, &mut checks.marks, failure));
+    let names = failure.as_ref().map(FailureNames::of);
     let core_files = match folder {
         Some(folder) => {
             leave_nodes_in(folder, plan, &mut kernel, &supervisor).map_err(|error| {
@@ -122,6 +125,10 @@ pub(super) fn conclude(
     } else if !checks.has_checked {
         outcome.empty.get_or_insert(NO_CHECK);
     }
+    if known.is_some() {
+        set_aside::excuse_early_end(plan, phase, &mut outcome);
+    }
+    set_aside::conclude(plan, names, &mut outcome);
     Ok(Run { outcome, core_files, fault_time, stalled }.with_errors(plan, &jobs.output))
 }
 

@@ -49,7 +49,7 @@ pub(super) fn log_line(
             case: Case::of_foreign_text(&cx.plan.within_group(node, &line), Source::Output),
             about: vec![Entity::Text(line)],
         };
-        return Err(EarlyExit::ForbiddenOutput(symptom.on([node])));
+        return cx.fail_unless_known(EarlyExit::ForbiddenOutput(symptom.on([node])));
     }
     Ok(())
 }

@@ -246,17 +246,22 @@ impl Phases {
 }
 
 /// How much longer a phase may take whose usual time is over. A template's commands have a time of
-/// their own, but nodes and procedures do not get more by it.
+/// their own, but nodes and procedures do not get more by it. After a known failure of a node the
+/// usual time begins anew.
 fn extension(cx: &Context<'_>, parts: &Parts, ended: Phase) -> Option<Nanos> {
     let Parts { nodes, clients, .. } = parts;
     let usual = match ended {
         _ if nodes.has_lost_one() => return None,
         Phase::Starting if cx.phase() < Phase::Faults => cx.plan.machines.start_timeout,
         Phase::Recovery | Phase::LastReads => cx.plan.machines.recovery_timeout,
+        Phase::Settling => cx.plan.settle,
         _ => return None,
     };
     let is_cluster_late = cx.phase() == Phase::Healed || nodes.late_one().is_some();
-    let end = clients.deadline(cx).filter(|_| !is_cluster_late)?;
+    let for_commands =
+        clients.deadline(cx).filter(|_| !is_cluster_late && ended != Phase::Settling);
+    let after_restart = nodes.last_known_restart().map(|time| time.saturating_add(usual));
+    let end = for_commands.max(after_restart)?;
     (end > cx.now()).then(|| end.since(cx.now()).min(usual))
 }
 

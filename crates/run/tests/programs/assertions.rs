@@ -23,6 +23,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         a_file_that_the_cluster_names_is_heard_too,
         threads_may_write_their_lines_in_parts,
         a_line_that_is_no_assertion_is_refused,
+        what_an_sdk_says_about_itself_fails_no_run,
         a_line_of_output_can_fail_a_run,
         a_run_that_checks_nothing_is_empty,
         a_program_can_say_that_the_cluster_is_ready,
@@ -124,6 +125,20 @@ fn a_line_that_is_no_assertion_is_refused() {
         let error = run_script("", &append(line), "[faults]").unwrap_err();
         assert!(error.contains(why) && error.contains("on n0"), "{error}");
     }
+}
+
+fn what_an_sdk_says_about_itself_fails_no_run() {
+    let name = "Go application under test compiled with CGO enabled";
+    let fields =
+        json!({ "assert_type": "always", "id": name, "message": name, "condition": false });
+    let lines = [
+        append(&json!({ "antithesis_assert": fields }).to_string()),
+        append(r#"{"antithesis_error": {"code": 1, "message": "no details"}}"#),
+        r#"printf 'Assertion output will be sent to: "/run/a"\n\nown\n\nlast\n'"#.to_owned(),
+    ];
+    let outcome = calm(&lines.join("\n"));
+    assert_eq!((&outcome.failure, output(&outcome)), (&None, vec!["up", "own", "", "last"]));
+    assert_eq!(outcome.marks, [("sdk-error:no details".to_owned(), 1)].into());
 }
 
 fn a_line_of_output_can_fail_a_run() {

@@ -18,6 +18,7 @@ mod ext4_reruns;
 mod groups_and_programs;
 mod isolation_levels;
 mod killed_writes;
+mod known_failures;
 mod last_reads;
 mod maelstrom;
 mod maelstrom_node;
@@ -83,6 +84,7 @@ fn main() {
                 assertions::tests(),
                 sdk_library::tests(),
                 quiet_periods::tests(),
+                known_failures::tests(),
                 #[cfg(unix)]
                 own_workloads::tests(),
                 groups_and_programs::tests(),

@@ -17,6 +17,7 @@ use quorate_run::Cluster;
 
 use self::flags::Flags;
 use self::report::Logs;
+use super::known_failures::KnownFailureArgs;
 use super::run_programs::read_cluster;
 
 const EXAMPLES: &str = "\
@@ -58,6 +59,8 @@ struct TestArgs {
     flags: Flags,
     #[command(flatten)]
     logs: Logs,
+    #[command(flatten)]
+    known_failures: KnownFailureArgs,
     #[command(flatten, next_help_heading = "Campaign")]
     campaign: CampaignArgs,
 }
@@ -90,7 +93,8 @@ fn test(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     }
     let found = RefCell::new(None::<(String, Cluster)>);
     let find = |file: &str, out: &Path| {
-        let cluster = read_cluster(file.as_ref())?.without_listing(out);
+        let mut cluster = read_cluster(file.as_ref())?.without_listing(out);
+        args.known_failures.apply(&mut cluster, &args.campaign)?;
         found.replace(Some((file.to_owned(), cluster.clone())));
         Ok(cluster)
     };
@@ -98,7 +102,8 @@ fn test(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
         Some((file, cluster)) => report::show(campaign, file, cluster, args.logs, output),
         None => Ok(()),
     };
-    let extras = campaign::Extras { show: &show, ..Default::default() };
+    let repeated = args.known_failures.repeated();
+    let extras = campaign::Extras { show: &show, repeated: &repeated, ..Default::default() };
     let exit = campaign::run(names, 1, &find, &args.campaign, extras, output)?;
     // Maelstrom has one code for all failures.
     Ok(if exit == Exit::Liveness { Exit::Violation } else { exit })

@@ -142,12 +142,18 @@ impl Drivers {
             };
             let text = text + &job.last_lines.explanation();
             let symptom = Symptom::of_exit(text, command, status.signal(), &job.last_lines);
-            return Err(EarlyExit::CommandFailed(symptom.on([job.node])));
-        }
-        if let Role::Template(number) = job.role {
-            self.last_change = Some(cx.now());
+            let exit = EarlyExit::CommandFailed(symptom.on([job.node]));
+            // The other commands count on what those before the faults have prepared.
+            if cx.phase() < Phase::Faults {
+                return Err(exit);
+            }
+            cx.fail_unless_known(exit)?;
+        } else if let Role::Template(number) = job.role {
             let mark = success_mark(&cx.plan.clients.template[number]);
             *cx.checks.marks.entry(mark).or_default() += 1;
+        }
+        if matches!(job.role, Role::Template(_)) {
+            self.last_change = Some(cx.now());
         }
         match kind_of(cx.plan, job.role) {
             _ if matches!(job.role, Role::Entrypoint { .. }) => return self.run_first_command(cx),

@@ -1,6 +1,7 @@
 //! The life of a node: it is prepared, starts, is kept down, and starts again.
 
 mod failed_processes;
+mod known_ends;
 mod readiness;
 
 use std::collections::BTreeSet;
@@ -12,6 +13,7 @@ use quorate_linux::kernel::{ExitStatus, JobId};
 use regex_lite::Regex;
 
 use self::failed_processes::{FailedProcess, may_stay_down};
+use self::known_ends::KnownEnds;
 use super::agenda::{Phase, ScheduledEvent};
 use super::clients::Clients;
 use super::context::{Context, RunResult};
@@ -27,6 +29,7 @@ pub(super) struct Nodes {
     all: Vec<Node>,
     /// Whether one of them has said that the setup is complete.
     is_set_up: bool,
+    known_ends: KnownEnds,
 }
 
 #[derive(Clone, Debug)]
@@ -128,7 +131,11 @@ impl Index<NodeId> for Nodes {
 
 impl Nodes {
     pub(super) fn of(plan: &Plan) -> Nodes {
-        Nodes { all: plan.nodes.iter().map(Node::new).collect(), is_set_up: false }
+        Nodes {
+            all: plan.nodes.iter().map(Node::new).collect(),
+            is_set_up: false,
+            known_ends: KnownEnds::default(),
+        }
     }
 
     pub(super) fn lost_count(&self) -> u64 {

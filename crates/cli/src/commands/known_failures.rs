@@ -1,0 +1,55 @@
+//! `--known-failure`, which `run` and `maelstrom test` share.
+
+use clap::Args;
+use quorate_cli_core::campaign::CampaignArgs;
+use quorate_engine::campaign::{KNOWN_FAILURE_PREFIX, Record, Subject as _};
+use quorate_history::Error;
+use quorate_history::user_text::shell_word;
+use quorate_run::Cluster;
+
+#[derive(Debug, Args)]
+pub(crate) struct KnownFailureArgs {
+    /// Only count the failures of this name, so that they hide no others; may be given several times
+    ///
+    /// A failure's report says how it is named: by an assertion's message, a violation, an anomaly,
+    /// or a part of the line that a program has printed, in which * stands for any text.
+    #[arg(long = "known-failure", value_name = "NAME", conflicts_with = "merge")]
+    names: Vec<String>,
+}
+
+impl KnownFailureArgs {
+    /// Gives a cluster these names. A campaign that is resumed keeps its own.
+    pub(crate) fn apply(
+        &self,
+        cluster: &mut Cluster,
+        campaign: &CampaignArgs,
+    ) -> Result<(), Error> {
+        let recorded = recorded_names(cluster, campaign)?;
+        let is_new = |name: &&String| recorded.as_ref().is_some_and(|all| !all.contains(name));
+        if let Some(name) = self.names.iter().find(is_new) {
+            return Err(Error::with_remedy(
+                format!("the campaign has not set {} aside so far", shell_word(name)),
+                "begin a new campaign, since its runs would not fit the earlier ones",
+            ));
+        }
+        let mut names = recorded.iter().flatten().chain(&self.names);
+        names.try_for_each(|name| cluster.add_known_failure(name))
+    }
+
+    /// The flags for a command that resumes the campaign, each after a space.
+    pub(crate) fn repeated(&self) -> String {
+        self.names.iter().map(|name| format!(" --known-failure={}", shell_word(name))).collect()
+    }
+}
+
+/// The names that a cluster's runs have had, if a campaign with such runs is resumed.
+fn recorded_names(
+    cluster: &Cluster,
+    campaign: &CampaignArgs,
+) -> Result<Option<Vec<String>>, Error> {
+    let Some(path) = &campaign.resume else { return Ok(None) };
+    let scenarios = Record::read(&Record::find(path)?)?.report.scenarios;
+    let own = scenarios.iter().find(|it| it.name == cluster.name() && it.runs.seeds > 0);
+    let names = own.map(|it| it.runs.runs_by_name(KNOWN_FAILURE_PREFIX).into_keys());
+    Ok(names.map(|names| names.map(str::to_owned).collect()))
+}

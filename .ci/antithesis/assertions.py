@@ -1,6 +1,7 @@
 """Makes assertions of each kind with Antithesis' SDK. The argument names the one that fails."""
 
 import sys
+import time
 
 from antithesis.assertions import always, reachable, sometimes, unreachable
 from antithesis.lifecycle import setup_complete
@@ -15,3 +16,6 @@ sometimes(False, "never true", details)
 always(mistake != "always", "always", details)
 if mistake == "unreachable":
     unreachable("unreachable", details)
+# The faults have begun by then, and the runs that share this start have their own seeds.
+time.sleep(0.5)
+always(mistake != "draw" or get_random() % 8 != 0, "draw", {})

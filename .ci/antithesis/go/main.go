@@ -4,6 +4,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/antithesishq/antithesis-sdk-go/assert"
 	"github.com/antithesishq/antithesis-sdk-go/lifecycle"
@@ -21,4 +22,10 @@ func main() {
 	if mistake == "unreachable" {
 		assert.Unreachable("unreachable", details)
 	}
+	if mistake == "details" {
+		assert.Always(true, "details", map[string]any{"no JSON": make(chan int)})
+	}
+	// The faults have begun by then, and the runs that share this start have their own seeds.
+	time.Sleep(500 * time.Millisecond)
+	assert.Always(mistake != "draw" || random.GetRandom()%8 != 0, "draw", nil)
 }

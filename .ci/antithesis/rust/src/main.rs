@@ -2,7 +2,7 @@
 
 use antithesis_sdk::prelude::*;
 
-#[expect(clippy::disallowed_methods, reason = "an ordinary program has arguments")]
+#[expect(clippy::disallowed_methods, reason = "an ordinary program has arguments, and sleeps")]
 fn main() {
     antithesis_init();
     let mistake = std::env::args().nth(1).unwrap_or_default();
@@ -15,4 +15,7 @@ fn main() {
     if mistake == "unreachable" {
         assert_unreachable!("unreachable", details);
     }
+    // The faults have begun by then, and the runs that share this start have their own seeds.
+    std::thread::sleep(std::time::Duration::from_millis(500));
+    assert_always!(mistake != "draw" || !random::get_random().is_multiple_of(8), "draw");
 }

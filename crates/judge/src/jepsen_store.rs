@@ -1,6 +1,5 @@
 //! The folder in which Jepsen or Maelstrom stores a run. Three of its files have the history, and
 //! the refusal of any other names one of those.
-#![expect(clippy::disallowed_methods, reason = "histories are files")]
 
 use std::path::{Path, PathBuf};
 

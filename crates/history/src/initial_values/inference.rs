@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{invoked, register_of};
 use crate::{
     ClientId, Data, EventKind, History, KvOp, KvResult, Model, Op, OpResult, OperationId,
-    RegisterOp, RegisterResult, Step, Time, Value,
+    RegisterOp, RegisterResult, Step, Time, Value, WorkloadKind,
 };
 
 /// The initial value that a history suggests, and how certain it is.
@@ -63,7 +63,11 @@ impl History {
         {
             return Some(InferredInitial::Counter);
         }
-        if !self.has_registers() {
+        // The registers that stand for locks and for the elements of a queue are our own.
+        let workload = self.header().workload();
+        if !self.has_registers()
+            || matches!(workload, Some(WorkloadKind::Mutex | WorkloadKind::Queue))
+        {
             return None;
         }
         let observations = self.early_observations()?;
@@ -312,6 +316,8 @@ mod tests {
         for events in [
             "1 :call :read nil; 2 :call :read 8; 3 :call :read 8".to_owned(),
             "1 :call :read 8; 2 :call :read 9".to_owned(),
+            "1 :call :release nil".to_owned(),
+            "1 :call :dequeue 8".to_owned(),
             format!("3 :invoke :write 8; 3 :info :write 8; {TWO_READS}"),
             format!("3 :invoke :cas [nil 8]; {TWO_READS}"),
             format!("3 :invoke :write 5; 4 :invoke :cas [5 8]; {TWO_READS}"),

@@ -139,6 +139,7 @@ fn a_repeated_flag_removes_only_members_that_have_no_quorum_without_this_one() {
 fn a_flag_that_was_set_at_the_first_start_has_not_acted() {
     let mut empty = MemDisk::new();
     empty.create_dir(&Layout::default().member).expect("a healthy disk");
+    empty.sync_dir(&DiskPath::root()).expect("a healthy disk");
     for (mut disk, has_acted) in [(empty, false), (founded(2, &[]), true)] {
         assert_eq!(apply_once(true, &mut disk).expect("a healthy disk"), Flag::Settled);
         disk.power_loss(|_| false);

@@ -16,7 +16,7 @@ use syscalls::Sysno;
 use super::shared_memory::{MemoryCopies, SharedMapping};
 use super::tracer::Parked;
 use super::vdso::{RESTORE_OFFSET, SAVE_OFFSET, SCRATCH_OFFSET};
-use super::{NO_CALL, Stop, Tracee, Tracer};
+use super::{NO_CALL, Stop, Tracee, Tracer, io_result};
 
 /// A thread's state beside its registers: the area of `xsave`, and then these.
 const SIGNAL_STACK: u64 = 4096;
@@ -129,14 +129,6 @@ impl SavedProcess {
     pub(crate) fn anonymous_memory(&self) -> impl Iterator<Item = &Arc<File>> {
         let anonymous = self.shared.iter().filter(|it| it.mapping.is_anonymous_and_shared());
         anonymous.map(|shared| &shared.file)
-    }
-}
-
-/// Converts the result of a call that a thread was made to carry out.
-pub(super) fn io_result(result: i64) -> io::Result<u64> {
-    match result {
-        -4095..0 => Err(io::Error::from_raw_os_error(-result as i32)),
-        _ => Ok(result as u64),
     }
 }
 

@@ -19,6 +19,8 @@ mod tracer;
 mod vdso;
 mod watchdog;
 
+use std::io;
+
 use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace;
 use nix::sys::signal::Signal;
@@ -238,5 +240,13 @@ impl Tracee {
         child.answer(0);
         child.is_leader = is_leader;
         Ok(child)
+    }
+}
+
+/// Converts the result of a call that a thread was made to carry out.
+fn io_result(result: i64) -> io::Result<u64> {
+    match result {
+        -4095..0 => Err(io::Error::from_raw_os_error(-result as i32)),
+        _ => Ok(result as u64),
     }
 }

@@ -14,9 +14,8 @@ use nix::libc;
 use rustix::fs::{MemfdFlags, SeekFrom, memfd_create, seek};
 use syscalls::Sysno;
 
-use super::fork::io_result;
 use super::memory_map::ANONYMOUS_NAME;
-use super::{Mapping, SharedPages, Tracee, Tracer};
+use super::{Mapping, SharedPages, Tracee, Tracer, io_result};
 use crate::PAGE_BYTES;
 
 const CHUNK_BYTES: u64 = 256 << 10;

@@ -36,6 +36,8 @@ fn address() -> Choice {
 
 /// The calls that need descriptors.
 fn descriptors() -> Vec<Description> {
+    let files = |soft: Choice| call!(setrlimit: RLIMIT_NOFILE as i32, limit(soft, MAX_FILES));
+    let few_files = || files([0, 8, 8, 9, 10, MAX_FILES].into());
     let pair = || one_of(choices![output(8), output(8), BAD_ADDRESS]);
     let path = || Choice::from(["file", "new", "missing/new", "/dev/null", "/bin/sh", ""]);
     let message = |control: Choice, len: i32| {
@@ -46,8 +48,7 @@ fn descriptors() -> Vec<Description> {
     let room = one_of(choices![output(24), output(24), BAD_ADDRESS]);
     let entries = words(choices![-1, -1, -1, -1, -1, -1, -1, -1, -1, -1], &[]);
     vec![
-        call!(setrlimit: RLIMIT_NOFILE as i32, limit([0, 8, 8, 9, 10, MAX_FILES], MAX_FILES))
-            .times(5),
+        few_files().times(5),
         call!(close_range: FIRST_FREE, MAX_FILES, 0).times(2),
         call!(open: ["file", "new"], flags(O_RDWR, &[O_CREAT, O_CREAT | O_EXCL, O_TRUNC]), 0o600)
             .and(call!(access: "new", F_OK))
@@ -68,7 +69,10 @@ fn descriptors() -> Vec<Description> {
             .and(call!(connect: FIRST_FREE, address(), 4))
             .times(2),
         call!(accept: LISTENER, 0, 0).times(3),
-        call!(sendmsg: SENDER, message(rights, 24), 0)
+        // The limit also counts the descriptors that all of a user's programs have under way.
+        files(MAX_FILES.into())
+            .and(call!(sendmsg: SENDER, message(rights, 24), 0))
+            .and(few_files())
             .and(call!(recvmsg: RECEIVER, message(room, 24), 0)),
         call!(poll: entries, [1, 9, 10], 0),
         call!(mmap: 0, 4096, PROT_READ, MAP_SHARED, FILE, 0).varies(),

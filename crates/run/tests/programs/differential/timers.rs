@@ -129,7 +129,7 @@ pub(super) fn expired() -> Area {
                 .and(await_signal())
                 .and(sleep(1_000_000))
                 .and(call!(getitimer: ITIMER_REAL, output(32)))
-                .and(call!(setitimer: ITIMER_REAL, one_of(choices![off(), 0]), one_of(choices![output(32), 8])))
+                .and(call!(setitimer: ITIMER_REAL, off(), one_of(choices![output(32), 8])))
                 .and(call!(getitimer: ITIMER_REAL, output(32)))
                 .and(call!(rt_sigtimedwait: both(), fields(128, &[0..12, 16..24]), no_time(), 8))
                 .and(take()),

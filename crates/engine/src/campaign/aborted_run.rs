@@ -8,7 +8,9 @@ use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 
 use super::task::schedule_of;
-use super::{CampaignOptions, Program, Report, Schedule, Searches, Subject, name_of_next_run, write};
+use super::{
+    CampaignOptions, Program, Report, Schedule, Searches, Subject, name_of_next_run, write,
+};
 
 /// Writes the run at which [`try_run`](super::try_run) has ended with `error` into a folder below
 /// `out`. Returns the error with the name of that folder.

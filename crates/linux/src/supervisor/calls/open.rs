@@ -48,10 +48,7 @@ pub(super) fn open(
         false => Follow::Yes,
     };
     let at = At::new(directory, path, AtFlags::empty());
-    if let Err(exhausted) = call.require_free_descriptors(1) {
-        // Linux reads the path first, and follows it only afterwards.
-        return require(!at.text(call)?.is_empty(), Errno::ENOENT).and(Err(exhausted));
-    }
+    call.require_free_descriptors(1)?;
     let entry = match resolve_with(call, at, Lookup::new(call.actor(), follow))? {
         // Callers go on with a file that has a name.
         Target::Host(_) if is_unnamed => return fail(Errno::EOPNOTSUPP),

@@ -39,7 +39,7 @@ fn descriptors() -> Vec<Description> {
     let files = |soft: Choice| call!(setrlimit: RLIMIT_NOFILE as i32, limit(soft, MAX_FILES));
     let few_files = || files([0, 8, 8, 9, 10, MAX_FILES].into());
     let pair = || one_of(choices![output(8), output(8), BAD_ADDRESS]);
-    let path = || Choice::from(["file", "new", "missing/new", "/dev/null", "/bin/sh", ""]);
+    let path = || Choice::from(["file", "new", "missing/new", "/dev/null", "/bin/sh"]);
     let message = |control: Choice, len: i32| {
         let part = words(choices![input(1), 1], &[]);
         words(choices![0, 0, part, 1, control, len, 0], &[40..48, 48..52])

@@ -144,7 +144,7 @@ async fn a_physical_compaction_is_answered_when_the_store_has_shrunk() {
     let metrics = crate::metrics::scrape(&server).await;
     assert!(metrics["quorate_store_files_bytes"] < 600_000.0, "{metrics:?}");
     for name in ["quorate_quota_used_bytes", "etcd_mvcc_db_total_size_in_bytes"] {
-        assert_eq!(metrics[name], status.get_ref().db_size as f64, "{name}");
+        assert_eq!(metrics[name] as i64, status.get_ref().db_size, "{name}");
     }
     server.stop().await;
 }

@@ -258,7 +258,8 @@ fn a_member_restarts_if_its_open_store_is_beyond_repair() {
     let folder = TempDir::new().expect("a folder");
     write_and_stop(folder.path());
     // The member takes no further snapshot, which would contain the damage too.
-    let mut serving = Serving::start(serve(folder.path()).args(["--format", "json"]));
+    let flags = ["--format", "json", "--scrub-interval", "1ms"];
+    let mut serving = Serving::start(serve(folder.path()).args(flags));
     // The last change is damaged in both files, and only the newest snapshot has it.
     for extension in ["data", "keys"] {
         flip_at_end(&first(&folder.path().join("member/store"), extension));

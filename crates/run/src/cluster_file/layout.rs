@@ -94,8 +94,13 @@ fn check_faults(table: &Table, path: &str) -> Checked {
 /// Refuses a field that is not among a table's `own`, but that another table has.
 fn check_place(table: &Table, path: &str, own: &[&str]) -> Checked {
     let is_of_machines = path.starts_with("group.") || path.starts_with("node.");
-    // An entry that is close to a field of its own table is more likely to be misspelt.
-    for name in table.keys().filter(|name| closest(name, own.iter().copied()).is_none()) {
+    // An entry that is close to a field of its own table is more likely to be misspelt. But nobody
+    // writes `command` for `command_timeout`.
+    let is_misspelt = |name: &str| {
+        let longer = format!("{name}_");
+        closest(name, own.iter().copied().filter(|field| !field.starts_with(&longer))).is_some()
+    };
+    for name in table.keys().filter(|name| !is_misspelt(name)) {
         let is_in = |fields: &[&str]| fields.contains(&name.as_str());
         let remedy = if is_in(fields_of::<ClusterFile>()) {
             match table[name].is_table() {

@@ -325,7 +325,8 @@ impl Peer {
                 message = queue.next() => message,
             };
             let Some(message) = message else { return Disconnect::Done };
-            let frame = wire::to_frame(message);
+            let mut frame = wire::to_frame(message);
+            wire::mark_idle(&mut frame, || self.names.is_idle(NodeId(self.hello.from)));
             self.counts.sent(frame.encoded_len());
             tokio::select! {
                 ended = &mut call => return self.disconnect_reason(ended),

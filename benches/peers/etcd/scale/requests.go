@@ -96,6 +96,10 @@ func puts(c *cluster) {
 	c.requests("put", 2000, clients, func(ctx context.Context, client, number int) error {
 		return errorOf(c.kv(client).Put(ctx, &pb.PutRequest{Key: key(number % objectCount), Value: value}))
 	})
+	// The client takes the members in turn, so that it does not matter which of them leads.
+	c.saturated("put, one client", 1, func(ctx context.Context, _, number int) error {
+		return errorOf(c.kv(number).Put(ctx, &pb.PutRequest{Key: key(number % objectCount), Value: value}))
+	})
 }
 
 func gets(c *cluster) {

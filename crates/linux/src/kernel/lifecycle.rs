@@ -107,7 +107,7 @@ impl Kernel {
         self.scheduler.exec(caller, process.first_thread());
         self.signals.exec(process, caller);
         self.futexes.forget(caller);
-        self.timers.remove_those_of(process, self.processes[process].alarm);
+        self.timers.remove_those_of(process, &self.processes[process].interval_timers);
         self.release_parent(process);
     }
 
@@ -130,7 +130,7 @@ impl Kernel {
         threads.iter().for_each(|thread| self.remove_thread(*thread));
         self.to_kill.push(threads);
         self.signals.forget(Recipient::Process(id));
-        self.timers.remove_those_of(id, None);
+        self.timers.remove_those_of(id, &[]);
         for file in self.descriptors.take_all(id) {
             if let FileKind::Output(output) = &mut self.descriptors[file].kind {
                 output.is_cut |= status.is_requested();

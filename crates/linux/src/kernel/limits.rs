@@ -9,6 +9,7 @@ use nix::libc::{self, RLIM_INFINITY};
 use crate::{MAX_OPEN_FILES, STACK_BYTES};
 
 /// The numbers of the resources that the kernel enforces. C libraries give them different types.
+pub(crate) const CPU: u32 = libc::RLIMIT_CPU as _;
 pub(crate) const FSIZE: u32 = libc::RLIMIT_FSIZE as _;
 pub(crate) const NPROC: u32 = libc::RLIMIT_NPROC as _;
 pub(crate) const NOFILE: u32 = libc::RLIMIT_NOFILE as _;
@@ -83,6 +84,20 @@ impl Limits {
         }
         *self.0.get_mut(resource as usize).ok_or(Errno::EINVAL)? = new;
         Ok(())
+    }
+
+    /// The signal for a process that has used this much processor time. Linux raises the soft limit
+    /// by a second with each SIGXCPU.
+    pub(super) fn signal_after(&mut self, seconds: u64) -> Option<i32> {
+        let limit = &mut self.0[CPU as usize];
+        if seconds >= limit.hard {
+            Some(libc::SIGKILL)
+        } else if seconds >= limit.soft {
+            limit.soft += 1;
+            Some(libc::SIGXCPU)
+        } else {
+            None
+        }
     }
 
     /// The text of `/proc/PID/limits`.

@@ -26,6 +26,7 @@ mod notices;
 mod open_files;
 pub(crate) mod output;
 pub(crate) mod processes;
+pub(crate) mod processor_time;
 pub(crate) mod scheduler;
 mod signal_effects;
 pub(crate) mod signals;
@@ -132,15 +133,22 @@ impl Kernel {
                 self.schedule_write_back();
             }
             Event::Network(event) => self.with_network(|net, world| net.handle(world, event)),
-            Event::Timer(id, setting) => match self.timers.fire(id, setting) {
-                Some(Effect::Readable(file)) => self.notify(file, nix::libc::EPOLLIN),
-                Some(Effect::Signal { owner, recipient, info }) => {
-                    self.raise_for_timer(owner, recipient, info);
+            Event::Timer(id, setting) => {
+                if let Some(effect) = self.timers.fire(&mut self.world, id, setting) {
+                    self.apply_timer(effect);
                 }
-                None => {}
-            },
+            }
         }
         true
+    }
+
+    fn apply_timer(&mut self, effect: Effect) {
+        match effect {
+            Effect::Readable(file) => self.notify(file, nix::libc::EPOLLIN),
+            Effect::Signal { owner, recipient, info } => {
+                self.raise_for_timer(owner, recipient, info)
+            }
+        }
     }
 
     /// Advances the time to the next event, or else to `limit`.

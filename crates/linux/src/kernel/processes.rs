@@ -57,8 +57,8 @@ pub struct Process {
     pub(crate) address_space: AddressSpace,
     /// Whether its parent waits in `vfork` for it.
     pub(crate) suspends_parent: bool,
-    /// The timer of `alarm` and `setitimer`.
-    pub(crate) alarm: Option<TimerId>,
+    /// The timers of `setitimer`, by their numbers. The first is also that of `alarm`.
+    pub(crate) interval_timers: [Option<TimerId>; 3],
     /// How many timers it has got from `timer_create`.
     pub(crate) timers_created: u32,
     /// The signal that it gets when its parent ends, or 0.
@@ -136,7 +136,7 @@ impl Processes {
             limits: Limits::default(),
             address_space: AddressSpace::default(),
             suspends_parent: false,
-            alarm: None,
+            interval_timers: [None; 3],
             timers_created: 0,
             parent_death_signal: 0,
             nice: 0,
@@ -156,7 +156,7 @@ impl Processes {
             threads: Vec::new(),
             address_space,
             suspends_parent: false,
-            alarm: None,
+            interval_timers: [None; 3],
             timers_created: 0,
             parent_death_signal: 0,
             has_executed: false,

@@ -78,6 +78,8 @@ struct Task {
     is_idle: bool,
     /// How many of its turns in a row have ended in a loop that only waits.
     spins: u32,
+    /// The beginning and the end of a pause that stands for spinning or polling.
+    busy_pause: Option<(WorldTime, WorldTime)>,
 }
 
 impl Scheduler {
@@ -245,9 +247,20 @@ impl Scheduler {
         let spins = self.tasks[id].spins;
         if spins < MAX_SPINS {
             self.tasks[id].spins += 1;
-            self.sleep(world, id, Some(world.now + FIRST_SPIN_PAUSE * (1 << spins)));
+            self.pause_busily(world, id, FIRST_SPIN_PAUSE * (1 << spins));
         }
         spins < MAX_SPINS
+    }
+
+    fn pause_busily(&mut self, world: &mut World, id: ThreadId, lasts: Nanos) {
+        self.tasks[id].busy_pause = Some((world.now, world.now + lasts));
+        self.sleep(world, id, Some(world.now + lasts));
+    }
+
+    /// For how long a thread that goes on now would have been spinning or polling.
+    pub(super) fn take_busy_pause(&mut self, id: ThreadId, now: WorldTime) -> Nanos {
+        let pause = self.tasks[id].busy_pause.take();
+        pause.map_or(Nanos::ZERO, |(from, until)| until.min(now).since(from))
     }
 
     /// Records a stop that is no such loop.
@@ -279,7 +292,7 @@ impl Scheduler {
             task.idle_calls = 0;
         } else if let Some(excess) = task.idle_calls.checked_sub(MAX_IDLE_CALLS) {
             let pause = STEP_TIME * (1 << (excess / 4).min(16));
-            self.sleep(world, id, Some(world.now + pause.min(MAX_IDLE_PAUSE)));
+            self.pause_busily(world, id, pause.min(MAX_IDLE_PAUSE));
         }
     }
 

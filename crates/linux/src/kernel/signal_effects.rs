@@ -81,7 +81,7 @@ impl Kernel {
         }
         // The signal of `setitimer` may have merged with one from elsewhere.
         if let (Recipient::Process(process), libc::SIGALRM) = (from, info.signal)
-            && let Some(alarm) = self.processes[process].alarm
+            && let Some(alarm) = self.processes[process].interval_timers[libc::ITIMER_REAL as usize]
         {
             self.timers.take_expirations(&mut self.world, alarm);
         }

@@ -150,7 +150,10 @@ impl Supervisor {
 
     /// Lets a thread run until it stops again.
     fn resume(&mut self, kernel: &mut Kernel, id: ThreadId) {
-        signal_delivery::deliver(kernel, &mut self.tracees, id);
+        kernel.check_processor_time(id);
+        if kernel.processes.thread(id).is_some() {
+            signal_delivery::deliver(kernel, &mut self.tracees, id);
+        }
         let Some(thread) = kernel.processes.thread(id) else { return };
         let (process, node) = (thread.process, thread.node);
         let (world, chance) = (&mut kernel.world, &mut kernel.scheduler.chance);
@@ -168,9 +171,9 @@ impl Supervisor {
         if tracer.stuck() == Some(Stuck::Spinning) && kernel.scheduler.has_stalled_thread() {
             return kernel.world.notices.push_back(Notice::Starved);
         }
+        kernel.charge(id, STEP_TIME);
         let world = &mut kernel.world;
         (world.now, world.steps) = (world.now + STEP_TIME, world.steps + 1);
-        kernel.processes[id].used += STEP_TIME;
         let registers = &tracee.registers;
         for word in [id.0.into(), registers.orig_rax, registers.rip, registers.rsp] {
             world.hash.mix(word);

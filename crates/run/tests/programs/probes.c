@@ -11,8 +11,10 @@
 #include <sys/epoll.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/sem.h>
 #include <sys/syscall.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -133,6 +135,95 @@ static void ignored_timer(void) {
     printf("signal: %d\n", sigwaitinfo(&alarm, NULL));
 }
 
+static volatile sig_atomic_t signals, last_signal, last_code;
+
+static void count_signal(int signal, siginfo_t *info, void *context) {
+    (void)context;
+    signals++, last_signal = signal, last_code = info->si_code;
+}
+
+static void count_signals(int signal) {
+    signals = 0;
+    sigaction(signal, &(struct sigaction){.sa_sigaction = count_signal, .sa_flags = SA_SIGINFO}, NULL);
+}
+
+static long milliseconds(clockid_t clock) {
+    struct timespec time;
+    clock_gettime(clock, &time);
+    return time.tv_sec * 1000 + time.tv_nsec / 1000000;
+}
+
+// Linux samples these times at its ticks, so the bound is loose.
+static void interval_timer(int which, int signal) {
+    struct itimerval left;
+    long from = milliseconds(CLOCK_PROCESS_CPUTIME_ID);
+    count_signals(signal);
+    printf("set: %d\n", setitimer(which, &(struct itimerval){{0, 30000}, {0, 30000}}, NULL));
+    usleep(100000);
+    printf("signals in its sleep: %d\n", signals);
+    if (fork() == 0) _exit(getitimer(which, &left) != 0 || left.it_value.tv_usec != 0);
+    int status = -1;
+    wait(&status);
+    printf("a child has it: %d\n", status);
+    while (signals < 3) milliseconds(CLOCK_THREAD_CPUTIME_ID);
+    setitimer(which, &(struct itimerval){{0, 0}, {0, 0}}, &left);
+    printf("signal %d, code %d, interval %ld\n", last_signal, last_code, left.it_interval.tv_usec);
+    printf("goes on: %d\n", left.it_value.tv_usec > 0);
+    printf("has used the time: %d\n", milliseconds(CLOCK_PROCESS_CPUTIME_ID) - from >= 30);
+}
+
+static void *use_time(void *unused) {
+    while (signals == 0) milliseconds(CLOCK_THREAD_CPUTIME_ID);
+    return unused;
+}
+
+// Another thread's time counts for the process's clock, and not for that of this thread.
+static void processor_timers(void) {
+    interval_timer(ITIMER_VIRTUAL, SIGVTALRM);
+    interval_timer(ITIMER_PROF, SIGPROF);
+    timer_t of_thread, of_process;
+    struct itimerspec left;
+    pthread_t other;
+    struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGUSR1};
+    count_signals(SIGUSR1), count_signals(SIGALRM);
+    printf("made: %d\n", timer_create(CLOCK_THREAD_CPUTIME_ID, &event, &of_thread));
+    printf("made: %d\n", timer_create(CLOCK_PROCESS_CPUTIME_ID, NULL, &of_process));
+    long due = milliseconds(CLOCK_PROCESS_CPUTIME_ID) + 60;
+    timer_settime(of_thread, 0, &(struct itimerspec){{0, 0}, {0, 30000000}}, NULL);
+    left = (struct itimerspec){{0, 0}, {due / 1000, due % 1000 * 1000000}};
+    timer_settime(of_process, TIMER_ABSTIME, &left, NULL);
+    pthread_create(&other, NULL, use_time, NULL), pthread_join(other, NULL);
+    printf("signal %d, code %d\n", last_signal, last_code);
+    printf("is due: %d\n", milliseconds(CLOCK_PROCESS_CPUTIME_ID) >= due);
+    timer_gettime(of_thread, &left);
+    printf("the thread has time left: %d\n", left.it_value.tv_nsec > 0);
+    signals = 0, use_time(NULL);
+    printf("signal %d\n", last_signal);
+    timer_settime(of_process, TIMER_ABSTIME, &(struct itimerspec){{0, 0}, {0, 1}}, NULL);
+    printf("a past time expires at once: %d\n", signals == 2);
+    timer_settime(of_thread, 0, &(struct itimerspec){{0, 0}, {0, 1000000}}, NULL);
+    while (signals < 3) continue;
+    puts("a loop without calls is interrupted");
+}
+
+// The soft limit sends a signal and rises, and the hard one kills.
+static void processor_limit(void) {
+    int status = 0;
+    if (fork() == 0) {
+        struct rlimit limit = {1, 2};
+        count_signals(SIGXCPU);
+        setrlimit(RLIMIT_CPU, &limit);
+        use_time(NULL);
+        getrlimit(RLIMIT_CPU, &limit);
+        printf("signal %d, code %d, limit %ld\n", last_signal, last_code, (long)limit.rlim_cur);
+        fflush(stdout);
+        signals = 0, use_time(NULL);
+        _exit(0);
+    }
+    wait(&status);
+    printf("killed by: %d\n", WTERMSIG(status));
+}
+
 // A file is read and written up to the first bad address.
 static void half_mapped_buffer(void) {
     char *buffer = mmap(NULL, 8192, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -152,6 +243,8 @@ int main(int count, char **arguments) {
     if (strcmp(name, "thread-names") == 0) thread_names();
     if (strcmp(name, "stopped-wait") == 0) stopped_wait();
     if (strcmp(name, "ignored-timer") == 0) ignored_timer();
+    if (strcmp(name, "processor-timers") == 0) processor_timers();
+    if (strcmp(name, "processor-limit") == 0) processor_limit();
     if (strcmp(name, "half-mapped-buffer") == 0) half_mapped_buffer();
     return 0;
 }

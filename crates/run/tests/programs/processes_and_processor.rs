@@ -48,6 +48,8 @@ fn processes_wait_for_each_other_as_in_linux() {
         "thread-names",
         "stopped-wait",
         "ignored-timer",
+        "processor-timers",
+        "processor-limit",
         "half-mapped-buffer",
     ];
     for name in names {

@@ -4,6 +4,8 @@ use nix::errno::Errno;
 use nix::libc;
 
 use crate::kernel::clocks::{ClockKind, Deadline, SECOND};
+use crate::kernel::ids::{ProcessId, ThreadId};
+use crate::kernel::processor_time::Consumer;
 use crate::supervisor::abi::{Time, Timespec};
 use crate::supervisor::answer::{Answer, OnSignal, block, fail};
 use crate::supervisor::arguments::Ptr;
@@ -12,6 +14,35 @@ use crate::supervisor::call::Call;
 /// The clocks of a given thread's or process's processor time have negative ids, and this bit says
 /// which.
 const CLOCK_OF_THREAD: i32 = 4;
+
+/// With these bits the id is that of a device. The bits above all three are the complement of the
+/// thread's or process's id.
+const CLOCK_OF_FILE: i32 = 3;
+
+/// Whose processor time a clock counts, if it is such a clock and the caller may use it.
+pub(super) fn consumer_of(call: &Call<'_>, clock: i32) -> Option<Consumer> {
+    let (is_of_thread, id) = match clock {
+        libc::CLOCK_PROCESS_CPUTIME_ID => (false, 0),
+        libc::CLOCK_THREAD_CPUTIME_ID => (true, 0),
+        ..0 if clock & CLOCK_OF_FILE != CLOCK_OF_FILE => {
+            (clock & CLOCK_OF_THREAD != 0, !(clock >> 3) as u32)
+        }
+        _ => return None,
+    };
+    let processes = &call.kernel.processes;
+    match (is_of_thread, id) {
+        (true, 0) => Some(Consumer::Thread(call.thread)),
+        (false, 0) => Some(Consumer::Process(call.process)),
+        (true, _) => {
+            let is_own = processes[call.process].threads.contains(&ThreadId(id));
+            is_own.then_some(Consumer::Thread(ThreadId(id)))
+        }
+        (false, _) => {
+            let exists = processes.find(call.node, id) == Ok(ProcessId(id));
+            exists.then_some(Consumer::Process(ProcessId(id)))
+        }
+    }
+}
 
 /// It fails for the clocks of processor time.
 pub(super) fn kind_of(clock: i32) -> Result<ClockKind, Errno> {

@@ -5,12 +5,13 @@ use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
 
-use super::time::{kind_of, kind_to_wait_for};
+use super::time::{consumer_of, kind_of, kind_to_wait_for};
 use crate::kernel::clocks::{ClockKind, SECOND};
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::ids::{ThreadId, TimerId};
+use crate::kernel::processor_time::Consumer;
 use crate::kernel::signals::{MAX_SIGNAL, Recipient, SignalInfo};
-use crate::kernel::timers::{Effect, Setting};
+use crate::kernel::timers::{Effect, Setting, TimerClock};
 use crate::supervisor::abi::{Time, Timespec, Timeval};
 use crate::supervisor::answer::{Answer, done, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
@@ -61,7 +62,7 @@ pub(super) fn create_file(call: &mut Call<'_>, clock: i32, flags: OFlag) -> Answ
     )?;
     let (clock, id) = (kind_of(clock)?, TimerId(call.kernel.world.new_id()));
     let file = call.kernel.open(call.node, FileKind::Timer(id), flags | OFlag::O_RDWR);
-    call.kernel.timers.add(id, call.node, clock, Effect::Readable(file));
+    call.kernel.timers.add(id, call.node, TimerClock::Machine(clock), Effect::Readable(file));
     call.add_descriptor(file, flags)
 }
 
@@ -88,21 +89,27 @@ pub(super) fn of_file(call: &Call<'_>, fd: Fd) -> Answer<TimerId> {
     }
 }
 
-/// The timer of `alarm` and `setitimer`. There are none of processor time.
+/// A timer of `alarm` and `setitimer`. All processor time counts as the user's, as in `getrusage`.
 pub(super) fn of_alarm(call: &mut Call<'_>, which: i32) -> Answer<TimerId> {
-    require(which == libc::ITIMER_REAL, Errno::EINVAL)?;
-    if let Some(id) = call.caller().alarm {
+    let owner = call.process;
+    let (clock, signal) = match which {
+        libc::ITIMER_REAL => (TimerClock::Machine(ClockKind::Monotonic), libc::SIGALRM),
+        libc::ITIMER_VIRTUAL => (processor_clock(call, Consumer::Process(owner)), libc::SIGVTALRM),
+        libc::ITIMER_PROF => (processor_clock(call, Consumer::Process(owner)), libc::SIGPROF),
+        _ => return fail(Errno::EINVAL),
+    };
+    if let Some(id) = call.caller().interval_timers[which as usize] {
         return Ok(id);
     }
-    let (id, owner) = (TimerId(call.kernel.world.new_id()), call.process);
-    let (recipient, info) = (Recipient::Process(owner), SignalInfo::from_kernel(libc::SIGALRM));
-    call.kernel.timers.add(
-        id,
-        call.node,
-        ClockKind::Monotonic,
-        Effect::Signal { owner, recipient, info },
-    );
-    Ok(*call.caller().alarm.insert(id))
+    let id = TimerId(call.kernel.world.new_id());
+    let recipient = Recipient::Process(owner);
+    let info = SignalInfo::from_kernel(signal);
+    call.kernel.timers.add(id, call.node, clock, Effect::Signal { owner, recipient, info });
+    Ok(*call.caller().interval_timers[which as usize].insert(id))
+}
+
+fn processor_clock(call: &Call<'_>, consumer: Consumer) -> TimerClock {
+    TimerClock::Processor(consumer, call.kernel.time_used_by(consumer))
 }
 
 /// Without a setting it switches the timer off.
@@ -132,7 +139,10 @@ pub(super) fn create(
     event: Option<Ptr<SignalEvent>>,
     result: Ptr<u32>,
 ) -> Answer {
-    let clock = kind_to_wait_for(clock)?;
+    let clock = match consumer_of(call, clock) {
+        Some(consumer) => processor_clock(call, consumer),
+        None => TimerClock::Machine(kind_to_wait_for(clock)?),
+    };
     let id = TimerId(call.kernel.world.new_id());
     let owner = call.process;
     let number = call.caller().timers_created;

@@ -55,11 +55,11 @@ pub(super) fn area() -> Area {
             call!(nanosleep: one_of(choices![short(), 0]), 0),
             call!(clock_nanosleep: CLOCKS, [0, TIMER_ABSTIME], short(), 0),
             call!(alarm: [0, 1000]).varies(),
-            call!(setitimer: [ITIMER_REAL, ITIMER_REAL, 9], setting(), interval()),
-            call!(getitimer: [ITIMER_REAL, 9], interval()),
+            call!(setitimer: [ITIMER_REAL, ITIMER_REAL, ITIMER_VIRTUAL, ITIMER_PROF, 9], setting(), interval()),
+            call!(getitimer: [ITIMER_REAL, ITIMER_VIRTUAL, ITIMER_PROF, 9], interval()),
             call!(setitimer: ITIMER_REAL, soon(), 0).and(wait()),
             // Ids differ between processes, so no timer outlives these calls.
-            call!(timer_create: [CLOCK_REALTIME, CLOCK_MONOTONIC, 99], any_event, Argument::Address(TIMER))
+            call!(timer_create: [CLOCK_REALTIME, CLOCK_MONOTONIC, CLOCK_PROCESS_CPUTIME_ID, CLOCK_THREAD_CPUTIME_ID, 99], any_event, Argument::Address(TIMER))
                 .and(some(on_timer))
                 .and(call!(timer_delete: TIMER))
                 .times(3),

@@ -1,0 +1,64 @@
+//! Counts the processor time of threads, and sends the signals of its timers and of its limit.
+//!
+//! A thread uses [`STEP_TIME`](super::scheduler::STEP_TIME) from one stop to the next. The pauses
+//! of a thread that spins or polls count too, but only while a timer or a limit waits for its
+//! time. Without them such a loop would take hundreds of times as long to reach either.
+
+use nix::libc;
+use quorate_engine::Nanos;
+
+use super::Kernel;
+use super::clocks::SECOND;
+use super::ids::{ProcessId, ThreadId};
+use super::limits;
+use super::signals::{Recipient, SignalInfo};
+
+/// The thread or the process whose time a clock counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Consumer {
+    Process(ProcessId),
+    Thread(ThreadId),
+}
+
+impl Kernel {
+    /// In nanoseconds.
+    pub(crate) fn time_used_by(&self, consumer: Consumer) -> u64 {
+        match consumer {
+            Consumer::Process(process) => self.processes.processor_time(process),
+            Consumer::Thread(thread) => self.processes[thread].used.as_nanos(),
+        }
+    }
+
+    pub(crate) fn charge(&mut self, thread: ThreadId, time: Nanos) {
+        self.processes[thread].used += time;
+        self.timers.charge(self.consumers(thread), time.as_nanos());
+    }
+
+    /// Sends the signals that are due by the time of a thread that is about to run. So that thread
+    /// takes those of its process, as in Linux, and profilers see who uses the time.
+    pub(crate) fn check_processor_time(&mut self, thread: ThreadId) {
+        let process = self.processes[thread].process;
+        let consumers = self.consumers(thread);
+        let pause = self.scheduler.take_busy_pause(thread, self.world.now);
+        let is_limited = self.processes[process].limits[limits::CPU].soft != libc::RLIM_INFINITY;
+        if !is_limited && !self.timers.waits_for(consumers) {
+            return;
+        }
+        self.charge(thread, pause);
+        for effect in self.timers.fire_used_up(&mut self.world, consumers) {
+            self.apply_timer(effect);
+        }
+        // A timer's signal may have been SIGKILL.
+        if self.processes.thread(thread).is_none() {
+            return;
+        }
+        let seconds = self.processes.processor_time(process) / SECOND;
+        if let Some(signal) = self.processes[process].limits.signal_after(seconds) {
+            self.raise(Recipient::Process(process), SignalInfo::from_kernel(signal));
+        }
+    }
+
+    fn consumers(&self, thread: ThreadId) -> [Consumer; 2] {
+        [Consumer::Thread(thread), Consumer::Process(self.processes[thread].process)]
+    }
+}

@@ -12,7 +12,7 @@ use super::credentials::Credentials;
 use super::descriptors::FileKind;
 use super::fs::Directory;
 use super::ids::{AddressSpace, JobId, ProcessId, ThreadId};
-use super::net::Envelope;
+use super::net::{Envelope, Service};
 use super::notices::{ExitStatus, Notice, OutputStream, ProcessEnd, Refusal};
 use super::output::{Output, UnfinishedLine};
 use super::scheduler::WaitKey;
@@ -137,7 +137,8 @@ impl Kernel {
             }
             self.close_file(id, file);
         }
-        let abandoned_ports = self.abandoned_ports(id);
+        let abandoned = self.abandoned_services(id);
+        self.network.abandon(node, &abandoned);
         self.set_directory(id, Directory::Host(PathBuf::new()));
         self.set_program(id, None);
         if self.ipc[node.index()].semaphores.undo(id) {
@@ -164,26 +165,27 @@ impl Kernel {
         if let Some(status) = self.processes.note_end(job, id, status) {
             self.world.notices.push_back(Notice::Ended { job, status });
             self.kill_job(job);
-        } else if (has_failed || !abandoned_ports.is_empty()) && self.processes.has_job(job) {
-            let end = ProcessEnd { job, program, status, has_failed, abandoned_ports };
+        } else if (has_failed || !abandoned.is_empty()) && self.processes.has_job(job) {
+            let end = ProcessEnd { job, program, status, has_failed, abandoned };
             self.world.notices.push_back(Notice::ProcessEnded(end));
         }
     }
 
-    /// The ports of a process that has closed its files, unless another process goes on with one. So
-    /// a daemon's parent, a worker, and a server that has handed its socket on have none.
-    fn abandoned_ports(&self, id: ProcessId) -> Vec<u16> {
+    /// The services of a process that has closed its files, unless another process goes on with
+    /// one. So a daemon's parent, a worker, and a server that has handed its socket on have none.
+    fn abandoned_services(&self, id: ProcessId) -> Vec<Service> {
         let process = &self.processes[id];
-        let is_served = |port: &u16| self.served_ports(process.node).any(|other| other == *port);
-        match process.closed_ports.iter().any(is_served) {
-            true => Vec::new(),
-            false => Vec::from_iter(process.closed_ports.iter().copied()),
+        let mut own = Vec::from_iter(process.closed_services.iter().cloned());
+        // Nobody takes over a server's work by inheriting the socket for its administration.
+        if own.iter().any(Service::is_public) {
+            own.retain(Service::is_public);
         }
+        if self.services(process.node).any(|other| own.contains(&other)) { Vec::new() } else { own }
     }
 
-    /// The ports that programs have chosen for serving other machines from this one.
-    pub fn served_ports(&self, node: NodeId) -> impl Iterator<Item = u16> {
-        self.network.served_ports(node)
+    /// What the programs of a machine offer.
+    pub fn services(&self, node: NodeId) -> impl Iterator<Item = Service> {
+        self.network.services(node)
     }
 
     /// Lets a machine's connections reach only one other machine.

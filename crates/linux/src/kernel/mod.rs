@@ -47,6 +47,7 @@ pub use self::ids::JobId;
 use self::ids::ThreadId;
 use self::ipc::Ipc;
 use self::net::Network;
+pub use self::net::Service;
 pub use self::notices::{Execution, ExitStatus, Notice, OutputStream, ProcessEnd};
 pub use self::output::UnfinishedLine;
 use self::processes::Processes;

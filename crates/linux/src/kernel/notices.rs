@@ -8,6 +8,7 @@ use nix::sys::signal::Signal;
 use quorate_engine::{NodeId, WorldTime};
 
 use super::ids::{JobId, ThreadId};
+use super::net::Service;
 use crate::machine_settings::Moment;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,12 +34,22 @@ pub enum Notice {
         job: JobId,
         status: ExitStatus,
     },
-    /// A process has failed or has left a port unserved, and its job goes on.
+    /// A process has failed or has abandoned a service, and its job goes on.
     ProcessEnded(ProcessEnd),
     /// A job takes connections or datagrams from other machines.
     Listening {
         job: JobId,
         program: Arc<Execution>,
+    },
+    /// A job takes connections or datagrams from its own machine only.
+    ListeningLocally {
+        job: JobId,
+        program: Arc<Execution>,
+    },
+    /// Somebody has asked in vain for what a process has abandoned.
+    Unserved {
+        node: NodeId,
+        service: Service,
     },
     Moment {
         node: NodeId,
@@ -68,8 +79,8 @@ pub struct ProcessEnd {
     pub status: ExitStatus,
     /// Whether the process has a program of its own, and that has not succeeded.
     pub has_failed: bool,
-    /// The ports at which it has listened, if no other process listens at any of them.
-    pub abandoned_ports: Vec<u16>,
+    /// What it has offered, if no other process offers any of that. All are public, or none.
+    pub abandoned: Vec<Service>,
 }
 
 /// The program that a process has executed.

@@ -59,7 +59,7 @@ impl Kernel {
         if !self.descriptors[id].flags.contains(OFlag::O_PATH) {
             self.release_locks(self.descriptors[id].node, id, LockOwner::Process(process));
         }
-        self.processes[process].closed_ports.extend(self.network.served_port(id));
+        self.processes[process].closed_services.extend(self.network.service(id));
         self.release_file(id);
     }
 

@@ -13,6 +13,7 @@ use super::credentials::Credentials;
 use super::fs::{Directory, InodeId};
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
 use super::limits::Limits;
+use super::net::Service;
 use super::notices::{Execution, ExitStatus};
 use super::signals::SignalSet;
 
@@ -66,8 +67,8 @@ pub struct Process {
     pub(crate) nice: i32,
     /// Whether it has a program of its own, and not that of its parent.
     pub(crate) has_executed: bool,
-    /// The ports of the listening sockets that it has closed, by itself or by its end.
-    pub(super) closed_ports: BTreeSet<u16>,
+    /// The addresses of the listening sockets that it has closed, by itself or by its end.
+    pub(super) closed_services: BTreeSet<Service>,
     pub(super) is_stopped: bool,
     /// A stop or its end, until the parent has learnt of it.
     pub(crate) change: Option<ExitStatus>,
@@ -141,7 +142,7 @@ impl Processes {
             parent_death_signal: 0,
             nice: 0,
             has_executed: true,
-            closed_ports: BTreeSet::new(),
+            closed_services: BTreeSet::new(),
             is_stopped: false,
             change: None,
             used: Nanos::ZERO,
@@ -160,7 +161,7 @@ impl Processes {
             timers_created: 0,
             parent_death_signal: 0,
             has_executed: false,
-            closed_ports: BTreeSet::new(),
+            closed_services: BTreeSet::new(),
             change: None,
             used: Nanos::ZERO,
             ..self[parent].clone()

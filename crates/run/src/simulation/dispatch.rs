@@ -51,6 +51,14 @@ impl Dispatcher<'_> {
                 parts.nodes.handle_process_end(cx, end);
                 Ok(())
             }
+            Notice::Unserved { node, service } => {
+                parts.nodes.handle_unserved(cx, node, &service);
+                Ok(())
+            }
+            Notice::ListeningLocally { job, program } => {
+                parts.nodes.handle_local_listening(cx, job, &program);
+                Ok(())
+            }
             Notice::Listening { job, program } => {
                 cx.supervisor.breakpoints().note_server(&program.name);
                 let Some((node, number)) = cx.jobs.program_of(job) else { return Ok(()) };
@@ -170,7 +178,7 @@ impl Dispatcher<'_> {
             _ => {
                 output_lines::log_line(cx, id, node, stream, line, Extent::Whole)?;
                 if let Role::Program(number) = role
-                    && parts.nodes.handle_line(node, number, line, Extent::Whole)
+                    && parts.nodes.handle_line(node, number, line, Extent::Whole, cx.now())
                 {
                     phases.go_on_if_ready(cx, parts)?;
                 }

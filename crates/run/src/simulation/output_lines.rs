@@ -70,7 +70,7 @@ pub(super) fn check_readiness(cx: &mut Context<'_>, parts: &mut Parts, id: JobId
     let Some((node, number)) = cx.jobs.program_of(id) else { return false };
     cx.jobs.get_mut(id).into_iter().for_each(|job| job.is_watched = false);
     for line in Vec::from_iter(cx.kernel.unfinished_lines().filter(|it| it.job == id)) {
-        if parts.nodes.handle_line(node, number, &line.text, extent_of(cx, &line)) {
+        if parts.nodes.handle_line(node, number, &line.text, extent_of(cx, &line), cx.now()) {
             return true;
         }
         watch_for_readiness(cx, parts, id);

@@ -58,6 +58,7 @@ fn main() {
         ["@maelstrom", workload, mistake] => maelstrom_node::serve(workload, mistake),
         ["@queue-client", mistake] => maelstrom_node::queue_client(mistake),
         ["@listener", port, seconds, manner] => ended_servers::listen(port, seconds, manner),
+        ["@caller", port, times, manner] => ended_servers::call(port, times, manner),
         ["@probe", name] => syscall_probes::run(name),
         _ => {
             let forbidden = quorate_run::try_check_machine().err();

@@ -10,6 +10,7 @@ use quorate_engine::{NodeId, Stream};
 use super::Network;
 use super::address::Address;
 use super::interfaces::{interfaces, route};
+use super::services::Service;
 use super::socket::{Binding, Protocol, Socket, State};
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
@@ -27,6 +28,8 @@ pub(super) struct Ports {
     pub(super) receivers: BTreeSet<(u16, FileId)>,
     /// All Unix sockets.
     pub(super) unix: BTreeSet<FileId>,
+    /// What processes have left unserved by their ends, at any time.
+    pub(super) abandoned: BTreeSet<Service>,
     last_ephemeral: u16,
 }
 
@@ -49,20 +52,6 @@ impl Network {
         let others = with_port(&self.ports[self[id].node.index()].holders, port);
         let others = others.filter(move |it| *it != id).map(|it| &self[it]);
         others.filter(move |it| it.protocol == self[id].protocol)
-    }
-
-    /// The port of a file, if that is a socket which listens to other machines at a port that its
-    /// program has chosen.
-    pub(in crate::kernel) fn served_port(&self, id: FileId) -> Option<u16> {
-        let socket = self.sockets.get(&id)?;
-        let is_udp_server = socket.protocol == Protocol::Udp && socket.remote.is_none();
-        let serves = socket.has_listened || is_udp_server;
-        (serves && socket.is_public() && socket.binding.keeps_port)
-            .then(|| socket.endpoint().port())
-    }
-
-    pub(in crate::kernel) fn served_ports(&self, node: NodeId) -> impl Iterator<Item = u16> {
-        self.ports[node.index()].receivers.iter().filter_map(|(_, id)| self.served_port(*id))
     }
 
     pub(super) fn check_port(&self, id: FileId) -> Result<(), Errno> {

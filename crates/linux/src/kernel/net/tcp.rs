@@ -225,6 +225,7 @@ impl Network {
             return self.establish(world, id);
         }
         let Some(listener) = self.listener(world, id) else {
+            remote.iter().for_each(|address| self.note_unserved(world, self[id].flow.to, address));
             return self.send_reset(world, self[id].flow.to, id, world.now);
         };
         let (accepted, binding) = (self.add_to_backlog(world, listener), self[listener].binding);

@@ -105,6 +105,9 @@ impl Network {
             return;
         }
         let receiver = self.receiver(world, (to, Protocol::Udp), source, destination);
+        if receiver.is_none() {
+            self.note_unserved(world, to, &Address::Internet(destination));
+        }
         if let Some(id) = receiver.filter(|_| !world.refuses(from, to)) {
             let queue = &self[id].queue;
             if queue.bytes + queue.messages.len() * MESSAGE_OVERHEAD_BYTES

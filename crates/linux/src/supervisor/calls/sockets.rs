@@ -178,10 +178,13 @@ pub(super) fn listen(call: &mut Call<'_>, id: FileId, backlog: u32) -> Answer {
 }
 
 fn note_listening(call: &mut Call<'_>, id: FileId) {
-    if get(call, id).is_public() {
-        let (job, program) = (call.caller().job, call.caller().execution.clone());
-        call.kernel.world.notices.push_back(Notice::Listening { job, program });
-    }
+    let job = call.caller().job;
+    let program = call.caller().execution.clone();
+    let notice = match get(call, id).is_public() {
+        true => Notice::Listening { job, program },
+        false => Notice::ListeningLocally { job, program },
+    };
+    call.kernel.world.notices.push_back(notice);
 }
 
 pub(super) fn accept(
@@ -219,6 +222,12 @@ pub(super) fn connect(call: &mut Call<'_>, id: FileId, at: Ptr<u8>, len: u32) ->
     Address::family_of(&bytes)?;
     let (to, own) = (destination(call, id, &bytes), identity(call));
     let result = call.kernel.with_network(|net, world| net.connect(world, id, to, own));
+    if matches!(result, Err(Errno::ENOENT | Errno::ECONNREFUSED))
+        && let Ok(name) = Address::decode(&bytes, Family::Unix)
+    {
+        let node = call.node;
+        call.kernel.with_network(|net, world| net.note_unserved(world, node, &name));
+    }
     let Err(errno @ (Errno::EINPROGRESS | Errno::EALREADY | Errno::EAGAIN)) = result else {
         return done(result);
     };

@@ -1,17 +1,18 @@
 //! Processes of a node that fail while others of the same command go on, as in `a & b & wait`.
 //!
 //! A server that exits with 0 has failed too. But helpers and the parents of daemons exit like that
-//! all the time, so such an end counts only if it leaves the process's ports unserved.
+//! all the time, so such an end counts only if what the process has offered is missed: the node
+//! offers nothing in its place, or somebody goes on asking for it.
 
 use std::sync::Arc;
 
 use quorate_engine::trace::Entity;
 use quorate_engine::{Nanos, NodeId, WorldTime};
-use quorate_linux::kernel::{Execution, ExitStatus, JobId, ProcessEnd};
+use quorate_linux::kernel::{Execution, ExitStatus, JobId, ProcessEnd, Service};
 
 use super::Nodes;
 use crate::early_exit::{EarlyExit, LastLines, Symptom};
-use crate::simulation::agenda::ScheduledEvent;
+use crate::simulation::agenda::{Phase, ScheduledEvent};
 use crate::simulation::context::{Context, RunResult};
 
 /// Scripts let short commands fail all the time.
@@ -24,13 +25,20 @@ pub(super) struct FailedProcess {
     program: Arc<Execution>,
     status: ExitStatus,
     at: WorldTime,
-    /// Whether it has listened, in this or an earlier life of the node, and nobody has stopped it.
-    is_server: bool,
-    /// The ports that it has left unserved, if only they show that it was a server.
-    ports: Vec<u16>,
-    /// Whether it may have been a helper that listens for one task: it was short-lived, or began
-    /// when the node served already. Its ports are not missed then, as long as the node has others.
-    may_be_helper: bool,
+    /// Whether it has a program of its own, and that has not succeeded.
+    has_failed: bool,
+    /// Whether it has failed, and has listened to other machines in this or an earlier life of the
+    /// node.
+    is_failed_server: bool,
+    /// What it has abandoned, if only that shows that it was a server.
+    services: Vec<Service>,
+    /// Whether it was as short-lived as a command of a script, and began after the line `ready`
+    /// if there is one.
+    is_passing: bool,
+    /// Whether it began when the node served already, as a helper for one task does.
+    is_late: bool,
+    /// Whether somebody has asked for one of its services, long after its end.
+    is_wanted: bool,
     /// Whether an error of the disk explains its end.
     is_excused: bool,
     last_lines: LastLines,
@@ -47,17 +55,38 @@ impl FailedProcess {
         server.began >= self.at
     }
 
+    fn was_local(&self) -> bool {
+        self.services.iter().any(|service| !service.is_public())
+    }
+
+    /// Whether its services are gone, and the node cannot do without them.
+    fn is_missed(&self, cx: &Context<'_>, nodes: &Nodes, node: NodeId) -> bool {
+        let left = Vec::from_iter(cx.kernel.services(node));
+        if self.services.is_empty() || left.iter().any(|it| self.services.contains(it)) {
+            return false;
+        }
+        let was_last = match self.was_local() {
+            // Many runtimes give each process a Unix socket, also those of short commands.
+            true => left.is_empty() && !self.is_passing && !nodes[node].is_serving,
+            false => !left.iter().any(Service::is_public),
+        };
+        was_last || self.is_wanted
+    }
+
+    /// Whether it was a server, and nobody has stopped it.
+    fn is_server(&self, cx: &Context<'_>, nodes: &Nodes, node: NodeId) -> bool {
+        !self.status.is_requested() && (self.is_failed_server || self.is_missed(cx, nodes, node))
+    }
+
     /// Whether nothing has taken over its work.
-    fn is_missing(&self, cx: &Context<'_>, node: NodeId, job: JobId) -> bool {
-        let mut living = cx.kernel.processes.programs_of(job);
-        if self.ports.is_empty() {
-            return living.all(|it| it.arguments != self.program.arguments);
+    fn is_missing(&self, cx: &Context<'_>, nodes: &Nodes, node: NodeId, job: JobId) -> bool {
+        let living = cx.kernel.processes.programs_of(job);
+        let mut alike = living.filter(|it| it.arguments == self.program.arguments);
+        if self.has_failed {
+            return alike.next().is_none();
         }
         // An older process with the same arguments is the wrapper that has forked it.
-        let is_back =
-            living.any(|it| it.arguments == self.program.arguments && it.began >= self.at);
-        let mut served = cx.kernel.served_ports(node);
-        !is_back && !served.any(|port| self.may_be_helper || self.ports.contains(&port))
+        !alike.any(|it| it.began >= self.at) && self.is_missed(cx, nodes, node)
     }
 
     fn fail_run(&self, cx: &Context<'_>, node: NodeId) -> EarlyExit {
@@ -83,20 +112,23 @@ impl Nodes {
         cx: &mut Context<'_>,
         end: ProcessEnd,
     ) {
-        let ProcessEnd { job, program, status, has_failed, abandoned_ports } = end;
+        let ProcessEnd { job, program, status, has_failed, abandoned } = end;
         let Some((id, number)) = cx.jobs.program_of(job) else { return };
         let now = cx.now();
         let node = &mut self.all[id.index()];
         let is_failed_server = has_failed && node.servers.contains(&program.arguments);
         // What ends before its program says that it is ready belongs to the start.
         let is_starting = node.programs[number].awaits_line();
-        let ports = if is_failed_server || is_starting { Vec::new() } else { abandoned_ports };
-        let is_server = is_failed_server || !ports.is_empty();
+        let services = if is_failed_server || is_starting { Vec::new() } else { abandoned };
+        let has_served = is_failed_server || !services.is_empty();
         let is_short_lived = now.since(program.began) < MIN_LIFE;
-        if !is_server && (is_short_lived || !has_failed) || node.is_stopping {
+        if !has_served && (is_short_lived || !has_failed) || node.is_stopping {
             return;
         }
-        let is_late = node.programs[number].first_listened.is_some_and(|at| at < program.began);
+        let has_lived_at = |time: Option<WorldTime>| time.map(|time| time >= program.began);
+        let is_passing =
+            is_short_lived && has_lived_at(node.programs[number].ready_at) != Some(true);
+        let is_late = has_lived_at(node.programs[number].first_listened) == Some(false);
         let about = entities_of_end(&program);
         cx.note_step(id, format!("its process `{}` ends with {status}", program.name), about);
         cx.after(GRACE, ScheduledEvent::Abandoned(job));
@@ -104,21 +136,62 @@ impl Nodes {
         let failed = &mut node.programs[number].failed;
         failed.retain(|earlier| earlier.program.arguments != program.arguments);
         failed.push(FailedProcess {
-            may_be_helper: !ports.is_empty() && (is_short_lived || is_late),
-            ports,
             program,
             status,
             at: now,
-            is_server: is_server && !status.is_requested(),
+            has_failed,
+            is_failed_server,
+            services,
+            is_passing,
+            is_late,
+            is_wanted: false,
             is_excused: disk.excuses_end(now) && !status.is_requested(),
             last_lines: cx.jobs.get(job).expect("the job runs").last_lines.clone(),
         });
     }
 
+    /// A process that listens only to its own machine replaces those that did the same.
+    pub(in crate::simulation) fn handle_local_listening(
+        &mut self,
+        cx: &Context<'_>,
+        job: JobId,
+        server: &Execution,
+    ) {
+        let Some((id, number)) = cx.jobs.program_of(job) else { return };
+        let program = &mut self.all[id.index()].programs[number];
+        let replaced =
+            program.failed.extract_if(.., |it| it.was_local() && it.is_replaced_by(server));
+        program.replaces_servers |= replaced.count() > 0;
+    }
+
+    /// Somebody has asked a node in vain for what one of its processes has abandoned.
+    pub(in crate::simulation) fn handle_unserved(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: NodeId,
+        service: &Service,
+    ) {
+        for program in &mut self.all[id.index()].programs {
+            let Some(job) = program.job else { continue };
+            for failed in program.failed.iter_mut().filter(|it| it.services.contains(service)) {
+                // A helper's last callers may come just after its end, or be held up by a fault.
+                let may_be_delayed = cx.now().since(failed.at) < GRACE
+                    || (failed.is_passing || failed.is_late) && cx.phase() <= Phase::Faults;
+                if !may_be_delayed && !std::mem::replace(&mut failed.is_wanted, true) {
+                    cx.after(Nanos::ZERO, ScheduledEvent::Abandoned(job));
+                }
+            }
+        }
+    }
+
     /// The failed processes of a job that nobody has started again.
     fn missing_from(&self, cx: &Context<'_>, job: JobId) -> Vec<&FailedProcess> {
         let Some((id, number)) = cx.jobs.program_of(job) else { return Vec::new() };
-        self[id].programs[number].failed.iter().filter(|it| it.is_missing(cx, id, job)).collect()
+        self[id].programs[number]
+            .failed
+            .iter()
+            .filter(|it| it.is_missing(cx, self, id, job))
+            .collect()
     }
 
     /// Judges a job that has had the time to replace a failed process. After an error of the disk it
@@ -131,16 +204,22 @@ impl Nodes {
         let Some((node, _)) = cx.jobs.program_of(job) else { return Ok(None) };
         let due = self.missing_from(cx, job).into_iter().rfind(|it| cx.now().since(it.at) >= GRACE);
         let Some(failed) = due else { return Ok(None) };
-        if failed.is_excused || failed.is_server && may_stay_down(cx, node) {
+        let is_server = failed.is_server(cx, self, node);
+        if failed.is_excused || is_server && may_stay_down(cx, node) {
             cx.kernel.kill_job(job);
             return Ok(Some(failed.status));
         }
         // A shell that is paused, or that has begun something new, may yet start the server again.
-        // After a helper, the server itself may still be starting.
         let may_recover = cx.kernel.is_paused(node)
-            || failed.may_be_helper
             || cx.kernel.processes.programs_of(job).any(|it| it.began >= failed.at);
-        if failed.is_server && !may_recover { Err(failed.fail_run(cx, node)) } else { Ok(None) }
+        // After a helper, the server itself may still be starting. The end of the run shows that.
+        let is_certain = failed.is_failed_server
+            || failed.is_wanted && !failed.is_passing && cx.phase() > Phase::Starting;
+        if is_server && is_certain && !may_recover {
+            Err(failed.fail_run(cx, node))
+        } else {
+            Ok(None)
+        }
     }
 
     /// Fails if a server has ended by itself, and is not back.
@@ -150,9 +229,10 @@ impl Nodes {
             let mut missing = self.missing_from(cx, id);
             // A loop may start a server anew for each request.
             if self[node].programs[number].replaces_servers {
-                missing.retain(|it| it.ports.is_empty() || cx.now().since(it.at) >= GRACE);
+                missing.retain(|it| it.services.is_empty() || cx.now().since(it.at) >= GRACE);
             }
-            if let Some(failed) = missing.iter().find(|it| it.is_server && !it.is_excused) {
+            missing.retain(|it| it.is_server(cx, self, node) && !it.is_excused);
+            if let Some(failed) = missing.first() {
                 return Err(failed.fail_run(cx, job.node));
             }
         }

@@ -55,9 +55,9 @@ pub(super) struct Node {
 struct RunningProgram {
     name: String,
     command: String,
-    /// The pattern of the line by which it is ready, and whether it has printed one.
+    /// The pattern of the line by which it is ready, and when it has printed one.
     ready: Option<Regex>,
-    is_ready: bool,
+    ready_at: Option<WorldTime>,
     job: Option<JobId>,
     starts: u32,
     /// How many reasons there are to keep this program down, beside those for its node.
@@ -86,7 +86,7 @@ impl Node {
             name,
             command,
             ready: ready.and_then(|pattern| Regex::new(&pattern).ok()),
-            is_ready: false,
+            ready_at: None,
             job: None,
             starts: 0,
             holds: 0,
@@ -165,7 +165,7 @@ impl Nodes {
             }
             let start = program.starts;
             program.starts += 1;
-            program.is_ready = false;
+            program.ready_at = None;
             program.failed.clear();
             program.first_listened = None;
             if is_down {

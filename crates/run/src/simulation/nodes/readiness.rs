@@ -16,14 +16,15 @@ const SETUP_COMPLETE: &str = "setup_complete";
 impl RunningProgram {
     /// Whether it has yet to print the line by which it is ready.
     pub(super) fn awaits_line(&self) -> bool {
-        !self.is_ready && self.ready.as_ref().is_some_and(|it| it.as_str() != SETUP_COMPLETE)
+        self.ready_at.is_none()
+            && self.ready.as_ref().is_some_and(|it| it.as_str() != SETUP_COMPLETE)
     }
 }
 
 impl Node {
     /// The pattern of a line for which the node still waits.
     fn awaited_line(&self) -> Option<&Regex> {
-        self.programs.iter().filter(|it| !it.is_ready).find_map(|it| it.ready.as_ref())
+        self.programs.iter().filter(|it| it.ready_at.is_none()).find_map(|it| it.ready.as_ref())
     }
 
     fn is_ready(&self) -> bool {
@@ -78,13 +79,14 @@ impl Nodes {
         number: usize,
         line: &str,
         extent: Extent,
+        now: WorldTime,
     ) -> bool {
         let node = &mut self.all[id.index()];
         let program = &mut node.programs[number];
         let awaited = program.ready.as_ref().filter(|_| program.awaits_line());
         let is_awaited = awaited.is_some_and(|pattern| extent.matches(pattern, line));
         if is_awaited {
-            program.is_ready = true;
+            program.ready_at = Some(now);
             node.note_readiness();
         }
         is_awaited

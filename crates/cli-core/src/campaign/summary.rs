@@ -111,10 +111,14 @@ impl Summary<'_> {
             [only] => only.name.clone(),
             all => plural(all.len() as u64, "scenario"),
         };
+        // Clients that write no history have no operations that could be counted.
+        let operations = match operations {
+            0 => String::new(),
+            _ => format!("{}, ", plural(operations, "operation")),
+        };
         let work = format!(
-            "{} of {scenarios}: {}, {}, {} run twice",
+            "{} of {scenarios}: {operations}{}, {} run twice",
             plural(seeds, "schedule"),
-            plural(operations, "operation"),
             plural(events, "event"),
             count(compared),
         );

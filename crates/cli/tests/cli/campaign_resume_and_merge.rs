@@ -155,14 +155,14 @@ fn a_shard_without_seeds_succeeds_and_can_be_merged() {
     ];
     assert_snapshot!(outline(runs), @"
     $ quorate sim smoke --from 1 --seeds 1 --shard 2/2 --out all/two
-    ran          0 schedules of smoke: [N] operations, [N] events, [N] run twice
+    ran          0 schedules of smoke: [N] events, [N] run twice
                  [TIME] simulated in [TIME] ([TIME] of processor time)
     next         try more seeds, as with --for 1h; --verbose has the tables
     nothing to run: shard 2/2 has none of the seeds
     --- exit code 0
 
     $ quorate sim --merge all/two
-    ran          0 schedules of smoke: [N] operations, [N] events, [N] run twice
+    ran          0 schedules of smoke: [N] events, [N] run twice
                  [TIME] simulated in [TIME] ([TIME] of processor time)
     warning      tested too little: no schedule was run
     next         run the seeds that are missing; --verbose has the tables

@@ -286,8 +286,9 @@ fn without_a_log_the_remedy_is_not_to_start_the_member() {
     fs::remove_dir_all(folder.join("member/wal")).expect("it is there");
     assert_snapshot!(folder.run("store verify .").expect_code(0), @"
     $ quorate store verify .
-    whole  .  (4 segments)
+    unusable, though whole  .  (4 segments)
       revision 31, as of entry 40; 7750 of 7750 bytes of data live, and 586 bytes of keys
+    help:  in a cluster, put the file back if it was moved away; otherwise remove this member, empty its data directory and add it anew; alone, put the file back if it was moved away; otherwise restore a backup
     --- stderr
     warning: the member would not start: member/snap/0000000000000002-0000000000000028.snap is there, but member/wal has no file of a log: bring the log's files back; if they are lost, remove the member from its cluster, and add it anew with an empty data directory
     --- exit code 0

@@ -27,7 +27,7 @@ fn a_semicolon_in_a_value_of_a_cluster_file_does_not_begin_the_remedy() {
     let Some(folder) = folder_with(cluster) else { return };
     let (error, remedy) = error_and_remedy(&folder, &["run", "cluster.toml"]);
     assert!(error.starts_with("cluster.toml:4:15: \"a; b\" is not a consistency level"), "{error}");
-    assert_eq!(remedy, "correct the value at this place");
+    assert!(remedy.starts_with("choose from read-uncommitted, "), "{remedy}");
 }
 
 #[test]

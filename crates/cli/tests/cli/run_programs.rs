@@ -197,9 +197,9 @@ fn a_pass_that_says_little_is_no_plain_pass() {
     let Some(folder) = folder_with(&MARKS.replace("check = \"true\"", "")) else { return };
     assert_snapshot!(outline([folder.run("run cluster.toml --seed 1").expect_code(3)]), @"
     $ quorate run cluster.toml --seed 1
-    ran          1 schedule of cluster: [N] operations, [N] events, [N] run twice
+    ran          1 schedule of cluster: [N] events, [N] run twice
                  [TIME] simulated in [TIME] ([TIME] of processor time)
-    warning      tested too little: cluster: 1 of 1 runs tested too little (missed floors: nothing was
+    warning      tested too little: cluster: 1 of 1 run tested too little (missed floors: nothing was
                  checked in 1); at most 2 % may
     next         add assertions, clients, `check` or `fails_on`; --verbose has the tables
     no violation in 1 schedule from seed 1 on
@@ -323,4 +323,15 @@ fn a_search_is_resumed_pooled_and_shown() {
     help:  name one that had the same cluster file and --set
     --- exit code 2
     ");
+}
+
+#[test]
+fn a_failed_check_is_among_what_has_happened() {
+    let cluster = "length = '1ms'\nsettle = '1ms'\ncheck = 'exit 7'\n[faults]\n\
+                   [nodes]\ncommand = 'echo up; exec sleep 999'\nready = 'up'\n";
+    let Some(folder) = folder_with(cluster) else { return };
+    let said = folder.run("run cluster.toml --seed 1").expect_code(1).stdout;
+    let (_, rest) = said.split_once("What happened:\n").expect(&said);
+    let (steps, _) = rest.split_once("\npage ").expect(&said);
+    assert!(steps.contains("`check` ends with exit code 7"), "{said}");
 }

@@ -162,7 +162,9 @@ impl<S: Schedule> FailureReport<S> {
 
     /// The steps that led to the failure, and the entry that makes the difference.
     fn write_happenings(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "\nWhat happened:")?;
+        if !self.happened.is_empty() {
+            writeln!(f, "\nWhat happened:")?;
+        }
         self.happened.iter().try_for_each(|happening| writeln!(f, "  {happening}"))?;
         let Some((without, instead)) = &self.without else { return Ok(()) };
         let instead =

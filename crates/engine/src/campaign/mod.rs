@@ -49,6 +49,7 @@ use std::{process, thread};
 
 use quorate_history::Error;
 use quorate_history::user_text::printable;
+use quorate_judge::text::plural;
 
 use crate::Seed;
 use crate::stopwatch::Stopwatch;
@@ -276,7 +277,7 @@ pub fn until_failure<S: Subject>(
         }
         if report.wall_ns / 1_000_000_000 >= due {
             let ScenarioReport { name, runs, .. } = &report.scenarios[0];
-            say(format!("{name}: {} of {seeds} seeds, {due} s", runs.seeds));
+            say(format!("{name}: {} of {}, {due} s", runs.seeds, plural(seeds, "seed")));
             due += PROGRESS_INTERVAL_S;
         }
     };

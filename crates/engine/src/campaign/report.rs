@@ -5,6 +5,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorate_judge::text::{count, plural};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -133,13 +134,15 @@ impl fmt::Display for Shortcoming {
                     floors.iter().map(|(floor, runs)| format!("{floor} in {runs}")).collect();
                 write!(
                     f,
-                    "{scenario}: {empty} of {seeds} runs tested too little (missed floors: {}); at \
-                     most {MAX_EMPTY_PERCENT} % may",
+                    "{scenario}: {} of {} tested too little (missed floors: {}); at most \
+                     {MAX_EMPTY_PERCENT} % may",
+                    count(*empty),
+                    plural(*seeds, "run"),
                     floors.join(", ")
                 )
             }
             Shortcoming::Unreached { scenario, mark, seeds } => {
-                write!(f, "{scenario}: '{mark}' was never reached in {seeds} runs")
+                write!(f, "{scenario}: '{mark}' was never reached in {}", plural(*seeds, "run"))
             }
         }
     }
@@ -327,13 +330,20 @@ impl Report {
         };
         let faults = faults.iter().filter(|(name, _)| is_kind(name));
         let faults: Vec<String> = faults.map(|(name, count)| format!("{name} {count}")).collect();
+        let answered = count(*reached.get(ANSWERED).unwrap_or(&0));
+        let answers = match operations {
+            0 => String::new(),
+            _ => format!("; {answered} of {} answered", plural(operations, "operation")),
+        };
         let mut text = format!(
-            "{seeds} seeds, {compared} of them run twice; {events} events; {} of {operations} \
-             operations answered\nfaults that took effect: {}",
-            reached.get(ANSWERED).unwrap_or(&0),
+            "{}, {} of them run twice; {}{answers}\nfaults that took effect: {}",
+            plural(seeds, "seed"),
+            count(compared),
+            plural(events, "event"),
             if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
         );
-        let empty = empty.iter().map(|(why, runs)| format!("in {runs} of {seeds} runs, {why}"));
+        let all = plural(seeds, "run");
+        let empty = empty.iter().map(|(why, runs)| format!("in {} of {all}, {why}", count(*runs)));
         let others = self.shortcomings().into_iter();
         let others = others.filter(|it| !matches!(it, Shortcoming::TooManyEmpty { .. }));
         for warning in empty.chain(others.map(|it| it.to_string())) {

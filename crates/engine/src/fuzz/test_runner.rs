@@ -13,6 +13,7 @@ use std::{env, thread};
 
 use quorate_history::units::{self, Syntax};
 use quorate_history::user_text::printable;
+use quorate_judge::text::plural;
 
 use super::campaign_adapter::{Test, TestPlan};
 use super::{Failure, Found, Subject};
@@ -43,7 +44,10 @@ pub(super) fn run_from(subject: &impl Subject, first: Seed, seeds: u64, within: 
     } else {
         say(
             test,
-            &format!("{seeds} seeds from {first} on; QUORATE_SEED={first} runs the same again"),
+            &format!(
+                "{} from {first} on; QUORATE_SEED={first} runs the same again",
+                plural(seeds, "seed")
+            ),
         );
         let (report, found) = campaign::until_failure(test, first, seeds, within);
         if found.is_none() {

@@ -248,12 +248,16 @@ fn undecided_histories_fail_a_campaign_only_if_most_are() {
 
 #[test]
 fn a_summary_counts_seeds_answers_and_faults() {
-    let test = campaign_adapter::Test { subject: &reader(Flaw::None), name: "test", is_test: true };
-    let summary = campaign::until_failure(test, Seed(1), 20, None).0.summary();
-    assert_snapshot!(summary, @"
-    20 seeds, 0 of them run twice; 1332 events; 1220 of 1220 operations answered
+    let subject = &reader(Flaw::None);
+    let summary = |seeds| {
+        let test = campaign_adapter::Test { subject, name: "test", is_test: true };
+        campaign::until_failure(test, Seed(1), seeds, None).0.summary()
+    };
+    assert_snapshot!(summary(20), @"
+    20 seeds, 0 of them run twice; 1,332 events; 1,220 of 1,220 operations answered
     faults that took effect: clock_drift 6, clock_jump 8, crash 24, power_loss 17
     ");
+    assert!(summary(1).starts_with("1 seed, "), "{}", summary(1));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use quorate_engine::nemesis::{
     ClocksSpec, DiskSpec, NetworkSpec, SwarmSpec, TriggersSpec, WorldsSpec,
 };
 use quorate_engine::quantity::{Bytes, Choices, Quantity, Within, single};
-use quorate_history::{Consistency, Error, Model};
+use quorate_history::{Consistency, Error, Model, closest};
 use quorate_linux::machine_settings::{FileSystem, User};
 use serde::{Deserialize, Deserializer};
 
@@ -132,6 +132,7 @@ pub(super) struct ClientsTable {
     #[serde(default)]
     pub(super) share_files: bool,
     pub(super) workload: Option<ClientWorkload>,
+    #[serde(default, deserialize_with = "level")]
     pub(super) consistency: Option<Consistency>,
     pub(super) command: Option<String>,
     #[serde(default)]
@@ -145,6 +146,20 @@ pub(super) struct ClientsTable {
     pub(super) timeout: Option<Nanos>,
     pub(super) endpoints: Option<String>,
     pub(super) options: Option<String>,
+}
+
+/// Reads a consistency level. Its own error has no separate remedy.
+fn level<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Consistency>, D::Error> {
+    let name = String::deserialize(deserializer)?;
+    name.parse().map(Some).map_err(|_| {
+        let known = Vec::from_iter(Consistency::all().map(Consistency::name));
+        let remedy = match closest(&name, known.iter().copied()) {
+            Some(similar) => format!("did you mean '{similar}'?"),
+            None => format!("choose from {}", known.join(", ")),
+        };
+        let what = format!("{name:?} is not a consistency level");
+        quorate_engine::document::refusal(Error::with_remedy(what, remedy))
+    })
 }
 
 /// Reads one quantity of a field that may be left out.

@@ -2,7 +2,9 @@
 
 use quorate_engine::workload::TransactionKind;
 use quorate_history::WorkloadKind;
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::de::value::{Error as ValueError, StrDeserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// One of Maelstrom's workloads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,15 +55,33 @@ impl Workload {
 }
 
 /// The `workload` of client programs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(
-    untagged,
-    expecting = "there is no such workload; choose list-append, rw-register, broadcast, kafka, \
-                 g-set, g-counter, pn-counter or unique-ids"
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
 pub(crate) enum ClientWorkload {
     Elle(TransactionKind),
     Maelstrom(Workload),
+}
+
+impl<'de> Deserialize<'de> for ClientWorkload {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        /// The workloads that the manual names for client programs.
+        const ADVISED: &[&str] = &[
+            "list-append",
+            "rw-register",
+            "broadcast",
+            "kafka",
+            "g-set",
+            "g-counter",
+            "pn-counter",
+            "unique-ids",
+        ];
+        let name = String::deserialize(deserializer)?;
+        let value = StrDeserializer::<ValueError>::new(&name);
+        TransactionKind::deserialize(value)
+            .map(ClientWorkload::Elle)
+            .or_else(|_| Workload::deserialize(value).map(ClientWorkload::Maelstrom))
+            .map_err(|_| D::Error::unknown_variant(&name, ADVISED))
+    }
 }
 
 impl ClientWorkload {

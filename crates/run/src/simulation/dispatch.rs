@@ -1,6 +1,7 @@
 //! Hands each event of a run to the part that it is for: the kernel's notices, the plan's entries,
 //! and what the parts have scheduled.
 
+use quorate_engine::trace::Entity;
 use quorate_linux::kernel::{ExitStatus, JobId, Notice, OutputStream};
 use quorate_linux::machine_settings::Moment;
 
@@ -225,7 +226,7 @@ impl Dispatcher<'_> {
 
 /// Fails if a command could not be executed, or if `prepare`, `setup` or `check` has failed. The
 /// parts judge the ends of their own commands.
-fn require_success(cx: &Context<'_>, job: &Job, status: ExitStatus) -> RunResult {
+fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunResult {
     let name = cx.plan.name_of(job.node);
     let remedy = match cx.plan.is_replay {
         true => {
@@ -252,8 +253,10 @@ fn require_success(cx: &Context<'_>, job: &Job, status: ExitStatus) -> RunResult
         }
         Role::Setup => Err(fails("`setup`")),
         Role::Check => {
+            let about = vec![Entity::topic("check-ends")];
+            cx.note_step(job.node, format!("`check` ends with {status}"), about.clone());
             let text = format!("`check` has ended with {status}{}", job.last_lines.quoted());
-            Err(EarlyExit::CheckFailed(Symptom::new(text)))
+            Err(EarlyExit::CheckFailed(Symptom { about, ..Symptom::new(text) }))
         }
         _ => Ok(()),
     }

@@ -144,11 +144,11 @@ fn mistakes_about_transactions_are_named() {
     assert_snapshot!(clients.map(|clients| error_in(&text(clients))).join("\n\n"), @r#"
     c.toml:5:9: a workload has the model kv; write `model = "kv"`
 
-    c.toml:5:12: there is no such workload; choose list-append, rw-register, broadcast, kafka, g-set, g-counter, pn-counter or unique-ids; correct the value at this place
+    c.toml:5:12: unknown value 'lists'; choose from list-append, rw-register, broadcast, kafka, g-set, g-counter, pn-counter, unique-ids
 
     c.toml:5:15: only a workload of transactions has a level; add `workload = "list-append"` or `"rw-register"`
 
-    c.toml:5:15: "serialisable" is not a consistency level: did you mean serializable?; correct the value at this place
+    c.toml:5:15: "serialisable" is not a consistency level; did you mean 'serializable'?
 
     c.toml:5:14: the workload chooses the operations; leave the list out
     "#);

@@ -113,9 +113,9 @@ fn a_scenario_that_never_reaches_its_marks_or_floors_is_a_shortcoming() {
     assert_eq!(
         shortcomings,
         [
-            "calm: 2000 of 2000 runs tested too little (missed floors: elections in 2000); at most \
+            "calm: 2,000 of 2,000 runs tested too little (missed floors: elections in 2000); at most \
              2 % may",
-            "calm: 'crash' was never reached in 2000 runs",
+            "calm: 'crash' was never reached in 2,000 runs",
         ]
     );
     assert_eq!(report.to_json()["unreached"], serde_json::json!(["crash"]));

@@ -118,9 +118,10 @@ pub(crate) fn run(args: &StoreArgs, output: &Output) -> Result<Exit, Error> {
     if let (StoreCommand::Inspect(_), Some(store)) = (&args.command, &found.store) {
         show_segments(store, output);
     }
-    let verdict = Verdict::of(&data_dir, found, &preview);
+    let mut verdict = Verdict::of(&data_dir, found, &preview);
     if let Err(error) = &preview.start {
         output.warning(format_args!("the member would not start: {error}"));
+        verdict.remedy = preview.remedy().map(|remedy| remedy.advice(preview.peers));
     }
     if output.is_json() {
         output.json(&verdict);
@@ -272,7 +273,13 @@ impl Verdict {
         lines.extend(self.missing.iter().map(|what| format!("{}: {what}", paint.bold("missing"))));
         let Verdict { dir, verdict, remedy, .. } = self;
         let segments = self.store.as_ref().map_or(0, |store| store.segments as u64);
-        let (is_whole, remedy) = (self.is_whole(), remedy.as_deref());
+        // A store without damage has a remedy only if something else keeps its member from starting.
+        let verdict = &match remedy {
+            Some(_) if self.is_whole() => format!("unusable, though {verdict}"),
+            _ => (*verdict).to_owned(),
+        };
+        let remedy = remedy.as_deref();
+        let is_whole = self.is_whole() && remedy.is_none();
         TextVerdict { verdict, is_whole, dir, segments, lines, remedy }.show(output);
     }
 }

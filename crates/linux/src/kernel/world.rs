@@ -11,7 +11,7 @@ use super::clocks::{ClockKind, Clocks};
 use super::config::Config;
 use super::faults::Faults;
 use super::ids::{FileId, ThreadId, TimerId};
-use super::notices::Notice;
+use super::notices::{Execution, Notice};
 use super::output::Printed;
 use crate::machine_settings::Moment;
 use crate::trace::Trace;
@@ -27,6 +27,8 @@ pub struct World {
     pub faults: Faults,
     pub(crate) notices: VecDeque<Notice>,
     pub(crate) printed: Printed,
+    /// The program that has last written to the output of a job.
+    pub last_printer: Option<Arc<Execution>>,
     pub trace: Trace,
     pub features: Features,
     /// The hash of all system calls so far, and of the bytes that they wrote.
@@ -102,6 +104,7 @@ impl World {
             faults: Faults::default(),
             notices: VecDeque::new(),
             printed: Printed::default(),
+            last_printer: None,
             trace: Trace::new(config.is_traced),
             hash: TraceHash::EMPTY,
             last_id: 0,

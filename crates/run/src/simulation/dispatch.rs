@@ -181,6 +181,7 @@ impl Dispatcher<'_> {
                 if let Role::Program(number) = role
                     && parts.nodes.handle_line(node, number, line, Extent::Whole, cx.now())
                 {
+                    parts.nodes.note_announcer(cx, node, number);
                     phases.go_on_if_ready(cx, parts)?;
                 }
                 parts.reach(cx, node, |it| it.is_for_line(line))

@@ -14,6 +14,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     tests![
         a_server_that_exits_with_0_has_ended,
         a_server_for_its_own_machine_has_ended_too,
+        a_server_that_has_said_ready_is_no_helper,
         helpers_workers_and_heirs_are_not_accused
     ]
 }
@@ -30,6 +31,9 @@ pub(crate) fn listen(port: &str, seconds: &str, manner: &str) {
         }
         _ => TcpListener::bind(address).unwrap().into(),
     };
+    if manner == "says-up" {
+        println!("up");
+    }
     let with_socket = |seconds| {
         Command::new("sleep").arg(seconds).stdin(socket.try_clone().unwrap()).spawn().unwrap()
     };
@@ -106,6 +110,14 @@ fn a_server_for_its_own_machine_has_ended_too() {
     ] {
         assert_eq!(failure(command, "ready = 'up'"), None, "{command}");
     }
+}
+
+fn a_server_that_has_said_ready_is_no_helper() {
+    let failure = |command| failure(command, "ready = 'up'");
+    let ended = failure("listen 71 999 tcp & listen 70 2 says-up; wait").expect("it fails");
+    assert!(ended.contains("of n0 has ended with exit code 0"), "{ended}");
+    assert_eq!(failure("listen 71 2 tcp & listen 70 999 says-up"), None);
+    assert_eq!(failure("listen 70 1 says-up; exec listen 70 999 tcp"), None);
 }
 
 fn helpers_workers_and_heirs_are_not_accused() {

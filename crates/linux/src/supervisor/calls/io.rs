@@ -59,7 +59,11 @@ pub(super) fn write(
     match &mut file.kind {
         FileKind::Inode => files::write(call, id, offset, from),
         FileKind::Socket => transfer::send(call, id, from, Sending::default()),
-        FileKind::Output(output) => print(&mut call.kernel.world, output, &from.read_all()?),
+        FileKind::Output(output) => {
+            let printed = print(&mut call.kernel.world, output, &from.read_all()?);
+            call.kernel.world.last_printer = Some(call.caller().execution.clone());
+            printed
+        }
         FileKind::Event { count, .. } => {
             let added = from.read(0, 8)?.try_into().map_err(|_| Errno::EINVAL)?;
             let added = u64::from_le_bytes(added);

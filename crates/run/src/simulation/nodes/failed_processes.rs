@@ -2,7 +2,7 @@
 //!
 //! A server that exits with 0 has failed too. But helpers and the parents of daemons exit like that
 //! all the time, so such an end counts only if what the process has offered is missed: the node
-//! offers nothing in its place, or somebody goes on asking for it.
+//! offers nothing in its place, somebody goes on asking for it, or the node was ready by its word.
 
 use std::sync::Arc;
 
@@ -37,6 +37,8 @@ pub(super) struct FailedProcess {
     is_passing: bool,
     /// Whether it began when the node served already, as a helper for one task does.
     is_late: bool,
+    /// Whether it has printed the line `ready`.
+    is_announcer: bool,
     /// Whether somebody has asked for one of its services, long after its end.
     is_wanted: bool,
     /// Whether an error of the disk explains its end.
@@ -65,12 +67,12 @@ impl FailedProcess {
         if self.services.is_empty() || left.iter().any(|it| self.services.contains(it)) {
             return false;
         }
-        let was_last = match self.was_local() {
+        let is_needed = match self.was_local() {
             // Many runtimes give each process a Unix socket, also those of short commands.
             true => left.is_empty() && !self.is_passing && !nodes[node].is_serving,
-            false => !left.iter().any(Service::is_public),
+            false => self.is_announcer || !left.iter().any(Service::is_public),
         };
-        was_last || self.is_wanted
+        is_needed || self.is_wanted
     }
 
     /// Whether it was a server, and nobody has stopped it.
@@ -129,6 +131,8 @@ impl Nodes {
         let is_passing =
             is_short_lived && has_lived_at(node.programs[number].ready_at) != Some(true);
         let is_late = has_lived_at(node.programs[number].first_listened) == Some(false);
+        let announcer = node.programs[number].announcer.as_ref();
+        let is_announcer = announcer.is_some_and(|it| Arc::ptr_eq(it, &program));
         let about = entities_of_end(&program);
         cx.note_step(id, format!("its process `{}` ends with {status}", program.name), about);
         cx.after(GRACE, ScheduledEvent::Abandoned(job));
@@ -144,6 +148,7 @@ impl Nodes {
             services,
             is_passing,
             is_late,
+            is_announcer,
             is_wanted: false,
             is_excused: disk.excuses_end(now) && !status.is_requested(),
             last_lines: cx.jobs.get(job).expect("the job runs").last_lines.clone(),

@@ -6,10 +6,11 @@ mod readiness;
 
 use std::collections::BTreeSet;
 use std::ops::Index;
+use std::sync::Arc;
 
 use quorate_engine::trace::Kind;
 use quorate_engine::{Count, Nanos, NodeId, WorldTime};
-use quorate_linux::kernel::{ExitStatus, JobId};
+use quorate_linux::kernel::{Execution, ExitStatus, JobId};
 use regex_lite::Regex;
 
 use self::failed_processes::{FailedProcess, may_stay_down};
@@ -58,6 +59,8 @@ struct RunningProgram {
     /// The pattern of the line by which it is ready, and when it has printed one.
     ready: Option<Regex>,
     ready_at: Option<WorldTime>,
+    /// The process that has printed the line `ready`.
+    announcer: Option<Arc<Execution>>,
     job: Option<JobId>,
     starts: u32,
     /// How many reasons there are to keep this program down, beside those for its node.
@@ -87,6 +90,7 @@ impl Node {
             command,
             ready: ready.and_then(|pattern| Regex::new(&pattern).ok()),
             ready_at: None,
+            announcer: None,
             job: None,
             starts: 0,
             holds: 0,

@@ -92,6 +92,16 @@ impl Nodes {
         is_awaited
     }
 
+    /// The line by which the program at this position is ready has just been printed.
+    pub(in crate::simulation) fn note_announcer(
+        &mut self,
+        cx: &Context<'_>,
+        id: NodeId,
+        number: usize,
+    ) {
+        self.all[id.index()].programs[number].announcer.clone_from(&cx.kernel.world.last_printer);
+    }
+
     /// One node has said for all that the setup is complete.
     pub(in crate::simulation) fn complete_setup(&mut self) {
         self.is_set_up = true;

@@ -12,7 +12,7 @@ pub(crate) struct KnownFailureArgs {
     /// Only count the failures of this name, so that they hide no others; may be given several times
     ///
     /// A failure's report says how it is named: by an assertion's message, a violation, an anomaly,
-    /// or a part of the line that a program has printed, in which * stands for any text.
+    /// or a whole line that a program has printed, in which # stands for a number and * for any text.
     #[arg(long = "known-failure", value_name = "NAME", conflicts_with = "merge")]
     names: Vec<String>,
 }

@@ -21,7 +21,7 @@ echo '{"antithesis_assert":{"assert_type":"always","message":"one leader","condi
 echo '{"antithesis_error":{"message":"the details are no JSON"}}' >>/run/sdk.jsonl
 echo "BUG: entry 7 is lost"; sleep 999'''
 "#;
-const BOTH: &str = "--known-failure=AssertionFailed --known-failure=entry*lost";
+const BOTH: &str = "--known-failure=AssertionFailed --known-failure=BUG*lost";
 
 #[test]
 fn a_failure_that_is_set_aside_is_counted_and_reveals_the_next() {

@@ -59,7 +59,7 @@ fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
       in scenario cluster, [RUN], at [TIME], step [N]
       Its last lines:
       | the state is gone
-      To set it aside: --known-failure 'the state is gone'
+      To set it aside: --known-failure 'exit code 1: the state is gone'
 
     Shrunk in [SCHEDULE AND STEPS]
 

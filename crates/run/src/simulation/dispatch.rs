@@ -17,6 +17,7 @@ use super::phases::{Phases, deadlock};
 use super::timeline::Planned;
 use super::{assertions, features, output_lines, quiet_periods};
 use crate::early_exit::{EarlyExit, Symptom};
+use crate::known_failures::exit_code_topic;
 
 /// The exit codes by which the shell says that it cannot execute a program, or cannot find it.
 const EXEC_FAILURE_CODES: [i32; 2] = [126, 127];
@@ -249,7 +250,8 @@ fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunRe
         Role::Setup if cx.phase() > Phase::Setup => {
             let lines = job.last_lines.explanation();
             let text = format!("`setup` has ended with {status}{lines}");
-            let symptom = Symptom::of_exit(text, "setup", status.signal(), &job.last_lines);
+            let mut symptom = Symptom::of_exit(text, "setup", status.signal(), &job.last_lines);
+            symptom.about.extend(exit_code_topic(status));
             Err(EarlyExit::CommandFailed(symptom))
         }
         Role::Setup => Err(fails("`setup`")),

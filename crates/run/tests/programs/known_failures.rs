@@ -13,6 +13,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     tests![
         a_run_goes_on_after_a_known_failure_and_finds_the_next,
         a_name_sets_no_other_failure_aside,
+        an_advised_name_hides_no_similar_failure,
         a_known_failure_that_ends_a_run_is_only_counted,
         a_known_failure_hides_no_wrong_answer,
         an_anomaly_can_be_set_aside,
@@ -34,17 +35,17 @@ fn count(outcome: &Outcome, name: &str) -> u64 {
 /// The name that a failure's report gives.
 fn advised(outcome: &Outcome) -> &str {
     let advice = outcome.advice.as_ref().expect("the run fails");
-    advice.strip_prefix("To set it aside: --known-failure ").unwrap().trim_matches('\'')
+    advice.split_once("--known-failure ").unwrap().1.trim_matches('\'')
 }
 
 fn a_run_goes_on_after_a_known_failure_and_finds_the_next() {
     let client = "[clients]\ncount = 1\ncommand = 'echo sum 7 is off; exit 1'";
     for (script, more, name) in [
         ("deny 'one leader'; deny 'one leader'", "", "one leader"),
-        ("echo 12:01 BUG: entry 17 is lost", "", "BUG: entry * is lost"),
-        ("[ {start} = 2 ] || { echo panic: no log; exit 1; }", "", "panic: no log"),
+        ("echo 12:01 BUG: entry 17 is lost", "", "# BUG: entry # is lost"),
+        ("[ {start} = 2 ] || { echo panic: no log; exit 1; }", "", "exit code 1: panic: no log"),
         ("[ {start} = 1 ] || { sleep 9; kill -SEGV $$; }", "", "SIGSEGV"),
-        ("true", client, "sum * is off"),
+        ("true", client, "exit code 1: sum # is off"),
     ] {
         assert_eq!(advised(&run_node(&[], script, more)), name);
         let alone = run_node(&[name, "unused"], script, more);
@@ -59,6 +60,26 @@ fn a_name_sets_no_other_failure_aside() {
     assert_eq!(advised(&run_node(&["one"], "deny 'one leader'", "")), "one leader");
     assert_eq!(advised(&run_node(&["BUG: a"], "echo BUG: b", "")), "BUG: b");
     assert_eq!(run_node(&["AssertionFailed"], "deny any", "").failure, None);
+}
+
+fn an_advised_name_hides_no_similar_failure() {
+    let exits = |first, second| format!("[ {{start}} = 0 ] && {first}; {second}");
+    for (script, first, second) in [
+        (
+            exits("exit 4", "echo panic: bad setup; exit 5"),
+            "exit code 4",
+            "exit code 5: panic: bad setup",
+        ),
+        (exits("exit 4", "exit 5"), "exit code 4", "exit code 5"),
+        ("echo BUG; echo a BUG in the log".to_owned(), "BUG", "a BUG in the log"),
+        ("echo BUG; exit 4".to_owned(), "BUG", "exit code 4: BUG"),
+        ("deny leader; echo BUG: no leader".to_owned(), "leader", "BUG: no leader"),
+    ] {
+        assert_eq!(advised(&run_node(&[], &script, "")), first);
+        assert_eq!(advised(&run_node(&[first], &script, "")), second);
+    }
+    let failure = run_node(&[], "exit 4", "").failure.unwrap();
+    assert_eq!(failure.headline(), "n0 has ended with exit code 4");
 }
 
 fn a_known_failure_that_ends_a_run_is_only_counted() {

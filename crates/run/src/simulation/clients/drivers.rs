@@ -9,6 +9,7 @@ use quorate_linux::kernel::{ExitStatus, JobId};
 use super::entrypoints::{self, PREPARING};
 use super::{FINISH, Report};
 use crate::early_exit::{EarlyExit, Symptom};
+use crate::known_failures::exit_code_topic;
 use crate::plan::Plan;
 use crate::simulation::agenda::{ClientEvent, Phase};
 use crate::simulation::context::{Context, RunResult};
@@ -141,7 +142,8 @@ impl Drivers {
                 _ => "client",
             };
             let text = text + &job.last_lines.explanation();
-            let symptom = Symptom::of_exit(text, command, status.signal(), &job.last_lines);
+            let mut symptom = Symptom::of_exit(text, command, status.signal(), &job.last_lines);
+            symptom.about.extend(exit_code_topic(status));
             let exit = EarlyExit::CommandFailed(symptom.on([job.node]));
             // The other commands count on what those before the faults have prepared.
             if cx.phase() < Phase::Faults {

@@ -20,6 +20,7 @@ use super::clients::Clients;
 use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
 use crate::early_exit::{EarlyExit, Symptom};
+use crate::known_failures::exit_code_topic;
 use crate::plan::{Kill, NodePlan, NodeProgram, Plan};
 
 /// How long a service manager waits before it starts a node again whose disk has failed.
@@ -282,7 +283,9 @@ impl Nodes {
             });
             return Ok(ProgramEnd::NodeLost);
         }
-        let mut text = format!("{who} has ended with {status}{}", job.last_lines.explanation());
+        let has_reason = !program.has_only_said_it_is_ready(&job.last_lines);
+        let lines = if has_reason { job.last_lines.explanation() } else { job.last_lines.quoted() };
+        let mut text = format!("{who} has ended with {status}{lines}");
         if cx.kernel.storage[id.index()].usage.was_full {
             text += "\n  Its files have filled its disk or its temporary folders. If it needs more \
                      space, raise `disk_size` in the table [nodes], which holds for groups too.";
@@ -292,7 +295,11 @@ impl Nodes {
         }
         let name = if node.programs.len() == 1 { "node" } else { &program.name };
         let name = cx.plan.within_group(id, name);
-        let symptom = Symptom::of_exit(text, &name, status.signal(), &job.last_lines);
+        let mut symptom = Symptom::of_exit(text, &name, status.signal(), &job.last_lines);
+        if !has_reason {
+            symptom.about.clear();
+        }
+        symptom.about.extend(exit_code_topic(status));
         Err(EarlyExit::NodeEnded(symptom.on([id])))
     }
 }

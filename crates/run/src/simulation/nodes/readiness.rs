@@ -5,6 +5,7 @@ use quorate_linux::kernel::Execution;
 use regex_lite::Regex;
 
 use super::{Node, Nodes, RunningProgram};
+use crate::early_exit::LastLines;
 use crate::simulation::clients::Clients;
 use crate::simulation::context::Context;
 use crate::simulation::jobs::Role;
@@ -18,6 +19,13 @@ impl RunningProgram {
     pub(super) fn awaits_line(&self) -> bool {
         self.ready_at.is_none()
             && self.ready.as_ref().is_some_and(|it| it.as_str() != SETUP_COMPLETE)
+    }
+
+    /// Whether its output has no error and ends with the line by which it is ready, which does not
+    /// say why it has ended.
+    pub(super) fn has_only_said_it_is_ready(&self, output: &LastLines) -> bool {
+        let last = output.reason().filter(|_| output.errors().most_telling().is_empty());
+        self.ready.as_ref().zip(last).is_some_and(|(ready, line)| ready.is_match(&line))
     }
 }
 

@@ -1,19 +1,20 @@
 //! The built-in clients. Each talks to one node, and waits for one reply at a time.
 //!
 //! A node may be silent under faults. But once they have ended, each client repeats the kinds of
-//! operations whose last request got no reply, until the node says something, be it an error. So a
+//! requests of which the last got no reply, until the node says something, be it an error. So a
 //! node that hangs fails the run, and one that only refuses does not.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use quorate_engine::{Nanos, Stream};
 use serde_json::{Map, Value, json};
 
 use super::errors::Failure;
 use super::figures::OperationCounts;
-use super::generator::{Generator, highest_offsets};
+use super::generator::{Generator, highest_offsets, name};
 use super::message::{Address, Message};
 use super::results::check_reply;
+use super::unanswered::Unanswered;
 use super::{Effect, Effects, MaelstromPlan, Workload};
 use crate::early_exit::quote;
 
@@ -66,10 +67,7 @@ struct Client {
     open: Option<Operation>,
     /// The logs for which it has last got the committed offsets.
     assigned: Vec<String>,
-    /// The requests that have timed out, with the names of their operations.
-    overdue: BTreeMap<u64, String>,
-    /// The names of the operations for which no reply has come since a timeout.
-    unanswered: BTreeSet<String>,
+    unanswered: Unanswered,
     final_answers: u32,
     is_done: bool,
     last_error: String,
@@ -149,12 +147,8 @@ impl Clients {
         let Some(open) = client.open.as_ref().filter(|_| client.last_msg_id == msg_id) else {
             return;
         };
-        let kind = name(&open.operation).to_owned();
-        // Otherwise a node whose replies are all late could never show that it works.
-        if !open.is_repetition {
-            client.unanswered.insert(kind.clone());
-        }
-        client.overdue.insert(msg_id, kind);
+        let request = open.requests.front().unwrap_or(&open.operation);
+        client.unanswered.note_timeout(self.plan.workload, msg_id, request, open.is_repetition);
         let stray =
             open.stray.iter().map(|it| format!(", only `{it}` without in_reply_to {msg_id}"));
         let other = open.requests.front().filter(|request| **request != open.operation);
@@ -179,7 +173,7 @@ impl Clients {
         }
         let client = *self.chance.pick(&idle);
         let operation = self.generator.draw(client, &mut self.chance);
-        self.invoke(client as u32, operation, effects);
+        self.invoke(client as u32, operation, None, effects);
         let pause = self.chance.between(Nanos::ZERO, interval * 2);
         effects.push_back(Effect::Wake(pause, Timer::NextOperation));
     }
@@ -188,27 +182,37 @@ impl Clients {
         let client = &mut self.all[id as usize];
         let chance = &mut self.chance;
         let next = if self.phase == Phase::Recovery {
-            let kind = client.unanswered.first();
-            kind.map(|kind| self.generator.draw_named(kind, id as usize, chance))
+            let generator = &mut self.generator;
+            client.unanswered.next_repetition(self.plan.workload, generator, id as usize, chance)
         } else if self.plan.workload.has_final_reads() {
-            self.generator.final_operation(id as usize, client.final_answers, chance)
+            let read = self.generator.final_operation(id as usize, client.final_answers, chance);
+            read.map(|read| (read, None))
         } else {
             None
         };
-        if let Some(operation) = next {
-            return self.invoke(id, operation, effects);
+        if let Some((operation, first_request)) = next {
+            return self.invoke(id, operation, first_request, effects);
         }
         client.is_done = true;
         effects.extend(self.are_done().then_some(Effect::Done));
     }
 
-    fn invoke(&mut self, id: u32, operation: Value, effects: &mut Effects) {
+    fn invoke(
+        &mut self,
+        id: u32,
+        operation: Value,
+        first_request: Option<Value>,
+        effects: &mut Effects,
+    ) {
         let client = &mut self.all[id as usize];
         let mut requests = VecDeque::from([operation.clone()]);
         // A consumer of logs asks for the committed offsets when it turns to other logs.
         let keys = logs_of(&operation);
         if !keys.is_empty() && keys != client.assigned && operation["final"] != true {
             requests.push_front(json!({ "f": LIST_COMMITTED_OFFSETS, "keys": keys }));
+        }
+        if let Some(request) = first_request {
+            requests.push_front(request);
         }
         self.last_id += 1;
         let is_repetition = self.phase == Phase::Recovery;
@@ -250,8 +254,8 @@ impl Clients {
         effects: &mut Effects,
     ) -> Result<(), String> {
         let (client, body) = (&mut self.all[id as usize], Value::from(reply.body()));
-        if let Some(kind) = body["in_reply_to"].as_u64().and_then(|it| client.overdue.remove(&it)) {
-            client.unanswered.remove(&kind);
+        if let Some(msg_id) = body["in_reply_to"].as_u64() {
+            client.unanswered.note_late_reply(msg_id);
         }
         let Some(open) = &mut client.open else { return Ok(()) };
         if body["in_reply_to"] != client.last_msg_id {
@@ -262,9 +266,11 @@ impl Clients {
             return Ok(());
         }
         let request = open.requests.pop_front().unwrap_or_default();
-        if body["type"] == "error" {
-            client.unanswered.remove(name(&open.operation));
-            self.complete(id, Some(Failure::of_error(&body)), effects);
+        let failure = (body["type"] == "error").then(|| Failure::of_error(&body));
+        let answered = [&request, &open.operation];
+        client.unanswered.note_reply(self.plan.workload, answered, failure.as_ref());
+        if failure.is_some() {
+            self.complete(id, failure, effects);
             return Ok(());
         }
         check_reply(self.plan.workload, &request, &body)?;
@@ -281,9 +287,6 @@ impl Clients {
             open.operation = self.generator.poll_from(id as usize, committed);
             open.requests = VecDeque::from([open.operation.clone()]);
             client.assigned = keys;
-        }
-        if open.requests.is_empty() {
-            client.unanswered.remove(name(&open.operation));
         }
         self.proceed(id, effects);
         Ok(())
@@ -340,7 +343,7 @@ impl Clients {
     /// What a client that is not done waits for, and a further line about its last error.
     pub(super) fn missing_answer(&self) -> Option<(String, String)> {
         let (id, client) = (0..).zip(&self.all).find(|(_, client)| !client.is_done)?;
-        let what = match client.unanswered.first().filter(|_| self.phase == Phase::Recovery) {
+        let what = match client.unanswered.describe().filter(|_| self.phase == Phase::Recovery) {
             Some(kind) => format!("n{} still gave no reply to {kind}", id % self.nodes),
             None => format!("the client c{id} had not got its last answers"),
         };
@@ -353,10 +356,6 @@ impl Clients {
 /// The logs that an operation polls.
 fn logs_of(operation: &Value) -> Vec<String> {
     operation["offsets"].as_object().into_iter().flat_map(Map::keys).cloned().collect()
-}
-
-fn name(operation: &Value) -> &str {
-    operation["f"].as_str().unwrap_or_default()
 }
 
 fn record(client: u32, id: u64, kind: &str, field: &str, value: Value) -> Effect {

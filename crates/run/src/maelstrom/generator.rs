@@ -73,16 +73,18 @@ impl Generator {
         self.draw_read_or_change(client, reads, chance)
     }
 
-    /// A new operation with the name of one that was drawn before.
-    pub(super) fn draw_named(&mut self, name: &str, client: usize, chance: &mut Stream) -> Value {
-        let reads = matches!(name, "read" | "poll");
-        // Only a register has two kinds of changes.
-        loop {
-            let operation = self.draw_read_or_change(client, reads, chance);
-            if operation["f"] == name {
-                return operation;
-            }
-        }
+    /// A read if this is the name of one, and otherwise a change.
+    pub(super) fn draw_like(&mut self, name: &str, client: usize, chance: &mut Stream) -> Value {
+        self.draw_read_or_change(client, matches!(name, "read" | "poll"), chance)
+    }
+
+    /// The key of a register that no other operation has had, or will have.
+    pub(super) fn unused_register(&mut self, client: usize) -> u64 {
+        let group = (client / self.group_size) as u64;
+        let uses = self.uses.entry(group).or_default();
+        let number = uses.div_ceil(OPERATIONS_PER_REGISTER);
+        *uses = (number + 1) * OPERATIONS_PER_REGISTER;
+        register_key(group, number)
     }
 
     fn draw_read_or_change(&mut self, client: usize, reads: bool, chance: &mut Stream) -> Value {
@@ -150,9 +152,7 @@ impl Generator {
     fn draw_for_register(&mut self, client: usize, reads: bool, chance: &mut Stream) -> Value {
         let group = (client / self.group_size) as u64;
         let uses = self.uses.entry(group).or_default();
-        // Cantor's pairing gives each group keys of its own.
-        let diagonal = group + *uses / OPERATIONS_PER_REGISTER;
-        let key = diagonal * (diagonal + 1) / 2 + group;
+        let key = register_key(group, *uses / OPERATIONS_PER_REGISTER);
         *uses += 1;
         let [from, to] = [(); 2].map(|()| chance.below(REGISTER_VALUES));
         match chance.below(3) {
@@ -231,6 +231,16 @@ impl Generator {
         }
         Some(json!({ "f": "poll", "offsets": consumer.offsets, "final": true }))
     }
+}
+
+/// Cantor's pairing gives each group of clients keys of its own.
+fn register_key(group: u64, number: u64) -> u64 {
+    let diagonal = group + number;
+    diagonal * (diagonal + 1) / 2 + group
+}
+
+pub(super) fn name(operation: &Value) -> &str {
+    operation["f"].as_str().unwrap_or_default()
 }
 
 /// The highest offset of each log in the result of a poll.

@@ -16,6 +16,7 @@ mod results;
 mod services;
 mod settings;
 mod topology;
+mod unanswered;
 mod workload;
 
 use std::collections::VecDeque;

@@ -47,6 +47,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         maelstrom_failures_shrink_and_replay,
         maelstrom_reports_name_the_breach_of_the_protocol,
         maelstrom_reports_a_node_that_hangs_on_one_kind_of_request,
+        maelstrom_reports_a_node_that_hangs_in_one_branch,
         maelstrom_accepts_a_node_that_is_late_or_refuses,
         maelstrom_consumers_begin_at_the_committed_offset,
         maelstrom_says_what_an_unwritten_key_holds,
@@ -117,7 +118,8 @@ fn maelstrom_reports_a_node_that_hangs_on_one_kind_of_request() {
         ("unique-ids", "generate", "generate"),
         ("broadcast", "broadcast", "broadcast"),
         ("lin-kv", "cas", "cas"),
-        ("kafka", "list_committed_offsets", "poll"),
+        ("kafka", "list_committed_offsets", "list_committed_offsets"),
+        ("kafka", "commit_offsets", "commit_offsets"),
         ("txn-rw-register", "txn", "txn"),
     ] {
         let (_, failure) = first_failure(&nodes(workload, "", &format!("n1-ignores-{request}")));
@@ -126,10 +128,23 @@ fn maelstrom_reports_a_node_that_hangs_on_one_kind_of_request() {
     }
 }
 
+fn maelstrom_reports_a_node_that_hangs_in_one_branch() {
+    for (workload, branch, words) in [
+        ("lin-kv", "cas-ok", "cas that would succeed"),
+        ("lin-kv", "cas-22", "cas that would fail"),
+        ("lin-kv", "read-ok", "read that would succeed"),
+        ("txn-rw-register", "txn-write", "txn that writes"),
+    ] {
+        let (_, failure) = first_failure(&nodes(workload, "", &format!("omits-{branch}")));
+        assert!(failure.headline().ends_with(&format!("gave no reply to {words}")), "{failure}");
+    }
+}
+
 fn maelstrom_accepts_a_node_that_is_late_or_refuses() {
     for (manner, error) in [
         ("n1-is-late", "no reply within"),
         ("n1-ignores-the-first", "no reply within"),
+        ("n1-loses-every-third", "no reply within"),
         ("n1-refuses", "temporarily-unavailable"),
     ] {
         let outcome = run(&nodes("lin-kv", "", manner), 0).unwrap();

@@ -102,6 +102,7 @@ impl Node {
         let mut reply = match self.mistake.strip_prefix(&format!("{}-", self.id)) {
             Some("ignores-the-first") if body["msg_id"] == 1 => return,
             Some(manner) if manner.strip_prefix("ignores-") == Some(kind) => return,
+            Some("loses-every-third") if body["msg_id"].as_u64().unwrap() % 3 == 0 => return,
             Some("refuses") => json!({ "type": "error", "code": 11 }),
             Some("is-late") => {
                 std::thread::sleep(LATENESS);
@@ -111,6 +112,14 @@ impl Node {
         };
         if reply["type"].is_null() {
             reply["type"] = format!("{kind}_ok").into();
+        }
+        // Such a node omits the replies of one branch, except to a client's first requests.
+        let writes = body["txn"].as_array().into_iter().flatten().any(|part| part[0] != "r");
+        let outcome = if writes { "write".to_owned() } else { reply["code"].to_string() };
+        if self.mistake == format!("omits-{kind}-{}", outcome.replace("null", "ok"))
+            && body["msg_id"].as_u64() > Some(2)
+        {
+            return;
         }
         reply["in_reply_to"] = body["msg_id"].clone();
         match (self.mistake.as_str(), kind) {

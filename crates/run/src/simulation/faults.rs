@@ -10,6 +10,7 @@ use regex_lite::Regex;
 use super::agenda::ScheduledEvent;
 use super::clients::Clients;
 use super::context::{Context, RunResult};
+use super::line_extent::Extent;
 use super::nodes::Nodes;
 use super::operator_actions::Actions;
 use crate::cluster::output_pattern;
@@ -38,7 +39,7 @@ impl PendingTrigger {
     }
 
     pub(super) fn is_for_line(&self, line: &str) -> bool {
-        self.pattern.as_ref().is_some_and(|pattern| pattern.is_match(line))
+        self.pattern.as_ref().is_some_and(|pattern| Extent::Whole.matches(pattern, line))
     }
 }
 

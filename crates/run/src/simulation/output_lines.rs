@@ -41,9 +41,9 @@ pub(super) fn log_line(
     cx.jobs.output.push(node, line, cx.kernel.now());
     let last_lines = &mut cx.jobs.running_or_ended(id).expect("the job is known").last_lines;
     last_lines.push(line);
-    if cx.checks.fails_on.as_ref().is_some_and(|pattern| extent.matches(pattern, line)) {
+    if let Some(line) = cx.checks.fails_on.as_ref().and_then(|it| extent.matching_text(it, line)) {
         let name = cx.plan.name_of(node);
-        let line = quote(line);
+        let line = quote(&line);
         let symptom = Symptom {
             message: format!("{name} has printed: {line}{}", last_lines.quoted()),
             case: Case::of_foreign_text(&cx.plan.within_group(node, &line), Source::Output),
@@ -133,7 +133,8 @@ fn log_notice(cx: &mut Context<'_>, parts: &Parts, notice: &Notice) -> RunResult
 /// Whether the verdict depends on how a line goes on.
 fn is_doubtful(cx: &Context<'_>, line: &UnfinishedLine) -> bool {
     cx.checks.fails_on.as_ref().is_some_and(|pattern| {
-        pattern.is_match(&line.text) && !extent_of(cx, line).matches(pattern, &line.text)
+        Extent::Whole.matches(pattern, &line.text)
+            && !extent_of(cx, line).matches(pattern, &line.text)
     })
 }
 

@@ -1,7 +1,7 @@
 //! The placeholders in a cluster file's commands, such as `{address}`.
 //!
 //! Other braces are the shell's or the program's and stay as they are: `${HOME}`, `{"a": 1}`,
-//! `{print}`, `%{http_code}`.
+//! `{print}`, `%{http_code}`. `{literal_id}` gives a command the text `{id}`.
 
 use std::collections::BTreeMap;
 
@@ -10,6 +10,9 @@ use quorate_linux::DATA_DIRECTORY;
 use crate::plan::{Machine, NodePlan};
 
 const EACH_PREFIX: &str = "each:";
+/// Files of earlier versions keep their meaning, since those refused such a name unless `[vary]` had
+/// it. Doubled braces and a backslash already had a meaning there.
+pub(crate) const LITERAL_PREFIX: &str = "literal_";
 /// The names that every command may use.
 pub(crate) const NAMES: [&str; 9] =
     ["id", "name", "address", "addresses", "count", "data", "start", "seed", "quorate"];
@@ -50,12 +53,16 @@ impl<'a> Braces<'a> {
         &self.text[..self.start]
     }
 
+    pub(crate) fn after(self) -> &'a str {
+        &self.text[self.end()..]
+    }
+
     fn end(self) -> usize {
         self.start + self.inside.len() + 2
     }
 
     pub(crate) fn is_doubled(self) -> bool {
-        self.before().ends_with('{') && self.text[self.end()..].starts_with('}')
+        self.before().ends_with('{') && self.after().starts_with('}')
     }
 
     /// Whether they belong to the command even around a placeholder's name: as a variable of the
@@ -105,13 +112,23 @@ impl Values<'_> {
         let mut text = String::new();
         let mut done = 0;
         for braces in Braces::all_in(template) {
-            if braces.start >= done && self.knows(braces.inside) && !braces.is_the_commands() {
-                text += &template[done..braces.start];
-                text += &self.value(braces.inside, outer)?;
-                done = braces.end();
-            }
+            let value = match self.literal(braces.inside) {
+                _ if braces.start < done || braces.is_the_commands() => continue,
+                Some(literal) => format!("{{{literal}}}"),
+                None if self.knows(braces.inside) => self.value(braces.inside, outer)?,
+                None => continue,
+            };
+            text += &template[done..braces.start];
+            text += &value;
+            done = braces.end();
         }
         Ok(text + &template[done..])
+    }
+
+    /// The word that is to stay in its braces, if this asks for that.
+    pub(crate) fn literal(self, inside: &str) -> Option<&str> {
+        let word = inside.strip_prefix(LITERAL_PREFIX)?;
+        (self.resembles_placeholder(inside) && !self.knows(inside)).then_some(word)
     }
 
     /// Whether this is a placeholder when it stands in braces.
@@ -270,6 +287,18 @@ mod tests {
             expand(r#"${home} {"id": {id}} { print } {} {"#).unwrap(),
             r#"${home} {"id": 1} { print } {} {"#
         );
+    }
+
+    #[test]
+    fn a_literal_gives_a_word_in_braces() {
+        assert_eq!(expand("/rooms/{literal_id}/{id}").unwrap(), "/rooms/{id}/1");
+        assert_eq!(expand("{each:{literal_size}}").unwrap(), "{size},{size},{size}");
+        assert_eq!(
+            expand("{literal_literal_id} {literal_a: 1}").unwrap(),
+            "{literal_id} {literal_a: 1}"
+        );
+        let groups = [Some("db"), Some("db")];
+        assert_eq!(expand_among(&groups, "{literal_db.count}").unwrap(), "{db.count}");
     }
 
     #[test]

@@ -32,6 +32,17 @@ pub(super) struct Mistake {
     pub(super) meant_fields: Vec<&'static str>,
 }
 
+/// The fields that the tables of faults require, each with a value and its meaning.
+const EXAMPLES: [(&str, &str, &str); 7] = [
+    ("count", "2", "how many there are"),
+    ("down", "\"100ms..2s\"", "how long the machine stays down"),
+    ("lasts", "\"100ms..2s\"", "how long each fault lasts"),
+    ("extra", "\"50ms\"", "how much longer each message takes"),
+    ("by", "\"1s\"", "how far a clock jumps"),
+    ("drift", "\"1%\"", "by how much a clock runs faster or slower"),
+    ("factor", "10", "how many times as long the disk takes"),
+];
+
 impl Error {
     fn new(what: impl Into<String>, remedy: impl Into<String>) -> Error {
         Error(Box::new(Mistake {
@@ -116,7 +127,11 @@ impl de::Error for Error {
     }
 
     fn missing_field(name: &'static str) -> Error {
-        let mut error = Error::new(format!("the field '{name}' is missing"), "add it");
+        let remedy = match EXAMPLES.iter().find(|(field, ..)| *field == name) {
+            Some((_, value, meaning)) => format!("add it, as in {name} = {value}: {meaning}"),
+            None => "add it".to_owned(),
+        };
+        let mut error = Error::new(format!("the field '{name}' is missing"), remedy);
         error.0.missing_field = Some(name);
         error
     }

@@ -11,7 +11,7 @@ use quorate_history::closest;
 use super::description::Description;
 use super::validate::require_known;
 use super::validate_commands::is_of_variable;
-use crate::command_placeholders::{Braces, NAMES, Values, is_name, is_variable_in};
+use crate::command_placeholders::{Braces, LITERAL_PREFIX, NAMES, Values, is_name, is_variable_in};
 use crate::plan::Machine;
 
 /// A shorter word is close to `id` by chance, as in `f"{i}"`.
@@ -50,7 +50,8 @@ impl Description {
             }
             for braces in Braces::all_in(text) {
                 let doubt = match values.knows(braces.inside) {
-                    true => self.doubt_about_known(braces),
+                    true => self.doubt_about_known(braces).or_else(|| doubt_about_owner(braces)),
+                    false if values.literal(braces.inside).is_some() => None,
                     false => self.check_unknown(&path, braces, values)?,
                 };
                 let warning =
@@ -107,19 +108,18 @@ impl Description {
         let names = Vec::from_iter(names.iter().map(String::as_str));
         let similar = closest(name, names.iter().copied());
         let first_word = name.split('.').next().unwrap_or(name);
+        let literal = format!("{{{LITERAL_PREFIX}{name}}}");
         let remedy = match (quoting, similar.filter(|_| name.len() >= MIN_MISSPELT_LETTERS)) {
             (Quoting::None, Some(_)) => {
                 return require_known(path, "placeholder", name, &names).map(|()| None);
             }
             (Quoting::None, None) => format!(
-                "choose from {}; add your own to [vary]; or put a program's braces in single quotes",
+                "choose from {}; add your own to [vary]; or write {literal} for a program's braces",
                 names.join(", ")
             ),
             _ if is_variable_in(braces.text, first_word) => return Ok(None),
             (_, Some(similar)) => {
-                format!(
-                    "did you mean '{similar}'? If the braces are a program's, write {{ {name} }}"
-                )
+                format!("did you mean '{similar}'? If the braces are a program's, write {literal}")
             }
             (Quoting::Text, None) => {
                 return Ok(Some([stays, "if it is meant as one, add it to [vary]".to_owned()]));
@@ -142,28 +142,71 @@ impl Description {
     }
 }
 
+/// The warning and its remedy, if a placeholder stands where Perl or Python have braces of their own.
+fn doubt_about_owner(braces: Braces<'_>) -> Option<[String; 2]> {
+    let name = braces.inside;
+    let before = braces.before().strip_suffix("->").unwrap_or(braces.before());
+    let before_word = before.trim_end_matches(|it: char| it.is_alphanumeric() || it == '_');
+    let word = &before[before_word.len()..];
+    let arguments = braces.after().split_once(".format(").and_then(|it| it.1.split(')').next());
+    let is_argument = |it: &str| it.split('=').next().is_some_and(|key| key.trim() == name);
+    let keep = format!("write {{{LITERAL_PREFIX}{name}}} if the braces are the program's");
+    if braces.is_the_commands() || !is_name(name) {
+        None
+    } else if before_word.ends_with('$') && !word.is_empty() {
+        let what = format!("{{{name}}} after ${word} is replaced by its value");
+        Some([what, format!("{keep}, or ${{{word}}} for a variable of the shell")])
+    } else if arguments.is_some_and(|all| all.split(',').any(is_argument)) {
+        Some([format!("{{{name}}} is replaced by its value before `format` gets it"), keep])
+    } else {
+        None
+    }
+}
+
+/// The quotes that are open in a command, or in one that stands within it in `$(…)` or backticks.
+#[derive(Clone, Copy)]
+struct OpenQuotes {
+    quoting: Quoting,
+    /// A command in double quotes may have single ones of its own.
+    has_inner_quote: bool,
+    /// The character that ends this command.
+    end: Option<char>,
+}
+
+impl OpenQuotes {
+    fn none_until(end: Option<char>) -> OpenQuotes {
+        OpenQuotes { quoting: Quoting::None, has_inner_quote: false, end }
+    }
+}
+
 /// How a shell quotes what follows this beginning of a command.
 fn quoting_after(beginning: &str) -> Quoting {
-    let mut quoting = Quoting::None;
-    // A command in double quotes may have single ones of its own.
-    let mut has_inner_quote = false;
+    let mut open = OpenQuotes::none_until(None);
+    let mut outer = Vec::new();
     let mut previous = ' ';
     let mut characters = beginning.chars();
     while let Some(character) = characters.next() {
-        match (quoting, character) {
+        let mut nest = |open, end| {
+            outer.push(open);
+            OpenQuotes::none_until(Some(end))
+        };
+        match (open.quoting, character) {
             (Quoting::None | Quoting::Text, '\\') => _ = characters.next(),
+            (Quoting::None, _) if open.end == Some(character) => open = outer.pop().unwrap_or(open),
+            (Quoting::None | Quoting::Text, '`') => open = nest(open, '`'),
+            (Quoting::None, '(') => open = nest(open, ')'),
+            (Quoting::Text, '(') if previous == '$' => open = nest(open, ')'),
             (Quoting::None, '<') if previous == '<' => return Quoting::Code,
-            (Quoting::None, '#') if previous.is_whitespace() => quoting = Quoting::Comment,
-            (Quoting::None, '\'') => quoting = Quoting::Code,
-            (Quoting::None, '"') => quoting = Quoting::Text,
-            (Quoting::Text, '\'') => has_inner_quote = !has_inner_quote,
+            (Quoting::None, '#') if previous.is_whitespace() => open.quoting = Quoting::Comment,
+            (Quoting::None, '\'') => open.quoting = Quoting::Code,
+            (Quoting::None, '"') => open.quoting = Quoting::Text,
+            (Quoting::Text, '\'') => open.has_inner_quote = !open.has_inner_quote,
             (Quoting::Text, '"') | (Quoting::Code, '\'') | (Quoting::Comment, '\n') => {
-                quoting = Quoting::None;
-                has_inner_quote = false;
+                open = OpenQuotes::none_until(open.end);
             }
             _ => {}
         }
         previous = character;
     }
-    if has_inner_quote { Quoting::Code } else { quoting }
+    if open.has_inner_quote { Quoting::Code } else { open.quoting }
 }

@@ -80,7 +80,9 @@ const MISTAKES: &[(&str, &str)] = &[
     ("[nodes]|command = 'x {«adress→address»}'", "'address'?"),
     ("[nodes]|command = 'x \"{«adress→address»}:1\"'", "'address'?"),
     ("[nodes]|command = 'x {each:{«nmae→name»}}'", "'name'?"),
-    ("[nodes]|command = \"jq '{«date→ date »}'\"", "write { date }"),
+    ("[nodes]|command = \"jq '{«date→literal_date»}'\"", "write {literal_date}"),
+    ("[nodes]|command = 'x /{«room→literal_room»}'", "write {literal_room}"),
+    ("NODES|«[faults.crash]→[faults.crash]|down = '100ms..2s'»|count = 1", "as in down = \"100ms..2s\""),
     ("[nodes]|command = 'x {port}'«→|[vary]|port = [1]»", "add your own to [vary]"),
     ("NODES|environment.HOST = '{«adress→address»}'", "'address'?"),
     ("[group.web]|command = 'x {«wep→web».addresses}'", "'web.addresses'?"),
@@ -127,6 +129,8 @@ fn the_braces_of_other_programs_are_accepted_without_a_word() {
         "tool --format '{{range .Items}}{{.Name}}{{end}}' {{addresses}}",
         r#"data={data}; for name in a b; do echo "${data} ${name} ${other}"; done"#,
         r#"python3 -c "date = 1; i = 2; print(f'{date} {i}')""#,
+        r#"x "$(y "it's" | (z) | awk '{next}')" "`y "it's" '{next}'`" '{next}'"#,
+        r#"perl -e '$of{literal_id} = 1' ${HOME}{data} '{literal_name}'.format(name=1)"#,
         "cat <<END\nit's {state_of_mind}\nEND",
     ] {
         assert_eq!(warnings(command), [""; 0], "{command}");
@@ -140,6 +144,17 @@ fn braces_that_are_probably_mistakes_get_a_warning() {
     {{id}} gives the placeholder's value in a pair of braces
     {NAME} is no placeholder, and stays as it is
     {port} is no placeholder, and stays as it is
+    ");
+}
+
+#[test]
+fn a_placeholder_where_a_program_has_braces_gets_a_warning() {
+    let command = r#"x '$of{id} $to->{data}' "'{count}'.format(a=1, count=2)" "$(y "{next}")""#;
+    insta::assert_snapshot!(warnings(command).join("\n"), @"
+    {id} after $of is replaced by its value
+    {data} after $to is replaced by its value
+    {count} is replaced by its value before `format` gets it
+    {next} is no placeholder, and stays as it is
     ");
 }
 

@@ -91,7 +91,7 @@ impl EarlyExit {
             EarlyExit::NoRecovery(symptom) => (
                 FailureKind::Liveness,
                 "NoRecovery",
-                "after the faults all clients get answers",
+                "after the faults all clients get answers, and all commands end",
                 symptom,
             ),
             EarlyExit::CheckFailed(symptom) => {

@@ -1,7 +1,7 @@
 //! What a run has taken from its host: the files that it read, the kernel and the processor. A repro
 //! file keeps it, so that a replay which takes another course can say why.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::fs::File;
 use std::io;
@@ -22,6 +22,11 @@ use crate::project_folder::is_shared;
 
 /// The name of quorate's own program, which may lie anywhere.
 const OWN_PROGRAM: &str = "{quorate}";
+/// A recording has at most this many paths that were only looked up, of those that were there and of
+/// those that were not. An interpreter may try thousands.
+const MAX_LOOKUPS: usize = 128;
+/// What lies below these is no input, and differs in each run.
+const KERNEL_FOLDERS: [&str; 3] = ["/proc", "/sys", "/dev"];
 
 /// The table `[recorded]` of a repro file. Files within the project's folder have relative names,
 /// since that folder may move.
@@ -36,6 +41,10 @@ pub struct Recording {
     files: BTreeMap<String, Fingerprint>,
     /// The folders that it has listed, each with the checksum of its names.
     folders: BTreeMap<String, u32>,
+    /// The files that it has found, and not read.
+    present: Vec<String>,
+    /// The files that it has looked for in vain.
+    absent: Vec<String>,
 }
 
 /// A file's length, the CRC-32C of its contents, and the second of its last change. It has to notice
@@ -51,6 +60,7 @@ struct Fingerprint(u64, u32, i64);
 pub enum Change {
     Contents { name: String },
     Missing { name: String },
+    Appeared { name: String },
     NewFile { name: String },
     Machine { name: String, is: String, was: String },
     Listing { name: String },
@@ -63,6 +73,7 @@ impl fmt::Display for Change {
             Change::Contents { name } => write!(f, "{name} has other contents"),
             Change::Missing { name } => write!(f, "{name} is missing"),
             Change::NewFile { name } => write!(f, "{name} is read now, and was not then"),
+            Change::Appeared { name } => write!(f, "{name} exists now, and did not then"),
             Change::Machine { name, is, was } => write!(f, "the {name} is {is}, it was {was}"),
             Change::Listing { name } => write!(f, "the folder {name} has other entries"),
             Change::Touched { name } => {
@@ -90,7 +101,10 @@ impl Recording {
             machine: Machine::this(),
             ..Recording::default()
         };
-        for (path, how) in plan.host.take_uses() {
+        let uses = plan.host.take_uses();
+        let looked_up = uses.iter().filter(|(_, how)| **how == Use::LookedUp);
+        recording.note_lookups(plan, looked_up.map(|(path, _)| path.components().collect()));
+        for (path, how) in uses {
             // The files of processes are no inputs, and differ in each run.
             let Ok(path) = path.canonicalize() else { continue };
             if path.starts_with("/proc") {
@@ -104,6 +118,26 @@ impl Recording {
             }
         }
         recording
+    }
+
+    /// Keeps those within the project's folder first, since they change most often.
+    fn note_lookups(&mut self, plan: &Plan, paths: impl Iterator<Item = PathBuf>) {
+        let is_input = |path: &PathBuf| {
+            let is_of_kernel = KERNEL_FOLDERS.iter().any(|it| path.starts_with(it));
+            path.is_absolute() && path.to_str().is_some() && !is_of_kernel
+        };
+        let paths = paths.filter(is_input).map(|path| (!path.starts_with(&plan.directory), path));
+        for (is_outside, path) in BTreeSet::from_iter(paths) {
+            let names = match path.exists() {
+                // These are mostly the folders on the way to some file.
+                true if path == plan.directory || is_outside && path.is_dir() => continue,
+                true => &mut self.present,
+                false => &mut self.absent,
+            };
+            if names.len() < MAX_LOOKUPS {
+                names.push(name_of(plan, &path));
+            }
+        }
     }
 
     /// An archive brings its files along, so only its machine can differ.
@@ -147,6 +181,11 @@ impl Recording {
                 Some(_) => {}
             }
         }
+        let exists = |name: &&String| path_of(plan, name).exists();
+        let appeared = self.absent.iter().filter(exists);
+        changes.extend(appeared.map(|name| Change::Appeared { name: name.clone() }));
+        let gone = self.present.iter().filter(|name| !exists(name));
+        changes.extend(gone.map(|name| Change::Missing { name: name.clone() }));
         // Once a file has changed, a run may well read others. Otherwise a new one is the cause, such
         // as a program that comes earlier in the PATH.
         if changes.is_empty() && !self.files.is_empty() {
@@ -165,6 +204,7 @@ impl Recording {
             changes = touched;
         }
         changes.sort();
+        changes.dedup();
         changes
     }
 

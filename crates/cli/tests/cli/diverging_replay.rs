@@ -97,3 +97,18 @@ fn a_replay_names_a_missing_file_a_program_earlier_in_the_path_and_another_kerne
         json!({ "kind": "machine", "name": "kernel", "is": kernel.trim(), "was": "2.6.32" });
     assert_eq!(line["differs"], json!([{ "kind": "missing", "name": "./idle" }, machine]));
 }
+
+#[test]
+fn a_replay_names_the_files_that_its_run_has_only_looked_for() {
+    let cluster = "length = '1s'\nfails_on = 'BUG'\n[faults]\n[nodes]\nready = 'up'\n\
+                   command = '[ -e old ] && [ ! -e new ] && echo BUG; echo up; sleep 999'";
+    let Some(folder) = folder_with(cluster) else { return };
+    folder.write("old", "");
+    folder.run("run cluster.toml --seed 1 --no-shrink").expect_code(1);
+    fs::rename(folder.join("out/cluster-1"), folder.join("out/stored")).expect("it is there");
+    fs::rename(folder.join("old"), folder.join("new")).expect("it is there");
+    assert_eq!(
+        replay(&folder, "--no-search", 0)["differs"],
+        json!([{ "kind": "missing", "name": "./old" }, { "kind": "appeared", "name": "./new" }])
+    );
+}

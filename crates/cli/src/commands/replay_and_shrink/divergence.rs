@@ -119,9 +119,8 @@ impl<'a> Divergence<'a> {
         if self.changes.is_none() {
             lines.push("perhaps a program or the machine, of which this file has no record".into());
         } else if lines.is_empty() {
-            lines.push(
-                "no file that the run read, and not the machine: so quorate or the schedule".into(),
-            );
+            lines.push("none of the files on record, and not the machine".into());
+            lines.push("perhaps quorate, the schedule, or a file that the run did not read".into());
         }
         format!("differs  {}\n", lines.join("\n         "))
     }

@@ -72,7 +72,9 @@ fn announce(
     if !others.is_empty() {
         let more = if others.len() > MAX_LISTED_PROGRAMS { ", …" } else { "" };
         let others = others[..others.len().min(MAX_LISTED_PROGRAMS)].join(", ");
-        output.data(format_args!("others   {}{more}; name one after --gdb", printable(&others)));
+        let others = printable(&others);
+        output
+            .data(format_args!("others   running or ended: {others}{more}; name one after --gdb"));
     }
     output.data(format_args!("connect  gdb -ex {}", shell_word(format!("target remote {socket}"))));
 }

@@ -57,12 +57,11 @@ impl Assertion {
         let message = printable(&quote(message.ok_or("it has no \"message\"")?)).into_owned();
         let is_hit = flag("hit").unwrap_or(true);
         let holds = || flag("condition").ok_or("it has no \"condition\" that is true or false");
-        let is_required = match flag("must_hit") {
-            None if fields["assert_type"] == "reachability" => {
-                return Err("it has no \"must_hit\"");
-            }
-            given => given.unwrap_or(true),
-        };
+        // The SDKs write `unreachable` with a false condition, and `reachable` with a true one.
+        let is_unreachable = fields["assert_type"] == "reachability"
+            && (fields["display_type"] == "Unreachable"
+                || is_hit && flag("condition") == Some(false));
+        let is_required = flag("must_hit").unwrap_or(!is_unreachable);
         let (is_satisfied, violation) = match fields["assert_type"].as_str() {
             Some("always" | "sometimes" | "reachability") if !is_hit => (false, None),
             Some("always") => (true, (!holds()?).then_some("is false")),
@@ -95,21 +94,23 @@ pub(super) fn handle_line(
     mut carry_out: impl FnMut(&mut Context<'_>, Request) -> RunResult,
 ) -> RunResult {
     let name = cx.plan.name_of(node);
-    let refuse = |why: &str| {
+    let refuse = |cx: &Context<'_>, why: &str| {
         let line = quote(line);
+        let lines = cx.jobs.output.last_lines_of(cx.plan, node);
         EarlyExit::cannot_run(
             format!(
-                "a program on {name} has written `{line}` to the file of assertions, but {why}"
+                "a program on {name} has written `{line}` to the file of assertions, but {why}{lines}"
             ),
             "write one object a line, as docs/testing/assertions.md shows",
         )
     };
     for message in serde_json::Deserializer::from_str(line).into_iter::<Map<String, Value>>() {
-        for (key, fields) in message.map_err(|_| refuse("it is no JSON object"))? {
+        for (key, fields) in message.map_err(|_| refuse(cx, "it is no JSON object"))? {
             match key.as_str() {
                 "antithesis_assert" if fields["id"] == LACKS_CGO => {}
                 "antithesis_assert" => {
-                    judge(cx, node, Assertion::read(&fields).map_err(refuse)?, &fields)?;
+                    let assertion = Assertion::read(&fields).map_err(|why| refuse(cx, why))?;
+                    judge(cx, node, assertion, &fields)?;
                 }
                 "antithesis_setup" if fields["status"] == "complete" => {
                     let about = vec![Entity::topic("setup-complete")];
@@ -118,7 +119,8 @@ pub(super) fn handle_line(
                 }
                 quiet_periods::MESSAGE => {
                     let seconds = fields.as_str().and_then(|text| text.parse::<f64>().ok());
-                    let seconds = seconds.ok_or_else(|| refuse("it has no number of seconds"))?;
+                    let seconds =
+                        seconds.ok_or_else(|| refuse(cx, "it has no number of seconds"))?;
                     carry_out(cx, Request::StopFaults(Nanos::from_nanos((seconds * 1e9) as u64)))?;
                 }
                 "antithesis_guidance" => note_guidance(cx, &fields),
@@ -129,6 +131,7 @@ pub(super) fn handle_line(
                 }
                 _ if key == "assert_type" || fields.get("assert_type").is_some() => {
                     return Err(refuse(
+                        cx,
                         "an assertion has to be the value of \"antithesis_assert\"",
                     ));
                 }

@@ -172,11 +172,8 @@ fn finish_stack_trace(
     if supervisor.is_cancelled() { Err(cancelled()) } else { Ok(()) }
 }
 
-/// Adds the nodes' errors to the reason why a run is aborted, and the last lines unless it has some.
+/// Adds the nodes' errors to the reason why a run is aborted.
 fn with_output(mut error: Error, plan: &Plan, output: &MachineOutput) -> Error {
-    if let Some(machine) = output.latest().filter(|_| error.what.lines().count() == 1) {
-        error.what += &output.last_lines_of(plan, machine);
-    }
     error.what += &output.errors_beside(plan, &error.what);
     error
 }

@@ -23,6 +23,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         a_file_that_the_cluster_names_is_heard_too,
         threads_may_write_their_lines_in_parts,
         a_line_that_is_no_assertion_is_refused,
+        reachability_needs_no_must_hit,
         what_an_sdk_says_about_itself_fails_no_run,
         a_line_of_output_can_fail_a_run,
         a_run_that_checks_nothing_is_empty,
@@ -127,6 +128,18 @@ fn a_line_that_is_no_assertion_is_refused() {
     }
 }
 
+fn reachability_needs_no_must_hit() {
+    let reach = |condition: Option<bool>| {
+        let fields =
+            json!({ "assert_type": "reachability", "message": "m", "condition": condition });
+        calm(&append(&json!({ "antithesis_assert": fields }).to_string()))
+    };
+    for outcome in [reach(None), reach(Some(true))] {
+        assert_eq!((outcome.failure, outcome.marks["m"]), (None, 1));
+    }
+    assert_eq!(reach(Some(false)).failure.unwrap().violation, "AssertionFailed");
+}
+
 fn what_an_sdk_says_about_itself_fails_no_run() {
     let name = "Go application under test compiled with CGO enabled";
     let fields =
@@ -147,6 +160,9 @@ fn a_line_of_output_can_fail_a_run() {
     assert_eq!((sound.failure, sound.empty), (None, None));
     let failure = run("echo BUG: two leaders >&2").failure.unwrap();
     assert_eq!(failure.headline(), "n0 has printed: BUG: two leaders");
+    for script in [r"printf '\033[1mBUG\033[0m: torn\n'", r"printf '9 of 10\r\033[KBUG: torn\r'"] {
+        assert_eq!(run(script).failure.unwrap().headline(), "n0 has printed: BUG: torn");
+    }
 }
 
 fn a_run_that_checks_nothing_is_empty() {

@@ -95,16 +95,10 @@ fn a_wrong_client_is_named() {
     ];
     assert_snapshot!(errors.map(Result::unwrap_err).join("\n\n"), @r#"
     the client c0 has printed `hello`, but it is no JSON object; a client answers each line of its input with one line such as {"type":"ok","result":{"value":1}} or {"type":"info","error":"timeout"}, and prints all else to standard error
-      The last lines of n0:
-      | up
 
     the client c0 has printed `{"type":"ok"}`, but the result of {"f":"read","key":"k1"} needs the field "value"; a client answers each line of its input with one line such as {"type":"ok","result":{"value":1}} or {"type":"info","error":"timeout"}, and prints all else to standard error
-      The last lines of n0:
-      | up
 
     the client c0 has printed `{"type":"ok","result":{"value":[]}}`, but that does not answer {"f":"read","key":"k1"}: the result does not answer operation 1: invalid type: sequence, expected null, true, false, a whole number, a string or {"b64":"…"}; a client answers each line of its input with one line such as {"type":"ok","result":{"value":1}} or {"type":"info","error":"timeout"}, and prints all else to standard error
-      The last lines of n0:
-      | up
 
     the client c0 keeps ending with exit code 1, and never answers; correct its command
       Its last lines:

@@ -13,6 +13,7 @@ pub(crate) fn tests() -> Vec<Trial> {
         each_kind_of_failure_shows_a_stack_trace_of_a_node_that_lives_on,
         a_stack_trace_does_not_change_the_signature,
         machines_have_their_names_before_their_programs_start,
+        an_aborted_run_shows_the_last_lines_of_the_machine_that_it_blames,
     ]
 }
 
@@ -63,6 +64,25 @@ fn a_stack_trace_does_not_change_the_signature() {
     let text = troubled("check = 'false'", "");
     let signature = |text: &str| run(&cluster(text), 1).unwrap().signature().unwrap();
     assert_eq!(signature(&text), signature(&text.replace("Torn", "Gone")));
+}
+
+fn an_aborted_run_shows_the_last_lines_of_the_machine_that_it_blames() {
+    // The second machine prints later than the first, which then makes the mistake.
+    let command = |mistake| {
+        format!(
+            "command = 'sleep 0.{{id}}; echo I am {{name}} >&2; sleep 0.3; \
+             [ {{id}} = 0 ] && {mistake}; sleep 99'"
+        )
+    };
+    let clients =
+        "[nodes]\nready = 'up'\ncommand = 'echo up; sleep 99'\n[clients]\nmodel = 'register'";
+    for (table, mistake, name) in
+        [(clients, "echo nonsense", "c0"), ("[nodes]", "echo nonsense >>/run/sdk.jsonl", "n0")]
+    {
+        let text = format!("[faults]\n{table}\ncount = 2\n{}", command(mistake));
+        let error = run(&cluster(&text), 1).unwrap_err();
+        assert!(error.contains(&format!("last lines of {name}:\n  | I am {name}")), "{error}");
+    }
 }
 
 fn machines_have_their_names_before_their_programs_start() {

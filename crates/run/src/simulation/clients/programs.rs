@@ -328,8 +328,9 @@ impl Programs {
             // An excerpt leaves out the codes of colors, which may be the cause here.
             let line = line.replace('\u{1b}', "\\u{1b}");
             let line = excerpt(&line, QUOTED_CHARACTERS);
+            let lines = cx.jobs.output.last_lines_of(cx.plan, self.all[index].node);
             EarlyExit::cannot_run(
-                format!("the client {name} has printed `{line}`, but {why}"),
+                format!("the client {name} has printed `{line}`, but {why}{lines}"),
                 "a client answers each line of its input with one line such as \
                  {\"type\":\"ok\",\"result\":{\"value\":1}} or {\"type\":\"info\",\"error\":\"timeout\"}, \
                  and prints all else to standard error",

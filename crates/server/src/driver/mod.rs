@@ -51,7 +51,7 @@ const BACKUP_STEP_BYTES: usize = 1 << 20;
 /// the accumulated messages in one write per peer.
 const MAX_BUSY_TIME: Duration = Duration::from_micros(500);
 /// For this long after a read, a member expects another one, and wants to hear of commits at once.
-const READER_LINGER: Duration = Duration::from_secs(10);
+const READER_LINGER: Duration = Duration::from_secs(1);
 
 /// A member with everything that it needs to run.
 pub(crate) struct Driver<R> {

@@ -6,15 +6,22 @@
 //!
 //! Between batches, the batcher wakes watch streams as its [`WatchPacer`] allows.
 
+use std::pin::pin;
 use std::task::Waker;
+use std::time::Duration;
 
 use quorate_member::{Error, Request, Response};
 use quorate_mvcc::Scan;
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep};
 
 use super::watch_pacer::{ConnectionId, WatchPacer};
 
 const MAX_BATCH_REQUESTS: usize = 64;
+/// A thread that answers requests keeps a timer at most this far ahead. Tokio wakes its own thread,
+/// with two system calls, for each timer that is earlier than all others, and the timeouts of a
+/// request would be that every time.
+const NEAREST_TIMER: Duration = Duration::from_millis(500);
 
 /// A client's request that the member has not handled yet.
 #[derive(Debug)]
@@ -68,11 +75,15 @@ async fn run(
     mut answered: mpsc::UnboundedReceiver<Vec<Delivery>>,
 ) {
     let (mut requests, mut pacer) = (Vec::new(), WatchPacer::default());
+    let mut nearest_timer = pin!(sleep(Duration::ZERO));
     loop {
         pacer.wake_next();
         tokio::select! {
             biased;
             Some(deliveries) = answered.recv() => {
+                if nearest_timer.is_elapsed() {
+                    nearest_timer.as_mut().reset(Instant::now() + NEAREST_TIMER);
+                }
                 for delivery in deliveries {
                     match delivery {
                         // The client may be gone.
@@ -90,6 +101,7 @@ async fn run(
                 let _ = member.send(RequestBatch { requests, reply_to: reply_to.clone() });
             }
             () = pacer.next_is_due() => {}
+            () = &mut nearest_timer, if !nearest_timer.is_elapsed() => {}
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Choice, Failure, Replay};
 use crate::etcd::model::ranked_requests::{Call, Span};
+use crate::etcd::report::findings::Difference;
 
 /// The earlier choices that may have caused a contradiction.
 #[derive(Default)]
@@ -31,6 +32,12 @@ impl<'a> Replay<'_, 'a> {
         let history = self.history;
         match failure {
             Failure::Mismatch { item, revision, mismatch } => {
+                // No choice lets a key hold a lock if no operation puts that key.
+                if let Difference::Holder { key, .. } = mismatch.difference
+                    && history.rank(key).is_none()
+                {
+                    return Conflict::default();
+                }
                 let call = &history.items[*item].call;
                 match mismatch.span {
                     Some(span) => self.conflict_about(*revision, &[span], earliest_seen(call)),

@@ -1,6 +1,7 @@
 //! What the kernel tells the simulation.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use nix::libc;
@@ -8,7 +9,6 @@ use nix::sys::signal::Signal;
 use quorate_engine::{NodeId, WorldTime};
 
 use super::ids::{JobId, ThreadId};
-use super::net::Service;
 use crate::machine_settings::Moment;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,6 +90,25 @@ pub struct Execution {
     /// As in `/proc/PID/cmdline`, before the program could change them.
     pub arguments: Vec<u8>,
     pub began: WorldTime,
+}
+
+/// An address that a program has chosen for taking connections, or datagrams of UDP.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Service {
+    /// A port that other machines can reach.
+    Public(u16),
+    /// A port that they cannot reach.
+    Local(u16),
+    /// The path of a Unix socket, as the program has given it.
+    Path(PathBuf),
+    /// The name of a Unix socket that is no file.
+    Abstract(Vec<u8>),
+}
+
+impl Service {
+    pub fn is_public(&self) -> bool {
+        matches!(self, Service::Public(_))
+    }
 }
 
 /// A program did something that is not simulated.

@@ -13,8 +13,7 @@ use super::credentials::Credentials;
 use super::fs::{Directory, InodeId};
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
 use super::limits::Limits;
-use super::net::Service;
-use super::notices::{Execution, ExitStatus};
+use super::notices::{Execution, ExitStatus, Service};
 use super::signals::SignalSet;
 
 /// Ids of threads and processes begin above this one.

@@ -57,7 +57,7 @@ fn each_kind_of_failure_shows_a_stack_trace_of_a_node_that_lives_on() {
         assert_eq!(untraced.unwrap().failure, Some(failure));
     }
     let aborted = run(&cluster(&troubled("", &answering("nonsense"))), 1).unwrap_err();
-    assert!(aborted.contains("| up\n") && aborted.ends_with(TRACEBACK), "{aborted}");
+    assert!(aborted.ends_with(&format!("The last errors of db:\n  | {TRACEBACK}")), "{aborted}");
 }
 
 fn a_stack_trace_does_not_change_the_signature() {

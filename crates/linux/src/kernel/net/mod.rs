@@ -34,7 +34,6 @@ pub(crate) use self::pipe::PIPE_BYTES;
 use self::pipe::{Pipe, PipeId};
 use self::ports::Ports;
 pub(crate) use self::queue::{Envelope, IpHeader, PassedFile, Ucred};
-pub use self::services::Service;
 pub(crate) use self::socket::{Protocol, Socket, State};
 use self::udp::Datagram;
 use super::epoll::Events;

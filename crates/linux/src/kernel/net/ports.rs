@@ -10,9 +10,9 @@ use quorate_engine::{NodeId, Stream};
 use super::Network;
 use super::address::Address;
 use super::interfaces::{interfaces, route};
-use super::services::Service;
 use super::socket::{Binding, Protocol, Socket, State};
 use crate::kernel::ids::FileId;
+use crate::kernel::notices::Service;
 use crate::kernel::world::World;
 
 /// The range of ephemeral ports.

@@ -1,6 +1,6 @@
 //! What a machine's programs offer to others, and who asks for it after they have ended.
 
-use std::path::{Component, Path, PathBuf};
+use std::path::{Component, Path};
 
 use quorate_engine::NodeId;
 
@@ -8,27 +8,10 @@ use super::Network;
 use super::address::Address;
 use super::socket::{Protocol, State};
 use crate::kernel::ids::FileId;
-use crate::kernel::notices::Notice;
+use crate::kernel::notices::{Notice, Service};
 use crate::kernel::world::World;
 
-/// An address that a program has chosen for taking connections, or datagrams of UDP.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Service {
-    /// A port that other machines can reach.
-    Public(u16),
-    /// A port that they cannot reach.
-    Local(u16),
-    /// The path of a Unix socket, as the program has given it.
-    Path(PathBuf),
-    /// The name of a Unix socket that is no file.
-    Abstract(Vec<u8>),
-}
-
 impl Service {
-    pub fn is_public(&self) -> bool {
-        matches!(self, Service::Public(_))
-    }
-
     /// Whether a caller of this address means it.
     fn is_at(&self, address: &Address) -> bool {
         match (self, address) {

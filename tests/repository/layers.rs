@@ -34,8 +34,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("engine", &["checker", "history", "judge", "page", "vfs"]),
     ("tokio", &["engine"]),
     ("hooks", &[]),
-    ("linux", &["engine", "history", "hooks", "vfs"]),
-    ("run", &["checker", "engine", "history", "linux"]),
+    ("linux", &["engine", "history", "hooks", "image", "vfs"]),
+    ("image", &["history"]),
+    ("compose", &["history"]),
+    ("run", &["checker", "compose", "engine", "history", "image", "linux"]),
     (
         "sim",
         &[

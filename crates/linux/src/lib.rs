@@ -15,11 +15,12 @@
 //! | `bytecode` | inserts calls of hooks into Java's classes |
 //! | `sdk_library` | the library that Antithesis' SDKs load |
 //! | `trace` | collects the events of a run |
+//! | `container` | what makes a machine a container |
 //! | `host_files` | the host's files as a run sees them |
 //! | `machine_settings` | file systems, users, scheduling and stalls |
 //! | `places` | where threads can stall, and the log of what they do there |
 //!
-//! The last three exist on every platform, so that a stored run can be read anywhere. The others need
+//! The last four exist on every platform, so that a stored run can be read anywhere. The others need
 //! Linux on x86-64.
 #![doc(hidden)]
 #![allow(missing_docs, reason = "its items are public only for `quorate-run`")]
@@ -33,6 +34,7 @@
     allow(dead_code, unused_imports)
 )]
 
+pub mod container;
 pub mod host_files;
 pub mod machine_settings;
 pub mod places;

@@ -1,9 +1,12 @@
 //! The configuration of the simulated kernel.
 
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 
 use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NoiseSeed};
+use quorate_image::Image;
 
+use crate::container::Container;
 use crate::host_files::{HostFiles, HostView};
 use crate::machine_settings::{ComputingThreads, FileSystem, Scheduling, User};
 
@@ -43,6 +46,9 @@ pub struct MachineConfig {
     pub name: String,
     pub address: Ipv4Addr,
     pub clock: NodeConfig,
+    pub container: Option<Container>,
+    /// The root of a container. Without one it has the host's files, as other machines do.
+    pub image: Option<Arc<Image>>,
 }
 
 /// Each machine has the library of Antithesis' SDKs, and a program that asks for a quiet period.
@@ -59,6 +65,8 @@ impl Config {
             name: format!("n{id}"),
             address: Ipv4Addr::new(10, 0, 0, id + 1),
             clock: NodeConfig::default(),
+            container: None,
+            image: None,
         };
         let zero = quorate_engine::Nanos::ZERO;
         Config {

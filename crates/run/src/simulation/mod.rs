@@ -236,6 +236,8 @@ fn kernel_config(plan: &Plan, is_traced: bool) -> io::Result<Config> {
         name: plan.name_of(node),
         address: plan.machine(node).address(),
         clock: clock.clone(),
+        container: None,
+        image: None,
     };
     Ok(Config {
         seed: NoiseSeed(plan.world.noise_seed.0),

@@ -1,0 +1,1 @@
+//! Reads Compose files by their specification. It has no stable API.

@@ -203,6 +203,10 @@ pub(crate) struct Machines {
     /// they did not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) polling_takes_time: bool,
+    /// Whether all have what a container engine provides: a name server, and the usual files of
+    /// `/proc`, `/sys` and `/dev`. Those of older plans have not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) like_containers: bool,
     /// In seconds since 1970.
     pub(crate) start_date: u64,
     #[serde(rename = "spin_limit_ns")]

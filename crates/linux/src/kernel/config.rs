@@ -28,6 +28,9 @@ pub struct Config {
     pub computing_threads: Vec<ComputingThreads>,
     /// Whether many readings of any clock let time pass, and polling uses processor time.
     pub polling_takes_time: bool,
+    /// Whether all machines have what a container engine provides: a name server, and the usual
+    /// files of `/proc`, `/sys` and `/dev`.
+    pub like_containers: bool,
     pub user: User,
     /// How many processors each machine says that it has.
     pub processors: u32,
@@ -90,6 +93,7 @@ impl Config {
             },
             computing_threads: Vec::new(),
             polling_takes_time: true,
+            like_containers: true,
             user: User::default(),
             processors: 2,
             start_date: 1_700_000_000,

@@ -102,6 +102,7 @@ impl Cluster {
                 sdk_files: true,
                 hooks: description.machines.hooks,
                 polling_takes_time: true,
+                like_containers: true,
                 start_date: start_of_year(description.machines.year),
                 spin_limit: description.spin_limit,
                 start_timeout: description.start_timeout,

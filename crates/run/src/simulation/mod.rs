@@ -256,6 +256,7 @@ fn kernel_config(plan: &Plan, is_traced: bool) -> io::Result<Config> {
         scheduling: plan.scheduling,
         computing_threads: plan.computing_threads.clone(),
         polling_takes_time: plan.machines.polling_takes_time,
+        like_containers: plan.machines.like_containers,
         processors: plan.machines.processors,
         start_date: plan.machines.start_date,
         has_hooks: plan.machines.hooks,

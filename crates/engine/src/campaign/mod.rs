@@ -59,7 +59,7 @@ pub use aborted_run::{save_aborted, write_aborted};
 #[doc(hidden)]
 pub use classified_failure::ClassifiedFailure;
 #[doc(hidden)]
-pub use counted_runs::{KNOWN_FAILURE_PREFIX, SDK_ERROR_PREFIX, only_counts_runs};
+pub use counted_runs::{KNOWN_FAILURE_PREFIX, MarkList, SDK_ERROR_PREFIX, only_counts_runs};
 pub use failure::{Failure, FailureKind};
 pub use failure_files::{Artifacts, investigate, write, write_repro};
 pub use failure_report::{Failed, FailureReport, Found, Happening, Size};

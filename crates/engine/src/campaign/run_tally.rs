@@ -89,6 +89,7 @@ impl Tally {
                 }
             }
         }
+        self.shorten_lists();
     }
 
     /// Runs that tested too little.

@@ -5,6 +5,8 @@
 
 use nix::errno::Errno;
 
+use super::capabilities::{self, Capabilities, CapabilitySet, RootIds};
+use crate::container::Identity;
 use crate::machine_settings::User;
 
 pub(crate) const ROOT: u32 = 0;
@@ -18,6 +20,14 @@ pub(crate) struct Credentials {
     pub(crate) group: Ids,
     /// The supplementary groups, in order.
     pub(crate) groups: Vec<u32>,
+    pub(crate) capabilities: Capabilities,
+}
+
+/// The owner and the group of a program, if its mode says that it runs as them.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ProgramIds {
+    pub(crate) user: Option<u32>,
+    pub(crate) group: Option<u32>,
 }
 
 /// The ids of either kind. An argument of `None` leaves an id as it is.
@@ -31,26 +41,66 @@ pub(crate) struct Ids {
 }
 
 impl Credentials {
+    /// Those of the commands of a machine that is no container.
     pub(crate) fn of(user: User) -> Credentials {
-        let ids = Ids::all(if user == User::Root { ROOT } else { ORDINARY });
-        Credentials { user: ids, group: ids, groups: Vec::new() }
+        let id = if user == User::Root { ROOT } else { ORDINARY };
+        Credentials::new(&Identity { user: id, group: id, groups: Vec::new() }, capabilities::ALL)
+    }
+
+    pub(super) fn new(identity: &Identity, bounding: CapabilitySet) -> Credentials {
+        let mut credentials = Credentials {
+            user: Ids::all(identity.user),
+            group: Ids::all(identity.group),
+            groups: identity.groups.clone(),
+            capabilities: Capabilities { bounding, ..Capabilities::default() },
+        };
+        credentials.groups.sort_unstable();
+        credentials.exec(ProgramIds::default());
+        credentials
     }
 
     pub(crate) fn is_privileged(&self) -> bool {
         self.user.effective == ROOT
     }
 
+    pub(crate) fn may_signal(&self, other: &Credentials) -> bool {
+        let owns = |id: u32| id == other.user.real || id == other.user.saved;
+        owns(self.user.real)
+            || owns(self.user.effective)
+            || self.capabilities.has(capabilities::KILL)
+    }
+
+    pub(crate) fn set_user(&mut self, user: Ids) {
+        self.capabilities.follow_user(self.user.of_root(), user.of_root());
+        self.user = user;
+    }
+
+    /// Whether a program runs with other rights than those of whoever has started it.
+    pub(crate) fn is_set_id(&self) -> bool {
+        [self.user, self.group].iter().any(|ids| ids.effective != ids.real)
+    }
+
     /// A new program forgets the saved ids.
-    pub(super) fn exec(&mut self) {
-        for ids in [&mut self.user, &mut self.group] {
-            (ids.saved, ids.file_system) = (ids.effective, ids.effective);
+    pub(crate) fn exec(&mut self, program: ProgramIds) {
+        for (ids, own) in [(&mut self.user, program.user), (&mut self.group, program.group)] {
+            let own = own.filter(|_| !self.capabilities.has_no_new_privileges);
+            *ids = Ids { real: ids.real, ..Ids::all(own.unwrap_or(ids.effective)) };
         }
+        self.capabilities.exec(self.user.of_root(), self.is_set_id());
     }
 }
 
 impl Ids {
     fn all(id: u32) -> Ids {
         Ids { real: id, effective: id, saved: id, file_system: id }
+    }
+
+    fn of_root(self) -> RootIds {
+        RootIds {
+            any: [self.real, self.effective, self.saved].contains(&ROOT),
+            effective: self.effective == ROOT,
+            file_system: self.file_system == ROOT,
+        }
     }
 
     /// `setuid` and `setgid`.

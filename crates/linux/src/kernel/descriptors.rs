@@ -12,7 +12,8 @@ use nix::libc;
 use quorate_engine::NodeId;
 
 use super::epoll::{Epoll, Events, Interest, Key, with_synonyms};
-use super::ids::{FileId, IdMap, ProcessId, TimerId};
+use super::ids::{FileId, IdMap, JobId, ProcessId, TimerId};
+use super::notices::Notice;
 use super::output::{Output, Tee};
 use super::signals::SignalSet;
 
@@ -91,6 +92,14 @@ impl Descriptors {
     pub(super) fn outputs(&self) -> impl Iterator<Item = &Output> {
         self.files.values().filter_map(|file| match &file.kind {
             FileKind::Output(output) => Some(output),
+            _ => None,
+        })
+    }
+
+    /// Completes the lines that a job has begun.
+    pub(super) fn flush_outputs(&mut self, job: JobId) -> impl Iterator<Item = Notice> {
+        self.files.values_mut().filter_map(move |file| match &mut file.kind {
+            FileKind::Output(output) if output.job == job => output.flush(),
             _ => None,
         })
     }

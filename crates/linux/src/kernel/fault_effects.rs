@@ -92,8 +92,11 @@ impl Kernel {
     /// Returns whether there was a job.
     fn kill_jobs_on(&mut self, node: NodeId) -> bool {
         self.storage[node.index()].disk.forget_write_error();
-        let processes = self.processes.all().filter(|(_, process)| process.node == node);
-        let jobs: Vec<_> = processes.map(|(_, process)| process.job).collect();
+        let mut jobs = Vec::from_iter(self.processes.on(node).map(|(_, process)| process.job));
+        if self.is_container(node) {
+            // The end of the main process would end the later jobs with notices.
+            jobs.sort_by(|one, other| other.cmp(one));
+        }
         jobs.iter().for_each(|job| self.kill_job(*job));
         !jobs.is_empty()
     }

@@ -17,6 +17,7 @@ use super::notices::{Concurrency, ExitStatus, Notice, OutputStream, ProcessEnd, 
 use super::output::{Output, UnfinishedLine};
 use super::scheduler::WaitKey;
 use super::signals::{Recipient, SignalInfo};
+use crate::container::ProcessRole;
 
 impl Kernel {
     /// Starts a job on a machine, which has power from then on. Without `has_input` it reads
@@ -88,6 +89,7 @@ impl Kernel {
     /// Ends a job without a notice.
     pub fn kill_job(&mut self, job: JobId) {
         let input = self.processes.remove_job(job);
+        self.processes.detach_job(job);
         for process in self.processes.of_job(job) {
             self.end_process(process, ExitStatus::KILLED);
         }
@@ -139,7 +141,9 @@ impl Kernel {
     /// Ends a process, unless it has ended.
     pub(crate) fn end_process(&mut self, id: ProcessId, status: ExitStatus) {
         let Some(process) = self.processes.get(id).filter(|it| it.is_alive()) else { return };
-        let (job, parent, threads) = (process.job, process.parent, process.threads.clone());
+        let job = process.job;
+        let role = process.role;
+        let threads = process.threads.clone();
         let (node, program) = (process.node, process.execution.clone());
         // A child that was only forked is its parent's business.
         let has_failed = process.has_executed && !status.is_success();
@@ -164,7 +168,38 @@ impl Kernel {
         for file in self.descriptors.files_naming(id) {
             self.notify(file, libc::EPOLLIN);
         }
+        if role.is_some() {
+            self.end_command(job, status);
+        }
+        self.notify_relatives(id, status);
+        if matches!(role, Some(ProcessRole::Init | ProcessRole::UnderInit)) {
+            self.stop_container(node);
+        } else if let Some(status) = self.processes.note_end(job, id, status) {
+            self.world.notices.push_back(Notice::Ended { job, status });
+            self.kill_job(job);
+        } else if (has_failed || !abandoned.is_empty()) && self.processes.has_job(job) {
+            let end = ProcessEnd { job, program, status, has_failed, abandoned };
+            self.world.notices.push_back(Notice::ProcessEnded(end));
+        }
+    }
+
+    /// Tells the parent and the children of a process that it has ended.
+    fn notify_relatives(&mut self, id: ProcessId, status: ExitStatus) {
         let orphans = self.processes.abandon_children(id);
+        self.notify_parent(id, status);
+        for orphan in orphans {
+            let Some(process) = self.processes.get(orphan) else { continue };
+            let info = SignalInfo::new(process.parent_death_signal, libc::SI_USER, id.0, 0);
+            match process.status {
+                Some(status) => self.notify_parent(orphan, status),
+                None => self.raise(Recipient::Process(orphan), info),
+            }
+        }
+    }
+
+    fn notify_parent(&mut self, id: ProcessId, status: ExitStatus) {
+        let parent = self.processes[id].parent;
+        let info = SignalInfo { user: self.sending_user(id), ..status.as_signal(id) };
         self.release_parent(id);
         if parent.is_none_or(|parent| self.signals.reaps_by_itself(parent)) {
             self.processes.reap(id);
@@ -173,18 +208,7 @@ impl Kernel {
         let is_told =
             |it: &ProcessId| self.signals.action(*it, libc::SIGCHLD).handler != libc::SIG_IGN;
         if let Some(parent) = parent.filter(is_told) {
-            self.raise(Recipient::Process(parent), status.as_signal(id));
-        }
-        for orphan in orphans {
-            let signal = self.processes.get(orphan).map_or(0, |it| it.parent_death_signal);
-            self.raise(Recipient::Process(orphan), SignalInfo::new(signal, libc::SI_USER, id.0, 0));
-        }
-        if let Some(status) = self.processes.note_end(job, id, status) {
-            self.world.notices.push_back(Notice::Ended { job, status });
-            self.kill_job(job);
-        } else if (has_failed || !abandoned.is_empty()) && self.processes.has_job(job) {
-            let end = ProcessEnd { job, program, status, has_failed, abandoned };
-            self.world.notices.push_back(Notice::ProcessEnded(end));
+            self.raise(Recipient::Process(parent), info);
         }
     }
 

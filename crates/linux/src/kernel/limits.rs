@@ -67,12 +67,20 @@ impl Limits {
         }
     }
 
+    /// Not even root can raise a hard limit in a container, but Docker's are high.
+    pub(super) fn lift_for_container(&mut self) {
+        self.0[NOFILE as usize].hard = MAX_OPEN_FILES_OF_ROOT;
+        for resource in [libc::RLIMIT_STACK, libc::RLIMIT_CORE, libc::RLIMIT_NPROC] {
+            self.0[resource as usize].hard = RLIM_INFINITY;
+        }
+    }
+
     pub(crate) fn get(&self, resource: u32) -> Result<Limit, Errno> {
         self.0.get(resource as usize).copied().ok_or(Errno::EINVAL)
     }
 
-    pub(crate) fn set(&mut self, resource: u32, new: Limit, is_root: bool) -> Result<(), Errno> {
-        let most = match (is_root, resource) {
+    pub(crate) fn set(&mut self, resource: u32, new: Limit, may_raise: bool) -> Result<(), Errno> {
+        let most = match (may_raise, resource) {
             (false, _) => self.get(resource)?.hard,
             (true, NOFILE) => MAX_OPEN_FILES_OF_ROOT,
             (true, _) => RLIM_INFINITY,

@@ -2,13 +2,15 @@
 //!
 //! Each part owns its data, and imports only parts below it. None knows of ptrace or of a program's
 //! memory, so a [`Kernel`] can be cloned and tested without a process. The files `open_files`,
-//! `inode_uses`, `lifecycle`, `signal_effects` and `fault_effects` carry one part's effects to the
-//! others.
+//! `inode_uses`, `lifecycle`, `containers`, `signal_effects` and `fault_effects` carry one part's
+//! effects to the others.
 
 pub(crate) mod call_progress;
+pub(crate) mod capabilities;
 pub(crate) mod clocks;
 mod concurrency;
 mod config;
+mod containers;
 pub(crate) mod credentials;
 pub(crate) mod descriptors;
 pub(crate) mod epoll;
@@ -40,6 +42,7 @@ use std::sync::Arc;
 
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
+pub use self::capabilities::is_capability;
 pub use self::config::{Config, MachineConfig, SdkFiles};
 use self::descriptors::Descriptors;
 use self::fs::{Mounts, Storage, Storages};

@@ -38,7 +38,7 @@ impl Printed {
 /// A job's standard output or error.
 #[derive(Clone, Debug)]
 pub(crate) struct Output {
-    job: JobId,
+    pub(super) job: JobId,
     stream: OutputStream,
     /// The line that is not complete yet.
     line: Vec<u8>,

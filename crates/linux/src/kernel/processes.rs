@@ -1,6 +1,9 @@
 //! Jobs, processes and threads, with ids of the simulation.
+//!
+//! No id is ever used twice, on any machine. Programs see these ids, except that the init of a
+//! container is process 1 to them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Index, IndexMut};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -9,15 +12,17 @@ use nix::errno::Errno;
 use nix::libc;
 use quorate_engine::{Nanos, NodeId};
 
-use super::credentials::Credentials;
+use super::credentials::{Credentials, ProgramIds};
 use super::fs::{Directory, InodeId};
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
 use super::limits::Limits;
 use super::notices::{Execution, ExitStatus, Service};
 use super::signals::SignalSet;
+use crate::container::ProcessRole;
 
 /// Ids of threads and processes begin above this one.
 const FIRST_ID: u32 = 100;
+pub(crate) const INIT_PID: u32 = 1;
 
 #[derive(Clone, Debug, Default)]
 pub struct Processes {
@@ -26,6 +31,18 @@ pub struct Processes {
     threads: IdMap<ThreadId, Thread>,
     /// How many threads there have been.
     created: u32,
+    /// Of the containers that run.
+    main: BTreeMap<NodeId, MainProcess>,
+}
+
+/// The process with which a container ends.
+#[derive(Clone, Debug)]
+pub(crate) struct MainProcess {
+    pub(crate) id: ProcessId,
+    /// Otherwise the kernel plays the part of `docker-init`, which is no process here.
+    pub(crate) is_init: bool,
+    /// The standard input, output and error of `docker-init`.
+    pub(crate) files_of_init: Vec<FileId>,
 }
 
 #[derive(Clone, Debug)]
@@ -47,6 +64,10 @@ pub struct Process {
     pub name: String,
     pub(crate) execution: Arc<Execution>,
     pub(crate) parent: Option<ProcessId>,
+    /// Only the first process of a container's command has one.
+    pub(crate) role: Option<ProcessRole>,
+    /// Whether it adopts the orphans among its descendants.
+    pub(crate) is_subreaper: bool,
     pub(crate) group: u32,
     pub(crate) session: u32,
     pub(crate) threads: Vec<ThreadId>,
@@ -128,6 +149,8 @@ impl Processes {
             name: "sh".to_owned(),
             execution: Arc::default(),
             parent: None,
+            role: None,
+            is_subreaper: false,
             group: id.0,
             session: id.0,
             threads: Vec::new(),
@@ -155,6 +178,8 @@ impl Processes {
     pub(super) fn fork(&mut self, parent: ProcessId, address_space: AddressSpace) -> ProcessId {
         self.add(Process {
             parent: Some(parent),
+            role: None,
+            is_subreaper: false,
             threads: Vec::new(),
             address_space,
             suspends_parent: false,
@@ -208,16 +233,34 @@ impl Processes {
     pub(super) fn exec(&mut self, caller: ThreadId, name: String) {
         let thread = self.remove_thread(caller);
         (self[thread.process].name, self[thread.process].has_executed) = (name, true);
-        self[thread.process].credentials.exec();
+        self[thread.process].credentials.exec(ProgramIds::default());
         self.insert_thread(thread.process.first_thread(), Thread { clear_at_exit: 0, ..thread });
     }
 
-    /// Removes the children of a process that have ended. The others are orphans now, and returned.
+    /// Hands the children of a process that has ended to the next subreaper or to the init, and
+    /// returns them. Without either they have no parent.
     pub(super) fn abandon_children(&mut self, id: ProcessId) -> Vec<ProcessId> {
-        self.processes.retain(|_, child| child.parent != Some(id) || child.status.is_none());
+        let ancestors = std::iter::successors(self[id].parent, |it| self.get(*it)?.parent);
+        let subreapers = ancestors.filter(|it| self[*it].is_subreaper);
+        let mut reapers = subreapers.chain(self.init(self[id].node));
+        let reaper = reapers.find(|it| self.get(*it).is_some_and(Process::is_alive));
         let orphans = self.processes.ids(|child| child.parent == Some(id));
-        orphans.iter().for_each(|orphan| self[*orphan].parent = None);
+        orphans.iter().for_each(|orphan| self[*orphan].parent = reaper);
         orphans
+    }
+
+    /// Keeps the init from adopting the processes of a job that is about to be killed. PostgreSQL
+    /// takes any child that dies by a signal for a crash.
+    pub(super) fn detach_job(&mut self, job: JobId) {
+        for id in self.of_job(job) {
+            let Some(init) = self.init(self[id].node) else { return };
+            if self[id].parent != Some(init) {
+                self[id].parent = None;
+                if !self[id].is_alive() {
+                    self.reap(id);
+                }
+            }
+        }
     }
 
     pub(crate) fn reap(&mut self, id: ProcessId) {
@@ -285,6 +328,10 @@ impl Processes {
         self.jobs.contains_key(&job)
     }
 
+    pub(super) fn first_of(&self, job: JobId) -> Option<ProcessId> {
+        self.jobs.get(&job).map(|job| job.first)
+    }
+
     pub(super) fn input_of(&self, job: JobId) -> Option<FileId> {
         self.jobs.get(&job)?.input
     }
@@ -300,6 +347,10 @@ impl Processes {
 
     pub(crate) fn all(&self) -> impl Iterator<Item = (ProcessId, &Process)> {
         self.processes.iter().map(|(id, process)| (*id, process))
+    }
+
+    pub(crate) fn on(&self, node: NodeId) -> impl Iterator<Item = (ProcessId, &Process)> {
+        self.all().filter(move |(_, process)| process.node == node)
     }
 
     /// The processes on the machine of this one that have its real user. Some limits count for all
@@ -325,8 +376,9 @@ impl Processes {
         self.threads.get(&id)
     }
 
-    /// The process on a machine that has this id, or a thread with it.
-    pub(crate) fn find(&self, node: NodeId, id: u32) -> Result<ProcessId, Errno> {
+    /// The process on a machine that its programs know by this id, or by that of a thread.
+    pub(crate) fn find(&self, node: NodeId, pid: u32) -> Result<ProcessId, Errno> {
+        let id = self.id_of_pid(node, pid);
         let id = self.thread(ThreadId(id)).map_or(ProcessId(id), |thread| thread.process);
         self.get(id).filter(|process| process.node == node).map(|_| id).ok_or(Errno::ESRCH)
     }
@@ -341,6 +393,50 @@ impl Processes {
     pub(crate) fn processor_time(&self, id: ProcessId) -> u64 {
         let threads = self[id].threads.iter().map(|thread| self[*thread].used);
         threads.fold(self[id].used, Nanos::saturating_add).as_nanos()
+    }
+}
+
+/// Process 1.
+impl Processes {
+    pub(super) fn set_main(&mut self, node: NodeId, main: MainProcess) {
+        self.main.insert(node, main);
+    }
+
+    pub(super) fn remove_main(&mut self, node: NodeId) -> Option<MainProcess> {
+        self.main.remove(&node)
+    }
+
+    pub(crate) fn init(&self, node: NodeId) -> Option<ProcessId> {
+        self.main.get(&node).filter(|main| main.is_init).map(|main| main.id)
+    }
+
+    /// The main process of a container whose process 1 is `docker-init`.
+    pub(crate) fn under_init(&self, node: NodeId) -> Option<&MainProcess> {
+        self.main.get(&node).filter(|main| !main.is_init)
+    }
+
+    /// What the programs of a machine see for the id of a thread, process, group or session.
+    pub(crate) fn pid_of(&self, node: NodeId, id: u32) -> u32 {
+        if self.init(node) == Some(ProcessId(id)) { INIT_PID } else { id }
+    }
+
+    /// The inverse of [`Processes::pid_of`].
+    pub(crate) fn id_of_pid(&self, node: NodeId, pid: u32) -> u32 {
+        match self.init(node) {
+            Some(init) if pid == INIT_PID => init.0,
+            // Nothing has this id.
+            Some(init) if pid == init.0 => FIRST_ID,
+            _ => pid,
+        }
+    }
+
+    /// A parent outside of the container is 0.
+    pub(crate) fn parent_pid(&self, process: &Process) -> u32 {
+        match (process.parent, process.role) {
+            (Some(parent), _) => self.pid_of(process.node, parent.0),
+            (None, Some(ProcessRole::Init | ProcessRole::Exec)) => 0,
+            (None, _) => INIT_PID,
+        }
     }
 }
 

@@ -28,6 +28,9 @@ impl Kernel {
             1..=MAX_SIGNAL => {}
             _ => return,
         }
+        if self.is_dropped_by_init(id, recipient, info) {
+            return;
+        }
         self.signals.add(recipient, info);
         match recipient {
             Recipient::Thread(thread) => self.scheduler.wake(thread),
@@ -38,6 +41,21 @@ impl Kernel {
         for file in self.descriptors.signal_files(id) {
             self.notify(file, libc::EPOLLIN);
         }
+    }
+
+    /// A blocked signal stays, since an init may wait for it or get a handler meanwhile.
+    fn is_dropped_by_init(&self, id: ProcessId, recipient: Recipient, info: SignalInfo) -> bool {
+        let (Recipient::Process(ProcessId(thread)) | Recipient::Thread(ThreadId(thread))) =
+            recipient;
+        self.signals.is_protected_from(id, info.signal)
+            && info.timer.is_none()
+            && self.processes[ThreadId(thread)].mask & bit(info.signal) == 0
+    }
+
+    /// The user that the signals of a process name. Those of older plans name none.
+    pub(crate) fn sending_user(&self, id: ProcessId) -> Option<u32> {
+        let sender = self.processes.get(id).filter(|_| self.world.config.like_containers)?;
+        Some(sender.credentials.user.real)
     }
 
     fn set_stopped(&mut self, id: ProcessId, is_stopped: bool) {
@@ -99,7 +117,9 @@ impl Kernel {
                 self.raise(recipient, info);
             }
         }
-        if self.signals.disposition(process, signal) == Disposition::Ignore {
+        if self.signals.disposition(process, signal) == Disposition::Ignore
+            && !self.signals.is_protected_from(process, signal)
+        {
             for thread in self.processes[process].threads.clone() {
                 self.drop_signals(thread, bit(signal));
             }

@@ -2,7 +2,7 @@
 //!
 //! Linux knows nothing of either. Each thread's mask is among the data of that thread.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytemuck::{Pod, Zeroable};
 use nix::libc;
@@ -44,6 +44,8 @@ pub(crate) struct SignalInfo {
     pub(crate) signal: i32,
     pub(crate) code: i32,
     pub(crate) sender: u32,
+    /// The real user of the sender. By default it is that of the recipient.
+    pub(crate) user: Option<u32>,
     pub(crate) value: u64,
     /// The timer of `timer_create` that has sent it.
     pub(crate) timer: Option<TimerId>,
@@ -53,7 +55,7 @@ pub(crate) struct SignalInfo {
 
 impl SignalInfo {
     pub(crate) fn new(signal: i32, code: i32, sender: u32, value: u64) -> SignalInfo {
-        SignalInfo { signal, code, sender, value, timer: None, overruns: 0 }
+        SignalInfo { signal, code, sender, user: None, value, timer: None, overruns: 0 }
     }
 
     pub(crate) fn from_kernel(signal: i32) -> SignalInfo {
@@ -89,6 +91,8 @@ pub(crate) enum Disposition {
 pub(crate) struct Signals {
     actions: BTreeMap<ProcessId, BTreeMap<i32, SignalAction>>,
     pending: BTreeMap<Recipient, Vec<SignalInfo>>,
+    /// The inits of containers, which get only the signals that they have asked for.
+    protected: BTreeSet<ProcessId>,
 }
 
 impl Signals {
@@ -105,10 +109,22 @@ impl Signals {
         self.actions.entry(process).or_default().entry(signal).or_default().handler = libc::SIG_DFL;
     }
 
+    pub(super) fn protect(&mut self, init: ProcessId) {
+        self.protected.insert(init);
+    }
+
+    /// Whether a signal would end or stop the process if that were no init.
+    pub(crate) fn is_protected_from(&self, process: ProcessId, signal: i32) -> bool {
+        self.protected.contains(&process)
+            && (HARMLESS & !UNBLOCKABLE) & bit(signal) == 0
+            && self.action(process, signal).handler == libc::SIG_DFL
+    }
+
     pub(crate) fn disposition(&self, process: ProcessId, signal: i32) -> Disposition {
         match self.action(process, signal).handler {
             libc::SIG_IGN => Disposition::Ignore,
             libc::SIG_DFL if HARMLESS & bit(signal) != 0 => Disposition::Ignore,
+            libc::SIG_DFL if self.protected.contains(&process) => Disposition::Ignore,
             libc::SIG_DFL => Disposition::Terminate,
             _ => Disposition::Handle,
         }
@@ -144,6 +160,7 @@ impl Signals {
         self.pending.remove(&recipient);
         if let Recipient::Process(process) = recipient {
             self.actions.remove(&process);
+            self.protected.remove(&process);
         }
     }
 

@@ -55,15 +55,15 @@ pub(super) struct Siginfo {
 }
 
 impl Siginfo {
-    /// `user` is the real one of the sender.
+    /// `own_user` is the real one of the recipient.
     pub(super) fn new(
-        SignalInfo { signal, code, sender, value, overruns, .. }: SignalInfo,
-        user: u32,
+        SignalInfo { signal, code, sender, user, value, overruns, .. }: SignalInfo,
+        own_user: u32,
     ) -> Siginfo {
         let user = match code {
             libc::SI_TIMER => overruns,
             libc::SI_KERNEL => 0,
-            _ => user,
+            _ => user.unwrap_or(own_user),
         };
         Siginfo { signal, code, sender, user, value, ..Siginfo::default() }
     }

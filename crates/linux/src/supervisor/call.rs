@@ -69,6 +69,21 @@ impl<'a> Call<'a> {
         Actor::of(self.credentials())
     }
 
+    /// The id by which the caller knows its process.
+    pub(super) fn pid(&self) -> u32 {
+        self.pid_of(self.process.0)
+    }
+
+    /// What the caller sees for the id of a thread, process, group or session.
+    pub(super) fn pid_of(&self, id: u32) -> u32 {
+        self.kernel.processes.pid_of(self.node, id)
+    }
+
+    /// The inverse of [`Call::pid_of`].
+    pub(super) fn id_of_pid(&self, pid: u32) -> u32 {
+        self.kernel.processes.id_of_pid(self.node, pid)
+    }
+
     /// The process on the caller's machine that an argument names. 0 names the caller's own.
     pub(super) fn named_process(&self, id: u32) -> Result<ProcessId, Errno> {
         if id == 0 { Ok(self.process) } else { self.kernel.processes.find(self.node, id) }
@@ -82,7 +97,7 @@ impl<'a> Call<'a> {
 
     /// Sends the caller a signal that the call causes. Linux names the caller as its sender.
     pub(super) fn raise(&mut self, signal: i32) {
-        let info = SignalInfo::new(signal, libc::SI_USER, self.process.0, 0);
+        let info = SignalInfo::new(signal, libc::SI_USER, self.pid(), 0);
         self.kernel.raise(Recipient::Thread(self.thread), info);
     }
 

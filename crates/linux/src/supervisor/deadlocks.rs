@@ -31,8 +31,10 @@ impl Tracees {
     fn owner(&self, kernel: &Kernel, waiter: ThreadId) -> Option<ThreadId> {
         let (lock, _) = self.awaited_lock(kernel, waiter)?;
         let [owner] = self[waiter].tracee.memory().read_words(lock + OWNER_OFFSET).ok()?;
-        let process = kernel.processes.thread(ThreadId(owner as u32))?.process;
-        (process == kernel.processes[waiter].process).then_some(ThreadId(owner as u32))
+        let owner =
+            ThreadId(kernel.processes.id_of_pid(kernel.processes[waiter].node, owner as u32));
+        let process = kernel.processes.thread(owner)?.process;
+        (process == kernel.processes[waiter].process).then_some(owner)
     }
 
     /// The threads that wait in a circle, if this one has just closed it.

@@ -36,13 +36,15 @@ pub(super) fn release_robust_futexes(
     let Some(Ok([first, offset, unlisted])) = (head != 0).then(|| memory.read_words(head)) else {
         return;
     };
+    let thread = kernel.processes.thread(owner);
+    let tid = thread.map_or(owner.0, |it| kernel.processes.pid_of(it.node, owner.0));
     // The lowest bit of an entry marks a futex that inherits priorities.
     let next = |entry: &u64| memory.read_words(entry & !1).ok().map(|[next]| next);
     let listed = std::iter::successors(Some(first), next).take_while(|entry| *entry != head);
     for entry in listed.take(MAX_ROBUST_FUTEXES).chain([unlisted]).filter(|entry| *entry != 0) {
         let (address, mut word) = ((entry & !1).wrapping_add(offset), [0; 4]);
         let word = memory.read_into(address, &mut word).map_or(0, |()| u32::from_le_bytes(word));
-        if word & !(WAITERS | OWNER_DIED) != owner.0 {
+        if word & !(WAITERS | OWNER_DIED) != tid {
             continue;
         }
         let _ = memory.write(address, &(word & WAITERS | OWNER_DIED).to_le_bytes());

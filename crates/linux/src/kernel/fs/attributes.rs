@@ -6,6 +6,7 @@ use nix::libc::{IN_ACCESS, IN_ATTRIB, IN_MODIFY, S_ISGID, S_ISUID, S_IXGRP};
 use super::inode::{Inode, InodeId, Timestamp};
 use super::permissions::{Actor, WRITE};
 use super::tree::Tree;
+use crate::kernel::capabilities::CHOWN;
 use crate::kernel::clocks::SECOND;
 use crate::kernel::credentials::ROOT;
 
@@ -98,13 +99,15 @@ impl Inode {
         user: Option<u32>,
         group: Option<u32>,
     ) -> Result<(), Errno> {
-        if user.is_some() || group.is_some() || self.privilege_bits() != 0 {
+        if self.privilege_bits() != 0 {
             actor.check_owner(self)?;
         }
-        let (user, group) = (user.unwrap_or(self.user), group.unwrap_or(self.group));
-        if user != self.user && !actor.is_root()
-            || group != self.group && !actor.may_use_group(group)
-        {
+        let is_owner = actor.user == self.user;
+        let needs_no_privilege = user.is_none_or(|user| is_owner && user == self.user)
+            && group.is_none_or(|group| is_owner && (group == self.group || actor.is_in(group)));
+        let user = user.unwrap_or(self.user);
+        let group = group.unwrap_or(self.group);
+        if !needs_no_privilege && !actor.has(CHOWN) {
             return Err(Errno::EPERM);
         }
         if user != self.user {

@@ -4,6 +4,7 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::inode::Inode;
+use crate::kernel::capabilities::{CapabilitySet, DAC_OVERRIDE, DAC_READ_SEARCH, FOWNER, FSETID};
 use crate::kernel::credentials::{Credentials, ROOT};
 
 pub(crate) const READ: u32 = 4;
@@ -17,40 +18,54 @@ pub(crate) struct Actor {
     pub(crate) user: u32,
     pub(crate) group: u32,
     groups: Vec<u32>,
+    missing_capabilities: CapabilitySet,
 }
 
 impl Actor {
-    pub(crate) fn of(Credentials { user, group, groups }: &Credentials) -> Actor {
-        Actor { user: user.file_system, group: group.file_system, groups: groups.clone() }
+    pub(crate) fn of(Credentials { user, group, groups, capabilities }: &Credentials) -> Actor {
+        Actor {
+            user: user.file_system,
+            group: group.file_system,
+            groups: groups.clone(),
+            missing_capabilities: !capabilities.effective,
+        }
     }
 
     /// `access` asks about the real ids.
-    pub(crate) fn real(Credentials { user, group, groups }: &Credentials) -> Actor {
-        Actor { user: user.real, group: group.real, groups: groups.clone() }
+    pub(crate) fn real(Credentials { user, group, groups, capabilities }: &Credentials) -> Actor {
+        let missing_capabilities = !capabilities.of_real_user(user.real == ROOT);
+        Actor { user: user.real, group: group.real, groups: groups.clone(), missing_capabilities }
+    }
+
+    pub(super) fn has(&self, capability: CapabilitySet) -> bool {
+        self.missing_capabilities & capability == 0
     }
 
     pub(crate) fn is_root(&self) -> bool {
         self.user == ROOT
     }
 
-    fn is_in(&self, group: u32) -> bool {
+    pub(super) fn is_in(&self, group: u32) -> bool {
         self.group == group || self.groups.contains(&group)
     }
 
-    /// Whether it may give a file this group, or the bit that passes the group on.
+    /// Whether it may give a file of this group the bit that passes the group on.
     pub(super) fn may_use_group(&self, group: u32) -> bool {
-        self.is_root() || self.is_in(group)
+        self.has(FSETID) || self.is_in(group)
     }
 
     /// The rights that a mode gives it.
     pub(crate) fn rights(&self, mode: u32, (user, group): (u32, u32)) -> u32 {
-        let is_executable = mode & libc::S_IFMT == libc::S_IFDIR || mode & 0o111 != 0;
-        0o7 & match () {
-            () if self.is_root() => READ | WRITE | u32::from(is_executable),
+        let is_directory = mode & libc::S_IFMT == libc::S_IFDIR;
+        let is_executable = is_directory || mode & 0o111 != 0;
+        let to_search = if self.has(DAC_READ_SEARCH) { READ | u32::from(is_directory) } else { 0 };
+        let rights = match () {
+            () if self.has(DAC_OVERRIDE) => READ | WRITE | u32::from(is_executable),
             () if self.user == user => mode >> 6,
             () if self.is_in(group) => mode >> 3,
             () => mode,
-        }
+        };
+        rights & 0o7 | to_search
     }
 
     pub(crate) fn check(&self, inode: &Inode, wanted: u32) -> Result<(), Errno> {
@@ -59,7 +74,7 @@ impl Actor {
     }
 
     pub(crate) fn check_owner(&self, inode: &Inode) -> Result<(), Errno> {
-        (self.is_root() || self.user == inode.user).then_some(()).ok_or(Errno::EPERM)
+        (self.has(FOWNER) || self.user == inode.user).then_some(()).ok_or(Errno::EPERM)
     }
 
     /// In a sticky directory, only its owner and that of a file may remove the file's name.
@@ -82,7 +97,8 @@ mod tests {
     }
 
     fn actor(user: u32, groups: &[u32]) -> Actor {
-        Actor { user, group: user, groups: groups.to_vec() }
+        let missing_capabilities = if user == ROOT { 0 } else { CapabilitySet::MAX };
+        Actor { user, group: user, groups: groups.to_vec(), missing_capabilities }
     }
 
     #[test]

@@ -91,7 +91,7 @@ fn claimed_ids(call: &Call<'_>, value: &[u8]) -> Answer<Ucred> {
     let claimed: Ucred = words(value).try_into().map_err(|_| Errno::EINVAL)?;
     let ([process, user, group], own) = (claimed, call.credentials());
     let has = |ids: Ids, id| [ids.real, ids.effective, ids.saved].contains(&id);
-    let is_own = process == call.process.0 && has(own.user, user) && has(own.group, group);
+    let is_own = process == call.pid() && has(own.user, user) && has(own.group, group);
     require(is_own || own.is_privileged(), Errno::EPERM).map(|()| claimed)
 }
 

@@ -105,7 +105,7 @@ fn free_segments(call: &mut Call<'_>) {
 pub(super) fn shmget(call: &mut Call<'_>, key: i32, len: u64, flags: i32) -> Answer {
     free_segments(call);
     let memory_bytes = call.kernel.world.config.memory_bytes;
-    let (creator, segments) = (call.process.0, &mut ipc(call).segments);
+    let (creator, segments) = (call.pid(), &mut ipc(call).segments);
     if let Some(id) = segments.find(key, flags)? {
         return require(len <= segments.get(id)?.value.len, Errno::EINVAL).map(|()| id as u64);
     }
@@ -224,7 +224,10 @@ pub(super) fn semctl(
     let (permissions, count) = (Permissions::of(set, owner), set.value.len());
     match command {
         libc::GETVAL => return Ok(set.value.get(number).ok_or(Errno::EINVAL)?.value as u64),
-        libc::GETPID => return Ok(set.value.get(number).ok_or(Errno::EINVAL)?.changer.into()),
+        libc::GETPID => {
+            let changer = set.value.get(number).ok_or(Errno::EINVAL)?.changer;
+            return Ok(call.pid_of(changer).into());
+        }
         libc::GETALL => {
             let values = Vec::from_iter(set.value.iter().map(|semaphore| semaphore.value as u16));
             return call.store_all(argument.get(), &values).map(|_| 0);

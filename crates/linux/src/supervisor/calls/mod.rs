@@ -29,6 +29,7 @@ mod paths;
 mod pidfd;
 mod pipes;
 mod poll;
+mod prctl;
 mod printing;
 mod process_files;
 mod pseudo_files;

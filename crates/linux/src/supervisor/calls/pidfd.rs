@@ -15,7 +15,7 @@ use crate::supervisor::call::Call;
 pub(super) fn open(call: &mut Call<'_>, id: i32, flags: OFlag) -> Answer {
     require(id > 0 && OFlag::O_NONBLOCK.contains(flags), Errno::EINVAL)?;
     let process = call.named_process(id as u32)?;
-    require(process.0 == id as u32, Errno::EINVAL)?;
+    require(call.pid_of(process.0) == id as u32, Errno::EINVAL)?;
     call.open(FileKind::Process(process), flags | OFlag::O_RDWR | OFlag::O_CLOEXEC)
 }
 
@@ -34,7 +34,9 @@ pub(super) fn send_signal(
     flags: u32,
 ) -> Answer {
     require(flags == 0, Errno::EINVAL)?;
-    let id = process_of(call, fd).map(|process| process.0).or_else(|_| id_of_folder(call, fd))?;
+    let id = process_of(call, fd)
+        .map(|process| call.pid_of(process.0))
+        .or_else(|_| id_of_folder(call, fd))?;
     signals::to_process(call, id, signal, info)
 }
 

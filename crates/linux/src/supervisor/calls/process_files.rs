@@ -44,7 +44,8 @@ pub(super) fn find(
     let text = |text: String| Some(InodeKind::File(Contents::of(text.as_bytes())));
     let link = match *names {
         ["task", thread, "comm"] if is_alive && process_named(call, thread) == Some(id) => {
-            let thread = thread.parse().map_or(id.first_thread(), ThreadId);
+            let thread =
+                thread.parse().map_or(id.first_thread(), |it| ThreadId(call.id_of_pid(it)));
             return Ok(PseudoLookup::Ends(Target::Host(
                 call.tracees[thread].host_proc().join("comm"),
             )));
@@ -101,7 +102,11 @@ pub(super) fn find(
 pub(super) fn list(call: &Call<'_>, id: ProcessId, names: &[&str]) -> Vec<(String, u32)> {
     let process = &call.kernel.processes[id];
     match names {
-        ["task"] => process.threads.iter().map(|thread| (thread.0.to_string(), S_IFDIR)).collect(),
+        ["task"] => process
+            .threads
+            .iter()
+            .map(|thread| (call.pid_of(thread.0).to_string(), S_IFDIR))
+            .collect(),
         [.., "fd"] if process.is_alive() => {
             let open = call.host_proc_of(id).join("fd").read_dir().into_iter().flatten().flatten();
             open.map(|entry| (entry.file_name().display().to_string(), S_IFLNK)).collect()
@@ -152,7 +157,7 @@ fn status(call: &Call<'_>, id: ProcessId) -> String {
     };
     let (ignored, caught) = (signals_with(|it| it == SIG_IGN), signals_with(|it| it > SIG_IGN));
     let (name, threads, used) = (&process.name, process.threads.len(), USED_PAGES * 4);
-    let (id, parent) = (id.0, process.parent.map_or(1, |parent| parent.0));
+    let (id, parent) = (call.pid_of(id.0), call.kernel.processes.parent_pid(process));
     let line = |Ids { real, effective, saved, file_system }| {
         format!("{real}\t{effective}\t{saved}\t{file_system}")
     };
@@ -172,7 +177,7 @@ fn stat(call: &Call<'_>, id: ProcessId) -> String {
     let stack = real.rsplit(' ').nth(24).unwrap_or("0");
     let (ticks, threads) = (call.kernel.processes.processor_time(id) / TICK, process.threads.len());
     let (name, bytes, rest) = (&process.name, USED_PAGES * 4096, " 0".repeat(24));
-    let (id, parent) = (id.0, process.parent.map_or(1, |parent| parent.0));
+    let (id, parent) = (call.pid_of(id.0), call.kernel.processes.parent_pid(process));
     let (group, session) = (process.group, process.session);
     format!(
         "{id} ({name}) {state} {parent} {group} {session} 0 -1 0 0 0 0 0 {ticks} 0 0 0 20 0 \

@@ -91,8 +91,10 @@ pub(super) fn find(
 
 fn link_at(call: &Call<'_>, names: &[&str]) -> Option<PathBuf> {
     Some(match names {
-        ["proc", "self"] => call.process.0.to_string().into(),
-        ["proc", "thread-self"] => format!("{}/task/{}", call.process.0, call.thread.0).into(),
+        ["proc", "self"] => call.pid().to_string().into(),
+        ["proc", "thread-self"] => {
+            format!("{}/task/{}", call.pid(), call.pid_of(call.thread.0)).into()
+        }
         ["proc", "mounts"] => "self/mounts".into(),
         ["etc", "mtab"] => "/proc/self/mounts".into(),
         ["dev", "fd"] => "/proc/self/fd".into(),
@@ -119,7 +121,7 @@ pub(super) fn list(call: &Call<'_>, path: &Path) -> Vec<(String, u32)> {
         ["proc"] => {
             let processes = call.kernel.processes.all().filter(|(_, it)| it.node == call.node);
             [
-                processes.map(|(id, _)| (id.0.to_string(), S_IFDIR)).collect(),
+                processes.map(|(id, _)| (call.pid_of(id.0).to_string(), S_IFDIR)).collect(),
                 of(S_IFLNK, &["mounts", "self", "thread-self"]),
                 of(S_IFREG, &["cpuinfo", "loadavg", "meminfo", "stat", "uptime"]),
             ]

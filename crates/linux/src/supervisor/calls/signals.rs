@@ -7,7 +7,7 @@ use nix::libc;
 
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::ids::{ProcessId, ThreadId};
-use crate::kernel::processes::{Process, Selection};
+use crate::kernel::processes::{INIT_PID, Process, Selection};
 use crate::kernel::signals::{
     FIRST_REAL_TIME_SIGNAL, MAX_SIGNAL, Recipient, SignalAction, SignalInfo, SignalSet, UNBLOCKABLE,
 };
@@ -19,6 +19,21 @@ use crate::supervisor::signal_delivery::{SAVED_MASK_OFFSET, as_trap, set_real_ha
 
 /// Linux's `UAPI_SA_FLAGS`. It drops all others, so that a program can ask which it has.
 const KNOWN_ACTION_FLAGS: u64 = 0xdc00_0807;
+/// `docker-init` passes all other signals on to its child.
+const NOT_FORWARDED: [i32; 12] = [
+    libc::SIGKILL,
+    libc::SIGSTOP,
+    libc::SIGCHLD,
+    libc::SIGFPE,
+    libc::SIGILL,
+    libc::SIGSEGV,
+    libc::SIGBUS,
+    libc::SIGABRT,
+    libc::SIGTRAP,
+    libc::SIGSYS,
+    libc::SIGTTIN,
+    libc::SIGTTOU,
+];
 
 /// `signalfd_siginfo`.
 #[derive(Clone, Copy, Debug, Default, Pod, Zeroable)]
@@ -113,7 +128,7 @@ pub(super) fn selection(call: &mut Call<'_>, which: i32) -> Selection {
         1.. => Selection::One(ProcessId(which as u32)),
         0 => Selection::Group(call.caller().group),
         -1 => Selection::All,
-        _ => Selection::Group(which.unsigned_abs()),
+        _ => Selection::Group(call.id_of_pid(which.unsigned_abs())),
     }
 }
 
@@ -123,13 +138,17 @@ pub(super) fn kill(call: &mut Call<'_>, which: i32, signal: i32) -> Answer {
         return to_process(call, process.0, signal, None);
     }
     let is_meant = |(id, process): &(ProcessId, &Process)| {
-        let is_spared = selection == Selection::All && *id == call.process;
+        let is_spared =
+            selection == Selection::All && (*id == call.process || call.pid_of(id.0) == INIT_PID);
         process.node == call.node && selection.includes(*id, process) && !is_spared
     };
     let processes = Vec::from_iter(call.kernel.processes.all().filter(is_meant).map(|(id, _)| id));
     require(!processes.is_empty(), Errno::ESRCH)?;
-    for process in processes {
-        send(call, Recipient::Process(process), signal, None)?;
+    let mut permitted = processes;
+    permitted.retain(|process| may_signal(call, *process, signal));
+    require(!permitted.is_empty() || selection == Selection::All, Errno::EPERM)?;
+    for process in permitted {
+        send(call, process, Recipient::Process(process), signal, None)?;
     }
     Ok(0)
 }
@@ -140,7 +159,14 @@ pub(super) fn to_process(
     signal: i32,
     info: Option<Ptr<Siginfo>>,
 ) -> Answer {
-    send(call, Recipient::Process(call.kernel.processes.find(call.node, id)?), signal, info)
+    let under_init = call.kernel.processes.under_init(call.node).filter(|_| id == INIT_PID);
+    let process = match under_init {
+        Some(_) if NOT_FORWARDED.contains(&signal) => return Ok(0),
+        Some(main) => main.id,
+        None => call.kernel.processes.find(call.node, id)?,
+    };
+    require(may_signal(call, process, signal), Errno::EPERM)?;
+    send(call, process, Recipient::Process(process), signal, info)
 }
 
 /// If a `process` is named, the thread has to be one of its own.
@@ -153,11 +179,26 @@ pub(super) fn to_thread(
 ) -> Answer {
     require(id > 0 && process.is_none_or(|process| process > 0), Errno::EINVAL)?;
     let own = call.kernel.processes.find(call.node, id as u32)?;
-    require(process.is_none_or(|process| process as u32 == own.0), Errno::ESRCH)?;
-    send(call, Recipient::Thread(ThreadId(id as u32)), signal, info)
+    require(process.is_none_or(|process| process as u32 == call.pid_of(own.0)), Errno::ESRCH)?;
+    require(may_signal(call, own, signal), Errno::EPERM)?;
+    send(call, own, Recipient::Thread(ThreadId(call.id_of_pid(id as u32))), signal, info)
 }
 
-fn send(call: &mut Call<'_>, to: Recipient, signal: i32, info: Option<Ptr<Siginfo>>) -> Answer {
+/// In older plans any process may signal any other.
+fn may_signal(call: &Call<'_>, id: ProcessId, signal: i32) -> bool {
+    let other = &call.kernel.processes[id];
+    !call.kernel.world.config.like_containers
+        || call.credentials().may_signal(&other.credentials)
+        || signal == libc::SIGCONT && other.session == call.kernel.processes[call.process].session
+}
+
+fn send(
+    call: &mut Call<'_>,
+    process: ProcessId,
+    to: Recipient,
+    signal: i32,
+    info: Option<Ptr<Siginfo>>,
+) -> Answer {
     require((0..=MAX_SIGNAL).contains(&signal), Errno::EINVAL)?;
     let (code, value) = match (info, to) {
         (None, Recipient::Process(_)) => (libc::SI_USER, 0),
@@ -165,10 +206,14 @@ fn send(call: &mut Call<'_>, to: Recipient, signal: i32, info: Option<Ptr<Siginf
         (Some(info), _) => call.load(info).map(|info| (info.code, info.value))?,
     };
     if signal >= FIRST_REAL_TIME_SIGNAL && code != libc::SI_USER {
-        let (Recipient::Process(ProcessId(id)) | Recipient::Thread(ThreadId(id))) = to;
-        require(call.kernel.has_room_for_signal(call.named_process(id)?), Errno::EAGAIN)?;
+        require(call.kernel.has_room_for_signal(process), Errno::EAGAIN)?;
     }
-    call.kernel.raise(to, SignalInfo::new(signal, code, call.process.0, value));
+    // These two reach an init only from outside of its container.
+    if matches!(signal, libc::SIGKILL | libc::SIGSTOP) && call.pid_of(process.0) == INIT_PID {
+        return Ok(0);
+    }
+    let user = call.kernel.sending_user(call.process);
+    call.kernel.raise(to, SignalInfo { user, ..SignalInfo::new(signal, code, call.pid(), value) });
     Ok(0)
 }
 
@@ -247,13 +292,13 @@ pub(super) fn next_records(
     len: usize,
 ) -> Answer<Option<Vec<u8>>> {
     require(len >= size_of::<SignalRecord>(), Errno::EINVAL)?;
-    let user = call.credentials().user.real;
-    let encode = |SignalInfo { signal, code, sender, value, overruns, .. }| {
+    let own_user = call.credentials().user.real;
+    let encode = |SignalInfo { signal, code, sender, user, value, overruns, .. }| {
         let record = SignalRecord { signal, code, ..SignalRecord::default() };
         let record = match code {
             libc::SI_TIMER => SignalRecord { timer: sender, overruns, ..record },
             libc::SI_KERNEL => record,
-            _ => SignalRecord { sender, user, ..record },
+            _ => SignalRecord { sender, user: user.unwrap_or(own_user), ..record },
         };
         match code {
             1.. => SignalRecord { status: value as u32, ..record },

@@ -37,7 +37,7 @@ pub(super) fn get<'a>(call: &'a Call<'_>, id: FileId) -> &'a Socket {
 
 /// What the peer of a socket learns of the caller.
 fn identity(call: &Call<'_>) -> Ucred {
-    [call.process.0, call.credentials().user.effective, call.credentials().group.effective]
+    [call.pid(), call.credentials().user.effective, call.credentials().group.effective]
 }
 
 /// Waits for a socket for as long as `SO_RCVTIMEO` or `SO_SNDTIMEO` allows. A call with such a

@@ -5,12 +5,12 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::time;
+use crate::kernel::capabilities::SYS_RESOURCE;
 use crate::kernel::clocks::{ClockKind, SECOND};
 use crate::kernel::limits::Limit;
-use crate::kernel::signals::MAX_SIGNAL;
 use crate::supervisor::abi::{Time, Usage};
-use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
-use crate::supervisor::arguments::{Ptr, Variant};
+use crate::supervisor::answer::{Answer, require};
+use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
 
 pub(super) const KERNEL_RELEASE: &str = "6.1.0";
@@ -76,47 +76,16 @@ pub(super) fn prlimit(
 ) -> Answer {
     let new = new.map(|new| call.load(new)).transpose()?;
     let id = call.named_process(id)?;
-    let is_root = call.credentials().is_privileged();
+    let may_raise = call.credentials().capabilities.has(SYS_RESOURCE);
     let process = &mut call.kernel.processes[id];
     let before = process.limits.get(resource)?;
     if let Some(new) = new {
-        process.limits.set(resource, new, is_root)?;
+        process.limits.set(resource, new, may_raise)?;
         if let Some(thread) = process.threads.first() {
             call.tracees[*thread].tracee.set_limit(resource, new.soft);
         }
     }
     call.store(old, before)
-}
-
-pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: Variant) -> Answer {
-    match option {
-        libc::PR_SET_PDEATHSIG => {
-            require(argument.get::<u64>() <= MAX_SIGNAL as u64, Errno::EINVAL)?;
-            call.caller().parent_death_signal = argument.get();
-            Ok(0)
-        }
-        libc::PR_GET_PDEATHSIG => call.store(
-            argument.get::<Ptr<i32>>(),
-            call.kernel.processes[call.process].parent_death_signal,
-        ),
-        libc::PR_SET_NAME
-        | libc::PR_GET_NAME
-        | libc::PR_GET_DUMPABLE
-        | libc::PR_CAPBSET_READ
-        | libc::PR_GET_KEEPCAPS
-        | libc::PR_GET_NO_NEW_PRIVS => Err(NoResult::Passed),
-        // These would hide the process from the tracer, or concern only Linux's own scheduler and
-        // accounts.
-        libc::PR_SET_DUMPABLE
-        | libc::PR_SET_PTRACER
-        | libc::PR_SET_TIMERSLACK
-        | libc::PR_SET_NO_NEW_PRIVS
-        | libc::PR_SET_THP_DISABLE
-        | libc::PR_GET_THP_DISABLE
-        | libc::PR_SET_VMA => Ok(0),
-        libc::PR_SET_SECCOMP => unsupported("a seccomp filter of its own"),
-        _ => fail(Errno::EINVAL),
-    }
 }
 
 pub(super) fn setpgid(call: &mut Call<'_>, id: u32, group: i32) -> Answer {
@@ -128,7 +97,7 @@ pub(super) fn setpgid(call: &mut Call<'_>, id: u32, group: i32) -> Answer {
         require(process.session == session, Errno::EPERM)?;
         require(!process.has_executed, Errno::EACCES)?;
     }
-    let group = if group == 0 { id.0 } else { group as u32 };
+    let group = if group == 0 { id.0 } else { call.id_of_pid(group as u32) };
     let exists = processes.all().any(|(_, it)| (it.group, it.session) == (group, session));
     require(process.session != id.0 && (group == id.0 || exists), Errno::EPERM)?;
     call.kernel.processes[id].group = group;

@@ -11,8 +11,8 @@ use super::paths::At;
 use super::users::{self, Kind::Group, Kind::User};
 use super::{
     attributes, descriptors, epoll, exit, files, futex, inotify, io, ipc, listing, locks, messages,
-    mmap, names, offsets, open, paths, pidfd, pipes, poll, scheduling, signals, socket_options,
-    sockets, spawn, splice, stat, syncs, system, time, timers,
+    mmap, names, offsets, open, paths, pidfd, pipes, poll, prctl, scheduling, signals,
+    socket_options, sockets, spawn, splice, stat, syncs, system, time, timers,
 };
 use crate::kernel::fs::SyncKind;
 use crate::supervisor::abi::{Timespec, Timeval};
@@ -280,14 +280,14 @@ table! { c:
     pidfd_send_signal(fd, signal, info, flags) => pidfd::send_signal(c, fd, signal, info, flags),
     set_tid_address(word) => {
         c.kernel.processes[c.thread].clear_at_exit = word;
-        Ok(c.thread.0.into())
+        Ok(c.pid_of(c.thread.0).into())
     },
-    getpid() => Ok(c.process.0.into()),
-    gettid() => Ok(c.thread.0.into()),
-    getppid() => Ok(c.caller().parent.map_or(1, |parent| parent.0.into())),
-    getpgrp() => Ok(c.caller().group.into()),
-    getpgid(id) => Ok(c.kernel.processes[c.named_process(id)?].group.into()),
-    getsid(id) => Ok(c.kernel.processes[c.named_process(id)?].session.into()),
+    getpid() => Ok(c.pid().into()),
+    gettid() => Ok(c.pid_of(c.thread.0).into()),
+    getppid() => Ok(c.kernel.processes.parent_pid(&c.kernel.processes[c.process]).into()),
+    getpgrp() => Ok(c.pid_of(c.kernel.processes[c.process].group).into()),
+    getpgid(id) => Ok(c.pid_of(c.kernel.processes[c.named_process(id)?].group).into()),
+    getsid(id) => Ok(c.pid_of(c.kernel.processes[c.named_process(id)?].session).into()),
     setpgid(id, group) => system::setpgid(c, id, group),
     setsid() => system::setsid(c),
 
@@ -324,7 +324,8 @@ table! { c:
     sysinfo(to) => system::sysinfo(c, to),
     getrusage(who, to) => system::getrusage(c, who, to),
     times(to) => system::times(c, to),
-    prctl(option, argument) => system::prctl(c, option, argument),
+    prctl(option, first, second, third, fourth) =>
+        prctl::prctl(c, option, [first, second, third, fourth]),
     prlimit64(id, resource, new, old) => system::prlimit(c, id, resource, new, old),
     getrlimit(resource, old) => system::prlimit(c, 0, resource, None, Some(old)),
     setrlimit(resource, new) => system::prlimit(c, 0, resource, Some(new), None),
@@ -349,6 +350,8 @@ table! { c:
     getresgid(real, effective, saved) => users::get_three(c, Group, [real, effective, saved]),
     getgroups(count, to) => users::getgroups(c, count, to),
     capget(header, to) => users::capget(c, header, to),
+    capset(header, from) => users::capset(c, header, from),
+    chroot(path) => users::chroot(c, At::cwd(path)),
     setuid(id) => users::set(c, User, id),
     setgid(id) => users::set(c, Group, id),
     setreuid(real, effective) => users::set_two(c, User, [real, effective]),
@@ -366,7 +369,7 @@ table! { c:
         | set_mempolicy | mbind | pkey_alloc | sched_getattr | sched_setattr
         | landlock_create_ruleset | mseal | map_shadow_stack | cachestat() => fail(Errno::ENOSYS),
     // A process without privileges gets this answer.
-    clock_settime | settimeofday | adjtimex | clock_adjtime | capset | unshare | setns
-        | chroot | mount | sethostname | perf_event_open | bpf | userfaultfd
+    clock_settime | settimeofday | adjtimex | clock_adjtime | unshare | setns
+        | mount | sethostname | perf_event_open | bpf | userfaultfd
         | syslog() => fail(Errno::EPERM),
 }

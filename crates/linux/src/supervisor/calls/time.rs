@@ -25,7 +25,7 @@ pub(super) fn consumer_of(call: &Call<'_>, clock: i32) -> Option<Consumer> {
         libc::CLOCK_PROCESS_CPUTIME_ID => (false, 0),
         libc::CLOCK_THREAD_CPUTIME_ID => (true, 0),
         ..0 if clock & CLOCK_OF_FILE != CLOCK_OF_FILE => {
-            (clock & CLOCK_OF_THREAD != 0, !(clock >> 3) as u32)
+            (clock & CLOCK_OF_THREAD != 0, call.id_of_pid(!(clock >> 3) as u32))
         }
         _ => return None,
     };
@@ -38,7 +38,7 @@ pub(super) fn consumer_of(call: &Call<'_>, clock: i32) -> Option<Consumer> {
             is_own.then_some(Consumer::Thread(ThreadId(id)))
         }
         (false, _) => {
-            let exists = processes.find(call.node, id) == Ok(ProcessId(id));
+            let exists = processes.find(call.node, call.pid_of(id)) == Ok(ProcessId(id));
             exists.then_some(Consumer::Process(ProcessId(id)))
         }
     }

@@ -154,11 +154,12 @@ pub(super) fn create(
         thread: 0,
     };
     let SignalEvent { value, signal, how, thread } = event.map_or(Ok(alarm), |it| call.load(it))?;
+    let thread = ThreadId(call.id_of_pid(thread));
     let (signal, recipient) = match how {
         libc::SIGEV_NONE => (0, Recipient::Process(owner)),
         _ if !(1..=MAX_SIGNAL).contains(&signal) => return fail(Errno::EINVAL),
-        libc::SIGEV_THREAD_ID if call.caller().threads.contains(&ThreadId(thread)) => {
-            (signal, Recipient::Thread(ThreadId(thread)))
+        libc::SIGEV_THREAD_ID if call.caller().threads.contains(&thread) => {
+            (signal, Recipient::Thread(thread))
         }
         libc::SIGEV_SIGNAL | libc::SIGEV_THREAD => (signal, Recipient::Process(owner)),
         _ => return fail(Errno::EINVAL),

@@ -47,7 +47,7 @@ pub(super) fn send(
         return unsupported("a datagram of several calls (MSG_MORE)");
     }
     require(flags & (libc::MSG_OOB | libc::MSG_FASTOPEN) == 0, Errno::EOPNOTSUPP)?;
-    let own = [call.process.0, call.credentials().user.real, call.credentials().group.real];
+    let own = [call.pid(), call.credentials().user.real, call.credentials().group.real];
     sending.envelope.process.get_or_insert(own);
     match protocol {
         _ if protocol.has_datagrams() => send_datagram(call, id, from, sending),

@@ -144,6 +144,10 @@ impl Values<'_> {
     /// Whether this has the form of a placeholder, known or not.
     pub(crate) fn resembles_placeholder(self, inside: &str) -> bool {
         let (group, name) = split_group(inside);
+        // Programs have such as `{order.customer.name}` of their own.
+        if group.is_some_and(|it| it.contains('.')) && self.members(group).next().is_none() {
+            return false;
+        }
         // Only a cluster with groups can have meant one, rightly or not.
         let is_group = self.members(group).next().is_some()
             || NAMES.contains(&name) && self.nodes.iter().any(|node| node.group.is_some());
@@ -208,13 +212,16 @@ pub(crate) fn is_name(text: &str) -> bool {
 }
 
 pub(crate) fn is_host_name(text: &str) -> bool {
-    is_name(&text.replace('-', "_")) && text.len() < 64
+    is_name(&text.replace(['-', '.'], "_"))
+        && !text.split('.').any(str::is_empty)
+        && text.len() < 64
 }
 
-/// Takes `GROUP.NAME` apart.
+/// Takes `GROUP.NAME` apart. The group may have dots, and so may a template behind a colon.
 fn split_group(inside: &str) -> (Option<&str>, &str) {
-    match inside.split_once('.') {
-        Some((group, name)) if is_host_name(group) => (Some(group), name),
+    let head = inside.split(':').next().unwrap_or(inside);
+    match head.rsplit_once('.') {
+        Some((group, _)) if is_host_name(group) => (Some(group), &inside[group.len() + 1..]),
         _ => (None, inside),
     }
 }

@@ -6,5 +6,7 @@ pub const PASSED_PREFIX: &str = "test-passed:";
 pub const FAILED_PREFIX: &str = "test-failed:";
 /// A program has tried to reach a host outside the simulation, or to look one up.
 pub(crate) const WANTED_NETWORK: &str = "outside-network-wanted";
+/// A program has made a system call that is not simulated.
+pub(crate) const WANTED_UNSIMULATED_CALL: &str = "unsimulated-call-wanted";
 /// The only command of a cluster has succeeded without ever serving, as a test does.
 pub const NODE_WAS_A_TEST: &str = "node-was-a-test";

@@ -1,21 +1,43 @@
-//! The part of a summary about the failures that were set aside, and about the SDKs' errors.
+//! The part of a summary about the failures that were set aside, the SDKs' errors, and the lists
+//! of marks.
 
-use quorate_engine::campaign::{KNOWN_FAILURE_PREFIX, SDK_ERROR_PREFIX, Tally};
+use quorate_engine::campaign::{KNOWN_FAILURE_PREFIX, MarkList, SDK_ERROR_PREFIX, Tally};
 use quorate_history::user_text::printable;
 use serde_json::{Value, json};
 
 use crate::flag_value_parsers::{count, plural};
 
+/// How many entries of a list a summary has without `--verbose`.
+const MAX_ENTRIES_LISTED: usize = 8;
+
 /// Adds the fields that have any entries to the summary's line.
 pub(super) fn add_to_json(total: &Tally, line: &mut Value) {
-    for (field, prefix) in
-        [("known_failures", KNOWN_FAILURE_PREFIX), ("sdk_errors", SDK_ERROR_PREFIX)]
-    {
+    let own = [("known_failures", KNOWN_FAILURE_PREFIX), ("sdk_errors", SDK_ERROR_PREFIX)];
+    for (field, prefix) in own.into_iter().chain(MarkList::ALL.map(|it| (it.field, it.prefix))) {
         let runs = total.runs_by_name(prefix);
         if !runs.is_empty() {
             line[field] = json!(runs);
         }
     }
+}
+
+/// The heading of a list and a line for each entry, the most frequent first. An empty one has no
+/// lines.
+pub fn list_lines(total: &Tally, list: MarkList, is_verbose: bool) -> Vec<String> {
+    let mut entries = Vec::from_iter(total.runs_by_name(list.prefix));
+    if entries.is_empty() {
+        return Vec::new();
+    }
+    entries.sort_by_key(|(_, runs)| std::cmp::Reverse(*runs));
+    let listed = if is_verbose { entries.len() } else { MAX_ENTRIES_LISTED };
+    let line =
+        |&(entry, runs): &(&str, u64)| format!("  {} in {}", printable(entry), plural(runs, "run"));
+    let mut lines = vec![format!("{}:", list.heading)];
+    lines.extend(entries.iter().take(listed).map(line));
+    if let more @ 1.. = entries.len().saturating_sub(listed) {
+        lines.push(format!("  and {more} more (--format json has all)"));
+    }
+    lines
 }
 
 /// A line for each known failure that has occurred.

@@ -25,6 +25,7 @@ use quorate_engine::campaign::{
     ShardError, Subject,
 };
 
+pub use self::counted_runs::list_lines;
 use self::live_reporting::{Campaign, Observer};
 pub use self::live_reporting::{format_failure, shrink_further};
 #[doc(hidden)]

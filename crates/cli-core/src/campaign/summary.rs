@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use quorate_engine::campaign::{
-    ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, NEW_START, NO_CHECK, Report, RunName,
+    ANSWERED, CHECKPOINT_DIFFERED, Ended, Finding, MarkList, NEW_START, NO_CHECK, Report, RunName,
     STAYED_DOWN, Shard, Shortcoming, Tally, only_counts_runs,
 };
 use quorate_engine::trace::excerpt;
@@ -205,6 +205,10 @@ impl Summary<'_> {
     fn add_counted_runs(&mut self) {
         for text in counted_runs::warnings(&self.total) {
             self.add("warning", Paint::yellow, self.abridged(&text, MAX_MISSING_LINES));
+        }
+        for list in MarkList::ALL {
+            let lines = counted_runs::list_lines(&self.total, list, self.is_verbose);
+            self.add(list.label, Paint::yellow, lines);
         }
         let known = counted_runs::known_failures(&self.total);
         let lines = known.iter().flat_map(|text| wrapped(text, WIDTH - LABEL_WIDTH));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NoiseSeed};
 use quorate_image::Image;
 
-use crate::container::Container;
+use crate::container::{Attachment, Container};
 use crate::host_files::{HostFiles, HostView};
 use crate::machine_settings::{ComputingThreads, FileSystem, Scheduling, User};
 
@@ -52,6 +52,17 @@ pub struct MachineConfig {
     pub container: Option<Container>,
     /// The root of a container. Without one it has the host's files, as other machines do.
     pub image: Option<Arc<Image>>,
+}
+
+impl MachineConfig {
+    pub(crate) fn hostname(&self) -> &str {
+        self.container.as_ref().and_then(|it| it.hostname.as_deref()).unwrap_or(&self.name)
+    }
+
+    /// A machine without any reaches all others, and all reach it.
+    pub(crate) fn attachments(&self) -> &[Attachment] {
+        self.container.as_ref().map_or(&[], |it| &it.networks)
+    }
 }
 
 /// Each machine has the library of Antithesis' SDKs, and a program that asks for a quiet period.

@@ -235,7 +235,7 @@ impl Kernel {
         self.with_network(|net, world| net.reset_connections(world, node));
     }
 
-    /// Ends the run, because a process did something that is not simulated.
+    /// Ends the run, because a process has left no way to go on with it.
     pub(crate) fn refuse(&mut self, id: ProcessId, action: String, remedy: &'static str) {
         let (node, program) = (self.processes[id].node, self.processes[id].name.clone());
         self.world.notices.push_back(Notice::Refused(Refusal { node, program, action, remedy }));

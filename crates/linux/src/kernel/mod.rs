@@ -34,6 +34,7 @@ pub(crate) mod scheduler;
 mod signal_effects;
 pub(crate) mod signals;
 pub(crate) mod timers;
+mod unmet_requests;
 pub(crate) mod world;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,7 +53,8 @@ use self::ids::{AddressSpace, ThreadId};
 use self::ipc::Ipc;
 use self::net::Network;
 pub use self::notices::{
-    Concurrency, Execution, ExitStatus, Notice, OutputStream, ProcessEnd, Service,
+    Concurrency, Execution, ExitStatus, Notice, OutputStream, ProcessEnd, RequestKind, Service,
+    UnmetRequest,
 };
 pub use self::output::UnfinishedLine;
 use self::processes::Processes;

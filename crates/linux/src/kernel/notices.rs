@@ -121,7 +121,34 @@ impl Service {
     }
 }
 
-/// A program did something that is not simulated.
+/// Something that a program has asked for, and that the simulation lacks. The program got an error.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnmetRequest {
+    pub kind: RequestKind,
+    pub what: String,
+    pub node: NodeId,
+    pub program: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestKind {
+    /// A name or an address that no machine in the program's reach has.
+    Host,
+    /// A system call, or a use of one.
+    Call,
+}
+
+impl UnmetRequest {
+    /// The rest of a sentence that begins with the program's name.
+    pub fn action(&self) -> String {
+        match self.kind {
+            RequestKind::Host => format!("asked for {}, which is not on its networks", self.what),
+            RequestKind::Call => format!("was refused {}, which is not simulated", self.what),
+        }
+    }
+}
+
+/// A program did something after which the run cannot go on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
     pub node: NodeId,

@@ -13,6 +13,7 @@ use super::epoll::{Events, Interest, Key, with_synonyms};
 use super::fs::{InodeId, LockOwner};
 use super::ids::{FileId, JobId, ProcessId, ThreadId};
 use super::net::{Network, Socket};
+use super::notices::RequestKind;
 use super::output::Tee;
 use super::scheduler::WaitKey;
 use super::signals::SignalSet;
@@ -134,6 +135,9 @@ impl Kernel {
         }
         while let Some((socket, events)) = self.network.next_notification() {
             self.notify(socket, events);
+        }
+        while let Some(host) = self.network.next_unknown_host() {
+            self.note_unmet(RequestKind::Host, host);
         }
         result
     }

@@ -11,7 +11,7 @@ use super::clocks::{ClockKind, Clocks};
 use super::config::Config;
 use super::faults::Faults;
 use super::ids::{FileId, ThreadId, TimerId};
-use super::notices::{Concurrency, Execution, Notice};
+use super::notices::{Concurrency, Execution, Notice, UnmetRequest};
 use super::output::Printed;
 use crate::machine_settings::Moment;
 use crate::trace::Trace;
@@ -28,8 +28,8 @@ pub struct World {
     pub(crate) notices: VecDeque<Notice>,
     /// What gives the one [`Notice::Concurrent`].
     pub awaited_concurrency: Option<Concurrency>,
-    /// Whether a program has tried to reach a name server, or a host outside the simulation.
-    pub has_wanted_network: bool,
+    /// Each once, with the one that was made last at the end.
+    pub unmet_requests: Vec<UnmetRequest>,
     pub(crate) printed: Printed,
     /// The program that has last written to the output of a job.
     pub last_printer: Option<Arc<Execution>>,
@@ -108,7 +108,7 @@ impl World {
             faults: Faults::default(),
             notices: VecDeque::new(),
             awaited_concurrency: None,
-            has_wanted_network: false,
+            unmet_requests: Vec::new(),
             printed: Printed::default(),
             last_printer: None,
             trace: Trace::new(config.is_traced),

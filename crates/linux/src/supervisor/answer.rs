@@ -19,7 +19,12 @@ pub(super) enum NoResult {
     Passed,
     /// The handler has ended the thread, or has set its registers itself.
     Handled,
-    /// The call is not simulated, and the run ends.
+    /// The call fails because it is not simulated, and the user learns of that.
+    Unsupported {
+        what: String,
+        errno: Errno,
+    },
+    /// The run cannot go on.
     Refused {
         action: String,
         remedy: &'static str,
@@ -66,12 +71,10 @@ pub(super) fn block<T>(keys: impl Into<Vec<WaitKey>>, on_signal: OnSignal) -> An
     Err(NoResult::Blocked { keys: keys.into(), on_signal })
 }
 
-/// Ends the run, since the program uses something for which there is no simulation.
-pub(super) fn unsupported<T>(what: impl std::fmt::Display) -> Answer<T> {
-    Err(NoResult::Refused {
-        action: format!("uses {what}, which is not simulated"),
-        remedy: "switch off the feature of the program that needs it",
-    })
+/// Fails a call for which there is no simulation. The error is the one that Linux gives where the
+/// feature is forbidden or missing, so that the program can do without it.
+pub(super) fn unsupported<T>(what: impl Into<String>, errno: Errno) -> Answer<T> {
+    Err(NoResult::Unsupported { what: what.into(), errno })
 }
 
 /// Converts Linux's result of a call that a thread was made to carry out.

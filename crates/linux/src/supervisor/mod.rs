@@ -50,7 +50,7 @@ use self::tracees::Tracees;
 use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
-use crate::kernel::{ExitStatus, JobId, Kernel, Notice};
+use crate::kernel::{ExitStatus, JobId, Kernel, Notice, RequestKind};
 pub use crate::tracee::{Program, adopt_orphans, try_tracing};
 use crate::tracee::{SHELL, Stop, Stuck, core_dump, host_limit, launch};
 
@@ -278,6 +278,10 @@ impl Supervisor {
         match answer {
             Ok(result) => self.tracees[id].tracee.answer(result as i64),
             Err(NoResult::Failed(errno)) => self.tracees[id].tracee.answer(-(errno as i64)),
+            Err(NoResult::Unsupported { what, errno }) => {
+                kernel.note_unmet(RequestKind::Call, what);
+                self.tracees[id].tracee.answer(-(errno as i64));
+            }
             Err(NoResult::Passed | NoResult::Handled) => {}
             Err(NoResult::Blocked { keys, on_signal }) => {
                 if !signal_delivery::interrupt_call(kernel, &mut self.tracees, id, on_signal) {

@@ -101,7 +101,7 @@ impl Description {
 }
 
 fn check_name(path: &str, name: &str) -> Checked {
-    let remedy = "choose one of up to 60 small letters, digits, - and _, with a letter first";
+    let remedy = "choose one of up to 60 small letters, digits, dots, - and _, with a letter first";
     require(
         is_host_name(name) && name.len() <= 60,
         path,

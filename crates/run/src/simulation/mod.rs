@@ -47,6 +47,7 @@ mod test_run;
 mod test_verdict;
 mod threads;
 mod timeline;
+mod unmet_requests;
 
 use std::collections::BTreeSet;
 use std::io;

@@ -16,11 +16,11 @@ use super::agenda::Phase;
 use super::context::RunResult;
 use super::jobs::Jobs;
 use super::machine_output::MachineOutput;
-use super::{Simulation, State, features, set_aside, test_hang};
+use super::{Simulation, State, features, set_aside, test_hang, unmet_requests};
 use crate::early_exit::{EarlyExit, Symptom};
 use crate::known_failures::FailureNames;
 use crate::plan::Plan;
-use crate::test_marks::{FAILED_PREFIX, WANTED_NETWORK};
+use crate::test_marks::FAILED_PREFIX;
 
 /// What a program gets for the rest of a stack trace. Python reads a file for each of its frames.
 const STACK_TRACE_TIME: Nanos = Nanos::from_millis(100);
@@ -48,11 +48,13 @@ impl Run {
         self.stalled.iter().map(named).collect()
     }
 
-    /// Adds the errors that the nodes have printed to its failure, whatever the kind of that is.
-    fn with_errors(mut self, plan: &Plan, output: &MachineOutput) -> Run {
+    /// Adds the errors that the nodes have printed, and the lines about unmet requests, to its
+    /// failure, whatever the kind of that is.
+    fn with_errors(mut self, unmet: &str, plan: &Plan, output: &MachineOutput) -> Run {
         if let Some(failure) = self.outcome.failure.as_ref().filter(|_| plan.test.is_none()) {
             self.outcome.add_to_message(&output.errors_beside(plan, &failure.message));
         }
+        self.outcome.add_to_message(unmet);
         self
     }
 }
@@ -84,7 +86,8 @@ pub(super) fn conclude(
     let has_forbidden_line = matches!(ended, Err(EarlyExit::ForbiddenOutput(_)));
     let is_hang = matches!(ended, Err(EarlyExit::TestHangs(_)));
     let failure = ended.err().map_or(Ok(None), EarlyExit::into_failure);
-    let mut failure = failure.map_err(|error| with_output(error, plan, &jobs.output))?;
+    let unmet = unmet_requests::lines(plan, &kernel.world.unmet_requests);
+    let mut failure = failure.map_err(|error| with_output(error, &unmet, plan, &jobs.output))?;
     let core_files = match folder {
         Some(folder) => {
             leave_nodes_in(folder, plan, &mut kernel, &supervisor).map_err(|error| {
@@ -97,9 +100,7 @@ pub(super) fn conclude(
     let lost = parts.nodes.lost_count();
     kernel.world.faults.count_name(STAYED_DOWN, lost);
     record_kernel(plan, &mut kernel, &mut outcome);
-    if plan.test.is_some() && kernel.world.has_wanted_network {
-        checks.marks.insert(WANTED_NETWORK.to_owned(), 1);
-    }
+    checks.marks.extend(unmet_requests::marks(plan, &kernel.world.unmet_requests));
     if let Some(hang) = failure.as_mut().filter(|_| is_hang) {
         let test = test_hang::examine(plan, &mut supervisor, &mut kernel, &jobs.test_output, hang);
         checks.marks.extend(test.map(|name| (format!("{FAILED_PREFIX}{name}"), 1)));
@@ -116,7 +117,7 @@ pub(super) fn conclude(
     let recorded = recorded.transpose().map_err(|error| {
         let what = format!("the clients' events are no history: {error}");
         let error = Error::with_remedy(what, "let them print the events of docs/formats.md");
-        with_output(error, plan, &jobs.output)
+        with_output(error, &unmet, plan, &jobs.output)
     })?;
     outcome.files.extend(history.into_file().filter(|_| kernel.world.config.is_traced));
 
@@ -149,7 +150,11 @@ pub(super) fn conclude(
         set_aside::excuse_early_end(plan, phase, &mut outcome);
     }
     set_aside::conclude(plan, names, &mut outcome);
-    Ok(Run { outcome, core_files, fault_time, stalled, hits }.with_errors(plan, &jobs.output))
+    Ok(Run { outcome, core_files, fault_time, stalled, hits }.with_errors(
+        &unmet,
+        plan,
+        &jobs.output,
+    ))
 }
 
 /// Concludes a traced run that was expected to be aborted. It is not judged.
@@ -198,9 +203,10 @@ fn finish_stack_trace(
     if supervisor.is_cancelled() { Err(cancelled()) } else { Ok(()) }
 }
 
-/// Adds the nodes' errors to the reason why a run is aborted.
-fn with_output(mut error: Error, plan: &Plan, output: &MachineOutput) -> Error {
+/// Adds the nodes' errors and the lines about unmet requests to the reason why a run is aborted.
+fn with_output(mut error: Error, unmet: &str, plan: &Plan, output: &MachineOutput) -> Error {
     error.what += &output.errors_beside(plan, &error.what);
+    error.what += unmet;
     error
 }
 

@@ -10,7 +10,7 @@ use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
 use serde::Serialize;
 
 use crate::early_exit::{TEST_FAILED, TEST_HANGS};
-use crate::test_marks::{FAILED_PREFIX, WANTED_NETWORK};
+use crate::test_marks::{FAILED_PREFIX, WANTED_NETWORK, WANTED_UNSIMULATED_CALL};
 use crate::{Cluster, Plan};
 
 /// A sample ends at the first of these limits. The steps take a second or two.
@@ -30,7 +30,7 @@ pub enum Verdict {
     Flaky,
     /// No run has passed.
     FailsAlways,
-    /// No run has passed, and the command has asked for a network that the simulation lacks.
+    /// No run has passed, and the command has asked for a host or a call that the simulation lacks.
     CannotRun,
     /// No run has passed, but there were too few to say more.
     Unknown,
@@ -45,6 +45,8 @@ pub struct Rate {
     pub failed: u64,
     /// Those in which the program has wanted a host outside the simulation.
     offline: u64,
+    /// Those in which it has made a call that is not simulated.
+    unsimulated: u64,
 }
 
 impl Rate {
@@ -56,6 +58,7 @@ impl Rate {
             runs: runs.seeds,
             failed: failure_mark(finding).map_or(failed, |mark| count(&mark)),
             offline: count(WANTED_NETWORK),
+            unsimulated: count(WANTED_UNSIMULATED_CALL),
         }
     }
 
@@ -66,7 +69,14 @@ impl Rate {
             runs: self.runs + other.runs,
             failed: self.failed + other.failed,
             offline: self.offline + other.offline,
+            unsimulated: self.unsimulated + other.unsimulated,
         }
+    }
+
+    /// Whether each run has made a call that is not simulated.
+    #[must_use]
+    pub fn needs_unsimulated_call(self) -> bool {
+        self.unsimulated == self.runs
     }
 
     /// What follows from it.
@@ -75,7 +85,7 @@ impl Rate {
         match self {
             _ if self.failed < self.runs => Verdict::Flaky,
             _ if self.runs < MIN_RUNS_FOR_ALWAYS => Verdict::Unknown,
-            _ if self.offline == self.runs => Verdict::CannotRun,
+            _ if self.offline == self.runs || self.needs_unsimulated_call() => Verdict::CannotRun,
             _ => Verdict::FailsAlways,
         }
     }
@@ -119,6 +129,7 @@ impl Cluster {
             sample.runs += 1;
             sample.failed += u64::from(mark.as_deref().map_or(outcome.failure.is_some(), has));
             sample.offline += u64::from(has(WANTED_NETWORK));
+            sample.unsimulated += u64::from(has(WANTED_UNSIMULATED_CALL));
         }
         Plan::drop_checkpoints();
         sample

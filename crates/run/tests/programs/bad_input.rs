@@ -14,7 +14,7 @@ use crate::{cluster, run, tests};
 
 pub(crate) fn tests() -> Vec<Trial> {
     tests![
-        what_is_not_simulated_ends_the_run,
+        a_missing_program_ends_the_run,
         a_program_beyond_a_limit_is_named,
         a_node_that_ends_or_never_listens_is_a_finding,
         a_wrong_client_is_named,
@@ -33,9 +33,8 @@ fn error_in(text: &str) -> String {
     Cluster::from_text(Path::new("c.toml"), text).unwrap_err().to_string()
 }
 
-fn what_is_not_simulated_ends_the_run() {
+fn a_missing_program_ends_the_run() {
     let refusal = |text: &str| run(&script(text), 1).unwrap_err();
-    assert_has(&refusal("{quorate} @probe steals"), &["uses the system call pidfd_getfd"]);
     assert_has(&refusal("no-such-program"), &["exit code 127", "no-such-program"]);
 }
 

@@ -57,6 +57,9 @@ pub(super) fn verdict(rate: Rate) -> String {
             format!("flaky: it failed in {runs} ({percent:.decimals$} %)")
         }
         Verdict::FailsAlways => format!("fails always: in {runs}"),
+        Verdict::CannotRun if rate.needs_unsimulated_call() => {
+            format!("cannot run here: it makes a call that is not simulated, and failed in {runs}")
+        }
         Verdict::CannotRun => format!("cannot run here: it wants a network, and failed in {runs}"),
         Verdict::Unknown => format!("it failed in {runs}, too few to tell whether it can pass"),
     }
@@ -75,6 +78,9 @@ pub(crate) fn format(written: &FailureReport<Plan>, rate: Option<Rate>, cause: &
             it needs something that the simulated\nmachine lacks, such as a server on your host: \
             see docs/testing/flaky-tests.md."
             .to_owned(),
+        Some(Verdict::CannotRun) if rate.is_some_and(Rate::needs_unsimulated_call) => {
+            "Switch off the feature that needs the refused call, or leave the test out.".to_owned()
+        }
         Some(Verdict::CannotRun) => "The command has tried to reach or look up another host, and \
             the simulated machine has only localhost.\nLet the test start what it needs, or leave it out."
             .to_owned(),

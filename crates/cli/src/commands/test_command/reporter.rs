@@ -3,11 +3,11 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use quorate_cli_core::campaign::Reporter;
+use quorate_cli_core::campaign::{Reporter, list_lines};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
 use quorate_engine::campaign::{
-    Ended, FailureReport, Finding, KNOWN_FAILURE_PREFIX, NO_CHECK, Report, Tally,
+    Ended, FailureReport, Finding, KNOWN_FAILURE_PREFIX, MarkList, NO_CHECK, Report, Tally,
 };
 use quorate_history::user_text::{printable, shell_word};
 use quorate_run::test_command::{Rate, Verdict, test_of};
@@ -105,6 +105,10 @@ impl Reporter<Cluster> for TestReporter {
         }
         for (name, runs) in total.runs_by_name(KNOWN_FAILURE_PREFIX) {
             rows.push(("known", format!("{} failed in {}", printable(name), plural(runs, "run"))));
+        }
+        for list in MarkList::ALL {
+            let labels = [list.label].into_iter().chain(std::iter::repeat(""));
+            rows.extend(labels.zip(list_lines(&total, list, false)));
         }
         let gap = gap(report);
         rows.extend(gap.clone().map(|text| ("warning", text)));

@@ -127,7 +127,7 @@ impl Network {
         if self[id].has_listened {
             return Err(Errno::EINVAL);
         }
-        let (from, to, node) = self.path(world, id, to)?;
+        let (from, to, node) = self.require_path(world, id, to)?;
         if self[id].is_bound() && self.is_duplicate(id, from, to) {
             return Err(Errno::EADDRNOTAVAIL);
         }

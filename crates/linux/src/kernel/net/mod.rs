@@ -1,17 +1,20 @@
-//! Pipes, Unix sockets, TCP and UDP over IPv4 and IPv6, and netlink. No packet leaves the
-//! simulation.
+//! Pipes, Unix sockets, TCP and UDP over IPv4 and IPv6, netlink, and a name server. No packet
+//! leaves the simulation.
 
 mod address;
 mod closing;
 mod connect;
 mod interfaces;
 mod links;
+mod name_server;
+mod names;
 mod netlink;
 mod option_table;
 mod options;
 mod outside_messages;
 mod pipe;
 mod ports;
+mod proc_tables;
 mod queue;
 mod readiness;
 mod services;
@@ -30,9 +33,11 @@ use quorate_engine::NodeId;
 pub(crate) use self::address::{Address, Family};
 pub(crate) use self::interfaces::{Interface, interfaces};
 use self::links::Links;
+pub(crate) use self::names::name_files;
 pub(crate) use self::pipe::PIPE_BYTES;
 use self::pipe::{Pipe, PipeId};
 use self::ports::Ports;
+pub(crate) use self::proc_tables::PROC_TABLES;
 pub(crate) use self::queue::{Envelope, IpHeader, PassedFile, Ucred};
 pub(crate) use self::socket::{Protocol, Socket, State};
 use self::udp::Datagram;
@@ -56,6 +61,8 @@ pub struct Network {
     notifications: VecDeque<(FileId, Events)>,
     /// The references to open files that messages have held until they were read or dropped.
     released: VecDeque<FileId>,
+    /// The names and addresses that the current call has asked for in vain.
+    unknown_hosts: VecDeque<String>,
 }
 
 impl Network {
@@ -69,6 +76,7 @@ impl Network {
             last_datagram: 0,
             notifications: VecDeque::new(),
             released: VecDeque::new(),
+            unknown_hosts: VecDeque::new(),
         }
     }
 
@@ -116,6 +124,10 @@ impl Network {
 
     pub(super) fn next_released(&mut self) -> Option<FileId> {
         self.released.pop_front()
+    }
+
+    pub(super) fn next_unknown_host(&mut self) -> Option<String> {
+        self.unknown_hosts.pop_front()
     }
 
     fn notify(&mut self, id: FileId, events: Events) {

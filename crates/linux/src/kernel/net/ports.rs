@@ -9,7 +9,7 @@ use quorate_engine::{NodeId, Stream};
 
 use super::Network;
 use super::address::Address;
-use super::interfaces::{interfaces, route};
+use super::interfaces::{LOOPBACK, route, route_with_source};
 use super::socket::{Binding, Protocol, Socket, State};
 use crate::kernel::ids::FileId;
 use crate::kernel::notices::Service;
@@ -180,6 +180,20 @@ impl Network {
         Some(best[hash.below(best.len() as u64) as usize])
     }
 
+    /// Like [`Network::path`], and notes an address that is out of reach.
+    pub(super) fn require_path(
+        &mut self,
+        world: &World,
+        id: FileId,
+        to: SocketAddr,
+    ) -> Result<(SocketAddr, SocketAddr, NodeId), Errno> {
+        let path = self.path(world, id, to);
+        if path.is_err() && route(world, self[id].node, to.ip()).is_none() {
+            self.unknown_hosts.push_back(to.to_string());
+        }
+        path
+    }
+
     /// The source and the destination of a socket's packets to an address, and the machine there.
     pub(super) fn path(
         &self,
@@ -188,15 +202,14 @@ impl Network {
         mut to: SocketAddr,
     ) -> Result<(SocketAddr, SocketAddr, NodeId), Errno> {
         let (socket, mut from) = (&self[id], self[id].endpoint());
-        let [loopback, ethernet] = interfaces(world, socket.node);
         if to.ip().is_unspecified() {
             let has_own = from.is_ipv4() && !from.ip().is_unspecified();
-            to.set_ip(if has_own { from.ip() } else { loopback.address_like(to.ip()) });
+            to.set_ip(LOOPBACK.address_like(to.ip()).filter(|_| !has_own).unwrap_or(from.ip()));
         }
-        let node = route(world, socket.node, to.ip()).ok_or(Errno::ENETUNREACH)?;
+        let (node, source) =
+            route_with_source(world, socket.node, to.ip()).ok_or(Errno::ENETUNREACH)?;
         if from.ip().is_unspecified() && socket.covers(to.ip()) {
-            let interface = if to.ip().is_loopback() { loopback } else { ethernet };
-            from.set_ip(interface.address_like(to.ip()));
+            from.set_ip(source);
         }
         if from.is_ipv4() != to.is_ipv4() {
             return Err(if from.is_ipv4() { Errno::EAFNOSUPPORT } else { Errno::ENETUNREACH });

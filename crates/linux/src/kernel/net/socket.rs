@@ -118,6 +118,8 @@ pub(super) struct Flow {
     pub(super) has_closed_first: bool,
     /// Whether the sender is gone, so that no segment is sent again.
     pub(super) is_abandoned: bool,
+    /// The beginning of a query for the name server, which has no socket to hold it.
+    pub(super) partial_query: Vec<u8>,
 }
 
 #[derive(Clone, Debug)]

@@ -181,6 +181,9 @@ impl Network {
         let (to, other) = (self[id].flow.to, self.peer(id));
         let peer = other.filter(|it| self[*it].is_open && self[*it].state != State::Unconnected);
         match (payload, peer) {
+            (payload, None) if self[id].asks_name_server(world) => {
+                self.answer_segment(world, id, &payload)
+            }
             (Payload::Open, _) => self.receive_open(world, id),
             (Payload::Accept, Some(peer)) => self.establish(world, peer),
             (Payload::Data(_), Some(peer))
@@ -241,7 +244,7 @@ impl Network {
         self.start_keep_alive(world, accepted);
     }
 
-    fn establish(&mut self, world: &mut World, id: FileId) {
+    pub(super) fn establish(&mut self, world: &mut World, id: FileId) {
         self[id].state = State::Connected;
         self.notify(id, libc::EPOLLOUT);
         self.start_keep_alive(world, id);

@@ -40,6 +40,9 @@ impl Network {
     pub(crate) fn send(&mut self, world: &mut World, id: FileId, bytes: &[u8], envelope: Envelope) {
         match self[id].protocol {
             Protocol::Pipe { pipe, .. } => self.write_pipe(pipe, bytes, envelope.is_packet),
+            Protocol::Tcp if self[id].asks_name_server(world) => {
+                self.answer_stream(world, id, bytes)
+            }
             Protocol::Tcp => self.send_data(world, id, bytes),
             _ => self.send_unix_stream(id, bytes, envelope),
         }

@@ -8,8 +8,9 @@ use quorate_engine::{Count, NodeId};
 
 use super::Network;
 use super::address::Address;
-use super::interfaces::route;
+use super::interfaces::{ethernets, route};
 use super::links::{describe, gets_through, note_arrival};
+use super::name_server::is_name_server;
 use super::queue::{IpHeader, MESSAGE_OVERHEAD_BYTES, Message};
 use super::socket::{Protocol, State};
 use crate::kernel::ids::FileId;
@@ -40,11 +41,26 @@ impl Network {
         }
         self.ensure_port(id)?;
         let to = address?.and_then(|it| it.internet()).ok_or(Errno::EAFNOSUPPORT)?;
-        let (from, to, _) = self.path(world, id, to)?;
+        let (from, to, _) = match self.source_for_outside(world, id, to) {
+            Some(from) => (from, to, self[id].node),
+            // Resolvers ask in this way whether IPv6 leads anywhere.
+            None if to.is_ipv6() => self.path(world, id, to)?,
+            None => self.require_path(world, id, to)?,
+        };
         let socket = &mut self[id];
         (socket.state, socket.local, socket.remote) =
             (State::Connected, Some(Address::Internet(from)), Some(Address::Internet(to)));
         Ok(())
+    }
+
+    /// The source of packets that would take the default route. Programs learn their own address by
+    /// connecting to a public one, so only sending there fails.
+    fn source_for_outside(&self, world: &World, id: FileId, to: SocketAddr) -> Option<SocketAddr> {
+        let socket = &self[id];
+        let interface = ethernets(world, socket.node).find(|it| it.gateway().is_some())?;
+        let source = interface.address_like(to.ip()).filter(|it| socket.covers(*it))?;
+        let is_outside = route(world, socket.node, to.ip()).is_none();
+        is_outside.then(|| (source, socket.endpoint().port()).into())
     }
 
     pub(super) fn send_udp(
@@ -59,7 +75,7 @@ impl Network {
             Some(to) if to.port() == 0 => return Err(Errno::EINVAL),
             to => to.or(self[id].remote().and_then(Address::internet)),
         };
-        let (mut from, to, node) = self.path(world, id, to.ok_or(Errno::EDESTADDRREQ)?)?;
+        let (mut from, to, node) = self.require_path(world, id, to.ok_or(Errno::EDESTADDRREQ)?)?;
         let (socket, wanted) = (&mut self.sockets[id], message.envelope.ip);
         if let Some(ip) = wanted.local.filter(|ip| !ip.is_unspecified()) {
             if route(world, socket.node, ip) != Some(socket.node) || ip.is_ipv4() != to.is_ipv4() {
@@ -73,6 +89,9 @@ impl Network {
         socket.take_error()?;
         if socket.is_write_shut {
             return Err(Errno::EPIPE);
+        } else if is_name_server(world, to) {
+            self.answer_datagram(world, id, from, &message.bytes);
+            return Ok(());
         }
         let (hop_limit, traffic_class) = socket.ip_fields(to.is_ipv4());
         message.envelope.from = Some(Address::Internet(from));
@@ -96,6 +115,15 @@ impl Network {
         Ok(())
     }
 
+    /// A socket whose buffer is full drops it.
+    pub(super) fn enqueue_datagram(&mut self, id: FileId, message: Message) {
+        let queue = &self[id].queue;
+        if queue.bytes + queue.messages.len() * MESSAGE_OVERHEAD_BYTES < self[id].receive_buffer() {
+            self[id].queue.push(message);
+            self.notify(id, libc::EPOLLIN);
+        }
+    }
+
     pub(super) fn deliver_datagram(&mut self, world: &mut World, event: u64) {
         let Datagram { from: (from, source), to: (to, destination), number, message } =
             self.datagrams.remove(&event).expect("each datagram has one event");
@@ -109,13 +137,7 @@ impl Network {
             self.note_unserved(world, to, &Address::Internet(destination));
         }
         if let Some(id) = receiver.filter(|_| !world.refuses(from, to)) {
-            let queue = &self[id].queue;
-            if queue.bytes + queue.messages.len() * MESSAGE_OVERHEAD_BYTES
-                < self[id].receive_buffer()
-            {
-                self[id].queue.push(message);
-                self.notify(id, libc::EPOLLIN);
-            }
+            self.enqueue_datagram(id, message);
         } else if let Some(sender) =
             self.receiver(world, (from, Protocol::Udp), destination, source)
             && self[sender].state == State::Connected

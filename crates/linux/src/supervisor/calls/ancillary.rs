@@ -11,7 +11,7 @@ use syscalls::Sysno;
 use super::sockets;
 use crate::kernel::credentials::{Ids, NOBODY};
 use crate::kernel::ids::FileId;
-use crate::kernel::net::{Envelope, Family, IpHeader, PassedFile, Protocol, Ucred};
+use crate::kernel::net::{Envelope, Family, IpHeader, PassedFile, Protocol, Ucred, interfaces};
 use crate::supervisor::answer::{Answer, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
@@ -169,7 +169,9 @@ fn install(call: &mut Call<'_>, file: &PassedFile, flags: OFlag) -> Answer {
 
 fn add_ip_fields(call: &Call<'_>, id: FileId, ip: IpHeader, control: &mut Control) {
     let (Some(local), socket) = (ip.local, sockets::get(call, id)) else { return };
-    let interface = if local.is_loopback() { 1_u32 } else { 2 }.to_le_bytes();
+    // The first interface has all loopback addresses.
+    let interface = interfaces(&call.kernel.world, call.node).find(|it| it.has(local));
+    let interface = interface.map_or(1, |it| it.index).to_le_bytes();
     let [hops, class] = [ip.hop_limit, ip.traffic_class].map(|it| [it.unwrap_or(0), 0, 0, 0]);
     let mut add = |level, option, kind, value: &[u8]| {
         if socket.is_on(level, option) {

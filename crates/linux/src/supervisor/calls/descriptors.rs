@@ -78,8 +78,8 @@ pub(super) fn fcntl(call: &mut Call<'_>, fd: Fd, command: i32, argument: Variant
         }
         libc::F_GETPIPE_SZ => pipes::size(call, fd, None),
         libc::F_SETPIPE_SZ => pipes::size(call, fd, Some(argument.get())),
-        libc::F_NOTIFY => unsupported("F_NOTIFY, the older form of inotify"),
-        libc::F_SETLEASE => unsupported("a lease on a file"),
+        libc::F_NOTIFY => unsupported("fcntl with F_NOTIFY", Errno::EINVAL),
+        libc::F_SETLEASE => unsupported("fcntl with F_SETLEASE", Errno::EINVAL),
         libc::F_SETOWN | libc::F_GETOWN => Ok(0),
         _ => fail(Errno::EINVAL),
     }

@@ -73,7 +73,7 @@ pub(super) fn futex(
         }
         // The C library asks in this way whether there are locks that inherit priorities.
         libc::FUTEX_UNLOCK_PI | (FIRST_UNKNOWN_COMMAND..) => fail(Errno::ENOSYS),
-        _ => unsupported("a futex that inherits priorities"),
+        _ => unsupported("a futex that inherits priorities", Errno::ENOSYS),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The `ioctl` queries about network interfaces, and their table in `/proc`.
+//! The `ioctl` queries about network interfaces.
 
 use std::net::Ipv4Addr;
 
@@ -18,14 +18,14 @@ fn encode(ip: Ipv4Addr) -> Vec<u8> {
     Address::Internet((ip, 0).into()).encode(Family::Ipv4)
 }
 
-fn padded_name(interface: &Interface) -> Vec<u8> {
-    format!("{:\0<NAME_BYTES$}", interface.name).into_bytes()
+fn padded_name(interface: &Interface<'_>) -> Vec<u8> {
+    format!("{:\0<NAME_BYTES$}", interface.name()).into_bytes()
 }
 
 /// An `ifconf` is the length and the address of a list.
 pub(super) fn list(call: &Call<'_>, at: Ptr<[u64; 2]>) -> Answer {
-    let describe = |it: Interface| [padded_name(&it), encode(it.ipv4), vec![0; 8]].concat();
-    let mut list = interfaces(&call.kernel.world, call.node).map(describe).concat();
+    let describe = |it: Interface<'_>| [padded_name(&it), encode(it.ipv4), vec![0; 8]].concat();
+    let mut list = Vec::from_iter(interfaces(&call.kernel.world, call.node).flat_map(describe));
     let [len, address] = call.load(at)?;
     if address != 0 {
         list.truncate(len as u32 as usize / REQUEST_BYTES * REQUEST_BYTES);
@@ -36,41 +36,27 @@ pub(super) fn list(call: &Call<'_>, at: Ptr<[u64; 2]>) -> Answer {
 
 pub(super) fn describe(call: &Call<'_>, request: u64, at: Ptr<u8>) -> Answer {
     require(request >> 8 == libc::SIOCGIFCONF >> 8, Errno::ENOTTY)?;
-    let mut all = interfaces(&call.kernel.world, call.node).into_iter();
+    let mut all = interfaces(&call.kernel.world, call.node);
     if request == libc::SIOCGIFNAME {
         let index: u32 = call.load(at.field(NAME_BYTES))?;
         let interface = all.find(|it| it.index == index).ok_or(Errno::ENODEV)?;
         return call.store_all(at, &padded_name(&interface)).map(|_| 0);
     }
     let name = call.load_text(at.field(0))?;
-    let interface = all.find(|it| it.name.as_bytes() == name).ok_or(Errno::ENODEV)?;
-    let mask = u32::MAX << (32 - interface.addresses()[0].1);
-    let kind = if interface.is_loopback() { libc::ARPHRD_LOOPBACK } else { libc::ARPHRD_ETHER };
+    let interface = all.find(|it| it.name().as_bytes() == name).ok_or(Errno::ENODEV)?;
     let value = match request {
         libc::SIOCGIFINDEX => interface.index.to_le_bytes().to_vec(),
         libc::SIOCGIFFLAGS => (interface.flags as u16).to_le_bytes().to_vec(),
         libc::SIOCGIFMTU => interface.mtu.to_le_bytes().to_vec(),
         libc::SIOCGIFTXQLEN => 1000_u32.to_le_bytes().to_vec(),
         libc::SIOCGIFADDR => encode(interface.ipv4),
-        libc::SIOCGIFNETMASK => encode(mask.into()),
+        libc::SIOCGIFNETMASK => encode(interface.netmask()),
         libc::SIOCGIFBRDADDR if interface.is_loopback() => encode(Ipv4Addr::UNSPECIFIED),
-        libc::SIOCGIFBRDADDR => encode((interface.ipv4.to_bits() | !mask).into()),
-        libc::SIOCGIFHWADDR => [&kind.to_le_bytes()[..], &interface.hardware].concat(),
+        libc::SIOCGIFBRDADDR => encode(interface.broadcast()),
+        libc::SIOCGIFHWADDR => {
+            [&interface.hardware_type().to_le_bytes()[..], &interface.hardware].concat()
+        }
         _ => return fail(Errno::EINVAL),
     };
     call.store_all(at.field(NAME_BYTES), &value).map(|_| 0)
-}
-
-/// `/proc/net/if_inet6`, without which Java does not use IPv6.
-pub(super) fn ipv6_table(call: &Call<'_>) -> String {
-    let line = |it: Interface| {
-        let (prefix, scope) = (it.addresses()[1].1, if it.is_loopback() { 0x10 } else { 0 });
-        format!(
-            "{:032x} {:02x} {prefix:02x} {scope:02x} 80 {:>8}",
-            it.ipv6.to_bits(),
-            it.index,
-            it.name
-        )
-    };
-    interfaces(&call.kernel.world, call.node).map(line).join("\n")
 }

@@ -248,7 +248,9 @@ pub(super) fn semctl(
             ipc(call).semaphores.get(id)?.mode = status.permissions.mode & 0o777;
         }
         libc::IPC_RMID => ipc(call).semaphores.remove(id),
-        libc::GETNCNT | libc::GETZCNT => return unsupported("the count of a semaphore's waiters"),
+        libc::GETNCNT | libc::GETZCNT => {
+            return unsupported("the count of a semaphore's waiters", Errno::EINVAL);
+        }
         _ => return fail(Errno::EINVAL),
     }
     call.kernel.scheduler.wake_all(WaitKey::Semaphores(call.node));

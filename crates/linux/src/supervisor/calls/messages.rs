@@ -172,7 +172,7 @@ fn for_each(
         let done = call.progress().messages;
         let at = headers.field(done as usize * MMSGHDR_BYTES);
         let (len, goes_on) = match one(call, at, done == 0) {
-            Err(NoResult::Failed(_)) if done > 0 => break,
+            Err(NoResult::Failed(_) | NoResult::Unsupported { .. }) if done > 0 => break,
             Err(NoResult::Blocked { .. }) if done > 0 && call.has_pending_signals() => break,
             answer => answer?,
         };

@@ -22,6 +22,7 @@ mod mmap;
 mod mount_table;
 mod named_pipes;
 mod names;
+mod network_files;
 mod offsets;
 mod open;
 mod other_machines;
@@ -49,6 +50,7 @@ mod target;
 mod time;
 mod timers;
 mod transfer;
+mod unsimulated;
 mod users;
 
 pub(super) use self::spawn::chdir_in_linux;

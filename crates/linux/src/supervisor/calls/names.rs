@@ -67,7 +67,7 @@ pub(super) fn mknod(call: &mut Call<'_>, at: At, mode: u32) -> Answer {
     let entry = new_entry(resolve_name(call, at)?)?;
     match kind {
         Some(kind) => done(create(call, &entry, kind, mode)),
-        None if entry.actor.is_root() => unsupported("a device file of its own"),
+        None if entry.actor.is_root() => unsupported("mknod of a device", Errno::EPERM),
         None => fail(Errno::EPERM),
     }
 }

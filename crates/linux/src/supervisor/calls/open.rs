@@ -111,7 +111,8 @@ fn open_existing(call: &mut Call<'_>, entry: &Entry, given: At, flags: OFlag) ->
     match &inode.kind {
         &InodeKind::Pipe(pipe) => return named_pipes::open(call, id, pipe, flags),
         InodeKind::HostFile(lower) if inode.format() != libc::S_IFREG => {
-            return unsupported(format!("the host's device or pipe {}", lower.real.display()));
+            let what = format!("the host's device or pipe {}", lower.real.display());
+            return unsupported(what, Errno::EPERM);
         }
         _ => {}
     }

@@ -29,7 +29,7 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, arguments: [u64; 4]) -> An
         | libc::PR_SET_THP_DISABLE
         | libc::PR_GET_THP_DISABLE
         | libc::PR_SET_VMA => Ok(0),
-        libc::PR_SET_SECCOMP => unsupported("a seccomp filter of its own"),
+        libc::PR_SET_SECCOMP => unsupported("a seccomp filter of its own", Errno::EINVAL),
         _ if !call.kernel.world.config.like_containers => in_older_plan(option),
         libc::PR_SET_CHILD_SUBREAPER => {
             call.caller().is_subreaper = argument != 0;

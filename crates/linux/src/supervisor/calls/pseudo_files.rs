@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use nix::libc::{S_IFCHR, S_IFDIR, S_IFLNK, S_IFREG};
 
 use super::hook_library;
+use super::network_files;
 use super::other_machines;
 use super::process_files::{self, process_named};
 use super::system::KERNEL_RELEASE;
@@ -60,6 +61,9 @@ pub(super) fn find(
     follows: bool,
 ) -> Answer<Option<PseudoLookup>> {
     let names = names_of(path);
+    if let Some(kind) = network_files::find(call, &names) {
+        return Ok(Some(PseudoLookup::Ends(Target::pseudo(call, path.to_owned(), Some(kind)))));
+    }
     let link = names.get(..2).and_then(|start| link_at(call, start));
     let kind = match (link, &names[..]) {
         (Some(target), [_, _]) if !follows => Some(InodeKind::Link(target)),
@@ -107,6 +111,9 @@ fn link_at(call: &Call<'_>, names: &[&str]) -> Option<PathBuf> {
 
 /// The names and file types in a directory that [`find`] has made.
 pub(super) fn list(call: &Call<'_>, path: &Path) -> Vec<(String, u32)> {
+    if let Some(entries) = network_files::list(call, &names_of(path)) {
+        return entries;
+    }
     let of = |format: u32, names: &[&str]| {
         Vec::from_iter(names.iter().map(|it| ((*it).to_owned(), format)))
     };
@@ -139,13 +146,7 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
     let (processors, kibibytes) = (config.processors, config.memory_bytes / 1024);
     let uptime = call.read_clock(ClockKind::Monotonic) / SECOND;
     let text = match names {
-        ["etc", "hosts"] => config
-            .machines
-            .iter()
-            .fold("127.0.0.1 localhost\n::1 ip6-localhost".to_owned(), |text, it| {
-                format!("{text}\n{} {}", it.address, it.name)
-            }),
-        ["etc", "hostname"] | ["proc", "sys", "kernel", "hostname"] => machine.name.clone(),
+        ["proc", "sys", "kernel", "hostname"] => machine.hostname().to_owned(),
         ["etc", "passwd"] => {
             let own_home = config.view.caller.as_ref().and_then(|caller| caller.home.as_deref());
             let line = |(name, id, home): (&str, u32, &str)| {
@@ -155,7 +156,6 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
             USERS.map(line).join("\n")
         }
         ["etc", "group"] => USERS.map(|(name, id, _)| format!("{name}:x:{id}:")).join("\n"),
-        ["etc", "resolv.conf"] => "nameserver 127.0.0.1".to_owned(),
         ["etc", "nsswitch.conf"] => "passwd: files\ngroup: files\nhosts: files dns".to_owned(),
         ["etc", "timezone"] => "Etc/UTC".to_owned(),
         ["proc", "cpuinfo"] => {
@@ -183,7 +183,6 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
         ["proc", "loadavg"] => "0.00 0.00 0.00 1/1 1".to_owned(),
         ["proc", "sys", "fs", "pipe-max-size"] => "1048576".to_owned(),
         ["proc", "sys", "kernel", "osrelease"] => KERNEL_RELEASE.to_owned(),
-        ["proc", "net", "if_inet6"] => super::interfaces::ipv6_table(call),
         ["proc", "sys", "net", "core", "somaxconn"] => "4096".to_owned(),
         ["proc", "sys", "vm", "overcommit_memory"] => "1".to_owned(),
         ["sys", "devices", "system", "cpu", "online" | "possible" | "present"] => {

@@ -11,7 +11,7 @@ use crate::host_files::head_of;
 use crate::kernel::OutputStream;
 use crate::kernel::fs::{Contents, InodeKind};
 use crate::kernel::output::{MAX_LINE_BYTES, Output};
-use crate::supervisor::answer::{Answer, unsupported};
+use crate::supervisor::answer::{Answer, NoResult};
 use crate::supervisor::call::Call;
 use crate::{PAGE_BYTES, STOP_FAULTS_PROGRAM, sdk_library};
 
@@ -50,7 +50,11 @@ fn can_load_libraries(call: &Call<'_>) -> bool {
 /// Passes a message in JSON on, like a line of a file of assertions.
 pub(super) fn send_message(call: &mut Call<'_>, address: u64, len: u64) -> Answer {
     if len >= MAX_LINE_BYTES as u64 {
-        return unsupported(format!("a message of {len} bytes to libvoidstar.so"));
+        // The SDKs look at no result, so a failed assertion would be lost.
+        return Err(NoResult::Refused {
+            action: format!("sends a message of {len} bytes to libvoidstar.so"),
+            remedy: "give its assertions fewer details",
+        });
     }
     let mut line = call.memory.read(address, len as usize)?;
     // In JSON a newline can only be white space.

@@ -16,7 +16,9 @@ use crate::kernel::fs::Follow;
 use crate::kernel::ids::FileId;
 use crate::kernel::net::{Address, Family, Protocol, Socket, State, Ucred};
 use crate::kernel::scheduler::WaitKey;
-use crate::supervisor::answer::{Answer, NoResult, OnSignal, block, done, fail, require};
+use crate::supervisor::answer::{
+    Answer, NoResult, OnSignal, block, done, fail, require, unsupported,
+};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
 
@@ -108,7 +110,14 @@ fn split_type(family: i32, kind: i32, number: i32) -> Result<(Family, Protocol, 
 }
 
 pub(super) fn socket(call: &mut Call<'_>, family: i32, kind: i32, number: i32) -> Answer {
-    let (family, protocol, flags) = split_type(family, kind, number)?;
+    let is_internet = [libc::AF_INET, libc::AF_INET6].contains(&family);
+    let is_icmp = is_internet && [libc::IPPROTO_ICMP, libc::IPPROTO_ICMPV6].contains(&number);
+    let (family, protocol, flags) = match split_type(family, kind, number) {
+        Err(errno) if errno == Errno::EPERM || is_icmp || family == libc::AF_PACKET => {
+            return unsupported("a raw or ICMP socket", errno);
+        }
+        parts => parts?,
+    };
     let id =
         call.kernel.with_network(|net, world| net.add_socket(world, call.node, family, protocol));
     add_descriptor(call, id, flags)
@@ -218,13 +227,10 @@ pub(super) fn accept(
 }
 
 pub(super) fn connect(call: &mut Call<'_>, id: FileId, at: Ptr<u8>, len: u32) -> Answer {
-    const DNS_PORT: u16 = 53;
     let bytes = load_address(call, at, len)?;
     Address::family_of(&bytes)?;
     let (to, own) = (destination(call, id, &bytes), identity(call));
-    let is_lookup = matches!(&to, Ok(Some(Address::Internet(to))) if to.port() == DNS_PORT);
     let result = call.kernel.with_network(|net, world| net.connect(world, id, to, own));
-    call.kernel.world.has_wanted_network |= is_lookup || result == Err(Errno::ENETUNREACH);
     if matches!(result, Err(Errno::ENOENT | Errno::ECONNREFUSED))
         && let Ok(name) = Address::decode(&bytes, Family::Unix)
     {

@@ -65,11 +65,11 @@ pub(super) fn clone(
             remedy: "tell it to use fewer, or look for a loop that starts them and never waits for them",
         });
     } else if has(NAMESPACE_FLAGS) {
-        return fail(Errno::EPERM);
+        return unsupported("clone with a new namespace", Errno::EPERM);
     } else if has(libc::CLONE_PIDFD) && has(libc::CLONE_THREAD | libc::CLONE_PARENT_SETTID) {
         return fail(Errno::EINVAL);
     } else if is_thread != has(libc::CLONE_FILES) {
-        return unsupported("clone with descriptors that are shared otherwise than among threads");
+        return unsupported("clone with only one of CLONE_FILES and CLONE_THREAD", Errno::EINVAL);
     }
     require_room_for_thread(call)?;
     if has(libc::CLONE_PIDFD) {
@@ -188,7 +188,11 @@ fn load_program(call: &mut Call<'_>, how: Sysno, arguments: &[u64], name: String
     go_on_as_first_thread(call, name);
     call.kernel.set_program(call.process, None);
     if call.tracees.prepare_program(call.kernel, call.process).is_err() {
-        return unsupported("a program that is not made for 64-bit x86");
+        // The caller's old program is gone, so there is nobody to get an error.
+        return Err(NoResult::Refused {
+            action: "uses a program that is not made for 64-bit x86".to_owned(),
+            remedy: "build it for x86-64",
+        });
     }
     hook_library::note_program(call);
     descriptors::forget_closed(call);

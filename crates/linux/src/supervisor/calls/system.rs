@@ -34,10 +34,13 @@ pub(super) struct SystemInfo {
 }
 
 pub(super) fn uname(call: &mut Call<'_>, to: Ptr<u8>) -> Answer {
-    let name = &call.kernel.world.config.machines[call.node.index()].name;
+    let name = call.kernel.world.config.machines[call.node.index()].hostname();
     let fields = ["Linux", name, KERNEL_RELEASE, "#1 SMP", "x86_64", "(none)"];
-    let text = fields.map(|field| format!("{field:\0<UNAME_FIELD_BYTES$}")).concat();
-    call.store_all(to, text.as_bytes()).map(|_| 0)
+    let padded = |field: &str| {
+        let text = field.bytes().take(UNAME_FIELD_BYTES - 1);
+        Vec::from_iter(text.chain(std::iter::repeat(0)).take(UNAME_FIELD_BYTES))
+    };
+    call.store_all(to, &fields.map(padded).concat()).map(|_| 0)
 }
 
 pub(super) fn sysinfo(call: &mut Call<'_>, to: Ptr<SystemInfo>) -> Answer {

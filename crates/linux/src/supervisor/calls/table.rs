@@ -1,4 +1,4 @@
-//! Which handler answers which system call. A call that is not listed here ends the run.
+//! Which handler answers which system call. A call that is not listed here is left to `unsimulated`.
 
 use nix::errno::Errno;
 use nix::fcntl::{AtFlags, OFlag};
@@ -12,7 +12,7 @@ use super::users::{self, Kind::Group, Kind::User};
 use super::{
     attributes, descriptors, epoll, exit, files, futex, inotify, io, ipc, listing, locks, messages,
     mmap, names, offsets, open, paths, pidfd, pipes, poll, prctl, scheduling, signals,
-    socket_options, sockets, spawn, splice, stat, syncs, system, time, timers,
+    socket_options, sockets, spawn, splice, stat, syncs, system, time, timers, unsimulated,
 };
 use crate::kernel::fs::SyncKind;
 use crate::supervisor::abi::{Timespec, Timeval};
@@ -43,7 +43,7 @@ macro_rules! table {
                     $(let $argument $(: $kind)? = Argument::decode(next());)*
                     $handler
                 })*
-                Some(name) => unsupported(format!("the system call {name}")),
+                Some(name) => unsimulated::answer(name),
                 None if number == crate::sdk_library::SEND_MESSAGE => {
                     super::sdk_files::send_message($c, next(), next())
                 }
@@ -51,7 +51,7 @@ macro_rules! table {
                 None if number == LOAD_CLASS => {
                     super::hook_library::load_class($c, std::array::from_fn(|_| next()))
                 }
-                None => unsupported(format!("system call number {number}")),
+                None => unsupported(format!("system call number {number}"), Errno::ENOSYS),
             }
         }
     };
@@ -364,12 +364,9 @@ table! { c:
     mincore | sched_get_priority_min | sched_get_priority_max() => Err(NoResult::Passed),
     // These concern only how fast the real machine is.
     ioprio_set | ioprio_get | mlock | mlock2 | munlock | mlockall | munlockall() => Ok(0),
-    // Programs expect kernels without these, and use older calls then.
-    clone3 | rseq | openat2 | futex_waitv | io_uring_setup | io_setup | get_mempolicy
+    // Programs expect kernels without these, and use older calls then. So nobody is told.
+    clone3 | rseq | openat2 | futex_waitv | get_mempolicy
         | set_mempolicy | mbind | pkey_alloc | sched_getattr | sched_setattr
         | landlock_create_ruleset | mseal | map_shadow_stack | cachestat() => fail(Errno::ENOSYS),
-    // A process without privileges gets this answer.
-    clock_settime | settimeofday | adjtimex | clock_adjtime | unshare | setns
-        | mount | sethostname | perf_event_open | bpf | userfaultfd
-        | syslog() => fail(Errno::EPERM),
+    io_uring_setup() => unsimulated::io_uring_setup(c),
 }

@@ -42,9 +42,9 @@ pub(super) fn send(
     let (socket, flags) = (sockets::get(call, id), sending.flags);
     let (protocol, is_connected) = (socket.protocol, socket.state == State::Connected);
     if flags & libc::MSG_OOB != 0 && !protocol.has_datagrams() {
-        return unsupported("urgent data (MSG_OOB)");
+        return unsupported("send with MSG_OOB", Errno::EOPNOTSUPP);
     } else if flags & libc::MSG_MORE != 0 && protocol == Protocol::Udp {
-        return unsupported("a datagram of several calls (MSG_MORE)");
+        return unsupported("a datagram with MSG_MORE", Errno::EOPNOTSUPP);
     }
     require(flags & (libc::MSG_OOB | libc::MSG_FASTOPEN) == 0, Errno::EOPNOTSUPP)?;
     let own = [call.pid(), call.credentials().user.real, call.credentials().group.real];

@@ -125,7 +125,7 @@ pub(super) fn chroot(call: &mut Call<'_>, at: At) -> Answer {
     let directory = resolve(call, at)?.into_directory(call)?;
     require(call.credentials().capabilities.has(SYS_CHROOT), Errno::EPERM)?;
     if directory.inode() != Target::root(call).into_directory(call)?.inode() {
-        return unsupported("chroot into another directory than /");
+        return unsupported("chroot into another directory than /", Errno::EPERM);
     }
     Ok(0)
 }

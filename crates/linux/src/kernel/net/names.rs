@@ -1,0 +1,113 @@
+//! Which names a machine can look up, and the files that tell its resolver how.
+//!
+//! A name resolves also while its machine is down. Docker's does not, but then a sound program that
+//! looks its peers up once, at its start, would fail whenever two restarts overlap.
+
+use std::net::Ipv4Addr;
+
+use quorate_engine::NodeId;
+
+use super::interfaces::{ethernets, route};
+use crate::container::Attachment;
+use crate::kernel::config::{Config, MachineConfig};
+use crate::kernel::world::World;
+
+/// Where Docker has its name server.
+pub(super) const NAME_SERVER: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 11);
+
+const MACHINE_HOSTS: &str = "127.0.0.1 localhost\n::1 ip6-localhost\n";
+const CONTAINER_HOSTS: &str = "127.0.0.1\tlocalhost\n\
+    ::1\tlocalhost ip6-localhost ip6-loopback\n\
+    fe00::0\tip6-localnet\n\
+    ff00::0\tip6-mcastprefix\n\
+    ff02::1\tip6-allnodes\n\
+    ff02::2\tip6-allrouters\n";
+
+/// The paths and texts of the files about a machine's name and those of others.
+pub(crate) fn name_files(config: &Config, node: NodeId) -> [(&'static str, String); 3] {
+    let machine = &config.machines[node.index()];
+    [
+        ("/etc/hostname", format!("{}\n", machine.hostname())),
+        ("/etc/hosts", hosts_file(config, machine)),
+        ("/etc/resolv.conf", resolver_file(config, machine)),
+    ]
+}
+
+fn hosts_file(config: &Config, machine: &MachineConfig) -> String {
+    let mut lines = Vec::new();
+    if let Some(container) = &machine.container {
+        lines.push(CONTAINER_HOSTS.to_owned());
+        lines.extend(container.extra_hosts.iter().map(|(name, ip)| format!("{ip}\t{name}\n")));
+        let name = machine.hostname();
+        let short = name.split_once('.').map(|(first, _)| format!(" {first}")).unwrap_or_default();
+        let others = container.networks.iter().skip(1).map(|it| it.address);
+        let addresses = [machine.address].into_iter().chain(others);
+        lines.extend(addresses.map(|ip| format!("{ip}\t{name}{short}\n")));
+    } else {
+        lines.push(MACHINE_HOSTS.to_owned());
+        // The names on networks may stand for several addresses, and are left to the name server.
+        let unattached = config.machines.iter().filter(|it| it.attachments().is_empty());
+        lines.extend(unattached.map(|it| format!("{} {}\n", it.address, it.name)));
+    }
+    lines.concat()
+}
+
+fn resolver_file(config: &Config, machine: &MachineConfig) -> String {
+    if !config.like_containers {
+        return "nameserver 127.0.0.1\n".to_owned();
+    }
+    // Resolvers would otherwise try each unknown name again in the domain of the machine's own.
+    let search = if machine.hostname().contains('.') { "search .\n" } else { "" };
+    format!("nameserver {NAME_SERVER}\n{search}options ndots:0\n")
+}
+
+pub(super) fn is_in_hosts_file(config: &Config, node: NodeId, name: &str) -> bool {
+    let text = hosts_file(config, &config.machines[node.index()]);
+    text.split_whitespace().any(|word| word.eq_ignore_ascii_case(name))
+}
+
+/// One address of each machine that has a name. As in Docker, only the first of the asker's networks
+/// counts that knows it.
+pub(super) fn addresses_of(world: &World, asker: NodeId, name: &str) -> Vec<Ipv4Addr> {
+    if name.eq_ignore_ascii_case("localhost") {
+        return vec![Ipv4Addr::LOCALHOST];
+    }
+    let machines = &world.config.machines;
+    let on_network = |network: Option<&str>| {
+        Vec::from_iter(machines.iter().filter_map(|machine| {
+            let attachments = machine.attachments().iter();
+            let mut visible = attachments.filter(|it| network.is_none_or(|own| own == it.network));
+            visible.find(|it| is_called_at(machine, it, name)).map(|it| it.address)
+        }))
+    };
+    let mut answers = ethernets(world, asker).map(|it| on_network(it.network));
+    answers.find(|addresses| !addresses.is_empty()).unwrap_or_else(|| {
+        let unattached = machines.iter().filter(|it| it.attachments().is_empty());
+        unattached.filter(|it| is_called(it, name)).map(|it| it.address).collect()
+    })
+}
+
+fn is_called(machine: &MachineConfig, name: &str) -> bool {
+    [&machine.name, machine.hostname()].iter().any(|own| own.eq_ignore_ascii_case(name))
+}
+
+/// Each name on a network also holds with a dot and the network's name behind it.
+fn is_called_at(machine: &MachineConfig, attachment: &Attachment, name: &str) -> bool {
+    let is_own = |name: &str| {
+        is_called(machine, name) || attachment.names.iter().any(|it| it.eq_ignore_ascii_case(name))
+    };
+    let mut splits = name.match_indices('.').map(|(at, _)| (&name[..at], &name[at + 1..]));
+    is_own(name)
+        || splits.any(|(host, rest)| rest.eq_ignore_ascii_case(&attachment.network) && is_own(host))
+}
+
+/// The name that leads back to an address.
+pub(super) fn name_of(world: &World, asker: NodeId, address: Ipv4Addr) -> Option<String> {
+    if address == Ipv4Addr::LOCALHOST {
+        return Some("localhost".to_owned());
+    }
+    let node = route(world, asker, address.into())?;
+    let interface = ethernets(world, node).find(|it| it.ipv4 == address)?;
+    let name = &world.config.machines[node.index()].name;
+    Some(interface.network.map_or_else(|| name.clone(), |network| format!("{name}.{network}")))
+}

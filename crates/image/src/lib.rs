@@ -1,5 +1,44 @@
 //! Finds the images of containers, and unpacks them into a cache. It has no stable API.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `finder`, `reference` | look for the image that a name or a path means |
+//! | `engine` | asks the user's Docker or Podman |
+//! | `source`, `catalog`, `store` | an archive or a layout: its images, and its files |
+//! | `layer`, `compression` | read a layer into numbered files and a list of changes |
+//! | `tree` | applies those changes, in memory |
+//! | `index` | the stored form of the result, from which the files on disk are made |
+//! | `cache` | where all that is kept |
+//! | `image`, `config`, `user` | what a container starts from |
+#![allow(
+    clippy::disallowed_methods,
+    clippy::disallowed_types,
+    reason = "images are real files, which are unpacked before a run begins"
+)]
 
+mod cache;
+mod catalog;
+mod compression;
+mod config;
+mod digest;
+mod engine;
+mod finder;
 mod image;
+mod index;
+mod layer;
+mod limits;
+mod reference;
+mod source;
+mod store;
+mod stored_path;
+#[doc(hidden)]
+pub mod testing;
+mod tree;
+mod user;
 
+pub use self::config::{Config, HealthCheck};
+pub use self::engine::Build;
+pub use self::finder::{Finder, Found, Request, Settings};
 pub use self::image::{Entry, EntryKind, Image};
+pub use self::index::Index;
+pub use self::user::{User, resolve_user};

@@ -1,0 +1,89 @@
+//! What quorate asks of an engine, whose part a script plays.
+
+use std::process::Command;
+
+use quorate_image::{Build, Request};
+
+use crate::project::{Project, assert_refused, text};
+
+const WITHOUT_DAEMON: &str = "echo 'no daemon runs' >&2; exit 1";
+/// As with containerd's store, its ID is not the digest of the configuration.
+const WORKING: &str = r#"case $1 in
+    image) test -e present && printf 'a warning\n"%064d"\n' 7;;
+    pull) touch present;;
+    build) cat >input; touch present;;
+    save) cat saved;;
+esac"#;
+
+fn with_engines(scripts: &[&str]) -> Project {
+    let mut project = Project::new();
+    std::fs::write(project.path("saved"), project.docker_archive("app", "saved")).unwrap();
+    for (number, script) in scripts.iter().enumerate() {
+        let path = project.path(&format!("engine{number}")).display().to_string();
+        let script = format!("#!/bin/sh\ncd \"${{0%/*}}\"; echo \"$*\" >>log\n{script}");
+        // If this process wrote it, the child of another test could still have it open.
+        let write = r#"printf %s "$1" >"$0"; chmod +x "$0""#;
+        assert!(Command::new("sh").args(["-c", write, &path, &script]).status().unwrap().success());
+        project.settings.engines.push(path);
+    }
+    project
+}
+
+fn calls(project: &Project, verb: &str) -> Vec<String> {
+    let log = std::fs::read_to_string(project.path("log")).unwrap();
+    log.lines().filter(|it| it.starts_with(verb)).map(str::to_owned).collect()
+}
+
+#[test]
+fn the_engine_that_works_pulls_and_saves_an_image_once() {
+    let project = with_engines(&[WITHOUT_DAEMON, WORKING]);
+    for _ in 0..2 {
+        assert_eq!(project.mark_of("registry.invalid/app"), "saved");
+    }
+    assert_eq!(
+        calls(&project, "pull"),
+        ["pull --platform linux/amd64 registry.invalid/app:latest"]
+    );
+    assert_eq!(calls(&project, "save").len(), 1);
+    let other = project.ask(|it| it.find_again("app", &"1".repeat(64)));
+    assert_refused(other, "engine1 has another image of that name");
+}
+
+#[test]
+fn each_start_builds_once() {
+    let project = with_engines(&[WORKING]);
+    let build = Build {
+        context: "web".into(),
+        dockerfile_inline: Some("FROM scratch".into()),
+        target: Some("t".into()),
+        arguments: [("A".into(), "b".into())].into(),
+        ..Build::default()
+    };
+    let request = Request { reference: "app".into(), build: Some(build) };
+    for _ in 0..2 {
+        let found = project.ask(|it| it.find(&request).and(it.find(&request))).unwrap();
+        assert_eq!(text(&found.image, "mark"), "saved");
+    }
+    let call = "build --platform linux/amd64 --tag app --file - --target t --build-arg A=b -- web";
+    assert_eq!(calls(&project, "build"), [call; 2]);
+    assert_eq!(std::fs::read(project.path("input")).unwrap(), b"FROM scratch");
+}
+
+#[test]
+fn the_error_says_what_was_tried() {
+    let mut project = with_engines(&[WITHOUT_DAEMON, "echo denied >&2; test $1 = version"]);
+    project.settings.engines.push(project.path("absent").display().to_string());
+    let expected = "name that with --images
+  --images, x-quorate.images and QUORATE_IMAGES list no image
+  'engine0 version' has failed
+    no daemon runs
+  absent is not installed
+  'engine1 pull' has failed
+    denied";
+    assert_refused(project.find("app"), expected);
+    let request = Request { reference: "app".into(), build: Some(Build::default()) };
+    assert_refused(
+        project.ask(|it| it.find(&request)),
+        "cannot build the image app: 'engine1 build'",
+    );
+}

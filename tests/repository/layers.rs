@@ -36,7 +36,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("hooks", &[]),
     ("linux", &["engine", "history", "hooks", "image", "vfs"]),
     ("image", &["history"]),
-    ("compose", &["history"]),
+    ("compose", &["engine", "history"]),
     ("run", &["checker", "compose", "engine", "history", "image", "linux"]),
     (
         "sim",

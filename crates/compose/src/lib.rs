@@ -1,1 +1,32 @@
 //! Reads Compose files by their specification. It has no stable API.
+//!
+//! Each document becomes a tree with places (`yaml`), gets its variables (`interpolate`), has its
+//! keys checked (`keys`) and its short forms spelled out (`long_forms`), and is merged with those
+//! that it includes, extends and overrides (`combine`). `read` turns the result into a [`Project`].
+//! Where the specification leaves something open, it is done as `docker compose` does it.
+
+#![expect(missing_docs, reason = "most fields are keys of the specification, under their names")]
+
+mod combine;
+mod env_file;
+mod files;
+mod interpolate;
+mod keys;
+mod limits;
+mod load;
+mod long_forms;
+mod merge;
+mod model;
+mod problem;
+mod read;
+mod tree;
+mod yaml;
+
+pub use self::load::{Options, default_files, load};
+pub use self::model::{
+    Build, Cidr, Condition, Content, Dependency, Healthcheck, Hook, Link, Mount, MountSource,
+    MountedFile, Network, NetworkMode, Port, Project, Protocol, Restart, Service, ServiceNetwork,
+    Subnet, VolumesFrom,
+};
+pub use self::problem::{Place, Problem};
+pub use self::tree::{Entry, Node, Value};

@@ -35,8 +35,10 @@ impl Kernel {
                 files_of_init.iter().for_each(|file| self.descriptors.retain(*file));
             }
         }
+        let first_credentials = self.processes[id].credentials.clone();
         let is_init = role == ProcessRole::Init;
-        self.processes.set_main(node, MainProcess { id, is_init, files_of_init });
+        self.processes
+            .set_main(node, MainProcess { id, is_init, files_of_init, first_credentials });
     }
 
     /// Sends a signal to the first process of a job, as `docker kill` does.

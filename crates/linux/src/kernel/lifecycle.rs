@@ -8,6 +8,7 @@ use nix::sys::signal::Signal;
 use quorate_engine::NodeId;
 
 use super::Kernel;
+use super::clocks::ClockKind;
 use super::credentials::Credentials;
 use super::descriptors::FileKind;
 use super::fs::Directory;
@@ -17,6 +18,7 @@ use super::notices::{Concurrency, ExitStatus, Notice, OutputStream, ProcessEnd, 
 use super::output::{Output, UnfinishedLine};
 use super::scheduler::WaitKey;
 use super::signals::{Recipient, SignalInfo};
+use super::world::Boot;
 use crate::container::ProcessRole;
 
 impl Kernel {
@@ -31,6 +33,7 @@ impl Kernel {
         let machine = &mut self.world.machines[node.index()];
         if !std::mem::replace(&mut machine.has_power, true) {
             machine.clocks.boot(self.world.now);
+            machine.boot = Boot::new(&self.world.config, node.index(), self.world.now);
         }
         let job = JobId(self.world.new_id());
         let (stdin, input) = if has_input {
@@ -49,8 +52,15 @@ impl Kernel {
         for (descriptor, file) in (0..).zip([stdin, stdout, stderr]) {
             self.set_descriptor(process, descriptor, Some(file));
         }
-        self.scheduler.add(process.first_thread(), node);
+        self.start_process(process);
         process
+    }
+
+    fn start_process(&mut self, id: ProcessId) {
+        let node = self.processes[id].node;
+        self.processes[id].start_time = self.world.read_clock(node, ClockKind::Monotonic);
+        self.world.machines[node.index()].boot.processes += 1;
+        self.scheduler.add(id.first_thread(), node);
     }
 
     /// Appends to the standard input of a job that has one.
@@ -111,7 +121,7 @@ impl Kernel {
         self.descriptors.fork(parent, child);
         self.inherit_inodes(child);
         self.signals.fork(parent, child);
-        self.scheduler.add(child.first_thread(), self.processes[child].node);
+        self.start_process(child);
         child
     }
 

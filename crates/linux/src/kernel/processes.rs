@@ -43,6 +43,8 @@ pub(crate) struct MainProcess {
     pub(crate) is_init: bool,
     /// The standard input, output and error of `docker-init`.
     pub(crate) files_of_init: Vec<FileId>,
+    /// Those with which it has started, and which `docker-init` keeps.
+    pub(crate) first_credentials: Credentials,
 }
 
 #[derive(Clone, Debug)]
@@ -87,11 +89,13 @@ pub struct Process {
     /// The signal that it gets when its parent ends, or 0.
     pub(crate) parent_death_signal: i32,
     pub(crate) nice: i32,
+    /// By its machine's monotonic clock.
+    pub(crate) start_time: u64,
     /// Whether it has a program of its own, and not that of its parent.
     pub(crate) has_executed: bool,
     /// The addresses of the listening sockets that it has closed, by itself or by its end.
     pub(super) closed_services: BTreeSet<Service>,
-    pub(super) is_stopped: bool,
+    pub(crate) is_stopped: bool,
     /// A stop or its end, until the parent has learnt of it.
     pub(crate) change: Option<ExitStatus>,
     /// The processor time of the threads that have ended.
@@ -165,6 +169,7 @@ impl Processes {
             timers_created: 0,
             parent_death_signal: 0,
             nice: 0,
+            start_time: 0,
             has_executed: true,
             closed_services: BTreeSet::new(),
             is_stopped: false,

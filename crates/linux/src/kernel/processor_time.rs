@@ -31,6 +31,7 @@ impl Kernel {
 
     pub(crate) fn charge(&mut self, thread: ThreadId, time: Nanos) {
         self.processes[thread].used += time;
+        self.world.machines[self.processes[thread].node.index()].boot.used += time;
         self.timers.charge(self.consumers(thread), time.as_nanos());
     }
 

@@ -182,8 +182,11 @@ impl Signals {
 
     /// The signals that are pending for a thread or for its process.
     pub(crate) fn pending(&self, thread: ThreadId, process: ProcessId) -> SignalSet {
-        let queues = [Recipient::Thread(thread), Recipient::Process(process)];
-        let pending = queues.iter().filter_map(|queue| self.pending.get(queue)).flatten();
+        self.pending_for(Recipient::Thread(thread)) | self.pending_for(Recipient::Process(process))
+    }
+
+    pub(crate) fn pending_for(&self, recipient: Recipient) -> SignalSet {
+        let pending = self.pending.get(&recipient).into_iter().flatten();
         pending.fold(0, |set, info| set | bit(info.signal))
     }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use quorate_engine::campaign::Feature;
-use quorate_engine::{EventQueue, NodeId, Stream, TraceHash, WorldTime};
+use quorate_engine::{EventQueue, Nanos, NodeId, Stream, TraceHash, WorldTime};
 
 use super::clocks::{ClockKind, Clocks};
 use super::config::Config;
@@ -56,12 +56,30 @@ pub struct Features {
 #[derive(Clone, Debug)]
 pub(super) struct Machine {
     pub(super) clocks: Clocks,
+    pub(super) boot: Boot,
     pub(super) has_power: bool,
     pub(super) is_paused: bool,
     /// All other machines refuse its connections and datagrams.
     pub(super) only_peer: Option<NodeId>,
     /// The source of all randomness that programs see.
     random: Stream,
+}
+
+/// What `/proc` tells of the time since a machine has got power.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Boot {
+    pub(crate) id: u128,
+    /// The processor time of all its threads.
+    pub(crate) used: Nanos,
+    /// How many it has started.
+    pub(crate) processes: u64,
+}
+
+impl Boot {
+    pub(super) fn new(config: &Config, node: usize, now: WorldTime) -> Boot {
+        let id = Stream::new(config.seed, "boot id", node as u64, now.as_nanos()).next_u128();
+        Boot { id, used: Nanos::ZERO, processes: 0 }
+    }
 }
 
 /// A scheduled event. The numbers distinguish a current event from a superseded one.
@@ -94,6 +112,7 @@ impl World {
     pub(super) fn new(config: Config) -> World {
         let machine = |node: usize| Machine {
             clocks: Clocks::new(&config.machines[node].clock, config.start_date),
+            boot: Boot::new(&config, node, WorldTime::ZERO),
             has_power: true,
             is_paused: false,
             only_peer: None,
@@ -125,6 +144,10 @@ impl World {
 
     pub(crate) fn clocks(&self, node: NodeId) -> &Clocks {
         &self.machines[node.index()].clocks
+    }
+
+    pub(crate) fn boot(&self, node: NodeId) -> Boot {
+        self.machines[node.index()].boot
     }
 
     pub(crate) fn read_clock(&self, node: NodeId, kind: ClockKind) -> u64 {

@@ -76,6 +76,40 @@ fn assign(registers: &mut user_regs_struct, to: Destination, value: u64) {
     };
 }
 
+/// The features that [`cpuid`] reports, by their names in `/proc/cpuinfo`.
+pub(super) fn flags() -> String {
+    /// A leaf, a register, and the name of each of its bits that can be set.
+    const NAMES: [(u32, usize, &str); 6] = [
+        (
+            1,
+            3,
+            "fpu vme de pse tsc msr pae mce cx8 apic - sep mtrr pge mca cmov pat pse36 - clflush \
+             - - - mmx fxsr sse sse2 - ht",
+        ),
+        (
+            0x8000_0001,
+            3,
+            "- - - - - - - - - - - syscall - - - - - - - - nx - - - - - - rdtscp - lm",
+        ),
+        (0x8000_0007, 3, "- - - - - - - - constant_tsc"),
+        (
+            1,
+            2,
+            "pni pclmulqdq - - - - - - - ssse3 - - fma cx16 - - - - - sse4_1 sse4_2 - movbe popcnt \
+             - aes xsave - avx f16c",
+        ),
+        (0x8000_0001, 2, "lahf_lm - - - - abm"),
+        (7, 1, "- - - bmi1 - avx2 - - bmi2"),
+    ];
+    let mut flags = Vec::new();
+    for (leaf, register, names) in NAMES {
+        let bits = cpuid(leaf, 0, 1)[register];
+        let set = names.split(' ').enumerate().filter(|(bit, _)| bits >> bit & 1 != 0);
+        flags.extend(set.map(|(_, name)| name).filter(|name| *name != "-"));
+    }
+    flags.join(" ")
+}
+
 /// `eax`, `ebx`, `ecx` and `edx`.
 fn cpuid(leaf: u32, subleaf: u32, processors: u32) -> [u32; 4] {
     let real = || {

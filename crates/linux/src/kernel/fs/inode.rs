@@ -102,7 +102,10 @@ pub(crate) enum InodeKind {
 pub(crate) enum Device {
     Null,
     Zero,
+    Full,
     Random,
+    /// `/dev/tty`, which cannot be opened, since no process has a terminal.
+    Terminal,
 }
 
 impl LowerFile {

@@ -54,7 +54,9 @@ impl Storage {
                 lower.read(offset.unwrap_or(open.offset), len).map_err(errno_of)?
             }
             InodeKind::Device(Device::Null) => Vec::new(),
-            InodeKind::Device(Device::Zero) => vec![0; len.min(MAX_DEVICE_READ_BYTES)],
+            InodeKind::Device(Device::Zero | Device::Full) => {
+                vec![0; len.min(MAX_DEVICE_READ_BYTES)]
+            }
             InodeKind::Device(Device::Random) => {
                 return Ok(world.random_bytes(self.node, len.min(MAX_DEVICE_READ_BYTES)));
             }

@@ -7,9 +7,12 @@ use quorate_vfs::SECTOR_BYTES;
 
 use super::copy_up::copy_up;
 use super::paths::{At, resolve};
+use super::pseudo_files;
 use super::syncs::{self, usable};
 use super::target::Target;
-use crate::kernel::fs::{Allocation, FileSync, InodeId, OpenInode, SyncKind, WRITE};
+use crate::kernel::fs::{
+    Allocation, Device, FileSync, InodeId, InodeKind, OpenInode, SyncKind, WRITE,
+};
 use crate::kernel::ids::FileId;
 use crate::kernel::limits;
 use crate::supervisor::answer::{Answer, NoResult, done, fail, require};
@@ -72,6 +75,9 @@ pub(super) fn read(call: &mut Call<'_>, id: FileId, offset: Option<u64>, into: &
     let &mut OpenInode { inode, offset: position, .. } = opened(call, id, Errno::EINVAL)?;
     let (at, mut flags) = (offset.unwrap_or(position), call.kernel.descriptors[id].flags);
     let is_regular = call.tree()[inode].format() == libc::S_IFREG;
+    if is_regular && at == 0 && call.tree()[inode].is_pseudo {
+        pseudo_files::refresh(call, inode)?;
+    }
     if !is_regular || at >= call.tree()[inode].len() {
         flags.remove(OFlag::O_DIRECT);
     }
@@ -108,6 +114,7 @@ pub(super) fn write_as(
         return syncs::resume(call).map(|_| call.progress().moved);
     }
     let &mut OpenInode { inode, offset: position, .. } = opened(call, id, Errno::EINVAL)?;
+    require(!matches!(call.tree()[inode].kind, InodeKind::Device(Device::Full)), Errno::ENOSPC)?;
     if call.tree()[inode].format() != libc::S_IFREG || from.len() == 0 {
         return Ok(from.len() as u64);
     }

@@ -94,7 +94,7 @@ pub(super) fn lock_range(call: &mut Call<'_>, fd: Fd, command: i32, at: Ptr<Rang
     }
     let conflict = lock.and_then(|lock| call.storage().0.locks.conflict(&lock));
     let free = RangeLock { kind: libc::F_UNLCK as i16, ..request };
-    call.store(at, conflict.as_ref().map_or(free, describe))
+    call.store(at, conflict.as_ref().map_or(free, |lock| describe(call, lock)))
 }
 
 impl RangeLock {
@@ -118,12 +118,16 @@ impl RangeLock {
     }
 }
 
-fn describe(Lock { owner, range, kind, .. }: &Lock) -> RangeLock {
+fn describe(call: &Call<'_>, Lock { owner, range, kind, .. }: &Lock) -> RangeLock {
     RangeLock {
         kind: if *kind == LockKind::Shared { libc::F_RDLCK } else { libc::F_WRLCK } as i16,
         start: range.start,
         len: if range.end == u64::MAX { 0 } else { (range.end - range.start) as i64 },
-        holder: if let LockOwner::Process(process) = owner { process.0 } else { u32::MAX },
+        holder: if let LockOwner::Process(process) = owner {
+            call.pid_of(process.0)
+        } else {
+            u32::MAX
+        },
         ..RangeLock::default()
     }
 }

@@ -3,7 +3,7 @@
 
 use nix::libc::{S_IFDIR, S_IFREG};
 
-use super::process_files::process_named;
+use super::task_files::Task;
 use crate::kernel::fs::{Contents, InodeKind};
 use crate::kernel::net::{Interface, PROC_TABLES, interfaces, name_files};
 use crate::supervisor::call::Call;
@@ -71,7 +71,7 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
 fn is_proc_net(call: &Call<'_>, names: &[&str]) -> bool {
     match names {
         ["proc", "net"] => true,
-        ["proc", id, "net"] | ["proc", _, "task", id, "net"] => process_named(call, id).is_some(),
+        ["proc", id, "net"] | ["proc", _, "task", id, "net"] => Task::named(call, id).is_some(),
         _ => false,
     }
 }

@@ -15,7 +15,8 @@ use super::target::Target;
 use super::{files, named_pipes, names, scripts};
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::fs::{
-    Contents, Ending, Entry, Follow, InodeId, InodeKind, Lookup, LowerFile, READ, Readers, WRITE,
+    Contents, Device, Ending, Entry, Follow, InodeId, InodeKind, Lookup, LowerFile, READ, Readers,
+    WRITE,
 };
 use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
 use crate::supervisor::arguments::{Fd, Ptr, Text};
@@ -109,6 +110,7 @@ fn open_existing(call: &mut Call<'_>, entry: &Entry, given: At, flags: OFlag) ->
         entry.actor.check_owner(inode)?;
     }
     match &inode.kind {
+        InodeKind::Device(Device::Terminal) => return fail(Errno::ENXIO),
         &InodeKind::Pipe(pipe) => return named_pipes::open(call, id, pipe, flags),
         InodeKind::HostFile(lower) if inode.format() != libc::S_IFREG => {
             let what = format!("the host's device or pipe {}", lower.real.display());

@@ -6,120 +6,185 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use nix::libc::{S_IFDIR, S_IFLNK, S_IFREG, SIG_IGN};
+use nix::libc::{S_IFDIR, S_IFLNK, S_IFREG, S_IWUSR};
 
-use super::mount_table;
-use super::system::TICK;
 use super::target::{PseudoLookup, Target};
-use crate::kernel::credentials::Ids;
+use super::task_files::{self, DOCKER_INIT, Make, Task};
+use super::{minimal_files, mount_table};
 use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Contents, InodeKind};
-use crate::kernel::ids::{ProcessId, ThreadId};
-use crate::kernel::signals::{MAX_SIGNAL, bit};
+use crate::kernel::ids::ProcessId;
 use crate::supervisor::answer::Answer;
 use crate::supervisor::arguments::Fd;
 use crate::supervisor::call::Call;
 
-/// The memory use that `/proc` reports for every process.
-const USED_PAGES: u64 = 8192;
 /// Linux's own files, which show nothing of the host.
 const REAL_FILES: [&str; 4] = ["auxv", "cmdline", "comm", "environ"];
-const OWN_FILES: [&str; 7] = ["limits", "maps", "mountinfo", "mounts", "stat", "statm", "status"];
-
-/// The process on the caller's machine that has this id, or a thread with it.
-pub(super) fn process_named(call: &Call<'_>, name: &str) -> Option<ProcessId> {
-    let id = name.parse::<u32>().ok().filter(|id| id.to_string() == name)?;
-    call.kernel.processes.find(call.node, id).ok()
-}
+const OWN_FILES: [&str; 4] = ["limits", "maps", "mountinfo", "mounts"];
+const NAMESPACES: [&str; 7] = ["cgroup", "ipc", "mnt", "net", "pid", "user", "uts"];
+/// From here on Linux numbers the namespaces that programs create.
+const FIRST_NAMESPACE: usize = 0xf000_0000;
 
 /// Resolves `names` below the folder of a process. `path` is the whole of it, without dots.
 pub(super) fn find(
     call: &mut Call<'_>,
-    id: ProcessId,
+    task: Task,
     path: &Path,
     names: &[&str],
     follows: bool,
 ) -> Answer<PseudoLookup> {
-    let is_alive = call.kernel.processes[id].is_alive();
-    let text = |text: String| Some(InodeKind::File(Contents::of(text.as_bytes())));
-    let link = match *names {
-        ["task", thread, "comm"] if is_alive && process_named(call, thread) == Some(id) => {
-            let thread =
-                thread.parse().map_or(id.first_thread(), |it| ThreadId(call.id_of_pid(it)));
-            return Ok(PseudoLookup::Ends(Target::Host(
-                call.tracees[thread].host_proc().join("comm"),
-            )));
-        }
-        ["task", thread, ref rest @ ..] if process_named(call, thread) == Some(id) => {
-            let is_nested = rest.first() == Some(&"task");
-            return find(call, id, path, if is_nested { &["?"] } else { rest }, follows);
-        }
-        ["cwd", ref rest @ ..] if is_alive => Some((Target::of_working_directory(call, id), rest)),
-        ["exe"] => {
-            call.kernel.processes[id].program.map(|it| (Target::of_program(call, it), &[][..]))
-        }
-        ["root", ref rest @ ..] if is_alive => Some((Target::root(call), rest)),
-        ["fd", number, ref rest @ ..] if is_alive => {
-            let fd = Fd(number.parse().map_err(|_| Errno::ENOENT)?);
-            Some((Target::of_descriptor(call, id, fd).map_err(|_| Errno::ENOENT)?, rest))
-        }
-        _ => None,
-    };
-    let kind = match (link, names) {
-        (Some((target, [])), _) if follows => return Ok(PseudoLookup::Ends(target)),
-        (Some((target, [])), _) => Some(InodeKind::Link(text_of_link(call, target))),
-        (Some((target, rest)), _) => {
+    if let ["task", name, rest @ ..] = names
+        && let Some(thread) = task.thread_named(call, name)
+    {
+        return find(call, thread, path, rest, follows);
+    }
+    let kind = match link(call, task, names)? {
+        Some((target, [])) if follows => return Ok(PseudoLookup::Ends(target)),
+        Some((target, [])) => Some(InodeKind::Link(text_of_link(call, target))),
+        Some((target, rest)) => {
             let rest = path.iter().skip(path.iter().count() - rest.len()).collect();
             return Ok(PseudoLookup::Continues(target.into_directory(call)?, rest));
         }
-        (_, [] | ["fd" | "task"]) => Some(InodeKind::Directory([].into())),
-        (_, ["stat"]) => text(stat(call, id)),
-        (_, ["status"]) => text(status(call, id)),
-        (_, ["statm"]) => text(format!("{USED_PAGES} {USED_PAGES} 0 0 0 0 0\n")),
-        (_, ["comm"]) if !is_alive => text(format!("{}\n", call.kernel.processes[id].name)),
-        (_, ["cmdline" | "maps"]) if !is_alive => text(String::new()),
-        _ if !is_alive => None,
-        (_, [name]) if REAL_FILES.contains(name) || *name == "exe" => {
-            return Ok(PseudoLookup::Ends(Target::Host(call.host_proc_of(id).join(name))));
+        None if names.is_empty() || folders(call, task).any(|it| names == [it]) => {
+            Some(InodeKind::Directory([].into()))
         }
-        (_, ["maps"]) => text(memory_map(call, id)),
-        (_, ["limits"]) => text(call.kernel.processes[id].limits.table()),
-        (_, ["mounts"]) => text(mount_table::mounts()),
-        (_, ["mountinfo"]) => text(mount_table::mountinfo()),
-        _ => None,
+        None => match real_file(call, task, names) {
+            Some(real) => return Ok(PseudoLookup::Ends(Target::Host(real))),
+            None => {
+                text_of(call, task, names).map(|it| InodeKind::File(Contents::of(it.as_bytes())))
+            }
+        },
     };
-    let (target, owner) = (Target::pseudo(call, path.to_owned(), kind), &call.kernel.processes[id]);
-    let owner = (owner.credentials.user.effective, owner.credentials.group.effective);
+    let target = Target::pseudo(call, path.to_owned(), kind);
     if let Target::Entry(entry) = &target
         && let Some(inode) = entry.node
     {
-        (call.tree()[inode].user, call.tree()[inode].group) = owner;
+        call.tree()[inode].user = task.credentials(call).user.effective;
+        call.tree()[inode].group = task.credentials(call).group.effective;
+        if task_files::WRITABLE.iter().any(|name| names == [*name]) {
+            call.tree()[inode].permissions |= S_IWUSR;
+        }
     }
     Ok(PseudoLookup::Ends(target))
 }
 
-/// The names and file types in a folder below that of a process.
-pub(super) fn list(call: &Call<'_>, id: ProcessId, names: &[&str]) -> Vec<(String, u32)> {
-    let process = &call.kernel.processes[id];
-    match names {
-        ["task"] => process
-            .threads
-            .iter()
-            .map(|thread| (call.pid_of(thread.0).to_string(), S_IFDIR))
-            .collect(),
-        [.., "fd"] if process.is_alive() => {
-            let open = call.host_proc_of(id).join("fd").read_dir().into_iter().flatten().flatten();
-            open.map(|entry| (entry.file_name().display().to_string(), S_IFLNK)).collect()
+/// Where the link leads with which the names begin, and the names after it.
+fn link<'a>(
+    call: &mut Call<'_>,
+    task: Task,
+    names: &'a [&'a str],
+) -> Answer<Option<(Target, &'a [&'a str])>> {
+    let id = task.process;
+    Ok(match names {
+        _ if !call.kernel.processes[id].is_alive() => None,
+        ["cwd", rest @ ..] => Some((Target::of_working_directory(call, id), rest)),
+        ["exe"] if task.is_docker_init => {
+            Some((Target::pseudo(call, DOCKER_INIT.into(), None), &[]))
         }
-        [.., "fd"] => Vec::new(),
+        ["exe"] => {
+            call.kernel.processes[id].program.map(|it| (Target::of_program(call, it), &[][..]))
+        }
+        ["root", rest @ ..] => Some((Target::root(call), rest)),
+        ["fd", number, rest @ ..] => {
+            Some((descriptor(call, task, number).ok_or(Errno::ENOENT)?, rest))
+        }
+        ["ns", name] if call.kernel.world.config.like_containers => {
+            let kind = NAMESPACES.iter().position(|it| it == name).ok_or(Errno::ENOENT)?;
+            let number = FIRST_NAMESPACE + call.node.index() * NAMESPACES.len() + kind;
+            let empty = InodeKind::File(Contents::default());
+            Some((Target::pseudo(call, format!("{name}:[{number}]").into(), Some(empty)), &[]))
+        }
+        _ => None,
+    })
+}
+
+fn descriptor(call: &Call<'_>, task: Task, number: &str) -> Option<Target> {
+    let number = number.parse().ok()?;
+    match call.kernel.processes.under_init(call.node).filter(|_| task.is_docker_init) {
+        Some(main) => Some(Target::of_file(call, *main.files_of_init.get(number as usize)?)),
+        None => Target::of_descriptor(call, task.process, Fd(number)).ok(),
+    }
+}
+
+fn real_file(call: &Call<'_>, task: Task, names: &[&str]) -> Option<PathBuf> {
+    match (names, task.thread) {
+        _ if !call.kernel.processes[task.process].is_alive() => None,
+        (["cmdline" | "comm"], _) if task.is_docker_init => None,
+        (["comm"], Some(thread)) => Some(call.tracees[thread].host_proc().join("comm")),
+        ([name], _) if REAL_FILES.contains(name) || *name == "exe" => {
+            Some(call.host_proc_of(task.process).join(name))
+        }
+        _ => None,
+    }
+}
+
+fn text_of(call: &mut Call<'_>, task: Task, names: &[&str]) -> Option<String> {
+    let id = task.process;
+    let process = &call.kernel.processes[id];
+    if let Some((_, make)) = texts(call).iter().find(|(name, _)| names == [*name]) {
+        return Some(make(call, task));
+    }
+    Some(match names {
+        ["cmdline"] if task.is_docker_init => {
+            format!("{DOCKER_INIT}\0--\0{}", String::from_utf8_lossy(&process.execution.arguments))
+        }
+        ["comm"] if task.is_docker_init => task.name(call) + "\n",
+        ["comm"] => format!("{}\n", process.name),
+        ["cmdline" | "maps"] if !process.is_alive() => String::new(),
+        _ if !process.is_alive() => return None,
+        ["maps"] => memory_map(call, id),
+        ["limits"] => process.limits.table(),
+        ["mounts"] => mount_table::mounts(),
+        ["mountinfo"] => mount_table::mountinfo(),
+        ["fdinfo", number] if call.kernel.world.config.like_containers => {
+            descriptor_info(call, id, number.parse().ok()?)?
+        }
+        _ => return None,
+    })
+}
+
+fn texts(call: &Call<'_>) -> &'static [(&'static str, Make)] {
+    if call.kernel.world.config.like_containers {
+        &task_files::FILES
+    } else {
+        &minimal_files::TASK_FILES
+    }
+}
+
+fn folders(call: &Call<'_>, task: Task) -> impl Iterator<Item = &'static str> + use<> {
+    let newer = call.kernel.world.config.like_containers.then_some(["fdinfo", "net", "ns"]);
+    newer.into_iter().flatten().chain(["fd"]).chain(task.thread.is_none().then_some("task"))
+}
+
+/// The names and file types in a folder below that of a process.
+pub(super) fn list(call: &Call<'_>, task: Task, names: &[&str]) -> Vec<(String, u32)> {
+    let numbered =
+        |numbers: Vec<u32>, format| numbers.iter().map(|it| (it.to_string(), format)).collect();
+    match names {
+        ["task"] => numbered(task.thread_ids(call), S_IFDIR),
+        [.., "fd"] => numbered(descriptors(call, task), S_IFLNK),
+        [.., "fdinfo"] => numbered(descriptors(call, task), S_IFREG),
+        [.., "ns"] => NAMESPACES.map(|name| (name.to_owned(), S_IFLNK)).into(),
         _ => {
-            let files = REAL_FILES.into_iter().chain(OWN_FILES).map(|name| (name, S_IFREG));
+            let texts = texts(call).iter().map(|(name, _)| *name);
+            let files = texts.chain(REAL_FILES).chain(OWN_FILES).map(|name| (name, S_IFREG));
             let links = ["cwd", "exe", "root"].map(|name| (name, S_IFLNK));
-            let folders = ["fd"].into_iter().chain(names.is_empty().then_some("task"));
+            let folders = folders(call, task).filter(|name| names.is_empty() || *name != "task");
             let all = files.chain(links).chain(folders.map(|name| (name, S_IFDIR)));
             all.map(|(name, format)| (name.to_owned(), format)).collect()
         }
     }
+}
+
+fn descriptors(call: &Call<'_>, task: Task) -> Vec<u32> {
+    if task.is_docker_init {
+        return vec![0, 1, 2];
+    } else if !call.kernel.processes[task.process].is_alive() {
+        return Vec::new();
+    }
+    let open =
+        call.host_proc_of(task.process).join("fd").read_dir().into_iter().flatten().flatten();
+    open.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
 }
 
 fn text_of_link(call: &mut Call<'_>, target: Target) -> PathBuf {
@@ -140,49 +205,15 @@ fn text_of_link(call: &mut Call<'_>, target: Target) -> PathBuf {
     }
 }
 
-/// The letter and the word for the state of a process.
-fn state(call: &Call<'_>, id: ProcessId) -> (char, &'static str) {
-    match call.kernel.processes[id].is_alive() {
-        true if id == call.process => ('R', "running"),
-        true => ('S', "sleeping"),
-        false => ('Z', "zombie"),
-    }
-}
-
-fn status(call: &Call<'_>, id: ProcessId) -> String {
-    let (process, (letter, word)) = (&call.kernel.processes[id], state(call, id));
-    let signals_with = |is_meant: fn(usize) -> bool| {
-        let has_it = |signal: &i32| is_meant(call.kernel.signals.action(id, *signal).handler);
-        (1..=MAX_SIGNAL).filter(has_it).map(bit).sum::<u64>()
+/// The position and the flags of a descriptor.
+fn descriptor_info(call: &mut Call<'_>, id: ProcessId, number: u32) -> Option<String> {
+    let real =
+        std::fs::read_to_string(call.host_proc_of(id).join(format!("fdinfo/{number}"))).ok()?;
+    let Some(file) = call.kernel.descriptors.get(id, number) else {
+        return Some(real.split_inclusive('\n').take(2).collect());
     };
-    let (ignored, caught) = (signals_with(|it| it == SIG_IGN), signals_with(|it| it > SIG_IGN));
-    let (name, threads, used) = (&process.name, process.threads.len(), USED_PAGES * 4);
-    let (id, parent) = (call.pid_of(id.0), call.kernel.processes.parent_pid(process));
-    let line = |Ids { real, effective, saved, file_system }| {
-        format!("{real}\t{effective}\t{saved}\t{file_system}")
-    };
-    let [user, group] = [process.credentials.user, process.credentials.group].map(line);
-    format!(
-        "Name:\t{name}\nState:\t{letter} ({word})\nTgid:\t{id}\nPid:\t{id}\nPPid:\t{parent}\n\
-         Uid:\t{user}\nGid:\t{group}\nVmSize:\t{used} kB\nVmRSS:\t{used} kB\nThreads:\t{threads}\n\
-         SigIgn:\t{ignored:016x}\nSigCgt:\t{caught:016x}\n"
-    )
-}
-
-fn stat(call: &Call<'_>, id: ProcessId) -> String {
-    let (process, (state, _)) = (&call.kernel.processes[id], state(call, id));
-    let real = process.is_alive().then(|| call.host_proc_of(id).join("stat"));
-    let real = real.and_then(|path| std::fs::read_to_string(path).ok()).unwrap_or_default();
-    // Of the real fields only the start of the stack is needed, and it is the same each time.
-    let stack = real.rsplit(' ').nth(24).unwrap_or("0");
-    let (ticks, threads) = (call.kernel.processes.processor_time(id) / TICK, process.threads.len());
-    let (name, bytes, rest) = (&process.name, USED_PAGES * 4096, " 0".repeat(24));
-    let (id, parent) = (call.pid_of(id.0), call.kernel.processes.parent_pid(process));
-    let (group, session) = (process.group, process.session);
-    format!(
-        "{id} ({name}) {state} {parent} {group} {session} 0 -1 0 0 0 0 0 {ticks} 0 0 0 20 0 \
-         {threads} 0 0 {bytes} {USED_PAGES} 0 0 0 {stack}{rest}\n"
-    )
+    let position = call.storage().0.opened(file).map_or(0, |open| open.offset);
+    Some(format!("pos:\t{position}\nflags:\t0{:o}\n", call.kernel.descriptors[file].flags.bits()))
 }
 
 /// A process's memory map, without the devices, inodes and paths of the host.

@@ -1,22 +1,21 @@
 //! The files that describe a machine: `/proc`, `/sys`, `/dev`, and those for looking up names.
 //!
-//! The host's own would differ from run to run. Most are simply not there, as programs expect of
-//! containers.
+//! The host's own would differ from run to run.
 
 use std::path::{Path, PathBuf};
 
-use nix::libc::{S_IFCHR, S_IFDIR, S_IFLNK, S_IFREG};
+use nix::errno::Errno;
+use nix::libc::{S_IFDIR, S_IFLNK};
 
-use super::hook_library;
-use super::network_files;
-use super::other_machines;
-use super::process_files::{self, process_named};
-use super::system::KERNEL_RELEASE;
 use super::target::{PseudoLookup, Target};
+use super::task_files::Task;
+use super::{
+    hook_library, machine_files, minimal_files, network_files, other_machines, process_files,
+};
 use crate::kernel::Config;
-use crate::kernel::clocks::{ClockKind, SECOND};
 use crate::kernel::credentials::{NOBODY, ORDINARY, ROOT};
-use crate::kernel::fs::{Contents, Device, Directory, InodeKind};
+use crate::kernel::fs::{Contents, Directory, InodeId, InodeKind};
+use crate::kernel::processes::INIT_PID;
 use crate::supervisor::answer::Answer;
 use crate::supervisor::call::Call;
 use crate::{MACHINES_DIRECTORY, STOP_FAULTS_PROGRAM, sdk_library};
@@ -74,23 +73,38 @@ pub(super) fn find(
                 path,
             )));
         }
-        (_, ["dev", "null"]) => Some(InodeKind::Device(Device::Null)),
-        (_, ["dev", "zero"]) => Some(InodeKind::Device(Device::Zero)),
-        (_, ["dev", "random" | "urandom"]) => Some(InodeKind::Device(Device::Random)),
         (_, ["quorate", "machines", rest @ ..]) => other_machines::find(call.kernel, rest),
         _ if hook_library::PATHS.map(Path::new).contains(&path) => hook_library::find(call, path),
-        (_, ["proc" | "sys" | "dev"]) => Some(InodeKind::Directory([].into())),
-        (_, ["proc" | "sys" | "dev", ..] | ["etc", _]) => match process_named(call, names[1])
-            .filter(|_| names[0] == "proc")
-        {
-            Some(id) => return process_files::find(call, id, path, &names[2..], follows).map(Some),
-            None => {
-                text_of(call, &names).map(|text| InodeKind::File(Contents::of(text.as_bytes())))
-            }
-        },
+        (_, ["proc" | "sys" | "dev", ..]) => {
+            return find_of_kernel(call, path, &names, follows).map(Some);
+        }
+        (_, ["etc", _]) => {
+            text_of(call, &names).map(|text| InodeKind::File(Contents::of(text.as_bytes())))
+        }
         _ => return Ok(super::sdk_files::find(call, path).map(PseudoLookup::Ends)),
     };
     Ok(Some(PseudoLookup::Ends(Target::pseudo(call, path.to_owned(), kind))))
+}
+
+/// For the paths in `/proc`, `/sys` and `/dev`.
+fn find_of_kernel(
+    call: &mut Call<'_>,
+    path: &Path,
+    names: &[&str],
+    follows: bool,
+) -> Answer<PseudoLookup> {
+    let kind = match task_of(call, names) {
+        Some(task) => return process_files::find(call, task, path, &names[2..], follows),
+        None if call.kernel.world.config.like_containers => machine_files::find(call, names),
+        None => minimal_files::find(call, names),
+    };
+    Ok(PseudoLookup::Ends(Target::pseudo(call, path.to_owned(), kind)))
+}
+
+/// The process in whose folder a path lies.
+fn task_of(call: &Call<'_>, names: &[&str]) -> Option<Task> {
+    let ["proc", name, ..] = names else { return None };
+    Task::named(call, name)
 }
 
 fn link_at(call: &Call<'_>, names: &[&str]) -> Option<PathBuf> {
@@ -114,39 +128,47 @@ pub(super) fn list(call: &Call<'_>, path: &Path) -> Vec<(String, u32)> {
     if let Some(entries) = network_files::list(call, &names_of(path)) {
         return entries;
     }
-    let of = |format: u32, names: &[&str]| {
-        Vec::from_iter(names.iter().map(|it| ((*it).to_owned(), format)))
-    };
-    match names_of(path)[..] {
-        ["dev"] => [
-            of(S_IFCHR, &["null", "random", "urandom", "zero"]),
-            of(S_IFLNK, &["fd", "stderr", "stdin", "stdout"]),
-            of(S_IFDIR, &["shm"]),
-        ]
-        .concat(),
-        ["quorate", "machines", ref rest @ ..] => other_machines::list(call.kernel, rest),
-        ["proc"] => {
-            let processes = call.kernel.processes.all().filter(|(_, it)| it.node == call.node);
-            [
-                processes.map(|(id, _)| (call.pid_of(id.0).to_string(), S_IFDIR)).collect(),
-                of(S_IFLNK, &["mounts", "self", "thread-self"]),
-                of(S_IFREG, &["cpuinfo", "loadavg", "meminfo", "stat", "uptime"]),
-            ]
-            .concat()
-        }
-        ["proc", process, ref rest @ ..] => process_named(call, process)
-            .map_or(Vec::new(), |id| process_files::list(call, id, rest)),
-        _ => Vec::new(),
+    let names = names_of(path);
+    if let ["quorate", "machines", rest @ ..] = &names[..] {
+        return other_machines::list(call.kernel, rest);
+    } else if let Some(task) = task_of(call, &names) {
+        return process_files::list(call, task, &names[2..]);
     }
+    let mut entries = match call.kernel.world.config.like_containers {
+        true => machine_files::list(call, &names),
+        false => minimal_files::list(&names),
+    };
+    let link = |name: &str| (name.to_owned(), S_IFLNK);
+    match names[..] {
+        ["dev"] => entries.extend(["fd", "stderr", "stdin", "stdout"].map(link)),
+        ["proc"] => {
+            let pids = call.kernel.processes.on(call.node).map(|(id, _)| call.pid_of(id.0));
+            let docker_init = call.kernel.processes.under_init(call.node).map(|_| INIT_PID);
+            entries.extend(pids.chain(docker_init).map(|pid| (pid.to_string(), S_IFDIR)));
+            entries.extend(["mounts", "self", "thread-self"].map(link));
+        }
+        _ => {}
+    }
+    entries
+}
+
+/// Renews an open file that is read from its start. Monitors such as `top` open each only once.
+pub(super) fn refresh(call: &mut Call<'_>, inode: InodeId) -> Answer<()> {
+    let path = call.tree().last_path_of(inode);
+    let is_of_kernel = path.starts_with("/proc") || path.starts_with("/sys");
+    if is_of_kernel
+        && call.kernel.world.config.like_containers
+        && let Some(PseudoLookup::Ends(Target::Entry(entry))) = find(call, &path, true)?
+    {
+        let new = entry.node.ok_or(Errno::ESRCH)?;
+        call.tree()[inode].kind = call.tree()[new].kind.clone();
+    }
+    Ok(())
 }
 
 fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
     let config = &call.kernel.world.config;
-    let machine = &config.machines[call.node.index()];
-    let (processors, kibibytes) = (config.processors, config.memory_bytes / 1024);
-    let uptime = call.read_clock(ClockKind::Monotonic) / SECOND;
     let text = match names {
-        ["proc", "sys", "kernel", "hostname"] => machine.hostname().to_owned(),
         ["etc", "passwd"] => {
             let own_home = config.view.caller.as_ref().and_then(|caller| caller.home.as_deref());
             let line = |(name, id, home): (&str, u32, &str)| {
@@ -158,36 +180,6 @@ fn text_of(call: &Call<'_>, names: &[&str]) -> Option<String> {
         ["etc", "group"] => USERS.map(|(name, id, _)| format!("{name}:x:{id}:")).join("\n"),
         ["etc", "nsswitch.conf"] => "passwd: files\ngroup: files\nhosts: files dns".to_owned(),
         ["etc", "timezone"] => "Etc/UTC".to_owned(),
-        ["proc", "cpuinfo"] => {
-            (0..processors).map(|id| format!("processor\t: {id}\nflags\t\t:\n\n")).collect()
-        }
-        ["proc", "meminfo"] => {
-            let half = kibibytes / 2;
-            format!(
-                "MemTotal: {kibibytes} kB\nMemFree: {half} kB\nMemAvailable: {half} kB\nSwapTotal: 0 kB\nSwapFree: 0 kB"
-            )
-        }
-        ["proc", "stat"] => {
-            let names = (0..processors).map(|id| id.to_string());
-            let lines = [" ".to_owned()]
-                .into_iter()
-                .chain(names)
-                .map(|id| format!("cpu{id}{}\n", " 0".repeat(10)));
-            format!(
-                "{}btime {}",
-                lines.collect::<String>(),
-                call.kernel.world.clocks(call.node).boot_time() / SECOND
-            )
-        }
-        ["proc", "uptime"] => format!("{uptime}.00 {uptime}.00"),
-        ["proc", "loadavg"] => "0.00 0.00 0.00 1/1 1".to_owned(),
-        ["proc", "sys", "fs", "pipe-max-size"] => "1048576".to_owned(),
-        ["proc", "sys", "kernel", "osrelease"] => KERNEL_RELEASE.to_owned(),
-        ["proc", "sys", "net", "core", "somaxconn"] => "4096".to_owned(),
-        ["proc", "sys", "vm", "overcommit_memory"] => "1".to_owned(),
-        ["sys", "devices", "system", "cpu", "online" | "possible" | "present"] => {
-            format!("0-{}", processors - 1)
-        }
         _ => return None,
     };
     Some(text + "\n")

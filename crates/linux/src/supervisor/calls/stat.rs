@@ -115,6 +115,8 @@ fn status(call: &mut Call<'_>, at: At) -> Answer<(Stat, Timespec)> {
                 represented_device: match inode.kind {
                     InodeKind::Device(Device::Null) => libc::makedev(1, 3),
                     InodeKind::Device(Device::Zero) => libc::makedev(1, 5),
+                    InodeKind::Device(Device::Full) => libc::makedev(1, 7),
+                    InodeKind::Device(Device::Terminal) => libc::makedev(5, 0),
                     InodeKind::Device(Device::Random) if entry.path.ends_with("random") => {
                         libc::makedev(1, 8)
                     }

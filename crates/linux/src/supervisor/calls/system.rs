@@ -14,6 +14,7 @@ use crate::supervisor::arguments::Ptr;
 use crate::supervisor::call::Call;
 
 pub(super) const KERNEL_RELEASE: &str = "6.1.0";
+pub(super) const KERNEL_VERSION: &str = "#1 SMP";
 /// The unit of `times`.
 pub(super) const TICK: u64 = SECOND / 100;
 const MAX_RANDOM_BYTES: usize = 1 << 25;
@@ -35,7 +36,7 @@ pub(super) struct SystemInfo {
 
 pub(super) fn uname(call: &mut Call<'_>, to: Ptr<u8>) -> Answer {
     let name = call.kernel.world.config.machines[call.node.index()].hostname();
-    let fields = ["Linux", name, KERNEL_RELEASE, "#1 SMP", "x86_64", "(none)"];
+    let fields = ["Linux", name, KERNEL_RELEASE, KERNEL_VERSION, "x86_64", "(none)"];
     let padded = |field: &str| {
         let text = field.bytes().take(UNAME_FIELD_BYTES - 1);
         Vec::from_iter(text.chain(std::iter::repeat(0)).take(UNAME_FIELD_BYTES))

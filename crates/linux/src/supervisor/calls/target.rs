@@ -74,10 +74,15 @@ impl Target {
                 None => Target::Host(real),
             });
         };
-        Ok(match storage.named_inode_of(file) {
+        Ok(Target::of_file(call, file))
+    }
+
+    pub(super) fn of_file(call: &Call<'_>, file: FileId) -> Target {
+        let storage = &call.kernel.storage[call.node.index()];
+        match storage.named_inode_of(file) {
             Some(inode) => Target::of_inode(call, inode, storage.mount_of(file)),
             None => Target::Open(file),
-        })
+        }
     }
 
     pub(super) fn into_directory(self, call: &mut Call<'_>) -> Answer<Directory> {

@@ -10,6 +10,7 @@
 //! | `plan` | all of one run, as a repro file stores it |
 //! | `project_folder` | finds a repro file's programs, and shows them at a fixed path |
 //! | `archive` | copies of the host's files that a run has used, for another machine |
+//! | `images` | how a plan names the images of its containers |
 //! | `recording`, `variants` | why a replay takes another course, and where to look for its failure then |
 //! | `interleaving` | searches the orders of a test's threads, and explains the one that fails |
 //! | `test_template` | reads Antithesis' test templates, and draws a run's commands |
@@ -35,6 +36,7 @@ mod command_placeholders;
 mod deprecated;
 mod early_exit;
 mod ext4_reruns;
+mod images;
 mod inherited_variables;
 mod interleaving;
 mod known_failures;

@@ -17,6 +17,7 @@ use quorate_linux::machine_settings::{
 };
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::images::ImageRef;
 use crate::inherited_variables::InheritedVariables;
 use crate::maelstrom::{ClientWorkload, MaelstromPlan, Workload};
 
@@ -229,6 +230,9 @@ pub(crate) struct NodePlan {
     /// Its host name, unless that is `n` and its number.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) name: Option<String>,
+    /// The root of its files, if not the host's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) image: Option<ImageRef>,
     /// The command of its main program, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) command: Option<String>,
@@ -285,6 +289,9 @@ pub(crate) struct ClientsPlan {
     pub(crate) workload: Option<ClientWorkload>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) consistency: Option<Consistency>,
+    /// The root of their files, if not the host's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) image: Option<ImageRef>,
     /// It is empty if the clients have none.
     pub(crate) command: String,
     /// The paths of the test template's commands that this run uses.
@@ -393,6 +400,10 @@ pub(crate) enum StepNodes {
 }
 
 impl Plan {
+    pub(crate) fn image_of(&self, machine: NodeId) -> Option<&ImageRef> {
+        self.nodes.get(machine.0 as usize).map_or(&self.clients.image, |node| &node.image).as_ref()
+    }
+
     /// Whether a release has drawn it whose simulated kernel has been corrected since. Its run
     /// will differ from the recorded one.
     pub fn is_of_older_kernel(&self) -> bool {

@@ -206,6 +206,7 @@ fn clients(spec: &ClientsSpec, fault_time: Nanos, stream: &mut Stream) -> Client
         model,
         workload,
         consistency,
+        image: None,
         parallel: template.as_ref().map_or(0, |_| 1 + stream.below(MAX_PARALLEL_DRIVERS) as u32),
         template: template.unwrap_or_default(),
         share_files: spec.share_files,

@@ -32,6 +32,7 @@ impl Description {
             nodes.extend((0..group.count()).map(|position| NodePlan {
                 group: group.name.clone(),
                 name: group.name_of(position),
+                image: None,
                 command: group.command.clone(),
                 prepare: group.prepare.clone(),
                 ready: group.ready.clone(),

@@ -199,6 +199,10 @@ pub fn try_check_machine() -> Result<(), Error> {
 }
 
 fn cannot_trace(error: io::Error) -> Error {
+    // An image that cannot be opened has a remedy of its own.
+    if let Some(own) = error.get_ref().and_then(|it| it.downcast_ref::<Error>()) {
+        return own.clone();
+    }
     Error::with_remedy(
         format!("this machine does not let quorate trace its own child processes ({error})"),
         "allow ptrace, seccomp and personality, in Docker with --security-opt seccomp=unconfined, \

@@ -233,16 +233,25 @@ fn step_budget(plan: &Plan) -> u64 {
 }
 
 fn kernel_config(plan: &Plan, is_traced: bool) -> io::Result<Config> {
-    let machine = |(clock, node): (&NodeConfig, NodeId)| MachineConfig {
-        name: plan.name_of(node),
-        address: plan.machine(node).address(),
-        clock: clock.clone(),
-        container: None,
-        image: None,
+    let machine = |(clock, node): (&NodeConfig, NodeId)| {
+        let image = plan.image_of(node).map(|image| image.open(&plan.directory));
+        Ok(MachineConfig {
+            name: plan.name_of(node),
+            address: plan.machine(node).address(),
+            clock: clock.clone(),
+            container: None,
+            image: image.transpose().map_err(io::Error::other)?,
+        })
     };
     Ok(Config {
         seed: NoiseSeed(plan.world.noise_seed.0),
-        machines: plan.world.nodes.iter().zip((0..).map(NodeId)).map(machine).collect(),
+        machines: plan
+            .world
+            .nodes
+            .iter()
+            .zip((0..).map(NodeId))
+            .map(machine)
+            .collect::<io::Result<_>>()?,
         last_storage: match plan.clients.share_files {
             true => plan.nodes.len(),
             false => plan.world.nodes.len() - 1,

@@ -192,7 +192,7 @@ impl Values<'_> {
                 }
             },
             "name" => self.machine.name(self.nodes),
-            "address" => self.machine.address().to_string(),
+            "address" => self.machine.address(self.nodes).to_string(),
             "data" => DATA_DIRECTORY.to_owned(),
             "start" => self.start.to_string(),
             "seed" => self.seed.to_string(),

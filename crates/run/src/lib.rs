@@ -5,9 +5,11 @@
 //! | module | job |
 //! | --- | --- |
 //! | `cluster_file` | reads a description from TOML |
+//! | `compose_file` | makes one of Compose files |
+//! | `containers` | combines an image with the settings of a service |
 //! | `test_command` | makes descriptions of a command that runs tests, and diagnoses their failures |
 //! | `cluster` | the description of the programs and their faults; checks it, and draws plans |
-//! | `plan` | all of one run, as a repro file stores it |
+//! | `plan`, `container_plan` | all of one run, as a repro file stores it |
 //! | `project_folder` | finds a repro file's programs, and shows them at a fixed path |
 //! | `archive` | copies of the host's files that a run has used, for another machine |
 //! | `images` | how a plan names the images of its containers |
@@ -33,6 +35,9 @@ mod campaign_adapter;
 mod cluster;
 mod cluster_file;
 mod command_placeholders;
+mod compose_file;
+mod container_plan;
+mod containers;
 mod deprecated;
 mod early_exit;
 mod ext4_reruns;
@@ -60,6 +65,8 @@ mod validate_plan;
 mod variants;
 
 pub use cluster::Cluster;
+pub use cluster_file::ImageSources;
+pub use compose_file::ComposeFiles;
 #[expect(deprecated, reason = "the released names stay")]
 pub use deprecated::{check_machine, debug};
 #[doc(hidden)]

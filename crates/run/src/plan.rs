@@ -17,6 +17,7 @@ use quorate_linux::machine_settings::{
 };
 use serde::{Deserialize, Serialize, Serializer};
 
+use crate::container_plan::{ContainerPlan, ServicePlan, command_line};
 use crate::images::ImageRef;
 use crate::inherited_variables::InheritedVariables;
 use crate::maelstrom::{ClientWorkload, MaelstromPlan, Workload};
@@ -251,6 +252,11 @@ pub(crate) struct NodePlan {
     /// Its other programs, by their names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) program: BTreeMap<String, NodeProgram>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) container: Option<ContainerPlan>,
+    /// If set, its only program is the main process of its container.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) service: Option<ServicePlan>,
 }
 
 /// One of the programs that run side by side on a node.
@@ -267,7 +273,9 @@ pub(crate) const MAIN_PROGRAM: &str = "main";
 
 impl NodePlan {
     pub(crate) fn programs(&self) -> Vec<(String, NodeProgram)> {
-        let main = self.command.clone().map(|command| {
+        let of_service = self.service.as_ref().and(self.container.as_ref());
+        let of_service = of_service.map(|container| command_line(&container.main.arguments));
+        let main = self.command.clone().or(of_service).map(|command| {
             (MAIN_PROGRAM.to_owned(), NodeProgram { command, ready: self.ready.clone() })
         });
         main.into_iter().chain(self.program.clone()).collect()
@@ -297,6 +305,14 @@ pub(crate) struct ClientsPlan {
     /// The paths of the test template's commands that this run uses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) template: Vec<String>,
+    /// The nodes that have each of those commands, if they are part of images.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) template_nodes: BTreeMap<String, Vec<NodeId>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) container: Option<ContainerPlan>,
+    /// Whether `setup` and `check` run on the first client's machine, and not on the first node's.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) run_checks: bool,
     /// How many of the template's parallel drivers run at once.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(crate) parallel: u32,
@@ -489,6 +505,23 @@ impl Plan {
         self.machine(node).name(&self.nodes)
     }
 
+    pub(crate) fn address_of(&self, node: NodeId) -> Ipv4Addr {
+        self.machine(node).address(&self.nodes)
+    }
+
+    pub(crate) fn container_of(&self, node: NodeId) -> Option<&ContainerPlan> {
+        self.nodes.get(node.index()).map_or(&self.clients.container, |it| &it.container).as_ref()
+    }
+
+    pub(crate) fn has_services(&self) -> bool {
+        self.nodes.iter().any(|node| node.service.is_some())
+    }
+
+    /// Where `setup` and `check` run.
+    pub(crate) fn machine_of_checks(&self) -> NodeId {
+        NodeId(if self.clients.run_checks { self.nodes.len() as u32 } else { 0 })
+    }
+
     /// Puts the name of a node's group, if it has one, before a part of a failure's signature. So
     /// the nodes of one group share their bugs, and two groups do not.
     pub(crate) fn within_group(&self, node: NodeId, part: &str) -> String {
@@ -500,6 +533,10 @@ impl Plan {
 }
 
 impl ClientsPlan {
+    pub(crate) fn has_commands(&self) -> bool {
+        !self.command.is_empty() || !self.template.is_empty()
+    }
+
     pub(crate) fn has_history(&self) -> bool {
         self.model.is_some() || self.workload.is_some()
     }
@@ -560,9 +597,13 @@ impl Machine {
         }
     }
 
-    pub(crate) fn address(self) -> Ipv4Addr {
+    pub(crate) fn address(self, nodes: &[NodePlan]) -> Ipv4Addr {
         match self {
-            Machine::Node(id) => Ipv4Addr::new(10, 0, 0, id as u8 + 1),
+            Machine::Node(id) => {
+                let container = nodes[id as usize].container.as_ref();
+                let main = container.and_then(|it| it.machine.networks.first());
+                main.map_or(Ipv4Addr::new(10, 0, 0, id as u8 + 1), |it| it.address)
+            }
             Machine::Client(id) => Ipv4Addr::new(10, 0, 1, id as u8 + 1),
         }
     }

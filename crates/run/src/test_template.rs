@@ -160,7 +160,7 @@ fn entries(directory: &Path, folder: &str) -> io::Result<(Vec<String>, Vec<Strin
 
 /// Whether an editor, `patch`, a merge or a package manager has left a file or a folder behind.
 /// Such a copy keeps the prefix and the permissions of its original.
-fn is_leftover(name: &str) -> bool {
+pub(crate) fn is_leftover(name: &str) -> bool {
     const ENDINGS: [&str; 12] = [
         "bak",
         "backup",
@@ -190,7 +190,7 @@ fn is_misspelt(name: &str) -> bool {
     closest(&first_word(name), known.iter().map(String::as_str)).is_some()
 }
 
-fn is_executable(path: &Path) -> bool {
+pub(crate) fn is_executable(path: &Path) -> bool {
     #[cfg(unix)]
     return path.metadata().is_ok_and(|it| std::os::unix::fs::MetadataExt::mode(&it) & 0o111 != 0);
     #[cfg(not(unix))]

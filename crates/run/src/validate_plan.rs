@@ -3,13 +3,30 @@
 use quorate_engine::{Fault, Nanos, WorldConfig};
 use quorate_history::{Error, Model};
 
-use crate::command_placeholders::is_host_name;
+use crate::container_plan::is_service_name;
 use crate::plan::{NodePlan, Plan, Protocol};
 use crate::test_template::CommandKind;
 
 const MAX_STALL: Nanos = Nanos::from_secs(1 << 20);
 
+impl NodePlan {
+    fn is_consistent(&self) -> bool {
+        let mut networks = self.container.iter().flat_map(|it| &it.machine.networks);
+        (self.service.is_none() || self.container.is_some() && self.program.is_empty())
+            && networks.all(|network| network.prefix <= 32)
+    }
+}
+
 impl Plan {
+    fn has_machine_for_each_command(&self) -> bool {
+        let has_clients = !self.clients.running.is_empty();
+        let has_machine = |path: &String| match self.clients.template_nodes.get(path) {
+            Some(ids) => !ids.is_empty() && ids.iter().all(|id| id.index() < self.nodes.len()),
+            None => has_clients,
+        };
+        self.clients.template.iter().all(has_machine) && (has_clients || !self.clients.run_checks)
+    }
+
     /// Validates a repro file, which a user may have edited.
     pub(crate) fn check(&self) -> Result<(), Error> {
         let (nodes, machines) = (self.nodes.len(), self.world.nodes.len());
@@ -77,7 +94,8 @@ impl Plan {
             || !(nodes..=500).contains(&machines)
             || self.nodes.iter().any(|node| node.programs().is_empty())
             || self.clients.running.is_empty() && machines > nodes
-            || self.clients.running.is_empty() && !self.clients.template.is_empty()
+            || !self.has_machine_for_each_command()
+            || !self.nodes.iter().all(NodePlan::is_consistent)
             || self.clients.running.is_empty() && self.clients.has_history()
             || !self.clients.running.iter().all(is_client)
         {
@@ -94,7 +112,7 @@ impl Plan {
         } else if self.clients.template.iter().any(|path| CommandKind::of(path).is_none())
             || self.clients.parallel > 64
             || patterns.any(|it| regex_lite::Regex::new(&it).is_err())
-            || self.nodes.iter().flat_map(|it| &it.name).any(|name| !is_host_name(name))
+            || self.nodes.iter().flat_map(|it| &it.name).any(|name| !is_service_name(name))
         {
             mistake("`template`, `parallel`, a pattern or the name of a node is not valid")
         } else if let Some(Err(misfit)) = self.maelstrom.as_ref().map(|it| it.check()) {

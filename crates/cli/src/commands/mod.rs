@@ -2,6 +2,7 @@
 //! Those that need the feature `store` are in [`store`].
 
 pub(crate) mod check;
+mod cluster_args;
 pub(crate) mod convert_history;
 pub(crate) mod generate_history;
 mod known_failures;

@@ -1,5 +1,6 @@
 //! `quorate run`: campaigns of unchanged programs.
 
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -7,12 +8,12 @@ use quorate_cli_core::campaign::{self, CampaignArgs};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Report;
-use quorate_engine::files;
 use quorate_history::Error;
 use quorate_history::user_text::shell_word;
 use quorate_run::Cluster;
 use quorate_run::test_command::NODE_WAS_A_TEST;
 
+use super::cluster_args::{ClusterArgs, cluster_names};
 use super::known_failures::KnownFailureArgs;
 
 const DEFAULT_SEEDS: u64 = 100;
@@ -32,7 +33,11 @@ docs/tutorial.md has a whole example, and docs/testing/any-program.md all fields
   model = \"register\"
   command = \"python3 client.py {addresses}\"
 
+A Compose file runs as it is. Its key x-quorate takes the same fields; see
+docs/testing/compose.md.
+
 Examples:
+  quorate run compose.yaml                  an application in its images
   quorate run cluster.toml                  100 seeds
   quorate run cluster.toml --for 1h         as many as fit
   quorate run cluster.toml --seed 42        one seed
@@ -44,9 +49,14 @@ Examples:
     .long_help(None)),
     mut_arg("seed", |seed| seed.help(SEED_HELP)))]
 pub(crate) struct RunArgs {
-    /// Cluster files
-    #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge"])]
+    /// Cluster files, Compose files, or a folder with a compose.yaml. Several Compose files are merged
+    #[arg(id = "scenarios", value_name = "CLUSTER", required_unless_present_any = ["resume", "merge", "file"])]
     clusters: Vec<String>,
+    /// The same, as Docker spells it
+    #[arg(short, long, value_name = "FILE", conflicts_with_all = ["resume", "merge"])]
+    file: Vec<String>,
+    #[command(flatten)]
+    reading: ClusterArgs,
     /// Give a placeholder of the table 'vary' this value in all runs; give it again with --resume
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_setting, conflicts_with = "merge")]
     set: Vec<(String, String)>,
@@ -65,29 +75,27 @@ fn parse_setting(text: &str) -> Result<(String, String), &'static str> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
-/// Reads a cluster file, if this machine can run it.
-pub(crate) fn read_cluster(path: &Path) -> Result<Cluster, Error> {
-    let text = files::read(path).map_err(|error| Error::unreadable(path, &error))?;
-    let cluster = Cluster::from_text(path, &text)?;
-    quorate_run::try_check_machine()?;
-    Ok(cluster)
-}
-
 pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
-    let clusters = args.clusters.iter().map(|file| read_cluster(file.as_ref()));
-    let mut clusters = clusters.collect::<Result<Vec<_>, _>>()?;
+    let names = cluster_names(args.clusters.iter().chain(&args.file).cloned());
+    let read = |name: &str| args.reading.read(name.as_ref(), &|line| output.message(line));
+    let clusters = names.iter().map(|name| read(name)).collect::<Result<Vec<_>, _>>()?;
     clusters.iter().flat_map(Cluster::warnings).for_each(|warning| output.warning(warning));
     for (name, value) in &args.set {
         // `--resume` names no cluster files.
-        if !clusters.is_empty() && !clusters.iter_mut().any(|cluster| cluster.set(name, value)) {
+        if !clusters.is_empty() && !clusters.iter().any(|cluster| cluster.clone().set(name, value))
+        {
             return Err(Error::with_remedy(
-                format!("there is no placeholder '{name}' to set in {}", args.clusters.join(", ")),
+                format!("there is no placeholder '{name}' to set in {}", names.join(", ")),
                 "name one of the table [vary]",
             ));
         }
     }
+    let scopes = RefCell::new(Vec::new());
     let find = |file: &str, out: &Path| {
-        let mut cluster = read_cluster(file.as_ref())?;
+        // Reading a file again would build its images again.
+        let known = names.iter().position(|name| name == file);
+        let mut cluster = known.map_or_else(|| read(file), |it| Ok(clusters[it].clone()))?;
+        scopes.borrow_mut().extend(cluster.scope().map(str::to_owned));
         for (name, value) in &args.set {
             cluster.set(name, value);
         }
@@ -95,10 +103,13 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         Ok(cluster.without_listing(out))
     };
     let words = args.set.iter().map(|(name, value)| shell_word(format!("{name}={value}")));
-    let repeated =
-        words.fold(args.known_failures.repeated(), |text, word| text + " --set " + &word);
-    let RunArgs { clusters, campaign, pool, .. } = args;
+    let repeated = words
+        .fold(args.reading.repeated() + &args.known_failures.repeated(), |text, word| {
+            text + " --set " + &word
+        });
+    let RunArgs { campaign, pool, .. } = args;
     let show = &|report: &Report| {
+        scopes.borrow().iter().for_each(|scope| output.message(scope));
         if report.total().reached.contains_key(NODE_WAS_A_TEST) {
             output.warning(
                 "the node's command ends without serving, so it met no faults, and only its exit code \
@@ -108,10 +119,5 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         Ok(())
     };
     let extras = campaign::Extras { repeated: &repeated, show, pool, ..Default::default() };
-    campaign::run(clusters.clone(), DEFAULT_SEEDS, &find, campaign, extras, output)
-}
-
-/// Whether a file is a cluster file rather than a scenario.
-pub(crate) fn is_cluster_file(path: &Path) -> bool {
-    files::read(path).is_ok_and(|text| Cluster::is_meant_by(&text))
+    campaign::run(names.clone(), DEFAULT_SEEDS, &find, campaign, extras, output)
 }

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use quorate_engine::Nanos;
 use quorate_engine::quantity::Within;
+use quorate_engine::{Nanos, NodeId};
 use quorate_history::{Consistency, Model};
 
+use crate::container_plan::{ContainerPlan, PROJECT_FOLDER};
+use crate::images::ImageRef;
 use crate::maelstrom::{ClientWorkload, MaelstromSpec};
 use crate::plan::Protocol;
 use crate::test_template::Template;
@@ -25,6 +27,14 @@ pub(crate) struct ClientsSpec {
     pub(crate) timeout: Nanos,
     /// A run is empty if fewer operations are answered while faults strike.
     pub(crate) floor: Option<u32>,
+    /// As the user has named it. The front end finds it, and calls [`ClientsSpec::run_in`].
+    pub(crate) image: Option<String>,
+    pub(crate) found_image: Option<ImageRef>,
+    pub(crate) container: Option<ContainerPlan>,
+    /// The nodes that have each command of the templates, if those are part of images.
+    pub(crate) template_nodes: BTreeMap<String, Vec<NodeId>>,
+    /// Whether `setup` and `check` run on the first client's machine.
+    pub(crate) run_checks: bool,
 }
 
 /// What puts load on a cluster, and how that is judged.
@@ -74,14 +84,31 @@ impl Default for ClientsSpec {
             think: None,
             timeout: Nanos::from_secs(3),
             floor: None,
+            image: None,
+            found_image: None,
+            container: None,
+            template_nodes: BTreeMap::new(),
+            run_checks: false,
         }
     }
 }
 
 impl ClientsSpec {
+    /// Makes their machines containers, which have the project's folder as a volume.
+    pub(crate) fn run_in(&mut self, image: Option<ImageRef>, container: ContainerPlan) {
+        if let ClientKind::Template { templates, .. } = &mut self.kind {
+            for path in templates.iter_mut().flat_map(|template| &mut template.0) {
+                *path = format!("{PROJECT_FOLDER}/{}", path.trim_start_matches("./"));
+            }
+        }
+        self.found_image = image;
+        self.container = Some(container);
+    }
+
     pub(super) fn count(&self) -> u32 {
         self.count.unwrap_or(match self.kind {
-            ClientKind::None | ClientKind::Maelstrom(_) => 0,
+            ClientKind::None | ClientKind::Maelstrom(_) => self.run_checks.into(),
+            _ if !self.template_nodes.is_empty() => self.run_checks.into(),
             ClientKind::Template { .. } => 1,
             _ => 3,
         })

@@ -19,7 +19,7 @@ impl Description {
         usual.into_iter().map(FaultKind::name).chain([RESET, RESTART, KILL, Stall::KIND]).collect()
     }
 
-    pub(super) fn node_plans(&self) -> Vec<NodePlan> {
+    pub(crate) fn node_plans(&self) -> Vec<NodePlan> {
         let mut nodes = Vec::new();
         for group in &self.groups {
             let mut leave_out = self.fault_names();
@@ -29,10 +29,13 @@ impl Description {
             });
             let mut environment = self.machines.environment.clone();
             environment.extend(group.environment.clone());
+            let own = |position: u32| group.containers.get(position as usize);
             nodes.extend((0..group.count()).map(|position| NodePlan {
                 group: group.name.clone(),
-                name: group.name_of(position),
-                image: None,
+                name: own(position).and_then(|it| it.name.clone()).or(group.name_of(position)),
+                image: own(position).and_then(|it| it.image.clone()),
+                container: own(position).map(|it| it.container.clone()),
+                service: own(position).and_then(|it| it.service.clone()),
                 command: group.command.clone(),
                 prepare: group.prepare.clone(),
                 ready: group.ready.clone(),
@@ -43,6 +46,7 @@ impl Description {
         }
         for (id, own) in self.overrides.clone() {
             let Some(node) = nodes.get_mut(id as usize) else { continue };
+            node.service.take_if(|_| own.command.is_some());
             node.command = own.command.or(node.command.take());
             node.prepare = own.prepare.or(node.prepare.take());
             node.ready = own.ready.or(node.ready.take());

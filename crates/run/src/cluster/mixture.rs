@@ -15,7 +15,7 @@ use crate::plan::{OUTPUT, output_pattern};
 
 impl Description {
     /// Whether it names no faults, and so gets the default mixture.
-    pub(super) fn has_default_faults(&self) -> bool {
+    pub(crate) fn has_default_faults(&self) -> bool {
         self.faults.is_none() && self.triggered.is_empty()
     }
 

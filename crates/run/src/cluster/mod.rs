@@ -31,8 +31,8 @@ pub(crate) use self::clients::{ClientKind, ClientsSpec, HistorySpec};
 pub(crate) use self::description::{Description, MachinesSpec};
 pub(crate) use self::disruptions::{ActionSpec, TriggeredSpec};
 pub(crate) use self::fault_tables::FaultTables;
-pub(crate) use self::node_specs::{Group, NodeOverride};
-pub(crate) use self::validate::{Checked, require};
+pub(crate) use self::node_specs::{Group, NodeContainer, NodeOverride};
+pub(crate) use self::validate::{Checked, MAX_MACHINES, require, require_known};
 use crate::interleaving::Profile;
 use crate::maelstrom::FiguresLog;
 use crate::project_folder::{SHOWN_FOLDER, resolved_above, shown_search_path, way_between};
@@ -53,6 +53,7 @@ pub struct Cluster {
     /// What the first runs of a test have shown.
     profile: Arc<Mutex<Option<Arc<Profile>>>>,
     pub(crate) warnings: Vec<DocumentError>,
+    pub(crate) scope: Option<String>,
 }
 
 impl Cluster {
@@ -77,6 +78,7 @@ impl Cluster {
             figures: FiguresLog::default(),
             profile: Arc::default(),
             warnings: Vec::new(),
+            scope: None,
         };
         cluster.without_listing(Path::new("out"))
     }
@@ -86,6 +88,13 @@ impl Cluster {
     #[must_use]
     pub fn warnings(&self) -> &[DocumentError] {
         &self.warnings
+    }
+
+    /// A sentence on what its runs test, if its file does not say that.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn scope(&self) -> Option<&str> {
+        self.scope.as_deref()
     }
 
     /// The figures of its runs so far, if its nodes are Maelstrom's.

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 
 use super::fault_tables::FaultTables;
+use crate::container_plan::{ContainerPlan, ServicePlan};
+use crate::images::ImageRef;
 use crate::plan::NodeProgram;
 
 /// Nodes of one kind.
@@ -27,6 +29,21 @@ pub(crate) struct Group {
     pub(crate) leave_out: Vec<String>,
     /// These replace the cluster's faults, except for those of the network.
     pub(crate) faults: Option<FaultTables>,
+    /// As the user has named it. The front end finds it, and makes the containers.
+    pub(crate) image: Option<String>,
+    /// One for each node, or none.
+    #[serde(skip)]
+    pub(crate) containers: Vec<NodeContainer>,
+}
+
+/// What makes one node a container.
+#[derive(Clone, Debug)]
+pub(crate) struct NodeContainer {
+    /// The node's name, if it is one of Compose.
+    pub(crate) name: Option<String>,
+    pub(crate) image: Option<ImageRef>,
+    pub(crate) container: ContainerPlan,
+    pub(crate) service: Option<ServicePlan>,
 }
 
 /// What differs for one node.
@@ -41,7 +58,7 @@ pub(crate) struct NodeOverride {
 }
 
 impl Group {
-    pub(super) fn count(&self) -> u32 {
+    pub(crate) fn count(&self) -> u32 {
         self.count.unwrap_or(1)
     }
 
@@ -51,7 +68,11 @@ impl Group {
         Some(self.count.map_or_else(|| name.clone(), |_| format!("{name}{position}")))
     }
 
-    pub(super) fn path(&self) -> String {
+    pub(crate) fn is_job(&self) -> bool {
+        self.containers.iter().flat_map(|it| &it.service).any(|service| service.is_job)
+    }
+
+    pub(crate) fn path(&self) -> String {
         path_of_group(self.name.as_deref())
     }
 }

@@ -14,7 +14,7 @@ use crate::command_placeholders::NAMES;
 use crate::plan::output_pattern;
 
 /// Each role's machines have their addresses in one block of 256.
-pub(super) const MAX_MACHINES: u32 = 250;
+pub(crate) const MAX_MACHINES: u32 = 250;
 const MAX_PROCESSORS: u32 = 64;
 const MAX_ACTIONS: u32 = 10_000;
 const MAX_TIME: Nanos = Nanos::from_secs(24 * 3600);
@@ -31,7 +31,7 @@ pub(crate) fn require(
 }
 
 /// Requires that a name is one of the known ones.
-pub(super) fn require_known(path: &str, kind: &str, name: &str, known: &[&str]) -> Checked {
+pub(crate) fn require_known(path: &str, kind: &str, name: &str, known: &[&str]) -> Checked {
     let remedy = match closest(name, known.iter().copied()) {
         Some(near) => format!("did you mean '{near}'?"),
         None if known.is_empty() => format!("leave it out, or add that {kind}"),
@@ -72,7 +72,7 @@ impl Description {
         relations().map_err(Misfit::depending_on_all)
     }
 
-    fn check_single_values(&self) -> Checked {
+    pub(crate) fn check_single_values(&self) -> Checked {
         let times = [
             ("length", self.length),
             ("time_unit", self.time_unit),

@@ -27,7 +27,7 @@ impl ClientsSpec {
         )?;
         match &self.kind {
             ClientKind::None => require(
-                count == 0,
+                count == u32::from(self.run_checks),
                 "clients",
                 "the clients have nothing to do",
                 "add `command`, `templates` or `model`",

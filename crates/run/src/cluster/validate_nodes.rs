@@ -9,7 +9,7 @@ use super::groups::NETWORK_FAULTS;
 use super::node_specs::{Group, path_of_group};
 use super::validate::{Checked, MAX_MACHINES, check_pattern, require};
 use crate::command_placeholders::is_host_name;
-use crate::plan::{MAIN_PROGRAM, Machine, NodeProgram};
+use crate::plan::{MAIN_PROGRAM, Machine, NodePlan, NodeProgram};
 
 impl Description {
     pub(super) fn check_nodes(&self) -> Checked {
@@ -56,7 +56,7 @@ impl Description {
                 )?;
             }
             require(
-                node.ready.is_none() || node.command.is_some(),
+                node.ready.is_none() || node.command.is_some() || node.service.is_some(),
                 &format!("{table}.ready"),
                 "this pattern is for the output of `command`, and there is none",
                 "move it into the table of a program",
@@ -64,12 +64,35 @@ impl Description {
             let what = format!("two machines have the name {name}");
             require(names.insert(name), &table, what, "give the group another name")?;
         }
+        self.check_addresses(&nodes)
+    }
+
+    fn check_addresses(&self, nodes: &[NodePlan]) -> Checked {
+        let clients = (0..self.clients.count().min(MAX_MACHINES)).map(Machine::Client);
+        let mut owners = BTreeMap::from_iter(clients.map(|it| (it.address(nodes), it)));
+        for (node, machine) in nodes.iter().zip((0..).map(Machine::Node)) {
+            let further = node.container.iter().flat_map(|it| it.machine.networks.iter().skip(1));
+            for address in further.map(|it| it.address).chain([machine.address(nodes)]) {
+                if let Some(other) = owners.insert(address, machine) {
+                    let [one, other] = [machine, other].map(|it| it.name(nodes));
+                    let what = format!("{one} and {other} both have the address {address}");
+                    return misfit(
+                        &path_of_group(node.group.as_deref()),
+                        what,
+                        "choose another `ipv4_address`",
+                    );
+                }
+            }
+        }
         Ok(())
     }
 
     fn check_group(&self, group: &Group) -> Checked {
         let table = group.path();
-        group.name.iter().try_for_each(|name| check_name(&table, name))?;
+        // Compose has its own rule for names.
+        if group.containers.iter().all(|it| it.name.is_none()) {
+            group.name.iter().try_for_each(|name| check_name(&table, name))?;
+        }
         check_programs(&table, group.ready.as_ref(), &group.program)?;
         let nemesis = self.nemesis_of_group(&group.faults.clone().unwrap_or_default());
         self.check_kinds(&format!("{table}."), group.faults.as_ref(), &group.leave_out)?;

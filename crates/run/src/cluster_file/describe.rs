@@ -2,7 +2,7 @@
 //! express, such as fields of different kinds of clients side by side.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use quorate_engine::document::{Misfit, misfit};
 use quorate_history::Model;
@@ -13,12 +13,28 @@ use crate::cluster::{
 };
 use crate::maelstrom::MaelstromSpec;
 use crate::plan::Protocol;
+use crate::project_folder::resolved;
 use crate::test_template::Template;
 
 impl ClusterFile {
-    /// `directory` is where the commands start.
-    pub(super) fn describe(self, directory: &Path) -> Result<Description, Misfit> {
-        let usual = Description::default();
+    /// Where the commands start, if the file lies in this folder.
+    pub(crate) fn directory_from(&self, folder: &Path) -> Result<PathBuf, Misfit> {
+        let directory = resolved(&folder.join(self.directory.as_deref().unwrap_or(".")));
+        require(
+            self.directory.is_none() || directory.is_dir(),
+            "directory",
+            format!("there is no folder {}", directory.display()),
+            "name one, from the folder of this file on",
+        )?;
+        Ok(directory)
+    }
+
+    /// `directory` is where the commands start, and `usual` has the defaults.
+    pub(crate) fn describe(
+        self,
+        directory: &Path,
+        usual: Description,
+    ) -> Result<Description, Misfit> {
         let nameless = match self.has_only_commands_of_clients() {
             true => Some(idle_node()),
             false => self.nodes.group(!self.group.is_empty())?,
@@ -93,7 +109,11 @@ impl NodesTable {
     fn group(&self, has_others: bool) -> Result<Option<Group>, Misfit> {
         let has_nodes = self.count.is_some() || self.command.is_some() || !self.program.is_empty();
         if has_others && !has_nodes {
-            for (path, value) in [("nodes.prepare", &self.prepare), ("nodes.ready", &self.ready)] {
+            for (path, value) in [
+                ("nodes.prepare", &self.prepare),
+                ("nodes.ready", &self.ready),
+                ("nodes.image", &self.image),
+            ] {
                 let what = "groups do not inherit this";
                 require(value.is_none(), path, what, "move it into each group")?;
             }
@@ -105,6 +125,7 @@ impl NodesTable {
             prepare: self.prepare.clone(),
             ready: self.ready.clone(),
             program: self.program.clone(),
+            image: self.image.clone(),
             ..Group::default()
         }))
     }
@@ -124,6 +145,12 @@ impl ClientsTable {
             "clients",
             "[maelstrom] has clients of its own",
             "leave [clients] out",
+        )?;
+        require(
+            self.service.is_none(),
+            "clients.service",
+            "only a Compose file has services",
+            "name an `image`",
         )?;
         let history = HistorySpec {
             model: self.model,
@@ -150,6 +177,8 @@ impl ClientsTable {
             think: self.think,
             timeout: self.timeout.unwrap_or(usual.timeout),
             floor,
+            image: self.image,
+            ..usual
         })
     }
 

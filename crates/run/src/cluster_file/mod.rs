@@ -1,6 +1,7 @@
 //! The cluster file, which describes a cluster in TOML. `docs/testing/any-program.md` explains it.
 
 mod describe;
+mod images;
 mod layout;
 #[cfg(test)]
 mod tests;
@@ -10,8 +11,9 @@ use std::path::Path;
 
 use quorate_engine::document::{self, DocumentError, Misfit};
 
-use self::toml_tables::ClusterFile;
-use crate::cluster::{Cluster, require};
+pub use self::images::ImageSources;
+pub(crate) use self::toml_tables::ClusterFile;
+use crate::cluster::{Cluster, Description};
 use crate::project_folder::{resolved, way_between};
 
 impl Cluster {
@@ -28,6 +30,18 @@ impl Cluster {
     /// # Errors
     /// The errors in the file.
     pub fn from_text(path: &Path, text: &str) -> Result<Cluster, DocumentError> {
+        Cluster::from_text_with(path, text, ImageSources::default())
+    }
+
+    /// Like [`Cluster::from_text`], with further places in which to look for images.
+    ///
+    /// # Errors
+    /// The errors in the file, or an image that cannot be had.
+    pub fn from_text_with(
+        path: &Path,
+        text: &str,
+        images: ImageSources<'_>,
+    ) -> Result<Cluster, DocumentError> {
         let shown = path.display().to_string();
         let locate = |it: Misfit| document::error_at(&shown, text, &it.path, it.what, it.remedy);
         let misplaced = layout::mistakes(&document::read(&shown, text)?);
@@ -37,31 +51,30 @@ impl Cluster {
             return Err(DocumentError { others: others.to_vec(), ..first.clone() });
         }
         let folder = resolved(path.parent().unwrap_or(path));
-        let directory_of =
-            |file: &ClusterFile| resolved(&folder.join(file.directory.as_deref().unwrap_or(".")));
         let describe = |file: &ClusterFile| {
-            let directory = directory_of(file);
-            require(
-                file.directory.is_none() || directory.is_dir(),
-                "directory",
-                format!("there is no folder {}", directory.display()),
-                "name one, from the folder of this file on",
-            )?;
-            let description =
-                file.clone().describe(&directory).map_err(Misfit::depending_on_all)?;
+            let directory = file.directory_from(&folder)?;
+            let described = file.clone().describe(&directory, Description::default());
+            let mut description = described.map_err(Misfit::depending_on_all)?;
+            if description.names_images() {
+                let finder = images.finder(&directory, &file.images)?;
+                description.find_images(&finder, &directory).map_err(Misfit::depending_on_all)?;
+            }
             description.check().map(|()| description)
         };
         let file = document::read_all(&shown, text, |file| describe(file).map(drop))?;
         // This fails only if the folder of the templates has just changed.
         let description = describe(&file).map_err(locate)?;
         let warnings = description.warnings().into_iter().map(locate).collect();
-        let directory = directory_of(&file);
+        let directory = file.directory_from(&folder).map_err(locate)?;
         let file_name = path.file_name().unwrap_or_default();
         let way_to_file = match &file.directory {
             Some(_) => way_between(&directory, &folder).join(file_name),
             None => file_name.into(),
         };
-        let mut cluster = Cluster::new(description, text, directory, &way_to_file);
+        // A campaign cannot be resumed with other images.
+        let found = description.node_plans().into_iter().filter_map(|node| node.image);
+        let text = found.fold(text.to_owned(), |text, image| text + "\n# " + &image.digest);
+        let mut cluster = Cluster::new(description, &text, directory, &way_to_file);
         cluster.warnings = warnings;
         Ok(cluster)
     }

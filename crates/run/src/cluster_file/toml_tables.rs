@@ -2,6 +2,7 @@
 //! says what their fields mean, and has the defaults.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use quorate_engine::Nanos;
 use quorate_engine::nemesis::{
@@ -18,18 +19,21 @@ use crate::plan::{NodeProgram, Protocol};
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct ClusterFile {
+pub(crate) struct ClusterFile {
     /// A description for readers of the file.
     #[serde(default, rename = "about")]
     _about: String,
     /// Where the commands start, from the file's folder.
     pub(super) directory: Option<String>,
+    /// Where images are looked for.
+    #[serde(default)]
+    pub(crate) images: Vec<PathBuf>,
     #[serde(default, deserialize_with = "given")]
     pub(super) length: Option<Nanos>,
     #[serde(default, deserialize_with = "given")]
     pub(super) time_unit: Option<Nanos>,
     #[serde(default, deserialize_with = "given")]
-    pub(super) start_timeout: Option<Nanos>,
+    pub(crate) start_timeout: Option<Nanos>,
     #[serde(default, deserialize_with = "given")]
     pub(super) recovery_timeout: Option<Nanos>,
     #[serde(default, deserialize_with = "given")]
@@ -58,7 +62,7 @@ pub(super) struct ClusterFile {
     #[serde(default)]
     pub(super) node: BTreeMap<NodeNumber, NodeOverride>,
     #[serde(default)]
-    pub(super) clients: ClientsTable,
+    pub(crate) clients: ClientsTable,
     pub(super) maelstrom: Option<MaelstromSpec>,
     #[serde(default)]
     pub(super) vary: BTreeMap<String, Vec<toml::Value>>,
@@ -98,6 +102,7 @@ pub(super) struct NodesTable {
     pub(super) strict_disks: bool,
     #[serde(default)]
     pub(super) hooks: bool,
+    pub(super) image: Option<String>,
 }
 
 /// `[floors]`
@@ -127,7 +132,7 @@ impl<'de> Deserialize<'de> for NodeNumber {
 /// `[clients]`: the fields of all kinds of clients.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct ClientsTable {
+pub(crate) struct ClientsTable {
     pub(super) count: Option<u32>,
     pub(super) model: Option<Model>,
     pub(super) templates: Option<String>,
@@ -148,6 +153,9 @@ pub(super) struct ClientsTable {
     pub(super) timeout: Option<Nanos>,
     pub(super) endpoints: Option<String>,
     pub(super) options: Option<String>,
+    pub(super) image: Option<String>,
+    /// The front end for Compose takes it out.
+    pub(crate) service: Option<String>,
 }
 
 /// Reads a consistency level. Its own error has no separate remedy.

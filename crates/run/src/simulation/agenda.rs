@@ -21,6 +21,8 @@ pub(super) enum Phase {
     Settling,
     LastReads,
     Check,
+    /// Each service shows once more that it works.
+    HealthChecks,
     Over,
 }
 
@@ -43,6 +45,16 @@ pub(super) enum ScheduledEvent {
     TestTimeout,
     Action(ActionEvent),
     Client(ClientEvent),
+    Service(ServiceEvent),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ServiceEvent {
+    /// Time alone may have made a service ready.
+    Look,
+    /// A check of the round with this number is due.
+    HealthCheck(NodeId, u64),
+    HealthTimeout(NodeId, JobId),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -70,6 +82,8 @@ pub(super) enum ClientEvent {
     /// The next driver of the template starts, or its next `anytime_` command.
     Driver,
     Anytime,
+    /// The template's command at this position has ended with its container.
+    Interrupted(usize),
     /// The run looks whether the clients' entrypoints only keep their machines running.
     WatchEntrypoints,
     /// The run looks whether it still waits for the drivers before an `eventually_` command. It has
@@ -89,5 +103,11 @@ impl From<ActionEvent> for ScheduledEvent {
 impl From<ClientEvent> for ScheduledEvent {
     fn from(event: ClientEvent) -> ScheduledEvent {
         ScheduledEvent::Client(event)
+    }
+}
+
+impl From<ServiceEvent> for ScheduledEvent {
+    fn from(event: ServiceEvent) -> ScheduledEvent {
+        ScheduledEvent::Service(event)
     }
 }

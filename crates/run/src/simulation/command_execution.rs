@@ -5,7 +5,9 @@ use std::path::Path;
 
 use quorate_engine::NodeId;
 use quorate_engine::trace::{Entity, Kind};
+use quorate_history::user_text::shell_word;
 use quorate_linux::STOP_FAULTS_PROGRAM;
+use quorate_linux::container::{ContainerProcess, ProcessRole};
 use quorate_linux::kernel::JobId;
 use quorate_linux::supervisor::Program;
 
@@ -14,7 +16,8 @@ use super::context::{Context, RunResult};
 use super::jobs::Role;
 use super::quiet_periods;
 use crate::command_placeholders::Values;
-use crate::early_exit::EarlyExit;
+use crate::container_plan::{ProcessPlan, SHELL, command_line};
+use crate::early_exit::{EarlyExit, quote};
 use crate::plan::Machine;
 
 /// The default environment of every command. The cluster file may override it.
@@ -27,6 +30,12 @@ const ENVIRONMENT: [(&str, &str); 6] = [
     ("PYTHONUNBUFFERED", "1"),
     OPENSSL_WITHOUT_RDRAND,
 ];
+/// What a container gets beside its own variables. Without the first, a report would lack all that
+/// Python has printed.
+const CONTAINER_ENVIRONMENT: [(&str, &str); 2] =
+    [("PYTHONUNBUFFERED", "1"), OPENSSL_WITHOUT_RDRAND];
+/// A command with one of these words needs a shell.
+const SHELL_OPERATORS: [&str; 8] = ["&&", "||", "|", ";", "&", "<", ">", ">>"];
 /// What a test gets beside its caller's variables. With the first, a Python that hangs can be asked
 /// for its stacks.
 const TEST_ENVIRONMENT: [(&str, &str); 2] = [("PYTHONFAULTHANDLER", "1"), OPENSSL_WITHOUT_RDRAND];
@@ -48,20 +57,16 @@ impl Context<'_> {
         start: u32,
     ) -> RunResult<JobId> {
         let plan = self.plan;
+        if let Some(container) = plan.container_of(node) {
+            let process = container.main.with_arguments(self.arguments_of(node, command, start)?);
+            return self.start_in_container(node, role, process, ProcessRole::Exec, start);
+        }
         let program = match &plan.test {
             Some(_) => self.test_program(command),
             None => self.program(node, command, start)?,
         };
-        let in_folder = Path::new(&program.environment[FOLDER_VARIABLE]).join(FILE_NAME);
-        let named = (&program.environment[FILE_VARIABLE]).into();
-        self.kernel.assertion_files.extend([in_folder, named]);
-        // The script that stops the faults writes to this one, whatever the variables say.
-        self.kernel.assertion_files.insert(Path::new(FOLDER).join(FILE_NAME));
-        let has_input = match role {
-            Role::Client(_) | Role::Driver => true,
-            Role::Program(_) => plan.maelstrom.is_some(),
-            _ => false,
-        };
+        self.watch_assertion_files(&program.environment);
+        let has_input = self.has_input(node, role);
         let job =
             self.supervisor.spawn(self.kernel, node, &program, has_input).map_err(|error| {
                 EarlyExit::cannot_run(
@@ -69,16 +74,102 @@ impl Context<'_> {
                     "check the permissions of the folder, and the length of the command",
                 )
             })?;
+        self.add_job(job, node, role, &program.command, start);
+        Ok(job)
+    }
+
+    /// Starts a file without arguments.
+    pub(super) fn start_program(
+        &mut self,
+        node: NodeId,
+        role: Role,
+        path: &str,
+    ) -> RunResult<JobId> {
+        self.start_job(node, role, &format!("exec {}", shell_word(path)), 0)
+    }
+
+    pub(super) fn start_in_container(
+        &mut self,
+        node: NodeId,
+        role: Role,
+        process: ProcessPlan,
+        process_role: ProcessRole,
+        start: u32,
+    ) -> RunResult<JobId> {
+        let ProcessPlan { arguments, directory, identity, environment: own } = process;
+        let mut environment = BTreeMap::from(CONTAINER_ENVIRONMENT.map(owned));
+        // An image always has its own.
+        environment.insert("PATH".to_owned(), self.plan.search_path());
+        environment.extend(self.sdk_variables());
+        environment.extend(own);
+        environment.extend(self.variables_of(node, start)?);
+        self.watch_assertion_files(&environment);
+        let line = command_line(&arguments);
+        let process =
+            ContainerProcess { arguments, directory, environment, identity, role: process_role };
+        let has_input = self.has_input(node, role);
+        let spawned = Err(std::io::ErrorKind::Unsupported);
+        drop((process, has_input));
+        let job = spawned.map_err(|error| {
+            EarlyExit::cannot_run(
+                format!("{} cannot start `{}`: {error}", self.plan.name_of(node), quote(&line)),
+                "correct the command, or add what it lacks to the image",
+            )
+        })?;
+        self.add_job(job, node, role, &line, start);
+        Ok(job)
+    }
+
+    /// The arguments by which a container runs a command line with placeholders.
+    pub(super) fn arguments_of(
+        &self,
+        node: NodeId,
+        command: &str,
+        start: u32,
+    ) -> RunResult<Vec<String>> {
+        let command = self.expand(node, command, start)?;
+        if self.plan.container_of(node).is_none_or(|container| container.has_shell) {
+            return Ok(vec![SHELL.to_owned(), "-c".to_owned(), command]);
+        }
+        let words = shlex::split(command.strip_prefix("exec ").unwrap_or(&command));
+        let is_operator = |word: &String| SHELL_OPERATORS.contains(&word.as_str());
+        words.filter(|words| !words.iter().any(is_operator)).ok_or_else(|| {
+            let name = self.plan.name_of(node);
+            EarlyExit::cannot_run(
+                format!("the image of {name} has no {SHELL} for `{}`", quote(&command)),
+                "give one program with its arguments",
+            )
+        })
+    }
+
+    fn has_input(&self, node: NodeId, role: Role) -> bool {
+        match role {
+            Role::Client(_) | Role::Driver => true,
+            Role::Program(_) => {
+                let service = self.plan.nodes[node.index()].service.as_ref();
+                self.plan.maelstrom.is_some() || service.is_some_and(|it| it.has_input)
+            }
+            _ => false,
+        }
+    }
+
+    fn watch_assertion_files(&mut self, environment: &BTreeMap<String, String>) {
+        let in_folder = Path::new(&environment[FOLDER_VARIABLE]).join(FILE_NAME);
+        let named = (&environment[FILE_VARIABLE]).into();
+        self.kernel.assertion_files.extend([in_folder, named]);
+        // The script that stops the faults writes to this one, whatever the variables say.
+        self.kernel.assertion_files.insert(Path::new(FOLDER).join(FILE_NAME));
+    }
+
+    fn add_job(&mut self, job: JobId, node: NodeId, role: Role, command: &str, start: u32) {
         let kind = match self.jobs.would_boot(node, role) {
-            true => Kind::Boot { incarnation: start + 1, name: Some(plan.name_of(node)) },
+            true => Kind::Boot { incarnation: start + 1, name: Some(self.plan.name_of(node)) },
             false => Kind::Run,
         };
         self.trace_step(node, kind, |step| {
-            let about = vec![Entity::topic("run"), Entity::text(&program.command)];
-            step.note(format!("runs {}", program.command), about);
+            step.note(format!("runs {command}"), vec![Entity::topic("run"), Entity::text(command)]);
         });
         self.jobs.add(job, node, role);
-        Ok(job)
     }
 
     /// A test has no placeholders, and the environment of whoever runs it.
@@ -98,9 +189,44 @@ impl Context<'_> {
 
     fn program(&self, node: NodeId, command: &str, start: u32) -> RunResult<Program> {
         let plan = self.plan;
-        let machine = plan.machine(node);
+        let mut environment = BTreeMap::from(ENVIRONMENT.map(owned));
+        environment.insert("PATH".to_owned(), plan.search_path());
+        // A node that does not flush its messages would fail under Maelstrom itself.
+        environment.retain(|name, _| plan.maelstrom.is_none() || name != "PYTHONUNBUFFERED");
+        environment.extend(self.sdk_variables());
+        environment.extend(self.variables_of(node, start)?);
+        Ok(Program {
+            command: self.expand(node, command, start)?,
+            directory: plan.directory.clone(),
+            shown_directory: plan.shown_directory(),
+            environment,
+        })
+    }
+
+    fn sdk_variables(&self) -> Vec<(String, String)> {
+        let file = format!("{FOLDER}/{FILE_NAME}");
+        let mut variables = vec![(FOLDER_VARIABLE, FOLDER), (FILE_VARIABLE, &file)];
+        if self.plan.machines.sdk_files {
+            variables.push((quiet_periods::VARIABLE, STOP_FAULTS_PROGRAM));
+        }
+        variables.into_iter().map(owned).collect()
+    }
+
+    /// Those that the cluster gives a machine.
+    fn variables_of(&self, node: NodeId, start: u32) -> RunResult<Vec<(String, String)>> {
+        let own = match self.plan.machine(node) {
+            Machine::Node(_) => &self.plan.nodes[node.index()].environment,
+            Machine::Client(_) => &self.plan.clients.environment,
+        };
+        own.iter()
+            .map(|(name, value)| Ok((name.clone(), self.expand(node, value, start)?)))
+            .collect()
+    }
+
+    fn expand(&self, node: NodeId, template: &str, start: u32) -> RunResult<String> {
+        let plan = self.plan;
         let values = Values {
-            machine,
+            machine: plan.machine(node),
             nodes: &plan.nodes,
             start,
             seed: plan.workload_seed.0,
@@ -108,35 +234,8 @@ impl Context<'_> {
             variables: &plan.variables,
             expands_variables: !plan.is_legacy(),
         };
-        let expand = |template: &str| {
-            values.expand(template).map_err(|name| {
-                EarlyExit::cannot_run(
-                    format!("there is no placeholder {{{name}}}"),
-                    "correct its name",
-                )
-            })
-        };
-        let mut environment = BTreeMap::from(ENVIRONMENT.map(owned));
-        environment.insert("PATH".to_owned(), plan.search_path());
-        // A node that does not flush its messages would fail under Maelstrom itself.
-        environment.retain(|name, _| plan.maelstrom.is_none() || name != "PYTHONUNBUFFERED");
-        environment.insert(FOLDER_VARIABLE.to_owned(), FOLDER.to_owned());
-        environment.insert(FILE_VARIABLE.to_owned(), format!("{FOLDER}/{FILE_NAME}"));
-        if plan.machines.sdk_files {
-            environment.insert(quiet_periods::VARIABLE.to_owned(), STOP_FAULTS_PROGRAM.to_owned());
-        }
-        let own = match machine {
-            Machine::Node(_) => &plan.nodes[node.index()].environment,
-            Machine::Client(_) => &plan.clients.environment,
-        };
-        for (name, value) in own {
-            environment.insert(name.clone(), expand(value)?);
-        }
-        Ok(Program {
-            command: expand(command)?,
-            directory: plan.directory.clone(),
-            shown_directory: plan.shown_directory(),
-            environment,
+        values.expand(template).map_err(|name| {
+            EarlyExit::cannot_run(format!("there is no placeholder {{{name}}}"), "correct its name")
         })
     }
 }

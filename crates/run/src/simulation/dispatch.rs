@@ -12,7 +12,7 @@ use super::clients::Clients;
 use super::context::{Context, RunResult};
 use super::jobs::{Job, Role};
 use super::line_extent::Extent;
-use super::nodes::ProgramEnd;
+use super::nodes::{Nodes, ProgramEnd};
 use super::parts::Parts;
 use super::phases::{Phases, deadlock};
 use super::timeline::Planned;
@@ -156,6 +156,10 @@ impl Dispatcher<'_> {
                 let time = cx.now().since(WorldTime::ZERO);
                 Err(test_run::hang(&format!("{time} of simulated time")))
             }
+            ScheduledEvent::Service(event) => {
+                parts.nodes.handle_service_event(cx, event)?;
+                phases.go_on_if_ready(cx, parts)
+            }
             ScheduledEvent::Action(event) => parts.actions.handle(cx, &mut parts.nodes, event),
             ScheduledEvent::Client(event) => {
                 let report = parts.clients.handle(cx, event)?;
@@ -189,6 +193,11 @@ impl Dispatcher<'_> {
                     Request::CompleteSetup => phases.complete_setup(cx, parts, id),
                     Request::StopFaults(lasts) => quiet_periods::begin(cx, parts, lasts),
                 })
+            }
+            // As in Docker, it is no part of the service's log.
+            (_, Role::HealthCheck, _) => {
+                job.last_lines.push(line);
+                Ok(())
             }
             (OutputStream::Output, Role::Program(0), Clients::Maelstrom(network)) => {
                 network.handle_line(cx, node, line)?;
@@ -228,6 +237,7 @@ impl Dispatcher<'_> {
             Role::Program(number) => match parts.nodes.handle_end(cx, &job, number, status) {
                 Err(exit) => parts.nodes.restart_if_known(cx, job.node, number, exit),
                 Ok(ProgramEnd::Expected) => Ok(()),
+                Ok(ProgramEnd::OfService) => phases.go_on_if_ready(cx, parts),
                 Ok(ProgramEnd::NodeStopped) => {
                     parts.actions.handle_stop(cx, &mut parts.nodes, job.node)
                 }
@@ -237,9 +247,14 @@ impl Dispatcher<'_> {
                 }
             },
             Role::Setup => phases.begin_warm_up(cx, parts),
-            Role::Check => {
-                phases.end_check(cx);
-                Ok(())
+            Role::Check => phases.end_check(cx, parts),
+            Role::HealthCheck => {
+                parts.nodes.handle_end_of_health_check(cx, &job, status)?;
+                phases.go_on_if_ready(cx, parts)
+            }
+            Role::Hook(..) => {
+                Nodes::handle_end_of_hook(cx, &job, status)?;
+                phases.go_on_if_ready(cx, parts)
             }
             Role::Client(_) | Role::Driver | Role::Entrypoint { .. } | Role::Template(_) => {
                 let report = parts.clients.handle_end(cx, job, status)?;
@@ -266,7 +281,9 @@ fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunRe
             "install or build what it lacks, name the folder of the programs with --directory, \
              or search your own PATH with --path \"$PATH\""
         }
-        false if job.role == Role::Test => "correct the command, or install what it lacks",
+        false if job.role == Role::Test || cx.plan.has_services() => {
+            "correct the command, or install what it lacks"
+        }
         false => "correct the command in the cluster file, or install what it lacks",
     };
     let fails = |what: &str| {
@@ -275,6 +292,7 @@ fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunRe
     };
     match job.role {
         _ if status.is_success() => Ok(()),
+        Role::HealthCheck => Ok(()),
         _ if status.code().is_some_and(|code| EXEC_FAILURE_CODES.contains(&code)) => {
             let command = format!("a command on {name}");
             Err(fails(if job.role == Role::Test {

@@ -51,6 +51,15 @@ pub(super) enum Role {
     Action,
     /// The command of a test.
     Test,
+    HealthCheck,
+    /// Has the command's position among those of the hook.
+    Hook(Hook, usize),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Hook {
+    PostStart,
+    PreStop,
 }
 
 impl Jobs {
@@ -117,10 +126,12 @@ impl Jobs {
                 self.find(|job| job.node == node && matches!(job.role, Role::Program(_))).is_none()
             }
             Role::Client(_) | Role::Test => true,
-            Role::Driver | Role::Entrypoint { .. } | Role::Template(_) => {
-                !self.used_machines.contains(&node)
-            }
-            Role::Prepare | Role::Setup | Role::Check | Role::Action => false,
+            Role::Driver
+            | Role::Entrypoint { .. }
+            | Role::Template(_)
+            | Role::Setup
+            | Role::Check => !self.used_machines.contains(&node),
+            Role::Prepare | Role::Action | Role::HealthCheck | Role::Hook(..) => false,
         }
     }
 }

@@ -237,9 +237,9 @@ fn kernel_config(plan: &Plan, is_traced: bool) -> io::Result<Config> {
         let image = plan.image_of(node).map(|image| image.open(&plan.directory));
         Ok(MachineConfig {
             name: plan.name_of(node),
-            address: plan.machine(node).address(),
+            address: plan.address_of(node),
             clock: clock.clone(),
-            container: None,
+            container: plan.container_of(node).map(|it| it.machine_in(&plan.directory)),
             image: image.transpose().map_err(io::Error::other)?,
         })
     };

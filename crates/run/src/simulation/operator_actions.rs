@@ -90,6 +90,9 @@ impl Actions {
         if !cx.may_disrupt() && !cx.plan.actions[id.action].is_procedure {
             return Ok(());
         }
+        if nodes[at].has_finished() {
+            return self.count_node_as_done(cx, nodes, id);
+        }
         if !nodes[at].is_running() || self.steps.contains_key(&at) {
             cx.after(RETRY_DELAY, ActionEvent::Step(id, at));
             return Ok(());
@@ -116,6 +119,9 @@ impl Actions {
         }
         nodes.begin_stop(at);
         cx.count("stop", 1);
+        if cx.plan.nodes[at.index()].service.is_some() {
+            return nodes.stop_service(cx, at);
+        }
         for job in jobs {
             cx.kernel.signal_job(job, Signal::SIGTERM);
             cx.after(STOP_TIMEOUT, ActionEvent::Kill(job));
@@ -188,6 +194,16 @@ impl Actions {
         if let Some(down) = step(cx.plan, id).down {
             nodes.end_stop(cx, at, if cx.is_quiet() { Nanos::ZERO } else { down });
         }
+        self.count_node_as_done(cx, nodes, id)
+    }
+
+    /// Goes on to the next step after the last of this one's nodes.
+    fn count_node_as_done(
+        &mut self,
+        cx: &mut Context<'_>,
+        nodes: &mut Nodes,
+        id: StepId,
+    ) -> RunResult {
         let left = self.unfinished_nodes.entry(id.action).or_default();
         *left -= 1;
         if *left > 0 {

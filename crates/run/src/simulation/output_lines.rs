@@ -182,6 +182,7 @@ fn is_log(clients: &Clients, role: Role, stream: OutputStream) -> bool {
     !matches!(
         (stream, role, clients),
         (OutputStream::Assertions, ..)
+            | (_, Role::HealthCheck, _)
             | (OutputStream::Output, Role::Program(0), Clients::Maelstrom(_))
             | (OutputStream::Output, Role::Client(_), Clients::Programs(_))
     )

@@ -1,11 +1,11 @@
 //! How each phase of a run leads to the next, and why a run fails that stays in one for too long.
 
-use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_engine::{Nanos, WorldTime};
 use quorate_linux::kernel::JobId;
 use quorate_linux::kernel::ids::ThreadId;
 use quorate_linux::machine_settings::Moment;
 
-use super::agenda::{Phase, ScheduledEvent};
+use super::agenda::{Phase, ScheduledEvent, ServiceEvent};
 use super::clients::{Clients, Report};
 use super::context::{Context, RunResult};
 use super::jobs::Role;
@@ -15,17 +15,22 @@ use crate::early_exit::{EarlyExit, Symptom};
 
 /// A server mostly listens before it has made its files.
 const PAUSE_BEFORE_SETUP: Nanos = Nanos::from_millis(200);
+/// At Antithesis a template waits for `setup_complete`. Here an image need not call it, so the
+/// template waits only this long after all services are ready.
+const MAX_WAIT_FOR_SETUP: Nanos = Nanos::from_secs(60);
 
 #[derive(Clone, Debug)]
 pub(super) struct Phases {
     pub(super) timeline: Timeline,
     /// When the faults have ended.
     pub(super) healed: WorldTime,
+    /// When a template in an image stops waiting for `setup_complete`.
+    setup_deadline: Option<WorldTime>,
 }
 
 impl Phases {
     pub(super) fn new() -> Phases {
-        Phases { timeline: Timeline::new(), healed: WorldTime::ZERO }
+        Phases { timeline: Timeline::new(), healed: WorldTime::ZERO, setup_deadline: None }
     }
 
     /// Acts on what the clients report.
@@ -54,6 +59,15 @@ impl Phases {
         parts: &mut Parts,
         ended: Phase,
     ) -> RunResult {
+        // The wait for the setup and the last health checks have times of their own.
+        if self.setup_deadline.is_some_and(|it| it.saturating_add(PAUSE_BEFORE_SETUP) >= cx.now())
+            && ended == Phase::Starting
+        {
+            cx.after(MAX_WAIT_FOR_SETUP, ScheduledEvent::EndOf(ended));
+            return Ok(());
+        } else if cx.phase() == Phase::HealthChecks && ended != Phase::HealthChecks {
+            return Ok(());
+        }
         if let Some(more) = extension(cx, parts, ended) {
             cx.after(more, ScheduledEvent::EndOf(ended));
             return Ok(());
@@ -68,7 +82,7 @@ impl Phases {
         }
         let is_overdue = match ended {
             Phase::Recovery if cx.plan.settle > Nanos::ZERO => cx.phase() <= Phase::Recovery,
-            Phase::Recovery | Phase::LastReads => true,
+            Phase::Recovery | Phase::LastReads | Phase::HealthChecks => true,
             _ => false,
         };
         let are_programs = parts.clients.are_programs();
@@ -95,8 +109,16 @@ impl Phases {
 
     /// A node may have become ready.
     pub(super) fn go_on_if_ready(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        parts.nodes.look_at_services(cx, &mut parts.clients)?;
+        let are_ready = parts.nodes.late_one().is_none();
         match cx.phase() {
-            Phase::Starting if parts.nodes.late_one().is_none() => {
+            Phase::HealthChecks if are_ready => {
+                *cx.phase = Phase::Over;
+                // A workload that has checked nothing is not made up for by these.
+                cx.checks.has_checked |= !cx.plan.clients.has_commands();
+                Ok(())
+            }
+            Phase::Starting if are_ready && !self.waits_for_setup(cx, parts) => {
                 *cx.phase = Phase::Setup;
                 cx.after(PAUSE_BEFORE_SETUP, ScheduledEvent::Setup);
                 Ok(())
@@ -106,9 +128,23 @@ impl Phases {
         }
     }
 
+    /// Whether the run still waits for `setup_complete`, although all nodes are ready.
+    fn waits_for_setup(&mut self, cx: &mut Context<'_>, parts: &Parts) -> bool {
+        if cx.plan.clients.template_nodes.is_empty() || parts.nodes.is_set_up() {
+            return false;
+        }
+        let deadline = *self.setup_deadline.get_or_insert_with(|| {
+            cx.after(MAX_WAIT_FOR_SETUP, ServiceEvent::Look);
+            cx.now() + MAX_WAIT_FOR_SETUP
+        });
+        cx.now() < deadline
+    }
+
     pub(super) fn begin_setup(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
         match &cx.plan.setup {
-            Some(command) => cx.start_job(NodeId(0), Role::Setup, command, 0).map(drop),
+            Some(command) => {
+                cx.start_job(cx.plan.machine_of_checks(), Role::Setup, command, 0).map(drop)
+            }
             None => self.begin_warm_up(cx, parts),
         }
     }
@@ -164,6 +200,7 @@ impl Phases {
         cx.supervisor.breakpoints().stalls.end();
         parts.clients.end_faults(cx);
         cx.after(cx.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::Recovery));
+        parts.nodes.check_services_again(cx);
         parts.faults.heal(cx, &mut parts.nodes, &mut parts.clients)?;
         self.shorten_recovery(cx, parts);
         Ok(())
@@ -228,14 +265,11 @@ impl Phases {
         self.follow(cx, parts, report)
     }
 
-    fn begin_check(&self, cx: &mut Context<'_>, parts: &Parts) -> RunResult {
+    fn begin_check(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
         parts.nodes.require_servers(cx)?;
-        let Some(command) = &cx.plan.check else {
-            *cx.phase = Phase::Over;
-            return Ok(());
-        };
+        let Some(command) = &cx.plan.check else { return self.begin_health_checks(cx, parts) };
         *cx.phase = Phase::Check;
-        cx.start_job(NodeId(0), Role::Check, command, 0).map(drop)
+        cx.start_job(cx.plan.machine_of_checks(), Role::Check, command, 0).map(drop)
     }
 
     /// The command of a test has succeeded.
@@ -245,9 +279,20 @@ impl Phases {
     }
 
     /// The plan's `check` has succeeded.
-    pub(super) fn end_check(&self, cx: &mut Context<'_>) {
-        *cx.phase = Phase::Over;
+    pub(super) fn end_check(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
         cx.checks.has_checked = true;
+        self.begin_health_checks(cx, parts)
+    }
+
+    fn begin_health_checks(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
+        if !cx.plan.has_services() {
+            *cx.phase = Phase::Over;
+            return Ok(());
+        }
+        *cx.phase = Phase::HealthChecks;
+        cx.after(cx.plan.machines.recovery_timeout, ScheduledEvent::EndOf(Phase::HealthChecks));
+        parts.nodes.check_services_again(cx);
+        self.go_on_if_ready(cx, parts)
     }
 }
 
@@ -286,6 +331,10 @@ fn not_ready(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
     let ended = nodes.failed_processes(cx);
     let advice = match clients {
         Clients::Maelstrom(_) => "",
+        _ if cx.plan.has_services() => {
+            "\n  No fault has struck yet. If all seeds fail like this, correct the service, or raise \
+             `start_timeout`."
+        }
         _ => {
             "\n  No fault has struck yet. If all seeds fail like this, correct the cluster file, \
              or raise its `start_timeout`."
@@ -324,6 +373,8 @@ fn awaited(cx: &Context<'_>, parts: &Parts) -> RunResult<(String, String)> {
         Ok((format!("the procedure '{}' of {name} had not ended", action.name), String::new()))
     } else if cx.phase() == Phase::Check {
         Ok(("`check` had not ended".to_owned(), String::new()))
+    } else if let (Phase::HealthChecks, Some(late)) = (cx.phase(), nodes.late_one()) {
+        Ok(nodes.lateness(cx, clients, late))
     } else if let (Clients::Maelstrom(_), Some(late)) = (clients, nodes.late_one()) {
         // A node that is not set up gets no requests, so its clients can say nothing about it.
         Ok(nodes.lateness(cx, clients, late))

@@ -54,6 +54,7 @@ pub(super) fn is_only_command(cx: &Context<'_>) -> bool {
     let is_awaited = plan.nodes[0].ready.is_some()
         || plan.setup.is_some()
         || plan.fails_on.is_some()
+        || plan.has_services()
         || plan.check.is_some()
         || plan.maelstrom.is_some();
     cx.phase() == Phase::Starting && is_alone && !is_awaited && !plan.is_replay

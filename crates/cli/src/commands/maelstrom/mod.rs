@@ -17,8 +17,8 @@ use quorate_run::Cluster;
 
 use self::flags::Flags;
 use self::report::Logs;
+use super::cluster_args::read_cluster;
 use super::known_failures::KnownFailureArgs;
-use super::run_programs::read_cluster;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -43,7 +43,7 @@ use serde_json::json;
 pub(super) use self::archive::refuse_archive;
 use self::divergence::{Divergence, SearchArgs, Stored};
 pub(super) use self::project_args::ProjectArgs;
-use crate::commands::run_programs::{is_cluster_file, read_cluster};
+use crate::commands::cluster_args::{is_cluster_file, read_cluster};
 use crate::commands::store;
 use crate::commands::test_command::failure_text::{self, Cause};
 

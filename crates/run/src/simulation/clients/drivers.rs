@@ -3,7 +3,6 @@
 
 use quorate_engine::trace::Kind;
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Seed, Stream, WorldTime};
-use quorate_history::user_text::shell_word;
 use quorate_linux::kernel::{ExitStatus, JobId};
 
 use super::entrypoints::{self, PREPARING};
@@ -117,10 +116,31 @@ impl Drivers {
     }
 
     fn start_command(&mut self, cx: &mut Context<'_>, number: usize) -> RunResult {
-        let machine = *self.chance.pick(&machines(cx.plan));
-        let command = format!("exec {}", shell_word(&cx.plan.clients.template[number]));
+        let path = &cx.plan.clients.template[number];
+        let candidates = machines_for(cx, path);
+        if candidates.is_empty() {
+            self.schedule_successor(cx, Role::Template(number));
+            return Ok(());
+        }
+        let machine = *self.chance.pick(&candidates);
         self.last_change = Some(cx.now());
-        cx.start_job(machine, Role::Template(number), &command, 0).map(drop)
+        cx.start_program(machine, Role::Template(number), path).map(drop)
+    }
+
+    /// Lets another command of the same kind follow one that is over, if that kind repeats.
+    fn schedule_successor(&mut self, cx: &mut Context<'_>, role: Role) {
+        match kind_of(cx.plan, role) {
+            Some(CommandKind::Anytime) => self.after_pause(cx, ClientEvent::Anytime),
+            Some(CommandKind::ParallelDriver | CommandKind::SerialDriver) => {
+                self.after_pause(cx, ClientEvent::Driver);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn handle_interruption(&mut self, cx: &mut Context<'_>, number: usize) -> Report {
+        self.schedule_successor(cx, Role::Template(number));
+        if cx.phase() == Phase::Recovery { done_unless_working(cx) } else { Report::Nothing }
     }
 
     fn after_pause(&mut self, cx: &mut Context<'_>, event: ClientEvent) {
@@ -160,11 +180,7 @@ impl Drivers {
         match kind_of(cx.plan, job.role) {
             _ if matches!(job.role, Role::Entrypoint { .. }) => return self.run_first_command(cx),
             Some(CommandKind::First) => return Ok(Report::WarmedUp),
-            Some(CommandKind::Anytime) => self.after_pause(cx, ClientEvent::Anytime),
-            Some(CommandKind::ParallelDriver | CommandKind::SerialDriver) => {
-                self.after_pause(cx, ClientEvent::Driver);
-            }
-            _ => {}
+            _ => self.schedule_successor(cx, job.role),
         }
         cx.checks.has_checked = true;
         Ok(done_unless_working(cx))
@@ -269,6 +285,17 @@ fn stream(seed: Seed) -> Stream {
 
 fn machines(plan: &Plan) -> Vec<NodeId> {
     plan.clients.running.iter().map(|id| NodeId(plan.nodes.len() as u32 + id)).collect()
+}
+
+/// The machines on which a command of the template can start now.
+fn machines_for(cx: &Context<'_>, path: &str) -> Vec<NodeId> {
+    let Some(nodes) = cx.plan.clients.template_nodes.get(path) else { return machines(cx.plan) };
+    let may_be_held_down = |id: &NodeId| {
+        cx.phase() == Phase::Faults
+            && !cx.plan.nodes[id.index()].is_spared("crash")
+            && cx.jobs.with_role(*id, Role::Program(0)).is_none()
+    };
+    nodes.iter().copied().filter(|id| !may_be_held_down(id)).collect()
 }
 
 /// The positions in the template of the commands of some kinds.

@@ -155,6 +155,9 @@ impl Clients {
             (Clients::Drivers(drivers), ClientEvent::Anytime) => {
                 drivers.start_anytime(cx).map(|()| Report::Nothing)
             }
+            (Clients::Drivers(drivers), ClientEvent::Interrupted(number)) => {
+                Ok(drivers.handle_interruption(cx, number))
+            }
             (Clients::Drivers(drivers), ClientEvent::WatchEntrypoints) => {
                 entrypoints::watch(cx);
                 drivers.run_first_command(cx)

@@ -120,6 +120,10 @@ impl Nodes {
         let Some((id, number)) = cx.jobs.program_of(job) else { return };
         let now = cx.now();
         let node = &mut self.all[id.index()];
+        // An entrypoint starts and stops servers of its own, and a service has other checks.
+        if node.service.is_some() {
+            return;
+        }
         let is_failed_server = has_failed && node.servers.contains(&program.arguments);
         // What ends before its program says that it is ready belongs to the start.
         let is_starting = node.programs[number].awaits_line();

@@ -55,6 +55,6 @@ fn tolerates_restart(cx: &Context<'_>) -> bool {
         Phase::Setup => cx.plan.setup.is_none() && !has_template,
         Phase::WarmUp => !has_template,
         Phase::Starting | Phase::Faults | Phase::Healed | Phase::Recovery | Phase::Settling => true,
-        Phase::LastReads | Phase::Check | Phase::Over => false,
+        Phase::LastReads | Phase::Check | Phase::HealthChecks | Phase::Over => false,
     }
 }

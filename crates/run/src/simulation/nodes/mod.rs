@@ -3,6 +3,7 @@
 mod failed_processes;
 mod known_ends;
 mod readiness;
+mod services;
 
 use std::collections::BTreeSet;
 use std::ops::Index;
@@ -15,6 +16,7 @@ use regex_lite::Regex;
 
 use self::failed_processes::{FailedProcess, may_stay_down};
 use self::known_ends::KnownEnds;
+use self::services::{Service, ServiceEnd};
 use super::agenda::{Phase, ScheduledEvent};
 use super::clients::Clients;
 use super::context::{Context, RunResult};
@@ -51,12 +53,15 @@ pub(super) struct Node {
     servers: BTreeSet<Vec<u8>>,
     /// Whether it has refused its damaged disk, and stays down.
     is_lost: bool,
+    service: Option<Service>,
 }
 
 #[derive(Clone, Debug)]
 struct RunningProgram {
     name: String,
     command: String,
+    /// Whether an action has given it that command.
+    is_replaced: bool,
     /// The pattern of the line by which it is ready, and when it has printed one.
     ready: Option<Regex>,
     ready_at: Option<WorldTime>,
@@ -78,6 +83,8 @@ struct RunningProgram {
 pub(super) enum ProgramEnd {
     /// It has a reason, and nothing else follows from it.
     Expected,
+    /// A service has done its work, or is going to start again. Others may have waited for that.
+    OfService,
     /// It was the last program of a node that an action has asked to stop.
     NodeStopped,
     /// The node stays down for good.
@@ -89,6 +96,7 @@ impl Node {
         let program = |(name, NodeProgram { command, ready })| RunningProgram {
             name,
             command,
+            is_replaced: false,
             ready: ready.and_then(|pattern| Regex::new(&pattern).ok()),
             ready_at: None,
             announcer: None,
@@ -108,6 +116,7 @@ impl Node {
             shows_readiness: false,
             servers: BTreeSet::new(),
             is_lost: false,
+            service: plan.service.as_ref().map(|_| Service::default()),
         }
     }
 
@@ -118,6 +127,11 @@ impl Node {
     /// Whether all its programs run.
     pub(super) fn is_running(&self) -> bool {
         self.programs.iter().all(|program| program.job.is_some())
+    }
+
+    /// Whether it is a service that has done its work, and never starts again.
+    pub(super) fn has_finished(&self) -> bool {
+        self.service.as_ref().is_some_and(|service| service.has_finished)
     }
 
     /// Whether more than the present step of an action keeps it down.
@@ -158,6 +172,9 @@ impl Nodes {
         clients: &mut Clients,
         id: NodeId,
     ) -> RunResult {
+        if self[id].has_finished() || self.awaited_dependency(cx, id).is_some() {
+            return Ok(());
+        }
         let node = &mut self.all[id.index()];
         if let Some(command) = node.prepare.take() {
             return cx.start_job(id, Role::Prepare, &command, 0).map(drop);
@@ -180,7 +197,12 @@ impl Nodes {
                 storage.usage.was_full = false;
             }
             cx.count(Count::Restart.name(), (start > 0).into());
-            program.job = Some(cx.start_job(id, Role::Program(number), &program.command, start)?);
+            program.job = Some(match &mut node.service {
+                Some(service) => {
+                    service.start(cx, id, program.is_replaced.then_some(&program.command), start)?
+                }
+                None => cx.start_job(id, Role::Program(number), &program.command, start)?,
+            });
             if number == 0 {
                 clients.handle_start_of_node(cx, id);
             }
@@ -204,8 +226,11 @@ impl Nodes {
 
     /// A fault has killed all jobs on a node's machine, and holds it until it is released.
     pub(super) fn crash(&mut self, cx: &mut Context<'_>, id: NodeId) {
-        cx.jobs.remove_all_on(id);
         let node = &mut self.all[id.index()];
+        if let Some(service) = &mut node.service {
+            service.handle_stop(cx, id);
+        }
+        cx.jobs.remove_all_on(id);
         node.programs.iter_mut().for_each(|program| program.job = None);
         node.holds += 1;
     }
@@ -225,14 +250,19 @@ impl Nodes {
 
     /// Gives a node's first program another command, from its next start on.
     pub(super) fn replace_command(&mut self, id: NodeId, command: &str) {
-        command.clone_into(&mut self.all[id.index()].programs[0].command);
+        let program = &mut self.all[id.index()].programs[0];
+        command.clone_into(&mut program.command);
+        program.is_replaced = true;
     }
 
     pub(super) fn kill_program(&mut self, cx: &mut Context<'_>, id: NodeId, kill: &Kill) {
-        let programs = &mut self.all[id.index()].programs;
+        let Node { programs, service, .. } = &mut self.all[id.index()];
         let Some(number) = programs.iter().position(|it| it.name == kill.program) else { return };
         if let Some(job) = programs[number].job.take() {
             cx.kill_job(job);
+            if let Some(service) = service {
+                service.handle_stop(cx, id);
+            }
             cx.count("kill", 1);
             self.hold_program(cx, id, number, kill.down);
         }
@@ -254,6 +284,9 @@ impl Nodes {
         let id = job.node;
         let node = &mut self.all[id.index()];
         node.programs[number].job = None;
+        if let Some(service) = &mut node.service {
+            service.handle_stop(cx, id);
+        }
         let is_last = node.jobs().is_empty();
         let program = &node.programs[number];
         let who = match node.programs.len() {
@@ -283,6 +316,34 @@ impl Nodes {
             });
             return Ok(ProgramEnd::NodeLost);
         }
+        match node.service.as_mut().map(|service| service.judge_end(cx, job, status)) {
+            Some(ServiceEnd::Finished) => Ok(ProgramEnd::OfService),
+            Some(ServiceEnd::RestartsAfter(delay)) => {
+                self.hold_program(cx, id, number, delay);
+                Ok(ProgramEnd::OfService)
+            }
+            Some(ServiceEnd::Failed(advice)) => {
+                let mut symptom = node.symptom_of_end(cx, job, number, &who, status);
+                symptom.message += &format!("\n  {advice}");
+                Err(EarlyExit::NodeEnded(symptom))
+            }
+            None => Err(EarlyExit::NodeEnded(node.symptom_of_end(cx, job, number, &who, status))),
+        }
+    }
+}
+
+impl Node {
+    /// `who` names the program at the position `number`.
+    fn symptom_of_end(
+        &self,
+        cx: &Context<'_>,
+        job: &Job,
+        number: usize,
+        who: &str,
+        status: ExitStatus,
+    ) -> Symptom {
+        let id = job.node;
+        let program = &self.programs[number];
         let has_reason = !program.has_only_said_it_is_ready(&job.last_lines);
         let lines = if has_reason { job.last_lines.explanation() } else { job.last_lines.quoted() };
         let mut text = format!("{who} has ended with {status}{lines}");
@@ -291,15 +352,18 @@ impl Nodes {
                      space, raise `disk_size` in the table [nodes], which holds for groups too.";
         }
         if cx.phase() == Phase::Starting {
-            text += "\n  No fault has struck yet. If all seeds fail like this, correct the node's command.";
+            let what = if self.service.is_some() { "the service" } else { "the node's command" };
+            text += &format!(
+                "\n  No fault has struck yet. If all seeds fail like this, correct {what}."
+            );
         }
-        let name = if node.programs.len() == 1 { "node" } else { &program.name };
+        let name = if self.programs.len() == 1 { "node" } else { &program.name };
         let name = cx.plan.within_group(id, name);
         let mut symptom = Symptom::of_exit(text, &name, status.signal(), &job.last_lines);
         if !has_reason {
             symptom.about.clear();
         }
         symptom.about.extend(exit_code_topic(status));
-        Err(EarlyExit::NodeEnded(symptom.on([id])))
+        symptom.on([id])
     }
 }

@@ -124,10 +124,14 @@ impl Nodes {
     pub(in crate::simulation) fn late_one(&self) -> Option<NodeId> {
         let is_late = |node: &Node| match node {
             node if node.is_lost => false,
+            Node { service: Some(service), .. } => !service.is_ready,
             node if self.is_set_up && !node.shows_readiness => !node.is_running(),
             node => !node.is_ready(),
         };
-        self.all.iter().position(is_late).map(|index| NodeId(index as u32))
+        // A service that has not started only waits for another one.
+        let is_waiting = |node: &Node| node.service.is_some() && node.programs[0].starts == 0;
+        let late = (0..).map(NodeId).zip(&self.all).filter(|(_, node)| is_late(node));
+        late.min_by_key(|(_, node)| is_waiting(node)).map(|(id, _)| id)
     }
 
     /// What a node that is not ready has failed to do, and what it has printed.
@@ -137,6 +141,9 @@ impl Nodes {
         clients: &Clients,
         id: NodeId,
     ) -> (String, String) {
+        if let Some(lateness) = self.lateness_of_service(cx, id) {
+            return lateness;
+        }
         let name = cx.plan.name_of(id);
         let job = cx.jobs.find(|job| job.node == id);
         let what = match (self[id].awaited_line().map(Regex::as_str), clients) {
@@ -148,7 +155,7 @@ impl Nodes {
             (Some(pattern), _) => format!("{name} has printed no line that matches `{pattern}`"),
             (None, Clients::Maelstrom(network)) => network.maelstrom.missing_setup(id.0),
             (None, _) => {
-                format!("{name} has not listened on {} or 0.0.0.0", cx.plan.machine(id).address())
+                format!("{name} has not listened on {} or 0.0.0.0", cx.plan.address_of(id))
             }
         };
         // Maelstrom's messages are not among a node's last lines.

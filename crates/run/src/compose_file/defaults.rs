@@ -1,0 +1,49 @@
+//! Where the defaults for an application differ from those of a cluster file, which are made for
+//! replicated stores.
+
+use quorate_engine::Nanos;
+use quorate_engine::nemesis::Nemesis;
+
+use crate::cluster::{Description, FaultTables, Group};
+
+/// A stock database may stop for good when its disk fails, and few applications promise to bear
+/// wrong clocks. `faults` can still ask for these.
+const HARSH_FAULTS: [&str; 5] =
+    ["write_error", "sync_error", "disk_full", "clock_jump", "clock_drift"];
+/// The timeouts of applications are seconds, and a fault has to outlast them.
+const TIME_UNIT: Nanos = Nanos::from_secs(1);
+/// Docker may wait for a minute before it restarts a container.
+const RECOVERY_TIMEOUT: Nanos = Nanos::from_secs(120);
+/// What each service may add to the start, beside its health checks.
+const START_OF_SERVICE: Nanos = Nanos::from_secs(20);
+const MAX_START_TIMEOUT: Nanos = Nanos::from_secs(900);
+
+pub(super) fn description() -> Description {
+    Description {
+        time_unit: TIME_UNIT,
+        recovery_timeout: RECOVERY_TIMEOUT,
+        ..Description::default()
+    }
+}
+
+pub(super) fn choose_faults(description: &mut Description) {
+    if description.has_default_faults() {
+        description.leave_out.extend(HARSH_FAULTS.map(str::to_owned));
+    }
+    // The containers of one host share its clock.
+    description.clocks.get_or_insert(Nemesis::calm(description.length).clocks);
+    for group in description.groups.iter_mut().filter(|group| group.is_job()) {
+        group.faults = Some(FaultTables::default());
+    }
+}
+
+/// Leaves time for all services to start one after the other, each with all its health checks.
+pub(super) fn start_timeout(groups: &[Group]) -> Nanos {
+    let services = groups.iter().filter_map(|group| group.containers.first()?.service.as_ref());
+    let times = services.map(|service| {
+        let Some(check) = &service.health_check else { return START_OF_SERVICE };
+        let checks = check.interval.as_nanos().saturating_mul(check.retries.into());
+        (START_OF_SERVICE + check.start_period).saturating_add(Nanos::from_nanos(checks))
+    });
+    times.fold(Description::default().start_timeout, Nanos::saturating_add).min(MAX_START_TIMEOUT)
+}

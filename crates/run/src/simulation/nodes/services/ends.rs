@@ -1,0 +1,85 @@
+//! What follows when a service ends by itself: it is done, it starts again, or the run fails.
+
+use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV};
+use quorate_engine::campaign::MarkList;
+use quorate_engine::{Nanos, NodeId};
+use quorate_linux::kernel::ExitStatus;
+
+use super::{STABLE_TIME, Service, plan_of};
+use crate::container_plan::RestartPolicy;
+use crate::simulation::agenda::Phase;
+use crate::simulation::context::Context;
+use crate::simulation::jobs::Job;
+
+/// Docker's delay before a restart doubles from the first of these to the second.
+const MIN_BACKOFF: Nanos = Nanos::from_millis(100);
+const MAX_BACKOFF: Nanos = Nanos::from_secs(60);
+/// No program ends by one of these on purpose, so a restart policy does not excuse them.
+const CRASH_SIGNALS: [i32; 4] = [SIGBUS, SIGFPE, SIGILL, SIGSEGV];
+/// A shell or an init exits with this plus the signal that has ended its child.
+const SIGNAL_EXIT_BASE: i32 = 128;
+
+#[derive(Clone, Copy, Debug)]
+pub(in crate::simulation::nodes) enum ServiceEnd {
+    Finished,
+    RestartsAfter(Nanos),
+    /// The run fails, with this advice.
+    Failed(&'static str),
+}
+
+impl Service {
+    pub(in crate::simulation::nodes) fn judge_end(
+        &mut self,
+        cx: &mut Context<'_>,
+        job: &Job,
+        status: ExitStatus,
+    ) -> ServiceEnd {
+        let plan = plan_of(cx.plan, job.node);
+        let signal = status.signal().or(status.code().map(|code| code - SIGNAL_EXIT_BASE));
+        if signal.is_some_and(|signal| CRASH_SIGNALS.contains(&signal)) {
+            return ServiceEnd::Failed("That is a crash, which no `restart` policy excuses.");
+        }
+        // What was still running when the faults began is meant to go on, unless it is the load.
+        let is_meant_to_stay = self.is_server
+            || self.health.has_ever_passed
+            || cx.phase() >= Phase::Faults && !self.has_completed && is_struck(cx, job.node);
+        self.has_completed = status.is_success() && (plan.is_job || !is_meant_to_stay);
+        let restarts = match plan.restart {
+            RestartPolicy::Never => false,
+            RestartPolicy::Always => true,
+            RestartPolicy::OnFailure(limit) => !status.is_success() && self.restarts < limit,
+        };
+        if restarts {
+            return ServiceEnd::RestartsAfter(self.note_restart(cx, job, status));
+        }
+        self.has_finished = self.has_completed;
+        match plan.restart {
+            _ if self.has_finished => ServiceEnd::Finished,
+            _ if status.is_success() => ServiceEnd::Failed(
+                "Nothing starts it again. If it is meant to end before the faults, give it \
+                 `x-quorate: {job: true}`; a load that ends amid them needs `x-quorate: {faults: {}}`.",
+            ),
+            RestartPolicy::Never => {
+                ServiceEnd::Failed("It has no `restart` policy, so it stays down.")
+            }
+            _ => ServiceEnd::Failed("It has used up the attempts of its `restart` policy."),
+        }
+    }
+
+    /// Returns the delay.
+    fn note_restart(&mut self, cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> Nanos {
+        let was_stable = self.started.is_some_and(|time| cx.now().since(time) >= STABLE_TIME);
+        let doubled = if was_stable { Nanos::ZERO } else { self.backoff * 2 };
+        self.backoff = doubled.clamp(MIN_BACKOFF, MAX_BACKOFF);
+        self.restarts += 1;
+        self.last_failure =
+            (!self.has_completed).then(|| format!("{status}{}", job.last_lines.explanation()));
+        let entry = format!("{} ({status})", cx.plan.name_of(job.node));
+        cx.checks.marks.insert(MarkList::RESTARTED_SERVICES.mark(&entry), 1);
+        self.backoff
+    }
+}
+
+fn is_struck(cx: &Context<'_>, id: NodeId) -> bool {
+    !cx.plan.nodes[id.index()].is_spared("crash")
+}

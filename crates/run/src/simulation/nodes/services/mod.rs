@@ -1,0 +1,136 @@
+//! Nodes that live as a container engine lets them: they start in an order, have health checks,
+//! and may end.
+
+mod ends;
+mod health_checks;
+mod hooks;
+mod readiness;
+
+use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_linux::container::ProcessRole;
+use quorate_linux::kernel::JobId;
+
+pub(super) use self::ends::ServiceEnd;
+use self::health_checks::Health;
+use super::Nodes;
+use crate::container_plan::{ProcessPlan, ServicePlan};
+use crate::plan::Plan;
+use crate::simulation::agenda::{ClientEvent, Phase, ServiceEvent};
+use crate::simulation::context::{Context, RunResult};
+use crate::simulation::jobs::{Hook, Role};
+
+/// Computing takes almost no simulated time, so a program that waits for nothing is up by now.
+const STARTUP_TIME: Nanos = Nanos::from_secs(1);
+/// Docker takes a container that has run this long for successfully started.
+const STABLE_TIME: Nanos = Nanos::from_secs(10);
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Service {
+    /// The time of its last start.
+    started: Option<WorldTime>,
+    /// Whether it has listened before the faults, and so has to listen after them.
+    is_server: bool,
+    /// Whether it has done its work and ended with success.
+    has_completed: bool,
+    /// Whether it stays down after that.
+    pub(super) has_finished: bool,
+    /// As of the last look at it.
+    pub(super) is_ready: bool,
+    health: Health,
+    /// How often its policy has started it again, and how long it had to wait the last time.
+    restarts: u32,
+    backoff: Nanos,
+    /// The rest of a sentence about its last failure, until it has run stably again.
+    last_failure: Option<String>,
+    /// Compose runs `post_start` when it starts a container, but the engine does not when it
+    /// restarts one.
+    has_run_post_start: bool,
+}
+
+fn plan_of(plan: &Plan, id: NodeId) -> &ServicePlan {
+    plan.nodes[id.index()].service.as_ref().expect("the node is a service")
+}
+
+fn main_of(plan: &Plan, id: NodeId) -> &ProcessPlan {
+    &plan.container_of(id).expect("a service is a container").main
+}
+
+/// A service has to get ready within the run's timeouts, however short those are.
+fn within_timeouts(plan: &Plan, time: Nanos) -> Nanos {
+    let shortest = plan.machines.start_timeout.min(plan.machines.recovery_timeout);
+    time.min(Nanos::from_nanos(shortest.as_nanos() / 4))
+}
+
+/// Looks at the services again at the times at which mere waiting can make one ready.
+fn look_again_later(cx: &mut Context<'_>) {
+    for time in [STARTUP_TIME, STABLE_TIME] {
+        cx.after(within_timeouts(cx.plan, time), ServiceEvent::Look);
+    }
+}
+
+impl Service {
+    /// `command` is what an action has given it in the place of its own.
+    pub(super) fn start(
+        &mut self,
+        cx: &mut Context<'_>,
+        id: NodeId,
+        command: Option<&str>,
+        start: u32,
+    ) -> RunResult<JobId> {
+        let main = main_of(cx.plan, id);
+        let process = match command {
+            Some(command) => main.with_arguments(cx.arguments_of(id, command, start)?),
+            None => main.clone(),
+        };
+        let role =
+            if plan_of(cx.plan, id).has_init { ProcessRole::UnderInit } else { ProcessRole::Init };
+        let job = cx.start_in_container(id, Role::Program(0), process, role, start)?;
+        self.started = Some(cx.now());
+        self.is_ready = false;
+        self.health.handle_start(cx, id);
+        look_again_later(cx);
+        if !std::mem::replace(&mut self.has_run_post_start, true) {
+            hooks::run(cx, id, Hook::PostStart, 0)?;
+        }
+        Ok(job)
+    }
+
+    /// Its container has ended, and with it the commands that ran beside the main one.
+    pub(super) fn handle_stop(&mut self, cx: &mut Context<'_>, id: NodeId) {
+        self.is_ready = self.has_completed;
+        self.health.forget(cx, id);
+        let jobs = cx.jobs.iter().filter(|(_, job)| job.node == id);
+        for (job, role) in Vec::from_iter(jobs.map(|(job, it)| (job, it.role))) {
+            match role {
+                Role::Hook(hook, _) => {
+                    self.has_run_post_start &= hook != Hook::PostStart;
+                    cx.kill_job(job);
+                }
+                // At any other time the command's end is a failure.
+                Role::Template(number) if (Phase::Faults..=Phase::Recovery).contains(cx.phase) => {
+                    cx.kill_job(job);
+                    cx.after(Nanos::ZERO, ClientEvent::Interrupted(number));
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+impl Nodes {
+    fn service(&mut self, id: NodeId) -> &mut Service {
+        self.all[id.index()].service.as_mut().expect("the node is a service")
+    }
+
+    pub(in crate::simulation) fn handle_service_event(
+        &mut self,
+        cx: &mut Context<'_>,
+        event: ServiceEvent,
+    ) -> RunResult {
+        match event {
+            ServiceEvent::Look => Ok(()),
+            ServiceEvent::HealthCheck(id, round) => self.service(id).health.check(cx, id, round),
+            ServiceEvent::HealthTimeout(id, job) => self.service(id).health.time_out(cx, id, job),
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! When a service is ready, and when those that depend on it may start.
+//!
+//! A real container takes a second or more to start, and many files work only thanks to that. Here
+//! it takes almost no time. So a service also waits a little for its dependencies to listen, which
+//! is one of the orders that Docker allows.
+
+use quorate_engine::{Nanos, NodeId, WorldTime};
+
+use super::{STABLE_TIME, STARTUP_TIME, Service, plan_of, within_timeouts};
+use crate::container_plan::Condition;
+use crate::simulation::agenda::Phase;
+use crate::simulation::clients::Clients;
+use crate::simulation::context::{Context, RunResult};
+use crate::simulation::jobs::Role;
+use crate::simulation::nodes::Nodes;
+
+/// Why a service is not ready.
+#[derive(Clone, Copy, Debug)]
+enum Obstacle {
+    Dependency,
+    Failures,
+    Down,
+    Hook,
+    UnfinishedJob,
+    Line,
+    Health,
+    NoListener,
+    JustStarted,
+}
+
+fn has_passed(cx: &Context<'_>, time: Nanos, since: Option<WorldTime>) -> bool {
+    since.is_some_and(|since| cx.now().since(since) >= within_timeouts(cx.plan, time))
+}
+
+impl Nodes {
+    /// Notes which services are ready, and starts those whose turn has come.
+    pub(in crate::simulation) fn look_at_services(
+        &mut self,
+        cx: &mut Context<'_>,
+        clients: &mut Clients,
+    ) -> RunResult {
+        for id in cx.plan.node_ids() {
+            let node = &mut self.all[id.index()];
+            let is_running = node.is_running();
+            let Some(service) = &mut node.service else { continue };
+            service.is_server |= node.is_serving && cx.phase() < Phase::Faults;
+            if is_running && has_passed(cx, STABLE_TIME, service.started) {
+                service.last_failure = None;
+            }
+            if service.started.is_none() && cx.jobs.with_role(id, Role::Prepare).is_none() {
+                self.start(cx, clients, id)?;
+            }
+            self.service(id).is_ready = self.obstacle(cx, id).is_none();
+        }
+        Ok(())
+    }
+
+    /// Lets each service show anew that it works.
+    pub(in crate::simulation) fn check_services_again(&mut self, cx: &mut Context<'_>) {
+        for id in cx.plan.node_ids() {
+            let node = &mut self.all[id.index()];
+            if node.is_running() && node.service.is_some() {
+                node.is_serving = cx.kernel.services(id).any(|it| it.is_public());
+                self.service(id).health.check_again(cx, id);
+                self.service(id).is_ready = self.obstacle(cx, id).is_none();
+            }
+        }
+    }
+
+    /// The node for which the first start of this one still waits.
+    pub(in crate::simulation::nodes) fn awaited_dependency(
+        &self,
+        cx: &Context<'_>,
+        id: NodeId,
+    ) -> Option<NodeId> {
+        self[id].service.as_ref().filter(|service| service.started.is_none())?;
+        let conditions = &plan_of(cx.plan, id).depends_on;
+        cx.plan.node_ids().find(|other| {
+            let group = cx.plan.nodes[other.index()].group.as_ref();
+            let condition = group.and_then(|group| conditions.get(group));
+            let awaited = condition.zip(self[*other].service.as_ref());
+            awaited.is_some_and(|(condition, it)| !self.meets(cx, *other, it, *condition))
+        })
+    }
+
+    fn meets(&self, cx: &Context<'_>, id: NodeId, service: &Service, wanted: Condition) -> bool {
+        let wait = if plan_of(cx.plan, id).has_ports { STABLE_TIME } else { STARTUP_TIME };
+        let is_up = |since: Option<WorldTime>| {
+            since.is_some() && self[id].is_serving || has_passed(cx, wait, since)
+        };
+        match wanted {
+            Condition::Completed => service.has_completed,
+            _ if has_hook(cx, id) => false,
+            // It may fail until the service that depends on it is there.
+            Condition::Started if service.has_completed || service.restarts > 0 => true,
+            Condition::Started => is_up(service.started),
+            // A database's check often passes while its entrypoint still prepares it.
+            Condition::Healthy => is_up(service.health.passed),
+        }
+    }
+
+    fn obstacle(&self, cx: &Context<'_>, id: NodeId) -> Option<Obstacle> {
+        let node = &self[id];
+        let service = node.service.as_ref().filter(|service| !service.has_completed)?;
+        let plan = plan_of(cx.plan, id);
+        let main = &node.programs[0];
+        let is_first_start = cx.phase() == Phase::Starting;
+        let is_healthy = match is_first_start {
+            true => self.meets(cx, id, service, Condition::Healthy),
+            false => service.health.passed.is_some(),
+        };
+        let awaits_setup = main.ready.is_some() && main.ready_at.is_none() && !self.is_set_up;
+        let has_sign = plan.health_check.is_some() || main.ready.is_some();
+        // At first it may still turn out to be a server or a job.
+        let wait = if is_first_start { STABLE_TIME } else { STARTUP_TIME };
+        let is_up = has_sign || node.is_serving || has_passed(cx, wait, service.started);
+        let obstacles = [
+            (service.started.is_none(), Obstacle::Dependency),
+            (service.last_failure.is_some(), Obstacle::Failures),
+            (!node.is_running() || node.is_stopping, Obstacle::Down),
+            (has_hook(cx, id), Obstacle::Hook),
+            (plan.is_job, Obstacle::UnfinishedJob),
+            (main.awaits_line() || awaits_setup, Obstacle::Line),
+            (plan.health_check.is_some() && !is_healthy, Obstacle::Health),
+            (!has_sign && service.is_server && !node.is_serving, Obstacle::NoListener),
+            (!is_up, Obstacle::JustStarted),
+        ];
+        obstacles.into_iter().find_map(|(is_there, obstacle)| is_there.then_some(obstacle))
+    }
+
+    /// What a service has failed to do, and further lines. `None` if it is what any node can fail to do.
+    pub(in crate::simulation::nodes) fn lateness_of_service(
+        &self,
+        cx: &Context<'_>,
+        id: NodeId,
+    ) -> Option<(String, String)> {
+        let service = self[id].service.as_ref()?;
+        let name = cx.plan.name_of(id);
+        let output = cx.jobs.output.last_lines_of(cx.plan, id);
+        Some(match self.obstacle(cx, id)? {
+            Obstacle::Dependency => {
+                let other = cx.plan.name_of(self.awaited_dependency(cx, id)?);
+                (format!("{other} has not let {name} start"), String::new())
+            }
+            Obstacle::Failures => {
+                let last = service.last_failure.as_ref()?;
+                let lines =
+                    format!("\n  It was restarted {} times, last after {last}", service.restarts);
+                (format!("{name} has not stayed up"), lines)
+            }
+            Obstacle::Hook => (format!("`post_start` of {name} has not ended"), output),
+            Obstacle::UnfinishedJob => (format!("the job {name} has not ended"), output),
+            Obstacle::Health => (
+                format!("{name} has not become healthy"),
+                service.health.last_failure.clone() + &output,
+            ),
+            Obstacle::JustStarted => (format!("{name} has not finished its start"), output),
+            Obstacle::Down | Obstacle::Line | Obstacle::NoListener => return None,
+        })
+    }
+}
+
+fn has_hook(cx: &Context<'_>, id: NodeId) -> bool {
+    cx.jobs.find(|job| job.node == id && matches!(job.role, Role::Hook(..))).is_some()
+}

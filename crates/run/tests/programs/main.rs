@@ -12,6 +12,8 @@
 mod assertions;
 mod bad_input;
 mod callers_view;
+#[cfg(unix)]
+mod containers;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod differential;
 mod ended_servers;
@@ -80,6 +82,8 @@ fn main() {
                 maelstrom::tests(),
                 bad_input::tests(),
                 callers_view::tests(),
+                #[cfg(unix)]
+                containers::tests(),
                 ended_servers::tests(),
                 ext4_reruns::tests(),
                 printed_errors::tests(),

@@ -32,7 +32,7 @@ impl RemoteTarget {
     fn real(&self, shown: &Path) -> PathBuf {
         match shown.file_name().filter(|_| shown.starts_with("/proc")) {
             Some(name) => Path::new("/proc").join(self.any_thread().tid.to_string()).join(name),
-            None => self.state.mounts.real(&Path::new("/").join(shown)),
+            None => self.state.mounts.real_of_loaded(&Path::new("/").join(shown)),
         }
     }
 

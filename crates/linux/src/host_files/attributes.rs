@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
+use quorate_image::{Entry, EntryKind};
 use rustix::fs::{Access, FileType};
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +31,24 @@ impl Attributes {
             owner: file.uid(),
             len: file.len(),
             modified: [file.mtime(), file.mtime_nsec()],
+            rights: 0,
+        }
+    }
+
+    pub(crate) fn in_image(entry: &Entry) -> Attributes {
+        let (kind, len) = match entry.kind {
+            EntryKind::File(len) => (FileType::RegularFile, len),
+            EntryKind::Directory => (FileType::Directory, 0),
+            EntryKind::Link(_) => (FileType::Symlink, 0),
+        };
+        let format: u32 = kind.as_raw_mode() as _;
+        Attributes {
+            device: 0,
+            inode: entry.inode,
+            mode: format | entry.mode,
+            owner: entry.user,
+            len,
+            modified: [entry.modified as i64, 0],
             rights: 0,
         }
     }

@@ -5,6 +5,7 @@
 
 mod attributes;
 mod copied_host;
+pub(crate) mod image_programs;
 mod stand_in;
 mod view;
 
@@ -19,7 +20,9 @@ use rustix::io::Errno;
 pub use self::attributes::Attributes;
 pub use self::copied_host::CopiedHost;
 pub use self::stand_in::head_of;
-pub(crate) use self::stand_in::{FIRST_LINE_BYTES, MAX_NESTED_SCRIPTS, StandIn, interpreter_line};
+pub(crate) use self::stand_in::{
+    FIRST_LINE_BYTES, Loader, MAX_NESTED_SCRIPTS, StandIn, interpreter_line,
+};
 pub use self::view::{Caller, HostView, Mount};
 
 /// Linux follows this many links in one path.

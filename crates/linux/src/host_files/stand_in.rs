@@ -22,8 +22,8 @@ pub(crate) const FIRST_LINE_BYTES: u64 = 256;
 /// Linux follows this many interpreters that are scripts themselves.
 pub(crate) const MAX_NESTED_SCRIPTS: usize = 5;
 /// The folder of an archive from which programs are executed, and the name of their loader there.
-const LAUNCH: &str = "launch";
-const LOADER: &str = "\x01";
+pub(super) const LAUNCH: &str = "launch";
+pub(super) const LOADER: &str = "\x01";
 const PT_INTERP: u64 = 3;
 
 #[derive(Debug, Default)]
@@ -112,14 +112,14 @@ fn relink(link: &Path, target: &Path) -> io::Result<()> {
 }
 
 /// Where an ELF program names its loader.
-struct Loader {
-    name: Vec<u8>,
+pub(crate) struct Loader {
+    pub(crate) name: Vec<u8>,
     offset: u64,
-    from_entry: u64,
+    pub(super) from_entry: u64,
 }
 
 impl Loader {
-    fn of(file: &File) -> Option<Loader> {
+    pub(crate) fn of(file: &File) -> Option<Loader> {
         let word = |at: u64| {
             let mut bytes = [0; 8];
             file.read_exact_at(&mut bytes, at).ok().map(|()| u64::from_le_bytes(bytes))
@@ -136,7 +136,7 @@ impl Loader {
         Some(Loader { name, offset, from_entry: address.wrapping_sub(entry) })
     }
 
-    fn rename_in(&self, file: &File) -> io::Result<()> {
+    pub(crate) fn rename_in(&self, file: &File) -> io::Result<()> {
         file.write_all_at(&[LOADER.as_bytes(), &[0]].concat(), self.offset)
     }
 }

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NoiseSeed};
+use quorate_engine::{DiskConfig, NetworkConfig, NodeConfig, NodeId, NoiseSeed};
 use quorate_image::Image;
 
 use crate::container::{Attachment, Container};
@@ -14,7 +14,7 @@ use crate::machine_settings::{ComputingThreads, FileSystem, Scheduling, User};
 pub struct Config {
     pub seed: NoiseSeed,
     pub machines: Vec<MachineConfig>,
-    /// The machines from this one on have their files in common.
+    /// The machines from this one on have their files in common, unless they are containers.
     pub last_storage: usize,
     pub network: NetworkConfig,
     pub disk: DiskConfig,
@@ -69,6 +69,13 @@ impl MachineConfig {
 #[derive(Clone, Debug)]
 pub struct SdkFiles {
     pub stop_faults_script: &'static str,
+}
+
+impl Config {
+    pub(crate) fn containers(&self) -> impl Iterator<Item = NodeId> {
+        let machines = (0..).map(NodeId).zip(&self.machines);
+        machines.filter(|(_, it)| it.container.is_some() || it.image.is_some()).map(|(id, _)| id)
+    }
 }
 
 #[cfg(test)]

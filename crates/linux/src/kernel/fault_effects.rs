@@ -59,7 +59,7 @@ impl Kernel {
             self.end_fault(number);
         }
         self.scheduler.end_stalls(|_| true);
-        self.storage.iter_mut().for_each(|storage| storage.disk.heal());
+        self.storage.heal();
         self.with_network(|net, world| net.retransmit_now(world));
     }
 
@@ -70,7 +70,7 @@ impl Kernel {
             Fault::Pause { node, .. } => {
                 let is_pause =
                     |fault: &Fault| matches!(fault, Fault::Pause { node: it, .. } if *it == node);
-                self.storage[node.index()].disk.note_pause(world.now);
+                self.storage.disk_mut(node).note_pause(world.now);
                 world.machines[node.index()].is_paused = world.faults.active().any(is_pause);
                 self.scheduler.reconsider_paused(node);
             }
@@ -91,7 +91,7 @@ impl Kernel {
 
     /// Returns whether there was a job.
     fn kill_jobs_on(&mut self, node: NodeId) -> bool {
-        self.storage[node.index()].disk.forget_write_error();
+        self.storage.disk_mut(node).forget_write_error();
         let mut jobs = Vec::from_iter(self.processes.on(node).map(|(_, process)| process.job));
         if self.is_container(node) {
             // The end of the main process would end the later jobs with notices.
@@ -107,6 +107,8 @@ impl Kernel {
         self.kill_jobs_on(node);
         self.with_network(|net, world| net.lose_power(world, node));
         self.ipc[node.index()] = Ipc::default();
-        self.storage[node.index()].lose_power(&mut self.world);
+        let alive = self.processes.all().filter(|(_, process)| process.is_alive());
+        let running = Vec::from_iter(alive.map(|(_, process)| process.node));
+        self.storage[node.index()].lose_power(&mut self.world, &running);
     }
 }

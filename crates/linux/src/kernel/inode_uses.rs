@@ -1,13 +1,18 @@
 //! How processes use inodes: as working directories, as programs and as open files.
 
+use std::io;
+
+use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc::{EPOLLIN, IN_CLOSE_NOWRITE, IN_CLOSE_WRITE};
 use quorate_engine::NodeId;
 
 use super::Kernel;
 use super::descriptors::OpenFile;
-use super::fs::{Actor, Directory, Follow, InodeId, Lookup, Walked};
+use super::fs::{Actor, Directory, Follow, InodeId, InodeKind, Lookup, Walked};
 use super::ids::{FileId, ProcessId};
+use super::net::name_files;
+use crate::container::{ContainerProcess, ProcessRole};
 
 impl Kernel {
     /// Changes the working directory of a process.
@@ -17,12 +22,41 @@ impl Kernel {
         self.replace_use(id, old.inode(), new);
     }
 
+    /// Prepares the files of a container for a command.
+    pub(crate) fn prepare_files(
+        &mut self,
+        node: NodeId,
+        command: &ContainerProcess,
+    ) -> io::Result<()> {
+        let mounts = &self.mounts[node];
+        if let Some(failure) = &mounts.failure {
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, failure.clone()));
+        }
+        let tree = &mut self.storage[node.index()].tree;
+        if command.role != ProcessRole::Exec {
+            tree.empty_memory_of(node);
+            for (path, text) in name_files(&self.world.config, node) {
+                tree.renew_file(node, path.as_ref(), &text);
+            }
+        }
+        let errno =
+            match tree.make_path(mounts, &command.directory, InodeKind::Directory([].into())) {
+                Ok((_, Some(inode))) if !tree[inode].is_directory() => Errno::ENOTDIR,
+                Ok(_) => return Ok(()),
+                Err(errno) => errno,
+            };
+        let path = command.directory.display();
+        let message = format!("{path} cannot be the working directory: {}", errno.desc());
+        Err(io::Error::new(io::ErrorKind::InvalidInput, message))
+    }
+
     /// Looks up the path at which a command starts. Its machine may have removed that directory.
     pub(super) fn enter_first_directory(&mut self, id: ProcessId) {
         let process = &self.processes[id];
         let tree = &mut self.storage[process.node.index()].tree;
         let lookup = &mut Lookup::new(Actor::default(), Follow::Yes);
-        let found = tree.follow(&self.mounts, &|_| false, &process.directory, ".".as_ref(), lookup);
+        let mounts = &self.mounts[process.node];
+        let found = tree.follow(mounts, &|_| false, &process.directory, ".".as_ref(), lookup);
         if let Ok(Walked::Entry(entry)) = found
             && let Some(inode) = entry.node
         {
@@ -32,9 +66,8 @@ impl Kernel {
 
     /// The living processes of a machine, and of those that have their files in common with it.
     pub(crate) fn processes_with_files_of(&self, node: NodeId) -> Vec<ProcessId> {
-        let storage_of = |node: NodeId| node.index().min(self.world.config.last_storage);
         let alive = self.processes.all().filter(|(_, it)| it.is_alive());
-        alive.filter(|(_, it)| storage_of(it.node) == storage_of(node)).map(|(id, _)| id).collect()
+        alive.filter(|(_, it)| self.storage.is_shared(it.node, node)).map(|(id, _)| id).collect()
     }
 
     pub(crate) fn set_program(&mut self, id: ProcessId, program: Option<InodeId>) {
@@ -57,7 +90,16 @@ impl Kernel {
     }
 
     pub(crate) fn is_running(&self, node: NodeId, inode: InodeId) -> bool {
-        self.processes.all().any(|(_, it)| it.node == node && it.program == Some(inode))
+        let mut running = self.processes.all().filter(|(_, it)| it.program == Some(inode));
+        running.any(|(_, it)| self.host_of(it.node) == self.host_of(node))
+    }
+
+    /// Containers notice each other's locks and programs, as if all ran on the first one.
+    pub(crate) fn host_of(&self, node: NodeId) -> NodeId {
+        self.mounts[node]
+            .container
+            .and_then(|_| self.world.config.containers().next())
+            .unwrap_or(node)
     }
 
     pub(crate) fn is_open_for_writing(&self, node: NodeId, inode: InodeId) -> bool {

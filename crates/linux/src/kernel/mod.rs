@@ -46,7 +46,7 @@ use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 pub use self::capabilities::is_capability;
 pub use self::config::{Config, MachineConfig, SdkFiles};
 use self::descriptors::Descriptors;
-use self::fs::{Mounts, Storage, Storages};
+use self::fs::{MountTables, Storage, Storages};
 use self::futexes::Futexes;
 pub use self::ids::JobId;
 use self::ids::{AddressSpace, ThreadId};
@@ -74,7 +74,7 @@ pub struct Kernel {
     pub(crate) futexes: Futexes,
     pub(crate) timers: Timers,
     pub(crate) descriptors: Descriptors,
-    pub(crate) mounts: Mounts,
+    pub(crate) mounts: MountTables,
     pub storage: Storages,
     /// What programs write to simulated files at these paths is also an output of their jobs. So no
     /// line is lost to a truncation or to a loss of power.
@@ -93,6 +93,7 @@ pub struct Kernel {
 
 impl Kernel {
     pub fn new(config: Config) -> Kernel {
+        let mut mounts = MountTables::new(&config);
         let mut kernel = Kernel {
             scheduler: Scheduler::new(config.seed),
             processes: Processes::default(),
@@ -100,10 +101,10 @@ impl Kernel {
             futexes: Futexes::default(),
             timers: Timers::default(),
             descriptors: Descriptors::default(),
-            mounts: Mounts::new(&config),
-            storage: Storages::new(&config),
+            storage: Storages::new(&config, &mut mounts),
+            mounts,
             assertion_files: BTreeSet::new(),
-            network: Network::new(config.machines.len()),
+            network: Network::new(config.machines.len(), config.containers().collect()),
             running: None,
             jvms: BTreeMap::new(),
             ipc: vec![Ipc::default(); config.machines.len()],
@@ -209,7 +210,7 @@ impl Kernel {
         self.scheduler.chance = Stream::new(seed, "scheduler", 0, 0);
         for node in 0..self.world.machines.len() {
             *self.world.random(NodeId(node as u32)) = Stream::new(seed, "random", node as u64, 0);
-            self.storage[node].disk.chance = Stream::new(seed, "disk", node as u64, 0);
+            self.storage[node].disk().chance = Stream::new(seed, "disk", node as u64, 0);
         }
     }
 

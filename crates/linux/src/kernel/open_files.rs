@@ -114,7 +114,7 @@ impl Kernel {
         if let Some(inode) = storage.inode_of(file)
             && storage.locks.release(storage.tree[inode].number, owner)
         {
-            self.scheduler.wake_all(WaitKey::Locks(node));
+            self.scheduler.wake_all(WaitKey::Locks(self.host_of(node)));
         }
     }
 

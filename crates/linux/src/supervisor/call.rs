@@ -20,7 +20,7 @@ use crate::kernel::call_progress::Progress;
 use crate::kernel::clocks::ClockKind;
 use crate::kernel::credentials::Credentials;
 use crate::kernel::descriptors::FileKind;
-use crate::kernel::fs::{Actor, Storage, Tree};
+use crate::kernel::fs::{Actor, Mounts, Storage, Tree};
 use crate::kernel::ids::{FileId, ProcessId, ThreadId};
 use crate::kernel::limits;
 use crate::kernel::processes::Process;
@@ -107,6 +107,10 @@ impl<'a> Call<'a> {
 
     pub(super) fn storage(&mut self) -> (&mut Storage, &mut World) {
         (&mut self.kernel.storage[self.node.index()], &mut self.kernel.world)
+    }
+
+    pub(super) fn mounts(&self) -> &Mounts {
+        &self.kernel.mounts[self.node]
     }
 
     pub(super) fn tree(&mut self) -> &mut Tree {

@@ -47,12 +47,13 @@ pub use self::hangs::{LivingProcess, NativeStack};
 use self::probe::{Link, Probe};
 use self::time_slices::TimeSlices;
 use self::tracees::Tracees;
+use crate::container::ContainerProcess;
 use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice, RequestKind};
 pub use crate::tracee::{Program, adopt_orphans, try_tracing};
-use crate::tracee::{SHELL, Stop, Stuck, core_dump, host_limit, launch};
+use crate::tracee::{SHELL, Stop, Stuck, core_dump, host_limit, launch, launch_without_program};
 
 /// It must stay on the thread that made it, and that thread must have no other children.
 #[derive(Debug)]
@@ -127,7 +128,7 @@ impl Supervisor {
             || self.probe.as_ref().is_some_and(|it| it.is_abandoned)
     }
 
-    /// Starts a command on a machine. Without `has_input` it reads `/dev/null`.
+    /// Starts a command on a machine with the host's files. Without `has_input` it reads `/dev/null`.
     pub fn spawn(
         &mut self,
         kernel: &mut Kernel,
@@ -136,7 +137,7 @@ impl Supervisor {
         has_input: bool,
     ) -> io::Result<JobId> {
         self.tracees.kill_ended(kernel);
-        let host = &kernel.mounts.host;
+        let host = &kernel.mounts[node].host;
         let shell = host.stand_in(&host.locate(SHELL.into()), SHELL.as_bytes())?;
         let directory = host.locate(program.directory.clone());
         let tracee = launch(&mut self.tracees.tracer, program, shell.as_ref())?;
@@ -150,6 +151,27 @@ impl Supervisor {
             calls::chdir_in_linux(&mut call, &directory).map_err(|_| io::ErrorKind::NotFound)?;
         }
         Ok(kernel.processes[process].job)
+    }
+
+    /// Starts a command in a container. An error says why it cannot be executed there.
+    pub fn spawn_in_container(
+        &mut self,
+        kernel: &mut Kernel,
+        node: NodeId,
+        command: &ContainerProcess,
+        has_input: bool,
+    ) -> io::Result<JobId> {
+        self.tracees.kill_ended(kernel);
+        kernel.prepare_files(node, command)?;
+        let (tracee, scratch) = launch_without_program(&mut self.tracees.tracer)?;
+        let process = kernel.start_job(node, Path::new("/").join(&command.directory), has_input);
+        kernel.processes[process].limits.lower_to(host_limit);
+        kernel.enter_container(process, &command.identity, command.role);
+        self.tracees.add(process.first_thread(), tracee, scratch);
+        let job = kernel.processes[process].job;
+        let mut call = Call::new(kernel, &mut self.tracees, process.first_thread());
+        calls::execute_command(&mut call, command).inspect_err(|_| kernel.kill_job(job))?;
+        Ok(job)
     }
 
     /// Runs until there is a notice, or else until a time or a number of steps. After a notice no
@@ -316,7 +338,7 @@ impl Supervisor {
             let threads = process.threads.iter().map(|id| (id.0, &self.tracees[*id].tracee));
             let file = folder.join(format!("core.{}.{}", process.name, id.0));
             let threads = Vec::from_iter(threads);
-            let root = kernel.mounts.host.locate("/".into());
+            let root = kernel.mounts[node].real_of_loaded("/".as_ref());
             core_dump::write_gdb_settings(&threads, &root, &file)?;
             Ok((core_dump::write(&threads, &file)?, file))
         };

@@ -285,5 +285,5 @@ fn inspect(kernel: &Kernel, tracees: &Tracees, image: Image) -> Option<ProcessSt
     image_of(kernel, image.0).filter(|it| *it == image)?;
     let threads = kernel.processes[image.0].threads.iter().map(|id| (*id, &tracees[*id].tracee));
     let threads = threads.map(|(id, it)| (id, (it.clone(), it.vector_registers()))).collect();
-    Some(ProcessState { threads, mounts: kernel.mounts.clone() })
+    Some(ProcessState { threads, mounts: kernel.mounts[kernel.processes[image.0].node].clone() })
 }

@@ -9,7 +9,7 @@ use std::ffi::CString;
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use nix::errno::Errno;
@@ -22,7 +22,7 @@ use seccompiler::{
 };
 use syscalls::Sysno;
 
-use super::vdso::{auxiliary_entry, auxiliary_value};
+use super::vdso::{SCRATCH_BYTES, auxiliary_entry, auxiliary_value};
 use super::{Stop, Tracee, Tracer};
 use crate::host_files::StandIn;
 use crate::{MAX_OPEN_FILES, STACK_BYTES};
@@ -60,10 +60,35 @@ pub(crate) fn launch(
     program: &Program,
     shell: Option<&StandIn>,
 ) -> io::Result<Tracee> {
+    let mut tracee = start_shell(tracer, shell.map_or(&program.directory, |it| &it.folder))?;
+    let variables = program.environment.iter().filter(|(name, _)| *name != "PWD");
+    let variables = variables.map(|(name, value)| format!("{name}={value}").into_bytes());
+    let directory = [b"PWD=", program.shown_directory.as_os_str().as_bytes()].concat();
+    let arguments = tracee.write_arguments(
+        tracer,
+        shell.map_or(SHELL.as_bytes(), |it| &it.path),
+        [SHELL, "-c", &program.command].map(Vec::from).into(),
+        variables.chain([directory]).collect(),
+    )?;
+    match tracee.begin(tracer, Sysno::execve, &arguments) {
+        Stop::Exec(_) => Ok(tracee),
+        stop => Err(io::Error::from_raw_os_error(-tracee.result(stop) as i32)),
+    }
+}
+
+/// Returns a thread that may only be made to execute a program, and the address of its scratch
+/// memory.
+pub(crate) fn launch_without_program(tracer: &mut Tracer) -> io::Result<(Tracee, u64)> {
+    let mut tracee = start_shell(tracer, Path::new("/"))?;
+    let scratch = tracee.allocate(tracer, SCRATCH_BYTES as u64)?;
+    Ok((tracee, scratch))
+}
+
+fn start_shell(tracer: &mut Tracer, directory: &Path) -> io::Result<Tracee> {
     let waiting = Command::new(SHELL)
         .args(["-c", "read -r line"])
         .env_clear()
-        .current_dir(shell.map_or(&program.directory, |it| &it.folder))
+        .current_dir(directory)
         // ^C at the terminal is for the campaign alone.
         .process_group(0)
         .stdin(Stdio::piped())
@@ -74,50 +99,42 @@ pub(crate) fn launch(
     tracer.adopt(tid);
     let mut tracee = attach(tracer, tid)?;
     prepare(&mut tracee, tracer)?;
-    let path = shell.map_or(SHELL.as_bytes(), |it| &it.path);
-    let arguments = write_arguments(&mut tracee, tracer, path, program)?;
-    match tracee.begin(tracer, Sysno::execve, &arguments) {
-        Stop::Exec(_) => Ok(tracee),
-        stop => Err(io::Error::from_raw_os_error(-tracee.result(stop) as i32)),
-    }
-}
-
-/// Returns the three arguments of the `execve`.
-fn write_arguments(
-    tracee: &mut Tracee,
-    tracer: &mut Tracer,
-    path: &[u8],
-    program: &Program,
-) -> io::Result<[u64; 3]> {
-    let variables = program.environment.iter().filter(|(name, _)| *name != "PWD");
-    let variables = variables.map(|(name, value)| format!("{name}={value}").into_bytes());
-    let lists = [
-        vec![path.to_owned()],
-        [SHELL, "-c", &program.command].map(Vec::from).into(),
-        variables
-            .chain([[b"PWD=", program.shown_directory.as_os_str().as_bytes()].concat()])
-            .collect(),
-    ];
-    let count = lists.iter().map(|list| list.len() as u64 + 1).sum::<u64>();
-    let len = 8 * count + lists.iter().flatten().map(|text| text.len() as u64 + 1).sum::<u64>();
-    let (protection, flags) =
-        (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
-    let mapping = [0, len, protection as u64, flags as u64, u64::MAX, 0];
-    let start = tracee.execute(tracer, Sysno::mmap, &mapping) as u64;
-    let (mut pointers, mut texts, mut starts) = (Vec::new(), Vec::new(), Vec::new());
-    for list in lists {
-        starts.push(start.wrapping_add(8 * pointers.len() as u64));
-        for text in list {
-            pointers.push(start.wrapping_add(8 * count + texts.len() as u64));
-            texts.extend(CString::new(text)?.into_bytes_with_nul());
-        }
-        pointers.push(0);
-    }
-    tracee.memory().write(start, &[bytemuck::cast_slice(&pointers), &texts[..]].concat())?;
-    Ok([pointers[0], starts[1], starts[2]])
+    Ok(tracee)
 }
 
 impl Tracee {
+    /// Returns the address of new memory.
+    pub(crate) fn allocate(&mut self, tracer: &mut Tracer, len: u64) -> io::Result<u64> {
+        let protection = (libc::PROT_READ | libc::PROT_WRITE) as u64;
+        let flags = (libc::MAP_PRIVATE | libc::MAP_ANONYMOUS) as u64;
+        self.try_execute(tracer, Sysno::mmap, &[0, len, protection, flags, u64::MAX, 0])
+    }
+
+    /// Returns the three arguments of an `execve`.
+    pub(crate) fn write_arguments(
+        &mut self,
+        tracer: &mut Tracer,
+        path: &[u8],
+        arguments: Vec<Vec<u8>>,
+        environment: Vec<Vec<u8>>,
+    ) -> io::Result<[u64; 3]> {
+        let lists = [vec![path.to_owned()], arguments, environment];
+        let count = lists.iter().map(|list| list.len() as u64 + 1).sum::<u64>();
+        let len = 8 * count + lists.iter().flatten().map(|text| text.len() as u64 + 1).sum::<u64>();
+        let start = self.allocate(tracer, len)?;
+        let (mut pointers, mut texts, mut starts) = (Vec::new(), Vec::new(), Vec::new());
+        for list in lists {
+            starts.push(start.wrapping_add(8 * pointers.len() as u64));
+            for text in list {
+                pointers.push(start.wrapping_add(8 * count + texts.len() as u64));
+                texts.extend(CString::new(text)?.into_bytes_with_nul());
+            }
+            pointers.push(0);
+        }
+        self.memory().write(start, &[bytemuck::cast_slice(&pointers), &texts[..]].concat())?;
+        Ok([pointers[0], starts[1], starts[2]])
+    }
+
     /// Tells a program that was just loaded its real and effective user, and then its groups.
     pub(crate) fn replace_ids(&self, ids: [u32; 4]) -> nix::Result<()> {
         // Linux puts the four entries in a row.

@@ -109,7 +109,7 @@ impl Actions {
             cx.count("connection_reset", connections as u64);
         }
         if let Some(number) = step.fails_read.filter(|_| cx.may_disrupt()) {
-            cx.kernel.storage[at.index()].disk.fail_read(number);
+            cx.kernel.storage.disk_mut(at).fail_read(number);
         }
         if let Some(kill) = &step.kills {
             nodes.kill_program(cx, at, kill);

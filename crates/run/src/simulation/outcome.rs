@@ -237,6 +237,7 @@ fn leave_nodes_in(
     for node in plan.node_ids() {
         let folder = folder.join(plan.name_of(node));
         kernel.storage[node.index()].export_data(&folder.join("data"))?;
+        kernel.storage[node.index()].export_volumes(&folder.join("volumes"))?;
         core_files.extend(supervisor.write_core_files(kernel, node, &folder)?);
     }
     Ok(core_files)

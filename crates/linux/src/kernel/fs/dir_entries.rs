@@ -43,7 +43,7 @@ impl Storage {
         let is_layer_apart = world.config.view.caller.is_none();
         let [one, other] = inodes.map(|inode| {
             let inode = &self.tree[inode?];
-            Some((inode.is_on_disk, is_layer_apart && inode.layer_device.is_some()))
+            Some((inode.superblock.0, is_layer_apart && inode.layer_device.is_some()))
         });
         one.unwrap_or_default() == other.unwrap_or_default()
     }
@@ -60,7 +60,8 @@ impl Storage {
     ) -> Result<(), Errno> {
         let space = if moment == Moment::Create { Space::Needed } else { Space::NotNeeded };
         let is_on_disk = self.is_on_disk(entry);
-        let failure = is_on_disk.then(|| self.disk.next_failure(world, space)).flatten();
+        let failure =
+            is_on_disk.then(|| self.disks[self.node].next_failure(world, space)).flatten();
         let path = shown_path(&entry.path);
         let operation = match from {
             Some(from) => DiskOperation::rename(shown_path(from), path),
@@ -111,6 +112,7 @@ impl Storage {
     ) -> Result<InodeId, Errno> {
         let directory = entry.inode()?;
         check(self.tree[directory].is_directory(), Errno::ENOTDIR)?;
+        self.tree.check_writable(entry)?;
         entry.actor.check(&self.tree[directory], WRITE | EXECUTE)?;
         check(!self.tree[directory].is_pseudo, Errno::EOPNOTSUPP)?;
         let id = self.add_inode(world, entry, directory, kind, permissions);
@@ -176,6 +178,10 @@ impl Storage {
             _ if self.tree[entry.inode()?].is_directory() => return Err(Errno::EISDIR),
             _ => return Err(Errno::ENOTDIR),
         }
+        if self.tree.mounted_at(self.node, &entry.path).is_some() {
+            return self.check_type(entry.inode()?, is_for_directories).and(Err(Errno::EBUSY));
+        }
+        self.tree.check_writable(entry)?;
         self.check_removal(entry, is_for_directories)?;
         self.check_empty(entry.inode()?)?;
         self.change_names(world, Moment::Remove, entry, vec![self.edit(entry, None)?], None)?;
@@ -233,7 +239,12 @@ impl Storage {
         let may_replace = replacement != Replacement::Refuse;
         check(is_name(old), Errno::EBUSY)?;
         check(is_name(new), if may_replace { Errno::EBUSY } else { Errno::EEXIST })?;
-        check(self.is_same_device(world, [old.directory, new.directory]), Errno::EXDEV)?;
+        if [old, new].iter().any(|entry| self.tree.holds_mount_point(self.node, &entry.path)) {
+            return check(may_replace || new.node.is_none(), Errno::EEXIST).and(Err(Errno::EBUSY));
+        }
+        let is_near = self.is_same_device(world, [old.directory, new.directory]);
+        check(is_near && old.is_in_mount_of(new), Errno::EXDEV)?;
+        self.tree.check_writable(old)?;
         let inode = old.inode()?;
         new.check_name()?;
         check(new.directory.is_none_or(|it| !self.tree[it].is_removed()), Errno::ENOENT)?;
@@ -257,6 +268,7 @@ impl Storage {
     fn check_creation(&self, entry: &Entry) -> Result<InodeId, Errno> {
         let directory = entry.directory.ok_or(Errno::EACCES)?;
         check(!self.tree[directory].is_removed(), Errno::ENOENT)?;
+        self.tree.check_writable(entry)?;
         entry.actor.check(&self.tree[directory], WRITE | EXECUTE).map(|()| directory)
     }
 
@@ -264,10 +276,15 @@ impl Storage {
     fn check_removal(&self, entry: &Entry, is_for_directories: bool) -> Result<(), Errno> {
         let (inode, directory) = (entry.inode()?, entry.directory.ok_or(Errno::EACCES)?);
         entry.actor.check_removal(&self.tree[directory], &self.tree[inode])?;
+        self.check_type(inode, is_for_directories)?;
+        check(self.is_on_disk(entry) == self.tree[inode].is_on_disk, Errno::EBUSY)
+    }
+
+    fn check_type(&self, inode: InodeId, is_for_directories: bool) -> Result<(), Errno> {
         match (self.tree[inode].is_directory(), is_for_directories) {
             (true, false) => Err(Errno::EISDIR),
             (false, true) => Err(Errno::ENOTDIR),
-            _ => check(self.is_on_disk(entry) == self.tree[inode].is_on_disk, Errno::EBUSY),
+            _ => Ok(()),
         }
     }
 

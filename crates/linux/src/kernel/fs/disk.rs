@@ -1,12 +1,8 @@
-//! The device below a machine's data directory: how long it takes, and when it fails.
-
-use std::collections::BTreeSet;
+//! The device below a machine's data directory and volumes: how long it takes, and when it fails.
 
 use nix::errno::Errno;
 use quorate_engine::{Fault, Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
-use super::inode::InodeId;
-use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
 
 /// A sync covers what was written before it began. Of later writes it mostly covers some too, but
@@ -25,10 +21,8 @@ pub struct Disk {
     pub(in crate::kernel) chance: Stream,
     /// When a fault last made an operation fail, and the changes since [`SHUTDOWN_TIME`] after it.
     failure: Option<(WorldTime, u32)>,
-    /// The open files whose next sync reports that an earlier one has failed.
-    pub(super) unreported_files: BTreeSet<FileId>,
-    /// The files whose data has failed to be written, which no program has learned yet.
-    pub(super) unreported_inodes: BTreeSet<InodeId>,
+    /// Whether a call has failed since the node's start because files took all the space.
+    pub was_full: bool,
     /// Whether a sync has ever failed, which may have left holes in files.
     pub has_lost_data: bool,
     /// The error of the next write, after one that was cut short by it.
@@ -49,8 +43,7 @@ impl Disk {
             node,
             chance: Stream::new(seed, "disk", node.0.into(), 0),
             failure: None,
-            unreported_files: BTreeSet::new(),
-            unreported_inodes: BTreeSet::new(),
+            was_full: false,
             has_lost_data: false,
             write_error: None,
             reads_until_error: 0,

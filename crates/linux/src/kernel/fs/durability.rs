@@ -1,5 +1,6 @@
 //! The effects of syncs.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::PermissionsExt as _;
@@ -12,7 +13,9 @@ use super::Storage;
 use super::inode::{InodeId, InodeKind};
 use super::journal::SyncKind;
 use super::manner::{Manner, Sectors};
+use super::mounts::MountPoint;
 use super::pages::WHOLE_FILE;
+use super::superblock::Lower;
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
 use crate::machine_settings::Moment;
@@ -38,15 +41,15 @@ impl Storage {
     /// Returns whether the sync succeeded. After a failure some of the data is not on the disk and
     /// never will be, though the cache may still show it.
     pub(crate) fn make_durable(&mut self, world: &mut World, scope: &SyncScope) -> bool {
-        let fails = self.disk.next_sync_fails(world);
-        self.disk.has_lost_data |= fails;
+        let fails = self.disks[self.node].next_sync_fails(world);
+        self.disks[self.node].has_lost_data |= fails;
         let mut is_reported = fails;
         match scope {
             SyncScope::Disk if !fails => self.write_back(),
             SyncScope::Disk => {
-                for id in self.dirty.ids(|_| true) {
+                for id in self.dirty_files(&self.tree.disks_of(self.node)) {
                     self.fail_sync(id, &WHOLE_FILE);
-                    self.disk.unreported_inodes.insert(id);
+                    self.unreported_inodes.insert(id);
                 }
             }
             SyncScope::Files(files) => {
@@ -55,8 +58,8 @@ impl Storage {
                         true => self.fail_sync(*inode, bytes),
                         false => self.sync(*inode, bytes, *kind),
                     }
-                    is_reported |= self.disk.unreported_files.remove(file);
-                    is_reported |= self.disk.unreported_inodes.remove(inode);
+                    is_reported |= self.unreported_files.remove(file);
+                    is_reported |= self.unreported_inodes.remove(inode);
                 }
             }
         }
@@ -71,13 +74,13 @@ impl Storage {
         self.find_stores(id, bytes);
         let unplaced = self.tree.file(id).and_then(|file| file.stored.unplaced_pages(bytes).pop());
         // ext4 records a length as it places pages. A range of old pages leaves that as it is.
-        let end = match self.tree.journal.is_ext4() && *bytes != WHOLE_FILE {
+        let end = match self.tree.journal(id).is_ext4() && *bytes != WHOLE_FILE {
             true => unplaced.map_or(0, |last| (last + 1) * PAGE_BYTES),
             false => bytes.end.next_multiple_of(PAGE_BYTES),
         };
         let len = self.tree[id].len().min(end);
         if unplaced.is_some() || self.tree.file(id).is_some_and(|file| len > file.stored.len) {
-            self.tree.journal.touch(id, SyncKind::Data);
+            self.tree.journal(id).touch(id, SyncKind::Data);
         }
         self.tree.commit_for(id, kind);
         let Some(file) = self.tree.file(id) else { return };
@@ -98,14 +101,19 @@ impl Storage {
 
     /// Linux marks the pages as clean, and tells each open file of the inode once.
     fn fail_sync(&mut self, id: InodeId, bytes: &Range<u64>) {
-        self.disk.unreported_files.extend(self.open.ids(|open| open.inode == id));
+        self.unreported_files.extend(self.open.ids(|open| open.inode == id));
         if self.tree.file(id).is_none() {
             return;
         }
+        for sharer in self.tree.users_of(self.tree[id].superblock) {
+            self.disks[sharer].has_lost_data = true;
+        }
         self.find_stores(id, bytes);
         self.tree.commit_for(id, SyncKind::Data);
-        let is_ext4 = self.tree.journal.is_ext4();
-        let (Some(file), chance) = (self.tree.file(id), &mut self.disk.chance) else { return };
+        let is_ext4 = self.tree.journal(id).is_ext4();
+        let (Some(file), chance) = (self.tree.file(id), &mut self.disks[self.node].chance) else {
+            return;
+        };
         let (pages, keeps_cache) = (file.stored.dirty_pages(bytes), chance.chance(500_000));
         let manner = Manner::draw(chance, &pages);
         // ext4 has recorded the length before the writes fail.
@@ -128,7 +136,7 @@ impl Storage {
         has_failed: bool,
     ) -> Result<(), Errno> {
         let failure = has_failed.then_some(Errno::EIO);
-        self.disk.note_result(world.now, has_failed);
+        self.disks[self.node].note_result(world.now, has_failed);
         match scope {
             SyncScope::Disk => world.reach(self.node, Moment::Synced),
             SyncScope::Files(files) => {
@@ -145,13 +153,13 @@ impl Storage {
         failure.map_or(Ok(()), Err)
     }
 
-    /// Makes all data on the disk durable, as Linux does by itself after a while.
+    /// Makes all data on the machine's disks durable, as Linux does by itself after a while.
     pub fn write_back(&mut self) {
-        self.tree.commit_all();
-        self.dirty
-            .ids(|_| true)
-            .into_iter()
-            .for_each(|id| self.sync(id, &WHOLE_FILE, SyncKind::Data));
+        let disks = self.tree.disks_of(self.node);
+        disks.iter().for_each(|disk| self.tree.commit_all(*disk));
+        for id in self.dirty_files(&disks) {
+            self.sync(id, &WHOLE_FILE, SyncKind::Data);
+        }
     }
 
     /// Commits the journal and writes files back, if they have waited long enough.
@@ -161,8 +169,28 @@ impl Storage {
 
     /// Copies the data directory into a new folder of the host.
     pub fn export_data(&mut self, folder: &Path) -> io::Result<()> {
-        for (path, inode) in self.tree.walk() {
-            let Ok(relative) = path.strip_prefix(DATA_DIRECTORY) else { continue };
+        self.tree.data_directory(self.node).map_or(Ok(()), |root| self.export(root, folder))
+    }
+
+    /// Copies what a container has written to its disks, but for bound ones, into a new folder. That
+    /// gets an entry such as `var%lib%redis` for each, so that no link in one leads into another.
+    pub fn export_volumes(&mut self, folder: &Path) -> io::Result<()> {
+        let points = Vec::from_iter(self.tree.mount_points_of(self.node).map(|it| it.1.clone()));
+        let mut exported = BTreeSet::from([DATA_DIRECTORY[1..].replace('/', "%")]);
+        for MountPoint { target, root, .. } in points.into_iter().rev() {
+            let name = target.to_string_lossy()[1..].replace('/', "%");
+            let is_bound = self.tree[root].lower.is_some()
+                && matches!(self.tree.superblock_of(root).lower, Lower::Bound);
+            if exported.insert(name.clone()) && self.tree[root].is_on_disk && !is_bound {
+                self.export(root, &folder.join(name))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn export(&mut self, root: InodeId, folder: &Path) -> io::Result<()> {
+        for (path, inode) in self.tree.walk(root) {
+            let Ok(relative) = path.strip_prefix("/") else { continue };
             self.find_stores(inode, &WHOLE_FILE);
             let (copy, inode) = (folder.join(relative), &mut self.tree[inode]);
             match &mut inode.kind {

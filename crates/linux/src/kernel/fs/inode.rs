@@ -24,6 +24,23 @@ pub(crate) type Timestamp = i128;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct InodeId(pub(super) u64);
 
+/// Names a [file system](super::superblock).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct SuperblockId(pub(super) usize);
+
+impl InodeId {
+    /// The own folders of a machine that is no container lie below this root. The host's files have
+    /// another one.
+    pub(super) const ROOT: InodeId = InodeId(1);
+}
+
+/// The file systems of a machine that is no container.
+impl SuperblockId {
+    /// The temporary folders and the layer. It also has all files that never had a name.
+    pub(crate) const MEMORY: SuperblockId = SuperblockId(0);
+    pub(crate) const DATA: SuperblockId = SuperblockId(1);
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct Inode {
     pub(crate) number: u64,
@@ -46,9 +63,12 @@ pub(crate) struct Inode {
     /// How many of them are open files, working directories and running programs.
     pub(super) uses: u32,
     pub(crate) times: Times,
-    /// Whether the inode is in the data directory. Other inodes are never slow, and never fail.
+    pub(crate) superblock: SuperblockId,
+    /// Whether it is the top of a tree, and so needs no name.
+    pub(super) is_root: bool,
+    /// Whether its file system is on a disk. Other inodes are never slow, and never fail.
     pub(crate) is_on_disk: bool,
-    /// The host's device, if the inode belongs to the layer above the host's files.
+    /// Its device, if the inode belongs to the layer above the host's files, or to a container.
     pub(crate) layer_device: Option<u64>,
     /// The file of the host from which it was imported.
     pub(crate) lower: Option<Arc<LowerFile>>,
@@ -58,7 +78,7 @@ pub(crate) struct Inode {
     pub(crate) kind: InodeKind,
 }
 
-/// A file of the host, with its [two paths](crate::host_files). Neither has links.
+/// A file of the host or of an image, with its [two paths](crate::host_files). Neither has links.
 #[derive(Debug)]
 pub(crate) struct LowerFile {
     pub(crate) original: PathBuf,
@@ -109,7 +129,7 @@ pub(crate) enum Device {
 }
 
 impl LowerFile {
-    pub(super) fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
+    pub(crate) fn read(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; len.min(self.attributes.len.saturating_sub(offset) as usize)];
         File::open(&self.real)?.read_exact_at(&mut bytes, offset).map(|()| bytes)
     }
@@ -138,6 +158,8 @@ impl Inode {
             holds: 0,
             uses: 0,
             times: Times::default(),
+            superblock: SuperblockId::MEMORY,
+            is_root: false,
             is_on_disk,
             layer_device: None,
             lower: None,
@@ -153,20 +175,16 @@ impl Inode {
             // As in overlayfs, 1 says that the subdirectories were not counted.
             true if self.lower.is_some() => 1,
             true => 2 + self.subdirectories,
-            false => self.names.len() as u32 + u32::from(self.is_pseudo),
+            false => (self.names.len() as u32).max(u32::from(self.is_pseudo || self.is_root)),
         }
     }
 
     pub(crate) fn is_removed(&self) -> bool {
-        self.names.is_empty() && !self.is_pseudo && !self.is_root_of_host()
+        self.names.is_empty() && !self.is_pseudo && !self.is_root
     }
 
     pub(crate) fn is_memfd(&self) -> bool {
         self.is_removed() && self.last_path.as_os_str() == MEMFD_PATH
-    }
-
-    pub(super) fn is_root_of_host(&self) -> bool {
-        self.lower.as_ref().is_some_and(|lower| lower.original.as_os_str() == "/")
     }
 
     /// The number that programs see. The host's are unique only within a device.

@@ -1,4 +1,4 @@
-//! The writable layer above the host's files.
+//! The writable layer above the files of the host, or of an image.
 //!
 //! A file of the host gets an inode when a path first leads to it. From then on its names and
 //! attributes are the machine's own, and change as those of any other inode. Its bytes stay on the
@@ -14,19 +14,23 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use nix::errno::Errno;
+use quorate_image::{EntryKind, Image};
 use rustix::fs::FileType;
 
 use super::Storage;
 use super::contents::Contents;
-use super::inode::{Inode, InodeId, InodeKind, LowerFile, Times, Timestamp};
+use super::inode::{Inode, InodeId, InodeKind, LowerFile, Readers, SuperblockId, Times, Timestamp};
 use super::mounts::Mounts;
 use super::permissions::{EXECUTE, READ, WRITE};
+use super::stored::Stored;
+use super::superblock::{Lower, Medium};
 use super::tree::Tree;
 use crate::PAGE_BYTES;
 use crate::host_files::{Attributes, Use};
 use crate::kernel::clocks::SECOND;
+use crate::kernel::credentials::ORDINARY;
 
-/// The time of a test's directories: the year 2000, since a ZIP file takes no date before 1980.
+/// The time of a test's directories, and of bound ones: the year 2000, since a ZIP file takes no date before 1980.
 const DIRECTORY_SECONDS: i64 = 946_684_800;
 const COPIED_PART_BYTES: usize = 64 << 10;
 
@@ -44,35 +48,63 @@ impl Tree {
     ) -> Result<Option<InodeId>, Errno> {
         let upper = self.entry(directory, name);
         let (None, Some(lower)) = (upper, &self[directory].lower) else { return Ok(upper) };
+        let superblock = self[directory].superblock;
         let original = lower.original.join(name);
-        if self.imported(&original).is_some() || self[directory].is_removed() {
+        if self.imported(superblock, &original).is_some() || self[directory].is_removed() {
             return Ok(None);
         }
-        match self.import(mounts, original, Some(directory)) {
+        match self.import(mounts, superblock, original, Some(directory)) {
             Err(Errno::ENOENT | Errno::ENAMETOOLONG) => Ok(None),
             imported => imported.map(Some),
         }
     }
 
+    /// The inode of `/`.
+    pub(super) fn import_root(&mut self, mounts: &Mounts) -> Result<InodeId, Errno> {
+        let known = self.imported(mounts.layer, Path::new("/"));
+        known.map_or_else(|| self.import(mounts, mounts.layer, "/".into(), None), Ok)
+    }
+
+    /// The inode for which Linux's descriptors of a real path stand on a machine.
+    pub(crate) fn inode_in_linux(&self, mounts: &Mounts, real: &Path) -> Option<InodeId> {
+        match mounts.container {
+            Some(_) => mounts.inodes_in_linux.get(real.as_os_str()).copied(),
+            None => self.imported(mounts.layer, mounts.host.original(real)),
+        }
+    }
+
     /// The inode of the file that the host has at this path, wherever the machine has moved it.
     pub(super) fn import_path(&mut self, mounts: &Mounts, path: &Path) -> Result<InodeId, Errno> {
-        if let Some(inode) = self.imported(path) {
+        if let Some(inode) = self.imported(mounts.host_layer, path) {
             return Ok(inode);
         }
         let parent = path.parent().map(|parent| self.import_path(mounts, parent)).transpose()?;
-        self.import(mounts, path.to_owned(), parent)
+        self.import(mounts, mounts.host_layer, path.to_owned(), parent)
     }
 
-    fn import(
+    pub(super) fn import(
         &mut self,
         mounts: &Mounts,
+        superblock: SuperblockId,
         original: PathBuf,
         directory: Option<InodeId>,
     ) -> Result<InodeId, Errno> {
         if directory.is_some_and(|directory| !self[directory].is_directory()) {
             return Err(Errno::ENOTDIR);
         }
-        let inode = inode_of_host(mounts, &original).map_err(errno_of)?;
+        let mut inode = match &self[superblock].lower {
+            Lower::Host => inode_of_host(mounts, &original).map_err(errno_of)?,
+            Lower::Bound => bound_inode(mounts, &original).map_err(errno_of)?,
+            Lower::Image(image) => inode_of_image(image, &original).ok_or(Errno::ENOENT)?,
+        };
+        inode.superblock = superblock;
+        inode.is_root = directory.is_none();
+        inode.is_on_disk = self[superblock].medium == Medium::Disk;
+        inode.layer_device.get_or_insert(superblock.device());
+        // What Linux reads, no fault can strike.
+        if inode.is_on_disk && matches!(self[superblock].lower, Lower::Image(_)) {
+            inode.readers = Readers::Simulated;
+        }
         let id = self.add_imported(&original, inode);
         if let Some((directory, name)) = directory.zip(original.file_name()) {
             self.set_entry(directory, name, Some(id));
@@ -87,19 +119,33 @@ impl Tree {
         directory: InodeId,
     ) -> io::Result<Vec<(OsString, Attributes)>> {
         let Some(lower) = &self[directory].lower else { return Ok(Vec::new()) };
-        mounts.host.note(&lower.real, Use::Listed);
+        let superblock = self[directory].superblock;
         let is_shown = |name: &OsString| {
             let original = lower.original.join(name);
             self.entry(directory, name).is_none()
-                && self.imported(&original).is_none()
-                && mounts.is_listed(&original)
+                && self.imported(superblock, &original).is_none()
+                && self.is_listed(mounts, superblock, &original)
         };
+        if let Lower::Image(image) = &self[superblock].lower {
+            let children = image.children(&lower.original).into_iter();
+            let entries = children.map(|(name, it)| (name.to_owned(), Attributes::in_image(it)));
+            return Ok(entries.filter(|(name, _)| is_shown(name)).collect());
+        }
+        mounts.host.note(&lower.real, Use::Listed);
         let describe = |name: OsString| {
             let attributes = mounts.host.attributes(&lower.real.join(&name), false).ok()?;
             Some((name, attributes))
         };
         let names = lower.real.read_dir()?.flatten().map(|entry| entry.file_name());
         Ok(names.filter(is_shown).filter_map(describe).collect())
+    }
+
+    pub(crate) fn is_listed(&self, mounts: &Mounts, of: SuperblockId, original: &Path) -> bool {
+        match self[of].lower {
+            Lower::Host => mounts.is_listed(original),
+            Lower::Bound => mounts.is_listed(original) && !describes_host(original),
+            Lower::Image(_) => true,
+        }
     }
 
     /// Makes sure that a directory has an entry of its own, unless it is empty below the layer too.
@@ -128,31 +174,77 @@ fn inode_of_host(mounts: &Mounts, original: &Path) -> io::Result<Inode> {
     let real = mounts.host.locate(original.to_owned());
     // Some hosts keep a temporary folder elsewhere, behind a link.
     let attributes = mounts.host.attributes(&real, Tree::is_temporary_folder(original))?;
-    let lower = Arc::new(LowerFile { original: original.to_owned(), real, attributes });
-    let kind = match attributes.kind() {
-        FileType::Directory => InodeKind::Directory([].into()),
-        FileType::Symlink => InodeKind::Link(mounts.shown(&mounts.host.read_link(&lower.real)?)),
-        FileType::Socket => InodeKind::Socket,
-        _ => InodeKind::HostFile(Arc::clone(&lower)),
-    };
-    // A directory's real time changes with every file that the user puts there.
-    let [seconds, nanoseconds] = match attributes.is_directory() {
-        true if mounts.view.caller.is_some() => [DIRECTORY_SECONDS, 0],
-        true => [0, 0],
-        false => attributes.modified,
-    };
-    let time = Timestamp::from(seconds) * Timestamp::from(SECOND) + Timestamp::from(nanoseconds);
     let owner = mounts.shown_owner(original, attributes.owner);
-    let may_write = mounts.is_writable_for_caller(&lower.real, owner, attributes.mode);
+    let may_write = mounts.is_writable_for_caller(&real, owner, attributes.mode);
+    let lower = LowerFile { original: original.to_owned(), real, attributes };
+    let mut inode = inode_of(lower, |real| Ok(mounts.shown(&mounts.host.read_link(real)?)))?;
+    // A directory's real time changes with every file that the user puts there.
+    if inode.is_directory() {
+        inode.times = times_at([mounts.view.caller.as_ref().map_or(0, |_| DIRECTORY_SECONDS), 0]);
+    }
     Ok(Inode {
         user: owner,
         group: owner,
-        times: Times::all(time),
         layer_device: Some(attributes.device),
         rights_of_host: READ | EXECUTE | if may_write { WRITE } else { 0 },
+        ..inode
+    })
+}
+
+/// A bound file belongs to the first ordinary user, as on most machines of developers. The
+/// container's user may be meant to be the developer, so everybody has the owner's rights.
+fn bound_inode(mounts: &Mounts, original: &Path) -> io::Result<Inode> {
+    if describes_host(original) {
+        return Err(Errno::ENOENT.into());
+    }
+    let real = mounts.host.locate(original.to_owned());
+    let attributes = mounts.host.attributes(&real, false)?;
+    let lower = LowerFile { original: original.to_owned(), real, attributes };
+    let mut inode = inode_of(lower, |real| mounts.host.read_link(real))?;
+    if inode.is_directory() {
+        inode.times = times_at([DIRECTORY_SECONDS, 0]);
+    }
+    Ok(Inode { user: ORDINARY, group: ORDINARY, rights_of_host: attributes.mode >> 6 & 7, ..inode })
+}
+
+/// Such files differ from run to run. But a project may lie in a folder of `/dev/shm`.
+fn describes_host(original: &Path) -> bool {
+    ["/proc", "/sys", "/dev"].iter().any(|folder| original.starts_with(folder))
+        && !original.parent().is_some_and(|folder| folder.starts_with("/dev/shm"))
+}
+
+fn inode_of_image(image: &Image, original: &Path) -> Option<Inode> {
+    let entry = image.entries.get(original)?;
+    let attributes = Attributes::in_image(entry);
+    let lower = LowerFile { original: original.to_owned(), real: image.real(original), attributes };
+    let inode = inode_of(lower, |_| match &entry.kind {
+        EntryKind::Link(target) => Ok(target.clone()),
+        _ => Err(Errno::EINVAL.into()),
+    });
+    Some(Inode { user: entry.user, group: entry.group, ..inode.ok()? })
+}
+
+fn inode_of(
+    lower: LowerFile,
+    read_link: impl Fn(&Path) -> io::Result<PathBuf>,
+) -> io::Result<Inode> {
+    let attributes = lower.attributes;
+    let lower = Arc::new(lower);
+    let kind = match attributes.kind() {
+        FileType::Directory => InodeKind::Directory([].into()),
+        FileType::Symlink => InodeKind::Link(read_link(&lower.real)?),
+        FileType::Socket => InodeKind::Socket,
+        _ => InodeKind::HostFile(Arc::clone(&lower)),
+    };
+    Ok(Inode {
+        times: times_at(attributes.modified),
         lower: Some(lower),
         ..Inode::new(0, kind, attributes.mode & 0o7777, false)
     })
+}
+
+fn times_at([seconds, nanoseconds]: [i64; 2]) -> Times {
+    Times::all(Timestamp::from(seconds) * Timestamp::from(SECOND) + Timestamp::from(nanoseconds))
 }
 
 impl Storage {
@@ -165,16 +257,23 @@ impl Storage {
         kept_bytes: u64,
     ) -> Result<(), Errno> {
         let Some(lower) = self.tree[id].host_file() else { return Ok(()) };
-        let kept_bytes = kept_bytes.min(lower.attributes.len);
+        let Inode { superblock, is_on_disk, .. } = self.tree[id];
+        // A loss of power may undo the cut.
+        let kept_bytes = if is_on_disk { u64::MAX } else { kept_bytes }.min(lower.attributes.len);
         let blocks = kept_bytes.div_ceil(PAGE_BYTES);
-        if blocks > self.min_free_blocks(false) && blocks > self.free_blocks(false) {
-            self.usage.was_full = true;
+        if blocks > self.min_free_blocks(superblock) && blocks > self.free_blocks(superblock) {
+            self.disks[self.node].was_full = true;
             return Err(Errno::ENOSPC);
         }
         let mut contents = read_contents(mounts, &lower.real, kept_bytes).map_err(errno_of)?;
         contents.set_len(lower.attributes.len);
+        if is_on_disk {
+            contents.stored = Stored::of(contents.cache.clone(), contents.len());
+        }
         self.tree[id].kind = InodeKind::File(contents);
-        self.tree[id].rights_of_host &= !EXECUTE;
+        if let Lower::Host = self.tree[superblock].lower {
+            self.tree[id].rights_of_host &= !EXECUTE;
+        }
         self.charge(id, blocks, blocks);
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Files. Each machine has its data directory and its temporary folders in the supervisor's memory,
-//! and sees the rest of the host's files below a writable layer.
+//! and sees the rest of the host's files below a writable layer. A container has volumes too, and
+//! may have an image in the place of the host.
 
 mod attributes;
 mod contents;
@@ -13,6 +14,7 @@ mod journal;
 mod layer;
 mod locks;
 mod manner;
+mod mount_points;
 mod mounts;
 mod pages;
 mod paths;
@@ -23,8 +25,10 @@ mod read_write;
 mod space;
 mod storages;
 mod stored;
+mod superblock;
 mod tree;
 mod unsynced_names;
+mod volumes;
 mod walk;
 mod write_back;
 
@@ -37,11 +41,13 @@ pub(crate) use self::contents::Contents;
 pub(crate) use self::dir_entries::Replacement;
 use self::disk::Disk;
 pub(crate) use self::durability::{FileSync, SyncScope};
-pub(crate) use self::inode::{Device, InodeId, InodeKind, LowerFile, Readers, Times, Timestamp};
+pub(crate) use self::inode::{
+    Device, InodeId, InodeKind, LowerFile, Readers, SuperblockId, Times, Timestamp,
+};
 pub(crate) use self::journal::SyncKind;
 use self::locks::Locks;
 pub(crate) use self::locks::{Lock, LockKind, LockOwner};
-pub(crate) use self::mounts::{HostPath, MountId, Mounts};
+pub(crate) use self::mounts::{HostPath, MountId, MountTables, Mounts};
 pub(crate) use self::pages::WHOLE_FILE;
 pub(crate) use self::paths::{Directory, Ending, Entry, Follow, Lookup, Walked};
 pub(crate) use self::permissions::{Actor, EXECUTE, READ, WRITE};
@@ -49,19 +55,24 @@ pub(crate) use self::read_write::Allocation;
 pub(crate) use self::space::Shortage;
 use self::space::Usage;
 pub(crate) use self::storages::Storages;
+pub(crate) use self::superblock::{Lower, Medium};
 pub(crate) use self::tree::Tree;
 use super::config::Config;
-use super::credentials::Credentials;
 use super::ids::{FileId, IdMap};
 
-/// One machine's files.
+/// The files of one machine, or of all containers, since those can share volumes.
 #[derive(Clone, Debug)]
 pub struct Storage {
+    /// The machine that acts. Its clock dates a change, and its faults strike it.
     node: NodeId,
     pub(crate) tree: Tree,
     pub(crate) locks: Locks,
-    pub disk: Disk,
-    pub usage: Usage,
+    disks: IdMap<NodeId, Disk>,
+    usage: Usage,
+    /// The open files whose next sync reports that an earlier one has failed.
+    unreported_files: BTreeSet<FileId>,
+    /// The files whose data has failed to be written, which no program has learned yet.
+    unreported_inodes: BTreeSet<InodeId>,
     /// The files that may have dirty pages, and for how many seconds they have had them.
     dirty: IdMap<InodeId, u32>,
     /// The files that programs have mapped, each with the open file of its last mapping.
@@ -85,20 +96,26 @@ pub(crate) struct OpenInode {
 
 impl Storage {
     pub(super) fn new(node: NodeId, config: &Config) -> Storage {
-        let mut tree = Tree::new(config.file_system);
-        tree.give_data_directory_to(&Credentials::of(config.user));
+        let mut disks = IdMap::default();
+        disks.insert(node, Disk::new(node, config.seed));
         Storage {
             node,
-            tree,
+            tree: Tree::new(config),
             locks: Locks::default(),
-            disk: Disk::new(node, config.seed),
-            usage: Usage::new(config.disk_bytes),
+            disks,
+            usage: Usage::default(),
+            unreported_files: BTreeSet::new(),
+            unreported_inodes: BTreeSet::new(),
             dirty: IdMap::default(),
             mapped: IdMap::default(),
             write_protected: BTreeSet::new(),
             open: IdMap::default(),
             pipe_ends: IdMap::default(),
         }
+    }
+
+    pub(crate) fn disk(&mut self) -> &mut Disk {
+        &mut self.disks[self.node]
     }
 
     pub(super) fn open(&mut self, file: FileId, inode: InodeId) {

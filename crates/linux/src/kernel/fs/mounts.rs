@@ -3,13 +3,18 @@
 //! Linux's own mounts would need a namespace, which many machines forbid.
 
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
+use std::ops::{Index, IndexMut};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
 
 use nix::libc::S_IWUSR;
+use quorate_engine::NodeId;
+use quorate_image::Image;
 use rustix::fs::Access;
 
+use super::inode::{InodeId, SuperblockId};
 use crate::host_files::{HostFiles, HostView, Mount};
 use crate::kernel::config::Config;
 use crate::kernel::credentials::{Credentials, NOBODY, ROOT};
@@ -18,7 +23,29 @@ use crate::kernel::credentials::{Credentials, NOBODY, ROOT};
 const USERS_TEMPORARY_FOLDERS: [&str; 2] = ["/tmp", "/var/tmp"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct MountId(usize);
+pub(crate) enum MountId {
+    /// A folder of the host that [`HostView`] shows at another path.
+    Host(usize),
+    /// A [`MountPoint`].
+    Volume(usize),
+}
+
+/// Where a container has a file system, or a part of one.
+#[derive(Clone, Debug)]
+pub(crate) struct MountPoint {
+    pub(super) node: NodeId,
+    /// It has no links and dots.
+    pub(crate) target: PathBuf,
+    pub(crate) root: InodeId,
+    pub(crate) is_read_only: bool,
+}
+
+/// Each container has mounts of its own. All other machines have theirs in common.
+#[derive(Clone, Debug)]
+pub(crate) struct MountTables {
+    common: Mounts,
+    containers: BTreeMap<NodeId, Mounts>,
+}
 
 #[derive(Clone, Debug)]
 pub(crate) struct HostPath {
@@ -39,6 +66,50 @@ pub(crate) struct Mounts {
     simulated_user: u32,
     /// The path by which programs last opened each file of a mount, by its original path.
     opened: BTreeMap<PathBuf, PathBuf>,
+    pub(crate) container: Option<NodeId>,
+    pub(crate) image: Option<Arc<Image>>,
+    /// The file system at `/`.
+    pub(crate) layer: SuperblockId,
+    /// The one with the files of `view`. Without an image it is the same.
+    pub(super) host_layer: SuperblockId,
+    /// The root above the folders that hide those of the host.
+    pub(super) own_root: InodeId,
+    /// In a container: the inode for which Linux's descriptors of a real path stand.
+    pub(crate) inodes_in_linux: BTreeMap<OsString, InodeId>,
+    /// In a container: the mount through which Linux has last opened or executed an inode.
+    pub(crate) last_mounts: BTreeMap<InodeId, Option<MountId>>,
+    /// Why the container cannot start.
+    pub(crate) failure: Option<String>,
+}
+
+impl MountId {
+    pub(super) fn volume(self) -> Option<usize> {
+        if let MountId::Volume(index) = self { Some(index) } else { None }
+    }
+}
+
+impl MountTables {
+    pub(in crate::kernel) fn new(config: &Config) -> MountTables {
+        MountTables { common: Mounts::new(config), containers: BTreeMap::new() }
+    }
+
+    pub(super) fn insert(&mut self, container: NodeId, mounts: Mounts) {
+        self.containers.insert(container, mounts);
+    }
+}
+
+impl Index<NodeId> for MountTables {
+    type Output = Mounts;
+
+    fn index(&self, node: NodeId) -> &Mounts {
+        self.containers.get(&node).unwrap_or(&self.common)
+    }
+}
+
+impl IndexMut<NodeId> for MountTables {
+    fn index_mut(&mut self, node: NodeId) -> &mut Mounts {
+        self.containers.get_mut(&node).unwrap_or(&mut self.common)
+    }
 }
 
 impl Mounts {
@@ -49,7 +120,48 @@ impl Mounts {
             real_user: config.host.user(),
             simulated_user: Credentials::of(config.user).user.real,
             opened: BTreeMap::new(),
+            container: None,
+            image: None,
+            layer: SuperblockId::MEMORY,
+            host_layer: SuperblockId::MEMORY,
+            own_root: InodeId::ROOT,
+            inodes_in_linux: BTreeMap::new(),
+            last_mounts: BTreeMap::new(),
+            failure: None,
         }
+    }
+
+    /// The caller has yet to give it its file systems.
+    pub(super) fn of_container(config: &Config, node: NodeId) -> Mounts {
+        let image = config.machines[node.index()].image.clone();
+        let mut mounts = Mounts { container: Some(node), image, ..Mounts::new(config) };
+        if mounts.image.is_some() {
+            let shown = config.view.quorate.clone();
+            let quorate = Mount { real: mounts.original(&shown), shown };
+            mounts.view.mounts = Vec::from_iter(mounts.covers(&quorate.shown).then_some(quorate));
+            mounts.view.project = None;
+        }
+        mounts
+    }
+
+    /// The real path of a program or a library, for a debugger.
+    pub(crate) fn real_of_loaded(&self, shown: &Path) -> PathBuf {
+        let mut opened = self.inodes_in_linux.keys().map(PathBuf::from);
+        opened.find(|real| self.shown(real) == shown).unwrap_or_else(|| match &self.image {
+            Some(image) => image.resolve(shown).map(|path| image.real(&path)).unwrap_or_default(),
+            None => self.real(shown),
+        })
+    }
+
+    /// Whether Linux may open a real path for this inode. A container can have several inodes of one
+    /// real file, and only the path tells for which of them a descriptor stands.
+    pub(crate) fn claim(&mut self, real: &Path, inode: InodeId) -> bool {
+        self.container.is_none()
+            || *self.inodes_in_linux.entry(real.into()).or_insert(inode) == inode
+    }
+
+    pub(crate) fn note_mount(&mut self, inode: InodeId, mount: Option<MountId>) {
+        self.last_mounts.extend(self.container.map(|_| (inode, mount)));
     }
 
     /// Whether a path lies in a mount.
@@ -59,18 +171,23 @@ impl Mounts {
 
     /// The mount that begins at a path without links and dots.
     pub(super) fn mount_at(&self, shown: &Path) -> Option<(MountId, &Mount)> {
-        let mut mounts = (0..).map(MountId).zip(&self.view.mounts);
+        let mut mounts = (0..).map(MountId::Host).zip(&self.view.mounts);
         mounts.find(|(_, mount)| mount.shown.as_os_str() == shown.as_os_str())
     }
 
     /// The mount through which programs are shown a file that Linux has opened for them.
-    pub(crate) fn mount_of(&self, original: &Path) -> Option<MountId> {
+    pub(crate) fn mount_of(&self, inode: InodeId, original: &Path) -> Option<MountId> {
+        if let Some(mount) = self.last_mounts.get(&inode) {
+            return *mount;
+        }
         self.shown(original).ancestors().find_map(|path| self.mount_at(path)).map(|(id, _)| id)
     }
 
     /// The path at which a mount shows a file, if that lies within it.
     pub(super) fn shown_through(&self, mount: Option<MountId>, path: PathBuf) -> PathBuf {
-        let Some(mount) = mount.map(|id| &self.view.mounts[id.0]) else { return path };
+        let Some(MountId::Host(index)) = mount else { return path };
+        // A descriptor may come from a container with other mounts.
+        let Some(mount) = self.view.mounts.get(index) else { return path };
         match path.strip_prefix(&mount.real) {
             Ok(rest) => mount.shown.iter().chain(rest).collect(),
             Err(_) => path,
@@ -165,9 +282,9 @@ impl Mounts {
     }
 
     /// Records the path by which a file is opened or executed, which `/proc` has to show for it.
-    pub(crate) fn note_opened(&mut self, original: &Path, shown: &Path) {
-        if self.covers(shown) {
-            self.opened.insert(original.to_owned(), shown.to_owned());
+    pub(crate) fn note_opened(&mut self, real: &Path, shown: &Path) {
+        if self.container.is_some() || self.covers(shown) {
+            self.opened.insert(self.host.original(real).to_owned(), shown.to_owned());
         }
     }
 }

@@ -120,6 +120,11 @@ impl Entry {
         self.node.ok_or(Errno::ENOENT)
     }
 
+    /// Names cannot move between two mounts of a container, even within one file system.
+    pub(crate) fn is_in_mount_of(&self, other: &Entry) -> bool {
+        self.mount.and_then(MountId::volume) == other.mount.and_then(MountId::volume)
+    }
+
     pub(super) fn check_name(&self) -> Result<(), Errno> {
         (self.name().len() <= MAX_NAME_BYTES).then_some(()).ok_or(Errno::ENAMETOOLONG)
     }

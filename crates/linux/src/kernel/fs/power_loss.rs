@@ -3,11 +3,12 @@
 use std::ops::Range;
 
 use quorate_engine::trace::{DiskOperation, DiskOutcome, Kind};
-use quorate_engine::{Count, Stream};
+use quorate_engine::{Count, NodeId, Stream};
 use quorate_vfs::SECTOR_BYTES;
 
 use super::Storage;
 use super::contents::Contents;
+use super::inode::{InodeId, SuperblockId};
 use super::manner::Manner;
 use super::pages::{WHOLE_FILE, part_of_page};
 use super::stored::{FileChange, LostCommit};
@@ -16,20 +17,46 @@ use crate::kernel::world::World;
 use crate::trace::shown_path;
 
 impl Storage {
-    pub(in crate::kernel) fn lose_power(&mut self, world: &mut World) {
-        self.tree.empty_temporary_folders();
+    /// A disk keeps its power as long as any container runs that has mounted it.
+    pub(in crate::kernel) fn lose_power(&mut self, world: &mut World, running: &[NodeId]) {
+        self.tree.empty_temporary_folders(InodeId::ROOT);
         if world.config.loss_seed != 0 {
-            let (seed, earlier) = (world.config.loss_seed.into(), self.disk.chance.next_u64());
-            self.disk.chance = Stream::new(world.config.seed, "loss of power", seed, earlier);
+            let (seed, earlier) =
+                (world.config.loss_seed.into(), self.disks[self.node].chance.next_u64());
+            self.disks[self.node].chance =
+                Stream::new(world.config.seed, "loss of power", seed, earlier);
         }
-        let (manner, first_lost) = self.draw_loss();
-        let chance = &mut self.disk.chance;
-        let mut changes = self.tree.lose_changes(|number| match first_lost {
+        let mut lost = Vec::new();
+        for disk in self.tree.disks_of(self.node) {
+            if !self.tree.users_of(disk).any(|user| running.contains(&user)) {
+                lost.extend(self.lose_unsynced(world, disk));
+            }
+        }
+        // Other containers may still have their mappings.
+        if self.disks.len() == 1 {
+            self.mapped.clear();
+            self.write_protected.clear();
+        }
+        self.count_blocks();
+        let lost = lost.into_iter().map(|operation| operation.with_outcome(DiskOutcome::Lost));
+        world.trace.step(world.now, self.node, Kind::PowerLoss, |step| step.disk.extend(lost));
+    }
+
+    /// Returns the operations that one disk has lost.
+    fn lose_unsynced(&mut self, world: &mut World, disk: SuperblockId) -> Vec<DiskOperation> {
+        let (manner, first_lost) = self.draw_loss(disk);
+        let chance = &mut self.disks[self.node].chance;
+        let mut changes = self.tree.lose_changes(disk, |number| match first_lost {
             Some(first) => number < first,
             None => manner.keeps(chance, number),
         });
         let (names, mut lost, mut torn) = (changes.names.len() as u64, changes.names, 0);
-        for (path, id) in self.tree.walk() {
+        for (path, id) in self.tree[disk].root.map(|it| self.tree.walk(it)).unwrap_or_default() {
+            if disk.is_of_container() && self.tree[id].superblock != disk {
+                continue;
+            }
+            let mounted = disk.is_of_container().then(|| self.tree.path_on(self.node, id));
+            let path = mounted.flatten().unwrap_or(path);
             let Some(file) = self.tree.file(id) else { continue };
             let (path, changes) =
                 (shown_path(&path), changes.of_files.remove(&id).unwrap_or_default());
@@ -47,28 +74,25 @@ impl Storage {
             lost.extend((file.stored.len != len).then(|| DiskOperation::set_len(&path, len)));
             file.drop_cache();
         }
-        self.dirty.clear();
-        self.mapped.clear();
-        self.write_protected.clear();
-        self.disk.unreported_inodes.clear();
-        self.count_blocks();
+        self.dirty_files(&[disk].into()).iter().for_each(|id| _ = self.dirty.remove(id));
+        let inodes = self.tree.inodes();
+        self.unreported_inodes.retain(|id| inodes.get(id).is_some_and(|it| it.superblock != disk));
         world.faults.count(Count::DirectoryEntryLost, names);
         world.faults.count(Count::UnsyncedWriteLost, lost.len() as u64);
         world.faults.count(Count::TornWrite, torn);
-        let lost = lost.into_iter().map(|operation| operation.with_outcome(DiskOutcome::Lost));
-        world.trace.step(world.now, self.node, Kind::PowerLoss, |step| step.disk.extend(lost));
+        lost
     }
 
     /// Returns the manner, and the first change that an ordered journal has not committed.
-    fn draw_loss(&mut self) -> (Manner, Option<u64>) {
+    fn draw_loss(&mut self, disk: SuperblockId) -> (Manner, Option<u64>) {
         let mut changes = Vec::new();
-        for id in self.dirty.ids(|_| true) {
+        for id in self.dirty_files(&[disk].into()) {
             self.find_stores(id, &WHOLE_FILE);
             changes.extend(self.tree.file(id).iter().flat_map(|file| file.stored.changes()));
         }
         // Linux would have killed the program that has stored too much, and the loss of power has.
         self.take_shortage();
-        let (journal, chance) = (&self.tree.journal, &mut self.disk.chance);
+        let (journal, chance) = (&self.tree[disk].journal, &mut self.disks[self.node].chance);
         changes.extend(journal.numbers());
         let manner = Manner::draw(chance, &changes);
         // A journal may commit at any time, such as when its transaction is full.

@@ -44,7 +44,7 @@ impl Storage {
     ) -> Result<Vec<u8>, Errno> {
         let open = &mut self.open[file];
         let inode = &self.tree[open.inode];
-        if inode.is_on_disk && self.disk.next_read_fails(world.now) {
+        if inode.is_on_disk && self.disks[self.node].next_read_fails(world.now) {
             world.faults.count_name("read_error", 1);
             return Err(Errno::EIO);
         }
@@ -112,8 +112,9 @@ impl Storage {
         id: InodeId,
         bytes: &Range<u64>,
     ) -> Result<u64, Errno> {
-        if let Some(errno) = self.disk.write_error.take_if(|_| self.tree[id].is_on_disk) {
-            self.disk.note_result(world.now, true);
+        if let Some(errno) = self.disks[self.node].write_error.take_if(|_| self.tree[id].is_on_disk)
+        {
+            self.disks[self.node].note_result(world.now, true);
             return Err(errno);
         }
         let mut end = self.end_of_space(id, bytes);
@@ -124,17 +125,18 @@ impl Storage {
             // Linux reports a write that fails half way by a short count, and by an error at the
             // next one. It gets its pages and blocks one by one, so it never gives up within a
             // sector.
-            let cut = bytes.start + self.disk.chance.below(2 * (end - bytes.start).max(1));
+            let cut =
+                bytes.start + self.disks[self.node].chance.below(2 * (end - bytes.start).max(1));
             end = Some(cut - cut % SECTOR_BYTES)
                 .filter(|cut| (bytes.start + 1..end).contains(cut))
                 .ok_or(errno)?;
             // A full disk refuses the next write by itself, if that needs space.
-            self.disk.write_error = Some(errno).filter(|errno| *errno != Errno::ENOSPC);
+            self.disks[self.node].write_error = Some(errno).filter(|errno| *errno != Errno::ENOSPC);
         } else if self.tree[id].is_on_disk && world.faults.crash_at_write.contains(&self.node) {
             // Linux looks for SIGKILL between the pages of a write. Headers lie in the first few.
             let pages = touched_pages(&(bytes.start..end));
-            let most = (2 * (pages.end - pages.start)) >> self.disk.chance.below(5);
-            let written = 1 + self.disk.chance.below(most + 1);
+            let most = (2 * (pages.end - pages.start)) >> self.disks[self.node].chance.below(5);
+            let written = 1 + self.disks[self.node].chance.below(most + 1);
             end = end.min((pages.start + written) * PAGE_BYTES);
         }
         Ok(end)
@@ -178,7 +180,7 @@ impl Storage {
             true => self.failure_of(world, id, &reserved),
             false => Some(Errno::ENOSPC),
         };
-        let (old_len, is_xfs) = (self.tree[id].len(), self.tree.journal.is_xfs());
+        let (old_len, is_xfs) = (self.tree[id].len(), self.tree.journal(id).is_xfs());
         let len = if how.extends { old_len.max(bytes.end) } else { old_len };
         if failure.is_none() {
             let blocks = self.missing_blocks(id, &reserved);
@@ -264,7 +266,8 @@ impl Storage {
         if self.tree[id].is_on_disk {
             world.reach(self.node, moment);
             if world.trace.is_on() {
-                let path = self.tree.path_of(id).unwrap_or_else(|| "a removed file".into());
+                let path =
+                    self.tree.path_on(self.node, id).unwrap_or_else(|| "a removed file".into());
                 world.trace.disk(
                     world.now,
                     self.node,
@@ -280,6 +283,6 @@ impl Storage {
     fn failure_of(&mut self, world: &mut World, id: InodeId, bytes: &Range<u64>) -> Option<Errno> {
         let space =
             if self.missing_blocks(id, bytes) > 0 { Space::Needed } else { Space::NotNeeded };
-        self.tree[id].is_on_disk.then(|| self.disk.next_failure(world, space)).flatten()
+        self.tree[id].is_on_disk.then(|| self.disks[self.node].next_failure(world, space)).flatten()
     }
 }

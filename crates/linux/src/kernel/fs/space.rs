@@ -1,11 +1,12 @@
 //! How much space a machine's files take. The data directory has the size of the disk. So have the
-//! temporary folders and the layer above the host's files together.
+//! temporary folders and the layer above the host's files together, and each file system of a
+//! container.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::Storage;
-use super::inode::{InodeId, InodeKind};
+use super::inode::{InodeId, InodeKind, SuperblockId};
 use super::pages::touched_pages;
 use crate::PAGE_BYTES;
 
@@ -16,15 +17,9 @@ const MAX_RETAINED_PAGES: u64 = 1 << 15;
 const SPARE_MEMORY_BYTES: u64 = 256 << 20;
 
 #[derive(Clone, Debug, Default)]
-pub struct Usage {
-    pub(crate) total_blocks: u64,
-    /// No less than the blocks in use, in the temporary folders and on the disk. Freed blocks are
-    /// noticed only at the next count.
-    max_used: [u64; 2],
+pub(super) struct Usage {
     /// The pages that were written since the last count.
     uncounted: u64,
-    /// Whether a call has failed since the node's start because files took all the space.
-    pub was_full: bool,
     pub(super) shortage: Option<Shortage>,
 }
 
@@ -38,10 +33,6 @@ pub(crate) enum Shortage {
 }
 
 impl Usage {
-    pub(super) fn new(disk_bytes: u64) -> Usage {
-        Usage { total_blocks: disk_bytes / PAGE_BYTES, ..Usage::default() }
-    }
-
     /// An allocation that fails would abort quorate, so this asks in a way that can fail.
     pub(super) fn has_memory_for(&mut self, pages: u64) -> bool {
         let bytes = pages.saturating_mul(PAGE_BYTES).saturating_add(SPARE_MEMORY_BYTES);
@@ -58,13 +49,13 @@ impl Storage {
         self.usage.shortage.take()
     }
 
-    pub(crate) fn free_blocks(&mut self, is_on_disk: bool) -> u64 {
+    pub(crate) fn free_blocks(&mut self, superblock: SuperblockId) -> u64 {
         self.count_blocks();
-        self.min_free_blocks(is_on_disk)
+        self.min_free_blocks(superblock)
     }
 
-    pub(super) fn min_free_blocks(&self, is_on_disk: bool) -> u64 {
-        self.usage.total_blocks.saturating_sub(self.usage.max_used[usize::from(is_on_disk)])
+    pub(super) fn min_free_blocks(&self, superblock: SuperblockId) -> u64 {
+        self.tree[superblock].total_blocks.saturating_sub(self.tree[superblock].max_used_blocks)
     }
 
     /// How many new blocks these bytes of a file need.
@@ -74,12 +65,13 @@ impl Storage {
 
     /// The end of the first part of these bytes for which there is space.
     pub(super) fn end_of_space(&mut self, id: InodeId, bytes: &Range<u64>) -> u64 {
-        let (is_on_disk, missing) = (self.tree[id].is_on_disk, self.missing_blocks(id, bytes));
-        if missing <= self.min_free_blocks(is_on_disk) || missing <= self.free_blocks(is_on_disk) {
+        let superblock = self.tree[id].superblock;
+        let missing = self.missing_blocks(id, bytes);
+        if missing <= self.min_free_blocks(superblock) || missing <= self.free_blocks(superblock) {
             return bytes.end;
         }
-        self.usage.was_full = true;
-        let (mut end, mut free) = (bytes.start, self.min_free_blocks(is_on_disk));
+        self.disks[self.node].was_full = true;
+        let (mut end, mut free) = (bytes.start, self.min_free_blocks(superblock));
         while let Some(left) = free.checked_sub(self.missing_blocks(id, &(end..end + 1))) {
             (end, free) = ((end + 1).next_multiple_of(PAGE_BYTES), left);
         }
@@ -88,12 +80,14 @@ impl Storage {
 
     /// Notes that a file has got new blocks, and that pages of it were written.
     pub(super) fn charge(&mut self, id: InodeId, blocks: u64, pages: u64) {
-        self.usage.max_used[usize::from(self.tree[id].is_on_disk)] += blocks;
+        let superblock = self.tree[id].superblock;
+        self.tree[superblock].max_used_blocks += blocks;
         self.usage.uncounted += pages;
         if self.usage.uncounted > SPARE_MEMORY_BYTES / PAGE_BYTES / 8 {
             self.usage.uncounted = 0;
             if self.count_blocks() > MAX_RETAINED_PAGES {
-                self.tree.commit_all();
+                (0..self.tree.superblocks.len())
+                    .for_each(|it| self.tree.commit_all(SuperblockId(it)));
             }
             self.usage.has_memory_for(0);
         }
@@ -102,15 +96,21 @@ impl Storage {
     /// Returns how many pages only a loss of power could need.
     pub(super) fn count_blocks(&mut self) -> u64 {
         let open = BTreeSet::from_iter(self.open.values().map(|open| open.inode));
-        let (mut used, mut retained) = ([0; 2], self.tree.journal.page_count);
+        let mut used = vec![0; self.tree.superblocks.len()];
+        let mut retained = self.tree.superblocks.iter().map(|it| it.journal.page_count).sum();
         for (id, inode) in self.tree.inodes() {
             let InodeKind::File(file) = &inode.kind else { continue };
-            let blocks =
-                if !inode.names.is_empty() || open.contains(id) { file.blocks.count() } else { 0 };
-            used[usize::from(inode.is_on_disk)] += blocks;
+            let blocks = if !inode.names.is_empty() || inode.is_root || open.contains(id) {
+                file.blocks.count()
+            } else {
+                0
+            };
+            used[inode.superblock.0] += blocks;
             retained += file.stored.page_count().saturating_sub(blocks);
         }
-        self.usage.max_used = used;
+        for (superblock, blocks) in self.tree.superblocks.iter_mut().zip(used) {
+            superblock.max_used_blocks = blocks;
+        }
         retained
     }
 }

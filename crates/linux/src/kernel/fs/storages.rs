@@ -6,33 +6,69 @@ use std::sync::Arc;
 
 use quorate_engine::NodeId;
 
-use super::Storage;
+use super::disk::Disk;
+use super::mounts::MountTables;
+use super::{Storage, volumes};
 use crate::PAGE_BYTES;
 use crate::kernel::config::Config;
 
-/// Its index is that of a machine. The machines beyond the last storage share that one.
+/// Its index is that of a machine, which is then the one that acts in the storage.
 #[derive(Clone, Debug)]
-pub struct Storages(Vec<Storage>);
+pub struct Storages {
+    all: Vec<Storage>,
+    /// For each machine the position of its storage, and the machine whose disk it uses.
+    places: Vec<(usize, NodeId)>,
+}
 
 impl Storages {
-    pub(in crate::kernel) fn new(config: &Config) -> Storages {
+    /// Gives the containers their mounts too.
+    pub(in crate::kernel) fn new(config: &Config, mounts: &mut MountTables) -> Storages {
         let nodes = (0..=config.last_storage as u32).map(NodeId);
-        Storages(nodes.map(|node| Storage::new(node, config)).collect())
+        let mut all = Vec::from_iter(nodes.map(|node| Storage::new(node, config)));
+        let positions = (0..config.machines.len()).map(|it| it.min(config.last_storage));
+        let mut places = Vec::from_iter(positions.map(|it| (it, NodeId(it as u32))));
+        if let Some(first) = config.containers().next() {
+            let mut shared = Storage::new(first, config);
+            for node in config.containers() {
+                shared.disks.insert(node, Disk::new(node, config.seed));
+                places[node.index()] = (all.len(), node);
+            }
+            volumes::mount_all(&mut shared.tree, config, mounts);
+            all.push(shared);
+        }
+        Storages { all, places }
+    }
+
+    pub fn disk(&self, machine: NodeId) -> &Disk {
+        &self[machine.index()].disks[self.places[machine.index()].1]
+    }
+
+    pub fn disk_mut(&mut self, machine: NodeId) -> &mut Disk {
+        self[machine.index()].disk()
+    }
+
+    pub(in crate::kernel) fn heal(&mut self) {
+        self.all.iter_mut().flat_map(|storage| storage.disks.values_mut()).for_each(Disk::heal);
+    }
+
+    /// Whether the ids of inodes mean the same on two machines.
+    pub(in crate::kernel) fn is_shared(&self, one: NodeId, other: NodeId) -> bool {
+        self.places[one.index()].0 == self.places[other.index()].0
     }
 
     /// The files in Linux's memory that programs map.
     pub(crate) fn mapped_copies(&mut self) -> impl Iterator<Item = &mut Arc<File>> {
-        self.0.iter_mut().flat_map(|it| it.tree.all_contents()).filter_map(|it| it.copy.as_mut())
+        self.all.iter_mut().flat_map(|it| it.tree.all_contents()).filter_map(|it| it.copy.as_mut())
     }
 
     /// About how much memory the files take.
     pub fn bytes(&mut self) -> u64 {
-        let contents = self.0.iter_mut().flat_map(|storage| storage.tree.all_contents());
+        let contents = self.all.iter_mut().flat_map(|storage| storage.tree.all_contents());
         contents.map(|contents| contents.cache.len() as u64 * PAGE_BYTES).sum()
     }
 
     pub(in crate::kernel) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Storage> {
-        self.0.iter_mut()
+        self.all.iter_mut()
     }
 }
 
@@ -40,13 +76,14 @@ impl Index<usize> for Storages {
     type Output = Storage;
 
     fn index(&self, machine: usize) -> &Storage {
-        &self.0[machine.min(self.0.len() - 1)]
+        &self.all[self.places[machine].0]
     }
 }
 
 impl IndexMut<usize> for Storages {
     fn index_mut(&mut self, machine: usize) -> &mut Storage {
-        let last = self.0.len() - 1;
-        &mut self.0[machine.min(last)]
+        let (position, node) = self.places[machine];
+        self.all[position].node = node;
+        &mut self.all[position]
     }
 }

@@ -90,6 +90,13 @@ impl FileChange {
 }
 
 impl Stored {
+    /// A file that has been durable from the start.
+    pub(super) fn of(pages: Pages, len: u64) -> Stored {
+        let mut placed = Ranges::default();
+        placed.insert(touched_pages(&(0..len)));
+        Stored { pages, len, recorded_len: len, placed, ..Stored::default() }
+    }
+
     pub(super) fn add_version(&mut self, number: u64, version: Version) {
         let has_many = self.dirty.len() > MAX_PAGES_WITH_VERSIONS;
         let versions = self.dirty.entry(number).or_insert_with(|| Vec::with_capacity(1));

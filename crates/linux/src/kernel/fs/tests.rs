@@ -75,7 +75,7 @@ fn outcomes(path: &str, steps: impl Fn(&mut Machine)) -> Vec<Option<String>> {
     let outcome = |seed| {
         let mut machine = Machine::new(seed);
         steps(&mut machine);
-        machine.storage.lose_power(&mut machine.world);
+        machine.storage.lose_power(&mut machine.world, &[]);
         machine.storage.tree.free_unused();
         machine.text(path)
     };

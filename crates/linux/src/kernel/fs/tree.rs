@@ -1,23 +1,23 @@
-//! A machine's inodes and directories.
+//! The inodes and directories of a machine, or of all containers.
 
 use std::collections::BTreeMap;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::ops::{Index, IndexMut};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use super::contents::Contents;
-use super::inode::{Device, Inode, InodeId, InodeKind, MEMFD_PATH, Times};
+use super::inode::{Device, Inode, InodeId, InodeKind, MEMFD_PATH, SuperblockId, Times};
 use super::inotify::Inotify;
 use super::journal::Journal;
+use super::mounts::MountPoint;
 use super::permissions::Actor;
+use super::superblock::{Lower, Medium, Superblock};
+use crate::kernel::config::Config;
 use crate::kernel::credentials::Credentials;
 use crate::kernel::ids::IdMap;
-use crate::machine_settings::FileSystem;
 use crate::{DATA_DIRECTORY, TEMPORARY_FOLDERS};
 
-/// The machine's own folders lie below this root. The host's files have another one.
-const ROOT: InodeId = InodeId(1);
 /// The ids and numbers of the layer's inodes lie above these, and above the host's own numbers. So
 /// no other inode's number depends on how many files were looked up.
 const FIRST_IMPORTED: u64 = 1 << 48;
@@ -29,10 +29,10 @@ const LINKS: [(&str, &str); 2] = [("/var/run", "/run"), ("/var/lock", "/run/lock
 #[derive(Clone, Debug)]
 pub(crate) struct Tree {
     inodes: IdMap<InodeId, Inode>,
-    pub(super) journal: Journal,
+    pub(super) superblocks: Vec<Superblock>,
+    pub(super) mount_points: Vec<MountPoint>,
     pub(crate) inotify: Inotify,
-    /// The inodes of the host's files, by their original paths. They are never freed.
-    imported: BTreeMap<OsString, InodeId>,
+    imported_count: u64,
     last_id: u64,
     last_number: u64,
     /// The inodes to which perhaps nothing refers.
@@ -40,50 +40,60 @@ pub(crate) struct Tree {
 }
 
 impl Tree {
-    pub(super) fn new(file_system: FileSystem) -> Tree {
+    pub(super) fn new(config: &Config) -> Tree {
+        let superblock = |medium| Superblock::new(config, medium, Lower::Host);
         let mut tree = Tree {
             inodes: IdMap::default(),
-            journal: Journal::new(file_system),
+            superblocks: [Medium::Memory, Medium::Disk].map(superblock).into(),
+            mount_points: Vec::new(),
             inotify: Inotify::default(),
-            imported: BTreeMap::new(),
+            imported_count: 0,
             last_id: 0,
             last_number: 0,
             maybe_unused: Vec::new(),
         };
-        let root = tree.add(InodeKind::Directory(BTreeMap::new()), 0o755, false);
-        tree.hold(root);
-        let data = tree.make_directories(Path::new(DATA_DIRECTORY));
-        (tree[data].is_on_disk, tree[data].permissions) = (true, 0o700);
-        tree.empty_temporary_folders();
-        for (path, target) in LINKS.map(|(path, target)| (Path::new(path), target)) {
-            let directory = tree.make_directories(path.parent().expect("it is not the root"));
-            let link = tree.add(InodeKind::Link(target.into()), 0o777, false);
-            tree.set_entry(directory, path.file_name().unwrap_or_default(), Some(link));
-        }
+        let root = tree.add_own_folders(SuperblockId::MEMORY);
+        tree[SuperblockId::DATA].root = Some(root);
+        let owner = Credentials::of(config.user);
+        let data = tree.make_directories(root, Path::new(DATA_DIRECTORY));
+        let data = &mut tree[data];
+        data.superblock = SuperblockId::DATA;
+        data.is_on_disk = true;
+        data.permissions = 0o700;
+        data.user = owner.user.real;
+        data.group = owner.group.real;
         tree
     }
 
-    pub(super) fn give_data_directory_to(&mut self, owner: &Credentials) {
-        let data = self.make_directories(Path::new(DATA_DIRECTORY));
-        (self[data].user, self[data].group) = (owner.user.real, owner.group.real);
+    /// Makes the folders that hide those of the host, and returns the root above them.
+    pub(super) fn add_own_folders(&mut self, superblock: SuperblockId) -> InodeId {
+        let root = self.add_root(InodeKind::Directory(BTreeMap::new()), 0o755, superblock);
+        self.make_directories(root, Path::new(DATA_DIRECTORY));
+        self.empty_temporary_folders(root);
+        for (path, target) in LINKS.map(|(path, target)| (Path::new(path), target)) {
+            let directory = self.make_directories(root, path.parent().expect("it is not the root"));
+            let link = self.add_for(directory, InodeKind::Link(target.into()), 0o777);
+            self.set_entry(directory, path.file_name().unwrap_or_default(), Some(link));
+        }
+        root
     }
 
-    fn make_directories(&mut self, path: &Path) -> InodeId {
-        path.iter().skip(1).fold(ROOT, |directory, name| {
+    fn make_directories(&mut self, root: InodeId, path: &Path) -> InodeId {
+        path.iter().skip(1).fold(root, |directory, name| {
             self.entry(directory, name).unwrap_or_else(|| {
-                let new = self.add(InodeKind::Directory(BTreeMap::new()), 0o1777, false);
+                let new = self.add_for(directory, InodeKind::Directory(BTreeMap::new()), 0o1777);
                 self.set_entry(directory, name, Some(new));
                 new
             })
         })
     }
 
-    pub(super) fn empty_temporary_folders(&mut self) {
+    pub(super) fn empty_temporary_folders(&mut self, root: InodeId) {
         for folder in TEMPORARY_FOLDERS {
-            let folder = self.make_directories(Path::new(folder));
+            let folder = self.make_directories(root, Path::new(folder));
             self.empty(folder);
         }
-        LINKS.iter().for_each(|(_, target)| _ = self.make_directories(Path::new(target)));
+        LINKS.iter().for_each(|(_, target)| _ = self.make_directories(root, Path::new(target)));
     }
 
     fn empty(&mut self, directory: InodeId) {
@@ -95,9 +105,29 @@ impl Tree {
     }
 
     /// Adds an inode, which lasts until the next [`Tree::free_unused`] unless it is used.
-    pub(crate) fn add(&mut self, kind: InodeKind, permissions: u32, is_on_disk: bool) -> InodeId {
+    fn add(&mut self, kind: InodeKind, permissions: u32, superblock: SuperblockId) -> InodeId {
         self.last_number += 1;
-        self.insert(Inode::new(self.last_number, kind, permissions, is_on_disk))
+        let is_on_disk = self[superblock].medium == Medium::Disk;
+        let inode = Inode::new(self.last_number, kind, permissions, is_on_disk);
+        self.insert(Inode { superblock, ..inode })
+    }
+
+    pub(super) fn add_root(&mut self, kind: InodeKind, mode: u32, of: SuperblockId) -> InodeId {
+        let root = self.add(kind, mode, of);
+        self[root].is_root = true;
+        self[root].layer_device = of.is_of_container().then(|| of.device());
+        self.hold(root);
+        root
+    }
+
+    pub(crate) fn superblock_of(&self, inode: InodeId) -> &Superblock {
+        &self[self[inode].superblock]
+    }
+
+    /// The journal of an inode's file system.
+    pub(super) fn journal(&mut self, inode: InodeId) -> &mut Journal {
+        let superblock = self[inode].superblock;
+        &mut self[superblock].journal
     }
 
     /// Like [`Tree::add`], on the file system of a directory.
@@ -107,7 +137,7 @@ impl Tree {
         kind: InodeKind,
         permissions: u32,
     ) -> InodeId {
-        let id = self.add(kind, permissions, self[directory].is_on_disk);
+        let id = self.add(kind, permissions, self[directory].superblock);
         if let Some(device) = self[directory].layer_device {
             self[id].layer_device = Some(device);
             self[id].number += FIRST_CREATED_IN_LAYER;
@@ -116,15 +146,16 @@ impl Tree {
     }
 
     pub(super) fn add_imported(&mut self, original: &Path, inode: Inode) -> InodeId {
-        let id = InodeId(FIRST_IMPORTED + self.imported.len() as u64);
+        let id = InodeId(FIRST_IMPORTED + self.imported_count);
+        self.imported_count += 1;
+        self[inode.superblock].imported.insert(original.into(), id);
         self.inodes.insert(id, Inode { number: id.0, holds: 1, ..inode });
-        self.imported.insert(original.into(), id);
         id
     }
 
     /// The inode of a file of the host, if it has got one.
-    pub(crate) fn imported(&self, original: &Path) -> Option<InodeId> {
-        self.imported.get(original.as_os_str()).copied()
+    pub(crate) fn imported(&self, to: SuperblockId, original: &Path) -> Option<InodeId> {
+        self[to].imported.get(original.as_os_str()).copied()
     }
 
     /// Like [`Tree::add`], for an inode that is shown at a path although no directory holds it.
@@ -141,7 +172,7 @@ impl Tree {
 
     /// Like [`Tree::add`], for the file of `memfd_create`.
     pub(crate) fn add_in_memory(&mut self, owner: &Actor, now: u64) -> InodeId {
-        let id = self.add(InodeKind::File(Contents::default()), 0o777, false);
+        let id = self.add(InodeKind::File(Contents::default()), 0o777, SuperblockId::MEMORY);
         let inode = &mut self[id];
         (inode.user, inode.group, inode.times) = (owner.user, owner.group, Times::all(now.into()));
         inode.last_path = MEMFD_PATH.into();
@@ -251,14 +282,14 @@ impl Tree {
         TEMPORARY_FOLDERS.iter().any(|folder| path.as_os_str() == *folder)
     }
 
-    /// The inode at an absolute path without links and dots, within the machine's own folders.
-    pub(crate) fn get(&self, path: &Path) -> Option<InodeId> {
-        path.iter().skip(1).try_fold(ROOT, |directory, name| self.entry(directory, name))
+    /// The inode at an absolute path without links and dots, which begins at `root`.
+    pub(crate) fn get(&self, root: InodeId, path: &Path) -> Option<InodeId> {
+        path.iter().skip(1).try_fold(root, |directory, name| self.entry(directory, name))
     }
 
-    /// All inodes of the machine's own folders, each directory before its entries.
-    pub(crate) fn walk(&self) -> Vec<(PathBuf, InodeId)> {
-        let (mut all, mut next) = (vec![(PathBuf::from("/"), ROOT)], 0);
+    /// All inodes from `root` down, each directory before its entries.
+    pub(crate) fn walk(&self, root: InodeId) -> Vec<(PathBuf, InodeId)> {
+        let (mut all, mut next) = (vec![(PathBuf::from("/"), root)], 0);
         while let Some((path, inode)) = all.get(next).cloned() {
             let entries = self[inode].entries().into_iter().flatten();
             all.extend(entries.map(|(name, entry)| (path.join(name), *entry)));
@@ -272,13 +303,24 @@ impl Tree {
         if self[inode].is_pseudo {
             return Some(self[inode].last_path.clone());
         }
-        let (mut names, mut at) = (Vec::new(), inode);
-        while at != ROOT && !self[at].is_root_of_host() {
+        self.path_below(Path::new("/"), inode, |at| self[at].is_root)
+    }
+
+    /// The path of an inode, if the first one above it for which `is_top` holds is at `top`.
+    pub(super) fn path_below(
+        &self,
+        top: &Path,
+        inode: InodeId,
+        is_top: impl Fn(InodeId) -> bool,
+    ) -> Option<PathBuf> {
+        let mut names = Vec::new();
+        let mut at = inode;
+        while !is_top(at) {
             let (directory, name) = self[at].names.first()?;
             names.push(name.as_os_str());
             at = *directory;
         }
-        Some([OsStr::new("/")].into_iter().chain(names.into_iter().rev()).collect())
+        Some([top.as_os_str()].into_iter().chain(names.into_iter().rev()).collect())
     }
 
     /// The path that an inode has, or has had last.
@@ -315,5 +357,19 @@ impl Index<InodeId> for Tree {
 impl IndexMut<InodeId> for Tree {
     fn index_mut(&mut self, id: InodeId) -> &mut Inode {
         &mut self.inodes[id]
+    }
+}
+
+impl Index<SuperblockId> for Tree {
+    type Output = Superblock;
+
+    fn index(&self, id: SuperblockId) -> &Superblock {
+        &self.superblocks[id.0]
+    }
+}
+
+impl IndexMut<SuperblockId> for Tree {
+    fn index_mut(&mut self, id: SuperblockId) -> &mut Superblock {
+        &mut self.superblocks[id.0]
     }
 }

@@ -7,7 +7,7 @@ use std::ffi::OsStr;
 use quorate_engine::trace::DiskOperation;
 
 use super::contents::Contents;
-use super::inode::InodeId;
+use super::inode::{InodeId, SuperblockId};
 use super::journal::{Change, Edit, SyncKind};
 use super::stored::FileChange;
 use super::tree::Tree;
@@ -25,11 +25,13 @@ impl Tree {
     }
 
     pub(super) fn change(&mut self, edits: Vec<Edit>, operation: DiskOperation, time: u64) {
-        let is_on_disk = self[edits[0].directory].is_on_disk;
+        let directory = edits[0].directory;
+        let is_on_disk = self[directory].is_on_disk;
         for inode in edits.iter().flat_map(Edit::inodes).filter(|_| is_on_disk) {
             // For XFS only times are too little to make `fdatasync` commit.
-            let is_needed = self[inode].names.is_empty() || !self.journal.is_ext4();
-            self.journal.touch(inode, if is_needed { SyncKind::Data } else { SyncKind::Full });
+            let is_needed = self[inode].names.is_empty() || !self.journal(inode).is_ext4();
+            self.journal(inode)
+                .touch(inode, if is_needed { SyncKind::Data } else { SyncKind::Full });
             self.hold(inode);
         }
         for edit in &edits {
@@ -37,7 +39,7 @@ impl Tree {
             self.note_write(edit.directory, time);
         }
         if is_on_disk {
-            self.journal.add(Change::Names(edits, operation));
+            self.journal(directory).add(Change::Names(edits, operation));
         }
     }
 
@@ -50,24 +52,24 @@ impl Tree {
     pub(super) fn change_file(&mut self, id: InodeId, change: FileChange) {
         if self[id].is_on_disk {
             self.file(id).into_iter().for_each(|file| file.stored.begin(&change));
-            self.journal.touch(id, SyncKind::Data);
-            self.journal.add(Change::File(id, change));
+            self.journal(id).touch(id, SyncKind::Data);
+            self.journal(id).add(Change::File(id, change));
         }
     }
 
-    pub(super) fn commit_all(&mut self) {
-        self.journal.take_all().into_iter().for_each(|(number, it)| self.commit(number, it));
+    pub(super) fn commit_all(&mut self, disk: SuperblockId) {
+        self[disk].journal.take_all().into_iter().for_each(|(number, it)| self.commit(number, it));
     }
 
     /// Makes the metadata durable that a sync of this inode covers.
     pub(super) fn commit_for(&mut self, id: InodeId, kind: SyncKind) {
-        if !self.journal.is_ordered() {
-            let changes = self.journal.take_changes_of(id);
+        if !self.journal(id).is_ordered() {
+            let changes = self.journal(id).take_changes_of(id);
             changes.into_iter().for_each(|(number, change)| self.commit(number, change));
-        } else if (self.journal.is_ext4() && self[id].is_directory())
-            || self.journal.touched.get(&id).is_some_and(|needed| kind >= *needed)
+        } else if (self.journal(id).is_ext4() && self[id].is_directory())
+            || self.journal(id).touched.get(&id).is_some_and(|needed| kind >= *needed)
         {
-            self.commit_all();
+            self.commit_all(self[id].superblock);
         }
     }
 
@@ -87,8 +89,12 @@ impl Tree {
     }
 
     /// Commits the changes whose numbers `keeps` chooses, and undoes the others.
-    pub(super) fn lose_changes(&mut self, mut keeps: impl FnMut(u64) -> bool) -> LostChanges {
-        let (changes, mut lost) = (self.journal.take_all(), LostChanges::default());
+    pub(super) fn lose_changes(
+        &mut self,
+        disk: SuperblockId,
+        mut keeps: impl FnMut(u64) -> bool,
+    ) -> LostChanges {
+        let (changes, mut lost) = (self[disk].journal.take_all(), LostChanges::default());
         for change in changes.values().rev() {
             let Change::Names(edits, _) = change else { continue };
             edits.iter().rev().for_each(|it| self.set_entry(it.directory, &it.name, it.before));

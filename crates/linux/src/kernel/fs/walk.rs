@@ -1,7 +1,7 @@
 //! Follows a path through a machine's directories, as `path_resolution(7)` says.
 //!
-//! The root is the host's, below the [layer](super::layer). The machine's own folders, the mounts
-//! and the pseudo files lie on top of it, each at a fixed path.
+//! The root is the host's or an image's, below the [layer](super::layer). The machine's own folders,
+//! the mounts and the pseudo files lie on top of it, each at a fixed path.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
@@ -70,6 +70,9 @@ impl Tree {
         inode: InodeId,
         mount: Option<MountId>,
     ) -> PathBuf {
+        if let Some(path) = self.mount_point(mount).and_then(|it| self.path_through(it, inode)) {
+            return path;
+        }
         match self.path_of(inode) {
             Some(path) => mounts.shown_through(mount, path),
             None => self[inode].last_path.clone(),
@@ -124,7 +127,17 @@ impl Walk<'_> {
     /// The host need not have the directories on the way to a mount. An archive often has not.
     fn is_above_mount(&self) -> bool {
         let mounts = self.mounts.view.mounts.iter().map(|mount| mount.shown.as_path());
-        mounts.chain(Tree::own_folders()).any(|mount| mount.starts_with(&self.at.path))
+        let own = Tree::own_folders().filter(|_| self.mounts.image.is_none());
+        mounts.chain(own).any(|mount| mount.starts_with(&self.at.path))
+            || self
+                .mounts
+                .container
+                .is_some_and(|it| self.tree.holds_mount_point(it, &self.at.path))
+    }
+
+    /// Whether the walk is in neither an image nor a volume.
+    fn is_on_host(&self) -> bool {
+        self.mounts.image.is_none() && self.at.mount.and_then(MountId::volume).is_none()
     }
 
     fn step(&mut self, name: &[u8], rest: &[u8]) -> Result<Ending, Errno> {
@@ -142,25 +155,33 @@ impl Walk<'_> {
 
     /// Goes to an absolute path without links and dots, whatever the permissions.
     fn go_to(&mut self, path: &Path) -> Result<(), Errno> {
-        let root = self.tree.import_path(self.mounts, Path::new("/"))?;
+        let root = self.tree.import_root(self.mounts)?;
         self.at = Position { path: "/".into(), inode: Some(root), directory: None, mount: None };
         path.iter().skip(1).try_for_each(|name| self.enter(name, b""))
     }
 
     fn enter(&mut self, name: &OsStr, rest: &[u8]) -> Result<(), Errno> {
         let from = self.at.inode.take();
-        let is_in_temporary_folder = Tree::is_temporary_folder(&self.at.path);
+        let is_in_temporary_folder = self.is_on_host() && Tree::is_temporary_folder(&self.at.path);
         self.at.path.push(name);
         self.at.directory = None;
-        if let Some((id, mount)) = self.mounts.mount_at(&self.at.path) {
+        let volume = self.mounts.container.and_then(|it| self.tree.mounted_at(it, &self.at.path));
+        if let Some((id, root)) = volume {
+            self.at.inode = Some(root);
+            self.at.mount = Some(id);
+        } else if let Some((id, mount)) = self.mounts.mount_at(&self.at.path) {
             self.at.inode = Some(self.tree.import_path(self.mounts, &mount.real)?);
             self.at.mount = Some(id);
-        } else if Tree::is_own_folder(&self.at.path) {
-            self.at.inode = self.tree.get(&self.at.path);
+        } else if self.is_on_host() && Tree::is_own_folder(&self.at.path) {
+            self.at.inode = self.tree.get(self.mounts.own_root, &self.at.path);
             self.at.mount = None;
         } else if let Some(from) = from.filter(|_| !(self.is_pseudo)(&self.at.path)) {
             self.at.inode = self.tree.merged_entry(self.mounts, from, name)?;
             self.at.directory = Some(from);
+            if let Some(root) = self.at.inode.filter(|inode| self.tree[*inode].is_root) {
+                let entered = self.tree[root].superblock;
+                self.tree[entered].visitors.extend(self.mounts.container);
+            }
             if self.at.inode.is_none() && is_in_temporary_folder && self.shows_host_entry(rest) {
                 self.enter_host_entry(name);
             }
@@ -173,7 +194,7 @@ impl Walk<'_> {
     fn shows_host_entry(&self, rest: &[u8]) -> bool {
         let path = &self.at.path;
         self.lookup.is_named_by_host
-            || self.tree.imported(path).is_some()
+            || self.tree.imported(self.mounts.host_layer, path).is_some()
             || self.mounts.view.host_entries.contains(path)
             || split_name(rest).is_some_and(|(name, _)| !matches!(name, b"." | b".."))
                 && self.mounts.caller_has_temporary_file(path, rest)
@@ -198,7 +219,9 @@ impl Walk<'_> {
             return self.go_to(mount.real.parent().unwrap_or(&mount.real));
         }
         let is_fixed = |path| Tree::is_own_folder(path) || self.mounts.mount_at(path).is_some();
-        let is_top = Tree::is_own_folder(&self.at.path);
+        let volume = self.tree.mount_point(self.at.mount);
+        let is_top = Tree::is_own_folder(&self.at.path)
+            || volume.is_some_and(|it| Some(it.root) == self.at.inode);
         let Some(from) = self.at.inode.filter(|_| !is_top && !is_fixed(&above)) else {
             return self.go_to(&above);
         };

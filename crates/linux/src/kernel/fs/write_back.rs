@@ -1,5 +1,6 @@
 //! How writes become dirty pages, and what ext4 and XFS do with them although nobody syncs.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -7,7 +8,7 @@ use std::ops::Range;
 use quorate_engine::WorldTime;
 
 use super::Storage;
-use super::inode::InodeId;
+use super::inode::{InodeId, SuperblockId};
 use super::journal::SyncKind;
 use super::pages::{WHOLE_FILE, covered_pages, touched_pages};
 use super::space::Shortage;
@@ -35,12 +36,20 @@ impl Storage {
             return;
         }
         for number in pages {
-            let change = self.tree.journal.next_number();
+            let change = self.tree.journal(id).next_number();
             let Some(file) = self.tree.file(id) else { return };
             let (page, file_len) = (file.cache.page(number).clone(), file.len());
             file.stored.add_version(number, Version { change, page, file_len });
             self.dirty.entry(id).or_insert(0);
         }
+    }
+
+    /// The files of these disks that may have dirty pages, and those that are freed.
+    pub(super) fn dirty_files(&self, disks: &BTreeSet<SuperblockId>) -> Vec<InodeId> {
+        let inodes = self.tree.inodes();
+        let is_meant =
+            |id: &InodeId| inodes.get(id).is_none_or(|it| disks.contains(&it.superblock));
+        self.dirty.keys().copied().filter(is_meant).collect()
     }
 
     /// The journal frees the whole pages of a hole. Its edges are ordinary writes of zeros.
@@ -58,8 +67,8 @@ impl Storage {
 
     /// Notes what a write changes in the journal.
     pub(super) fn journal_write(&mut self, id: InodeId, now: WorldTime, appended: Range<u64>) {
-        let is_ext4 = self.tree.journal.is_ext4();
-        let is_journaled = self.tree.journal.is_ordered() && self.tree[id].is_on_disk;
+        let is_ext4 = self.tree.journal(id).is_ext4();
+        let is_journaled = self.tree.journal(id).is_ordered() && self.tree[id].is_on_disk;
         let Some(file) = self.tree.file(id).filter(|_| is_journaled) else { return };
         let tick = Some(now.as_nanos() / TICK_NANOS);
         // As far as an append needs no new block, ext4 changes the length ahead of the data.
@@ -67,7 +76,7 @@ impl Storage {
         let is_ahead = is_ext4 && !appended.is_empty() && file.stored.is_placed(first);
         let grown = is_ahead.then(|| appended.end.min((first + 1) * PAGE_BYTES));
         if std::mem::replace(&mut file.stored.last_tick, tick) != tick {
-            self.tree.journal.touch(id, SyncKind::Full);
+            self.tree.journal(id).touch(id, SyncKind::Full);
         }
         grown.into_iter().for_each(|len| self.tree.change_file(id, FileChange::Append(len)));
     }
@@ -97,7 +106,8 @@ impl Storage {
 
     /// Notices stores that have passed the disk's size in a file that nobody syncs.
     pub(crate) fn check_stores(&mut self, id: InodeId) {
-        if self.tree.file(id).is_some_and(|file| file.pages_in_copy() > self.usage.total_blocks) {
+        let pages = self.tree.file(id).map(|file| file.pages_in_copy());
+        if pages.is_some_and(|pages| pages > self.tree.superblock_of(id).total_blocks) {
             self.find_stores(id, &WHOLE_FILE);
         }
     }
@@ -106,8 +116,9 @@ impl Storage {
     pub(super) fn find_stores(&mut self, id: InodeId, bytes: &Range<u64>) {
         let Some(file) = self.tree.file(id) else { return };
         let max_pages = file.pages_in_copy().min((bytes.end - bytes.start) / PAGE_BYTES);
-        let max_pages = max_pages.min(self.usage.total_blocks);
-        let new_pages = max_pages.saturating_sub(file.cache.len() as u64);
+        let cached_pages = file.cache.len() as u64;
+        let max_pages = max_pages.min(self.tree.superblock_of(id).total_blocks);
+        let new_pages = max_pages.saturating_sub(cached_pages);
         if new_pages > MAX_UNCHECKED_PAGES && !self.usage.has_memory_for(new_pages) {
             return;
         }
@@ -120,14 +131,14 @@ impl Storage {
     }
 
     fn take_stores(&mut self, id: InodeId, bytes: &Range<u64>) -> bool {
-        let free = self.min_free_blocks(self.tree[id].is_on_disk);
+        let free = self.min_free_blocks(self.tree[id].superblock);
         let Some(file) = self.tree.file(id) else { return true };
         let before = file.blocks.count();
         let fits = file.find_stores(bytes, free);
         let (blocks, pages) =
             (file.blocks.count() - before, std::mem::take(&mut file.found_stores));
         if !pages.is_empty() && self.tree[id].is_on_disk {
-            self.tree.journal.touch(id, SyncKind::Full);
+            self.tree.journal(id).touch(id, SyncKind::Full);
         }
         self.charge(id, blocks, pages.len() as u64);
         self.mark_dirty(id, pages);
@@ -137,10 +148,10 @@ impl Storage {
     /// Begins to write some bytes of a file. Nothing is durable by that, but the next commit of the
     /// journal includes the pages that get their place now.
     pub(crate) fn start_write_back(&mut self, id: InodeId, bytes: &Range<u64>) {
-        if !self.tree.journal.is_ordered() || !self.tree[id].is_on_disk {
+        if !self.tree.journal(id).is_ordered() || !self.tree[id].is_on_disk {
             return;
         }
-        let is_xfs = self.tree.journal.is_xfs();
+        let is_xfs = self.tree.journal(id).is_xfs();
         self.find_stores(id, bytes);
         let Some(file) = self.tree.file(id) else { return };
         let zeroed = Vec::from_iter(file.stored.partly_zeroed.range(touched_pages(bytes)).copied());
@@ -168,7 +179,7 @@ impl Storage {
     /// Before XFS changes a file's length, it writes the appends that lie below the new one. A
     /// truncation makes the next `close` write the file, as one to nothing does on ext4.
     pub(super) fn prepare_length(&mut self, id: InodeId, len: u64) {
-        let is_xfs = self.tree.journal.is_xfs();
+        let is_xfs = self.tree.journal(id).is_xfs();
         let Some(file) = self.tree.file(id) else { return };
         let (recorded, old) = (file.stored.recorded_len, file.len());
         file.stored.is_written_at_close |= if is_xfs { len <= old && old > 0 } else { len == 0 };
@@ -179,14 +190,14 @@ impl Storage {
 
     /// ext4's `auto_da_alloc`, for a file that replaces another.
     pub(super) fn prepare_replacement(&mut self, id: InodeId) {
-        if self.tree.journal.is_ext4() {
+        if self.tree.journal(id).is_ext4() {
             self.allocate_delayed_blocks(id);
         }
     }
 
     /// It writes nothing if all blocks are allocated already, as after `fallocate`.
     fn allocate_delayed_blocks(&mut self, id: InodeId) {
-        if !self.tree.journal.is_ordered() || !self.tree[id].is_on_disk {
+        if !self.tree.journal(id).is_ordered() || !self.tree[id].is_on_disk {
             return;
         }
         self.find_stores(id, &WHOLE_FILE);
@@ -208,11 +219,14 @@ impl Storage {
 
     /// Ages the changes by a second, and returns the files that are due to be written back.
     pub(super) fn age_changes(&mut self) -> Vec<InodeId> {
-        self.tree.journal.age += u32::from(!self.tree.journal.touched.is_empty());
-        let period =
-            if self.tree.journal.is_ext4() { EXT4_COMMIT_SECONDS } else { XFS_COMMIT_SECONDS };
-        if self.tree.journal.age > period {
-            self.tree.commit_all();
+        let is_ext4 = self.tree[SuperblockId::DATA].journal.is_ext4();
+        let period = if is_ext4 { EXT4_COMMIT_SECONDS } else { XFS_COMMIT_SECONDS };
+        for disk in (0..self.tree.superblocks.len()).map(SuperblockId) {
+            let journal = &mut self.tree[disk].journal;
+            journal.age += u32::from(!journal.touched.is_empty());
+            if journal.age > period {
+                self.tree.commit_all(disk);
+            }
         }
         self.dirty.values_mut().for_each(|age| *age += 1);
         self.dirty.ids(|age| *age > WRITE_BACK_SECONDS + period)

@@ -53,6 +53,8 @@ pub struct Network {
     pipes: IdMap<PipeId, Pipe>,
     /// By machine.
     ports: Vec<Ports>,
+    /// They reach each other's Unix sockets through the volumes that they share.
+    containers: Vec<NodeId>,
     links: Links,
     /// The datagrams that are under way, by the numbers of their events.
     datagrams: BTreeMap<u64, Datagram>,
@@ -66,11 +68,12 @@ pub struct Network {
 }
 
 impl Network {
-    pub(super) fn new(machines: usize) -> Network {
+    pub(super) fn new(machines: usize, containers: Vec<NodeId>) -> Network {
         Network {
             sockets: IdMap::default(),
             pipes: IdMap::default(),
             ports: vec![Ports::default(); machines],
+            containers,
             links: Links::default(),
             datagrams: BTreeMap::new(),
             last_datagram: 0,

@@ -22,7 +22,7 @@ fn address(text: &str) -> Address {
 
 impl Test {
     fn new() -> Test {
-        Test { net: Network::new(2), world: World::for_tests() }
+        Test { net: Network::new(2, Vec::new()), world: World::for_tests() }
     }
 
     /// Delivers all that is due within some seconds.

@@ -56,9 +56,11 @@ impl Network {
         socket.peer_process = process.or(socket.peer_process);
     }
 
-    /// All Unix sockets of a socket's machine.
+    /// All Unix sockets of a socket's machine, or of all containers.
     fn neighbours(&self, id: FileId) -> Vec<FileId> {
-        self.ports[self[id].node.index()].unix.iter().copied().collect()
+        let own = [self[id].node];
+        let nodes = if self.containers.contains(&own[0]) { &self.containers[..] } else { &own };
+        nodes.iter().flat_map(|node| &self.ports[node.index()].unix).copied().collect()
     }
 
     /// The socket that has a name. Each type has abstract names of its own.
@@ -67,6 +69,7 @@ impl Network {
         let has_it = |other: &FileId| match (&self[*other].local, address) {
             _ if !self[*other].binding.is_listed => false,
             (Some(Address::Path(_, inode)), Address::Path(_, wanted)) => inode == wanted,
+            _ if self[*other].node != self[id].node => false,
             (own, _) => own.as_ref() == Some(address) && self[*other].protocol == protocol,
         };
         match self.neighbours(id).into_iter().rfind(has_it) {

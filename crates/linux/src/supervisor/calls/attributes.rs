@@ -8,7 +8,7 @@ use rustix::fs::Access;
 use super::paths::{At, resolve_usable, resolve_with};
 use super::target::Target;
 use crate::kernel::clocks::{ClockKind, SECOND};
-use crate::kernel::fs::{Actor, Attribute, Lookup, NewTime, Timestamp, WRITE};
+use crate::kernel::fs::{Actor, Attribute, Lookup, Lower, NewTime, Timestamp, WRITE};
 use crate::supervisor::abi::{Time, Timespec, Timeval};
 use crate::supervisor::answer::{Answer, done, fail, require};
 use crate::supervisor::arguments::{Fd, Id, Ptr, Text};
@@ -23,17 +23,22 @@ pub(super) fn access(call: &mut Call<'_>, at: At, wanted: u32) -> Answer {
     match resolve_with(call, at, Lookup::new(actor.clone(), at.follow()))? {
         Target::Host(real) => {
             require(wanted & WRITE == 0, Errno::EACCES)?;
-            call.kernel.mounts.host.access(&real, Access::from_bits_truncate(wanted))?;
+            call.mounts().host.access(&real, Access::from_bits_truncate(wanted))?;
         }
         Target::Entry(entry) => {
-            let inode = &call.kernel.storage[call.node.index()].tree[entry.inode()?];
+            let tree = &call.kernel.storage[call.node.index()].tree;
+            let inode = &tree[entry.inode()?];
+            if wanted & WRITE != 0 && matches!(inode.format(), libc::S_IFREG | libc::S_IFDIR) {
+                tree.check_writable(&entry)?;
+            }
             actor.check(inode, wanted)?;
             let asked = Access::from_bits_truncate(wanted & inode.rights_of_host);
             if let Some(lower) = &inode.lower
+                && matches!(tree[inode.superblock].lower, Lower::Host)
                 && !asked.is_empty()
                 && inode.format() != libc::S_IFLNK
             {
-                call.kernel.mounts.host.access(&lower.real, asked)?;
+                call.mounts().host.access(&lower.real, asked)?;
             }
         }
         Target::Open(_) => require(wanted & libc::X_OK as u32 == 0, Errno::EACCES)?,
@@ -114,6 +119,7 @@ fn set(call: &mut Call<'_>, at: At, attribute: Result<Attribute, Errno>) -> Answ
         (entry.inode()?, attribute?, call.read_clock(ClockKind::RealTime));
     let is_link = call.tree()[inode].format() == libc::S_IFLNK;
     require(!(is_link && matches!(attribute, Attribute::Mode(_))), Errno::EOPNOTSUPP)?;
+    call.tree().check_writable(&entry)?;
     done(call.tree().set_attribute(inode, &entry.actor, attribute, now))
 }
 

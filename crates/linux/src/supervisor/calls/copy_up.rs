@@ -35,7 +35,7 @@ type Descriptor = (ProcessId, u32);
 pub(super) fn copy_up(call: &mut Call<'_>, inode: InodeId, kept_bytes: u64) -> Answer<()> {
     take_over_readers(call, inode);
     let storage = &mut call.kernel.storage[call.node.index()];
-    Ok(storage.copy_up(&call.kernel.mounts, inode, kept_bytes)?)
+    Ok(storage.copy_up(&call.kernel.mounts[call.node], inode, kept_bytes)?)
 }
 
 /// Puts a simulated file behind a descriptor of a file of the host.
@@ -55,13 +55,18 @@ fn take_over_readers(call: &mut Call<'_>, inode: InodeId) {
     }
     let mut descriptors = Vec::new();
     for process in call.kernel.processes_with_files_of(call.node) {
-        complete_calls(call, process);
-        descriptors.extend(descriptors_of(call, process, &lower.real));
+        let mounts = &call.kernel.mounts[call.kernel.processes[process].node];
+        let tree = &call.kernel.storage[call.node.index()].tree;
+        if tree.inode_in_linux(mounts, &lower.real) == Some(inode) {
+            complete_calls(call, process);
+            descriptors.extend(descriptors_of(call, process, &lower.real));
+        }
     }
-    let mount = call.kernel.mounts.mount_of(&lower.original);
     while let Some(first) = descriptors.pop() {
         let (offset, flags) = state_of(call, first).unwrap_or((0, OFlag::O_RDONLY));
-        let file = call.kernel.open_inode(call.kernel.processes[first.0].node, inode, flags);
+        let node = call.kernel.processes[first.0].node;
+        let mount = call.kernel.mounts[node].mount_of(inode, &lower.original);
+        let file = call.kernel.open_inode(node, inode, flags);
         if let Some(open) = call.storage().0.opened(file) {
             open.offset = offset;
             open.mount = mount;

@@ -1,22 +1,26 @@
 //! Finds the program that `execve` has to load. Linux cannot see simulated files, so their scripts
-//! are taken apart here, and their programs are copied.
+//! are taken apart here, and their programs are copied. Nor does it know the root of an image, so
+//! there the loader is looked up here too.
 
 use std::ffi::OsStr;
 use std::fs::File;
 use std::os::unix::ffi::OsStrExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::libc;
+use quorate_image::Image;
 use rustix::fs::{Access, MemfdFlags};
 
 use super::copy_up::copy_up;
-use super::paths::{At, resolve, resolve_from, same_path_on_host};
+use super::paths::{At, resolve, resolve_from, resolve_path, same_path_on_host};
 use super::target::Target;
 use super::{hook_library, scripts};
-use crate::host_files::{self, FIRST_LINE_BYTES, MAX_NESTED_SCRIPTS, StandIn, interpreter_line};
-use crate::kernel::fs::{EXECUTE, Entry, Follow, HostPath, InodeId, Lookup};
-use crate::supervisor::answer::{Answer, fail, require};
+use crate::host_files::{
+    self, FIRST_LINE_BYTES, Loader, MAX_NESTED_SCRIPTS, StandIn, image_programs, interpreter_line,
+};
+use crate::kernel::fs::{EXECUTE, Entry, Follow, HostPath, InodeId, Lookup, Lower};
+use crate::supervisor::answer::{Answer, NoResult, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
 use crate::tracee::SCRATCH_BYTES;
@@ -37,6 +41,8 @@ pub(super) struct Executable {
 #[derive(Debug)]
 pub(super) enum Program {
     Host(HostPath),
+    /// A file of a container with an image. The stand-in leads to its bytes.
+    Linked(InodeId),
     /// A simulated file, and a copy of it in Linux.
     Copied(InodeId, File),
 }
@@ -47,6 +53,7 @@ enum Source {
     Host(HostPath),
     /// The path that was named leads to it only through the machine's own links.
     HostByOtherPath(HostPath),
+    /// With an image this is any file, even if its bytes are still on the host.
     Simulated(Entry),
 }
 
@@ -54,8 +61,12 @@ pub(super) fn find(call: &mut Call<'_>, at: At, arguments: u64) -> Answer<Execut
     let target = resolve(call, at.allowing(0)?)?;
     let text = at.text(call)?;
     let mut source = source_of(call, target, at.directory, OsStr::from_bytes(&text).as_ref())?;
-    let path = match &source {
+    let image = call.mounts().image.clone();
+    let path: &Path = match &source {
         Source::Host(host) | Source::HostByOtherPath(host) => &host.path,
+        Source::Simulated(_) if image.is_some() && !text.is_empty() => {
+            Path::new(OsStr::from_bytes(&text))
+        }
         Source::Simulated(entry) => &entry.path,
     };
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -67,16 +78,24 @@ pub(super) fn find(call: &mut Call<'_>, at: At, arguments: u64) -> Answer<Execut
         // Linux opens an interpreter by itself, and knows nothing of the mounts.
         let is_for_linux = match &next {
             Some(Source::Host(it)) if !line[0].starts_with(b"/") => it.is_as_given,
-            Some(Source::Host(it)) => call.kernel.mounts.original(&it.shown) == it.shown,
+            Some(Source::Host(it)) => call.mounts().original(&it.shown) == it.shown,
             _ => false,
         };
-        let as_program = |host: HostPath| {
-            Program::Host(HostPath { is_as_given: host.is_as_given && first.is_empty(), ..host })
+        let of_host = |call: &Call<'_>, mut host: HostPath| {
+            host.is_as_given &= first.is_empty();
+            stand_in(call, &host, at).map(|stand_in| (Program::Host(host), stand_in))
         };
-        let program = match (source, next) {
-            (Source::Host(host) | Source::HostByOtherPath(host), None) => as_program(host),
-            (Source::Host(host), Some(_)) if is_for_linux => as_program(host),
-            (Source::Simulated(entry), None) => copy(call, &entry)?,
+        let (program, stand_in) = match (source, next) {
+            (Source::Host(host) | Source::HostByOtherPath(host), None) => of_host(call, host)?,
+            (Source::Host(host), Some(_)) if is_for_linux => of_host(call, host)?,
+            (Source::Simulated(entry), None) => match &image {
+                Some(image) => in_image(call, image, &entry, at)?,
+                None => {
+                    let copy = copy(call, &entry)?;
+                    let stand_in = call.mounts().host.stand_in_for_copy(&copy)?;
+                    (Program::Copied(entry.inode()?, copy), stand_in)
+                }
+            },
             (_, Some(next)) => {
                 if first.is_empty() {
                     first.push(path_for_interpreter(call, at)?);
@@ -85,10 +104,6 @@ pub(super) fn find(call: &mut Call<'_>, at: At, arguments: u64) -> Answer<Execut
                 first = [line, first].concat();
                 continue;
             }
-        };
-        let stand_in = match &program {
-            Program::Host(host) => stand_in(call, host, at)?,
-            Program::Copied(_, copy) => call.kernel.mounts.host.stand_in_for_copy(copy)?,
         };
         if let Some(script) = stand_in.as_ref().filter(|it| !it.arguments.is_empty()) {
             let own = script.arguments.iter().chain([&script.shown]);
@@ -118,23 +133,36 @@ fn interpreter(call: &mut Call<'_>, script: &Source, path: &[u8]) -> Answer<Sour
 /// `path` has led from `directory` to the target.
 fn source_of(call: &mut Call<'_>, target: Target, directory: Fd, path: &Path) -> Answer<Source> {
     let entry = match target {
-        Target::Host(real) => return Ok(Source::Host(call.kernel.mounts.host_path(real, None))),
+        Target::Host(real) => return Ok(Source::Host(call.mounts().host_path(real, None))),
         Target::Entry(entry) => entry,
         Target::Open(_) => return fail(Errno::EACCES),
     };
     let id = entry.inode()?;
+    call.kernel.mounts[call.node].note_mount(id, entry.mount);
     let Some(lower) = call.tree()[id].host_file() else { return Ok(Source::Simulated(entry)) };
     entry.actor.check(&call.tree()[id], EXECUTE)?;
+    if call.mounts().image.is_some() {
+        return Ok(Source::Simulated(entry));
+    }
+    let is_in_place = match call.tree().superblock_of(id).lower {
+        Lower::Host => call.tree().is_in_place(id),
+        Lower::Bound => lower.real.file_name() == entry.path.file_name(),
+        Lower::Image(_) => false,
+    };
     let was_made_executable = call.tree()[id].rights_of_host & EXECUTE == 0
-        && call.kernel.mounts.host.access(&lower.real, Access::EXEC_OK).is_err();
+        && call.mounts().host.access(&lower.real, Access::EXEC_OK).is_err();
     // Linux would refuse the one, and tell the other the path that it has on the host.
-    if was_made_executable || !call.tree().is_in_place(id) {
+    if was_made_executable || !is_in_place {
         return copy_up(call, id, u64::MAX).map(|()| Source::Simulated(entry));
     }
-    call.kernel.mounts.note_opened(&lower.original, &entry.path);
+    call.kernel.mounts[call.node].note_opened(&lower.real, &entry.path);
+    if call.tree()[id].is_on_disk {
+        let host = HostPath { path: lower.real.clone(), shown: entry.path, is_as_given: false };
+        return Ok(Source::HostByOtherPath(host));
+    }
     Ok(match same_path_on_host(call, directory, path, &lower) {
         Some(host) => Source::Host(host),
-        None => Source::HostByOtherPath(call.kernel.mounts.host_path(entry.path, None)),
+        None => Source::HostByOtherPath(call.mounts().host_path(entry.path, None)),
     })
 }
 
@@ -142,21 +170,21 @@ fn source_of(call: &mut Call<'_>, target: Target, directory: Fd, path: &Path) ->
 fn head_of(call: &mut Call<'_>, source: &Source) -> Answer<Vec<u8>> {
     let (path, head) = match source {
         Source::Host(host) | Source::HostByOtherPath(host) => {
-            call.kernel.mounts.host.access(&host.path, Access::EXEC_OK)?;
-            call.kernel.mounts.host.note(&host.path, host_files::Use::Read);
+            call.mounts().host.access(&host.path, Access::EXEC_OK)?;
+            call.mounts().host.note(&host.path, host_files::Use::Read);
             (&host.path, host_files::head_of(&host.path, FIRST_LINE_BYTES))
         }
         Source::Simulated(entry) => {
             let id = entry.inode()?;
             let is_being_written = call.kernel.is_open_for_writing(call.node, id);
-            let inode = &mut call.tree()[id];
+            let inode = &call.tree()[id];
             require(inode.format() != libc::S_IFLNK, Errno::ELOOP)?;
             entry.actor.check(inode, EXECUTE)?;
             // The descriptor that `memfd_create` returns does not count.
             let is_busy = is_being_written && !inode.is_memfd();
-            let contents = inode.contents().ok_or(Errno::EACCES)?;
+            require(inode.format() == libc::S_IFREG, Errno::EACCES)?;
             require(!is_busy, Errno::ETXTBSY)?;
-            (&entry.path, contents.read(0, FIRST_LINE_BYTES as usize))
+            (&entry.path, first_bytes(call, id, FIRST_LINE_BYTES)?)
         }
     };
     scripts::check_interpreter_line(path, &head).map(|()| head)
@@ -170,7 +198,7 @@ fn stand_in(call: &Call<'_>, host: &HostPath, at: At) -> Answer<Option<StandIn>>
     };
     let is_moved = !host.is_as_given && host.path != host.shown && host.path.is_file();
     let in_mount = || Some(StandIn::new(host.path.parent().filter(|_| is_moved)?.into(), &shown));
-    Ok(call.kernel.mounts.host.stand_in(&host.path, &shown)?.or_else(in_mount))
+    Ok(call.mounts().host.stand_in(&host.path, &shown)?.or_else(in_mount))
 }
 
 /// The path by which an interpreter is to open the script.
@@ -183,13 +211,102 @@ fn path_for_interpreter(call: &Call<'_>, at: At) -> Answer<Vec<u8>> {
     Ok([format!("/dev/fd/{}{slash}", at.directory.0).into_bytes(), given].concat())
 }
 
-fn copy(call: &mut Call<'_>, entry: &Entry) -> Answer<Program> {
+fn first_bytes(call: &mut Call<'_>, inode: InodeId, len: u64) -> Answer<Vec<u8>> {
+    let Some(lower) = call.tree()[inode].host_file() else {
+        return Ok(call.tree()[inode].contents().ok_or(Errno::EACCES)?.read(0, len as usize));
+    };
+    call.mounts().host.open(&lower.real)?;
+    Ok(lower.read(0, len as usize)?)
+}
+
+/// Prepares a program of a container that has an image.
+fn in_image(
+    call: &mut Call<'_>,
+    image: &Image,
+    entry: &Entry,
+    at: At,
+) -> Answer<(Program, Option<StandIn>)> {
+    let inode = entry.inode()?;
+    let mut real = executable_on_host(call, inode)?;
+    let file = match &real {
+        Some(real) => File::open(real)?,
+        None => copy(call, entry)?,
+    };
+    let loader = Loader::of(&file);
+    let real_loader = loader.as_ref().map(|it| find_loader(call, image, it)).transpose()?;
+    match (&mut real, &loader) {
+        (Some(real), Some(loader)) => {
+            *real = in_cache(image_programs::changed_copy(image, real, loader))?
+        }
+        (None, Some(loader)) => loader.rename_in(&file)?,
+        (None, None) => return Ok((Program::Copied(inode, file), None)),
+        (Some(_), None) => {}
+    }
+    real.iter().for_each(|real| call.kernel.mounts[call.node].note_opened(real, &entry.path));
+    let shown = path_for_interpreter(call, at)?;
+    let loader = loader.as_ref().zip(real_loader.as_deref());
+    let stand_in = in_cache(image_programs::stand_in(image, real.as_deref(), loader, &shown))?;
+    let program = real.map_or(Program::Copied(inode, file), |_| Program::Linked(inode));
+    Ok((program, Some(stand_in)))
+}
+
+/// The real path of a file, if Linux can execute it there. Otherwise it is copied up.
+fn executable_on_host(call: &mut Call<'_>, inode: InodeId) -> Answer<Option<PathBuf>> {
+    let Some(lower) = call.tree()[inode].host_file() else { return Ok(None) };
+    let is_of_image = matches!(call.tree().superblock_of(inode).lower, Lower::Image(_));
+    if is_of_image || call.mounts().host.access(&lower.real, Access::EXEC_OK).is_ok() {
+        call.mounts().host.open(&lower.real)?;
+        return Ok(Some(lower.real.clone()));
+    }
+    copy_up(call, inode, u64::MAX).map(|()| None)
+}
+
+/// The real path of the loader that a container has at the path which a program names.
+fn find_loader(call: &mut Call<'_>, image: &Image, loader: &Loader) -> Answer<PathBuf> {
+    let path = Path::new(OsStr::from_bytes(&loader.name));
+    let Target::Entry(entry) = resolve_path(call, Fd::CWD, path, Follow::Yes)? else {
+        return fail(Errno::EACCES);
+    };
+    let inode = entry.inode()?;
+    entry.actor.check(&call.tree()[inode], EXECUTE)?;
+    let real = match executable_on_host(call, inode)? {
+        Some(real) => real,
+        None => in_cache(image_programs::store(image, &first_bytes(call, inode, u64::MAX)?))?,
+    };
+    call.kernel.mounts[call.node].note_opened(&real, &entry.path);
+    Ok(real)
+}
+
+/// A program must not take an error of the host for one of its machine.
+fn in_cache<T>(result: std::io::Result<T>) -> Answer<T> {
+    result.map_err(|error| NoResult::Refused {
+        action: format!(
+            "starts a program that cannot be prepared in the cache of images ({error})"
+        ),
+        remedy: "make the cache writable, and leave space on its disk",
+    })
+}
+
+/// The word for the file without which a script or a program cannot start, and its path.
+pub(super) fn needed_by(call: &mut Call<'_>, entry: &Entry) -> Option<(&'static str, Vec<u8>)> {
+    let line = interpreter_line(&first_bytes(call, entry.node?, FIRST_LINE_BYTES).ok()?);
+    if let Some(interpreter) = line.into_iter().next() {
+        return Some(("interpreter", interpreter));
+    }
+    let file = match call.tree()[entry.node?].host_file() {
+        Some(lower) => File::open(&lower.real).ok()?,
+        None => copy(call, entry).ok()?,
+    };
+    Some(("loader", Loader::of(&file)?.name))
+}
+
+fn copy(call: &mut Call<'_>, entry: &Entry) -> Answer<File> {
     let (inode, flags) = (entry.inode()?, MemfdFlags::CLOEXEC);
     let file =
         File::from(rustix::fs::memfd_create("program", flags).map_err(std::io::Error::from)?);
     // A linker writes its output through a mapping.
     call.tree()[inode].contents().ok_or(Errno::EACCES)?.snapshot().export(&file)?;
-    Ok(Program::Copied(inode, file))
+    Ok(file)
 }
 
 /// Returns the address of a list that has these texts in the place of its first entry.

@@ -170,6 +170,7 @@ pub(super) fn truncate(call: &mut Call<'_>, at: At, len: u64) -> Answer {
             require(!inode.is_directory(), Errno::EISDIR)?;
             require(inode.format() == libc::S_IFREG, Errno::EINVAL)?;
             entry.actor.check(inode, WRITE)?;
+            call.tree().check_writable(&entry)?;
             copy_up(call, entry.inode()?, len)?;
             set_len(call, entry.inode()?, len)
         }

@@ -51,7 +51,7 @@ fn entries_of(call: &Call<'_>, directory: InodeId) -> Answer<Vec<DirectoryEntry>
             };
             pseudo_files::list(call, &path).into_iter().map(describe).collect()
         }
-        InodeKind::Directory(_) => merged_entries(tree, &call.kernel.mounts, directory)?,
+        InodeKind::Directory(_) => merged_entries(tree, &call.kernel.mounts[call.node], directory)?,
         _ => return fail(Errno::ENOTDIR),
     };
     let dots = [(".", directory), ("..", tree.parent(directory).unwrap_or(directory))];
@@ -65,7 +65,12 @@ fn merged_entries(tree: &Tree, mounts: &Mounts, directory: InodeId) -> Answer<Ve
     let upper = tree[directory].entries().into_iter().flatten();
     let upper = upper
         .map(|(name, inode)| (name, &tree[*inode]))
-        .filter(|(_, inode)| inode.lower.as_ref().is_none_or(|it| mounts.is_listed(&it.original)))
+        .filter(|(_, inode)| {
+            inode
+                .lower
+                .as_ref()
+                .is_none_or(|it| tree.is_listed(mounts, inode.superblock, &it.original))
+        })
         .map(|(name, inode)| (name.clone(), inode.shown_number(), inode.format()));
     let lower = tree.lower_entries(mounts, directory)?.into_iter();
     Ok(upper.chain(lower.map(|(name, it)| (name, it.inode, it.mode))).collect())

@@ -45,7 +45,7 @@ pub(super) fn flock(call: &mut Call<'_>, fd: Fd, operation: i32) -> Answer {
     let (inode, owner) = (call.tree()[inode].number, LockOwner::File(file));
     // A conversion gives the old lock up first, so two readers can both ask for more.
     if call.storage().0.locks.release_family(inode, true, owner) {
-        call.kernel.scheduler.wake_all(WaitKey::Locks(call.node));
+        call.kernel.scheduler.wake_all(WaitKey::Locks(call.kernel.host_of(call.node)));
     }
     let lock = Lock { inode, is_flock: true, owner, range: 0..u64::MAX, kind };
     set(call, lock, operation & libc::LOCK_NB == 0)
@@ -133,7 +133,8 @@ fn describe(call: &Call<'_>, Lock { owner, range, kind, .. }: &Lock) -> RangeLoc
 }
 
 fn set(call: &mut Call<'_>, lock: Lock, may_wait: bool) -> Answer {
-    let (key, locks) = (WaitKey::Locks(call.node), &mut call.storage().0.locks);
+    let (key, locks) =
+        (WaitKey::Locks(call.kernel.host_of(call.node)), &mut call.storage().0.locks);
     if locks.conflict(&lock).is_some() {
         require(may_wait, Errno::EAGAIN)?;
         require(!would_deadlock(call, &lock), Errno::EDEADLK)?;

@@ -89,7 +89,7 @@ pub(super) fn map(
     let mapped = map(call, flags, copy, offset);
     // Stored runs have loaded the libraries in a machine's own folders as they are.
     let is_patched =
-        call.tree()[inode].layer_device.is_some() || call.kernel.mounts.view.caller.is_some();
+        call.tree()[inode].layer_device.is_some() || call.mounts().view.caller.is_some();
     if let Ok(start) = mapped
         && protection.contains(ProtFlags::PROT_EXEC)
         && !is_shared

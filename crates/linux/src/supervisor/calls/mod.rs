@@ -3,6 +3,7 @@
 
 mod ancillary;
 mod attributes;
+mod container_commands;
 mod copy_up;
 mod descriptors;
 mod epoll;
@@ -56,6 +57,7 @@ mod transfer;
 mod unsimulated;
 mod users;
 
+pub(super) use self::container_commands::execute_command;
 pub(super) use self::spawn::chdir_in_linux;
 pub(crate) use self::table::SIMULATED_CALLS;
 pub(super) use self::table::dispatch;

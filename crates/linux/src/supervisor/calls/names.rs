@@ -35,7 +35,9 @@ fn old_entry(target: Target) -> Answer<Entry> {
 /// A directory can go only if it is empty on the host too.
 fn look_into(call: &mut Call<'_>, entry: &Entry) -> Result<(), Errno> {
     let tree = &mut call.kernel.storage[call.node.index()].tree;
-    entry.node.map_or(Ok(()), |inode| tree.import_first_entry(&call.kernel.mounts, inode))
+    entry
+        .node
+        .map_or(Ok(()), |inode| tree.import_first_entry(&call.kernel.mounts[call.node], inode))
 }
 
 pub(super) fn create(
@@ -93,13 +95,15 @@ pub(super) fn link(call: &mut Call<'_>, old: At, new: At, flags: AtFlags) -> Ans
     require(known.contains(flags), Errno::EINVAL)?;
     let follows = flags.contains(AtFlags::AT_SYMLINK_FOLLOW);
     let old = old.with(if follows { flags } else { flags | AtFlags::AT_SYMLINK_NOFOLLOW });
-    let inode = match resolve(call, old)? {
-        Target::Entry(old) => Some(old.inode()?),
+    let old = match resolve(call, old)? {
+        Target::Entry(old) => Some((old.inode()?, old)),
         _ => None,
     };
     let new = new_entry(resolve_name(call, new)?)?;
+    call.tree().check_writable(&new)?;
+    let (inode, _) = old.filter(|(_, old)| old.is_in_mount_of(&new)).ok_or(Errno::EXDEV)?;
     let (storage, world) = call.storage();
-    done(storage.link(world, inode.ok_or(Errno::EXDEV)?, &new))
+    done(storage.link(world, inode, &new))
 }
 
 pub(super) fn unlink(call: &mut Call<'_>, at: At, flags: i32) -> Answer {
@@ -131,9 +135,7 @@ pub(super) fn readlink(call: &mut Call<'_>, at: At, to: Ptr<u8>, len: i32) -> An
     let target =
         match resolve(call, at.with(AtFlags::AT_EMPTY_PATH | AtFlags::AT_SYMLINK_NOFOLLOW))? {
             Target::Host(_) if not_a_link == Errno::ENOENT => return fail(not_a_link),
-            Target::Host(real) => {
-                call.kernel.mounts.shown(&call.kernel.mounts.host.read_link(&real)?)
-            }
+            Target::Host(real) => call.mounts().shown(&call.mounts().host.read_link(&real)?),
             Target::Entry(entry) => match &call.tree()[entry.inode()?].kind {
                 InodeKind::Link(target) => target.clone(),
                 _ => return fail(not_a_link),

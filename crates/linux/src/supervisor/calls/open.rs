@@ -36,6 +36,39 @@ pub(super) fn open(
     flags: OFlag,
     mode: u32,
 ) -> Answer {
+    let answer = open_path(call, directory, path, flags, mode);
+    let may_be_of_sdk = flags.intersects(WRITES) && call.mounts().container.is_some();
+    match answer {
+        Err(NoResult::Failed(errno @ (Errno::EACCES | Errno::ENOENT | Errno::EROFS)))
+            if may_be_of_sdk =>
+        {
+            let path = call.load_text(path)?;
+            let path = Path::new(OsStr::from_bytes(&path));
+            require(call.kernel.assertion_files.contains(path), errno)?;
+            open_for_assertions(call, path, flags)
+        }
+        answer => answer,
+    }
+}
+
+/// An SDK that cannot create its file stays silent, so it gets one without a name.
+fn open_for_assertions(call: &mut Call<'_>, path: &Path, flags: OFlag) -> Answer {
+    let actor = call.actor();
+    let now = call.read_clock(ClockKind::RealTime);
+    let inode = call.tree().add_in_memory(&actor, now);
+    let file = call.kernel.open_inode(call.node, inode, flags);
+    let job = call.caller().job;
+    call.kernel.tee_assertions(file, path, job);
+    call.add_descriptor(file, flags)
+}
+
+fn open_path(
+    call: &mut Call<'_>,
+    directory: Fd,
+    path: Ptr<Text>,
+    flags: OFlag,
+    mode: u32,
+) -> Answer {
     if let Some(number) = call.progress().reserved {
         return named_pipes::wait_for_partner(call, number, flags);
     }
@@ -93,7 +126,8 @@ fn open_entry(call: &mut Call<'_>, entry: &Entry, given: At, flags: OFlag, mode:
 
 fn open_existing(call: &mut Call<'_>, entry: &Entry, given: At, flags: OFlag) -> Answer {
     let id = entry.inode()?;
-    let inode = &call.tree()[id];
+    let tree = &*call.tree();
+    let inode = &tree[id];
     require(!flags.contains(OFlag::O_CREAT | OFlag::O_EXCL), Errno::EEXIST)?;
     match inode.format() {
         libc::S_IFDIR => require(!flags.intersects(WRITES | OFlag::O_CREAT), Errno::EISDIR)?,
@@ -104,6 +138,9 @@ fn open_existing(call: &mut Call<'_>, entry: &Entry, given: At, flags: OFlag) ->
         return open_inode(call, id, flags);
     }
     require(inode.format() != libc::S_IFLNK, Errno::ELOOP)?;
+    if flags.intersects(WRITES) && inode.format() == libc::S_IFREG {
+        tree.check_writable(entry)?;
+    }
     let reads = if flags & OFlag::O_ACCMODE == OFlag::O_WRONLY { 0 } else { READ };
     entry.actor.check(inode, reads | if flags.intersects(WRITES) { WRITE } else { 0 })?;
     if flags.contains(OFlag::O_NOATIME) && inode.rights_of_host == 0 {
@@ -124,10 +161,13 @@ fn open_existing(call: &mut Call<'_>, entry: &Entry, given: At, flags: OFlag) ->
     match call.tree()[id].host_file() {
         Some(_) if flags.contains(OFlag::O_TRUNC) => copy_up(call, id, 0)?,
         Some(_) if flags.intersects(WRITES) => copy_up(call, id, len)?,
-        Some(lower) if call.tree()[id].readers != Readers::Simulated => {
+        Some(lower)
+            if call.tree()[id].readers != Readers::Simulated
+                && call.kernel.mounts[call.node].claim(&lower.real, id) =>
+        {
             return open_on_host(call, entry, &lower, given, flags);
         }
-        Some(lower) => call.kernel.mounts.host.open(&lower.real)?,
+        Some(lower) => call.mounts().host.open(&lower.real)?,
         None => {}
     }
     match format {
@@ -157,13 +197,15 @@ fn open_on_host(
     given: At,
     flags: OFlag,
 ) -> Answer {
-    call.kernel.mounts.host.open(&lower.real)?;
+    call.mounts().host.open(&lower.real)?;
     scripts::check_shell_script(call, &lower.real, given)?;
-    call.kernel.mounts.note_opened(&lower.original, &entry.path);
+    call.kernel.mounts[call.node].note_opened(&lower.real, &entry.path);
+    call.kernel.mounts[call.node].note_mount(entry.inode()?, entry.mount);
     call.tree()[entry.inode()?].readers = Readers::InLinux;
     // A call that passes takes effect later than one that is executed, and no call passes in an
     // archive. The threads of a test race closely enough to notice that.
-    if call.kernel.mounts.view.caller.is_none() && !flags.contains(OFlag::O_CREAT) {
+    let may_pass = call.mounts().view.caller.is_none() && call.mounts().container.is_none();
+    if may_pass && !flags.contains(OFlag::O_CREAT) {
         let text = given.text(call)?;
         let host =
             same_path_on_host(call, given.directory, OsStr::from_bytes(&text).as_ref(), lower);

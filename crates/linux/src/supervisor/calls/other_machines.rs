@@ -4,8 +4,8 @@
 use std::path::Path;
 
 use nix::libc::S_IFDIR;
+use quorate_engine::NodeId;
 
-use crate::DATA_DIRECTORY;
 use crate::kernel::Kernel;
 use crate::kernel::fs::{InodeId, InodeKind, Tree};
 
@@ -13,7 +13,8 @@ fn inode_at<'a>(kernel: &'a Kernel, names: &[&str]) -> Option<(&'a Tree, InodeId
     let (name, rest) = names.split_first()?;
     let machine = kernel.world.config.machines.iter().position(|it| it.name == *name)?;
     let tree = &kernel.storage[machine].tree;
-    Some((tree, tree.get(&Path::new(DATA_DIRECTORY).join(rest.join("/")))?))
+    let data = tree.data_directory(NodeId(machine as u32))?;
+    Some((tree, tree.get(data, &Path::new("/").join(rest.join("/")))?))
 }
 
 /// A copy of the file as it is now. `names` begins with that of the machine.

@@ -10,10 +10,16 @@ use syscalls::Sysno;
 
 use super::pseudo_files;
 use super::target::{PseudoLookup, Target};
-use crate::kernel::fs::{Directory, EXECUTE, Ending, Follow, HostPath, Lookup, LowerFile, Walked};
+use crate::kernel::fs::{
+    Directory, EXECUTE, Ending, Follow, HostPath, InodeId, Lookup, LowerFile, Walked,
+};
 use crate::supervisor::answer::{Answer, require};
 use crate::supervisor::arguments::{Fd, Ptr, Text};
 use crate::supervisor::call::Call;
+
+/// Pseudo files hide these of the host, but not of an image.
+const FILES_OF_IMAGE: [&str; 5] =
+    ["/etc/group", "/etc/localtime", "/etc/nsswitch.conf", "/etc/passwd", "/etc/timezone"];
 
 /// A file, as the calls name it whose names end in `at`.
 #[derive(Clone, Copy, Debug)]
@@ -115,9 +121,13 @@ fn start_of(call: &mut Call<'_>, directory: Fd, path: &Path) -> Answer<Directory
 
 fn walk(call: &mut Call<'_>, start: &Directory, path: &Path, mut lookup: Lookup) -> Answer<Target> {
     let tree = &mut call.kernel.storage[call.node.index()].tree;
-    let is_pseudo = |path: &Path| pseudo_files::hides_host(&call.kernel.world.config, path);
+    let has_image = call.kernel.mounts[call.node].image.is_some();
+    let is_of_image = |path: &Path| has_image && FILES_OF_IMAGE.map(Path::new).contains(&path);
+    let is_pseudo = |path: &Path| {
+        pseudo_files::hides_host(&call.kernel.world.config, path) && !is_of_image(path)
+    };
     let (plain, ending) =
-        match tree.follow(&call.kernel.mounts, &is_pseudo, start, path, &mut lookup)? {
+        match tree.follow(&call.kernel.mounts[call.node], &is_pseudo, start, path, &mut lookup)? {
             Walked::Entry(entry) => return Ok(Target::Entry(entry)),
             Walked::Pseudo(plain, ending) => (plain, ending),
         };
@@ -151,7 +161,7 @@ pub(super) fn same_path_on_host(
     lower: &LowerFile,
 ) -> Option<HostPath> {
     let start = start_of(call, directory, path).ok()?;
-    let mounts = &call.kernel.mounts;
+    let mounts = &call.kernel.mounts[call.node];
     let tree = &call.kernel.storage[call.node.index()].tree;
     let in_linux = match start.inode().and_then(|inode| tree[inode].lower.as_ref()) {
         Some(working) if directory == Fd::CWD => Some(working.real.join(path)),
@@ -181,7 +191,7 @@ pub(super) fn getcwd(call: &mut Call<'_>, to: Ptr<u8>, len: usize) -> Answer {
     let directory = &call.kernel.processes[call.process].directory;
     let tree = &call.kernel.storage[call.node.index()].tree;
     directory.inode().and_then(|inode| tree.path_of(inode)).ok_or(Errno::ENOENT)?;
-    let path = tree.path_of_directory(&call.kernel.mounts, directory);
+    let path = tree.path_of_directory(&call.kernel.mounts[call.node], directory);
     let text = [path.as_os_str().as_bytes(), &[0]].concat();
     require(text.len() <= nix::libc::PATH_MAX as usize, Errno::ENAMETOOLONG)?;
     require(text.len() <= len, Errno::ERANGE)?;
@@ -192,9 +202,15 @@ pub(super) fn chdir(call: &mut Call<'_>, at: At) -> Answer {
     let directory = resolve(call, at)?.into_directory(call)?;
     let inode = directory.inode().ok_or(Errno::ENOENT)?;
     call.actor().check(&call.tree()[inode], EXECUTE)?;
-    if let Some(lower) = call.tree()[inode].lower.clone() {
-        call.execute(Sysno::chdir, &[call.write_scratch_path(&lower.real)?])?;
-    }
+    enter_in_linux(call, inode)?;
     call.kernel.set_directory(call.process, directory);
     Ok(0)
+}
+
+/// Linux has to follow where it can, unless it never gets a program's own path, as with an image.
+pub(super) fn enter_in_linux(call: &mut Call<'_>, directory: InodeId) -> Answer {
+    match call.tree()[directory].lower.clone().filter(|_| call.mounts().image.is_none()) {
+        Some(lower) => call.execute(Sysno::chdir, &[call.write_scratch_path(&lower.real)?]),
+        None => Ok(0),
+    }
 }

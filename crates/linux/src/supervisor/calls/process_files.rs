@@ -134,8 +134,8 @@ fn text_of(call: &mut Call<'_>, task: Task, names: &[&str]) -> Option<String> {
         _ if !process.is_alive() => return None,
         ["maps"] => memory_map(call, id),
         ["limits"] => process.limits.table(),
-        ["mounts"] => mount_table::mounts(),
-        ["mountinfo"] => mount_table::mountinfo(),
+        ["mounts"] => mount_table::mounts(call),
+        ["mountinfo"] => mount_table::mountinfo(call),
         ["fdinfo", number] if call.kernel.world.config.like_containers => {
             descriptor_info(call, id, number.parse().ok()?)?
         }
@@ -189,7 +189,7 @@ fn descriptors(call: &Call<'_>, task: Task) -> Vec<u32> {
 
 fn text_of_link(call: &mut Call<'_>, target: Target) -> PathBuf {
     match target {
-        Target::Host(real) => call.kernel.mounts.shown(&real),
+        Target::Host(real) => call.mounts().shown(&real),
         Target::Entry(entry) if entry.node.is_some_and(|it| call.tree()[it].is_removed()) => {
             [entry.path.as_os_str(), " (deleted)".as_ref()].join(OsStr::new("")).into()
         }
@@ -227,7 +227,7 @@ fn memory_map(call: &Call<'_>, id: ProcessId) -> String {
             if mapping.is_executable { 'x' } else { '-' },
             if mapping.is_shared { 's' } else { 'p' },
         ]);
-        let (inode, path) = (u8::from(mapping.inode != 0), call.kernel.mounts.shown(&mapping.path));
+        let (inode, path) = (u8::from(mapping.inode != 0), call.mounts().shown(&mapping.path));
         let path = path.display();
         let _ = writeln!(text, "{start:08x}-{end:08x} {modes} {offset:08x} 00:00 {inode} {path}");
     }

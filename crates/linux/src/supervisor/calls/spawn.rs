@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::path::Path;
+use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
@@ -10,7 +11,7 @@ use nix::sched::CloneFlags;
 use syscalls::Sysno;
 
 use super::executables::{self, Executable, Program};
-use super::paths::{At, host_argument};
+use super::paths::{At, enter_in_linux, host_argument};
 use super::{descriptors, hook_library, pidfd};
 use crate::kernel::Execution;
 use crate::kernel::ids::ProcessId;
@@ -25,6 +26,7 @@ use crate::tracee::{SharedPages, Stop};
 
 /// For all machines together. Each is a real thread of the host.
 const MAX_THREADS: usize = 2048;
+const MAX_BUSY_MILLISECONDS: u32 = 10_000;
 /// The flags that the kernel carries out itself, since they concern ids and waiting.
 const SIMULATED_FLAGS: i32 = libc::CLONE_PARENT_SETTID
     | libc::CLONE_CHILD_SETTID
@@ -150,6 +152,11 @@ pub(super) fn execve(call: &mut Call<'_>, at: At, arguments: u64, environment: u
             };
             load_program(call, Sysno::execve, &[path, arguments, environment], name)
         }
+        Program::Linked(inode) => {
+            let path = &stand_in.as_ref().expect("it has the link").path;
+            execute_link(call, path, [arguments, environment], &name)
+                .map(|()| call.kernel.set_program(call.process, Some(inode)))
+        }
         Program::Copied(inode, copy) => execute_copy(call, &copy, [arguments, environment], name)
             .map(|()| call.kernel.set_program(call.process, Some(inode))),
     };
@@ -160,6 +167,27 @@ pub(super) fn execve(call: &mut Call<'_>, at: At, arguments: u64, environment: u
         restore_directory(call)?;
     }
     result.and(Err(NoResult::Handled))
+}
+
+/// A file that was just written to the cache is busy while a child of another thread, which has
+/// inherited its descriptor, is on the way to its own `execve`.
+fn execute_link(
+    call: &mut Call<'_>,
+    path: &[u8],
+    [arguments, environment]: [u64; 2],
+    name: &str,
+) -> Answer<()> {
+    let all = [call.write_scratch(&[path, &[0]].concat())?, arguments, environment];
+    for _ in 0..MAX_BUSY_MILLISECONDS {
+        match load_program(call, Sysno::execve, &all, name.to_owned()) {
+            Err(NoResult::Failed(Errno::ETXTBSY)) => std::thread::sleep(Duration::from_millis(1)),
+            result => return result.and_then(|()| set_name_in_linux(call, name)),
+        }
+    }
+    Err(NoResult::Refused {
+        action: format!("executes {name}, which a process of the host keeps open for writing"),
+        remedy: "wait until its build has ended",
+    })
 }
 
 /// The copy is executed by a descriptor, since its path has the real id of the supervisor.
@@ -175,6 +203,10 @@ fn execute_copy(
         call.execute(Sysno::close, &[fd])?;
         return Err(failure);
     }
+    set_name_in_linux(call, &name)
+}
+
+fn set_name_in_linux(call: &mut Call<'_>, name: &str) -> Answer<()> {
     let name = call.write_scratch_path(name.as_ref())?;
     call.execute(Sysno::prctl, &[libc::PR_SET_NAME as u64, name]).map(drop)
 }
@@ -212,10 +244,8 @@ fn go_on_as_first_thread(call: &mut Call<'_>, name: String) {
     call.caller().execution = Execution { name, arguments, began: call.kernel.now() }.into();
 }
 
-fn restore_directory(call: &mut Call<'_>) -> Answer {
-    let directory = call.caller().directory.inode();
-    let lower = directory.and_then(|inode| call.tree()[inode].lower.clone());
-    lower.map_or(Ok(0), |lower| chdir_in_linux(call, &lower.real))
+pub(super) fn restore_directory(call: &mut Call<'_>) -> Answer {
+    call.caller().directory.inode().map_or(Ok(0), |inode| enter_in_linux(call, inode))
 }
 
 pub(in crate::supervisor) fn chdir_in_linux(call: &mut Call<'_>, real: &Path) -> Answer {

@@ -10,7 +10,7 @@ use super::paths::{At, resolve};
 use super::target::Target;
 use crate::kernel::clocks::SECOND;
 use crate::kernel::descriptors::FileKind;
-use crate::kernel::fs::{Device, Follow, InodeKind, Times, Timestamp};
+use crate::kernel::fs::{Device, Follow, InodeKind, Medium, SuperblockId, Times, Timestamp};
 use crate::supervisor::abi::{Time, Timespec};
 use crate::supervisor::answer::{Answer, require};
 use crate::supervisor::arguments::{Fd, Ptr};
@@ -19,6 +19,8 @@ use crate::supervisor::call::Call;
 const BLOCK_BYTES: u64 = 4096;
 /// How many files every file system says that it can hold.
 const INODES: u64 = 1 << 24;
+/// Says that `statfs` has filled in the flags.
+const ST_VALID: u64 = 0x20;
 
 #[derive(Clone, Copy, Debug, Default, Pod, Zeroable)]
 #[repr(C)]
@@ -73,7 +75,8 @@ pub(super) struct Statfs {
     id: u64,
     longest_name: u64,
     fragment_bytes: u64,
-    rest: [u64; 5],
+    flags: u64,
+    rest: [u64; 4],
 }
 
 fn timespec(time: Timestamp) -> Timespec {
@@ -83,12 +86,16 @@ fn timespec(time: Timestamp) -> Timespec {
 
 /// The attributes of a file, and the time of its birth.
 fn status(call: &mut Call<'_>, at: At) -> Answer<(Stat, Timespec)> {
-    let at = at.allowing(libc::AT_NO_AUTOMOUNT | libc::AT_STATX_SYNC_TYPE)?;
+    let target = resolve(call, at.allowing(libc::AT_NO_AUTOMOUNT | libc::AT_STATX_SYNC_TYPE)?)?;
+    status_of(call, at, target)
+}
+
+fn status_of(call: &mut Call<'_>, at: At, target: Target) -> Answer<(Stat, Timespec)> {
     let mut birth = None;
     let (user, group) = (call.credentials().user.effective, call.credentials().group.effective);
     let own = Stat { links: 1, user, group, block_bytes: BLOCK_BYTES, ..Stat::default() };
     let mut allocated = None;
-    let stat = match resolve(call, at)? {
+    let stat = match target {
         Target::Open(file) => {
             let format = match &call.kernel.descriptors[file].kind {
                 FileKind::Socket if !call.kernel.network()[file].protocol.is_pipe() => {
@@ -105,12 +112,11 @@ fn status(call: &mut Call<'_>, at: At) -> Answer<(Stat, Timespec)> {
             let Times { accessed, modified, changed, born } = inode.times;
             birth = Some(timespec(born));
             Stat {
-                device: if inode.is_on_disk {
-                    DISK
-                } else if inode.is_pseudo {
-                    PSEUDO
-                } else {
-                    inode.layer_device.unwrap_or(MEMORY)
+                device: match inode.layer_device {
+                    Some(device) => device,
+                    None if inode.is_on_disk => DISK,
+                    None if inode.is_pseudo => PSEUDO,
+                    None => MEMORY,
                 },
                 represented_device: match inode.kind {
                     InodeKind::Device(Device::Null) => libc::makedev(1, 3),
@@ -137,9 +143,8 @@ fn status(call: &mut Call<'_>, at: At) -> Answer<(Stat, Timespec)> {
             // The file of a descriptor may have no name any more.
             let link = is_descriptor_of_host(call, at)?.then(|| call.host_link(at.directory));
             let follows = link.is_some() || at.follow() == Follow::Yes;
-            let real =
-                call.kernel.mounts.host.attributes(link.as_ref().unwrap_or(&path), follows)?;
-            let user = call.kernel.mounts.shown_owner(&path, real.owner);
+            let real = call.mounts().host.attributes(link.as_ref().unwrap_or(&path), follows)?;
+            let user = call.mounts().shown_owner(&path, real.owner);
             let (device, number, mode) = (real.device, real.inode, real.mode);
             let stat = Stat { device, number, mode, user, group: user, ..own };
             let times = [Time(real.modified.map(|it| it as u64)); 3];
@@ -191,27 +196,34 @@ pub(super) fn statx(call: &mut Call<'_>, at: At, mask: i32, to: Ptr<Statx>) -> A
 }
 
 pub(super) fn statfs(call: &mut Call<'_>, at: At, to: Ptr<Statfs>) -> Answer {
-    let device = status(call, at)?.0.device;
-    let (is_on_disk, kind) = (
-        device == DISK,
-        match device {
-            MEMORY => libc::TMPFS_MAGIC,
-            PSEUDO => libc::PROC_SUPER_MAGIC,
-            _ => libc::EXT4_SUPER_MAGIC,
-        },
-    );
-    let (storage, world) = call.storage();
-    let is_full = is_on_disk && storage.disk.is_full(world);
-    let free = match device {
-        _ if is_full => 0,
-        DISK | MEMORY => storage.free_blocks(is_on_disk),
-        // The host's own numbers would differ from run to run.
-        _ => storage.usage.total_blocks / 2,
+    let target = resolve(call, at)?;
+    let device = status_of(call, at, target.clone())?.0.device;
+    let (superblock, is_read_only) = match target {
+        Target::Entry(entry) => {
+            (call.tree()[entry.inode()?].superblock, call.tree().check_writable(&entry).is_err())
+        }
+        _ => (SuperblockId::MEMORY, false),
     };
+    let (storage, world) = call.storage();
+    let blocks = storage.tree[superblock].total_blocks;
+    let medium = storage.tree[superblock].medium;
+    let (kind, free) = match medium {
+        Medium::Disk if storage.disk().is_full(world) => (libc::EXT4_SUPER_MAGIC, 0),
+        Medium::Disk => (libc::EXT4_SUPER_MAGIC, storage.free_blocks(superblock)),
+        Medium::Layer => (libc::OVERLAYFS_SUPER_MAGIC, storage.free_blocks(superblock)),
+        Medium::Memory if device == MEMORY || superblock.is_of_container() => {
+            (libc::TMPFS_MAGIC, storage.free_blocks(superblock))
+        }
+        Medium::Memory if device == PSEUDO => (libc::PROC_SUPER_MAGIC, blocks / 2),
+        // The host's own numbers would differ from run to run.
+        Medium::Memory => (libc::EXT4_SUPER_MAGIC, blocks / 2),
+    };
+    let flags = ST_VALID | libc::ST_RELATIME | if is_read_only { libc::ST_RDONLY } else { 0 };
     let statfs = Statfs {
         kind: kind as u64,
         block_bytes: BLOCK_BYTES,
-        blocks: storage.usage.total_blocks,
+        blocks,
+        flags: if superblock.is_of_container() { flags } else { 0 },
         free_blocks: free,
         available_blocks: free,
         inodes: INODES,

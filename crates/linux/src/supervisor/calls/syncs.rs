@@ -101,14 +101,14 @@ fn advance(call: &mut Call<'_>, stage: Option<SyncStage>, scope: SyncScope) -> A
         None => {
             // The faults that wait for this moment come before any effect.
             world.reach(node, Moment::Sync);
-            match storage.disk.next_sync_is_early() {
+            match storage.disk().next_sync_is_early() {
                 true => (SyncStage::Early, Nanos::ZERO),
-                false => (SyncStage::Late, storage.disk.sync_time(world)),
+                false => (SyncStage::Late, storage.disk().sync_time(world)),
             }
         }
         Some(SyncStage::Early) => {
             let has_failed = !storage.make_durable(world, &scope);
-            (SyncStage::Over { has_failed }, storage.disk.sync_time(world))
+            (SyncStage::Over { has_failed }, storage.disk().sync_time(world))
         }
         Some(SyncStage::Late) => {
             let has_failed = !storage.make_durable(world, &scope);

@@ -37,7 +37,7 @@ impl Target {
 
     fn of_inode(call: &Call<'_>, inode: InodeId, mount: Option<MountId>) -> Target {
         let tree = &call.kernel.storage[call.node.index()].tree;
-        let path = tree.shown_path_of(&call.kernel.mounts, inode, mount);
+        let path = tree.shown_path_of(&call.kernel.mounts[call.node], inode, mount);
         let mut entry = Entry::fixed(path, Some(inode), call.actor());
         entry.mount = mount;
         Target::Entry(entry)
@@ -47,11 +47,16 @@ impl Target {
     pub(super) fn of_program(call: &Call<'_>, inode: InodeId) -> Target {
         let tree = &call.kernel.storage[call.node.index()].tree;
         let in_layer = tree.path_of(inode).filter(|_| tree[inode].layer_device.is_some());
-        Target::of_inode(call, inode, in_layer.and_then(|path| call.kernel.mounts.mount_of(&path)))
+        Target::of_inode(
+            call,
+            inode,
+            in_layer.and_then(|path| call.mounts().mount_of(inode, &path)),
+        )
     }
 
     pub(super) fn root(call: &Call<'_>) -> Target {
-        let inode = call.kernel.storage[call.node.index()].tree.imported("/".as_ref());
+        let inode =
+            call.kernel.storage[call.node.index()].tree.imported(call.mounts().layer, "/".as_ref());
         Target::Entry(Entry::fixed("/".into(), inode, call.actor()))
     }
 
@@ -68,9 +73,11 @@ impl Target {
         let Some(file) = call.kernel.descriptors.get(process, fd.0) else {
             let link = call.host_proc_of(process).join(format!("fd/{}", fd.0));
             let real = link.read_link().map_err(|_| Errno::EBADF)?;
-            let original = call.kernel.mounts.host.original(&real);
-            return Ok(match storage.tree.imported(original) {
-                Some(inode) => Target::of_inode(call, inode, call.kernel.mounts.mount_of(original)),
+            let original = call.mounts().host.original(&real);
+            return Ok(match storage.tree.inode_in_linux(call.mounts(), &real) {
+                Some(inode) => {
+                    Target::of_inode(call, inode, call.mounts().mount_of(inode, original))
+                }
                 None => Target::Host(real),
             });
         };

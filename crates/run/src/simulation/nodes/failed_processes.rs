@@ -142,7 +142,7 @@ impl Nodes {
         let about = entities_of_end(&program);
         cx.note_step(id, format!("its process `{}` ends with {status}", program.name), about);
         cx.after(GRACE, ScheduledEvent::Abandoned(job));
-        let disk = &cx.kernel.storage[id.index()].disk;
+        let disk = cx.kernel.storage.disk(id);
         let failed = &mut node.programs[number].failed;
         failed.retain(|earlier| earlier.program.arguments != program.arguments);
         failed.push(FailedProcess {
@@ -273,5 +273,5 @@ fn entities_of_end(program: &Execution) -> Vec<Entity> {
 
 /// Whether a node's disk is such that it may refuse to start.
 pub(super) fn may_stay_down(cx: &Context<'_>, node: NodeId) -> bool {
-    cx.kernel.storage[node.index()].disk.has_lost_data && !cx.plan.machines.strict_disks
+    cx.kernel.storage.disk(node).has_lost_data && !cx.plan.machines.strict_disks
 }

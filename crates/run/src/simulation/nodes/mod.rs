@@ -192,9 +192,9 @@ impl Nodes {
             program.first_listened = None;
             if is_down {
                 node.is_serving = false;
-                let storage = &mut cx.kernel.storage[id.index()];
-                storage.disk.forget_failure();
-                storage.usage.was_full = false;
+                let disk = cx.kernel.storage.disk_mut(id);
+                disk.forget_failure();
+                disk.was_full = false;
             }
             cx.count(Count::Restart.name(), (start > 0).into());
             program.job = Some(match &mut node.service {
@@ -294,7 +294,7 @@ impl Nodes {
             _ => format!("the program '{}' of {}", program.name, cx.plan.name_of(id)),
         };
         let now = cx.now();
-        let is_excused = cx.kernel.storage[id.index()].disk.excuses_end(now)
+        let is_excused = cx.kernel.storage.disk(id).excuses_end(now)
             || program.failed.iter().any(|it| it.excuses_end(now));
         let (kind, error) = match is_last {
             true => (Kind::Halt, status.to_string()),
@@ -347,7 +347,7 @@ impl Node {
         let has_reason = !program.has_only_said_it_is_ready(&job.last_lines);
         let lines = if has_reason { job.last_lines.explanation() } else { job.last_lines.quoted() };
         let mut text = format!("{who} has ended with {status}{lines}");
-        if cx.kernel.storage[id.index()].usage.was_full {
+        if cx.kernel.storage.disk(id).was_full {
             text += "\n  Its files have filled its disk or its temporary folders. If it needs more \
                      space, raise `disk_size` in the table [nodes], which holds for groups too.";
         }

@@ -137,7 +137,7 @@ impl Machine {
 
     pub(super) fn state(&mut self) -> State {
         let mut state = State::new();
-        for (path, id) in self.storage.tree.walk() {
+        for (path, id) in self.storage.tree.walk(InodeId::ROOT) {
             if let (Ok(name), Some(file)) =
                 (path.strip_prefix(DATA_DIRECTORY), self.storage.tree.file(id))
             {
@@ -149,8 +149,8 @@ impl Machine {
 
     pub(super) fn after_loss_of_power(&self, seed: u64) -> State {
         let mut clone = self.clone();
-        clone.storage.disk.chance = Stream::new(NoiseSeed(seed), "test", 0, 0);
-        clone.storage.lose_power(&mut clone.world);
+        clone.storage.disk().chance = Stream::new(NoiseSeed(seed), "test", 0, 0);
+        clone.storage.lose_power(&mut clone.world, &[]);
         clone.state()
     }
 }

@@ -170,7 +170,7 @@ fn after_any_steps_a_sync_of_each_file_and_the_directory_keeps_all() {
         for letter in b'a'..=b'z' {
             machine.take_all(&[real_images::draw_step(&mut chance, letter)]);
             if chance.chance(100_000) {
-                machine.storage.lose_power(&mut machine.world);
+                machine.storage.lose_power(&mut machine.world, &[]);
             }
         }
         machine.take_all(&["a", "b", "c"].map(|name| (name, Sync(Data))));
@@ -225,7 +225,7 @@ fn stores_in_a_mapping_cannot_pass_the_size_of_the_disk() {
 #[test]
 fn an_error_excuses_an_end_until_the_node_has_gone_on() {
     let is_excused = |changes, millis| {
-        let mut disk = Machine::new(Posix).storage.disk;
+        let mut disk = Machine::new(Posix).storage.disk().clone();
         disk.note_result(WorldTime::ZERO, true);
         (0..changes).for_each(|_| disk.note_result(WorldTime::from_millis(millis), false));
         disk.excuses_end(WorldTime::from_millis(millis))

@@ -108,8 +108,7 @@ impl Context<'_> {
         let process =
             ContainerProcess { arguments, directory, environment, identity, role: process_role };
         let has_input = self.has_input(node, role);
-        let spawned = Err(std::io::ErrorKind::Unsupported);
-        drop((process, has_input));
+        let spawned = self.supervisor.spawn_in_container(self.kernel, node, &process, has_input);
         let job = spawned.map_err(|error| {
             EarlyExit::cannot_run(
                 format!("{} cannot start `{}`: {error}", self.plan.name_of(node), quote(&line)),

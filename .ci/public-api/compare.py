@@ -16,7 +16,14 @@ Json = Any
 Key = tuple[str, int]
 
 # These crates were released with the word that they have no stable API.
-INTERNAL_CRATES = {"quorate_cli_core", "quorate_cli_sim", "quorate_hooks", "quorate_linux"}
+INTERNAL_CRATES = {
+    "quorate_cli_core",
+    "quorate_cli_sim",
+    "quorate_compose",
+    "quorate_hooks",
+    "quorate_image",
+    "quorate_linux",
+}
 # Programs on stable Rust cannot name these.
 UNSTABLE_TRAITS = {"Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone"}
 # These keys of the JSON say nothing that their value does not.

@@ -20,6 +20,7 @@ const MAX_SAMPLE_STEPS: u64 = 30_000;
 /// through them without a pass in one campaign of 4,000.
 const MIN_RUNS_FOR_ALWAYS: u64 = 12;
 /// One run in this many starts the command anew, since what it draws at its start may matter too.
+/// Until one has passed, all do.
 const NEW_START_ONE_IN: u64 = 3;
 
 /// What a failure says about its test.
@@ -119,7 +120,9 @@ impl Cluster {
             || !is_quick && sample.runs < MAX_SAMPLE_RUNS && steps < MAX_SAMPLE_STEPS
         {
             let seed = Seed(seeds.next_u64() >> 16);
-            let plan = match start.as_ref().filter(|_| sample.runs % NEW_START_ONE_IN != 0) {
+            let has_passed = known.and(sample).verdict() == Verdict::Flaky;
+            let may_share_start = has_passed && sample.runs % NEW_START_ONE_IN != 0;
+            let plan = match start.as_ref().filter(|_| may_share_start) {
                 Some(start) => self.fork_test(start, Nanos::ZERO, seed),
                 None => start.insert(self.plan(seed)).clone(),
             };

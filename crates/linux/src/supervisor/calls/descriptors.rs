@@ -101,6 +101,11 @@ pub(super) fn ioctl(call: &mut Call<'_>, fd: Fd, request: u32, argument: Variant
             call.kernel.descriptors[id].flags.set(OFlag::O_NONBLOCK, is_on);
             Ok(0)
         }
+        // Like `O_ASYNC` it has no effect. nginx needs no SIGIO, but starts no worker if this fails.
+        (libc::FIOASYNC, FileKind::Socket) if call.kernel.world.config.like_containers => {
+            call.load(number)?;
+            Ok(0)
+        }
         (libc::FIONREAD, FileKind::Inode) => {
             let open = files::opened(call, id, Errno::ENOTTY)?;
             let (inode, offset) = (open.inode, open.offset);

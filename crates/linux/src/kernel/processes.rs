@@ -12,7 +12,7 @@ use nix::errno::Errno;
 use nix::libc;
 use quorate_engine::{Nanos, NodeId};
 
-use super::credentials::{Credentials, ProgramIds};
+use super::credentials::Credentials;
 use super::fs::{Directory, InodeId};
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
 use super::limits::Limits;
@@ -238,7 +238,6 @@ impl Processes {
     pub(super) fn exec(&mut self, caller: ThreadId, name: String) {
         let thread = self.remove_thread(caller);
         (self[thread.process].name, self[thread.process].has_executed) = (name, true);
-        self[thread.process].credentials.exec(ProgramIds::default());
         self.insert_thread(thread.process.first_thread(), Thread { clear_at_exit: 0, ..thread });
     }
 

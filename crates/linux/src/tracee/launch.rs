@@ -144,6 +144,12 @@ impl Tracee {
         self.memory().write(first, bytemuck::bytes_of(&entries))
     }
 
+    /// Tells the loader of a program with further rights not to trust its environment.
+    pub(crate) fn set_secure_mode(&self) -> nix::Result<()> {
+        let entry = auxiliary_entry(self.memory(), self.registers.rsp, libc::AT_SECURE)?;
+        self.memory().write_words(entry, [libc::AT_SECURE, 1])
+    }
+
     /// Overwrites the stand-in by which a program was just executed with the path that it stands
     /// for. A script's interpreter has it among its arguments too.
     pub(crate) fn replace_stand_in(&self, stand_in: &StandIn) -> nix::Result<()> {

@@ -8,7 +8,7 @@ use super::permissions::{Actor, WRITE};
 use super::tree::Tree;
 use crate::kernel::capabilities::CHOWN;
 use crate::kernel::clocks::SECOND;
-use crate::kernel::credentials::ROOT;
+use crate::kernel::credentials::{ProgramIds, ROOT};
 
 /// As with the mount option `relatime`, a read renews a time of access that is this old.
 const MAX_ACCESS_AGE: Timestamp = 24 * 3600 * SECOND as Timestamp;
@@ -87,6 +87,14 @@ impl Tree {
 }
 
 impl Inode {
+    pub(crate) fn program_ids(&self) -> ProgramIds {
+        let has = |bit: u32| self.privilege_bits() & bit != 0;
+        ProgramIds {
+            user: has(S_ISUID).then_some(self.user),
+            group: has(S_ISGID).then_some(self.group),
+        }
+    }
+
     /// The bits that would let a program run as its owner or its group.
     fn privilege_bits(&self) -> u32 {
         let of_group = if self.permissions & S_IXGRP == 0 { 0 } else { S_ISGID };

@@ -266,7 +266,7 @@ impl Storage {
 
     /// Returns the directory that is to get the name.
     fn check_creation(&self, entry: &Entry) -> Result<InodeId, Errno> {
-        let directory = entry.directory.ok_or(Errno::EACCES)?;
+        let directory = entry.directory.ok_or(entry.write_error.unwrap_or(Errno::EACCES))?;
         check(!self.tree[directory].is_removed(), Errno::ENOENT)?;
         self.tree.check_writable(entry)?;
         entry.actor.check(&self.tree[directory], WRITE | EXECUTE).map(|()| directory)

@@ -80,7 +80,7 @@ impl Tree {
     pub(crate) fn check_writable(&self, entry: &Entry) -> Result<(), Errno> {
         match entry.node.or(entry.directory) {
             Some(inode) if self.is_read_only(inode, entry.mount) => Err(Errno::EROFS),
-            _ => Ok(()),
+            _ => entry.write_error.map_or(Ok(()), Err),
         }
     }
 

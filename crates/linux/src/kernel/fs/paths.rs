@@ -62,6 +62,8 @@ pub(crate) struct Entry {
     pub(crate) node: Option<InodeId>,
     pub(crate) mount: Option<MountId>,
     pub(crate) ending: Ending,
+    /// The error of any attempt to change or to create this pseudo file.
+    pub(crate) write_error: Option<Errno>,
     /// Who has looked it up.
     pub(crate) actor: Actor,
 }
@@ -112,7 +114,15 @@ impl Lookup {
 
 impl Entry {
     pub(crate) fn fixed(path: PathBuf, node: Option<InodeId>, actor: Actor) -> Entry {
-        Entry { path, directory: None, node, mount: None, ending: Ending::Name, actor }
+        Entry {
+            path,
+            directory: None,
+            node,
+            mount: None,
+            ending: Ending::Name,
+            write_error: None,
+            actor,
+        }
     }
 
     pub(crate) fn inode(&self) -> Result<InodeId, Errno> {

@@ -121,7 +121,15 @@ impl Walk<'_> {
 
     fn into_entry(self, ending: Ending) -> Entry {
         let Position { path, inode, directory, mount } = self.at;
-        Entry { path, directory, node: inode, mount, ending, actor: self.lookup.actor.clone() }
+        Entry {
+            path,
+            directory,
+            node: inode,
+            mount,
+            ending,
+            write_error: None,
+            actor: self.lookup.actor.clone(),
+        }
     }
 
     /// The host need not have the directories on the way to a mount. An archive often has not.

@@ -19,6 +19,7 @@ use super::{hook_library, scripts};
 use crate::host_files::{
     self, FIRST_LINE_BYTES, Loader, MAX_NESTED_SCRIPTS, StandIn, image_programs, interpreter_line,
 };
+use crate::kernel::credentials::ProgramIds;
 use crate::kernel::fs::{EXECUTE, Entry, Follow, HostPath, InodeId, Lookup, Lower};
 use crate::supervisor::answer::{Answer, NoResult, fail, require};
 use crate::supervisor::arguments::{Fd, Ptr};
@@ -36,6 +37,7 @@ pub(super) struct Executable {
     pub(super) arguments: u64,
     /// The last part of the path that the caller has named.
     pub(super) name: String,
+    pub(super) ids: ProgramIds,
 }
 
 #[derive(Debug)]
@@ -60,6 +62,7 @@ enum Source {
 pub(super) fn find(call: &mut Call<'_>, at: At, arguments: u64) -> Answer<Executable> {
     let target = resolve(call, at.allowing(0)?)?;
     let text = at.text(call)?;
+    let mut ids = ids_of(call, &target);
     let mut source = source_of(call, target, at.directory, OsStr::from_bytes(&text).as_ref())?;
     let image = call.mounts().image.clone();
     let path: &Path = match &source {
@@ -74,6 +77,9 @@ pub(super) fn find(call: &mut Call<'_>, at: At, arguments: u64) -> Answer<Execut
     let mut first: Vec<Vec<u8>> = Vec::new();
     for _ in 0..=MAX_NESTED_SCRIPTS {
         let line = interpreter_line(&head_of(call, &source)?);
+        if !line.is_empty() {
+            ids = ProgramIds::default();
+        }
         let next = line.first().map(|path| interpreter(call, &source, path)).transpose()?;
         // Linux opens an interpreter by itself, and knows nothing of the mounts.
         let is_for_linux = match &next {
@@ -112,14 +118,20 @@ pub(super) fn find(call: &mut Call<'_>, at: At, arguments: u64) -> Answer<Execut
         if first.is_empty() && line.is_empty() {
             first = hook_library::java_arguments(call, &name, arguments).unwrap_or_default();
         }
-        return Ok(Executable {
-            program,
-            stand_in,
-            arguments: replace_first(call, arguments, &first)?,
-            name,
-        });
+        let arguments = replace_first(call, arguments, &first)?;
+        return Ok(Executable { program, stand_in, arguments, name, ids });
     }
     fail(Errno::ELOOP)
+}
+
+/// Other machines ignore the bits, since the host's files have other owners there.
+fn ids_of(call: &mut Call<'_>, target: &Target) -> ProgramIds {
+    match target {
+        Target::Entry(Entry { node: Some(inode), .. }) if call.kernel.is_container(call.node) => {
+            call.tree()[*inode].program_ids()
+        }
+        _ => ProgramIds::default(),
+    }
 }
 
 fn interpreter(call: &mut Call<'_>, script: &Source, path: &[u8]) -> Answer<Source> {

@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use nix::libc::{S_IFDIR, S_IFLNK};
+use nix::libc::{S_IFDIR, S_IFLNK, S_IFREG, S_IWUSR};
 
 use super::target::{PseudoLookup, Target};
 use super::task_files::Task;
@@ -98,7 +98,24 @@ fn find_of_kernel(
         None if call.kernel.world.config.like_containers => machine_files::find(call, names),
         None => minimal_files::find(call, names),
     };
-    Ok(PseudoLookup::Ends(Target::pseudo(call, path.to_owned(), kind)))
+    let mut target = Target::pseudo(call, path.to_owned(), kind);
+    if let Target::Entry(entry) = &mut target
+        && call.kernel.world.config.like_containers
+    {
+        entry.write_error = match (names, entry.node) {
+            (["dev", ..], _) => None,
+            (["sys", ..], _) | (["proc", "sys", ..], Some(_)) => Some(Errno::EROFS),
+            (_, Some(_)) => Some(Errno::EACCES),
+            (_, None) => Some(Errno::ENOENT),
+        };
+        // `sysctl` looks at the mode, and forgives only a file system that is read-only.
+        if let (["proc", "sys", ..], Some(inode)) = (names, entry.node)
+            && call.tree()[inode].format() == S_IFREG
+        {
+            call.tree()[inode].permissions |= S_IWUSR;
+        }
+    }
+    Ok(PseudoLookup::Ends(target))
 }
 
 /// The process in whose folder a path lies.

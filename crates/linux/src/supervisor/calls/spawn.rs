@@ -14,6 +14,7 @@ use super::executables::{self, Executable, Program};
 use super::paths::{At, enter_in_linux, host_argument};
 use super::{descriptors, hook_library, pidfd};
 use crate::kernel::Execution;
+use crate::kernel::credentials::{Credentials, ProgramIds};
 use crate::kernel::ids::ProcessId;
 use crate::kernel::limits;
 use crate::kernel::scheduler::WaitKey;
@@ -140,7 +141,8 @@ fn wait_in_vfork(call: &mut Call<'_>) -> Answer {
 
 /// Linux alone reads the lists at the two addresses.
 pub(super) fn execve(call: &mut Call<'_>, at: At, arguments: u64, environment: u64) -> Answer {
-    let Executable { program, stand_in, arguments, name } = executables::find(call, at, arguments)?;
+    let Executable { program, stand_in, arguments, name, ids } =
+        executables::find(call, at, arguments)?;
     if let Some(stand_in) = &stand_in {
         chdir_in_linux(call, &stand_in.folder)?;
     }
@@ -166,7 +168,22 @@ pub(super) fn execve(call: &mut Call<'_>, at: At, arguments: u64, environment: u
         }
         restore_directory(call)?;
     }
-    result.and(Err(NoResult::Handled))
+    result.and_then(|()| change_credentials(call, ids)).and(Err(NoResult::Handled))
+}
+
+/// Gives the caller the ids and capabilities of the program that it has just loaded.
+fn change_credentials(call: &mut Call<'_>, ids: ProgramIds) -> Answer<()> {
+    call.caller().credentials.exec(ids);
+    let Credentials { user, group, .. } = *call.credentials();
+    let tracee = &call.tracees[call.thread].tracee;
+    if ids.user.or(ids.group).is_some() {
+        tracee.replace_ids([user.real, user.effective, group.real, group.effective])?;
+    }
+    if call.credentials().is_set_id() && call.kernel.is_container(call.node) {
+        tracee.set_secure_mode()?;
+        call.caller().parent_death_signal = 0;
+    }
+    Ok(())
 }
 
 /// A file that was just written to the cache is busy while a child of another thread, which has

@@ -195,9 +195,27 @@ pub(super) fn statx(call: &mut Call<'_>, at: At, mask: i32, to: Ptr<Statx>) -> A
     call.store(to, statx)
 }
 
+/// Libraries tell the version of cgroups by the type of the file system.
+fn kind_of_pseudo_file(call: &Call<'_>, target: &Target) -> libc::c_long {
+    let is_in = |folder: &str| {
+        call.kernel.world.config.like_containers
+            && matches!(target, Target::Entry(entry) if entry.path.starts_with(folder))
+    };
+    let kinds = [
+        ("/sys/fs/cgroup", libc::CGROUP2_SUPER_MAGIC),
+        ("/sys", libc::SYSFS_MAGIC),
+        ("/dev", libc::TMPFS_MAGIC),
+    ];
+    kinds
+        .into_iter()
+        .find(|(folder, _)| is_in(folder))
+        .map_or(libc::PROC_SUPER_MAGIC, |(_, kind)| kind)
+}
+
 pub(super) fn statfs(call: &mut Call<'_>, at: At, to: Ptr<Statfs>) -> Answer {
     let target = resolve(call, at)?;
     let device = status_of(call, at, target.clone())?.0.device;
+    let of_pseudo_file = kind_of_pseudo_file(call, &target);
     let (superblock, is_read_only) = match target {
         Target::Entry(entry) => {
             (call.tree()[entry.inode()?].superblock, call.tree().check_writable(&entry).is_err())
@@ -214,7 +232,7 @@ pub(super) fn statfs(call: &mut Call<'_>, at: At, to: Ptr<Statfs>) -> Answer {
         Medium::Memory if device == MEMORY || superblock.is_of_container() => {
             (libc::TMPFS_MAGIC, storage.free_blocks(superblock))
         }
-        Medium::Memory if device == PSEUDO => (libc::PROC_SUPER_MAGIC, blocks / 2),
+        Medium::Memory if device == PSEUDO => (of_pseudo_file, blocks / 2),
         // The host's own numbers would differ from run to run.
         Medium::Memory => (libc::EXT4_SUPER_MAGIC, blocks / 2),
     };

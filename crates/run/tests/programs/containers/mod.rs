@@ -2,6 +2,7 @@
 
 mod compose_mistakes;
 mod lifecycle;
+mod processes;
 mod workloads;
 
 use std::path::Path;
@@ -17,6 +18,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     let mut all = Vec::new();
     all.extend(compose_mistakes::tests());
     all.extend(lifecycle::tests());
+    all.extend(processes::tests());
     all.extend(workloads::tests());
     all
 }

@@ -13,6 +13,7 @@ mod locks;
 mod named_pipes;
 mod paths;
 mod pipes;
+mod privileges;
 mod processes;
 mod program;
 mod shared_memory;
@@ -44,6 +45,14 @@ use crate::{output, run, test, tests};
 
 type Describe = fn() -> Area;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Setting {
+    Ordinary,
+    AsRoot,
+    /// The simulated calls begin in a folder of the host that this script has filled.
+    InLayer(&'static str),
+}
+
 const AREAS: &[(&str, Describe)] = &[
     ("signals", signals::area),
     ("paths", paths::area),
@@ -74,17 +83,29 @@ const TIME_LIMIT: Duration = Duration::from_secs(60);
 pub(crate) fn tests() -> Vec<Trial> {
     let compare = |(name, area): &(&str, Describe)| {
         let area = *area;
-        test(&format!("differential {name}"), move || compare_sequences(&area(), None))
+        test(&format!("differential {name}"), move || compare_sequences(&area(), Setting::Ordinary))
     };
     let in_layer = |&(name, area, tree): &layer::LayerArea| {
-        test(&format!("differential layer: {name}"), move || compare_sequences(&area(), Some(tree)))
+        test(&format!("differential layer: {name}"), move || {
+            compare_sequences(&area(), Setting::InLayer(tree))
+        })
     };
-    let others = tests![each_simulated_call_is_tested, the_other_calls_have_fixed_answers];
+    let others = tests![
+        differential_privileges,
+        each_simulated_call_is_tested,
+        the_other_calls_have_fixed_answers
+    ];
     AREAS.iter().map(compare).chain(layer::AREAS.iter().map(in_layer)).chain(others).collect()
 }
 
+fn differential_privileges() {
+    if rustix::process::getuid().is_root() {
+        compare_sequences(&privileges::area(), Setting::AsRoot);
+    }
+}
+
 fn each_simulated_call_is_tested() {
-    let areas = AREAS.iter().map(|(_, area)| area());
+    let areas = AREAS.iter().map(|(_, area)| area()).chain([privileges::area()]);
     let described = areas.flat_map(|area| [area.first, area.then].concat()).flat_map(|it| it.names);
     let fixed = unlike_linux::CALLS.iter().flat_map(|(_, names)| *names).copied();
     let tested =
@@ -111,29 +132,29 @@ fn the_other_calls_have_fixed_answers() {
     assert_eq!(Vec::from_iter(lines.iter().map(|line| program.describe(line))), expected);
 }
 
-/// With `tree`, the simulated calls begin in a folder of the host that this script has filled.
-fn compare_sequences(area: &Area, tree: Option<&str>) {
+fn compare_sequences(area: &Area, setting: Setting) {
     let mut config = Config { max_shrink_iters: 400, ..quorate_testing::proptest_config() };
     if std::env::var_os("PROPTEST_CASES").is_none() {
         config.cases = CASES;
     }
-    match TestRunner::new(config).run(&area.sequences(), |steps| compare(&steps, tree)) {
+    match TestRunner::new(config).run(&area.sequences(), |steps| compare(&steps, setting)) {
         Err(TestError::Fail(difference, _)) => panic!("{difference}"),
         result => result.unwrap(),
     }
 }
 
-fn compare(steps: &[Step], tree: Option<&str>) -> Result<(), TestCaseError> {
+fn compare(steps: &[Step], setting: Setting) -> Result<(), TestCaseError> {
     let (program, folder) = (Program::new(steps), tempfile::tempdir().unwrap());
     let command = install(&program, folder.path());
     let data = folder.path().join("data");
     fs::create_dir(&data).unwrap();
     fs::set_permissions(&data, fs::Permissions::from_mode(0o700)).unwrap();
-    let simulated = match tree {
-        Some(tree) => simulated_in_layer(&command, tree, &data),
-        None => simulated(&command),
+    let simulated = match setting {
+        Setting::InLayer(tree) => simulated_in_layer(&command, tree, &data),
+        Setting::Ordinary => simulated(&command),
+        Setting::AsRoot => simulated_as("root", &command),
     };
-    let [real, simulated] = [on_linux(&command, &data), simulated]
+    let [real, simulated] = [on_linux(&command, &data, setting), simulated]
         .map(|lines| Vec::from_iter(lines.iter().map(|line| program.describe(line))));
     let same =
         real.iter().zip(&simulated).take_while(|(real, simulated)| real == simulated).count();
@@ -178,9 +199,9 @@ fn simulated_in_layer(command: &str, tree: &str, data: &Path) -> Vec<String> {
     lines
 }
 
-fn on_linux(command: &str, data: &Path) -> Vec<String> {
+fn on_linux(command: &str, data: &Path, setting: Setting) -> Vec<String> {
     let mut shell = Command::new("/bin/sh");
-    if rustix::process::getuid().is_root() {
+    if rustix::process::getuid().is_root() && setting != Setting::AsRoot {
         output_of(&format!("chown -hR {ORDINARY_USER}:{ORDINARY_USER} ."), data);
         shell.uid(ORDINARY_USER).gid(ORDINARY_USER);
     }
@@ -222,8 +243,12 @@ fn do_other_threads_rest(process: u32) -> bool {
 }
 
 fn simulated(command: &str) -> Vec<String> {
+    simulated_as("quorate", command)
+}
+
+fn simulated_as(user: &str, command: &str) -> Vec<String> {
     // Each pause of a program takes a simulated second.
-    match run(&script_with(command, "start_timeout = '1h'"), 1) {
+    match run(&script_with(command, &format!("start_timeout = '1h'\nuser = '{user}'")), 1) {
         Ok(outcome) => {
             let lines = output(&outcome).into_iter().skip(1);
             lines.filter(|line| paused_process(line).is_none()).map(str::to_owned).collect()

@@ -53,7 +53,8 @@ pub(super) fn area() -> Area {
             call!(chown: "file", id(), id())
                 .and(call!(stat: "file", fields(144, &[24..28, 28..36])))
                 .times(2),
-            call!(chmod: "file", [0o600, 0o2660, 0o4]),
+            // Versions of Linux differ in when a file that its group cannot execute loses S_ISGID.
+            call!(chmod: "file", [0o600, 0o2670, 0o4]),
             call!(access: "file", [R_OK, W_OK]).and(call!(open: "file", O_RDWR)),
         ],
     }

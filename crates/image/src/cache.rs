@@ -16,7 +16,7 @@ use tempfile::NamedTempFile;
 
 use crate::digest::Digest;
 use crate::image::Image;
-use crate::index::{Index, create_file};
+use crate::index::{Index, share};
 use crate::tree::Tree;
 
 /// A change of what is stored needs another name here.
@@ -82,7 +82,7 @@ impl Cache {
         let folder = self.path(IMAGES, id);
         self.make_once(&folder, |new| {
             std::fs::write(new.join(INDEX), serde_json::to_vec(&index)?)?;
-            index.clone().create(new, |path, real, _| share(tree.contents(path), real)).map(drop)
+            index.clone().create(new, |path, real, _, _| share(tree.contents(path), real)).map(drop)
         })?;
         Ok(index.into_image(&folder))
     }
@@ -139,10 +139,4 @@ impl Cache {
 
 fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<T> {
     Ok(serde_json::from_slice(&std::fs::read(path)?)?)
-}
-
-/// Links a file, or copies it on a file system that cannot.
-fn share(from: &Path, to: &Path) -> io::Result<()> {
-    std::fs::hard_link(from, to)
-        .or_else(|_| io::copy(&mut File::open(from)?, &mut create_file(to)?).map(drop))
 }

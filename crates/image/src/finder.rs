@@ -173,6 +173,12 @@ impl<'a> Finder<'a> {
                 source => source?,
             };
             if let Some(candidate) = source.by_name(name)? {
+                if request.build.is_some() {
+                    (self.progress)(&format!(
+                        "not building {reference}: {} has it",
+                        path.display()
+                    ));
+                }
                 return Ok(Found {
                     image: self.unpack(&source, candidate, reference)?,
                     path: Some(path),

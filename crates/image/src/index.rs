@@ -38,18 +38,23 @@ impl Index {
     }
 
     /// Makes the image in an empty folder, whose path has no links. `contents` is asked for each
-    /// regular file in order. One for which it has none gets zeros.
+    /// regular file in order, by the first of its paths. One for which it has none gets zeros.
     ///
     /// # Errors
     /// If the entries are no tree, or a file cannot be written.
     pub fn unpack<R: Read>(
         self,
         folder: &Path,
-        mut contents: impl FnMut(&Path) -> io::Result<Option<R>>,
+        mut contents: impl FnMut(&Path, &Entry) -> io::Result<Option<R>>,
     ) -> io::Result<Image> {
-        self.create(folder, |path, real, len| {
+        let mut made = BTreeMap::new();
+        self.create(folder, |path, real, entry, len| {
+            let first = made.entry(entry.inode).or_insert_with(|| real.to_owned());
+            if first != real {
+                return share(first, real);
+            }
             let mut file = create_file(real)?;
-            match contents(path)? {
+            match contents(path, entry)? {
                 Some(contents) => io::copy(&mut contents.take(len), &mut file).map(drop),
                 None => file.set_len(len),
             }
@@ -67,12 +72,12 @@ impl Index {
         }
     }
 
-    /// `make_file` gets a regular file's path in the image, its real path and its size. Each entry
-    /// is created anew, in a folder that was created before, so nothing is written through a link.
+    /// `make_file` gets a regular file's path in the image, its real path, its entry and its size.
+    /// All is created anew, in a folder that was created before, and so never through a link.
     pub(crate) fn create(
         self,
         folder: &Path,
-        mut make_file: impl FnMut(&Path, &Path, u64) -> io::Result<()>,
+        mut make_file: impl FnMut(&Path, &Path, &Entry, u64) -> io::Result<()>,
     ) -> io::Result<Image> {
         let image = self.into_image(folder);
         check_is_tree(&image.entries)?;
@@ -80,7 +85,7 @@ impl Index {
             let real = image.real(path);
             let made = match entry.kind {
                 EntryKind::Directory => std::fs::create_dir(real),
-                EntryKind::File(len) => make_file(path, &real, len),
+                EntryKind::File(len) => make_file(path, &real, entry, len),
                 EntryKind::Link(_) => symlink(confined_target(&image, path), real),
             };
             made.map_err(|error| io::Error::new(error.kind(), format!("{path:?}: {error}")))?;
@@ -93,6 +98,12 @@ impl Index {
 /// and none written, since images share them.
 pub(crate) fn create_file(path: &Path) -> io::Result<File> {
     File::options().write(true).create_new(true).mode(0o555).open(path)
+}
+
+/// Links a file, or copies it on a file system that cannot.
+pub(crate) fn share(from: &Path, to: &Path) -> io::Result<()> {
+    std::fs::hard_link(from, to)
+        .or_else(|_| io::copy(&mut File::open(from)?, &mut create_file(to)?).map(drop))
 }
 
 fn check_is_tree(entries: &BTreeMap<PathBuf, Entry>) -> io::Result<()> {

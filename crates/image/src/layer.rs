@@ -15,13 +15,11 @@ use crate::compression::decompress;
 use crate::digest::{Digest, HashingReader};
 use crate::image::{Entry, EntryKind};
 use crate::index::create_file;
-use crate::limits::{MAX_BYTES, Usage, exceeded};
+use crate::limits::{LimitedReader, MAX_BYTES, MAX_HEADER_BYTES, Usage};
 
 const CHANGES: &str = "changes.json";
 const WHITEOUT_PREFIX: &[u8] = b".wh.";
 const OPAQUE_WHITEOUT: &[u8] = b".wh..wh..opq";
-/// Go's reader of tar, which Docker uses, has this limit for long names and attributes.
-const MAX_HEADER_BYTES: u64 = 1 << 20;
 /// The padding of a last file and the two blocks that end a tar. `umoci insert` omits them.
 const END_OF_TAR: &[u8] = &[0; 3 * 512];
 const BUFFER_BYTES: usize = 256 << 10;
@@ -149,19 +147,4 @@ pub(crate) fn normalize(name: &Path) -> io::Result<PathBuf> {
         }
     }
     Ok(path)
-}
-
-/// The crate `tar` reads a header of any size into memory.
-struct LimitedReader<'a, R> {
-    inner: R,
-    budget: &'a Cell<u64>,
-}
-
-impl<R: Read> Read for LimitedReader<'_, R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let len = self.inner.read(buffer)?;
-        let left = self.budget.get().checked_sub(len as u64);
-        self.budget.set(left.ok_or_else(|| exceeded("1 MiB in a file's header"))?);
-        Ok(len)
-    }
 }

@@ -1,6 +1,7 @@
 //! How large an image may be. A few compressed kilobytes can describe more than any machine holds.
 
-use std::io;
+use std::cell::Cell;
+use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
 /// The files of an image's layers together, or a decompressed archive.
@@ -10,6 +11,8 @@ pub(crate) const MAX_ENTRIES: u64 = 2_000_000;
 const MAX_NAME_BYTES: usize = 512 << 20;
 /// Linux's `PATH_MAX`.
 const MAX_PATH_BYTES: usize = 4096;
+/// Go's reader of tar, which Docker uses, has this limit for long names and attributes.
+pub(crate) const MAX_HEADER_BYTES: u64 = 1 << 20;
 /// An index, a manifest or a configuration. Registries accept manifests of 4 MiB.
 pub(crate) const MAX_JSON_BYTES: u64 = 16 << 20;
 
@@ -52,4 +55,25 @@ impl Usage {
 
 pub(crate) fn exceeded(limit: &str) -> io::Error {
     io::Error::new(io::ErrorKind::FileTooLarge, format!("it exceeds the limit of {limit}"))
+}
+
+/// The crate `tar` reads a header of any size into memory.
+pub(crate) struct LimitedReader<'a, R> {
+    pub(crate) inner: R,
+    pub(crate) budget: &'a Cell<u64>,
+}
+
+impl<R: Read> Read for LimitedReader<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let len = self.inner.read(buffer)?;
+        let left = self.budget.get().checked_sub(len as u64);
+        self.budget.set(left.ok_or_else(|| exceeded("1 MiB in a file's header"))?);
+        Ok(len)
+    }
+}
+
+impl<R: Seek> Seek for LimitedReader<'_, R> {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.inner.seek(to)
+    }
 }

@@ -1,5 +1,6 @@
 //! The files of a layout or an archive, by their names.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Take};
@@ -10,7 +11,7 @@ use tar::EntryType;
 use crate::cache::Cache;
 use crate::compression::{Compression, decompress};
 use crate::layer::normalize;
-use crate::limits::{MAX_BYTES, MAX_JSON_BYTES, Usage, exceeded};
+use crate::limits::{LimitedReader, MAX_BYTES, MAX_HEADER_BYTES, MAX_JSON_BYTES, Usage, exceeded};
 
 pub(crate) enum Store {
     Folder(PathBuf),
@@ -45,7 +46,10 @@ impl Store {
         let mut usage = Usage::default();
         let mut members = BTreeMap::new();
         let mut links = Vec::new();
-        for member in tar::Archive::new(&file).entries_with_seek()? {
+        let budget = Cell::new(MAX_HEADER_BYTES);
+        let mut tar = tar::Archive::new(LimitedReader { inner: &file, budget: &budget });
+        for member in tar.entries_with_seek()? {
+            budget.set(MAX_HEADER_BYTES);
             let member = member.map_err(|_| io::Error::other("it is no whole tar archive"))?;
             let name = normalize(&member.path()?)?;
             usage.add_entry(&name)?;
@@ -54,6 +58,7 @@ impl Store {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
             let target = member.link_name()?.unwrap_or_default();
+            usage.add_name(&target)?;
             match member.header().entry_type() {
                 EntryType::Regular => _ = members.insert(name, extent),
                 // `docker save` has a link for a layer that occurs twice.

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use quorate_history::Error;
 use quorate_image::{Finder, Found, Image, Request};
+use quorate_linux::host_files::Use;
 use serde::{Deserialize, Serialize};
 
 /// The images of the cache that this process has opened, by their digests.
@@ -62,4 +63,12 @@ impl ImageRef {
         opened.insert(self.digest.clone(), Arc::clone(&image));
         Ok(image)
     }
+}
+
+type Uses = BTreeMap<PathBuf, Use>;
+
+/// The files of these images that a run has used, and those of the host.
+pub(crate) fn split_uses(uses: Uses, images: &[(&str, Arc<Image>)]) -> (Uses, Uses) {
+    let is_of_image = |real: &Path| images.iter().any(|(_, image)| real.starts_with(&image.folder));
+    uses.into_iter().partition(|(real, _)| is_of_image(real))
 }

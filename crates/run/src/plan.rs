@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use quorate_engine::campaign::RunName;
 use quorate_engine::nemesis::WorldPlan;
 use quorate_engine::{DiskConfig, Nanos, NetworkConfig, NodeId, Seed, WorldTime};
-use quorate_history::{Consistency, Model};
+use quorate_history::{Consistency, Error, Model};
+use quorate_image::Image;
 use quorate_linux::host_files::HostFiles;
 use quorate_linux::machine_settings::{
     ComputingThreads, FileSystem, Preemption, Scheduling, Stall, User, default_disk_bytes,
@@ -416,6 +418,17 @@ pub(crate) enum StepNodes {
 }
 
 impl Plan {
+    /// Each image once, with a name of it.
+    pub(crate) fn images(&self) -> Result<Vec<(&str, Arc<Image>)>, Error> {
+        let all = self.nodes.iter().flat_map(|node| &node.image).chain(&self.clients.image);
+        let distinct = BTreeMap::from_iter(all.map(|image| (&image.digest, image)));
+        distinct.into_values().map(|it| Ok((&*it.name, it.open(&self.directory)?))).collect()
+    }
+
+    pub(crate) fn images_mut(&mut self) -> impl Iterator<Item = &mut ImageRef> {
+        self.nodes.iter_mut().flat_map(|node| &mut node.image).chain(&mut self.clients.image)
+    }
+
     pub(crate) fn image_of(&self, machine: NodeId) -> Option<&ImageRef> {
         self.nodes.get(machine.0 as usize).map_or(&self.clients.image, |node| &node.image).as_ref()
     }

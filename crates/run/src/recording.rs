@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::Plan;
 use crate::archive::Unpacked;
 use crate::archive::machine::Machine;
+use crate::images::split_uses;
 use crate::project_folder::is_shared;
 
 /// The name of quorate's own program, which may lie anywhere.
@@ -103,7 +104,8 @@ impl Recording {
             machine: Machine::this(),
             ..Recording::default()
         };
-        let uses = plan.host.take_uses();
+        // The plan names each image by its digest, so no file of one can change.
+        let (_, uses) = split_uses(plan.host.take_uses(), &plan.images().unwrap_or_default());
         let looked_up = uses.iter().filter(|(_, how)| **how == Use::LookedUp);
         recording.note_lookups(plan, looked_up.map(|(path, _)| path.components().collect()));
         let unlisted = unlisted(plan);

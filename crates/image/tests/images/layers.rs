@@ -209,7 +209,7 @@ fn a_stored_index_that_is_no_tree_is_refused() {
     let stored = serde_json::to_string(&Index::of(&image)).unwrap();
     for path in ["/l/f", "/../f", "f", "/"] {
         let index: Index = serde_json::from_str(&stored.replace("/f", path)).unwrap();
-        let result = index.unpack(&project.path(""), |_| Ok(Some(&b"x"[..])));
+        let result = index.unpack(&project.path(""), |_, _| Ok(Some(&b"x"[..])));
         assert_refused(result.map_err(|it| it.to_string()), "is not possible");
     }
 }

@@ -1,6 +1,6 @@
 //! The files of an unpacked archive. Linux's own `chroot` would need root, or a namespace.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
@@ -22,6 +22,8 @@ pub struct CopiedHost {
     pub files: BTreeMap<PathBuf, (Attributes, bool)>,
     /// The original targets of the links. Those of their copies lie within the root.
     pub links: BTreeMap<PathBuf, PathBuf>,
+    /// The real paths of those files of the archive's images whose contents it lacks.
+    pub unread: BTreeSet<PathBuf>,
 }
 
 impl CopiedHost {

@@ -85,6 +85,9 @@ impl HostFiles {
         self.note(real, Use::Read);
         match self.copied().and_then(|host| host.entry(real, true)) {
             Some((_, false)) => Err(Errno::ACCESS.into()),
+            None if self.copied().is_some_and(|host| host.unread.contains(real)) => {
+                Err(Errno::ACCESS.into())
+            }
             _ => Ok(()),
         }
     }

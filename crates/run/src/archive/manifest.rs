@@ -8,8 +8,11 @@ use quorate_linux::host_files::{Attributes, HostView};
 use serde::{Deserialize, Serialize};
 
 use super::machine::Machine;
+use super::packed_image::PackedImage;
 
 pub(super) const FORMAT: u32 = 1;
+/// Only an archive with images has it, so that earlier releases still read the others.
+pub(super) const FORMAT_WITH_IMAGES: u32 = 2;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Manifest {
@@ -22,6 +25,8 @@ pub(super) struct Manifest {
     pub(super) view: HostView,
     /// Each comes after its folder, and no path leads through a link.
     pub(super) files: Vec<Entry>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) images: Vec<PackedImage>,
 }
 
 /// A file, folder or link that the run has read, or has only looked at.

@@ -1,12 +1,13 @@
 //! A run with all that it has read of the host, as one file that replays on another machine.
 //!
 //! An archive is a `tar.gz` with a manifest, the repro file, and the contents of the files below
-//! `root`.
+//! `root`. Those of images follow below `images`.
 
 pub(crate) mod machine;
 mod manifest;
 mod masked_variables;
 mod pack;
+mod packed_image;
 mod unpack;
 
 use std::path::Path;

@@ -10,13 +10,16 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use quorate_engine::campaign::{Expected, Outcome, Program, RunOptions, Schedule as _};
 use quorate_history::Error;
+use quorate_image::Image;
 use quorate_linux::host_files::{Attributes, HostFiles, MAX_LINKS, Use};
 
 use super::machine::Machine;
-use super::manifest::{Entry, FORMAT, Manifest};
+use super::manifest::{Entry, FORMAT, FORMAT_WITH_IMAGES, Manifest};
 use super::masked_variables::with_masks;
+use super::packed_image::{Member, PackedImage};
 use super::{CONTENTS, MANIFEST, REPRO, try_unpack};
 use crate::Plan;
+use crate::images::split_uses;
 
 /// What an archive holds.
 #[derive(Debug)]
@@ -24,7 +27,7 @@ use crate::Plan;
 pub struct Packed {
     /// The run, which the archive has repeated.
     pub outcome: Outcome,
-    /// The files whose contents it has, with their sizes.
+    /// The files whose contents it has, with their sizes. One of an image is `IMAGE:PATH`.
     pub files: Vec<(PathBuf, u64)>,
     /// The folders of which it has all names.
     pub listed: Vec<PathBuf>,
@@ -61,22 +64,12 @@ pub fn try_pack(
             "pack it where 'quorate replay' repeats it",
         ));
     }
-    let (entries, listed) = entries(plan.host.take_uses());
-    let mut view = plan.host_view().map_err(cannot)?;
-    // Those that the run has not met may be parts of the values of variables.
-    view.host_entries.retain(|path| entries.contains_key(path));
-    let manifest = Manifest {
-        format: FORMAT,
-        machine: Machine::this(),
-        user: plan.host.user(),
-        directory: plan.directory.clone(),
-        view,
-        files: entries.into_values().collect(),
-    };
+    let images = plan.images()?;
+    let Contents { manifest, members, listed } = contents(&plan, &images).map_err(cannot)?;
     // The file gets its name only when it is known to be good, and only its owner can read it.
     let folder = to.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let file = tempfile::NamedTempFile::new_in(folder).map_err(cannot)?;
-    write(file.as_file(), &manifest, &plan.to_text(&expected)).map_err(cannot)?;
+    write(file.as_file(), &manifest, &plan.to_text(&expected), &members).map_err(cannot)?;
     let trial = tempfile::tempdir().map_err(|it| {
         Error::with_remedy(format!("cannot try the archive: {it}"), "check TMPDIR")
     })?;
@@ -92,11 +85,11 @@ pub fn try_pack(
         ));
     }
     file.persist(to).map_err(|failed| cannot(failed.error))?;
-    let with_contents = manifest.files.iter().filter(|it| it.has_contents);
-    let files = Vec::from_iter(with_contents.map(|it| (it.path.path(), it.attributes.len)));
+    let files = Vec::from_iter(members.into_iter().map(|it| (it.shown, it.len)));
+    let names_in_images: usize = images.iter().map(|(_, image)| image.entries.len()).sum();
     Ok(Packed {
         outcome,
-        names: manifest.files.len() - files.len(),
+        names: manifest.files.len() + names_in_images - files.len(),
         files,
         listed,
         needed_variables: plan.inherited_variables(),
@@ -115,6 +108,46 @@ pub fn pack(
     to: &Path,
 ) -> Result<Packed, String> {
     try_pack(plan, violation, program, to).map_err(|error| error.to_string())
+}
+
+/// What goes into an archive beside the repro file.
+struct Contents {
+    manifest: Manifest,
+    members: Vec<Member>,
+    /// The host's folders that the run has listed.
+    listed: Vec<PathBuf>,
+}
+
+/// For a plan that has just run.
+fn contents(plan: &Plan, images: &[(&str, Arc<Image>)]) -> io::Result<Contents> {
+    let (of_images, of_host) = split_uses(plan.host.take_uses(), images);
+    let (entries, listed) = entries(of_host);
+    let mut view = plan.host_view()?;
+    // Those that the run has not met may be parts of the values of variables.
+    view.host_entries.retain(|path| entries.contains_key(path));
+    let with_contents = entries.iter().filter(|(_, entry)| entry.has_contents);
+    let mut members = Vec::from_iter(with_contents.map(|(path, entry)| Member {
+        name: Path::new(CONTENTS).join(path.strip_prefix("/").unwrap_or(path)),
+        real: path.clone(),
+        shown: path.clone(),
+        len: entry.attributes.len,
+    }));
+    let mut packed_images = Vec::new();
+    for (position, (name, image)) in images.iter().enumerate() {
+        let packed = PackedImage::new(image, &of_images);
+        members.extend(packed.members(image, position, name));
+        packed_images.push(packed);
+    }
+    let manifest = Manifest {
+        format: if images.is_empty() { FORMAT } else { FORMAT_WITH_IMAGES },
+        machine: Machine::this(),
+        user: plan.host.user(),
+        directory: plan.directory.clone(),
+        view,
+        files: entries.into_values().collect(),
+        images: packed_images,
+    };
+    Ok(Contents { manifest, members, listed })
 }
 
 /// All that lies on the way to the paths that were used, and the folders that were listed.
@@ -173,7 +206,7 @@ fn add<'a>(path: &Path, entries: &'a mut BTreeMap<PathBuf, Entry>) -> Option<&'a
     entries.get(path)
 }
 
-fn write(file: &File, manifest: &Manifest, repro: &str) -> io::Result<()> {
+fn write(file: &File, manifest: &Manifest, repro: &str, members: &[Member]) -> io::Result<()> {
     let mut tar = tar::Builder::new(GzEncoder::new(BufWriter::new(file), Compression::new(3)));
     let mut append = |name: &Path, len: u64, contents: &mut dyn Read| {
         let mut header = tar::Header::new_gnu();
@@ -184,10 +217,8 @@ fn write(file: &File, manifest: &Manifest, repro: &str) -> io::Result<()> {
     for (name, text) in [(MANIFEST, &*serde_json::to_string(manifest)?), (REPRO, repro)] {
         append(name.as_ref(), text.len() as u64, &mut text.as_bytes())?;
     }
-    for entry in manifest.files.iter().filter(|entry| entry.has_contents) {
-        let path = entry.path.path();
-        let name = Path::new(CONTENTS).join(path.strip_prefix("/").unwrap_or(&path));
-        append(&name, entry.attributes.len, &mut File::open(&path)?)?;
+    for member in members {
+        append(&member.name, member.len, &mut File::open(&member.real)?)?;
     }
     tar.into_inner()?.finish()?.flush()
 }

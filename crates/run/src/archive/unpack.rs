@@ -3,7 +3,7 @@
 //! An archive comes from somebody else. So each file is created anew, in a folder that was created
 //! before, and the links come last.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read};
 use std::os::unix::fs::{OpenOptionsExt as _, symlink};
@@ -13,11 +13,12 @@ use std::sync::Arc;
 use flate2::read::GzDecoder;
 use quorate_engine::campaign::{Expected, repro};
 use quorate_history::Error;
+use quorate_image::Image;
 use quorate_linux::host_files::{CopiedHost, HostFiles};
 use serde::Deserialize;
 
 use super::machine::{Difference, Machine};
-use super::manifest::{FORMAT, Manifest};
+use super::manifest::{FORMAT, FORMAT_WITH_IMAGES, Manifest};
 use super::{CONTENTS, GZIP_MAGIC, MANIFEST, REPRO};
 use crate::Plan;
 
@@ -55,8 +56,14 @@ pub fn try_unpack(archive: &Path, folder: &Path) -> Result<Unpacked, Error> {
         };
         Error::with_remedy(format!("cannot unpack {name}: {why}"), remedy)
     };
-    let (manifest, text, host) = extract(archive, folder).map_err(failed)?;
-    let (plan, expected) = repro::parse::<Plan>(&format!("{name}/{REPRO}"), &text)?;
+    let Extracted { manifest, repro: text, host, images } =
+        extract(archive, folder).map_err(failed)?;
+    let (mut plan, expected) = repro::parse::<Plan>(&format!("{name}/{REPRO}"), &text)?;
+    for wanted in plan.images_mut() {
+        let image = images.iter().find(|image| image.digest == wanted.digest);
+        let lacking = || failed(io::Error::other(format!("it lacks the image {}", wanted.name)));
+        wanted.packed = Some(Arc::clone(image.ok_or_else(lacking)?));
+    }
     let host = HostFiles::Copied(Arc::new(host));
     let differences = Machine::this().differences_from(&manifest.machine);
     Ok(Unpacked {
@@ -75,7 +82,14 @@ pub fn unpack(archive: &Path, folder: &Path) -> Result<Unpacked, String> {
     try_unpack(archive, folder).map_err(|error| error.to_string())
 }
 
-fn extract(archive: &Path, folder: &Path) -> io::Result<(Manifest, String, CopiedHost)> {
+struct Extracted {
+    manifest: Manifest,
+    repro: String,
+    host: CopiedHost,
+    images: Vec<Arc<Image>>,
+}
+
+fn extract(archive: &Path, folder: &Path) -> io::Result<Extracted> {
     let mut file = BufReader::new(File::open(archive)?);
     // Some browsers decompress what they download.
     let is_compressed = file.fill_buf()?.starts_with(GZIP_MAGIC);
@@ -92,12 +106,35 @@ fn extract(archive: &Path, folder: &Path) -> io::Result<(Manifest, String, Copie
     };
     let mut text_of = |name: &str| io::read_to_string(next(name.as_ref())?.take(MAX_TEXT_BYTES));
     let (manifest, repro) = (parse(&text_of(MANIFEST)?)?, text_of(REPRO)?);
+    let mut host = extract_host(&manifest, folder, &mut next)?;
+    let mut images = Vec::new();
+    for (position, packed) in manifest.images.iter().enumerate() {
+        let image = packed.unpack(position, &host.folder, &mut next)?;
+        host.unread.extend(packed.unread(&image));
+        images.push(Arc::new(image));
+    }
+    // The members end at a block of zeros, and a second one follows.
+    members.try_for_each(|member| member.map(drop))?;
+    let mut rest = tar.into_inner();
+    rest.read_exact(&mut [0; BLOCK_BYTES])?;
+    // The checksum comes at the very end.
+    io::copy(&mut rest.into_inner().0, &mut io::sink())?;
+    Ok(Extracted { manifest, repro, host, images })
+}
+
+/// `next` gives the archive's next member, which has to have that name.
+fn extract_host<R: Read>(
+    manifest: &Manifest,
+    folder: &Path,
+    mut next: impl FnMut(&Path) -> io::Result<R>,
+) -> io::Result<CopiedHost> {
     let mut host = CopiedHost {
         folder: folder.canonicalize()?,
         user: manifest.user,
         view: manifest.view.clone(),
         files: BTreeMap::new(),
         links: BTreeMap::new(),
+        unread: BTreeSet::new(),
     };
     for entry in &manifest.files {
         let path = entry.path.path();
@@ -131,13 +168,7 @@ fn extract(archive: &Path, folder: &Path) -> io::Result<(Manifest, String, Copie
     for (path, target) in &host.links {
         symlink(host.locate(&path.with_file_name(target)), host.within_root(path))?;
     }
-    // The members end at a block of zeros, and a second one follows.
-    members.try_for_each(|member| member.map(drop))?;
-    let mut rest = tar.into_inner();
-    rest.read_exact(&mut [0; BLOCK_BYTES])?;
-    // The checksum comes at the very end.
-    io::copy(&mut rest.into_inner().0, &mut io::sink())?;
-    Ok((manifest, repro, host))
+    Ok(host)
 }
 
 /// Follows an archive's bytes. The crate `tar` takes their end for that of the member that it reads.
@@ -161,9 +192,10 @@ fn parse(text: &str) -> io::Result<Manifest> {
         format: u32,
     }
     match serde_json::from_str::<Head>(text)?.format {
-        FORMAT => Ok(serde_json::from_str(text)?),
+        FORMAT | FORMAT_WITH_IMAGES => Ok(serde_json::from_str(text)?),
         other => {
-            let what = format!("it has format {other}, and this program reads {FORMAT}");
+            let what =
+                format!("it has format {other}, and this program reads up to {FORMAT_WITH_IMAGES}");
             Err(io::Error::new(io::ErrorKind::Unsupported, what))
         }
     }

@@ -122,6 +122,11 @@ impl Kernel {
         }
     }
 
+    /// Copies a machine's disks into a new folder of the host.
+    pub fn export_disks(&mut self, node: NodeId, folder: &std::path::Path) -> std::io::Result<()> {
+        self.storage[node.index()].export(&self.mounts[node], folder)
+    }
+
     pub fn now(&self) -> WorldTime {
         self.world.now
     }

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::path::Path;
 
 use quorate_engine::campaign::FeatureKind;
 use quorate_engine::trace::{Entity, Kind};
@@ -23,6 +24,8 @@ use crate::tracee::{Stop, Tracee, Tracer};
 
 /// A program in these folders is a tool that a script uses, unless it has listened.
 const SYSTEM_FOLDERS: [&str; 3] = ["/usr", "/bin", "/sbin"];
+/// Images have their applications in `/usr/local` and `/usr/src`.
+const SYSTEM_FOLDERS_OF_IMAGES: [&str; 5] = ["/usr/bin", "/usr/sbin", "/usr/lib", "/bin", "/sbin"];
 const MAX_SPACES: usize = 4096;
 
 #[derive(Clone, Debug, Default)]
@@ -64,6 +67,19 @@ impl Space {
     fn can_race(&self) -> bool {
         self.has_threads || !self.map.shared.is_empty()
     }
+}
+
+/// Whether a thread's program, which has this real path, has come with the system. That of a
+/// container's main process is its subject wherever it lies.
+fn is_of_system(kernel: &Kernel, thread: ThreadId, program: &Path) -> bool {
+    let process = kernel.processes[thread].process;
+    let node = kernel.processes[process].node;
+    if kernel.mounts[node].image.is_none() {
+        return SYSTEM_FOLDERS.iter().any(|it| program.starts_with(it));
+    }
+    let main = kernel.processes.init(node).or(kernel.processes.under_init(node).map(|it| it.id));
+    let shown = kernel.mounts[node].shown(program);
+    main != Some(process) && SYSTEM_FOLDERS_OF_IMAGES.iter().any(|it| shown.starts_with(it))
 }
 
 impl Breakpoints {
@@ -125,7 +141,7 @@ impl Breakpoints {
         space.has_threads = has_threads;
         space.map.update(tracee);
         self.stalls.learnt.has_shared_memory |= may_stall && !space.map.shared.is_empty();
-        let is_tool = SYSTEM_FOLDERS.iter().any(|it| space.map.program.starts_with(it))
+        let is_tool = is_of_system(kernel, thread, &space.map.program)
             && !self.servers.contains(&process.name);
         let mut coverage = coverage.filter(|_| !is_tool);
         let can_race = space.can_race();

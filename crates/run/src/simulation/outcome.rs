@@ -236,8 +236,7 @@ fn leave_nodes_in(
     let mut core_files = Vec::new();
     for node in plan.node_ids() {
         let folder = folder.join(plan.name_of(node));
-        kernel.storage[node.index()].export_data(&folder.join("data"))?;
-        kernel.storage[node.index()].export_volumes(&folder.join("volumes"))?;
+        kernel.export_disks(node, &folder)?;
         core_files.extend(supervisor.write_core_files(kernel, node, &folder)?);
     }
     Ok(core_files)

@@ -67,6 +67,10 @@ fn main() {
         ["@listener", port, seconds, manner] => ended_servers::listen(port, seconds, manner),
         ["@caller", port, times, manner] => ended_servers::call(port, times, manner),
         ["@probe", name] => syscall_probes::run(name),
+        #[cfg(unix)]
+        _ if std::env::var_os("QUORATE_CACHE").is_none() => {
+            containers::restart_with_own_cache(&arguments[1..])
+        }
         _ => {
             let forbidden = quorate_run::try_check_machine().err();
             if let Some(reason) = &forbidden {

@@ -1,25 +1,19 @@
 //! The effects of syncs.
 
-use std::collections::BTreeSet;
-use std::io;
 use std::ops::Range;
-use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
 
 use nix::errno::Errno;
 use quorate_engine::trace::{DiskAction, DiskOperation};
 
 use super::Storage;
-use super::inode::{InodeId, InodeKind};
+use super::inode::InodeId;
 use super::journal::SyncKind;
 use super::manner::{Manner, Sectors};
-use super::mounts::MountPoint;
 use super::pages::WHOLE_FILE;
-use super::superblock::Lower;
+use crate::PAGE_BYTES;
 use crate::kernel::ids::FileId;
 use crate::kernel::world::World;
 use crate::machine_settings::Moment;
-use crate::{DATA_DIRECTORY, PAGE_BYTES};
 
 /// What one call is to make durable.
 #[derive(Clone, Debug)]
@@ -165,45 +159,5 @@ impl Storage {
     /// Commits the journal and writes files back, if they have waited long enough.
     pub(in crate::kernel) fn pass_second(&mut self) {
         self.age_changes().into_iter().for_each(|id| self.sync(id, &WHOLE_FILE, SyncKind::Data));
-    }
-
-    /// Copies the data directory into a new folder of the host.
-    pub fn export_data(&mut self, folder: &Path) -> io::Result<()> {
-        self.tree.data_directory(self.node).map_or(Ok(()), |root| self.export(root, folder))
-    }
-
-    /// Copies what a container has written to its disks, but for bound ones, into a new folder. That
-    /// gets an entry such as `var%lib%redis` for each, so that no link in one leads into another.
-    pub fn export_volumes(&mut self, folder: &Path) -> io::Result<()> {
-        let points = Vec::from_iter(self.tree.mount_points_of(self.node).map(|it| it.1.clone()));
-        let mut exported = BTreeSet::from([DATA_DIRECTORY[1..].replace('/', "%")]);
-        for MountPoint { target, root, .. } in points.into_iter().rev() {
-            let name = target.to_string_lossy()[1..].replace('/', "%");
-            let is_bound = self.tree[root].lower.is_some()
-                && matches!(self.tree.superblock_of(root).lower, Lower::Bound);
-            if exported.insert(name.clone()) && self.tree[root].is_on_disk && !is_bound {
-                self.export(root, &folder.join(name))?;
-            }
-        }
-        Ok(())
-    }
-
-    fn export(&mut self, root: InodeId, folder: &Path) -> io::Result<()> {
-        for (path, inode) in self.tree.walk(root) {
-            let Ok(relative) = path.strip_prefix("/") else { continue };
-            self.find_stores(inode, &WHOLE_FILE);
-            let (copy, inode) = (folder.join(relative), &mut self.tree[inode]);
-            match &mut inode.kind {
-                InodeKind::Directory(_) => std::fs::create_dir_all(&copy)?,
-                InodeKind::File(contents) => contents.export(&std::fs::File::create_new(&copy)?)?,
-                InodeKind::Link(target) => std::os::unix::fs::symlink(target, &copy)?,
-                _ => continue,
-            }
-            if !copy.is_symlink() {
-                let permissions = std::fs::Permissions::from_mode(inode.permissions | 0o600);
-                std::fs::set_permissions(&copy, permissions)?;
-            }
-        }
-        Ok(())
     }
 }

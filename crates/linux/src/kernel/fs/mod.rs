@@ -7,6 +7,7 @@ mod contents;
 mod dir_entries;
 mod disk;
 mod durability;
+mod export;
 mod file_events;
 mod inode;
 mod inotify;

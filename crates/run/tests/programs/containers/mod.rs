@@ -3,9 +3,12 @@
 mod compose_mistakes;
 mod lifecycle;
 mod processes;
+mod replays;
 mod workloads;
 
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
+use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_engine::campaign::Outcome;
@@ -19,8 +22,20 @@ pub(crate) fn tests() -> Vec<Trial> {
     all.extend(compose_mistakes::tests());
     all.extend(lifecycle::tests());
     all.extend(processes::tests());
+    all.extend(replays::tests());
     all.extend(workloads::tests());
     all
+}
+
+/// Executes the tests anew, so that they leave the user's cache and container engine alone. Setting
+/// a variable of this process would need `unsafe`.
+pub(crate) fn restart_with_own_cache(arguments: &[String]) {
+    let error = Command::new(std::env::current_exe().unwrap())
+        .args(arguments)
+        .env("QUORATE_CACHE", concat!(env!("CARGO_TARGET_TMPDIR"), "/cache"))
+        .env("QUORATE_ENGINE", "none")
+        .exec();
+    panic!("{error}");
 }
 
 /// Writes `compose.yaml` into a folder, and reads it. Without an `x-quorate` of its own it is calm.

@@ -21,6 +21,7 @@ mod problem;
 mod read;
 mod tree;
 mod yaml;
+mod yaml_dialect;
 
 pub use self::load::{Options, default_files, load};
 pub use self::model::{

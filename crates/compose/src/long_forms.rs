@@ -182,6 +182,11 @@ fn hosts(node: &mut Node, scope: Scope<'_>) -> Result<()> {
 
 fn host_path(node: &mut Node, scope: Scope<'_>) -> Result<()> {
     let text = node.text()?;
+    if let [b'A'..=b'Z' | b'a'..=b'z', b':', b'\\' | b'/', ..] = text.as_bytes() {
+        return Err(node
+            .place
+            .problem(format!("{text} is a path of Windows"), "use a relative one"));
+    }
     let path = match (text.strip_prefix('~'), scope.variables.get("HOME")) {
         (None, _) => scope.folder.join(&text),
         (Some(rest), Some(home)) => format!("{home}/{rest}").into(),

@@ -15,7 +15,16 @@ pub(crate) fn merge(base: &mut Node, later: Node, path: &[&str]) {
     }
     match (&mut base.value, later.value) {
         (_, Value::Null) => {}
-        (Value::List(items), Value::List(further)) => items.extend(further),
+        (Value::List(items), Value::List(mut further)) => {
+            if let ["networks", _, "ipam", "config"] = path {
+                // Only the subnets that the later definition names stay.
+                items.retain(|pool| {
+                    further.iter().any(|other| other.get("subnet") == pool.get("subnet"))
+                });
+            }
+            further.retain(|item| !items.contains(item));
+            items.extend(further);
+        }
         (Value::Map(entries), Value::Map(further)) => {
             for entry in further {
                 merge_entry(entries, entry, path);

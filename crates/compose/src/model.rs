@@ -61,7 +61,7 @@ pub struct Service {
     pub cap_drop: Vec<String>,
     pub privileged: bool,
 
-    /// With those that `links`, `volumes_from` and `network_mode` imply. All are enabled.
+    /// With those that `links`, `volumes_from` and `service:NAME` imply. All are enabled.
     pub depends_on: BTreeMap<String, Dependency>,
     pub healthcheck: Healthcheck,
     pub restart: Restart,

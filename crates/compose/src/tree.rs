@@ -14,7 +14,7 @@ pub struct Node {
     pub(crate) is_plain: bool,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub enum Value {
     #[default]
     Null,
@@ -228,8 +228,21 @@ fn format_as_go(number: f64) -> String {
     let scientific = format!("{number:e}");
     let parts = scientific.split_once('e');
     match parts.map(|(digits, exponent)| (digits, exponent.parse::<i32>())) {
-        Some((digits, Ok(exponent @ (..-4 | 21..)))) => format!("{digits}e{exponent:+03}"),
+        Some((digits, Ok(exponent @ (..-4 | 6..)))) => format!("{digits}e{exponent:+03}"),
         _ => number.to_string(),
+    }
+}
+
+/// Places do not count.
+impl PartialEq for Node {
+    fn eq(&self, other: &Node) -> bool {
+        self.value == other.value
+    }
+}
+
+impl PartialEq for Entry {
+    fn eq(&self, other: &Entry) -> bool {
+        self.key == other.key && self.node == other.node
     }
 }
 

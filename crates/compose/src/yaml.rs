@@ -1,24 +1,24 @@
 //! Builds trees from YAML: the types of scalars, anchors, merge keys and Compose's two tags.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
+use std::collections::BTreeMap;
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, ScanError, StrInput};
 
 use crate::limits::{Budget, check_depth, check_entries};
 use crate::problem::{Place, Problem, Result, suggest};
 use crate::tree::{Entry, Node, Tag, Value};
-
-/// What is put before a line that is indented too little. No file has a key further to the right.
-const PADDING: usize = 128;
-/// Each padding has the file parsed again. This bounds the bytes of all those attempts.
-const MAX_PARSED_BYTES: usize = 16 << 20;
+use crate::yaml_dialect::Rewritten;
 
 /// The documents of a file, except the empty ones.
 pub(crate) fn parse(text: &str, file: &Place, budget: &mut Budget) -> Result<Vec<Node>> {
-    let (text, padded) = pad_continuation_lines(text);
+    // The parser would take it for the end of the file.
+    if let Some(index) = text.lines().position(|line| line.contains('\0')) {
+        return Err(file.at(index + 1, 1).problem("this line has a null byte", "remove it"));
+    }
+    let rewritten = Rewritten::new(text);
+    let text = rewritten.text();
     let parser = Parser::new_from_str(&text);
-    let mut builder = Builder { parser, file, padded, anchors: BTreeMap::new(), budget };
+    let mut builder = Builder { parser, file, rewritten, anchors: BTreeMap::new(), budget };
     let mut documents = Vec::new();
     loop {
         match builder.next()?.0 {
@@ -31,60 +31,10 @@ pub(crate) fn parse(text: &str, file: &Place, budget: &mut Budget) -> Result<Vec
     }
 }
 
-/// YAML wants the lines within brackets or quotes indented more than their key. Docker does not,
-/// and many files rely on that. Such spaces mean nothing, so this adds them, and says to which lines.
-fn pad_continuation_lines(text: &str) -> (String, BTreeSet<usize>) {
-    let mut text = text.to_owned();
-    let mut padded = BTreeSet::new();
-    let mut parsed_bytes = 0;
-    while parsed_bytes < MAX_PARSED_BYTES {
-        parsed_bytes += text.len();
-        let error = Parser::new_from_str(&text).find_map(|event| event.err());
-        let lines = error.map_or(0..0, |error| lines_to_pad(&error, &text));
-        if lines.is_empty() || padded.contains(&lines.start) {
-            break;
-        }
-        let pad = |(number, line): (usize, &str)| {
-            " ".repeat(if lines.contains(&number) { PADDING } else { 0 }) + line
-        };
-        text = (1..).zip(text.split_inclusive('\n')).map(pad).collect();
-        padded.extend(lines);
-    }
-    (text, padded)
-}
-
-fn lines_to_pad(error: &ScanError, text: &str) -> Range<usize> {
-    let line = error.marker().line();
-    match error.info() {
-        "invalid indentation" | "invalid indentation in flow construct" => line..line + 1,
-        "invalid indentation in quoted scalar" => {
-            let from_line = text.split_inclusive('\n').skip(line - 1).flat_map(str::chars);
-            let breaks = breaks_within_quotes(from_line.skip(error.marker().col()));
-            line + 1..line + 1 + breaks.unwrap_or(0)
-        }
-        _ => 0..0,
-    }
-}
-
-fn breaks_within_quotes(text: impl Iterator<Item = char>) -> Option<usize> {
-    let mut text = text.peekable();
-    let quote = text.next()?;
-    let mut breaks = 0;
-    loop {
-        match text.next()? {
-            '\n' => breaks += 1,
-            '\\' if quote == '"' => breaks += usize::from(text.next()? == '\n'),
-            '\'' if quote == '\'' && text.next_if_eq(&'\'').is_some() => {}
-            other if other == quote => return Some(breaks),
-            _ => {}
-        }
-    }
-}
-
 struct Builder<'a> {
     parser: Parser<'a, StrInput<'a>>,
     file: &'a Place,
-    padded: BTreeSet<usize>,
+    rewritten: Rewritten,
     anchors: BTreeMap<usize, Node>,
     budget: &'a mut Budget,
 }
@@ -99,15 +49,24 @@ impl<'a> Builder<'a> {
     }
 
     fn place(&self, marker: &Marker) -> Place {
-        let padding = if self.padded.contains(&marker.line()) { PADDING } else { 0 };
-        self.file.at(marker.line(), marker.col().saturating_sub(padding) + 1)
+        self.file.at(marker.line(), self.rewritten.original_column(marker) + 1)
     }
 
     fn syntax_error(&self, error: &ScanError) -> Problem {
+        // Text from a web page often has these, and the parser stumbles only some lines later.
+        let text = self.rewritten.text();
+        let is_suspect = |line: &str| {
+            line.contains(":\u{a0}") || line.trim_start_matches([' ', '-']).starts_with('\u{a0}')
+        };
+        if let Some(index) = text.lines().take(error.marker().line()).position(is_suspect) {
+            let what = "this line has a no-break space, which is no space to YAML";
+            return self.file.at(index + 1, 1).problem(what, "type an ordinary one");
+        }
         let remedy = match error.info() {
             info if info.split(' ').any(|word| word.starts_with("tab")) => "indent with spaces",
             info if info.contains("anchor") => "define `&name` above `*name`, or use quotes",
             info if info.contains("escape") => "double the backslash, or use single quotes",
+            info if info.ends_with(" quoted scalar") => "close the quote that begins here",
             _ => "check the indentation, the quotes and the brackets here and just above",
         };
         self.place(error.marker()).problem(format!("this is not YAML: {}", error.info()), remedy)

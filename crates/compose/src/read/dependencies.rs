@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{Condition, Dependency, NetworkMode, Service};
+use crate::model::{Condition, Dependency, Service};
 use crate::problem::Result;
 use crate::tree::Node;
 
@@ -21,24 +21,27 @@ pub(super) fn read(
     let mut named = BTreeMap::new();
     let started = Dependency { condition: Condition::Started, required: true };
     for link in &service.links {
-        named.insert(&link.service, (started, service.place_of("links")));
+        named.insert(link.service.clone(), (started, service.place_of("links")));
     }
     for source in &service.volumes_from {
-        named.insert(&source.service, (started, service.place_of("volumes_from")));
+        named.insert(source.service.clone(), (started, service.place_of("volumes_from")));
     }
-    if let Some(NetworkMode::Service(other)) = &service.network_mode {
-        named.insert(other, (started, service.place_of("network_mode")));
+    for key in ["network_mode", "ipc", "uts"] {
+        let namespace = service.definition.text_at(key)?.unwrap_or_default();
+        if let Some(other) = namespace.strip_prefix("service:") {
+            named.insert(other.to_owned(), (started, service.place_of(key)));
+        }
     }
     for entry in service.definition.entries_at("depends_on")? {
         let condition = entry.node.required("condition")?.one_of(&CONDITIONS)?;
         let required = entry.node.optional("required", Node::flag)?.unwrap_or(true);
-        named.insert(&entry.key, (Dependency { condition, required }, entry.place.clone()));
+        named.insert(entry.key.clone(), (Dependency { condition, required }, entry.place.clone()));
     }
     let mut dependencies = BTreeMap::new();
     for (name, (dependency, place)) in named {
-        let other = root.definition("services", name, &place)?;
-        if !disabled.contains(name) {
-            dependencies.insert(name.clone(), dependency);
+        let other = root.definition("services", &name, &place)?;
+        if !disabled.contains(&name) {
+            dependencies.insert(name, dependency);
         } else if dependency.required {
             let what = format!("`{}` depends on `{name}`, which is not enabled", service.name);
             let profiles = other.node.texts_at("profiles")?.join("` or `");

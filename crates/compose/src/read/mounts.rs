@@ -16,7 +16,7 @@ const FILE_MODE: u32 = 0o444;
 pub(super) fn read(reader: &mut Reader<'_>, node: &Node, service: &mut Service) -> Result<()> {
     service.read_only = node.flag_at("read_only")?;
     for item in node.items_at("volumes")? {
-        service.volumes.push(volume(reader, item)?);
+        service.volumes.push(volume(reader, item, service.replicas)?);
     }
     for item in node.items_at("tmpfs")? {
         let text = item.text()?;
@@ -52,7 +52,7 @@ fn is_read_only(options: &str) -> bool {
     options.split(',').any(|option| option == "ro")
 }
 
-fn volume(reader: &mut Reader<'_>, node: &Node) -> Result<Mount> {
+fn volume(reader: &mut Reader<'_>, node: &Node, replicas: u32) -> Result<Mount> {
     let place = node.place.clone();
     if let Some(option) = node.text_at("unknown_option")? {
         let what = format!("as in Docker, the option `{option}` of a volume is ignored");
@@ -74,7 +74,16 @@ fn volume(reader: &mut Reader<'_>, node: &Node) -> Result<Mount> {
                 is_read_only(&definition.node.text_at("driver_opts.o")?.unwrap_or_default());
             let special =
                 definition.node.optional("driver_opts", |options| by_driver(reader, options))?;
-            special.flatten().unwrap_or(MountSource::Named { key, name, nocopy })
+            match special.flatten() {
+                Some(MountSource::Tmpfs { .. })
+                    if replicas > 1 || is_shared(reader.root, &key)? =>
+                {
+                    let what = "a tmpfs of `driver_opts` that containers share is not simulated";
+                    reader.context.warn(&definition.place, what, "the volume is a new local disk");
+                    MountSource::Named { key, name, nocopy }
+                }
+                special => special.unwrap_or(MountSource::Named { key, name, nocopy }),
+            }
         }
         ("bind", _) => MountSource::Bind {
             path: node.required("source")?.text()?.into(),
@@ -99,6 +108,16 @@ fn volume(reader: &mut Reader<'_>, node: &Node) -> Result<Mount> {
         read_only,
         place,
     })
+}
+
+fn is_shared(root: &Node, volume: &str) -> Result<bool> {
+    let mut mounts = 0;
+    for service in root.entries_at("services")? {
+        for mount in service.node.items_at("volumes")? {
+            mounts += usize::from(mount.text_at("source")?.as_deref() == Some(volume));
+        }
+    }
+    Ok(mounts > 1)
 }
 
 /// What `driver_opts` make of a volume, if not a disk.

@@ -181,7 +181,8 @@ fn restart(node: &Node) -> Result<Restart> {
     };
     if let Some(policy) = node.at("deploy.restart_policy") {
         let max_attempts = policy.optional("max_attempts", Node::count)?;
-        let Some(condition) = policy.get("condition") else { return Ok(Restart::Always) };
+        // The specification's default is `any`, but only Swarm applies it.
+        let Some(condition) = policy.get("condition") else { return Ok(Restart::No) };
         return condition.parse("`none`, `on-failure` or `any`", |text| named(text, max_attempts));
     }
     let Some(restart) = node.get("restart") else { return Ok(Restart::No) };

@@ -1,7 +1,7 @@
 //! Splits a command into words as Docker does, which is not quite as a shell does.
 //!
-//! `#` begins no comment, a backslash within double quotes escapes any character, and the command
-//! ends at the first operator.
+//! `#` begins no comment, a backslash outside of single quotes escapes any character, `\n` and `\t`
+//! are as in C, and the command ends at the first operator.
 
 use crate::files::Context;
 use crate::problem::Result;
@@ -47,7 +47,13 @@ fn split(text: &str) -> Option<(Vec<String>, Option<char>)> {
                 word.get_or_insert_default();
             }
             (Some('"'), '"') | (Some('\''), '\'') => closer = None,
-            (_, '\\') if closer != Some('\'') => word.get_or_insert_default().push(letters.next()?),
+            (_, '\\') if closer != Some('\'') => {
+                word.get_or_insert_default().push(match letters.next()? {
+                    'n' => '\n',
+                    't' => '\t',
+                    other => other,
+                })
+            }
             _ => {
                 let word = word.get_or_insert_default();
                 // A substitution is not run, but stays one word.

@@ -241,7 +241,10 @@ impl Comparison {
         self.each("networks", &service.networks, &networks, |this, ours, theirs| {
             this.fields(&json!(ours), theirs)
         });
-        let link = |link: &str| json!({"service": link.split(':').next(), "alias": link.rsplit(':').next()});
+        let link = |link: &str| {
+            let service = link.split(':').next();
+            json!({"service": service, "alias": link.rsplit(':').next()})
+        };
         self.same("links", &json!(service.links), &texts(&theirs["links"]).map(link).collect());
         let hosts = texts(&theirs["extra_hosts"]).rev().filter_map(|host| host.split_once('='));
         let hosts = hosts.filter(|(_, address)| address.contains('.')).collect();
@@ -269,7 +272,10 @@ impl Comparison {
     fn mounts(&mut self, service: &Service, theirs: &Value) {
         let all = [items(&theirs["volumes"]), items(&theirs["tmpfs"])].concat();
         self.each("mounts", &service.volumes, &all, Self::mount);
-        let source = |text: &str| json!({"service": text.split(':').next(), "read_only": text.ends_with(":ro")});
+        let source = |text: &str| {
+            let service = text.split(':').next();
+            json!({"service": service, "read_only": text.ends_with(":ro")})
+        };
         self.same(
             "volumes_from",
             &json!(service.volumes_from),

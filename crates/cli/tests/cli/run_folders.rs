@@ -31,23 +31,36 @@ fn saved_run(folder: &Workdir) -> PathBuf {
 
 #[test]
 fn an_aborted_run_shows_its_last_lines_and_leaves_a_folder_that_replays() {
-    let cluster = "user = 'root'\n[group.db]\ncommand = 'echo no key; mknod disk b 8 0'";
+    let cluster = "[group.db]\ncommand = 'echo no key; sh start.sh'";
     let Some(folder) = folder_with(cluster) else { return };
+    folder.write("start.sh", "true\r\n");
     assert_snapshot!(folder.run(ONE_SEED).expect_refusal(), @"
     $ quorate run cluster.toml --seed 1 --no-shrink
     --- stderr
-    error: cluster, seed 1: on db, `mknod` uses a device file of its own, which is not simulated
+    error: cluster, seed 1: on db, `sh` runs the script [FOLDER]/start.sh, which ends its lines with a carriage return (CRLF or CR)
       The last lines of db:
       | no key
       The run is saved in out/cluster-1, its output in out/cluster-1/output.log
-    help:  switch off the feature of the program that needs it
+    help:  save it as UTF-8 without a byte-order mark, with Unix line endings (LF)
     --- exit code 2
     ");
     let log = read(&folder.join("out/cluster-1/output.log"));
     assert!(log.contains("db  no key") && log.contains("the run is aborted"), "{log}");
     let again = folder.run("replay out/cluster-1 --out again").expect_refusal();
-    assert!(again.stderr.contains("device file"), "{again}");
+    assert!(again.stderr.contains("carriage return"), "{again}");
     assert_eq!(read(&folder.join("again/output.log")), log);
+}
+
+#[test]
+fn the_summary_lists_a_call_that_is_not_simulated() {
+    let cluster = "user = 'root'\nlength = '1ms'\ncheck = '! mknod disk b 8 0'\n[faults]\n\
+        [group.db]\nready = 'up'\ncommand = 'echo up; exec sleep 999'";
+    let Some(folder) = folder_with(cluster) else { return };
+    let entry = "mknod of a device (mknod on db)";
+    let run = folder.run(ONE_SEED).expect_code(0);
+    assert!(run.stdout.contains(&format!("{entry} in 1 run")), "{run}");
+    let lines = folder.run(&format!("{ONE_SEED} --format json")).expect_code(0).json_lines();
+    assert_eq!(lines.last().expect("a summary")["unsimulated_calls"][entry], 1);
 }
 
 #[test]

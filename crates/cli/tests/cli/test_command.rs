@@ -110,6 +110,17 @@ fn a_command_that_needs_another_host_cannot_run_here() {
 }
 
 #[test]
+fn a_command_that_needs_a_call_that_is_not_simulated_cannot_run_here() {
+    let Some(folder) = script("unshare --uts true").filter(|_| has_tools(&["unshare"])) else {
+        return;
+    };
+    let run = folder.run("test --seed 1 --no-shrink -- sh test.sh").expect_code(2);
+    assert!(run.stdout.contains("sh: cannot run here: it makes a call that is not"), "{run}");
+    folder.write("test.sh", "unshare --uts true || true");
+    folder.run("test --seed 1 -- sh test.sh").expect_code(0);
+}
+
+#[test]
 fn the_junit_file_has_each_test_and_tells_failures_from_errors() {
     let Some(folder) = script(COIN) else { return };
     let elements = || {

@@ -1,3 +1,5 @@
+mod names;
+
 use nix::errno::Errno;
 use nix::libc::{self, EPOLLHUP, EPOLLIN, EPOLLOUT, SOL_SOCKET};
 use quorate_engine::{Nanos, NodeId};

@@ -42,6 +42,7 @@ mod shipped_files;
 mod simulated_linux;
 mod syscall_probes;
 mod unfinished_lines;
+mod unsimulated_calls;
 mod writable_layer;
 
 use std::path::Path;
@@ -49,7 +50,9 @@ use std::sync::Arc;
 
 use libtest_mimic::{Arguments, Trial};
 use quorate_engine::Seed;
-use quorate_engine::campaign::{Outcome, RunOptions, Schedule as _, Shrunk, Subject as _, repro};
+use quorate_engine::campaign::{
+    MarkList, Outcome, RunOptions, Schedule as _, Shrunk, Subject as _, repro,
+};
 use quorate_run::{Cluster, Plan};
 
 fn main() {
@@ -94,6 +97,7 @@ fn main() {
                 killed_writes::tests(),
                 last_reads::tests(),
                 unfinished_lines::tests(),
+                unsimulated_calls::tests(),
                 writable_layer::tests(),
                 search::tests(),
                 preemption::tests(),
@@ -154,4 +158,9 @@ fn assert_replays_from_its_file(shrunk: &Shrunk<Plan>) {
 /// What the programs of a run have printed.
 fn output(outcome: &Outcome) -> Vec<&str> {
     outcome.trace.iter().flat_map(|event| &event.output).map(|line| line.text()).collect()
+}
+
+/// What a run adds to a list of the summary.
+fn entries(outcome: &Outcome, list: MarkList) -> Vec<&str> {
+    outcome.marks.keys().filter_map(|mark| mark.strip_prefix(list.prefix)).collect()
 }

@@ -32,7 +32,14 @@ pub(crate) fn run(name: &str) {
                 thread::yield_now();
             }
         }
-        "steals" => _ = pidfd_getfd(std::io::stdin(), 0, PidfdGetfdFlags::empty()),
+        "steals" => {
+            let error = pidfd_getfd(std::io::stdin(), 0, PidfdGetfdFlags::empty()).unwrap_err();
+            println!("{:?}", error.kind());
+        }
+        "calls-payments" => {
+            let stream = TcpStream::connect("payments.shop.test:70").unwrap();
+            println!("{} to {}", stream.local_addr().unwrap().ip(), stream.peer_addr().unwrap());
+        }
         "waits-by-spinning" => waits_by_spinning(),
         "escapes" => println!("{:?}", TcpStream::connect("192.0.2.1:80").unwrap_err().kind()),
         other => panic!("there is no probe {other}"),

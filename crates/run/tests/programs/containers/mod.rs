@@ -2,6 +2,7 @@
 
 mod compose_mistakes;
 mod lifecycle;
+mod names;
 mod processes;
 mod replays;
 mod workloads;
@@ -21,6 +22,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     let mut all = Vec::new();
     all.extend(compose_mistakes::tests());
     all.extend(lifecycle::tests());
+    all.extend(names::tests());
     all.extend(processes::tests());
     all.extend(replays::tests());
     all.extend(workloads::tests());

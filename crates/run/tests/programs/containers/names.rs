@@ -1,0 +1,81 @@
+//! Names and networks, as programs see them through the C library.
+
+use libtest_mimic::Trial;
+use quorate_engine::campaign::MarkList;
+
+use super::{assert_fails, output_of};
+use crate::simulated_linux::script;
+use crate::{cluster, entries, output, run};
+
+pub(super) fn tests() -> Vec<Trial> {
+    crate::tests![
+        an_alias_is_found_only_on_a_shared_network,
+        a_container_has_the_network_files_of_docker,
+        a_group_can_mock_a_dotted_host,
+        unknown_hosts_are_listed_up_to_a_limit,
+    ]
+}
+
+fn own_program() -> String {
+    std::env::current_exe().unwrap().display().to_string()
+}
+
+fn an_alias_is_found_only_on_a_shared_network() {
+    let program = own_program();
+    let text = |networks: &str| {
+        format!(
+            "services:
+  mock:
+    command: ['{program}', '@listener', '70', '999', tcp]
+    healthcheck: {{test: 'grep \":0046 00000000:0000 0A\" /proc/net/tcp', interval: 1s}}
+    networks: {{private: {{aliases: [Payments.shop.test], ipv4_address: 192.168.7.40}}}}
+  worker:
+    command: ['{program}', '@probe', calls-payments]
+    depends_on: {{mock: {{condition: service_healthy}}}}
+    networks: [{networks}]
+networks: {{front: {{}}, private: {{ipam: {{config: [{{subnet: 192.168.7.32/27}}]}}}}}}"
+        )
+    };
+    assert_eq!(output_of(&text("front, private")), ["192.168.7.34 to 192.168.7.40:70"]);
+    assert_fails(&text("front"), &["on worker asked for payments.shop.test"]);
+}
+
+fn a_container_has_the_network_files_of_docker() {
+    let output = output_of(
+        "services:
+  store:
+    command: sh -c 'uname -n; tail -n 3 /etc/hosts; head -n 1 /etc/resolv.conf; echo $$(ls /sys/class/net)'
+    hostname: first.shop.test
+    extra_hosts: ['mail:172.18.0.9']
+    networks: [back, front]
+networks: {back: {}, front: {}}",
+    );
+    let expected = [
+        "first.shop.test",
+        "172.18.0.9\tmail",
+        "172.18.0.2\tfirst.shop.test first",
+        "172.19.0.2\tfirst.shop.test first",
+        "nameserver 127.0.0.11",
+        "eth0 eth1 lo",
+    ];
+    assert_eq!(output, expected);
+}
+
+fn a_group_can_mock_a_dotted_host() {
+    let text = "length = '1ms'\nsettle = '0s'\n\
+        check = '{quorate} @probe calls-payments; echo {payments.shop.test.each:{name}.} {a.b.name}'\n\
+        [group.'payments.shop.test']\ncommand = '{quorate} @listener 70 999 tcp'\n[faults]";
+    let outcome = run(&cluster(text), 1).unwrap();
+    assert_eq!(
+        output(&outcome)[..2],
+        ["10.0.0.1 to 10.0.0.1:70", "payments.shop.test. {a.b.name}"]
+    );
+    assert!(entries(&outcome, MarkList::UNKNOWN_HOSTS).is_empty());
+}
+
+fn unknown_hosts_are_listed_up_to_a_limit() {
+    let outcome = run(&script("! getent hosts n0 $(seq -f host%g.test 70)"), 1).unwrap();
+    assert_eq!(outcome.failure, None);
+    let hosts = entries(&outcome, MarkList::UNKNOWN_HOSTS);
+    assert_eq!((hosts.len(), hosts[0]), (64, "host1.test (getent on n0)"));
+}

@@ -9,11 +9,11 @@ use nix::errno::Errno;
 use nix::libc;
 use quorate_engine::NodeId;
 use simple_dns::rdata::{PTR, RData};
-use simple_dns::{CLASS, Name, OPCODE, Packet, PacketFlag, RCODE, ResourceRecord};
+use simple_dns::{CLASS, Name, OPCODE, Packet, PacketFlag, RCODE, ResourceRecord, TYPE};
 
 use super::Network;
 use super::address::Address;
-use super::names::{NAME_SERVER, addresses_of, is_in_hosts_file, name_of};
+use super::names::{NAME_SERVER, addresses_of, name_of};
 use super::queue::{Envelope, IpHeader, Message};
 use super::socket::{Payload, Socket};
 use crate::kernel::ids::FileId;
@@ -136,7 +136,10 @@ impl Network {
         let records = records_of(world, asker, &name);
         if records.is_empty() {
             *reply.rcode_mut() = RCODE::NameError;
-            self.unknown_hosts.extend(missing_host(world, asker, &name).map(str::to_owned));
+            // Resolvers ask for IPv6 also if `/etc/hosts` has the name, with an address of IPv4.
+            if question.qtype != TYPE::AAAA.into() {
+                self.unknown_hosts.extend(missing_host(world, asker, &name).map(str::to_owned));
+            }
         }
         let record =
             |data| ResourceRecord::new(question.qname.clone(), CLASS::IN, TTL_SECONDS, data);
@@ -172,7 +175,6 @@ fn missing_host<'a>(world: &World, asker: NodeId, name: &'a str) -> Option<&'a s
         host = rest;
     }
     let is_reverse = [".in-addr.arpa", ".ip6.arpa"].iter().any(|zone| host.ends_with(zone));
-    let is_known = !addresses_of(world, asker, host).is_empty()
-        || is_in_hosts_file(&world.config, asker, host);
+    let is_known = !addresses_of(world, asker, host).is_empty();
     (!host.is_empty() && !is_reverse && !is_known).then_some(host)
 }

@@ -61,11 +61,6 @@ fn resolver_file(config: &Config, machine: &MachineConfig) -> String {
     format!("nameserver {NAME_SERVER}\n{search}options ndots:0\n")
 }
 
-pub(super) fn is_in_hosts_file(config: &Config, node: NodeId, name: &str) -> bool {
-    let text = hosts_file(config, &config.machines[node.index()]);
-    text.split_whitespace().any(|word| word.eq_ignore_ascii_case(name))
-}
-
 /// One address of each machine that has a name. As in Docker, only the first of the asker's networks
 /// counts that knows it.
 pub(super) fn addresses_of(world: &World, asker: NodeId, name: &str) -> Vec<Ipv4Addr> {

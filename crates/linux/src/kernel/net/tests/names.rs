@@ -96,6 +96,7 @@ fn a_name_holds_on_its_networks_and_only_missing_hosts_are_noted() {
         (API, "db-5.back", TYPE::A, "172.20.17.5"),
         (API, "5.17.20.172.in-addr.arpa", TYPE::PTR, "db-5.back"),
         (API, "db", TYPE::AAAA, "NoError"),
+        (API, "in-hosts-file", TYPE::AAAA, "NameError"),
         (API, "n0", TYPE::A, "10.0.0.1"),
         (API, "_grpc_config.db", TYPE::TXT, "NameError"),
         (NodeId(4), "api", TYPE::A, "172.20.17.3"),

@@ -107,8 +107,11 @@ impl Kernel {
         self.kill_jobs_on(node);
         self.with_network(|net, world| net.lose_power(world, node));
         self.ipc[node.index()] = Ipc::default();
-        let alive = self.processes.all().filter(|(_, process)| process.is_alive());
-        let running = Vec::from_iter(alive.map(|(_, process)| process.node));
+        let is_running = |other: &NodeId| {
+            !self.mounts[*other].has_main_process
+                || self.processes.all().any(|(_, it)| it.node == *other && it.is_alive())
+        };
+        let running = Vec::from_iter(self.world.config.containers().filter(is_running));
         self.storage[node.index()].lose_power(&mut self.world, &running);
     }
 }

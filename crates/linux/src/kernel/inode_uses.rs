@@ -28,13 +28,14 @@ impl Kernel {
         node: NodeId,
         command: &ContainerProcess,
     ) -> io::Result<()> {
-        let mounts = &self.mounts[node];
+        let mounts = &mut self.mounts[node];
         if let Some(failure) = &mounts.failure {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, failure.clone()));
         }
         let tree = &mut self.storage[node.index()].tree;
         if command.role != ProcessRole::Exec {
-            tree.empty_memory_of(node);
+            tree.remount(node);
+            mounts.has_main_process = true;
             for (path, text) in name_files(&self.world.config, node) {
                 tree.renew_file(node, path.as_ref(), &text);
             }

@@ -45,8 +45,8 @@ impl Tree {
         self.path_below(&point.target, inode, |at| at == point.root)
     }
 
-    /// A path at which a machine has a file of its disks, unless that was removed.
-    pub(super) fn path_on(&self, node: NodeId, inode: InodeId) -> Option<PathBuf> {
+    /// A path at which a machine has a file, unless that was removed.
+    pub(crate) fn path_on(&self, node: NodeId, inode: InodeId) -> Option<PathBuf> {
         let mounted = self.mount_points_of(node).find_map(|(_, it)| self.path_through(it, inode));
         mounted.or_else(|| self.path_of(inode))
     }
@@ -84,8 +84,9 @@ impl Tree {
         }
     }
 
-    /// A container starts, and its file systems in memory are new.
-    pub(in crate::kernel) fn empty_memory_of(&mut self, node: NodeId) {
+    /// A container begins anew: its file systems in memory are empty, and it has seen no others.
+    pub(in crate::kernel) fn remount(&mut self, node: NodeId) {
+        self.superblocks.iter_mut().for_each(|it| _ = it.visitors.remove(&node));
         let points = Vec::from_iter(self.mount_points_of(node).map(|(_, point)| point.clone()));
         for point in points {
             if self.superblock_of(point.root).medium == Medium::Memory {

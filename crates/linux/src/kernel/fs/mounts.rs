@@ -78,6 +78,8 @@ pub(crate) struct Mounts {
     pub(crate) inodes_in_linux: BTreeMap<OsString, InodeId>,
     /// In a container: the mount through which Linux has last opened or executed an inode.
     pub(crate) last_mounts: BTreeMap<InodeId, Option<MountId>>,
+    /// Whether the container ends with a main process. Otherwise it runs between its commands too.
+    pub(crate) has_main_process: bool,
     /// Why the container cannot start.
     pub(crate) failure: Option<String>,
 }
@@ -127,6 +129,7 @@ impl Mounts {
             own_root: InodeId::ROOT,
             inodes_in_linux: BTreeMap::new(),
             last_mounts: BTreeMap::new(),
+            has_main_process: false,
             failure: None,
         }
     }

@@ -17,9 +17,10 @@ use crate::kernel::world::World;
 use crate::trace::shown_path;
 
 impl Storage {
-    /// A disk keeps its power as long as any container runs that has mounted it.
+    /// A disk keeps its power as long as any container runs that has entered it.
     pub(in crate::kernel) fn lose_power(&mut self, world: &mut World, running: &[NodeId]) {
         self.tree.empty_temporary_folders(InodeId::ROOT);
+        self.tree.remount(self.node);
         if world.config.loss_seed != 0 {
             let (seed, earlier) =
                 (world.config.loss_seed.into(), self.disks[self.node].chance.next_u64());
@@ -28,7 +29,7 @@ impl Storage {
         }
         let mut lost = Vec::new();
         for disk in self.tree.disks_of(self.node) {
-            if !self.tree.users_of(disk).any(|user| running.contains(&user)) {
+            if !running.iter().any(|other| self.tree[disk].visitors.contains(other)) {
                 lost.extend(self.lose_unsynced(world, disk));
             }
         }

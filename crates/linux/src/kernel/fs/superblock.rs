@@ -24,7 +24,7 @@ pub(crate) struct Superblock {
     pub(super) imported: BTreeMap<OsString, InodeId>,
     /// A loss of power strikes the files below this inode.
     pub(super) root: Option<InodeId>,
-    /// The containers that have entered it from a read-only bound folder around it.
+    /// The containers that have entered it since they started, and so may have seen its files.
     pub(super) visitors: BTreeSet<NodeId>,
     pub(super) journal: Journal,
     pub(crate) is_read_only: bool,

@@ -56,6 +56,7 @@ pub(super) fn mount_all(tree: &mut Tree, config: &Config, tables: &mut MountTabl
         let mut mounts = builder.add_layer(node, machine);
         builder.mount_name_files(&mounts, node);
         mounts.failure = builder.mount_volumes(&mounts, node, machine).err();
+        builder.tree.remount(node);
         tables.insert(node, mounts);
     }
 }
@@ -100,6 +101,15 @@ impl Builder<'_> {
             for folder in PSEUDO_FOLDERS {
                 _ = self.make_below(&mounts, root, folder.trim_start_matches('/').as_ref());
             }
+        }
+        // Harnesses for Antithesis write there as any user.
+        if machine
+            .image
+            .as_ref()
+            .is_some_and(|image| !image.entries.contains_key(Path::new("/run")))
+            && let Ok((_, Some(run))) = self.tree.make_path(&mounts, "/run".as_ref(), directory())
+        {
+            self.tree[run].permissions = 0o1777;
         }
         _ = self.tree.make_path(&mounts, ENGINE_MARK.as_ref(), empty_file());
         mounts

@@ -175,6 +175,7 @@ impl Walk<'_> {
         self.at.directory = None;
         let volume = self.mounts.container.and_then(|it| self.tree.mounted_at(it, &self.at.path));
         if let Some((id, root)) = volume {
+            self.note_visit(root);
             self.at.inode = Some(root);
             self.at.mount = Some(id);
         } else if let Some((id, mount)) = self.mounts.mount_at(&self.at.path) {
@@ -187,14 +188,18 @@ impl Walk<'_> {
             self.at.inode = self.tree.merged_entry(self.mounts, from, name)?;
             self.at.directory = Some(from);
             if let Some(root) = self.at.inode.filter(|inode| self.tree[*inode].is_root) {
-                let entered = self.tree[root].superblock;
-                self.tree[entered].visitors.extend(self.mounts.container);
+                self.note_visit(root);
             }
             if self.at.inode.is_none() && is_in_temporary_folder && self.shows_host_entry(rest) {
                 self.enter_host_entry(name);
             }
         }
         Ok(())
+    }
+
+    fn note_visit(&mut self, inode: InodeId) {
+        let entered = self.tree[inode].superblock;
+        self.tree[entered].visitors.extend(self.mounts.container);
     }
 
     /// Whether the host's temporary folder may supply a name that the machine's lacks. Most of

@@ -90,9 +90,9 @@ impl Storage {
     }
 
     /// The file whose copy has this name in a memory map, and the open file that was mapped last.
-    pub(crate) fn mapped_file(&mut self, name: &str) -> Option<(InodeId, FileId)> {
+    pub(crate) fn mapped_file(&self, name: &str) -> Option<(InodeId, FileId)> {
         let id = InodeId(name.split_once(COPY_PREFIX)?.1.split(' ').next()?.parse().ok()?);
-        self.tree.file(id).and(self.mapped.get(&id)).map(|file| (id, *file))
+        self.tree.inodes().get(&id).and(self.mapped.get(&id)).map(|file| (id, *file))
     }
 
     /// From now on programs may change a file without a system call.

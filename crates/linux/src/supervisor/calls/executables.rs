@@ -26,8 +26,10 @@ use crate::supervisor::arguments::{Fd, Ptr};
 use crate::supervisor::call::Call;
 use crate::tracee::SCRATCH_BYTES;
 
-/// New arguments lie in the scratch memory, after the space for a path.
+/// New arguments lie in the scratch memory, after the space for a path, if they fit there.
 const ARGUMENTS_OFFSET: usize = 3 * libc::PATH_MAX as usize;
+/// Linux gives the arguments a quarter of the stack.
+const MAX_LIST_BYTES: usize = crate::STACK_BYTES as usize / 4;
 
 #[derive(Debug)]
 pub(super) struct Executable {
@@ -153,6 +155,8 @@ fn source_of(call: &mut Call<'_>, target: Target, directory: Fd, path: &Path) ->
     call.kernel.mounts[call.node].note_mount(id, entry.mount);
     let Some(lower) = call.tree()[id].host_file() else { return Ok(Source::Simulated(entry)) };
     entry.actor.check(&call.tree()[id], EXECUTE)?;
+    // A debugger finds a bound program in this way.
+    call.kernel.mounts[call.node].claim(&lower.real, id);
     if call.mounts().image.is_some() {
         return Ok(Source::Simulated(entry));
     }
@@ -322,26 +326,38 @@ fn copy(call: &mut Call<'_>, entry: &Entry) -> Answer<File> {
 }
 
 /// Returns the address of a list that has these texts in the place of its first entry.
-fn replace_first(call: &Call<'_>, list: u64, texts: &[Vec<u8>]) -> Answer {
+fn replace_first(call: &mut Call<'_>, list: u64, texts: &[Vec<u8>]) -> Answer {
     if texts.is_empty() {
         return Ok(list);
     }
-    let start = call.tracees[call.thread].scratch + ARGUMENTS_OFFSET as u64;
-    let (mut bytes, mut addresses) = (Vec::new(), Vec::new());
+    let text_bytes = texts.iter().map(|text| text.len() + 1).sum::<usize>();
+    let len_with = |rest: &[u64]| text_bytes + 8 * (texts.len() + rest.len() + 1);
+    let max_len = if call.kernel.world.config.like_containers {
+        MAX_LIST_BYTES
+    } else {
+        SCRATCH_BYTES - ARGUMENTS_OFFSET
+    };
+    let mut rest = Vec::new();
+    for position in (0..).take_while(|_| list != 0) {
+        match call.load(Ptr::<u64>::at(list).field::<u64>(8 * position))? {
+            0 => break,
+            address => rest.extend((position > 0).then_some(address)),
+        }
+        require(len_with(&rest) <= max_len, Errno::E2BIG)?;
+    }
+    let start = if ARGUMENTS_OFFSET + len_with(&rest) <= SCRATCH_BYTES {
+        call.tracees[call.thread].scratch + ARGUMENTS_OFFSET as u64
+    } else {
+        let (tracee, tracer) = call.tracees.get(call.thread);
+        tracee.allocate(tracer, len_with(&rest) as u64)?
+    };
+    let mut bytes = Vec::new();
+    let mut addresses = Vec::new();
     for text in texts {
         addresses.push(start + bytes.len() as u64);
         bytes.extend(text.iter().chain(&[0]));
     }
-    for position in (0..).take_while(|_| list != 0) {
-        match call.load(Ptr::<u64>::at(list).field::<u64>(8 * position))? {
-            0 => break,
-            address => addresses.extend((position > 0).then_some(address)),
-        }
-        require(
-            ARGUMENTS_OFFSET + bytes.len() + 8 * addresses.len() + 8 <= SCRATCH_BYTES,
-            Errno::E2BIG,
-        )?;
-    }
+    addresses.extend(rest);
     let new_list = start + bytes.len() as u64;
     bytes.extend(addresses.into_iter().chain([0]).flat_map(u64::to_le_bytes));
     call.store_all(Ptr::at(start), &bytes).map(|_| new_list)

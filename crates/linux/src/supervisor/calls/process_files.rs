@@ -227,9 +227,21 @@ fn memory_map(call: &Call<'_>, id: ProcessId) -> String {
             if mapping.is_executable { 'x' } else { '-' },
             if mapping.is_shared { 's' } else { 'p' },
         ]);
-        let (inode, path) = (u8::from(mapping.inode != 0), call.mounts().shown(&mapping.path));
+        let inode = u8::from(mapping.inode != 0);
+        let path = copied_file(call, id, &mapping.path)
+            .unwrap_or_else(|| call.mounts().shown(&mapping.path));
         let path = path.display();
         let _ = writeln!(text, "{start:08x}-{end:08x} {modes} {offset:08x} 00:00 {inode} {path}");
     }
     text
+}
+
+/// The path of the file of a container whose copy has this name in a memory map.
+fn copied_file(call: &Call<'_>, id: ProcessId, name: &Path) -> Option<PathBuf> {
+    let storage = &call.kernel.storage[call.mounts().container?.index()];
+    let inode = match name.to_str()? {
+        "/memfd:program (deleted)" => call.kernel.processes[id].program?,
+        name => storage.mapped_file(name)?.0,
+    };
+    storage.tree.path_on(call.node, inode).map(|path| call.mounts().shown(&path))
 }

@@ -5,6 +5,8 @@ mod lifecycle;
 mod names;
 mod processes;
 mod replays;
+mod roots;
+mod volumes;
 mod workloads;
 
 use std::os::unix::process::CommandExt as _;
@@ -25,6 +27,8 @@ pub(crate) fn tests() -> Vec<Trial> {
     all.extend(names::tests());
     all.extend(processes::tests());
     all.extend(replays::tests());
+    all.extend(roots::tests());
+    all.extend(volumes::tests());
     all.extend(workloads::tests());
     all
 }

@@ -335,7 +335,10 @@ impl Supervisor {
     ) -> io::Result<Vec<(PathBuf, PathBuf)>> {
         let processes = kernel.processes.all().filter(|(_, it)| it.node == node && it.is_alive());
         let write = |(id, process): (ProcessId, &Process)| {
-            let threads = process.threads.iter().map(|id| (id.0, &self.tracees[*id].tracee));
+            let threads = process
+                .threads
+                .iter()
+                .map(|id| (kernel.processes.pid_of(node, id.0), &self.tracees[*id].tracee));
             let file = folder.join(format!("core.{}.{}", process.name, id.0));
             let threads = Vec::from_iter(threads);
             let root = kernel.mounts[node].real_of_loaded("/".as_ref());

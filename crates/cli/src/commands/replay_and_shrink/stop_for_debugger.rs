@@ -49,7 +49,7 @@ pub(super) fn run(
     let how = if stopped < time { "the run has ended" } else { "stopped" };
     output.data(format_args!(
         "{how} at {stopped}; each node's files are in {}",
-        folder.join("NAME/data").display()
+        folder.join("NAME").display()
     ));
     if cores.is_empty() {
         output

@@ -9,11 +9,13 @@
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
+use std::hash::{Hash as _, Hasher as _};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use nix::errno::Errno;
+use quorate_engine::DigestHasher;
 use quorate_image::{EntryKind, Image};
 use rustix::fs::FileType;
 
@@ -94,7 +96,10 @@ impl Tree {
         }
         let mut inode = match &self[superblock].lower {
             Lower::Host => inode_of_host(mounts, &original).map_err(errno_of)?,
-            Lower::Bound => bound_inode(mounts, &original).map_err(errno_of)?,
+            Lower::Bound => {
+                let number = self.bound_number(directory.zip(original.file_name()));
+                bound_inode(mounts, &original, number).map_err(errno_of)?
+            }
             Lower::Image(image) => inode_of_image(image, &original).ok_or(Errno::ENOENT)?,
         };
         inode.superblock = superblock;
@@ -133,11 +138,22 @@ impl Tree {
         }
         mounts.host.note(&lower.real, Use::Listed);
         let describe = |name: OsString| {
-            let attributes = mounts.host.attributes(&lower.real.join(&name), false).ok()?;
+            let mut attributes = mounts.host.attributes(&lower.real.join(&name), false).ok()?;
+            if let Lower::Bound = self[superblock].lower {
+                attributes.inode = self.bound_number(Some((directory, &name)));
+            }
             Some((name, attributes))
         };
         let names = lower.real.read_dir()?.flatten().map(|entry| entry.file_name());
         Ok(names.filter(is_shown).filter_map(describe).collect())
+    }
+
+    /// The number of a bound file follows from its directory's and its name, since the host's differs
+    /// in each copy of a project. With 48 bits it stays below those of the files that a run creates.
+    fn bound_number(&self, entry: Option<(InodeId, &OsStr)>) -> u64 {
+        let mut hasher = DigestHasher::new();
+        entry.map(|(directory, name)| (self[directory].shown_number(), name)).hash(&mut hasher);
+        hasher.finish() >> 16
     }
 
     pub(crate) fn is_listed(&self, mounts: &Mounts, of: SuperblockId, original: &Path) -> bool {
@@ -193,12 +209,13 @@ fn inode_of_host(mounts: &Mounts, original: &Path) -> io::Result<Inode> {
 
 /// A bound file belongs to the first ordinary user, as on most machines of developers. The
 /// container's user may be meant to be the developer, so everybody has the owner's rights.
-fn bound_inode(mounts: &Mounts, original: &Path) -> io::Result<Inode> {
+fn bound_inode(mounts: &Mounts, original: &Path, number: u64) -> io::Result<Inode> {
     if describes_host(original) {
         return Err(Errno::ENOENT.into());
     }
     let real = mounts.host.locate(original.to_owned());
-    let attributes = mounts.host.attributes(&real, false)?;
+    let mut attributes = mounts.host.attributes(&real, false)?;
+    attributes.inode = number;
     let lower = LowerFile { original: original.to_owned(), real, attributes };
     let mut inode = inode_of(lower, |real| mounts.host.read_link(real))?;
     if inode.is_directory() {

@@ -15,6 +15,7 @@ use quorate_image::Image;
 use rustix::fs::Access;
 
 use super::inode::{InodeId, SuperblockId};
+use crate::container::VolumeSource;
 use crate::host_files::{HostFiles, HostView, Mount};
 use crate::kernel::config::Config;
 use crate::kernel::credentials::{Credentials, NOBODY, ROOT};
@@ -68,6 +69,8 @@ pub(crate) struct Mounts {
     opened: BTreeMap<PathBuf, PathBuf>,
     pub(crate) container: Option<NodeId>,
     pub(crate) image: Option<Arc<Image>>,
+    /// What a container binds of the host, for a debugger.
+    binds: Vec<Mount>,
     /// The file system at `/`.
     pub(crate) layer: SuperblockId,
     /// The one with the files of `view`. Without an image it is the same.
@@ -124,6 +127,7 @@ impl Mounts {
             opened: BTreeMap::new(),
             container: None,
             image: None,
+            binds: Vec::new(),
             layer: SuperblockId::MEMORY,
             host_layer: SuperblockId::MEMORY,
             own_root: InodeId::ROOT,
@@ -138,6 +142,11 @@ impl Mounts {
     pub(super) fn of_container(config: &Config, node: NodeId) -> Mounts {
         let image = config.machines[node.index()].image.clone();
         let mut mounts = Mounts { container: Some(node), image, ..Mounts::new(config) };
+        for volume in config.machines[node.index()].container.iter().flat_map(|it| &it.volumes) {
+            if let VolumeSource::Bind { path } = &volume.source {
+                mounts.binds.push(Mount { shown: volume.target.clone(), real: path.clone() });
+            }
+        }
         if mounts.image.is_some() {
             let shown = config.view.quorate.clone();
             let quorate = Mount { real: mounts.original(&shown), shown };
@@ -150,9 +159,18 @@ impl Mounts {
     /// The real path of a program or a library, for a debugger.
     pub(crate) fn real_of_loaded(&self, shown: &Path) -> PathBuf {
         let mut opened = self.inodes_in_linux.keys().map(PathBuf::from);
-        opened.find(|real| self.shown(real) == shown).unwrap_or_else(|| match &self.image {
-            Some(image) => image.resolve(shown).map(|path| image.real(&path)).unwrap_or_default(),
-            None => self.real(shown),
+        let bound = || {
+            let bind =
+                shown.ancestors().find_map(|at| self.binds.iter().find(|it| it.shown == at))?;
+            let within = shown.strip_prefix(&bind.shown).ok()?;
+            Some(self.host.locate(bind.real.iter().chain(within).collect()))
+        };
+        let known = opened.find(|real| self.shown(real) == shown).or_else(bound);
+        known.unwrap_or_else(|| match &self.image {
+            Some(image) if !self.covers(shown) => {
+                image.resolve(shown).map(|path| image.real(&path)).unwrap_or_default()
+            }
+            _ => self.real(shown),
         })
     }
 

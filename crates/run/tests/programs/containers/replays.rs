@@ -1,5 +1,6 @@
 //! Archives, stopped runs and the search, for programs that lie in images.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -12,16 +13,18 @@ use quorate_image::testing::TestImage;
 use quorate_run::Plan;
 use quorate_run::archive::{try_pack, try_unpack};
 
-use super::compose_in;
+use super::{compose_in, output_in};
 use crate::output;
 use crate::processes_and_processor::compile;
 use crate::search::search;
+use crate::writable_layer::folder_made_by;
 
 pub(super) fn tests() -> Vec<Trial> {
     crate::tests![
         an_archive_has_what_was_read_of_images_and_bound_folders,
         a_repro_names_its_image_by_digest_and_has_no_path_of_the_cache,
         a_stopped_run_leaves_its_volumes_and_what_it_wrote_to_bound_folders,
+        bound_files_have_the_same_inodes_in_each_copy_of_a_project,
         stalls_stacks_and_coverage_work_in_an_image,
     ]
 }
@@ -95,6 +98,14 @@ fn a_stopped_run_leaves_its_volumes_and_what_it_wrote_to_bound_folders() {
         .map(|name| fs::read_to_string(volumes.join(name)).unwrap_or_default());
     assert_eq!(texts, ["volume\nmore\n", "unread", "new\n", ""]);
     assert_eq!(volumes.join("state/deep/unread").metadata().unwrap().mode() & 0o7777, 0o755);
+}
+
+fn bound_files_have_the_same_inodes_in_each_copy_of_a_project() {
+    let text = "services: {app: {command: stat -c %i /p /p/a /p/a/a /p/b, volumes: ['.:/p']}}";
+    let copies = [(); 2].map(|()| folder_made_by("mkdir a; touch a/a b"));
+    let [one, other] = copies.each_ref().map(|copy| output_in(copy.path(), text));
+    assert_eq!(one, other);
+    assert_eq!(BTreeSet::from_iter(one).len(), 4);
 }
 
 fn stalls_stacks_and_coverage_work_in_an_image() {

@@ -23,7 +23,7 @@ use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{Actor, Mounts, Storage, Tree};
 use crate::kernel::ids::{FileId, ProcessId, ThreadId};
 use crate::kernel::limits;
-use crate::kernel::processes::Process;
+use crate::kernel::processes::{INIT_PID, Process};
 use crate::kernel::scheduler::WaitKey;
 use crate::kernel::signals::{Recipient, SignalInfo};
 use crate::kernel::world::World;
@@ -84,9 +84,14 @@ impl<'a> Call<'a> {
         self.kernel.processes.id_of_pid(self.node, pid)
     }
 
-    /// The process on the caller's machine that an argument names. 0 names the caller's own.
+    /// The process on the caller's machine that an argument names. 0 names the caller's own, and
+    /// the child of `docker-init` answers for that.
     pub(super) fn named_process(&self, id: u32) -> Result<ProcessId, Errno> {
-        if id == 0 { Ok(self.process) } else { self.kernel.processes.find(self.node, id) }
+        match (id, self.kernel.processes.under_init(self.node)) {
+            (0, _) => Ok(self.process),
+            (INIT_PID, Some(main)) => Ok(main.id),
+            _ => self.kernel.processes.find(self.node, id),
+        }
     }
 
     /// Whether a signal would interrupt the call if that waited.

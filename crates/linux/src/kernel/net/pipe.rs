@@ -91,6 +91,19 @@ impl Network {
         id
     }
 
+    /// Adds an end to the pipe of another, if that is one. It does not wait for a partner.
+    pub(crate) fn reopen_pipe(
+        &mut self,
+        world: &mut World,
+        old: FileId,
+        access: OFlag,
+    ) -> Option<FileId> {
+        let pipe = self.pipe_of(old)?;
+        let new = self.open_pipe(world, self[old].node, pipe, access);
+        self.pipes[pipe].unmet.retain(|end| *end != new);
+        Some(new)
+    }
+
     pub(crate) fn has_pipe_reader(&self, pipe: PipeId) -> bool {
         self.pipes.get(&pipe).is_some_and(|pipe| !pipe.readers.is_empty())
     }

@@ -14,10 +14,12 @@ use super::paths::{At, resolve_with, same_path_on_host};
 use super::target::Target;
 use super::{files, named_pipes, names, scripts};
 use crate::kernel::clocks::ClockKind;
+use crate::kernel::descriptors::FileKind;
 use crate::kernel::fs::{
     Contents, Device, Ending, Entry, Follow, InodeId, InodeKind, Lookup, LowerFile, READ, Readers,
     WRITE,
 };
+use crate::kernel::ids::FileId;
 use crate::supervisor::answer::{Answer, NoResult, fail, require, unsupported};
 use crate::supervisor::arguments::{Fd, Ptr, Text};
 use crate::supervisor::call::Call;
@@ -87,11 +89,7 @@ fn open_path(
     call.require_free_descriptors(1)?;
     let entry = match resolve_with(call, at, Lookup::new(call.actor(), follow))? {
         Target::Host(real) => return open_real_file(call, &real, flags),
-        Target::Open(file) => {
-            require(!flags.contains(OFlag::O_DIRECTORY), Errno::ENOTDIR)?;
-            call.kernel.descriptors.retain(file);
-            return call.add_descriptor(file, flags & OFlag::O_CLOEXEC);
-        }
+        Target::Open(file) => return reopen(call, file, flags),
         Target::Entry(entry) => entry,
     };
     require(!(creates && entry.ending == Ending::NameAndSlash), Errno::EISDIR)?;
@@ -104,6 +102,23 @@ fn open_path(
         call.kernel.tee_assertions(file, &entry.path, job);
     }
     Ok(fd)
+}
+
+/// Opens a file without an inode through `/proc/PID/fd`. A pipe gets a new end with flags of its own.
+fn reopen(call: &mut Call<'_>, file: FileId, flags: OFlag) -> Answer {
+    require(!flags.contains(OFlag::O_DIRECTORY), Errno::ENOTDIR)?;
+    let access = flags & OFlag::O_ACCMODE;
+    if call.kernel.world.config.like_containers
+        && matches!(call.kernel.descriptors[file].kind, FileKind::Socket)
+        && !flags.contains(OFlag::O_PATH)
+        && let Some(end) =
+            call.kernel.with_network(|net, world| net.reopen_pipe(world, file, access))
+    {
+        call.kernel.open_socket(end);
+        return call.add_descriptor(end, flags);
+    }
+    call.kernel.descriptors.retain(file);
+    call.add_descriptor(file, flags & OFlag::O_CLOEXEC)
 }
 
 fn open_entry(call: &mut Call<'_>, entry: &Entry, given: At, flags: OFlag, mode: u32) -> Answer {

@@ -210,7 +210,8 @@ fn descriptor_info(call: &mut Call<'_>, id: ProcessId, number: u32) -> Option<St
     let real =
         std::fs::read_to_string(call.host_proc_of(id).join(format!("fdinfo/{number}"))).ok()?;
     let Some(file) = call.kernel.descriptors.get(id, number) else {
-        return Some(real.split_inclusive('\n').take(2).collect());
+        // Files of the host are only read, and a checkpoint may open them with other flags.
+        return Some(format!("{}\nflags:\t00\n", real.lines().next()?));
     };
     let position = call.storage().0.opened(file).map_or(0, |open| open.offset);
     Some(format!("pos:\t{position}\nflags:\t0{:o}\n", call.kernel.descriptors[file].flags.bits()))

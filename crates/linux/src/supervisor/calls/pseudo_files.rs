@@ -108,7 +108,7 @@ fn find_of_kernel(
             (_, Some(_)) => Some(Errno::EACCES),
             (_, None) => Some(Errno::ENOENT),
         };
-        // `sysctl` looks at the mode, and forgives only a file system that is read-only.
+        // Only the mount protects a setting, and not its mode.
         if let (["proc", "sys", ..], Some(inode)) = (names, entry.node)
             && call.tree()[inode].format() == S_IFREG
         {

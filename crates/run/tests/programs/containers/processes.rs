@@ -16,6 +16,7 @@ pub(super) fn tests() -> Vec<Trial> {
         a_health_check_ends_with_its_first_process,
         every_listed_file_of_the_kernel_can_be_read,
         the_files_of_the_kernel_agree_and_cannot_be_changed,
+        a_pipe_gets_a_new_end_through_dev_fd,
         an_open_file_of_proc_shows_the_present,
     ]
 }
@@ -63,7 +64,8 @@ fn process_one_gets_only_the_signals_that_it_handles() {
 }
 
 fn docker_init_forwards_signals_and_has_the_output() {
-    let script = "[ $$ != 1 ] && echo $PPID; trap 'echo handled' TERM; kill -KILL 1; kill 1
+    let script = "[ $$ != 1 ] && taskset -p 1 >/dev/null && echo $PPID
+        trap 'echo handled' TERM; kill -KILL 1; kill 1
         exec >/dev/null; cat /proc/1/comm >/proc/1/fd/1";
     assert_eq!(printed("init: true", script), ["1", "handled", "docker-init"]);
 }
@@ -106,6 +108,11 @@ fn the_files_of_the_kernel_agree_and_cannot_be_changed() {
         tee /proc/sys/vm/swappiness /sys/new 2>&1 | grep -c Read-only
         echo 5 >/proc/self/oom_score_adj";
     assert_eq!(printed("", script), ["63677270", "1", "0", "0", "3", "2"]);
+}
+
+fn a_pipe_gets_a_new_end_through_dev_fd() {
+    let script = "echo one | { sleep 1; echo two >/dev/fd/0; cat /dev/stdin; }";
+    assert_eq!(printed("user: '7'", script), ["one", "two"]);
 }
 
 fn an_open_file_of_proc_shows_the_present() {

@@ -132,6 +132,9 @@ pub(crate) struct Branch {
     pub(crate) think: Nanos,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) operations: Vec<String>,
+    /// A template goes on with this many parallel drivers, and with the pauses of `think`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) parallel: Option<u32>,
     /// The clients start again with this command.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) command: Option<String>,
@@ -149,6 +152,7 @@ impl Branch {
             at,
             seed: plan.seed,
             steps: None,
+            parallel: None,
             think: plan.clients.think,
             operations: plan.clients.operations.clone(),
             command: None,

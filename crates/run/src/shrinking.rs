@@ -55,7 +55,10 @@ pub(crate) fn shrink(shrinker: &mut Shrinker<Plan>) {
         shrinker.attempt_with(|plan| leave_out(&mut plan.clients.template, &path));
     }
     shrinker.simplify(&[
-        |plan| plan.clients.parallel = plan.clients.parallel.min(1),
+        |plan| {
+            let later = plan.branches.iter_mut().flat_map(|it| &mut it.parallel);
+            later.chain([&mut plan.clients.parallel]).for_each(|count| *count = 1.min(*count));
+        },
         |plan| {
             let perfect =
                 |it: &NodeConfig| NodeConfig { has_disk: it.has_disk, ..NodeConfig::default() };

@@ -7,6 +7,7 @@ use crate::container_plan::is_service_name;
 use crate::plan::{NodePlan, Plan, Protocol};
 use crate::test_template::CommandKind;
 
+const MAX_PARALLEL: u32 = 64;
 const MAX_STALL: Nanos = Nanos::from_secs(1 << 20);
 
 impl NodePlan {
@@ -110,7 +111,8 @@ impl Plan {
             let action = action.describe(&action.node.to_string());
             mistake(&format!("the action '{action}' names no node, or has no step"))
         } else if self.clients.template.iter().any(|path| CommandKind::of(path).is_none())
-            || self.clients.parallel > 64
+            || self.clients.parallel > MAX_PARALLEL
+            || self.branches.iter().any(|branch| branch.parallel > Some(MAX_PARALLEL))
             || patterns.any(|it| regex_lite::Regex::new(&it).is_err())
             || self.nodes.iter().flat_map(|it| &it.name).any(|name| !is_service_name(name))
         {

@@ -84,6 +84,8 @@ impl Cluster {
             if !self.starts_alike(parent, &future) {
                 return None;
             }
+            // An application's start can take half of a run, so it serves for any number of drivers.
+            branch.parallel = future.has_services().then_some(future.clients.parallel);
             // Clients that draw their own operations may keep the pauses of their start.
             future.clients.floor = future.clients.floor.min(parent.clients.floor);
         } else if fork.soak_steps().is_some() && may_soak {
@@ -125,7 +127,7 @@ impl Cluster {
         let uses_seed = self.text.contains("{seed}");
         one.variables == other.variables
             && one.clients.template == other.clients.template
-            && one.clients.parallel == other.clients.parallel
+            && (one.has_services() || one.clients.parallel == other.clients.parallel)
             && one.machines.processors == other.machines.processors
             && (!uses_seed || one.workload_seed == other.workload_seed)
     }

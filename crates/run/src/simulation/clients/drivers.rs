@@ -9,7 +9,7 @@ use super::entrypoints::{self, PREPARING};
 use super::{FINISH, Report};
 use crate::early_exit::{EarlyExit, Symptom};
 use crate::known_failures::exit_code_topic;
-use crate::plan::Plan;
+use crate::plan::{Branch, Plan};
 use crate::simulation::agenda::{ClientEvent, Phase};
 use crate::simulation::context::{Context, RunResult};
 use crate::simulation::jobs::{Job, Role};
@@ -26,6 +26,10 @@ const WATCH_INTERVAL: Nanos = Nanos::from_secs(1);
 #[derive(Clone, Debug)]
 pub(in crate::simulation) struct Drivers {
     chance: Stream,
+    /// How many drivers run side by side, and how many should.
+    parallel: u32,
+    wanted_parallel: u32,
+    think: Nanos,
     /// The serial driver that waits for the other drivers to end.
     next_serial: Option<usize>,
     /// When a command of the template has last begun or ended, or when the faults have ended. It is
@@ -35,11 +39,25 @@ pub(in crate::simulation) struct Drivers {
 
 impl Drivers {
     pub(super) fn new(plan: &Plan) -> Drivers {
-        Drivers { chance: stream(plan.workload_seed), next_serial: None, last_change: None }
+        Drivers {
+            chance: stream(plan.workload_seed),
+            parallel: plan.clients.parallel,
+            wanted_parallel: plan.clients.parallel,
+            think: plan.clients.think,
+            next_serial: None,
+            last_change: None,
+        }
     }
 
-    pub(super) fn begin_branch(&mut self, seed: Seed) {
-        self.chance = stream(seed);
+    pub(super) fn begin_branch(&mut self, cx: &mut Context<'_>, branch: &Branch) {
+        self.chance = stream(branch.seed);
+        let Some(wanted) = branch.parallel else { return };
+        self.wanted_parallel = wanted;
+        self.think = branch.think;
+        while self.parallel < wanted {
+            self.parallel += 1;
+            self.after_pause(cx, ClientEvent::Driver);
+        }
     }
 
     /// Beside a template, the clients' command prepares their machines.
@@ -82,6 +100,10 @@ impl Drivers {
         use CommandKind::{ParallelDriver, SerialDriver};
         let drivers = commands(cx.plan, &[ParallelDriver, SerialDriver]);
         if cx.phase() != Phase::Faults || drivers.is_empty() {
+            return Ok(());
+        }
+        if self.parallel > self.wanted_parallel {
+            self.parallel -= 1;
             return Ok(());
         }
         let next = self.next_serial.take().unwrap_or_else(|| *self.chance.pick(&drivers));
@@ -144,7 +166,7 @@ impl Drivers {
     }
 
     fn after_pause(&mut self, cx: &mut Context<'_>, event: ClientEvent) {
-        let pause = self.chance.between(MIN_PAUSE, cx.plan.clients.think.max(MIN_PAUSE));
+        let pause = self.chance.between(MIN_PAUSE, self.think.max(MIN_PAUSE));
         cx.after(pause, event);
     }
 

@@ -96,7 +96,7 @@ impl Clients {
     pub(super) fn begin_branch(&mut self, cx: &mut Context<'_>, branch: &Branch) {
         match self {
             Clients::Programs(programs) => programs.begin_branch(cx, branch),
-            Clients::Drivers(drivers) => drivers.begin_branch(branch.seed),
+            Clients::Drivers(drivers) => drivers.begin_branch(cx, branch),
             Clients::Maelstrom(_) => {}
         }
     }

@@ -45,6 +45,15 @@ impl Subject for Cluster {
         for name in BTreeSet::from_iter(&self.description.known_failures) {
             std::hash::Hasher::write(&mut hasher, format!("\n{name:?}").as_bytes());
         }
+        // The text names images and other files, whose contents may have changed.
+        let clients = &self.description.clients;
+        let nodes = self.description.groups.iter().flat_map(|group| &group.containers);
+        let of_nodes = nodes.map(|node| (&node.image, &node.container, node.service.as_ref()));
+        let of_clients = clients.container.iter().map(|it| (&clients.found_image, it, None));
+        for (image, container, service) in of_nodes.chain(of_clients) {
+            let parts = (image.as_ref().map(|image| &image.digest), container, service);
+            std::hash::Hasher::write(&mut hasher, &serde_json::to_vec(&parts).unwrap_or_default());
+        }
         format!("{:016x}", std::hash::Hasher::finish(&hasher))
     }
 

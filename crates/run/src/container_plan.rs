@@ -71,6 +71,10 @@ pub(crate) fn command_line(arguments: &[String]) -> String {
 pub(crate) struct ServicePlan {
     /// Whether it has to end with success before the faults begin.
     pub(crate) is_job: bool,
+    /// Whether its file shows that it is no job, by a health check or by ports.
+    pub(crate) is_daemon: bool,
+    /// Whether only faults of the network strike it.
+    pub(crate) is_spared: bool,
     /// Whether it declares a port, and so will probably listen.
     pub(crate) has_ports: bool,
     pub(crate) has_init: bool,

@@ -389,7 +389,7 @@ pub(crate) struct ActionStep {
     /// Which of the next reads of the node's disk fails, counted from 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) fails_read: Option<u32>,
-    /// The node gets SIGTERM, and stays down for this long after the command.
+    /// The node gets SIGTERM or its stop signal, and stays down for this long after the command.
     #[serde(rename = "down_ns", skip_serializing_if = "Option::is_none")]
     pub(crate) down: Option<Nanos>,
     /// One of the node's programs gets SIGKILL, and stays down for a time.
@@ -586,7 +586,7 @@ impl fmt::Display for ActionStep {
         let parts = [
             self.resets.then(|| "its connections are reset".to_owned()),
             self.fails_read.map(|number| format!("read {number} of its disk from now on fails")),
-            self.down.map(|down| format!("it gets SIGTERM and stays down for {down}")),
+            self.down.map(|down| format!("it is told to stop and stays down for {down}")),
             self.kills.as_ref().map(|Kill { program, down }| {
                 format!("its program '{program}' is killed and stays down for {down}")
             }),

@@ -245,6 +245,10 @@ impl Kernel {
         self.with_network(|net, world| net.reset_connections(world, node));
     }
 
+    pub fn end_confinement(&mut self, node: NodeId) {
+        self.world.machines[node.index()].only_peer = None;
+    }
+
     /// Ends the run, because a process has left no way to go on with it.
     pub(crate) fn refuse(&mut self, id: ProcessId, action: String, remedy: &'static str) {
         let (node, program) = (self.processes[id].node, self.processes[id].name.clone());

@@ -1,6 +1,7 @@
 //! The clients of a description.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use quorate_engine::quantity::Within;
 use quorate_engine::{Nanos, NodeId};
@@ -98,7 +99,10 @@ impl ClientsSpec {
     pub(crate) fn run_in(&mut self, image: Option<ImageRef>, container: ContainerPlan) {
         if let ClientKind::Template { templates, .. } = &mut self.kind {
             for path in templates.iter_mut().flat_map(|template| &mut template.0) {
-                *path = format!("{PROJECT_FOLDER}/{}", path.trim_start_matches("./"));
+                *path = Path::new(PROJECT_FOLDER)
+                    .join(path.trim_start_matches("./"))
+                    .display()
+                    .to_string();
             }
         }
         self.found_image = image;

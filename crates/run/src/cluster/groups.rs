@@ -7,6 +7,7 @@ use quorate_linux::machine_settings::Stall;
 use super::description::Description;
 use super::disruptions::{KILL, RESET, RESTART};
 use super::fault_tables::FaultTables;
+use crate::container_plan::ServicePlan;
 use crate::plan::NodePlan;
 
 /// These strike between groups too, so they are the cluster's and not a group's.
@@ -30,18 +31,22 @@ impl Description {
             let mut environment = self.machines.environment.clone();
             environment.extend(group.environment.clone());
             let own = |position: u32| group.containers.get(position as usize);
-            nodes.extend((0..group.count()).map(|position| NodePlan {
-                group: group.name.clone(),
-                name: own(position).and_then(|it| it.name.clone()).or(group.name_of(position)),
-                image: own(position).and_then(|it| it.image.clone()),
-                container: own(position).map(|it| it.container.clone()),
-                service: own(position).and_then(|it| it.service.clone()),
-                command: group.command.clone(),
-                prepare: group.prepare.clone(),
-                ready: group.ready.clone(),
-                program: group.program.clone(),
-                leave_out: leave_out.iter().map(|kind| (*kind).to_owned()).collect(),
-                environment: environment.clone(),
+            nodes.extend((0..group.count()).map(|position| {
+                NodePlan {
+                    group: group.name.clone(),
+                    name: own(position).and_then(|it| it.name.clone()).or(group.name_of(position)),
+                    image: own(position).and_then(|it| it.image.clone()),
+                    container: own(position).map(|it| it.container.clone()),
+                    service: own(position)
+                        .and_then(|it| it.service.clone())
+                        .map(|it| ServicePlan { is_spared: group.is_spared(), ..it }),
+                    command: group.command.clone(),
+                    prepare: group.prepare.clone(),
+                    ready: group.ready.clone(),
+                    program: group.program.clone(),
+                    leave_out: leave_out.iter().map(|kind| (*kind).to_owned()).collect(),
+                    environment: environment.clone(),
+                }
             }));
         }
         for (id, own) in self.overrides.clone() {

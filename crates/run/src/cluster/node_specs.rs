@@ -68,6 +68,11 @@ impl Group {
         Some(self.count.map_or_else(|| name.clone(), |_| format!("{name}{position}")))
     }
 
+    /// Whether only faults of the network strike it.
+    pub(crate) fn is_spared(&self) -> bool {
+        self.faults.as_ref().is_some_and(|faults| faults.kinds().is_empty())
+    }
+
     pub(crate) fn is_job(&self) -> bool {
         self.containers.iter().flat_map(|it| &it.service).any(|service| service.is_job)
     }

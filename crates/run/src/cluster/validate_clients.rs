@@ -5,6 +5,7 @@ use quorate_history::Model;
 
 use super::clients::{ClientKind, ClientsSpec, HistorySpec};
 use super::validate::{Checked, MAX_MACHINES, require, require_known};
+use crate::container_plan::PROJECT_FOLDER;
 use crate::maelstrom::ClientWorkload;
 
 const MAX_KEYS: u32 = 10_000;
@@ -25,6 +26,9 @@ impl ClientsSpec {
             "the number is out of range",
             format!("give 1 to {MAX_KEYS}"),
         )?;
+        if self.container.is_some() {
+            self.check_in_container()?;
+        }
         match &self.kind {
             ClientKind::None => require(
                 count == u32::from(self.run_checks),
@@ -53,6 +57,19 @@ impl ClientsSpec {
             }
             _ => Ok(()),
         }
+    }
+
+    fn check_in_container(&self) -> Checked {
+        let what = "containers share only volumes";
+        require(!self.share_files, "clients.share_files", what, "give their service a volume")?;
+        let mut paths = self.kind.templates().iter().flat_map(|template| &template.0);
+        require(
+            !self.template_nodes.is_empty()
+                || paths.all(|it| it.starts_with(PROJECT_FOLDER) && !it.contains("/../")),
+            "clients.templates",
+            "the clients' containers see only the folder of this file",
+            "name a folder within it, or set `directory` to one that has both",
+        )
     }
 }
 

@@ -71,10 +71,7 @@ impl Cluster {
             Some(_) => way_between(&directory, &folder).join(file_name),
             None => file_name.into(),
         };
-        // A campaign cannot be resumed with other images.
-        let found = description.node_plans().into_iter().filter_map(|node| node.image);
-        let text = found.fold(text.to_owned(), |text, image| text + "\n# " + &image.digest);
-        let mut cluster = Cluster::new(description, &text, directory, &way_to_file);
+        let mut cluster = Cluster::new(description, text, directory, &way_to_file);
         cluster.warnings = warnings;
         Ok(cluster)
     }

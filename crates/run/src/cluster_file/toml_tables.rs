@@ -35,7 +35,7 @@ pub(crate) struct ClusterFile {
     #[serde(default, deserialize_with = "given")]
     pub(crate) start_timeout: Option<Nanos>,
     #[serde(default, deserialize_with = "given")]
-    pub(super) recovery_timeout: Option<Nanos>,
+    pub(crate) recovery_timeout: Option<Nanos>,
     #[serde(default, deserialize_with = "given")]
     pub(super) command_timeout: Option<Nanos>,
     #[serde(default, deserialize_with = "given")]

@@ -16,14 +16,11 @@ const TIME_UNIT: Nanos = Nanos::from_secs(1);
 const RECOVERY_TIMEOUT: Nanos = Nanos::from_secs(120);
 /// What each service may add to the start, beside its health checks.
 const START_OF_SERVICE: Nanos = Nanos::from_secs(20);
+const MAX_RESTART_TIME: Nanos = Nanos::from_secs(3600);
 const MAX_START_TIMEOUT: Nanos = Nanos::from_secs(900);
 
 pub(super) fn description() -> Description {
-    Description {
-        time_unit: TIME_UNIT,
-        recovery_timeout: RECOVERY_TIMEOUT,
-        ..Description::default()
-    }
+    Description { time_unit: TIME_UNIT, ..Description::default() }
 }
 
 pub(super) fn choose_faults(description: &mut Description) {
@@ -46,4 +43,14 @@ pub(super) fn start_timeout(groups: &[Group]) -> Nanos {
         (START_OF_SERVICE + check.start_period).saturating_add(Nanos::from_nanos(checks))
     });
     times.fold(Description::default().start_timeout, Nanos::saturating_add).min(MAX_START_TIMEOUT)
+}
+
+/// A stop may begin just before the faults end, and the start after it has its usual time.
+pub(super) fn recovery_timeout(groups: &[Group]) -> Nanos {
+    let services = groups.iter().flat_map(|group| &group.containers).flat_map(|it| &it.service);
+    let times = services.map(|service| {
+        service.stop_timeout
+            + service.health_check.as_ref().map_or(Nanos::ZERO, |it| it.start_period)
+    });
+    RECOVERY_TIMEOUT + times.max().unwrap_or_default().min(MAX_RESTART_TIME)
 }

@@ -14,7 +14,7 @@ use quorate_engine::document::{DocumentError, Location};
 
 use self::services::Services;
 use self::settings::Settings;
-use crate::cluster::{ClientKind, Cluster, Description, require_known};
+use crate::cluster::{ClientKind, Cluster, Description, require, require_known};
 use crate::cluster_file::{ClusterFile, ImageSources};
 use crate::project_folder::{resolved, way_between};
 
@@ -83,6 +83,14 @@ fn cluster_of(project: &Project, images: ImageSources<'_>) -> Result<Cluster, Pr
     description.check_single_values().map_err(locate)?;
     let names = Vec::from_iter(project.services.iter().map(|it| it.name.as_str()));
     if let Some(name) = &service_of_clients {
+        let what = "the clients have an `image` too";
+        require(
+            description.clients.image.is_none(),
+            "clients.service",
+            what,
+            "remove one of the two",
+        )
+        .map_err(locate)?;
         require_known("clients.service", "enabled service", name, &names).map_err(locate)?;
     }
     services::check(project)?;
@@ -95,6 +103,7 @@ fn cluster_of(project: &Project, images: ImageSources<'_>) -> Result<Cluster, Pr
         workload::run_clients_as(&mut description, &services, name)?;
     }
     let mut warnings = project.warnings.clone();
+    warnings.extend(project.services.iter().flat_map(services::warnings));
     let scope = match description.clients.kind {
         ClientKind::None => {
             let names = workload::use_templates(&mut description, &services, &mut warnings);
@@ -105,11 +114,8 @@ fn cluster_of(project: &Project, images: ImageSources<'_>) -> Result<Cluster, Pr
     description.check().map_err(locate)?;
     warnings.extend(description.warnings().into_iter().map(locate));
 
-    // A campaign can be resumed as long as this text is the same.
-    let nodes = serde_json::to_string(&description.node_plans()).unwrap_or_default();
-    let text = settings.text.clone() + &nodes;
     let way_to_file = way_between(&directory, &project.files[0]);
-    let mut cluster = Cluster::new(description, &text, directory, &way_to_file);
+    let mut cluster = Cluster::new(description, &settings.text, directory, &way_to_file);
     cluster.warnings = warnings.into_iter().map(document_error).collect();
     cluster.scope = scope;
     Ok(cluster)
@@ -131,6 +137,8 @@ fn add_containers(
     });
     description.start_timeout =
         file.start_timeout.unwrap_or_else(|| defaults::start_timeout(&description.groups));
+    description.recovery_timeout =
+        file.recovery_timeout.unwrap_or_else(|| defaults::recovery_timeout(&description.groups));
     description.clients.run_checks = description.setup.is_some() || description.check.is_some();
     defaults::choose_faults(description);
     Ok(())

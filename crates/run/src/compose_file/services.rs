@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use quorate_compose::{Condition, Problem, Project, Service};
+use quorate_compose::{Condition, Hook, Problem, Project, Service};
 use quorate_image::{Build, Finder, Request};
 use quorate_linux::container::{Volume, VolumeSource};
 
@@ -41,6 +41,36 @@ pub(super) fn check(project: &Project) -> Result<(), Problem> {
         spec.volumes(&service.name, Vec::new())?;
     }
     Ok(())
+}
+
+/// The keys whose meaning a run does not follow in full.
+pub(super) fn warnings(service: &Service) -> Vec<Problem> {
+    let has_optional =
+        service.depends_on.values().any(|it| !it.required && it.condition != Condition::Started);
+    let is_foreign = |platform: &String| {
+        platform != "linux" && !platform.contains("amd64") && !platform.contains("x86_64")
+    };
+    let is_privileged = |hooks: &[Hook]| hooks.iter().any(|hook| hook.privileged);
+    let of_hook = ["`privileged` gives a hook no further rights", "give the service `cap_add`"];
+    let all = [
+        (
+            has_optional,
+            "depends_on",
+            [
+                "a service that fails also fails the run, in spite of `required: false`",
+                "leave it out by a profile if it may fail",
+            ],
+        ),
+        (
+            service.platform.as_ref().is_some_and(is_foreign),
+            "platform",
+            ["the service runs on linux/amd64, whatever its `platform`", "remove the key"],
+        ),
+        (is_privileged(&service.post_start), "post_start", of_hook),
+        (is_privileged(&service.pre_stop), "pre_stop", of_hook),
+    ];
+    let found = all.into_iter().filter(|(applies, ..)| *applies);
+    found.map(|(_, key, [what, remedy])| service.place_of(key).problem(what, remedy)).collect()
 }
 
 fn check_names(service: &Service) -> Result<(), Problem> {

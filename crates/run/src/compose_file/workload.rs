@@ -61,7 +61,8 @@ pub(super) fn use_templates(
     }
 
     let is_workload = |position| groups_by_command.values().any(|it| it.contains(&position));
-    let has_others = !(0..description.groups.len()).all(is_workload);
+    let mut groups = description.groups.iter().enumerate();
+    let has_others = groups.any(|(position, it)| !is_workload(position) && !it.is_spared());
     let mut names = Vec::new();
     for (_, group) in description.groups.iter_mut().enumerate().filter(|it| is_workload(it.0)) {
         names.extend(group.name.clone());

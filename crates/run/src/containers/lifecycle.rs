@@ -62,6 +62,9 @@ impl ContainerSpec<'_> {
         let dependencies = service.depends_on.iter();
         Ok(ServicePlan {
             is_job,
+            is_daemon: !service.ports.is_empty()
+                || service.healthcheck.test.is_some() && self.health_check().is_some(),
+            is_spared: false,
             has_ports: !service.ports.is_empty()
                 || !service.expose.is_empty()
                 || self.config().is_some_and(|it| !it.exposed_ports.is_empty()),

@@ -292,7 +292,8 @@ fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunRe
     };
     match job.role {
         _ if status.is_success() => Ok(()),
-        Role::HealthCheck => Ok(()),
+        Role::HealthCheck | Role::Hook(..) => Ok(()),
+        Role::Program(_) if cx.plan.has_services() && cx.phase() >= Phase::Faults => Ok(()),
         _ if status.code().is_some_and(|code| EXEC_FAILURE_CODES.contains(&code)) => {
             let command = format!("a command on {name}");
             Err(fails(if job.role == Role::Test {

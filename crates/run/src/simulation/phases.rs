@@ -12,6 +12,7 @@ use super::jobs::Role;
 use super::parts::Parts;
 use super::timeline::Timeline;
 use crate::early_exit::{EarlyExit, Symptom};
+use crate::test_marks::NODE_WAS_A_TEST;
 
 /// A server mostly listens before it has made its files.
 const PAUSE_BEFORE_SETUP: Nanos = Nanos::from_millis(200);
@@ -116,6 +117,9 @@ impl Phases {
                 *cx.phase = Phase::Over;
                 // A workload that has checked nothing is not made up for by these.
                 cx.checks.has_checked |= !cx.plan.clients.has_commands();
+                if cx.plan.node_ids().all(|id| parts.nodes[id].has_finished()) {
+                    cx.checks.marks.insert(NODE_WAS_A_TEST.to_owned(), 1);
+                }
                 Ok(())
             }
             Phase::Starting if are_ready && !self.waits_for_setup(cx, parts) => {
@@ -269,6 +273,7 @@ impl Phases {
         parts.nodes.require_servers(cx)?;
         let Some(command) = &cx.plan.check else { return self.begin_health_checks(cx, parts) };
         *cx.phase = Phase::Check;
+        cx.kernel.end_confinement(cx.plan.machine_of_checks());
         cx.start_job(cx.plan.machine_of_checks(), Role::Check, command, 0).map(drop)
     }
 

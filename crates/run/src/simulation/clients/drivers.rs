@@ -314,7 +314,7 @@ fn machines_for(cx: &Context<'_>, path: &str) -> Vec<NodeId> {
     let Some(nodes) = cx.plan.clients.template_nodes.get(path) else { return machines(cx.plan) };
     let may_be_held_down = |id: &NodeId| {
         cx.phase() == Phase::Faults
-            && !cx.plan.nodes[id.index()].is_spared("crash")
+            && cx.plan.nodes[id.index()].service.as_ref().is_none_or(|it| !it.is_spared)
             && cx.jobs.with_role(*id, Role::Program(0)).is_none()
     };
     nodes.iter().copied().filter(|id| !may_be_held_down(id)).collect()

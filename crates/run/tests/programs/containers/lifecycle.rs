@@ -14,6 +14,7 @@ pub(super) fn tests() -> Vec<Trial> {
         restart_policies_decide_what_an_exit_means,
         a_service_that_keeps_failing_has_not_recovered,
         a_stop_has_its_hook_its_signal_and_its_grace_period,
+        a_server_is_not_taken_for_a_job,
         replicas_are_machines_of_their_own,
     ]
 }
@@ -139,6 +140,20 @@ fn a_stop_has_its_hook_its_signal_and_its_grace_period() {
 x-quorate: {length: 1s, settle: 1s, faults: {restart: {count: 1}}, leave_out: stall}"#,
     );
     assert_eq!(output, ["7", "hook", "signal", "in time", "7"]);
+}
+
+fn a_server_is_not_taken_for_a_job() {
+    assert_fails(
+        "services: {web: {command: sh -c 'sleep 999 &', ports: ['80']}}",
+        &["web has ended with exit code 0"],
+    );
+    assert_fails(
+        "services:
+  worker:
+    command: sh -c '! mkdir /tmp/lock || exec sleep 999'
+    x-quorate: {faults: {crash: {count: 1, down: 1ms}}}",
+        &["worker has ended with exit code 0"],
+    );
 }
 
 fn replicas_are_machines_of_their_own() {

@@ -1,8 +1,8 @@
 //! What follows when a service ends by itself: it is done, it starts again, or the run fails.
 
 use nix::libc::{SIGBUS, SIGFPE, SIGILL, SIGSEGV};
+use quorate_engine::Nanos;
 use quorate_engine::campaign::MarkList;
-use quorate_engine::{Nanos, NodeId};
 use quorate_linux::kernel::ExitStatus;
 
 use super::{STABLE_TIME, Service, plan_of};
@@ -40,9 +40,10 @@ impl Service {
             return ServiceEnd::Failed("That is a crash, which no `restart` policy excuses.");
         }
         // What was still running when the faults began is meant to go on, unless it is the load.
-        let is_meant_to_stay = self.is_server
+        let is_meant_to_stay = plan.is_daemon
+            || self.is_server
             || self.health.has_ever_passed
-            || cx.phase() >= Phase::Faults && !self.has_completed && is_struck(cx, job.node);
+            || cx.phase() >= Phase::Faults && !self.has_completed && !plan.is_spared;
         self.has_completed = status.is_success() && (plan.is_job || !is_meant_to_stay);
         let restarts = match plan.restart {
             RestartPolicy::Never => false,
@@ -78,8 +79,4 @@ impl Service {
         cx.checks.marks.insert(MarkList::RESTARTED_SERVICES.mark(&entry), 1);
         self.backoff
     }
-}
-
-fn is_struck(cx: &Context<'_>, id: NodeId) -> bool {
-    !cx.plan.nodes[id.index()].is_spared("crash")
 }

@@ -43,7 +43,11 @@ impl Nodes {
             let node = &mut self.all[id.index()];
             let is_running = node.is_running();
             let Some(service) = &mut node.service else { continue };
-            service.is_server |= node.is_serving && cx.phase() < Phase::Faults;
+            service.is_server |= cx.phase() < Phase::Faults && listens(cx, id);
+            // A server may exit once, after it has prepared its files.
+            if is_running && (node.is_serving || service.health.passed.is_some()) {
+                service.has_completed &= plan_of(cx.plan, id).is_job;
+            }
             if is_running && has_passed(cx, STABLE_TIME, service.started) {
                 service.last_failure = None;
             }
@@ -60,7 +64,7 @@ impl Nodes {
         for id in cx.plan.node_ids() {
             let node = &mut self.all[id.index()];
             if node.is_running() && node.service.is_some() {
-                node.is_serving = cx.kernel.services(id).any(|it| it.is_public());
+                node.is_serving = listens(cx, id);
                 self.service(id).health.check_again(cx, id);
                 self.service(id).is_ready = self.obstacle(cx, id).is_none();
             }
@@ -122,7 +126,10 @@ impl Nodes {
             (plan.is_job, Obstacle::UnfinishedJob),
             (main.awaits_line() || awaits_setup, Obstacle::Line),
             (plan.health_check.is_some() && !is_healthy, Obstacle::Health),
-            (!has_sign && service.is_server && !node.is_serving, Obstacle::NoListener),
+            (
+                plan.health_check.is_none() && service.is_server && !node.is_serving,
+                Obstacle::NoListener,
+            ),
             (!is_up, Obstacle::JustStarted),
         ];
         obstacles.into_iter().find_map(|(is_there, obstacle)| is_there.then_some(obstacle))
@@ -158,6 +165,11 @@ impl Nodes {
             Obstacle::Down | Obstacle::Line | Obstacle::NoListener => return None,
         })
     }
+}
+
+/// Whether a node listens to other machines, on a port that they can know.
+fn listens(cx: &Context<'_>, id: NodeId) -> bool {
+    cx.kernel.services(id).any(|service| service.is_public())
 }
 
 fn has_hook(cx: &Context<'_>, id: NodeId) -> bool {

@@ -72,7 +72,7 @@ fn answer(world: &World, node: NodeId, request: &[u8], port: u32) -> Vec<Vec<u8>
     let addresses =
         ipv4.chain(ipv6).filter(|(_, (ip, _))| [0, family(*ip).into()].contains(&wanted));
     let entries: Vec<Vec<u8>> = match kind {
-        RTM_GETLINK if is_dump => all().map(|it| link(&it)).collect(),
+        RTM_GETLINK if is_dump => all().map(|it| link(world, &it)).collect(),
         RTM_GETADDR if is_dump => addresses.map(|(it, own)| address(&it, own)).collect(),
         RTM_GETROUTE if is_dump => {
             let outward = addresses.filter(|(it, _)| !it.is_loopback());
@@ -108,7 +108,7 @@ fn single_entry(world: &World, node: NodeId, kind: u16, body: &[u8]) -> Result<V
             let is_meant = |it: &Interface<'_>| {
                 header[4..8] == it.index.to_le_bytes() || name == Some(it.name().as_bytes())
             };
-            interfaces(world, node).find(is_meant).map(|it| link(&it)).ok_or(Errno::ENODEV)
+            interfaces(world, node).find(is_meant).map(|it| link(world, &it)).ok_or(Errno::ENODEV)
         }
         RTM_GETROUTE if world.config.like_containers => {
             let to = body.get(ROUTE_BYTES..).and_then(|rest| find_attribute(rest, libc::RTA_DST));
@@ -152,8 +152,14 @@ fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
 }
 
 /// An `ifinfomsg` and its attributes.
-fn link(it: &Interface<'_>) -> Vec<u8> {
+fn link(world: &World, it: &Interface<'_>) -> Vec<u8> {
     const IF_OPER_UP: u8 = 6;
+    /// Those of `rtnl_link_stats`. Monitors take for granted that each link has them.
+    const COUNTERS: usize = 24;
+    let statistics = [
+        attribute(libc::IFLA_STATS64, &[0; 8 * COUNTERS]),
+        attribute(libc::IFLA_STATS, &[0; 4 * COUNTERS]),
+    ];
     let broadcast = if it.is_loopback() { 0 } else { 0xff };
     [
         [u32::from(it.hardware_type()) << 16, it.index, it.flags as u32, 0]
@@ -165,6 +171,7 @@ fn link(it: &Interface<'_>) -> Vec<u8> {
         attribute(libc::IFLA_MTU, &it.mtu.to_le_bytes()),
         attribute(libc::IFLA_ADDRESS, &it.hardware),
         attribute(libc::IFLA_BROADCAST, &[broadcast; 6]),
+        if world.config.like_containers { statistics.concat() } else { Vec::new() },
     ]
     .concat()
 }

@@ -59,6 +59,8 @@ pub struct Service {
     /// In capitals and without `CAP_`.
     pub cap_add: Vec<String>,
     pub cap_drop: Vec<String>,
+    /// The soft and the hard limit of each resource. -1 is none.
+    pub ulimits: BTreeMap<String, [i64; 2]>,
     pub privileged: bool,
 
     /// With those that `links`, `volumes_from` and `service:NAME` imply. All are enabled.

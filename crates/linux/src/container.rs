@@ -8,6 +8,26 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+/// What Docker calls the resources of `setrlimit`, in the order of their numbers.
+pub const RESOURCE_NAMES: [&str; 16] = [
+    "cpu",
+    "fsize",
+    "data",
+    "stack",
+    "core",
+    "rss",
+    "nproc",
+    "nofile",
+    "memlock",
+    "as",
+    "locks",
+    "sigpending",
+    "msgqueue",
+    "nice",
+    "rtprio",
+    "rttime",
+];
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Container {
@@ -33,6 +53,9 @@ pub struct Container {
     pub cap_add: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub cap_drop: Vec<String>,
+    /// The soft and the hard limit of some of [`RESOURCE_NAMES`]. -1 is none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub ulimits: BTreeMap<String, [i64; 2]>,
 }
 
 /// Something that is mounted in a container.

@@ -67,7 +67,7 @@ pub(super) const SECTIONS: &[Section] = &[
         rows: &[
             ("extends profiles image build platform scale deploy", Read),
             ("entrypoint command environment env_file user group_add working_dir", Read),
-            ("init stdin_open tty cap_add cap_drop privileged", Read),
+            ("init stdin_open tty cap_add cap_drop privileged ulimits", Read),
             ("depends_on healthcheck restart stop_signal stop_grace_period", Read),
             ("post_start pre_stop volumes volumes_from tmpfs read_only secrets configs", Read),
             ("container_name hostname domainname network_mode networks links", Read),
@@ -88,7 +88,6 @@ pub(super) const SECTIONS: &[Section] = &[
             ("security_opt", Warned("the container has the usual restrictions")),
             ("shm_size", Warned("/dev/shm has its usual size")),
             ("sysctls", Warned("the kernel keeps its usual settings")),
-            ("ulimits", Warned("processes start with the usual limits")),
             ("userns_mode", Warned("users are not mapped to others")),
             ("uts", Warned("the container has its own host name")),
             ("devices device_cgroup_rules gpus", DEVICES),
@@ -218,7 +217,7 @@ pub(super) const SECTIONS: &[Section] = &[
     },
     Section {
         paths: &["services.*.ulimits.*", "services.*.build.ulimits.*"],
-        rows: &[("soft hard", NoEffect)],
+        rows: &[("soft hard", Read)],
     },
     Section {
         paths: &["networks.*"],

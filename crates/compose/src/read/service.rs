@@ -69,6 +69,7 @@ fn service(reader: &mut Reader<'_>, entry: &Entry) -> Result<Service> {
         tty: node.flag_at("tty")?,
         cap_add: capabilities(node, "cap_add")?,
         cap_drop: capabilities(node, "cap_drop")?,
+        ulimits: node.entries_at("ulimits")?.iter().map(ulimit).collect::<Result<_>>()?,
         privileged: node.flag_at("privileged")?,
         healthcheck: node.optional("healthcheck", healthcheck)?.unwrap_or_default(),
         restart: restart(node)?,
@@ -110,6 +111,16 @@ fn replicas(node: &Node) -> Result<u32> {
 fn capabilities(node: &Node, key: &str) -> Result<Vec<String>> {
     let normalized = |name: &String| name.to_uppercase().trim_start_matches("CAP_").to_owned();
     Ok(node.texts_at(key)?.iter().map(normalized).collect())
+}
+
+fn ulimit(Entry { key, node, .. }: &Entry) -> Result<(String, [i64; 2])> {
+    let number =
+        |node: &Node| node.parse("a whole number, or -1 for no limit", |text| text.parse().ok());
+    let limits = match node.value {
+        Value::Map(_) => [number(node.required("soft")?)?, number(node.required("hard")?)?],
+        _ => [number(node)?; 2],
+    };
+    Ok((key.clone(), limits))
 }
 
 fn environment(reader: &mut Reader<'_>, node: &Node, service: &mut Service) -> Result<()> {

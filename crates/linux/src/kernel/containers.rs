@@ -21,10 +21,12 @@ impl Kernel {
     ) {
         let process = &mut self.processes[id];
         let node = process.node;
-        let container = self.world.config.machines[node.index()].container.as_ref();
-        let bounding = capabilities::of_container(container.unwrap_or(&Container::default()));
+        let usual = Container::default();
+        let container =
+            self.world.config.machines[node.index()].container.as_ref().unwrap_or(&usual);
+        let bounding = capabilities::of_container(container);
         process.credentials = Credentials::new(identity, bounding);
-        process.limits.lift_for_container();
+        process.limits.adapt_to(container);
         process.role = Some(role);
         let mut files_of_init = Vec::new();
         match role {

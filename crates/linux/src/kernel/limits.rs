@@ -6,6 +6,7 @@ use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc::{self, RLIM_INFINITY};
 
+use crate::container::{Container, RESOURCE_NAMES};
 use crate::{MAX_OPEN_FILES, STACK_BYTES};
 
 /// The numbers of the resources that the kernel enforces. C libraries give them different types.
@@ -68,11 +69,22 @@ impl Limits {
     }
 
     /// Not even root can raise a hard limit in a container, but Docker's are high.
-    pub(super) fn lift_for_container(&mut self) {
+    pub(super) fn adapt_to(&mut self, container: &Container) {
         self.0[NOFILE as usize].hard = MAX_OPEN_FILES_OF_ROOT;
         for resource in [libc::RLIMIT_STACK, libc::RLIMIT_CORE, libc::RLIMIT_NPROC] {
             self.0[resource as usize].hard = RLIM_INFINITY;
         }
+        for (resource, name) in (0..).zip(RESOURCE_NAMES) {
+            let Some(wanted) = container.ulimits.get(name) else { continue };
+            let max = if resource == NOFILE { MAX_OPEN_FILES_OF_ROOT } else { RLIM_INFINITY };
+            let [soft, hard] = wanted.map(|limit| (limit as u64).min(max));
+            self.0[resource as usize] = Limit { soft, hard };
+        }
+    }
+
+    /// Each resource with its soft limit.
+    pub(crate) fn soft(&self) -> impl Iterator<Item = (u32, u64)> {
+        (0..).zip(self.0.iter().map(|limit| limit.soft))
     }
 
     pub(crate) fn get(&self, resource: u32) -> Result<Limit, Errno> {

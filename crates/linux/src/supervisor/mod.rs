@@ -167,6 +167,9 @@ impl Supervisor {
         let process = kernel.start_job(node, Path::new("/").join(&command.directory), has_input);
         kernel.processes[process].limits.lower_to(host_limit);
         kernel.enter_container(process, &command.identity, command.role);
+        for (resource, soft) in kernel.processes[process].limits.soft() {
+            tracee.set_limit(resource, soft);
+        }
         self.tracees.add(process.first_thread(), tracee, scratch);
         let job = kernel.processes[process].job;
         let mut call = Call::new(kernel, &mut self.tracees, process.first_thread());

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use quorate_compose::{Condition, Hook, Problem, Project, Service};
 use quorate_image::{Build, Finder, Request};
-use quorate_linux::container::{Volume, VolumeSource};
+use quorate_linux::container::{RESOURCE_NAMES, Volume, VolumeSource};
 
 use super::networks::Networks;
 use super::settings::is_declared_job;
@@ -36,6 +36,7 @@ pub(super) fn check(project: &Project) -> Result<(), Problem> {
             return Err(service.place_of("deploy.replicas").problem(what, remedy));
         }
         check_names(service)?;
+        check_ulimits(service)?;
         networks.attach(service, std::slice::from_ref(&service.name))?;
         let spec = ContainerSpec { service, image: None, directory: &project.directory };
         spec.volumes(&service.name, Vec::new())?;
@@ -87,6 +88,20 @@ fn check_names(service: &Service) -> Result<(), Problem> {
         if let Some(name) = names.iter().find(|name| !quorate_linux::kernel::is_capability(name)) {
             let what = format!("there is no capability '{name}'");
             return Err(service.place_of(key).problem(what, "give one such as NET_ADMIN, or ALL"));
+        }
+    }
+    Ok(())
+}
+
+fn check_ulimits(service: &Service) -> Result<(), Problem> {
+    for (name, [soft, hard]) in &service.ulimits {
+        let place = service.place_of(&format!("ulimits.{name}"));
+        if !RESOURCE_NAMES.contains(&name.as_str()) {
+            let remedy = format!("give one of {}", RESOURCE_NAMES.join(", "));
+            return Err(place.problem(format!("there is no limit '{name}'"), remedy));
+        } else if *soft as u64 > *hard as u64 {
+            let what = format!("the soft limit of '{name}' is above the hard one");
+            return Err(place.problem(what, "lower it"));
         }
     }
     Ok(())

@@ -66,6 +66,7 @@ impl ContainerSpec<'_> {
                 service.cap_add.clone()
             },
             cap_drop: if service.privileged { Vec::new() } else { service.cap_drop.clone() },
+            ulimits: service.ulimits.clone(),
         };
         Ok(ContainerPlan { has_shell, machine, main })
     }

@@ -2,11 +2,12 @@
 
 use libtest_mimic::Trial;
 
-use super::output_of;
+use super::{compose_in, output_of};
 
 pub(super) fn tests() -> Vec<Trial> {
     crate::tests![
         a_container_has_its_user_and_its_capabilities,
+        a_container_has_its_ulimits,
         an_entrypoint_drops_its_privileges,
         a_set_user_id_program_runs_as_its_owner,
         process_one_gets_only_the_signals_that_it_handles,
@@ -40,6 +41,23 @@ fn a_container_has_its_user_and_its_capabilities() {
         ("cap_drop: [ALL], cap_add: [CHOWN]", ["0", "0000000000000001", "5"]),
     ] {
         assert_eq!(printed(keys, script), expected, "{keys}");
+    }
+}
+
+fn a_container_has_its_ulimits() {
+    let script = "ulimit -l; ulimit -n 65536 2>/dev/null; ulimit -Hn
+        paste $(yes /etc/hosts | head -30) >/dev/null 2>&1; echo $?";
+    assert_eq!(printed("", script), ["8192", "65536", "0"]);
+    let keys = "ulimits: {memlock: -1, nofile: {soft: 20, hard: 99}}";
+    assert_eq!(printed(keys, script), ["unlimited", "99", "1"]);
+    for (wrong, expected) in [
+        ("files: 1", "no limit 'files'"),
+        ("core: {soft: -1, hard: 1}", "above the hard one"),
+        ("core: many", "a whole number"),
+    ] {
+        let text = format!("services: {{app: {{command: id, ulimits: {{{wrong}}}}}}}");
+        let error = compose_in(tempfile::tempdir().unwrap().path(), &text).map(drop).unwrap_err();
+        assert!(error.contains(expected), "{error}");
     }
 }
 

@@ -13,6 +13,8 @@ use crate::project_folder::way_between;
 const TMPFS_MODE: u32 = 0o1777;
 /// Their files are the real kernel's, and would differ from run to run.
 const KERNEL_FOLDERS: [&str; 3] = ["/proc", "/sys", "/dev"];
+/// People hide a file of an image behind one of these, or replace a device with another.
+const SIMULATED_DEVICES: [&str; 4] = ["/dev/null", "/dev/random", "/dev/urandom", "/dev/zero"];
 
 impl ContainerSpec<'_> {
     /// `owner` names the container's anonymous volumes. Of two volumes with one target, the service's
@@ -85,7 +87,8 @@ impl ContainerSpec<'_> {
         let is_of_kernel =
             KERNEL_FOLDERS.iter().any(|it| path.starts_with(it) && !self.directory.starts_with(it));
         let is_special = path.exists() && !path.is_file() && !path.is_dir();
-        if is_of_kernel || is_special || path.ends_with("docker.sock") {
+        let leads_out = is_of_kernel || is_special || path.ends_with("docker.sock");
+        if leads_out && !SIMULATED_DEVICES.map(Path::new).contains(&path) {
             let what = format!("`volumes` cannot bind {shown}, which leads out of the simulation");
             return Err(place.problem(what, "leave the volume or its service out, as by a profile"));
         }

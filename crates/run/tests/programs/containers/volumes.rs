@@ -77,10 +77,11 @@ fn the_edges_of_volumes_have_the_errors_of_linux() {
         ("head -c 9000 /dev/zero >/disk/memory/f", "No space left on device"),
         ("echo $(stat -f -c %t / /disk /disk/memory)", "794c7630 ef53 1021994"),
         ("stat -c %d / /disk /disk/memory /ro /rw | uniq | wc -l", "4"),
+        ("echo a >/null; wc -c /null", "0 /null"),
         ("grep ' /ro ' /proc/mounts", "/ro ext4 ro,relatime 0 0"),
     ];
     let keys = "read_only: true, tmpfs: ['/disk/memory:size=8k'], \
-        volumes: ['./a:/ro:ro', './a:/rw', './a/f:/disk/f2', /disk]";
+        volumes: ['./a:/ro:ro', './a:/rw', './a/f:/disk/f2', /disk, '/dev/null:/null']";
     let output =
         printed(&folder_made_by("mkdir a; touch a/f"), keys, &cases.map(|it| it.0).join("\n"));
     assert_eq!(output.len(), cases.len(), "{output:#?}");

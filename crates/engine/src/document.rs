@@ -98,7 +98,10 @@ fn offset_of(text: &str, path: &str) -> usize {
     let root = DeValue::Table(root.into_inner());
     let mut value = &root;
     let mut offset = 0;
-    for name in path.split('.') {
+    let mut rest = path;
+    while !rest.is_empty() {
+        let name = first_name(value, rest);
+        rest = rest.get(name.len() + 1..).unwrap_or_default();
         let (start, inner) = match value {
             DeValue::Table(table) => match table.get_key_value(name) {
                 Some((key, inner)) if inner.get_ref().is_table() => (key.span().start, inner),
@@ -115,6 +118,17 @@ fn offset_of(text: &str, path: &str) -> usize {
         value = inner.get_ref();
     }
     offset
+}
+
+/// The longest key of a table with which a path begins, since a key in quotes may have dots.
+/// Without one, the path up to its first dot.
+fn first_name<'a>(value: &DeValue<'_>, path: &'a str) -> &'a str {
+    let is_key = |name: &str| matches!(value, DeValue::Table(table) if table.contains_key(name));
+    let mut name = path;
+    while let Some((shorter, _)) = name.rsplit_once('.').filter(|_| !is_key(name)) {
+        name = shorter;
+    }
+    name
 }
 
 /// The remedy for an unknown name.

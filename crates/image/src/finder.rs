@@ -163,6 +163,8 @@ impl<'a> Finder<'a> {
 
     fn find_by_name(&self, name: &Name, request: &Request) -> Result<Found, Error> {
         let reference = &request.reference;
+        // Without a cache each source fails, which would look like a missing image.
+        self.cache()?;
         let mut other_names = Vec::new();
         for path in self.listed_paths() {
             let source = match self.source(&path) {

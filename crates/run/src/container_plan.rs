@@ -75,8 +75,8 @@ pub(crate) struct ServicePlan {
     pub(crate) is_daemon: bool,
     /// Whether only faults of the network strike it.
     pub(crate) is_spared: bool,
-    /// Whether it declares a port, and so will probably listen.
-    pub(crate) has_ports: bool,
+    /// Those that it declares, and then those of its image.
+    pub(crate) ports: Vec<u16>,
     pub(crate) has_init: bool,
     /// Whether its standard input stays open.
     pub(crate) has_input: bool,

@@ -22,6 +22,7 @@ const QUOTED_LINES: usize = 8;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum EarlyExit {
     NodeEnded(Symptom),
+    ServiceEnded(Symptom),
     NotReady(Symptom),
     NoRecovery(Symptom),
     CheckFailed(Symptom),
@@ -87,6 +88,12 @@ impl EarlyExit {
                 FailureKind::Panic,
                 NODE_ENDED,
                 "a node ends by itself only if its disk has failed",
+                symptom,
+            ),
+            EarlyExit::ServiceEnded(symptom) => (
+                FailureKind::Panic,
+                NODE_ENDED,
+                "a service keeps running, and a job succeeds",
                 symptom,
             ),
             EarlyExit::NotReady(symptom) => {

@@ -13,7 +13,9 @@ const MAX_ENTRIES_LISTED: usize = 8;
 /// Adds the fields that have any entries to the summary's line.
 pub(super) fn add_to_json(total: &Tally, line: &mut Value) {
     let own = [("known_failures", KNOWN_FAILURE_PREFIX), ("sdk_errors", SDK_ERROR_PREFIX)];
-    for (field, prefix) in own.into_iter().chain(MarkList::ALL.map(|it| (it.field, it.prefix))) {
+    for (field, prefix) in
+        own.into_iter().chain(MarkList::ALL.iter().map(|it| (it.field, it.prefix)))
+    {
         let runs = total.runs_by_name(prefix);
         if !runs.is_empty() {
             line[field] = json!(runs);

@@ -206,7 +206,7 @@ impl Summary<'_> {
         for text in counted_runs::warnings(&self.total) {
             self.add("warning", Paint::yellow, self.abridged(&text, MAX_MISSING_LINES));
         }
-        for list in MarkList::ALL {
+        for &list in MarkList::ALL {
             let lines = counted_runs::list_lines(&self.total, list, self.is_verbose);
             self.add(list.label, Paint::yellow, lines);
         }

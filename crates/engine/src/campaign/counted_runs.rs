@@ -53,9 +53,20 @@ impl MarkList {
         label: "restarted",
         heading: "services that ended by themselves and were restarted",
     };
+    /// Services that have no sign of their health.
+    pub const UNCHECKED_SERVICES: MarkList = MarkList {
+        prefix: "unchecked-service:",
+        field: "unchecked_services",
+        label: "unchecked",
+        heading: "services that may not work, since they have no health check",
+    };
     /// In the order of the summary.
-    pub const ALL: [MarkList; 3] =
-        [MarkList::UNKNOWN_HOSTS, MarkList::UNSIMULATED_CALLS, MarkList::RESTARTED_SERVICES];
+    pub const ALL: &[MarkList] = &[
+        MarkList::UNKNOWN_HOSTS,
+        MarkList::UNSIMULATED_CALLS,
+        MarkList::RESTARTED_SERVICES,
+        MarkList::UNCHECKED_SERVICES,
+    ];
 
     /// The mark of an entry.
     #[must_use]

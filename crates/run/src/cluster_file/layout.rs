@@ -15,6 +15,17 @@ use crate::cluster::{Checked, Group, NodeOverride, require};
 const UNSUPPORTED_FAULTS: [&str; 4] =
     ["bit_rot", "misdirected_write", "misdirected_read", "intercept"];
 
+impl ClusterFile {
+    /// The fields at the top and then those of the two large tables, each with its path after a dot.
+    pub(crate) fn fields() -> [(&'static str, &'static [&'static str]); 3] {
+        [
+            ("", fields_of::<ClusterFile>()),
+            (".clients", fields_of::<ClientsTable>()),
+            (".nodes", fields_of::<NodesTable>()),
+        ]
+    }
+}
+
 /// The first mistake of each table.
 pub(super) fn mistakes(file: &Table) -> Vec<Misfit> {
     let mut checks = vec![

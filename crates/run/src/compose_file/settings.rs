@@ -6,7 +6,9 @@
 use quorate_compose::{Entry, Node, Place, Problem, Project, Service, Value};
 use quorate_engine::document::{self, DocumentError, Misfit};
 
+use crate::cluster::require_known;
 use crate::cluster_file::ClusterFile;
+use crate::container_plan::command_line;
 
 /// The fields of a group that a service's own keys stand for, with those keys.
 const REPLACED_FIELDS: [(&str, &str); 4] = [
@@ -16,6 +18,7 @@ const REPLACED_FIELDS: [(&str, &str); 4] = [
     ("image", "image"),
 ];
 const JOB: &str = "job";
+const SERVICE_FIELDS: [&str; 6] = ["faults", "leave_out", "ready", "prepare", "environment", JOB];
 
 #[derive(Debug, Default)]
 pub(super) struct Settings {
@@ -32,6 +35,7 @@ impl Settings {
         let first = first.unwrap_or(&project.services[0].place);
         settings.add_line(first, String::new());
         for entry in top.iter().filter(|entry| entry.key != "group") {
+            check_place(entry, ClusterFile::fields()[0].1)?;
             settings.add_entry(entry, "")?;
         }
         let groups = entries(project.extension.as_ref().and_then(|it| it.get("group")))?;
@@ -74,6 +78,9 @@ impl Settings {
                     .place
                     .problem(what, format!("use the service's own key `{key}`")));
             }
+            check_place(entry, &SERVICE_FIELDS)?;
+            require_known("", "setting of a service", &entry.key, &SERVICE_FIELDS)
+                .map_err(|misfit| entry.place.problem(misfit.what, misfit.remedy))?;
             self.add_entry(entry, ",")?;
         }
         self.add_line(&service.place, "}".to_owned());
@@ -135,6 +142,15 @@ impl Settings {
     }
 }
 
+/// Refuses a setting that is not among the `own` ones of its place, but belongs elsewhere.
+fn check_place(entry: &Entry, own: &[&str]) -> Result<(), Problem> {
+    let key = entry.key.as_str();
+    let home = ClusterFile::fields().into_iter().find(|(_, fields)| fields.contains(&key));
+    let Some((table, _)) = home.filter(|_| !own.contains(&key)) else { return Ok(()) };
+    let remedy = format!("move it below `x-quorate{table}`, at the top of the file");
+    Err(entry.place.problem(format!("`{key}` does not belong here"), remedy))
+}
+
 /// Whether a service says of itself that it is a job.
 pub(super) fn is_declared_job(service: &Service) -> Result<bool, Problem> {
     match service.extension.as_ref().and_then(|it| it.get(JOB)) {
@@ -154,11 +170,20 @@ fn entries(node: Option<&Node>) -> Result<&[Entry], Problem> {
     }
 }
 
+/// A list is taken for the words of a command.
 fn make_text(value: &mut Value) {
     *value = Value::String(match value {
         Value::Bool(flag) => flag.to_string(),
         Value::Integer(number) => number.to_string(),
         Value::Float(number) => number.to_string(),
+        Value::List(items) => {
+            items.iter_mut().for_each(|item| make_text(&mut item.value));
+            let word = |item: &Node| {
+                if let Value::String(it) = &item.value { Some(it.clone()) } else { None }
+            };
+            let Some(words) = items.iter().map(word).collect::<Option<Vec<_>>>() else { return };
+            command_line(&words)
+        }
         _ => return,
     });
 }

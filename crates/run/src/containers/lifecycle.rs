@@ -15,6 +15,8 @@ const HEALTH_INTERVAL: Duration = Duration::from_secs(30);
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
 const HEALTH_START_INTERVAL: Duration = Duration::from_secs(5);
 const HEALTH_RETRIES: u32 = 3;
+/// A range can have thousands, and only the first that listens matters.
+const MAX_PORTS: usize = 16;
 /// No timeout of a run is longer, so a longer time means the same.
 const MAX_TIME: Duration = Duration::from_secs(24 * 3600);
 
@@ -65,9 +67,7 @@ impl ContainerSpec<'_> {
             is_daemon: !service.ports.is_empty()
                 || service.healthcheck.test.is_some() && self.health_check().is_some(),
             is_spared: false,
-            has_ports: !service.ports.is_empty()
-                || !service.expose.is_empty()
-                || self.config().is_some_and(|it| !it.exposed_ports.is_empty()),
+            ports: self.ports(),
             has_init: service.init,
             has_input: service.stdin_open || service.tty,
             restart: match service.restart {
@@ -86,6 +86,13 @@ impl ContainerSpec<'_> {
             post_start: self.hooks(container, "post_start", &service.post_start)?,
             pre_stop: self.hooks(container, "pre_stop", &service.pre_stop)?,
         })
+    }
+
+    fn ports(&self) -> Vec<u16> {
+        let own = self.service.ports.iter().chain(&self.service.expose).map(|port| port.number);
+        let exposed = self.config().into_iter().flat_map(|config| &config.exposed_ports);
+        let of_image = exposed.filter_map(|it| it.split('/').next()?.parse().ok());
+        own.chain(of_image).take(MAX_PORTS).collect()
     }
 
     fn stop_signal(&self) -> Result<i32, Problem> {

@@ -1,6 +1,7 @@
 //! Starts the plan's commands, with their placeholders and their environment.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::path::Path;
 
 use quorate_engine::NodeId;
@@ -85,7 +86,11 @@ impl Context<'_> {
         role: Role,
         path: &str,
     ) -> RunResult<JobId> {
-        self.start_job(node, role, &format!("exec {}", shell_word(path)), 0)
+        let Some(container) = self.plan.container_of(node) else {
+            return self.start_job(node, role, &format!("exec {}", shell_word(path)), 0);
+        };
+        let process = container.main.with_arguments(vec![path.to_owned()]);
+        self.start_in_container(node, role, process, ProcessRole::Exec, 0)
     }
 
     pub(super) fn start_in_container(
@@ -112,7 +117,12 @@ impl Context<'_> {
         let job = spawned.map_err(|error| {
             EarlyExit::cannot_run(
                 format!("{} cannot start `{}`: {error}", self.plan.name_of(node), quote(&line)),
-                "correct the command, or add what it lacks to the image",
+                match error.kind() {
+                    ErrorKind::PermissionDenied => {
+                        "run chmod +x on it; if it is bound, check that the host has the file"
+                    }
+                    _ => "correct the command, or add what it lacks to the image",
+                },
             )
         })?;
         self.add_job(job, node, role, &line, start);

@@ -116,7 +116,10 @@ impl Phases {
             Phase::HealthChecks if are_ready => {
                 *cx.phase = Phase::Over;
                 // A workload that has checked nothing is not made up for by these.
-                cx.checks.has_checked |= !cx.plan.clients.has_commands();
+                if !cx.plan.clients.has_commands() {
+                    cx.checks.has_checked = true;
+                    parts.nodes.note_unchecked_services(cx);
+                }
                 if cx.plan.node_ids().all(|id| parts.nodes[id].has_finished()) {
                     cx.checks.marks.insert(NODE_WAS_A_TEST.to_owned(), 1);
                 }

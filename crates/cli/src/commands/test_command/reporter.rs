@@ -106,7 +106,7 @@ impl Reporter<Cluster> for TestReporter {
         for (name, runs) in total.runs_by_name(KNOWN_FAILURE_PREFIX) {
             rows.push(("known", format!("{} failed in {}", printable(name), plural(runs, "run"))));
         }
-        for list in MarkList::ALL {
+        for &list in MarkList::ALL {
             let labels = [list.label].into_iter().chain(std::iter::repeat(""));
             rows.extend(labels.zip(list_lines(&total, list, false)));
         }

@@ -325,7 +325,7 @@ impl Nodes {
             Some(ServiceEnd::Failed(advice)) => {
                 let mut symptom = node.symptom_of_end(cx, job, number, &who, status);
                 symptom.message += &format!("\n  {advice}");
-                Err(EarlyExit::NodeEnded(symptom))
+                Err(EarlyExit::ServiceEnded(symptom))
             }
             None => Err(EarlyExit::NodeEnded(node.symptom_of_end(cx, job, number, &who, status))),
         }

@@ -17,6 +17,8 @@ fn mistakes_in_a_compose_file_have_a_line_and_a_remedy() {
         ("x-quorate:\n  clients:\n    service: ap", 6, "did you mean 'app'?"),
         ("x-quorate:\n  clients:\n    templates: gone", 6, "cannot read the folder gone"),
         ("x-quorate:\n  faults:", 5, "has no value"),
+        ("x-quorate:\n  file_system: ext4", 5, "below `x-quorate.nodes`"),
+        ("    x-quorate:\n      jobs: true", 5, "did you mean 'job'?"),
         ("x-quorate: [a]", 4, "these are no settings"),
         ("    x-quorate:\n      leave_out: [crsh]", 5, "did you mean 'crash'?"),
         ("    x-quorate:\n      count: 2", 5, "`deploy.replicas`"),

@@ -2,7 +2,7 @@
 
 use libtest_mimic::Trial;
 
-use super::{assert_fails, output_of};
+use super::{assert_fails, output_of, run_in};
 
 pub(super) fn tests() -> Vec<Trial> {
     crate::tests![
@@ -15,6 +15,7 @@ pub(super) fn tests() -> Vec<Trial> {
         a_service_that_keeps_failing_has_not_recovered,
         a_stop_has_its_hook_its_signal_and_its_grace_period,
         a_server_is_not_taken_for_a_job,
+        services_without_a_sign_of_health_are_listed,
         replicas_are_machines_of_their_own,
     ]
 }
@@ -126,6 +127,10 @@ fn a_service_that_keeps_failing_has_not_recovered() {
         ONE_CRASH.replace("settle: 1s", "settle: 5s")
     );
     assert_fails(&text, &["app has not stayed up", "File exists"]);
+    assert_fails(
+        "services: {slow: {command: sh -c 'sleep 12; exit 1', restart: always}}\nx-quorate: {faults: {}}",
+        &["slow has not stayed up"],
+    );
 }
 
 fn a_stop_has_its_hook_its_signal_and_its_grace_period() {
@@ -154,6 +159,21 @@ fn a_server_is_not_taken_for_a_job() {
     x-quorate: {faults: {crash: {count: 1, down: 1ms}}}",
         &["worker has ended with exit code 0"],
     );
+}
+
+fn services_without_a_sign_of_health_are_listed() {
+    let text = "services:
+  stuck: {command: sleep 999, ports: ['80']}
+  gone: {command: sh -c 'sleep 999 &'}
+  checked: {command: sleep 999, healthcheck: {test: 'true'}}";
+    let marks = run_in(tempfile::tempdir().unwrap().path(), text).marks;
+    let listed =
+        Vec::from_iter(marks.keys().filter_map(|it| it.strip_prefix("unchecked-service:")));
+    let expected = [
+        "gone (ends with 0, and is taken for a job)",
+        "stuck (runs, but does not listen on port 80)",
+    ];
+    assert_eq!(listed, expected);
 }
 
 fn replicas_are_machines_of_their_own() {

@@ -69,8 +69,9 @@ impl Service {
 
     /// Returns the delay.
     fn note_restart(&mut self, cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> Nanos {
-        let was_stable = self.started.is_some_and(|time| cx.now().since(time) >= STABLE_TIME);
-        let doubled = if was_stable { Nanos::ZERO } else { self.backoff * 2 };
+        let life = self.started.map_or(Nanos::ZERO, |time| cx.now().since(time));
+        self.failed_after = if cx.phase() == Phase::Faults { Nanos::ZERO } else { life };
+        let doubled = if life >= STABLE_TIME { Nanos::ZERO } else { self.backoff * 2 };
         self.backoff = doubled.clamp(MIN_BACKOFF, MAX_BACKOFF);
         self.restarts += 1;
         self.last_failure =

@@ -30,6 +30,8 @@ pub(super) struct Service {
     started: Option<WorldTime>,
     /// Whether it has listened before the faults, and so has to listen after them.
     is_server: bool,
+    /// The first of its declared ports on which it has. Others may be open only in some role.
+    main_port: Option<u16>,
     /// Whether it has done its work and ended with success.
     has_completed: bool,
     /// Whether it stays down after that.
@@ -42,6 +44,9 @@ pub(super) struct Service {
     backoff: Nanos,
     /// The rest of a sentence about its last failure, until it has run stably again.
     last_failure: Option<String>,
+    /// How long it had run then, if no faults were striking. It has to outlive that, or a slow loop
+    /// of crashes would pass.
+    failed_after: Nanos,
     /// Compose runs `post_start` when it starts a container, but the engine does not when it
     /// restarts one.
     has_run_post_start: bool,
@@ -89,10 +94,18 @@ impl Service {
         self.is_ready = false;
         self.health.handle_start(cx, id);
         look_again_later(cx);
+        if self.last_failure.is_some() {
+            cx.after(self.time_to_prove(cx.plan), ServiceEvent::Look);
+        }
         if !std::mem::replace(&mut self.has_run_post_start, true) {
             hooks::run(cx, id, Hook::PostStart, 0)?;
         }
         Ok(job)
+    }
+
+    /// How long it has to run after a failure.
+    fn time_to_prove(&self, plan: &Plan) -> Nanos {
+        within_timeouts(plan, STABLE_TIME) + within_timeouts(plan, self.failed_after)
     }
 
     /// Its container has ended, and with it the commands that ran beside the main one.

@@ -4,7 +4,9 @@
 //! it takes almost no time. So a service also waits a little for its dependencies to listen, which
 //! is one of the orders that Docker allows.
 
+use quorate_engine::campaign::MarkList;
 use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_linux::kernel::Service::Public;
 
 use super::{STABLE_TIME, STARTUP_TIME, Service, plan_of, within_timeouts};
 use crate::container_plan::Condition;
@@ -43,12 +45,17 @@ impl Nodes {
             let node = &mut self.all[id.index()];
             let is_running = node.is_running();
             let Some(service) = &mut node.service else { continue };
-            service.is_server |= cx.phase() < Phase::Faults && listens(cx, id);
+            if cx.phase() < Phase::Faults && listens(cx, id, None) {
+                let mut declared = plan_of(cx.plan, id).ports.iter().copied();
+                service.main_port = declared.find(|port| listens(cx, id, Some(*port)));
+                service.is_server = true;
+            }
             // A server may exit once, after it has prepared its files.
             if is_running && (node.is_serving || service.health.passed.is_some()) {
                 service.has_completed &= plan_of(cx.plan, id).is_job;
             }
-            if is_running && has_passed(cx, STABLE_TIME, service.started) {
+            let life = service.started.map(|time| cx.now().since(time));
+            if is_running && life >= Some(service.time_to_prove(cx.plan)) {
                 service.last_failure = None;
             }
             if service.started.is_none() && cx.jobs.with_role(id, Role::Prepare).is_none() {
@@ -62,12 +69,28 @@ impl Nodes {
     /// Lets each service show anew that it works.
     pub(in crate::simulation) fn check_services_again(&mut self, cx: &mut Context<'_>) {
         for id in cx.plan.node_ids() {
-            let node = &mut self.all[id.index()];
-            if node.is_running() && node.service.is_some() {
-                node.is_serving = listens(cx, id);
+            if self[id].is_running() && self[id].service.is_some() {
                 self.service(id).health.check_again(cx, id);
                 self.service(id).is_ready = self.obstacle(cx, id).is_none();
             }
+        }
+    }
+
+    /// Lists the services that have passed without a sign that they work.
+    pub(in crate::simulation) fn note_unchecked_services(&self, cx: &mut Context<'_>) {
+        for id in cx.plan.node_ids() {
+            let Some(service) = &self[id].service else { continue };
+            let plan = plan_of(cx.plan, id);
+            let has_sign = plan.health_check.is_some() || self[id].programs[0].ready.is_some();
+            let what = match plan.ports.first() {
+                _ if plan.is_job => continue,
+                _ if service.has_completed => "ends with 0, and is taken for a job".to_owned(),
+                _ if has_sign || listens(cx, id, None) => continue,
+                Some(port) => format!("runs, but does not listen on port {port}"),
+                None => "runs".to_owned(),
+            };
+            let entry = format!("{} ({what})", cx.plan.name_of(id));
+            cx.checks.marks.insert(MarkList::UNCHECKED_SERVICES.mark(&entry), 1);
         }
     }
 
@@ -88,7 +111,7 @@ impl Nodes {
     }
 
     fn meets(&self, cx: &Context<'_>, id: NodeId, service: &Service, wanted: Condition) -> bool {
-        let wait = if plan_of(cx.plan, id).has_ports { STABLE_TIME } else { STARTUP_TIME };
+        let wait = if plan_of(cx.plan, id).ports.is_empty() { STARTUP_TIME } else { STABLE_TIME };
         let is_up = |since: Option<WorldTime>| {
             since.is_some() && self[id].is_serving || has_passed(cx, wait, since)
         };
@@ -127,7 +150,9 @@ impl Nodes {
             (main.awaits_line() || awaits_setup, Obstacle::Line),
             (plan.health_check.is_some() && !is_healthy, Obstacle::Health),
             (
-                plan.health_check.is_none() && service.is_server && !node.is_serving,
+                plan.health_check.is_none()
+                    && service.is_server
+                    && !listens(cx, id, service.main_port),
                 Obstacle::NoListener,
             ),
             (!is_up, Obstacle::JustStarted),
@@ -162,14 +187,17 @@ impl Nodes {
                 service.health.last_failure.clone() + &output,
             ),
             Obstacle::JustStarted => (format!("{name} has not finished its start"), output),
-            Obstacle::Down | Obstacle::Line | Obstacle::NoListener => return None,
+            Obstacle::NoListener => {
+                (format!("{name} has not listened on port {}", service.main_port?), output)
+            }
+            Obstacle::Down | Obstacle::Line => return None,
         })
     }
 }
 
-/// Whether a node listens to other machines, on a port that they can know.
-fn listens(cx: &Context<'_>, id: NodeId) -> bool {
-    cx.kernel.services(id).any(|service| service.is_public())
+/// Whether a node listens to other machines, on this port or else on any that they can know.
+fn listens(cx: &Context<'_>, id: NodeId, port: Option<u16>) -> bool {
+    cx.kernel.services(id).any(|it| port.map_or(it.is_public(), |port| it == Public(port)))
 }
 
 fn has_hook(cx: &Context<'_>, id: NodeId) -> bool {

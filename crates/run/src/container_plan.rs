@@ -75,6 +75,8 @@ pub(crate) struct ServicePlan {
     pub(crate) is_daemon: bool,
     /// Whether only faults of the network strike it.
     pub(crate) is_spared: bool,
+    /// Whether no fault kills it from a start until shortly after it listens.
+    pub(crate) is_spared_at_start: bool,
     /// Those that it declares, and then those of its image.
     pub(crate) ports: Vec<u16>,
     pub(crate) has_init: bool,

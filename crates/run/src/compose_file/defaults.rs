@@ -29,6 +29,14 @@ pub(super) fn choose_faults(description: &mut Description) {
     if description.has_default_faults() {
         description.leave_out.extend(HARSH_FAULTS.map(str::to_owned));
     }
+    // PostgreSQL never starts again if it is killed between making a lock file and filling it, and
+    // its users cannot mend that. But whoever names the faults gets them at any time.
+    let has_default_faults = description.has_default_faults();
+    for group in &mut description.groups {
+        for service in group.containers.iter_mut().flat_map(|it| &mut it.service) {
+            service.is_spared_at_start &= has_default_faults && group.faults.is_none();
+        }
+    }
     // The containers of one host share its clock.
     description.clocks.get_or_insert(Nemesis::calm(description.length).clocks);
     for group in description.groups.iter_mut().filter(|group| group.is_job()) {

@@ -67,6 +67,7 @@ impl ContainerSpec<'_> {
             is_daemon: !service.ports.is_empty()
                 || service.healthcheck.test.is_some() && self.health_check().is_some(),
             is_spared: false,
+            is_spared_at_start: service.image.is_some() && service.build.is_none(),
             ports: self.ports(),
             has_init: service.init,
             has_input: service.stdin_open || service.tty,

@@ -171,6 +171,7 @@ impl Dispatcher<'_> {
     /// Follows each event, whatever its kind.
     pub(super) fn finish_event(&mut self) -> RunResult {
         let Dispatcher { cx, parts, phases } = self;
+        parts.faults.note_spared(cx, &parts.nodes);
         phases.recover_after_procedures(cx, parts)?;
         let plan_time = phases.timeline.plan_time(cx.now());
         features::note_work_and_age(cx, plan_time);

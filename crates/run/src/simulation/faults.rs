@@ -21,6 +21,8 @@ pub(super) struct Faults {
     /// Those that have begun and not ended, by their numbers in the plan. Their nodes are the ones
     /// that they have really struck.
     lasting: BTreeMap<usize, ScheduledFault>,
+    /// The nodes whose moments do not count for now.
+    spared: Vec<NodeId>,
 }
 
 /// A fault that waits for a moment.
@@ -74,13 +76,22 @@ impl Faults {
         self.announce_crashes(cx);
     }
 
+    /// Follows each event, since any may begin or end the start of a service.
+    pub(super) fn note_spared(&mut self, cx: &mut Context<'_>, nodes: &Nodes) {
+        let spared = Vec::from_iter(cx.plan.node_ids().filter(|id| nodes.is_spared_now(cx, *id)));
+        if spared != self.spared {
+            self.spared = spared;
+            self.announce_crashes(cx);
+        }
+    }
+
     /// Tells the kernel which nodes crash at their next write, which they may then not complete.
     pub(super) fn announce_crashes(&self, cx: &mut Context<'_>) {
         let plan = cx.plan;
         let faults = self.waiting.iter().filter(|it| it.left == 1 && it.is_for(Moment::Write));
         let mut faults = faults.map(|it| &plan.world.faults[it.number].fault);
         let crash = faults.find(|fault| matches!(fault, Fault::Crash { .. }) && !cx.is_quiet());
-        let nodes = plan.node_ids().zip(&plan.nodes);
+        let nodes = plan.node_ids().zip(&plan.nodes).filter(|(id, _)| !self.spared.contains(id));
         let struck = nodes.filter(|(_, node)| crash.is_some_and(|it| !node.is_spared(it.kind())));
         cx.kernel.world.faults.crash_at_write = struck.map(|(id, _)| id).collect();
     }
@@ -96,7 +107,8 @@ impl Faults {
         is_for_it: impl Fn(&PendingTrigger) -> bool,
     ) -> RunResult {
         let plan = cx.plan;
-        let is_awaited = self.waiting.iter().any(&is_for_it) && !cx.is_quiet();
+        let is_awaited =
+            self.waiting.iter().any(&is_for_it) && !cx.is_quiet() && !self.spared.contains(&node);
         let Some(own) = plan.nodes.get(node.index()).filter(|_| is_awaited) else { return Ok(()) };
         let is_due = |waiting: &mut PendingTrigger| {
             let counts = is_for_it(waiting)
@@ -122,6 +134,12 @@ impl Faults {
         number: usize,
         mut planned: ScheduledFault,
     ) -> RunResult {
+        let has_victims = !victims(&planned.fault).is_empty();
+        if has_victims && victims(&planned.fault).iter().all(|id| nodes.is_spared_now(cx, *id)) {
+            return Ok(());
+        } else if let Fault::PowerLoss { nodes: struck, .. } = &mut planned.fault {
+            struck.retain(|id| !nodes.is_spared_now(cx, *id));
+        }
         planned.at = cx.now();
         record(cx, &planned, true);
         cx.kernel.begin_fault(number, &planned.fault);

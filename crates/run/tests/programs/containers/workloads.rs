@@ -18,6 +18,7 @@ pub(super) fn tests() -> Vec<Trial> {
         a_check_of_a_compose_file_runs_on_a_client,
         a_service_overrides_its_image_as_in_docker,
         a_group_of_a_cluster_file_names_an_image,
+        only_named_faults_kill_a_stock_server_amid_its_start,
         applications_get_only_the_milder_faults,
     ]
 }
@@ -122,6 +123,28 @@ fn a_group_of_a_cluster_file_names_an_image() {
     assert_eq!(outcome.failure, None);
     let expected = ["/show cmd plain /home/app /etc", "/show own a /home/app /etc"];
     assert_eq!(crate::output(&outcome), expected);
+}
+
+fn only_named_faults_kill_a_stock_server_amid_its_start() {
+    let folder = tempfile::tempdir().unwrap();
+    let start = "#!/bin/sh
+        [ ! -e /lock ] || [ -s /lock ] || exit 1
+        : >/lock; sleep 2; echo 1 >/lock
+        exec /server @listener 80 9999 tcp";
+    TestImage::new().file("/start", 0o755, start).write(&folder.path().join("image"), "v1");
+    // This executable is too large to be packed quickly.
+    let server = format!("{}:/server:ro", std::env::current_exe().unwrap().display());
+    let volumes = [&server, "/bin:/bin:ro", "/lib:/lib:ro", "/lib64:/lib64:ro", "/usr:/usr:ro"];
+    let fails = |settings: &str| {
+        let text = format!(
+            "services: {{db: {{image: ./image, command: /start, volumes: {volumes:?}}}}}
+x-quorate: {{settle: 1s, {settings}}}"
+        );
+        let cluster = compose_in(folder.path(), &text).unwrap();
+        (1..=6).any(|seed| crate::run(&cluster, seed).unwrap().failure.is_some())
+    };
+    assert!(!fails("leave_out: [stall, restart, pause]"));
+    assert!(fails("leave_out: stall, faults: {crash: {count: 8, down: 1ms}}"));
 }
 
 fn applications_get_only_the_milder_faults() {

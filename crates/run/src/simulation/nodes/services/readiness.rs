@@ -16,6 +16,9 @@ use crate::simulation::context::{Context, RunResult};
 use crate::simulation::jobs::Role;
 use crate::simulation::nodes::Nodes;
 
+/// A server makes its last lock files just after it has begun to listen.
+const END_OF_START: Nanos = Nanos::from_millis(500);
+
 /// Why a service is not ready.
 #[derive(Clone, Copy, Debug)]
 enum Obstacle {
@@ -74,6 +77,20 @@ impl Nodes {
                 self.service(id).is_ready = self.obstacle(cx, id).is_none();
             }
         }
+    }
+
+    /// Whether a node is a server that is spared while it starts, and does start.
+    pub(in crate::simulation) fn is_spared_now(&self, cx: &Context<'_>, id: NodeId) -> bool {
+        let node = &self[id];
+        let Some(service) = &node.service else { return false };
+        let has_started = match node.programs[0].first_listened {
+            None => has_passed(cx, STABLE_TIME, service.started),
+            listened => has_passed(cx, END_OF_START, listened),
+        };
+        plan_of(cx.plan, id).is_spared_at_start
+            && service.is_server
+            && node.is_running()
+            && !has_started
     }
 
     /// Lists the services that have passed without a sign that they work.

@@ -62,7 +62,7 @@ pub(crate) fn changed_copy(image: &Image, program: &Path, loader: &Loader) -> io
 fn folder_for_other(image: &Image, program: &Path) -> io::Result<PathBuf> {
     let file = program.metadata()?;
     let versions = image.folder.join(OTHER_PROGRAMS).join(name_for(program));
-    let folder = versions.join(name_for((file.ino(), file.len(), file.modified()?)));
+    let folder = versions.join(name_for((file.ino(), file.len(), file.ctime(), file.ctime_nsec())));
     if !folder.exists() {
         let all = versions.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
         all.filter(|it| *it != folder).for_each(|old| _ = std::fs::remove_dir_all(old));

@@ -28,6 +28,12 @@ impl Kernel {
                 true
             }
             Fault::PowerLoss { nodes, .. } => {
+                // Containers that lose power together must not keep up the volumes that they share.
+                for node in nodes {
+                    if self.mounts[*node].container.is_some() {
+                        self.switch_off(*node);
+                    }
+                }
                 nodes.iter().for_each(|node| self.cut_power(*node));
                 true
             }
@@ -101,14 +107,18 @@ impl Kernel {
         !jobs.is_empty()
     }
 
-    fn cut_power(&mut self, node: NodeId) {
+    fn switch_off(&mut self, node: NodeId) {
         // A machine without power sends nothing when its connections close.
         self.world.machines[node.index()].has_power = false;
         self.kill_jobs_on(node);
+    }
+
+    fn cut_power(&mut self, node: NodeId) {
+        self.switch_off(node);
         self.with_network(|net, world| net.lose_power(world, node));
         self.ipc[node.index()] = Ipc::default();
         let is_running = |other: &NodeId| {
-            !self.mounts[*other].has_main_process
+            !self.mounts[*other].has_main_process && self.world.has_power(*other)
                 || self.processes.all().any(|(_, it)| it.node == *other && it.is_alive())
         };
         let running = Vec::from_iter(self.world.config.containers().filter(is_running));

@@ -1,12 +1,13 @@
 //! The effects of syncs.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use nix::errno::Errno;
 use quorate_engine::trace::{DiskAction, DiskOperation};
 
 use super::Storage;
-use super::inode::InodeId;
+use super::inode::{InodeId, SuperblockId};
 use super::journal::SyncKind;
 use super::manner::{Manner, Sectors};
 use super::pages::WHOLE_FILE;
@@ -19,7 +20,7 @@ use crate::machine_settings::Moment;
 #[derive(Clone, Debug)]
 pub(crate) enum SyncScope {
     Files(Vec<FileSync>),
-    Disk,
+    Disks(BTreeSet<SuperblockId>),
 }
 
 #[derive(Clone, Debug)]
@@ -39,9 +40,9 @@ impl Storage {
         self.disks[self.node].has_lost_data |= fails;
         let mut is_reported = fails;
         match scope {
-            SyncScope::Disk if !fails => self.write_back(),
-            SyncScope::Disk => {
-                for id in self.dirty_files(&self.tree.disks_of(self.node)) {
+            SyncScope::Disks(disks) if !fails => self.sync_disks(disks),
+            SyncScope::Disks(disks) => {
+                for id in self.dirty_files(disks) {
                     self.fail_sync(id, &WHOLE_FILE);
                     self.unreported_inodes.insert(id);
                 }
@@ -132,7 +133,7 @@ impl Storage {
         let failure = has_failed.then_some(Errno::EIO);
         self.disks[self.node].note_result(world.now, has_failed);
         match scope {
-            SyncScope::Disk => world.reach(self.node, Moment::Synced),
+            SyncScope::Disks(_) => world.reach(self.node, Moment::Synced),
             SyncScope::Files(files) => {
                 for FileSync { inode: id, .. } in files {
                     // Another thread may have closed a removed file meanwhile.
@@ -149,9 +150,12 @@ impl Storage {
 
     /// Makes all data on the machine's disks durable, as Linux does by itself after a while.
     pub fn write_back(&mut self) {
-        let disks = self.tree.disks_of(self.node);
+        self.sync_disks(&self.tree.disks_of(self.node));
+    }
+
+    fn sync_disks(&mut self, disks: &BTreeSet<SuperblockId>) {
         disks.iter().for_each(|disk| self.tree.commit_all(*disk));
-        for id in self.dirty_files(&disks) {
+        for id in self.dirty_files(disks) {
             self.sync(id, &WHOLE_FILE, SyncKind::Data);
         }
     }

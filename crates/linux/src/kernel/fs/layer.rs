@@ -135,6 +135,8 @@ impl Tree {
             let children = image.children(&lower.original).into_iter();
             let entries = children.map(|(name, it)| (name.to_owned(), Attributes::in_image(it)));
             return Ok(entries.filter(|(name, _)| is_shown(name)).collect());
+        } else if mounts.cache.as_ref() == Some(&lower.real) {
+            return Ok(Vec::new());
         }
         mounts.host.note(&lower.real, Use::Listed);
         let describe = |name: OsString| {

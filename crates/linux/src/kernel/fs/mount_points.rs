@@ -56,11 +56,13 @@ impl Tree {
         self.mounted_at(node, path).map(|(_, root)| root).or_else(|| self.get(InodeId::ROOT, path))
     }
 
-    pub(super) fn disks_of(&self, node: NodeId) -> BTreeSet<SuperblockId> {
+    /// The disks to which a machine can write.
+    pub(crate) fn disks_of(&self, node: NodeId) -> BTreeSet<SuperblockId> {
         if self.mount_points.is_empty() {
             return [SuperblockId::DATA].into();
         }
-        let mounted = self.mount_points_of(node).map(|(_, point)| self[point.root].superblock);
+        let writable = self.mount_points_of(node).filter(|(_, point)| !point.is_read_only);
+        let mounted = writable.map(|(_, point)| self[point.root].superblock);
         mounted.filter(|id| self[*id].medium == Medium::Disk).collect()
     }
 

@@ -71,6 +71,8 @@ pub(crate) struct Mounts {
     pub(crate) image: Option<Arc<Image>>,
     /// What a container binds of the host, for a debugger.
     binds: Vec<Mount>,
+    /// The cache of images, which changes from run to run, and so looks empty in a bound folder.
+    pub(super) cache: Option<PathBuf>,
     /// The file system at `/`.
     pub(crate) layer: SuperblockId,
     /// The one with the files of `view`. Without an image it is the same.
@@ -119,6 +121,7 @@ impl IndexMut<NodeId> for MountTables {
 
 impl Mounts {
     pub(crate) fn new(config: &Config) -> Mounts {
+        let any_image = config.machines.iter().find_map(|machine| machine.image.as_ref());
         Mounts {
             view: config.view.clone(),
             host: config.host.clone(),
@@ -127,6 +130,7 @@ impl Mounts {
             opened: BTreeMap::new(),
             container: None,
             image: None,
+            cache: any_image.and_then(|image| image.folder.ancestors().nth(2)).map(Path::to_owned),
             binds: Vec::new(),
             layer: SuperblockId::MEMORY,
             host_layer: SuperblockId::MEMORY,

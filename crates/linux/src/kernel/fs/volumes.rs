@@ -350,6 +350,8 @@ impl Tree {
         name: &std::ffi::OsStr,
         kind: InodeKind,
     ) -> InodeId {
+        // A loss of power must not bring back an earlier file of that name.
+        self.commit_all(self[to].superblock);
         let inode = self.add_for(to, kind, 0o755);
         self[inode].times = self[to].times;
         self.set_entry(to, name, Some(inode));

@@ -8,6 +8,7 @@ use nix::libc::{self, IPPROTO_IP, IPPROTO_IPV6, SOL_SOCKET};
 use nix::sys::socket::MsgFlags;
 use syscalls::Sysno;
 
+use super::copy_up::take_over_in_container;
 use super::sockets;
 use crate::kernel::credentials::{Ids, NOBODY};
 use crate::kernel::ids::FileId;
@@ -78,6 +79,7 @@ pub(super) fn load(call: &mut Call<'_>, id: FileId, at: Ptr<u8>, len: usize) -> 
 }
 
 fn passed_file(call: &mut Call<'_>, fd: Fd) -> Answer<PassedFile> {
+    take_over_in_container(call, fd);
     if let Ok(file) = call.file_or_place(fd) {
         return Ok(PassedFile::Simulated(file));
     }

@@ -48,6 +48,13 @@ pub(super) fn take_over(call: &mut Call<'_>, fd: Fd) {
     }
 }
 
+/// There such a file may lie on a disk, or be passed to a container that has no path to it.
+pub(super) fn take_over_in_container(call: &mut Call<'_>, fd: Fd) {
+    if call.mounts().container.is_some() {
+        take_over(call, fd);
+    }
+}
+
 fn take_over_readers(call: &mut Call<'_>, inode: InodeId) {
     let Some(lower) = call.tree()[inode].host_file() else { return };
     if std::mem::replace(&mut call.tree()[inode].readers, Readers::Simulated) != Readers::InLinux {

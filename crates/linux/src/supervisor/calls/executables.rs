@@ -243,6 +243,8 @@ fn in_image(
     at: At,
 ) -> Answer<(Program, Option<StandIn>)> {
     let inode = entry.inode()?;
+    // For any other format Linux would look for a loader or an emulator on the host.
+    require(is_for_x86_64(&first_bytes(call, inode, FIRST_LINE_BYTES)?), Errno::ENOEXEC)?;
     let mut real = executable_on_host(call, inode)?;
     let file = match &real {
         Some(real) => File::open(real)?,
@@ -264,6 +266,11 @@ fn in_image(
     let stand_in = in_cache(image_programs::stand_in(image, real.as_deref(), loader, &shown))?;
     let program = real.map_or(Program::Copied(inode, file), |_| Program::Linked(inode));
     Ok((program, Some(stand_in)))
+}
+
+/// An ELF header has the size of addresses after its magic number, and the machine at byte 18.
+fn is_for_x86_64(head: &[u8]) -> bool {
+    head.starts_with(b"\x7fELF\x02") && head.get(18..20) == Some(&libc::EM_X86_64.to_le_bytes()[..])
 }
 
 /// The real path of a file, if Linux can execute it there. Otherwise it is copied up.

@@ -5,6 +5,7 @@ use nix::fcntl::OFlag;
 use nix::libc;
 use quorate_engine::Nanos;
 
+use super::copy_up::take_over_in_container;
 use crate::kernel::call_progress::SyncStage;
 use crate::kernel::clocks::Deadline;
 use crate::kernel::descriptors::FileKind;
@@ -42,7 +43,9 @@ pub(super) fn check_shortage(call: &mut Call<'_>) -> Answer<()> {
 pub(super) fn fsync(call: &mut Call<'_>, fd: Fd, kind: SyncKind) -> Answer {
     if is_under_way(call) {
         return resume(call);
-    } else if call.file(fd).is_err() {
+    }
+    take_over_in_container(call, fd);
+    if call.file(fd).is_err() {
         return call.answer_for_host(fd, Ok(0));
     }
     let (file, inode) = usable(call, fd)?;
@@ -56,7 +59,8 @@ fn is_stored(call: &mut Call<'_>, inode: InodeId) -> bool {
 
 /// It cannot report an error.
 pub(super) fn sync(call: &mut Call<'_>) -> Answer {
-    match if is_under_way(call) { resume(call) } else { advance(call, None, SyncScope::Disk) } {
+    let scope = SyncScope::Disks(call.kernel.storage[call.node.index()].tree.disks_of(call.node));
+    match if is_under_way(call) { resume(call) } else { advance(call, None, scope) } {
         Err(NoResult::Failed(_)) => Ok(0),
         answer => answer,
     }
@@ -65,11 +69,16 @@ pub(super) fn sync(call: &mut Call<'_>) -> Answer {
 pub(super) fn syncfs(call: &mut Call<'_>, fd: Fd) -> Answer {
     if is_under_way(call) {
         return resume(call);
-    } else if call.file(fd).is_err() {
+    }
+    take_over_in_container(call, fd);
+    if call.file(fd).is_err() {
         return call.answer_for_host(fd, Ok(0));
     }
     match usable(call, fd)?.1 {
-        Some(inode) if call.tree()[inode].is_on_disk => advance(call, None, SyncScope::Disk),
+        Some(inode) if call.tree()[inode].is_on_disk => {
+            let disk = call.tree()[inode].superblock;
+            advance(call, None, SyncScope::Disks([disk].into()))
+        }
         _ => Ok(0),
     }
 }

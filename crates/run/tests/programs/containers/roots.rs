@@ -138,7 +138,10 @@ fn a_root_needs_no_shell(build: &str) {
 }
 
 fn a_root_says_why_a_command_cannot_start() {
+    let mut for_arm = std::fs::read("/bin/true").unwrap();
+    for_arm[18] = 183;
     let image = TestImage::new()
+        .file("/bin/arm", 0o755, for_arm)
         .file("/bin/true", 0o755, std::fs::read("/bin/true").unwrap())
         .file("/bin/script", 0o755, "#!/bin/sh")
         .file("/bin/text", 0o755, "true")
@@ -150,6 +153,7 @@ fn a_root_says_why_a_command_cannot_start() {
         ("/bin/true", "lacks its loader /lib"),
         ("script", "lacks its interpreter /bin/sh"),
         ("text", "does not begin with #!"),
+        ("arm", "no program for x86-64"),
         ("plain", "/bin/plain cannot be executed: permission denied"),
         ("/bin", "permission denied"),
         ("text, working_dir: /bin/text", "cannot be the working directory"),

@@ -18,6 +18,7 @@ pub(super) fn tests() -> Vec<Trial> {
         a_restart_empties_only_the_volumes_in_memory,
         a_volume_loses_what_was_not_synced,
         a_volume_loses_nothing_that_a_running_container_may_have_seen,
+        a_shared_volume_loses_data_if_its_writer_and_its_reader_lose_power,
         a_full_disk_strikes_only_the_volumes_of_its_container,
         a_shared_volume_has_locks_mappings_events_pipes_and_sockets,
     ]
@@ -100,7 +101,7 @@ fn a_restart_empties_only_the_volumes_in_memory() {
     assert_eq!(printed(&folder_made_by(""), keys, script), ["/f", "/tmp/f", "/memory/a/disk/f"]);
 }
 
-/// The different lines of several runs, in which only the service `app` has these faults.
+/// The different lines of several runs with these faults.
 fn lines_under(faults: &str, folder: &TempDir, services: &str) -> BTreeSet<String> {
     let settings = format!("length: 3s, settle: 1s, leave_out: [stall], faults: {{{faults}}}");
     let text = format!("x-quorate: {{{settings}}}\nvolumes: {{v: }}\nservices:{services}");
@@ -155,6 +156,12 @@ fn a_volume_loses_nothing_that_a_running_container_may_have_seen() {
         assert!(!loses(&format!("cd {entered}")));
         assert!(loses(":"));
     }
+}
+
+fn a_shared_volume_loses_data_if_its_writer_and_its_reader_lose_power() {
+    let services =
+        appender("v", "sync -f /quorate/data;") + &server("reader", "v:/w:ro", "", "cd /w");
+    assert!(lines_under(ONE_LOSS, &folder_made_by(""), &services).contains("lost"));
 }
 
 fn a_full_disk_strikes_only_the_volumes_of_its_container() {

@@ -32,14 +32,10 @@ fn write_harness(folder: &Path, check: &str) {
     let setup = r#"sleep 30; echo set up >/state
         echo '{"antithesis_setup":{"status":"complete"}}' >>$ANTITHESIS_OUTPUT_DIR/sdk.jsonl"#;
     shell_image()
-        .file("/start", 0o755, &format!("#!/bin/sh\n{setup}\nexec sleep 9999"))
-        .file(
-            &format!("{template}/first_read"),
-            0o755,
-            "#!/bin/sh\nread line </state && echo $line",
-        )
-        .file(&format!("{template}/parallel_driver_a"), 0o755, "#!/bin/sh\necho $WORD; sleep 1")
-        .file(&format!("{template}/finally_check"), 0o755, &format!("#!/bin/sh\n{check}"))
+        .file("/start", 0o755, format!("#!/bin/sh\n{setup}\nexec sleep 9999"))
+        .file(format!("{template}/first_read"), 0o755, "#!/bin/sh\nread line </state && echo $line")
+        .file(format!("{template}/parallel_driver_a"), 0o755, "#!/bin/sh\necho $WORD; sleep 1")
+        .file(format!("{template}/finally_check"), 0o755, format!("#!/bin/sh\n{check}"))
         .config(r#"{"Cmd": ["/start"], "Env": ["WORD=driver"]}"#)
         .write(&folder.join("image"), "v1");
 }

@@ -10,7 +10,7 @@ use quorate_linux::container::{RESOURCE_NAMES, Volume, VolumeSource};
 use super::networks::Networks;
 use super::settings::is_declared_job;
 use crate::cluster::{MAX_MACHINES, NodeContainer};
-use crate::container_plan::is_service_name;
+use crate::container_plan::{self, ServicePlan, is_service_name};
 use crate::containers::ContainerSpec;
 use crate::images::ImageRef;
 
@@ -170,7 +170,30 @@ impl<'a> Services<'a> {
                 (1..=spec.service.replicas).map(|it| self.replica(spec, it, &mut networks));
             all.insert(*name, replicas.collect::<Result<_, _>>()?);
         }
+        self.start_stock_servers_first(&mut all);
         Ok(all)
+    }
+
+    /// A JVM computes for seconds before it connects, so a file without `depends_on` may work in
+    /// Docker. Here computing takes no time, and it would fail before any fault.
+    fn start_stock_servers_first(&self, all: &mut BTreeMap<&str, Vec<NodeContainer>>) {
+        let is_built = |name: &str| self.specs[name].service.build.is_some();
+        let is_independent_server = |it: &ServicePlan| {
+            !it.ports.is_empty() && it.depends_on.is_empty() && it.post_start.is_empty()
+        };
+        let servers = all.iter().filter(|(name, nodes)| {
+            !is_built(name) && nodes.iter().flat_map(|it| &it.service).any(is_independent_server)
+        });
+        let servers = Vec::from_iter(servers.map(|(name, _)| (*name).to_owned()));
+        let built = all.iter_mut().filter(|(name, _)| is_built(name)).flat_map(|(_, nodes)| nodes);
+        for service in built.flat_map(|node| &mut node.service) {
+            for server in &servers {
+                service
+                    .depends_on
+                    .entry(server.clone())
+                    .or_insert(container_plan::Condition::Started);
+            }
+        }
     }
 
     fn check_dependencies(&self, service: &Service) -> Result<(), Problem> {

@@ -19,6 +19,7 @@ pub(super) fn tests() -> Vec<Trial> {
         a_service_overrides_its_image_as_in_docker,
         a_group_of_a_cluster_file_names_an_image,
         only_named_faults_kill_a_stock_server_amid_its_start,
+        a_built_service_starts_after_the_stock_servers,
         applications_get_only_the_milder_faults,
     ]
 }
@@ -141,6 +142,16 @@ x-quorate: {{settle: 1s, {settings}}}"
     };
     assert!(!fails("leave_out: [stall, restart, pause]"));
     assert!(fails("leave_out: stall, faults: {crash: {count: 8, down: 1ms}}"));
+}
+
+fn a_built_service_starts_after_the_stock_servers() {
+    let folder = tempfile::tempdir().unwrap();
+    shell_image().write(&folder.path().join("app"), "v1");
+    let text = "services:
+  app: {build: ., image: 'app:v1', command: sh -c 'echo app'}
+  db: {command: sh -c 'sleep 3; echo db; exec sleep 999', expose: [5432]}
+x-quorate: {images: app, faults: {}}";
+    assert_eq!(output_in(folder.path(), text), ["db", "app"]);
 }
 
 fn applications_get_only_the_milder_faults() {

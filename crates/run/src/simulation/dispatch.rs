@@ -16,7 +16,7 @@ use super::nodes::{Nodes, ProgramEnd};
 use super::parts::Parts;
 use super::phases::{Phases, deadlock};
 use super::timeline::Planned;
-use super::{assertions, features, output_lines, quiet_periods, test_run, test_verdict};
+use super::{assertions, features, output_lines, quiet_periods, speed, test_run, test_verdict};
 use crate::early_exit::{EarlyExit, Symptom};
 use crate::known_failures::exit_code_topic;
 use crate::test_marks::NODE_WAS_A_TEST;
@@ -36,6 +36,7 @@ impl Dispatcher<'_> {
         if let Some(test) = &cx.plan.test {
             return test_run::start(cx, test);
         }
+        speed::make_ordinary(cx);
         cx.after(cx.plan.machines.start_timeout, ScheduledEvent::EndOf(Phase::Starting));
         cx.plan.node_ids().try_for_each(|node| parts.nodes.start(cx, &mut parts.clients, node))
     }

@@ -14,6 +14,7 @@
 //! | `output_lines` | logs what the jobs print, with or without a newline |
 //! | `faults` | the faults that wait for a moment, and those that last |
 //! | `quiet_periods` | stops the faults for a time, when a program asks for that |
+//! | `speed` | keeps the machines of services fast before and after the faults |
 //! | `set_aside` | counts the known failures, and lets the run go on after them |
 //! | `operator_actions` | the actions and procedures that are under way |
 //! | `nodes` | the nodes' programs: their starts, their readiness and their ends |
@@ -42,6 +43,7 @@ mod parts;
 mod phases;
 mod quiet_periods;
 mod set_aside;
+mod speed;
 mod test_hang;
 mod test_run;
 mod test_verdict;

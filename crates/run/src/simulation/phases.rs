@@ -10,6 +10,7 @@ use super::clients::{Clients, Report};
 use super::context::{Context, RunResult};
 use super::jobs::Role;
 use super::parts::Parts;
+use super::speed;
 use super::timeline::Timeline;
 use crate::early_exit::{EarlyExit, Symptom};
 use crate::test_marks::NODE_WAS_A_TEST;
@@ -193,6 +194,7 @@ impl Phases {
 
     fn begin_faults(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
         *cx.phase = Phase::Faults;
+        speed::follow_plan(cx);
         cx.note(|| "nodes and clients are ready: the times of faults count from here".to_owned());
         cx.kernel.world.features.faults_began = Some(cx.now());
         self.timeline.begin(cx.plan, cx.now());
@@ -201,6 +203,7 @@ impl Phases {
 
     pub(super) fn end_faults(&mut self, cx: &mut Context<'_>, parts: &mut Parts) -> RunResult {
         *cx.phase = Phase::Healed;
+        speed::make_ordinary(cx);
         self.healed = cx.now();
         self.timeline.end();
         cx.kernel.world.features.is_healed = true;

@@ -16,6 +16,7 @@ pub(super) fn tests() -> Vec<Trial> {
         a_stop_has_its_hook_its_signal_and_its_grace_period,
         a_server_is_not_taken_for_a_job,
         services_without_a_sign_of_health_are_listed,
+        a_slow_disk_does_not_use_up_the_retries,
         replicas_are_machines_of_their_own,
     ]
 }
@@ -174,6 +175,19 @@ fn services_without_a_sign_of_health_are_listed() {
         "stuck (runs, but does not listen on port 80)",
     ];
     assert_eq!(listed, expected);
+}
+
+fn a_slow_disk_does_not_use_up_the_retries() {
+    let output = output_of(
+        "services:
+  api: {command: echo api, depends_on: {store: {condition: service_healthy}}}
+  store:
+    command: sh -c 'dd if=/dev/zero of=/store/a count=99 oflag=sync status=none; touch /up; sleep 999'
+    volumes: [/store]
+    healthcheck: {test: test -f /up, interval: 1s}
+x-quorate: {faults: {}, disk: {sync: 100ms}}",
+    );
+    assert_eq!(output, ["api"]);
 }
 
 fn replicas_are_machines_of_their_own() {

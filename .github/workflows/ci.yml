@@ -18,7 +18,7 @@ jobs:
       matrix:
         include:
           - { cache: lints, steps: fmt lock-files clippy docs scripts }
-          - { cache: tests, steps: test sim }
+          - { cache: tests, steps: test sim compose }
           - { cache: workbench, steps: workbench all-scripts }
           - { cache: tests, steps: public-histories kill-nine upgrade packages }
           - { cache: tests, steps: etcd-reads-our-logs etcd-compacts-our-snapshots etcd-asks-our-server }

@@ -67,5 +67,6 @@ jobs:
             target/ci/sim
             target/ci/programs
             target/ci/postgres
+            target/ci/compose/out
             target/ci/antithesis/out
           if-no-files-found: ignore

@@ -52,9 +52,10 @@ pub struct Binary {
     pub(crate) path: PathBuf,
     /// The last part of its path.
     pub(crate) name: String,
-    /// 24 bits that are the same on every machine.
+    /// 24 bits that are the same on every machine. Another build of a library often has them too.
     pub(crate) id: u32,
     contents: OnceLock<Contents>,
+    checksum: OnceLock<u64>,
     blocks: OnceLock<Vec<u32>>,
     project_places: OnceLock<Vec<u32>>,
     debug_info: OnceLock<Mutex<symbols::DebugInfo>>,
@@ -104,6 +105,7 @@ impl Binary {
             name,
             id: (hasher.finish() >> 40) as u32,
             contents: OnceLock::new(),
+            checksum: OnceLock::new(),
             blocks: OnceLock::new(),
             project_places: OnceLock::new(),
             debug_info: OnceLock::new(),
@@ -125,6 +127,18 @@ impl Binary {
     fn contents(&self) -> &Contents {
         let read = || Contents::of(std::fs::read(&self.path).ok()?, self.is_runtime());
         self.contents.get_or_init(|| read().unwrap_or_default())
+    }
+
+    /// Only binaries with the same one may share the offsets of breakpoints.
+    pub(crate) fn checksum(&self) -> u64 {
+        *self.checksum.get_or_init(|| {
+            let mut hasher = DigestHasher::new();
+            self.id.hash(&mut hasher);
+            for function in &self.contents().functions {
+                (function.offset, self.code(function)).hash(&mut hasher);
+            }
+            hasher.finish()
+        })
     }
 
     /// The functions that are not those of a standard library.

@@ -57,7 +57,7 @@ pub(in crate::supervisor) enum Site<'a> {
 pub(in crate::supervisor) struct Learnt {
     pub(in crate::supervisor) has_shared_memory: bool,
     /// The latest places that have reached a shared mapping, or lie just before one that has.
-    shared_places: Vec<(u32, u32)>,
+    shared_places: Vec<(u64, u32)>,
     conflicts: Conflicts,
     /// Pairs of places at which two threads have touched the same memory.
     conflicting: Vec<([PlaceId; 2], [Place; 2])>,
@@ -91,8 +91,8 @@ struct Epoch {
     targets: Vec<Place>,
     /// One site of system calls in this many is in the sample.
     sites_one_in: Option<u64>,
-    /// The offsets in the sample, in order, by the ids of their binaries.
-    places: BTreeMap<u32, Vec<u32>>,
+    /// The offsets in the sample, in order, by the checksums of their binaries.
+    places: BTreeMap<u64, Vec<u32>>,
     hits: BTreeMap<PlaceId, Hits>,
 }
 
@@ -134,7 +134,7 @@ impl Epoch {
                 .is_some_and(|it| name_of((self.seed, (name, callers))).is_multiple_of(it)),
             Site::Instruction { binary, .. } => self
                 .places
-                .get(&binary.id)
+                .get(&binary.checksum())
                 .is_some_and(|it| it.binary_search(&place.number).is_ok()),
             // Nobody knows how many places a hook has, so the share ranges from all to one in 32.
             Site::Hook if self.targets.is_empty() => {
@@ -207,7 +207,7 @@ impl Epochs {
     /// The offsets of a binary that are in the present sample.
     pub(super) fn places(&mut self, binary: &Binary, learnt: &Learnt) -> &[u32] {
         let epoch = &mut self.epoch;
-        epoch.places.entry(binary.id).or_insert_with(|| {
+        epoch.places.entry(binary.checksum()).or_insert_with(|| {
             let mut places = Vec::new();
             if epoch.targets.is_empty() {
                 places = sample(epoch.seed, binary, epoch.is_for_shared);
@@ -216,7 +216,7 @@ impl Epochs {
                 places.extend(with_access_before(binary, target.number));
             }
             let known = learnt.shared_places.iter().filter(|_| epoch.is_for_shared);
-            places.extend(known.filter(|it| it.0 == binary.id).map(|it| it.1));
+            places.extend(known.filter(|it| it.0 == binary.checksum()).map(|it| it.1));
             places.sort_unstable();
             places.dedup();
             places
@@ -240,7 +240,7 @@ impl Epochs {
                 return Verdict::Unwanted;
             } else if epoch.is_for_shared && !is_near_shared(binary, offset, is_shared, known) {
                 // The breakpoint goes, so the epoch would miss later hits of this place.
-                epoch.places.entry(binary.id).or_default().retain(|it| *it != offset);
+                epoch.places.entry(binary.checksum()).or_default().retain(|it| *it != offset);
                 return Verdict::Unwanted;
             }
         }
@@ -298,13 +298,13 @@ fn is_near_shared(
     binary: &Binary,
     offset: u32,
     is_shared: bool,
-    known: &mut Vec<(u32, u32)>,
+    known: &mut Vec<(u64, u32)>,
 ) -> bool {
-    if is_shared && !known.contains(&(binary.id, offset)) {
-        known.extend(with_access_before(binary, offset).map(|it| (binary.id, it)));
+    if is_shared && !known.contains(&(binary.checksum(), offset)) {
+        known.extend(with_access_before(binary, offset).map(|it| (binary.checksum(), it)));
         known.drain(..known.len().saturating_sub(MAX_SHARED_PLACES));
     }
-    known.contains(&(binary.id, offset))
+    known.contains(&(binary.checksum(), offset))
 }
 
 /// A thread stalls after an instruction, so the access before one that races matters too.
@@ -375,6 +375,26 @@ mod tests {
             stalls += usize::from(number == 0 && matches!(verdict, Verdict::Stall(_)));
         }
         stalls
+    }
+
+    #[test]
+    fn two_builds_with_one_name_and_one_length_have_places_of_their_own() {
+        let folder = tempfile::tempdir().unwrap();
+        let builds = ["sh", "cat"].map(|program| {
+            let path = folder.path().join(program).join("libsame.so");
+            let mut bytes = std::fs::read(format!("/bin/{program}")).unwrap();
+            bytes.resize(16 << 20, 0);
+            quorate_engine::files::write(&path, &bytes).unwrap();
+            Binary::at(&path).unwrap()
+        });
+        let mut epochs = Epochs::new(Preemption::default(), NoiseSeed(1), WorldTime::ZERO, 0);
+        for seed in 0..8 {
+            epochs.epoch = Epoch { seed, ..Epoch::default() };
+            for build in &builds {
+                let places = epochs.places(build, &Learnt::default()).to_vec();
+                assert_eq!(build.only_accesses(places.clone()), places);
+            }
+        }
     }
 
     #[test]

@@ -18,6 +18,8 @@ pub(super) const FILE_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 /// Scripts append to [`FILE_NAME`] in the folder that this variable names.
 pub(super) const FOLDER_VARIABLE: &str = "ANTITHESIS_OUTPUT_DIR";
 pub(super) const FILE_NAME: &str = "sdk.jsonl";
+/// Some published harnesses write to this one, so containers have it too.
+pub(super) const OTHER_FILE_NAME: &str = "sdk.json";
 pub(super) const FOLDER: &str = "/run";
 
 /// Go's SDK reports this assertion as false in each program that was built without cgo. It is about

@@ -12,7 +12,7 @@ use quorate_linux::container::{ContainerProcess, ProcessRole};
 use quorate_linux::kernel::JobId;
 use quorate_linux::supervisor::Program;
 
-use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE};
+use super::assertions::{FILE_NAME, FILE_VARIABLE, FOLDER, FOLDER_VARIABLE, OTHER_FILE_NAME};
 use super::context::{Context, RunResult};
 use super::jobs::Role;
 use super::quiet_periods;
@@ -109,6 +109,7 @@ impl Context<'_> {
         environment.extend(own);
         environment.extend(self.variables_of(node, start)?);
         self.watch_assertion_files(&environment);
+        self.kernel.assertion_files.insert(Path::new(FOLDER).join(OTHER_FILE_NAME));
         let line = command_line(&arguments);
         let process =
             ContainerProcess { arguments, directory, environment, identity, role: process_role };

@@ -173,6 +173,9 @@ impl Phases {
                 self.follow(cx, parts, report)
             }
             _ => {
+                if let Some((node, _)) = cx.jobs.program_of(job) {
+                    parts.nodes.note_setup_by(node);
+                }
                 parts.nodes.complete_setup();
                 self.go_on_if_ready(cx, parts)
             }

@@ -20,6 +20,7 @@ pub(super) fn tests() -> Vec<Trial> {
         a_group_of_a_cluster_file_names_an_image,
         only_named_faults_kill_a_stock_server_amid_its_start,
         a_built_service_starts_after_the_stock_servers,
+        a_load_that_has_completed_the_setup_may_end,
         applications_get_only_the_milder_faults,
     ]
 }
@@ -152,6 +153,18 @@ fn a_built_service_starts_after_the_stock_servers() {
   db: {command: sh -c 'sleep 3; echo db; exec sleep 999', expose: [5432]}
 x-quorate: {images: app, faults: {}}";
     assert_eq!(output_in(folder.path(), text), ["db", "app"]);
+}
+
+fn a_load_that_has_completed_the_setup_may_end() {
+    let output = output_of(
+        r#"services:
+  store: {command: sleep 999}
+  load:
+    command: sh -c 'echo $$MESSAGE >$$ANTITHESIS_OUTPUT_DIR/sdk.json; sleep 15; echo done'
+    environment: {MESSAGE: '{"antithesis_setup": {"status": "complete"}}'}
+x-quorate: {faults: {}}"#,
+    );
+    assert_eq!(output, ["done"]);
 }
 
 fn applications_get_only_the_milder_faults() {

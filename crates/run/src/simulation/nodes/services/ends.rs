@@ -39,11 +39,12 @@ impl Service {
         if signal.is_some_and(|signal| CRASH_SIGNALS.contains(&signal)) {
             return ServiceEnd::Failed("That is a crash, which no `restart` policy excuses.");
         }
+        let is_load = plan.is_spared || self.has_completed_setup;
         // What was still running when the faults began is meant to go on, unless it is the load.
         let is_meant_to_stay = plan.is_daemon
             || self.is_server
             || self.health.has_ever_passed
-            || cx.phase() >= Phase::Faults && !self.has_completed && !plan.is_spared;
+            || cx.phase() >= Phase::Faults && !self.has_completed && !is_load;
         self.has_completed = status.is_success() && (plan.is_job || !is_meant_to_stay);
         let restarts = match plan.restart {
             RestartPolicy::Never => false,

@@ -32,6 +32,8 @@ pub(super) struct Service {
     is_server: bool,
     /// The first of its declared ports on which it has. Others may be open only in some role.
     main_port: Option<u16>,
+    /// Whether it has called `setup_complete`, as the load of a harness without templates does.
+    has_completed_setup: bool,
     /// Whether it has done its work and ended with success.
     has_completed: bool,
     /// Whether it stays down after that.
@@ -133,6 +135,12 @@ impl Service {
 impl Nodes {
     fn service(&mut self, id: NodeId) -> &mut Service {
         self.all[id.index()].service.as_mut().expect("the node is a service")
+    }
+
+    pub(in crate::simulation) fn note_setup_by(&mut self, id: NodeId) {
+        if let Some(service) = &mut self.all[id.index()].service {
+            service.has_completed_setup = true;
+        }
     }
 
     pub(in crate::simulation) fn handle_service_event(

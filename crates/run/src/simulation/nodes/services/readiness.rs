@@ -156,7 +156,8 @@ impl Nodes {
         let awaits_setup = main.ready.is_some() && main.ready_at.is_none() && !self.is_set_up;
         let has_sign = plan.health_check.is_some() || main.ready.is_some();
         // At first it may still turn out to be a server or a job.
-        let wait = if is_first_start { STABLE_TIME } else { STARTUP_TIME };
+        let wait =
+            if is_first_start && !service.has_completed_setup { STABLE_TIME } else { STARTUP_TIME };
         let is_up = has_sign || node.is_serving || has_passed(cx, wait, service.started);
         let obstacles = [
             (service.started.is_none(), Obstacle::Dependency),

@@ -475,12 +475,15 @@ impl Server {
                     _ => {}
                 }
             }
+            // An acknowledgement that has waited for the disk may be of an earlier term.
+            if let Body::Accepted { matched } = body {
+                let furthest = self.accepted.entry(*term).or_default();
+                *furthest = (*furthest).max(self.state.durable.min(*matched));
+            }
             if let (Body::Accepted { matched }, true) = (body, *term == self.state.term) {
                 if *matched >= self.replacing {
                     self.replacing = 0;
                 }
-                let furthest = self.accepted.entry(*term).or_default();
-                *furthest = (*furthest).max(*matched);
                 let accepted = end_at(&self.log, *matched).unwrap_or_default();
                 self.promised.2 = self.promised.2.max(accepted);
             }

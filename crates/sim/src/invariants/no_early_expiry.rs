@@ -28,6 +28,7 @@ pub(crate) struct NoEarlyExpiry {
 
 #[derive(Clone, Copy, Debug)]
 struct Lifetime {
+    granted: WorldTime,
     lives_until: WorldTime,
     expired: Option<WorldTime>,
 }
@@ -42,7 +43,7 @@ impl NoEarlyExpiry {
             match *request {
                 LeaseRequest::Grant { id: Some(id), ttl } => {
                     let lives_until = now + Nanos::from_secs(ttl.0);
-                    self.leases.insert(id, Lifetime { lives_until, expired: None });
+                    self.leases.insert(id, Lifetime { granted: now, lives_until, expired: None });
                 }
                 LeaseRequest::Revoke(ref expiry) if *is_own => {
                     let lifetime = self.leases.get_mut(&expiry.id).expect("the lease was granted");
@@ -60,6 +61,11 @@ impl NoEarlyExpiry {
                 continue;
             };
             let Some(lifetime) = self.leases.get_mut(&id) else { continue };
+            // Such a renewal may be of an earlier lease with this id. If it is of this one, the
+            // grant already promises more.
+            if call.world_time < lifetime.granted {
+                continue;
+            }
             lifetime.lives_until =
                 lifetime.lives_until.max(call.world_time + Nanos::from_secs(ttl.0));
             lifetime.check(id, self.allowance)?;
@@ -70,7 +76,7 @@ impl NoEarlyExpiry {
 
 impl Lifetime {
     fn check(self, id: LeaseId, allowance: Nanos) -> Checked {
-        let Lifetime { lives_until, expired: Some(expired) } = self else { return Ok(()) };
+        let Lifetime { lives_until, expired: Some(expired), .. } = self else { return Ok(()) };
         ensure(expired + allowance >= lives_until, NAME, "early", &[&id], || {
             let id = LeaseId::to_wire(Some(id));
             format!("lease {id} expired at {expired}, but was to live until {lives_until} at least")

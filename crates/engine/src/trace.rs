@@ -12,7 +12,7 @@ mod recorder;
 use std::fmt;
 
 pub use quorate_page::trace::*;
-pub use quorate_page::{ExplainedStep, Explanation, Finding, TracedRun};
+pub use quorate_page::{Comparison, ExplainedStep, Explanation, Finding, TracedRun, Twin};
 
 pub use self::disks::{disk_changes, lost_at_power_loss};
 pub(crate) use self::recorder::{Recorder, SentMessage};

@@ -20,6 +20,7 @@
 mod describe_operations;
 mod entity;
 mod excerpt;
+mod exchange;
 mod explanation;
 mod page_data;
 mod perfetto_and_mermaid;
@@ -41,7 +42,7 @@ use serde_json::Value as Json;
 #[doc(hidden)]
 pub use describe_operations::{Ending, Phrase};
 pub use describe_operations::{NO_ANSWER, Wording, format_of};
-pub use explanation::{ExplainedStep, Explanation, message_in_words};
+pub use explanation::{Comparison, ExplainedStep, Explanation, message_in_words};
 use trace::TraceEvent;
 pub use transaction_anomalies::Anomaly;
 
@@ -72,6 +73,19 @@ pub struct TracedRun<'a> {
     pub finding: Option<Finding>,
     /// The transactional anomalies in the history.
     pub anomalies: Vec<Anomaly>,
+    /// The nearest run that passes.
+    pub twin: Option<Twin<'a>>,
+}
+
+/// A run that passes, and whose schedule lacks one entry of a failing run's.
+#[derive(Clone, Copy, Debug)]
+pub struct Twin<'a> {
+    /// That entry, in words.
+    pub without: &'a str,
+    /// The clients' operations and answers.
+    pub history: &'a History,
+    /// All events of the run, also those that the failing run has too.
+    pub events: &'a [TraceEvent],
 }
 
 /// The result of a check: what is wrong, and where to look.
@@ -135,7 +149,8 @@ impl<'a> TracedRun<'a> {
         events: &'a [TraceEvent],
         finding: Option<Finding>,
     ) -> TracedRun<'a> {
-        TracedRun { title: title.into(), history, events, finding, anomalies: Vec::new() }
+        let title = title.into();
+        TracedRun { title, history, events, finding, anomalies: Vec::new(), twin: None }
     }
 
     /// The few steps that led to the failure; none if the run has passed.

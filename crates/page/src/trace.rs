@@ -22,6 +22,8 @@ use serde_json::Value;
 #[doc(hidden)]
 pub use crate::entity::{Annotation, Entity};
 pub use crate::excerpt::excerpt;
+#[doc(hidden)]
+pub use crate::exchange::{Answer, Exchange};
 
 #[deprecated(note = "use `DiskOutcome`")]
 pub use self::DiskOutcome as DiskFate;
@@ -57,6 +59,10 @@ pub struct TraceEvent {
     /// The messages that the step sent.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sent: Vec<Sent>,
+    /// The requests that the step's packets completed.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exchanges: Vec<Exchange>,
     /// The disk operations that the step submitted, and earlier ones that a fault struck in it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub disk: Vec<DiskOperation>,
@@ -223,6 +229,10 @@ pub struct Sent {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub about: Vec<Entity>,
+    /// Whether this is a packet of TCP or UDP. What it means is in [`TraceEvent::exchanges`].
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_packet: bool,
 }
 
 /// What the network does with a message.
@@ -363,7 +373,8 @@ impl Sent {
     /// A message, whose contents are a short text or any JSON.
     #[must_use]
     pub fn new(to: u32, number: u64, fate: SendOutcome, message: impl Into<Value>) -> Sent {
-        Sent { to, number, fate, message: message.into(), text: None, about: Vec::new() }
+        let message = message.into();
+        Sent { to, number, fate, message, text: None, about: Vec::new(), is_packet: false }
     }
 }
 

@@ -7,6 +7,7 @@ mod relevance;
 mod relevance_weights;
 mod stack_traces;
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use quorate_history::Step;
@@ -28,6 +29,22 @@ const MAX_OPERATIONS: usize = 4;
 pub struct Explanation {
     /// The steps, in the order of time.
     pub steps: Vec<ExplainedStep>,
+    /// How the run differs from its [twin](TracedRun::twin).
+    pub comparison: Option<Comparison>,
+}
+
+/// The differences between a failing run and its twin, up to the failure.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Comparison {
+    /// The number of events at the beginning that both traces have.
+    pub shared: usize,
+    /// The positions of the failing run's events that have no counterpart in the twin.
+    pub only_failing: BTreeSet<usize>,
+    /// The positions of the twin's events that have no counterpart in the failing run.
+    pub only_passing: BTreeSet<usize>,
+    /// The few steps of the twin that a report shows, in the order of time.
+    pub instead: Vec<ExplainedStep>,
 }
 
 /// One event of an explanation.
@@ -79,7 +96,7 @@ pub(crate) fn of_finding(
             ExplainedStep { position, step: event.step, time: event.time, text }
         },
     );
-    Explanation { steps: steps.collect() }
+    Explanation { steps: steps.collect(), comparison: None }
 }
 
 /// What a failure is about. A trace that quorate has judged says so. Of any other failure there are

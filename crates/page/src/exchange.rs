@@ -27,6 +27,13 @@ pub struct Exchange {
     pub completed_in: Option<u64>,
 }
 
+impl Exchange {
+    /// Whether an answer was sent, and never got to whoever had asked.
+    pub(crate) fn is_answer_lost(&self) -> bool {
+        self.answered_in.is_some() && self.completed_in.is_none()
+    }
+}
+
 /// What the node that was asked has sent back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

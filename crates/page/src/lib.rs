@@ -22,6 +22,7 @@ mod entity;
 mod excerpt;
 mod exchange;
 mod explanation;
+mod log_line;
 mod page_data;
 mod perfetto_and_mermaid;
 mod space_time_diagram;

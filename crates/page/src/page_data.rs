@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::describe_operations::key_of as key;
 use crate::explanation::causal_links::CausalLinks;
-use crate::explanation::{self, describe_event};
+use crate::explanation::describe_event;
 use crate::space_time_diagram::{self, Diagram};
 use crate::string_table::StringTable;
 use crate::timeline_lanes::{self, Member, Span};
@@ -97,7 +97,7 @@ pub(crate) fn with_diagram(run: &TracedRun<'_>) -> PageData {
     let diagram = (!run.events.is_empty()).then(|| {
         let links = CausalLinks::new(run.events, run.history);
         let sentences = describe_event::of_events(&links, Wording::of(run.history));
-        let explanation = explanation::of_finding(&links, &sentences, run.finding.as_ref());
+        let explanation = run.explain();
         space_time_diagram::of(&links, &sentences, explanation)
     });
     PageData { diagram, ..of(run) }

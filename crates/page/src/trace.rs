@@ -24,6 +24,8 @@ pub use crate::entity::{Annotation, Entity};
 pub use crate::excerpt::excerpt;
 #[doc(hidden)]
 pub use crate::exchange::{Answer, Exchange};
+#[doc(hidden)]
+pub use crate::log_line::log_message;
 
 #[deprecated(note = "use `DiskOutcome`")]
 pub use self::DiskOutcome as DiskFate;

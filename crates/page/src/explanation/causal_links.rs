@@ -40,6 +40,10 @@ pub(crate) struct CausalLinks<'a> {
     names: BTreeMap<u32, String>,
     /// Maps sender, receiver and sequence number to the message.
     messages: BTreeMap<(u32, u32, u64), (usize, usize)>,
+    /// Maps the number of a step to its position.
+    steps: BTreeMap<u64, usize>,
+    /// The faults that have ended a process or damaged a disk.
+    shown_by_steps: BTreeSet<usize>,
 }
 
 impl<'a> CausalLinks<'a> {
@@ -59,6 +63,8 @@ impl<'a> CausalLinks<'a> {
             nodes: BTreeSet::new(),
             names: BTreeMap::new(),
             messages: BTreeMap::new(),
+            steps: BTreeMap::new(),
+            shown_by_steps: BTreeSet::new(),
         };
         links.link_steps();
         links.link_faults();
@@ -83,8 +89,22 @@ impl<'a> CausalLinks<'a> {
         Some(&self.events[*step].sent[*index])
     }
 
+    pub(crate) fn position_of(&self, step: u64) -> Option<usize> {
+        self.steps.get(&step).copied()
+    }
+
+    /// Whether a step of a node, such as its crash, tells of the fault that begins in this event.
+    pub(crate) fn is_shown_by_a_step(&self, position: usize) -> bool {
+        self.shown_by_steps.contains(&position)
+    }
+
+    /// Whether this step sends or receives a packet of TCP or UDP.
+    pub(crate) fn is_packet(&self, position: usize) -> bool {
+        self.events[position].sent.iter().chain(self.arrival(position)).any(|it| it.is_packet)
+    }
+
     fn link_steps(&mut self) {
-        let (mut steps, mut ended) = (BTreeMap::new(), BTreeMap::new());
+        let mut ended = BTreeMap::new();
         for (position, event) in self.events.iter().enumerate() {
             let Some(node) = event.node else { continue };
             self.nodes.insert(node);
@@ -102,11 +122,11 @@ impl<'a> CausalLinks<'a> {
                 }
                 _ => None,
             }
-            .or_else(|| steps.get(&event.cause?).copied());
+            .or_else(|| self.position_of(event.cause?));
             if event.kind.ends_process() {
                 ended.insert(node, position);
             }
-            steps.extend(event.step.map(|step| (step, position)));
+            self.steps.extend(event.step.map(|step| (step, position)));
             for (index, sent) in event.sent.iter().enumerate() {
                 self.messages.insert((node, sent.to, sent.number), (position, index));
             }
@@ -209,6 +229,7 @@ impl<'a> CausalLinks<'a> {
                 _ => continue,
             };
             self.causes[position] = self.causes[position].or(fault);
+            self.shown_by_steps.extend(fault);
         }
     }
 

@@ -7,10 +7,11 @@ use quorate_history::{EtcdOp, Op, OperationId, Step};
 use serde_json::Value;
 
 use super::causal_links::{CausalLinks, nodes_of};
+use super::describe_exchange;
 use super::stack_traces::{self, LineId, StackTrace};
 use crate::Wording;
 use crate::trace::{
-    DiskAction, DiskOperation, DiskOutcome, Entity, Kind, Sent, TraceEvent, excerpt,
+    DiskAction, DiskOperation, DiskOutcome, Entity, Kind, Sent, TraceEvent, excerpt, log_message,
 };
 
 /// Longer quotations from a system or a client are shortened.
@@ -76,6 +77,16 @@ impl Sentence {
         self.join(&clauses, clauses.len() < self.clauses.len())
     }
 
+    /// One sentence for this step and its neighbours on the same node, which are `all` in their order.
+    pub(super) fn joined<'a>(&self, all: impl Iterator<Item = &'a Sentence>) -> String {
+        let clauses = all.flat_map(|it| &it.clauses).map(|it| it.text.as_str());
+        let mut seen = BTreeSet::new();
+        let clauses = Vec::from_iter(clauses.filter(|it| seen.insert(*it)));
+        let own = clauses.iter().position(|it| self.clauses.iter().any(|own| own.text == *it));
+        let end = (own.unwrap_or(0) + MAX_CLAUSES.div_ceil(2)).max(MAX_CLAUSES).min(clauses.len());
+        self.join(&clauses[end.saturating_sub(MAX_CLAUSES)..end], end < clauses.len())
+    }
+
     /// The sentence without the printed lines; `None` if no clause is left.
     pub(crate) fn without_output(&self) -> Option<String> {
         let clauses = self.clauses[..self.clauses.len() - self.printed].iter();
@@ -130,6 +141,10 @@ impl Writer<'_> {
         let Some(node) = event.node else {
             return Sentence { clauses: vec![self.of_world(position)], ..Sentence::default() };
         };
+        if let Some(clause) = self.of_exchanges(event) {
+            let subject = self.links.name(node);
+            return Sentence { subject, clauses: vec![clause], ..Sentence::default() };
+        }
         let mut clauses = self.of_operations(position, node);
         let has_operations = !clauses.is_empty();
         if !has_operations {
@@ -178,12 +193,22 @@ impl Writer<'_> {
         Sentence { subject: self.links.name(node), clauses, printed, marks }
     }
 
+    /// The requests of a step, which one packet has carried.
+    fn of_exchanges(&self, event: &TraceEvent) -> Option<Clause> {
+        let to = event.exchanges.first()?.to;
+        let shown = event.exchanges.iter().take(MAX_CLAUSES);
+        let texts = shown.map(|it| describe_exchange::text(it, event.time, self.links));
+        let mut text = format!("→ {}: {}", self.links.name(to), Vec::from_iter(texts).join("; "));
+        text.extend((event.exchanges.len() > MAX_CLAUSES).then_some("; …"));
+        Some(Clause::new(text, [Entity::Node(to)]))
+    }
+
     /// A clause for each printed line, and one for a whole stack trace.
     fn of_output(&self, position: usize) -> Vec<Clause> {
         let lines = self.links.events[position].output.iter().enumerate();
         let clauses = lines.filter_map(|(index, line)| {
             let Some(trace) = self.stack_traces.get(&(position, index)) else {
-                let line = cut_line(line.text());
+                let line = cut_line(&log_message(line.text()));
                 return Some(
                     Clause::of_topic("print", format!("prints “{line}”")).and([Entity::Text(line)]),
                 );
@@ -226,6 +251,10 @@ impl Writer<'_> {
     fn of_dropped(&self, fault: usize) -> Clause {
         let Some(dropped) = self.dropped.get(&fault) else { return Clause::new("", []) };
         let mut kinds: BTreeMap<String, Vec<(usize, usize)>> = BTreeMap::new();
+        // TCP sends a lost packet again, and its exchange tells of the delay.
+        if dropped.iter().all(|(step, _)| self.links.is_packet(*step)) {
+            return Clause::new("", []);
+        }
         for (step, index) in dropped {
             let kind = kind_of(&self.links.events[*step].sent[*index]);
             kinds.entry(kind).or_default().push((*step, *index));

@@ -1,27 +1,41 @@
-//! Explains a failure by the few steps that led to it.
+//! Explains a failure by the few steps that led to it, and by how it differs from its twin.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `causal_links` | connects each event with its cause |
+//! | `describe_event`, `describe_exchange`, `stack_traces` | word an event |
+//! | `symptom` | finds where the failure shows |
+//! | `observation`, `tokens` | make events comparable |
+//! | `differences` | compares the run with its twin |
+//! | `selection` | chooses the steps of programs |
+//! | `relevance`, `relevance_weights`, `extract_facts` | choose the steps of state machines |
 
 pub(crate) mod causal_links;
 pub(crate) mod describe_event;
+mod describe_exchange;
+mod differences;
 mod extract_facts;
+mod observation;
 mod relevance;
 mod relevance_weights;
+mod selection;
 mod stack_traces;
+mod symptom;
+mod tokens;
 
 use std::collections::BTreeSet;
 use std::fmt;
 
-use quorate_history::Step;
+use quorate_history::History;
 use quorate_history::units::TimeUnit;
 
 use self::causal_links::CausalLinks;
 use self::describe_event::Sentence;
 pub use self::describe_event::message_in_words;
-use crate::trace::Entity;
+use self::observation::Observation;
+use self::selection::{Chosen, Evidence, TwinEvidence};
+use crate::trace::{Entity, TraceEvent};
 use crate::{Finding, TracedRun, Wording};
-
-/// A failure is about the requests of at most this many of its operations. A long cycle of
-/// transactions would otherwise be about every key.
-const MAX_OPERATIONS: usize = 4;
 
 /// The steps that led to a failure. `Display` writes a line for each.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -59,6 +73,9 @@ pub struct ExplainedStep {
     pub time: u64,
     /// What happened, in a sentence.
     pub text: String,
+    /// Its place if the steps are ordered by how much they tell, from 0. A short report leaves out
+    /// the last.
+    pub rank: usize,
 }
 
 impl fmt::Display for Explanation {
@@ -69,53 +86,117 @@ impl fmt::Display for Explanation {
     }
 }
 
+/// A trace with the links between its events, and a sentence for each.
+pub(crate) struct DescribedRun<'a> {
+    pub(crate) links: CausalLinks<'a>,
+    pub(crate) sentences: Vec<Sentence>,
+}
+
 pub(crate) fn explain(run: &TracedRun<'_>) -> Explanation {
-    let links = CausalLinks::new(run.events, run.history);
-    let sentences = describe_event::of_events(&links, Wording::of(run.history));
-    of_finding(&links, &sentences, run.finding.as_ref())
+    let twin = run.twin.map(|twin| DescribedRun::new(twin.events, twin.history));
+    DescribedRun::new(run.events, run.history).explain(run.finding.as_ref(), twin.as_ref())
 }
 
-pub(crate) fn of_finding(
-    links: &CausalLinks<'_>,
-    sentences: &[Sentence],
-    finding: Option<&Finding>,
-) -> Explanation {
-    let Some(finding) = finding.filter(|finding| !finding.is_sound) else {
-        return Explanation::default();
-    };
-    let about = entities_of(finding, links);
-    let named = extract_facts::of_entities(&about, links);
-    let shared = |clause: &[Entity]| {
-        extract_facts::of_entities(clause, links).iter().filter(|it| named.contains(it)).count()
-    };
-    let steps = relevance::choose(links, sentences, finding, &about).into_iter().map(
-        |(position, times)| {
-            let event = &links.events[position];
-            let mut text = sentences[position].to_text(shared);
-            text.extend(times.map(|times| format!(" [{times} times]")));
-            ExplainedStep { position, step: event.step, time: event.time, text }
-        },
-    );
-    Explanation { steps: steps.collect(), comparison: None }
-}
+impl<'a> DescribedRun<'a> {
+    pub(crate) fn new(events: &'a [TraceEvent], history: &'a History) -> DescribedRun<'a> {
+        let links = CausalLinks::new(events, history);
+        let sentences = describe_event::of_events(&links, Wording::of(history));
+        DescribedRun { links, sentences }
+    }
 
-/// What a failure is about. A trace that quorate has judged says so. Of any other failure there are
-/// only the words of whoever has found it.
-fn entities_of(finding: &Finding, links: &CausalLinks<'_>) -> Vec<Entity> {
-    let Some(last) = links.events.iter().rfind(|event| !event.failure.is_empty()) else {
-        return finding.sentences.iter().take(1).map(Entity::text).collect();
-    };
-    let mut about = last.failure.clone();
-    let requests = finding.operations.iter().filter_map(|id| links.requests.get(id));
-    about.extend(requests.take(MAX_OPERATIONS).flat_map(Entity::of_operation));
-    for (id, step) in links.observed.values().flatten() {
-        if let Step::Ok(answer) = step
-            && finding.wrong == Some(*id)
-        {
-            about.extend(Entity::of_operation(answer));
+    pub(crate) fn explain(
+        &self,
+        finding: Option<&Finding>,
+        twin: Option<&DescribedRun<'_>>,
+    ) -> Explanation {
+        let Some(finding) = finding.filter(|finding| !finding.is_sound) else {
+            return Explanation::default();
+        };
+        let about = symptom::entities_of(finding, &self.links);
+        let ours = observation::of_run(&self.links, &self.sentences);
+        let theirs =
+            twin.map(|it| observation::of_run(&it.links, &it.sentences)).unwrap_or_default();
+        let comparison = twin.map(|twin| self.compare(finding, &ours, twin, &theirs));
+        let of_twin = comparison.as_ref().map(|it| TwinEvidence {
+            steps: &theirs,
+            shared: it.shared,
+            only_failing: &it.only_failing,
+            only_passing: &it.only_passing,
+        });
+        let evidence = Evidence::new(&self.links, &ours, finding, &about, of_twin);
+        let alone = |(position, times)| Chosen { position, events: vec![position], times };
+        let chosen = if self.is_of_programs() {
+            selection::choose(&evidence)
+        } else {
+            let ranked = relevance::choose(&self.links, &self.sentences, finding, &about);
+            ranked.into_iter().map(alone).collect()
+        };
+        let omissions = selection::choose_omissions(&evidence);
+        let omissions = Vec::from_iter(omissions.iter().map(|it| alone((it.position, None))));
+        let comparison = comparison.zip(twin).map(|(comparison, twin)| Comparison {
+            instead: twin.steps(&omissions, &about),
+            ..comparison
+        });
+        Explanation { steps: self.steps(&chosen, &about), comparison }
+    }
+
+    /// Whether the nodes are machines that send packets, and no state machines that tell of their
+    /// messages. Only traces of machines list their names.
+    fn is_of_programs(&self) -> bool {
+        let events = self.links.events;
+        events.first().is_some_and(|first| !first.names.is_empty())
+            && events.iter().flat_map(|event| &event.sent).all(|sent| sent.is_packet)
+    }
+
+    fn compare(
+        &self,
+        finding: &Finding,
+        ours: &[Observation],
+        twin: &DescribedRun<'_>,
+        theirs: &[Observation],
+    ) -> Comparison {
+        let shared = differences::shared_events(self.links.events, twin.links.events);
+        let until_failure = &self.links.events[..symptom::end(&self.links, finding)];
+        let failed_at = until_failure.last().map_or(0, |event| event.time);
+        let unmatched = |one: &[Observation], other| {
+            let end = one.partition_point(|it| it.time <= failed_at);
+            differences::unmatched(&one[..end], other, shared)
+        };
+        Comparison {
+            shared,
+            only_failing: unmatched(ours, theirs),
+            only_passing: unmatched(theirs, ours),
+            instead: Vec::new(),
         }
     }
-    about
+
+    /// Words the chosen steps, and puts them in the order of time. A long sentence keeps the clauses
+    /// that have most in common with the failure.
+    fn steps(&self, chosen: &[Chosen], about: &[Entity]) -> Vec<ExplainedStep> {
+        let named = extract_facts::of_entities(about, &self.links);
+        let in_common = |clause: &[Entity]| {
+            extract_facts::of_entities(clause, &self.links)
+                .iter()
+                .filter(|it| named.contains(it))
+                .count()
+        };
+        let positions = BTreeSet::from_iter(chosen.iter().map(|it| it.position));
+        let connections = describe_exchange::number_connections(&positions, &self.links);
+        let mut steps = Vec::new();
+        for (rank, Chosen { position, events, times }) in chosen.iter().enumerate() {
+            let sentence = &self.sentences[*position];
+            let mut text = match events.len() {
+                1 => sentence.to_text(in_common),
+                _ => sentence.joined(events.iter().map(|at| &self.sentences[*at])),
+            };
+            text.extend(connections.get(position).map(|it| format!(" [connection {it}]")));
+            text.extend(times.map(|times| format!(" [{times} times]")));
+            let TraceEvent { step, time, .. } = self.links.events[*position];
+            steps.push(ExplainedStep { position: *position, step, time, text, rank });
+        }
+        steps.sort_by_key(|step| step.position);
+        steps
+    }
 }
 
 #[cfg(test)]

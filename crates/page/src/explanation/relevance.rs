@@ -15,30 +15,29 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_history::{OperationId, Step};
+use quorate_history::Step;
 
 use super::causal_links::{CausalLinks, nodes_of};
 use super::describe_event::Sentence;
 use super::extract_facts::{self, Fact};
 #[allow(clippy::wildcard_imports, reason = "the module holds only the numbers of this search")]
 use super::relevance_weights::*;
+use super::symptom::{self, steps_of};
 use crate::Finding;
 use crate::trace::{Entity, Kind};
 
 /// An explanation has at most this many events.
 pub(super) const MAX_STEPS: usize = 15;
 
-/// The positions of the events that explain a finding, in order; each with the number of times that
-/// its node has taken such a step, if it is part of an endless repetition.
+/// The positions of the events that explain a finding, the best first; each with the number of times
+/// that its node has taken such a step, if it is part of an endless repetition.
 pub(super) fn choose(
     links: &CausalLinks<'_>,
     sentences: &[Sentence],
     finding: &Finding,
     about: &[Entity],
 ) -> Vec<(usize, Option<usize>)> {
-    let shown = steps_of(links, finding).map(|(position, ..)| position + 1).max();
-    let at = finding.at.unwrap_or(u64::MAX);
-    let end = shown.unwrap_or_else(|| links.events.partition_point(|event| event.time <= at));
+    let end = symptom::end(links, finding);
     let index = Index::new(links, &sentences[..end]);
     let mut search = Search {
         links,
@@ -48,7 +47,7 @@ pub(super) fn choose(
         suspects: BTreeSet::new(),
         repetitions: BTreeMap::new(),
         credits: BTreeMap::new(),
-        chosen: BTreeSet::new(),
+        chosen: Vec::new(),
     };
     search.start(finding, about);
     while search.chosen.len() < MAX_STEPS
@@ -197,7 +196,7 @@ struct Search<'a> {
     suspects: BTreeSet<u32>,
     /// The last steps of an endless repetition, and how often each was taken.
     repetitions: BTreeMap<usize, usize>,
-    chosen: BTreeSet<usize>,
+    chosen: Vec<usize>,
 }
 
 impl Search<'_> {
@@ -359,10 +358,9 @@ impl Search<'_> {
     fn weigh_faults(&mut self) {
         let (links, mut weight) = (self.links, FAULT_WEIGHT);
         let events = &links.events[..self.weights.len()];
-        let shown_by_steps: BTreeSet<usize> = links.causes.iter().flatten().copied().collect();
         for (position, event) in events.iter().enumerate().rev() {
             let nodes = match &event.kind {
-                Kind::Fault { fault, .. } if !shown_by_steps.contains(&position) => nodes_of(fault),
+                Kind::Fault { fault, .. } if !links.is_shown_by_a_step(position) => nodes_of(fault),
                 Kind::Damage { .. } => Vec::from_iter(event.node),
                 kind if kind.ends_process() || event.error.is_some() => Vec::from_iter(event.node),
                 _ => continue,
@@ -444,7 +442,9 @@ impl Search<'_> {
     /// Chooses an event, and passes `weight` on to its causes and consequences.
     fn take(&mut self, position: usize, weight: f64) {
         let (links, event) = (self.links, &self.links.events[position]);
-        self.chosen.insert(position);
+        if !self.chosen.contains(&position) {
+            self.chosen.push(position);
+        }
         // Other steps with the same facts lose weight, except those at another suspect.
         for fact in &self.index.facts[position] {
             for (step, credit) in self.credits.get_mut(fact).into_iter().flatten() {
@@ -491,18 +491,4 @@ impl Search<'_> {
         let weight = weight * FACTS_FACTOR / (facts.len() as f64).max(1.0).sqrt();
         self.follow(&facts, position, &event.node.into_iter().collect(), weight);
     }
-}
-
-/// The steps of clients in which the finding's operations had an event. A watch goes on after its
-/// wrong notification, so its later ones are left out.
-fn steps_of<'a>(
-    links: &'a CausalLinks<'a>,
-    finding: &'a Finding,
-) -> impl Iterator<Item = (usize, OperationId, &'a Step)> {
-    let until = finding.valid_until.or(finding.at).unwrap_or(u64::MAX);
-    let all =
-        links.observed.iter().flat_map(|(at, all)| all.iter().map(|(id, step)| (*at, *id, *step)));
-    all.filter(move |(at, id, _)| {
-        finding.operations.contains(id) && links.events[*at].time <= until
-    })
 }

@@ -1,0 +1,126 @@
+//! What the questions about a failure are asked of.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::causal_past::last_influence;
+use crate::Finding;
+use crate::explanation::causal_links::CausalLinks;
+use crate::explanation::observation::{Category, Observation};
+use crate::explanation::symptom;
+use crate::trace::Entity;
+
+/// The answer to a question, the most telling step first.
+pub(super) type Steps<'a> = Vec<&'a Observation>;
+
+/// A failing run up to its failure, and its twin.
+pub(crate) struct Evidence<'a> {
+    pub(super) links: &'a CausalLinks<'a>,
+    pub(super) finding: &'a Finding,
+    pub(super) about: &'a [Entity],
+    /// The number of events up to the failure.
+    pub(super) end: usize,
+    /// The observations that can have led to the failure.
+    pub(super) steps: Steps<'a>,
+    /// The nodes at which the failure shows.
+    pub(super) witnesses: Vec<u32>,
+    pub(super) twin: Option<TwinEvidence<'a>>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct TwinEvidence<'a> {
+    pub(crate) steps: &'a [Observation],
+    /// The number of events that both runs begin with.
+    pub(crate) shared: usize,
+    pub(crate) only_failing: &'a BTreeSet<usize>,
+    pub(crate) only_passing: &'a BTreeSet<usize>,
+}
+
+impl<'a> Evidence<'a> {
+    pub(crate) fn new(
+        links: &'a CausalLinks<'a>,
+        all: &'a [Observation],
+        finding: &'a Finding,
+        about: &'a [Entity],
+        twin: Option<TwinEvidence<'a>>,
+    ) -> Evidence<'a> {
+        let end = symptom::end(links, finding);
+        let clients = symptom::steps_of(links, finding).filter_map(|it| links.events[it.0].node);
+        let named = about.iter().filter_map(|entity| match entity {
+            Entity::Node(node) => Some(*node),
+            _ => None,
+        });
+        let witnesses = Vec::from_iter(named.chain(clients));
+        let mut steps = Vec::from_iter(all.iter().take_while(|it| it.position < end));
+        if !witnesses.is_empty() {
+            keep_possible_causes(&mut steps, &last_influence(links, &witnesses, end));
+        }
+        Evidence { links, finding, about, end, steps, witnesses, twin }
+    }
+
+    pub(super) fn at(&self, position: usize) -> Option<&'a Observation> {
+        let index = self.steps.binary_search_by_key(&position, |it| it.position).ok()?;
+        Some(self.steps[index])
+    }
+
+    /// The steps before a position, the latest first.
+    pub(super) fn before(&self, position: usize) -> impl Iterator<Item = &'a Observation> {
+        self.steps[..self.steps.partition_point(|it| it.position < position)].iter().rev().copied()
+    }
+
+    pub(super) fn after(&self, position: usize) -> impl Iterator<Item = &'a Observation> {
+        self.steps[self.steps.partition_point(|it| it.position <= position)..].iter().copied()
+    }
+
+    pub(super) fn faults(&self) -> impl DoubleEndedIterator<Item = &'a Observation> {
+        self.steps.iter().copied().filter(|it| it.category == Category::Fault)
+    }
+
+    /// The fault at which the two runs part.
+    pub(super) fn deciding_fault(&self) -> Option<&'a Observation> {
+        let shared = self.twin?.shared;
+        self.faults().find(|it| it.position >= shared)
+    }
+}
+
+/// Leaves out what a node did after its last influence on the failure. But silence is a cause too,
+/// so a node that had any influence keeps its troubles, and one that was struck keeps everything.
+/// Files stay as well: another machine may share them, and reads are not traced.
+fn keep_possible_causes(steps: &mut Steps<'_>, last_influence: &BTreeMap<u32, usize>) {
+    let faults = steps.iter().filter(|it| it.category == Category::Fault);
+    let struck = Vec::from_iter(BTreeSet::from_iter(faults.flat_map(|it| it.nodes())));
+    steps.retain(|step| {
+        let mut influences = step.nodes().filter_map(|node| last_influence.get(&node));
+        step.node.is_none()
+            || step.involves(&struck)
+            || step.is_on_disk()
+            || influences.any(|last| step.position <= *last || step.is_trouble)
+    });
+}
+
+/// Only the first `count` steps of each kind.
+pub(super) fn few_of_each_kind<'a>(
+    steps: impl IntoIterator<Item = &'a Observation>,
+    count: usize,
+) -> impl Iterator<Item = &'a Observation> {
+    let mut seen = BTreeMap::new();
+    steps.into_iter().filter(move |step| {
+        let times = seen.entry(step.kind()).or_insert(0);
+        *times += 1;
+        *times <= count
+    })
+}
+
+/// Lets each list in turn add its first step that no other has added.
+pub(super) fn in_turns<'a>(lists: impl IntoIterator<Item = Steps<'a>>) -> Steps<'a> {
+    let mut lists = Vec::from_iter(lists.into_iter().map(Vec::into_iter));
+    let mut seen = BTreeSet::new();
+    let mut merged = Vec::new();
+    while !lists.is_empty() {
+        lists.retain_mut(|list| {
+            let next = list.find(|step| seen.insert(step.position));
+            merged.extend(next);
+            next.is_some()
+        });
+    }
+    merged
+}

@@ -1,0 +1,124 @@
+//! Chooses the steps that explain a failure of programs, of which quorate knows nothing.
+//!
+//! It asks the questions that an engineer would ask of the logs. Each gives a list of steps, the
+//! most telling first. The lists then take turns, so that no question needs a weight.
+//!
+//! | module | questions |
+//! | --- | --- |
+//! | `failure` | Where does it show? What did the servers do for those operations, and last of all? |
+//! | `faults` | Which faults struck? What did they interrupt, and what followed? |
+//! | `values` | What happened to the order, key or file that the failure names? |
+//! | `anomalies` | What happened neither in the twin nor before the faults? What happened twice? |
+//! | `omissions` | What did only the twin do? |
+
+mod anomalies;
+mod causal_past;
+mod evidence;
+mod failure;
+mod faults;
+mod omissions;
+mod values;
+
+use std::collections::BTreeSet;
+
+pub(super) use self::evidence::{Evidence, TwinEvidence};
+use self::evidence::{Steps, in_turns};
+pub(super) use self::omissions::choose as choose_omissions;
+use super::differences::MAX_OCCASIONAL;
+use super::observation::{Category, Observation};
+
+/// A page shows at most this many steps, and a terminal as many of them as fit.
+const MAX_STEPS: usize = 26;
+/// The very same step is shown at most so often.
+const MAX_COPIES: usize = 2;
+/// At most so many operations of a disk, before and after a chosen one, join its step.
+const MAX_JOINED_OPERATIONS: usize = 40;
+
+/// A step of an explanation.
+#[derive(Debug)]
+pub(super) struct Chosen {
+    pub(super) position: usize,
+    /// The events that its sentence tells of, in their order. Operations of a disk that follow each
+    /// other are one step.
+    pub(super) events: Vec<usize>,
+    /// How often its node has taken such a step, if it repeats without end.
+    pub(super) times: Option<usize>,
+}
+
+/// The steps, the most telling first.
+pub(super) fn choose(evidence: &Evidence<'_>) -> Vec<Chosen> {
+    let repeats = anomalies::repeats(evidence);
+    let mentions = values::mentions(evidence, &repeats);
+    let faults = faults::by_relevance(evidence, &mentions);
+    let answers = in_turns([
+        faults::with_restarts(evidence, &faults),
+        mentions.clone(),
+        anomalies::novelties(evidence),
+        faults::interrupted_work(evidence, &faults),
+        faults::consequences(evidence, &faults),
+        failure::work_for_operations(evidence),
+        failure::last_steps(evidence),
+        anomalies::with_their_reads(evidence, &repeats, &mentions),
+    ]);
+    let context = requests_around(evidence, &mentions);
+
+    let mut chosen = Vec::new();
+    let mut shown: Vec<&Observation> = Vec::new();
+    let mut covered = BTreeSet::new();
+    for step in failure::symptoms(evidence).into_iter().chain(answers).chain(context) {
+        let copies = shown.iter().filter(|it| is_copy(it, step)).count();
+        let is_routine = !matches!(step.category, Category::Fault | Category::Lifecycle);
+        if covered.contains(&step.position) || is_routine && copies >= MAX_COPIES {
+            continue;
+        }
+        let events = with_adjacent_disk_operations(evidence, step);
+        covered.extend(events.iter().copied());
+        shown.push(step);
+        chosen.push(Chosen { position: step.position, events, times: times(evidence, step) });
+        if chosen.len() == MAX_STEPS {
+            break;
+        }
+    }
+    chosen
+}
+
+fn is_copy(one: &Observation, other: &Observation) -> bool {
+    one.node == other.node && one.identity() == other.identity() && one.answer == other.answer
+}
+
+/// How often a step occurs between the faults before and after it, if that is often.
+fn times(evidence: &Evidence<'_>, step: &Observation) -> Option<usize> {
+    let is_no_fault = |it: &&Observation| it.category != Category::Fault || is_copy(it, step);
+    let earlier = evidence.before(step.position).take_while(is_no_fault);
+    let later = evidence.after(step.position).take_while(is_no_fault);
+    let count = 1 + earlier.chain(later).filter(|it| is_copy(it, step)).count();
+    (count > MAX_OCCASIONAL && !step.is_on_disk()).then_some(count)
+}
+
+/// The requests before and after these on their connections, such as `BEGIN` and `COMMIT`.
+fn requests_around<'a>(evidence: &Evidence<'a>, steps: &[&'a Observation]) -> Steps<'a> {
+    let neighbours = steps.iter().filter(|it| it.connection.is_some()).flat_map(|step| {
+        let is_beside = |it: &&Observation| it.connection == step.connection;
+        [
+            evidence.before(step.position).find(is_beside),
+            evidence.after(step.position).find(is_beside),
+        ]
+    });
+    neighbours.flatten().collect()
+}
+
+/// A node's operations on its disk belong together until it does anything else.
+fn with_adjacent_disk_operations(evidence: &Evidence<'_>, step: &Observation) -> Vec<usize> {
+    if !step.is_on_disk() {
+        return vec![step.position];
+    }
+    let events = &evidence.links.events[..evidence.end];
+    let is_own = |at: &usize| events[*at].node == step.node;
+    let is_on_disk = |at: &usize| evidence.at(*at).is_some_and(Observation::is_on_disk);
+    let earlier = (0..step.position).rev().filter(is_own).take_while(is_on_disk);
+    let later = (step.position..events.len()).filter(is_own).take_while(is_on_disk);
+    let mut joined = Vec::from_iter(earlier.take(MAX_JOINED_OPERATIONS));
+    joined.reverse();
+    joined.extend(later.take(MAX_JOINED_OPERATIONS));
+    joined
+}

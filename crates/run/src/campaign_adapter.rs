@@ -206,6 +206,11 @@ impl Schedule for Plan {
         run.map(|run| run.outcome).map_err(|error| error.to_string())
     }
 
+    fn run_traced(self: &Arc<Self>, next: &[&Plan]) -> Result<Outcome, Error> {
+        let checkpoint_times = next.iter().map(|twin| self.parts_from(twin)).collect();
+        Ok(self.simulate(RunMode::Traced { checkpoint_times })?.outcome)
+    }
+
     fn without_one_entry(&self) -> impl Iterator<Item = (String, Plan)> {
         let without_action = (0..self.actions.len()).rev().map(|at| {
             let mut less = self.clone();
@@ -235,14 +240,22 @@ impl Plan {
     /// has taken from the host.
     fn simulate(self: &Arc<Self>, mode: RunMode) -> Result<Run, Error> {
         self.check()?;
-        if !matches!(mode, RunMode::FromStart { is_traced: true, .. } | RunMode::UntilError) {
+        if !matches!(
+            mode,
+            RunMode::FromStart { is_traced: true, .. }
+                | RunMode::Traced { .. }
+                | RunMode::UntilError
+        ) {
             return simulation::simulate(self, mode);
         }
         let plan = Arc::new(self.noting_files());
         let mut run = simulation::simulate(&plan, mode)?;
         let output = self.merged_output(&run.outcome.trace);
         run.outcome.files.push((OUTPUT_FILE.to_owned(), output.into_bytes()));
-        run.outcome.recorded = Recording::of(&plan, &run.outcome).to_table();
+        // A run from a checkpoint does not know which files its past has read.
+        if !run.outcome.is_from_checkpoint {
+            run.outcome.recorded = Recording::of(&plan, &run.outcome).to_table();
+        }
         Ok(run)
     }
 

@@ -494,6 +494,16 @@ impl Plan {
             && agree([&self.stalls, &other.stalls], |it| it.from < end)
     }
 
+    /// The time of the first entry that the other plan lacks.
+    pub(crate) fn parts_from(&self, other: &Plan) -> WorldTime {
+        let times = (self.world.faults.iter().map(|it| it.at))
+            .chain(self.actions.iter().map(|it| it.at))
+            .chain(self.stalls.iter().map(|it| it.from));
+        let times = Vec::from_iter(std::collections::BTreeSet::from_iter(times));
+        let agreeing = times.partition_point(|time| self.agrees_until(other, *time));
+        times[..agreeing].last().copied().unwrap_or(WorldTime::ZERO)
+    }
+
     pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (0..self.nodes.len() as u32).map(NodeId)
     }

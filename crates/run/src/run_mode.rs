@@ -14,6 +14,9 @@ pub(crate) enum RunMode {
         /// folder.
         until: Option<(WorldTime, PathBuf)>,
     },
+    /// A traced run begins at the nearest of the calling thread's checkpoints, which all have to be
+    /// of traced runs. It leaves one at each of these times of its plan, where a twin will begin.
+    Traced { checkpoint_times: BTreeSet<WorldTime> },
     /// A run that was aborted is repeated with a trace. The error ends it, but is not returned.
     UntilError,
     /// The run begins at the nearest of the calling thread's checkpoints, and leaves new ones. It

@@ -2,20 +2,22 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use quorate_history::user_text::shell_path;
-use quorate_history::{Model, Recorder};
+use quorate_history::{History, Model, Recorder};
 use quorate_judge::text::Paint;
 use quorate_judge::{Judge, Judgement, Verdict};
-use quorate_page::{ExplainedStep, TracedRun};
+use quorate_page::{ExplainedStep, TracedRun, Twin};
 use serde_json::json;
 
 use super::blame::violation_of;
+use super::report_steps::ReportSteps;
 use super::repro::recorded_to_text;
 use super::shrink::end_of_search;
 use super::{
-    Expected, Failure, FailureKind, FailureReport, Found, Happening, Outcome, Program, RunOptions,
-    Schedule, ShrinkLimits, Shrunk, stale_files, try_shrink,
+    Expected, Failure, FailureKind, FailureReport, Found, Happening, Outcome, Program, Schedule,
+    ShrinkLimits, Shrunk, stale_files, try_shrink, twin,
 };
 use crate::{Cancellation, TraceHash, WorldTime, files, trace};
 
@@ -80,26 +82,10 @@ pub fn investigate<S: Schedule>(
     // An undecided history shows no bug in the schedule, so it is not worth shrinking.
     let undecided = found.failure.kind == FailureKind::Undecided;
     let limits = if undecided { ShrinkLimits { reruns: 1, ..limits } } else { limits };
-    let Shrunk { schedule, outcome, mut failure, reruns, passing, lacks_trace, original_hash } =
-        try_shrink(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
-    write_original(original_hash, &recorded_to_text(&outcome.recorded))?;
-    let hash = (!lacks_trace || original_hash.is_some()).then_some(outcome.trace_hash);
-    let mut happened =
-        write_run(&artifacts.directory, &*schedule, &outcome, Some(&failure), hash, program)?;
-    if lacks_trace {
-        let replay = schedule.replay_command(&artifacts.repro);
-        let folder = shell_path(&artifacts.directory);
-        let text = format!("no time was left for a trace; to write one: {replay} --out {folder}");
-        happened.insert(0, Happening { at: failure.at, text });
-    }
-    let ours = S::chronicle(&outcome.trace);
-    let without = passing.map(|(entry, passing)| {
-        let is_wanted = !ours.is_empty() && !Cancellation::current().is_due();
-        let run = is_wanted.then(|| passing.run(RunOptions { trace: true }).ok());
-        let mut theirs = run.flatten().map(|run| S::chronicle(&run.trace)).unwrap_or_default();
-        let same = ours.iter().zip(&theirs).take_while(|(one, other)| one == other).count();
-        (entry, theirs.split_off(same))
-    });
+    let shrunk = try_shrink(&*found.schedule, &found.failure, limits).map_err(io::Error::other)?;
+    write_original(shrunk.original_hash, &recorded_to_text(&shrunk.outcome.recorded))?;
+    let steps = write_shrunk(&artifacts, &shrunk, program)?;
+    let Shrunk { schedule, outcome, mut failure, reruns, passing, .. } = shrunk;
     // The variants get as much time as the shrinker had. One that passes can run for much longer than
     // the failure did.
     let end = end_of_search(Cancellation::current(), limits.time);
@@ -112,18 +98,56 @@ pub fn investigate<S: Schedule>(
     if let Some(advice) = outcome.advice.as_ref().filter(|_| !failure.is_nondeterminism()) {
         failure.message += &format!("\n  {advice}");
     }
-    Ok(FailureReport {
+    let mut report = FailureReport {
         not_shrunk: failure.is_nondeterminism().then(|| "its runs differ".to_owned()),
         failure,
         original: found.failure.clone(),
         schedule,
         before: found.schedule.size(),
         reruns,
-        happened,
-        without,
+        happened: Vec::new(),
+        without: passing.map(|(entry, _)| (entry, Vec::new())),
         artifacts,
         program: program.clone(),
-    })
+    };
+    steps.fill(&mut report);
+    Ok(report)
+}
+
+/// Writes the shrunk run, and its twin if it has one.
+fn write_shrunk<S: Schedule>(
+    artifacts: &Artifacts,
+    shrunk: &Shrunk<S>,
+    program: &Program,
+) -> io::Result<ReportSteps> {
+    let Shrunk { schedule, outcome, failure, lacks_trace, .. } = shrunk;
+    let directory = &artifacts.directory;
+    let hash = (!lacks_trace || shrunk.original_hash.is_some()).then_some(outcome.trace_hash);
+    write_records(directory, &**schedule, outcome, hash, program)?;
+    let passing = shrunk.passing.as_ref().zip(shrunk.passing_outcome.as_ref());
+    if let Some(((_, schedule), outcome)) = passing {
+        let hash = Some(outcome.trace_hash);
+        write_records(&directory.join(twin::FOLDER), &**schedule, outcome, hash, program)?;
+    }
+    let twin = passing.map(|((without, _), outcome)| Twin {
+        without,
+        history: history_of(outcome),
+        events: &outcome.trace,
+    });
+    let mut steps = write_explanation(directory, &**schedule, outcome, Some(failure), twin)?;
+    if let Some(twin) = twin {
+        let mut ours = S::chronicle(&outcome.trace).into_iter();
+        let theirs = S::chronicle(twin.events).into_iter();
+        let own = theirs.skip_while(|it| ours.next().as_ref() == Some(it));
+        steps.chronicle_of_twin = own.filter(|it| it.at <= failure.at).collect();
+    }
+    if *lacks_trace {
+        let replay = schedule.replay_command(&artifacts.repro);
+        let folder = shell_path(directory);
+        let text = format!("no time was left for a trace; to write one: {replay} --out {folder}");
+        steps.remark = Some(Happening { at: failure.at, text });
+    }
+    Ok(steps)
 }
 
 /// Writes only the schedule of a failure, into a file in `directory` that has
@@ -155,8 +179,9 @@ pub fn write<S: Schedule>(
     program: &Program,
 ) -> io::Result<Vec<Happening>> {
     stale_files::remove::<S>(directory, outcome.failure.as_ref())?;
-    let hash = Some(outcome.trace_hash);
-    write_run(directory, schedule, outcome, outcome.failure.as_ref(), hash, program)
+    write_records(directory, schedule, outcome, Some(outcome.trace_hash), program)?;
+    let steps = write_explanation(directory, schedule, outcome, outcome.failure.as_ref(), None)?;
+    Ok(steps.happened(usize::MAX))
 }
 
 /// The text of a repro file. A schedule has no `hash` before one of its runs has ended.
@@ -171,51 +196,74 @@ fn repro_text(
     schedule.to_text(&Expected { trace_hash, ..expected })
 }
 
-/// `failure` is the one that the report names. It is not the outcome's if two runs have differed.
-fn write_run<S: Schedule>(
+/// Writes what a run has recorded: its schedule, its history, its trace, and the subject's own files.
+fn write_records<S: Schedule>(
+    directory: &Path,
+    schedule: &S,
+    outcome: &Outcome,
+    hash: Option<TraceHash>,
+    program: &Program,
+) -> io::Result<()> {
+    let artifacts = Artifacts::at::<S>(directory.to_owned());
+    let repro = repro_text(&*schedule.saved_in(directory), outcome.failure.as_ref(), hash, program);
+    files::write(&artifacts.repro, (repro + &recorded_to_text(&outcome.recorded)).as_bytes())?;
+    let mut operations = Vec::new();
+    history_of(outcome).write(&mut operations)?;
+    files::write(&artifacts.history, &operations)?;
+    let lines: String =
+        trace::to_lines(&outcome.trace).iter().map(|it| format!("{it}\n")).collect();
+    files::write(&artifacts.trace, lines.as_bytes())?;
+    outcome
+        .files
+        .iter()
+        .try_for_each(|(name, contents)| files::write(&directory.join(name), contents))
+}
+
+/// A run without clients has an empty history.
+fn history_of(outcome: &Outcome) -> &History {
+    static EMPTY: LazyLock<History> =
+        LazyLock::new(|| Recorder::new(Model::Register, serde_json::Map::new()).into_history());
+    outcome.history.as_ref().unwrap_or(&EMPTY)
+}
+
+/// Writes the failure, its steps and its page beside the run's records. `failure` is the one that the
+/// report names. It is not the outcome's if two runs have differed.
+fn write_explanation<S: Schedule>(
     directory: &Path,
     schedule: &S,
     outcome: &Outcome,
     failure: Option<&Failure>,
-    hash: Option<TraceHash>,
-    program: &Program,
-) -> io::Result<Vec<Happening>> {
+    twin: Option<Twin<'_>>,
+) -> io::Result<ReportSteps> {
     let artifacts = Artifacts::at::<S>(directory.to_owned());
-    let repro = repro_text(&*schedule.saved_in(directory), outcome.failure.as_ref(), hash, program);
-    files::write(&artifacts.repro, (repro + &recorded_to_text(&outcome.recorded)).as_bytes())?;
     if let Some(Failure { kind, violation, statement, message, .. }) = failure {
-        let fields = json!({ "kind": kind, "violation": violation, "guarantee": statement, "message": message });
+        let mut fields = json!({ "kind": kind, "violation": violation, "guarantee": statement, "message": message });
+        if let Some(twin) = twin {
+            fields["passes_without"] = twin.without.into();
+        }
         files::write(&directory.join("failure.json"), format!("{fields}\n").as_bytes())?;
     }
-    let nothing = Recorder::new(Model::Register, serde_json::Map::new()).into_history();
-    let history = outcome.history.as_ref().unwrap_or(&nothing);
+    let history = history_of(outcome);
     let mut finding = failure.map(|failure| failure.finding(history));
     if let Some(finding) = finding.as_mut().filter(|it| it.operations.is_empty()) {
         finding.operations.clone_from(&outcome.refuting);
     }
     let title = format!("{}, {}", schedule.origin().0, schedule.run_name());
     let mut run = TracedRun::new(title, history, &outcome.trace, finding);
-    let (mut operations, mut page) = (Vec::new(), Vec::new());
-    history.write(&mut operations)?;
-    files::write(&artifacts.history, &operations)?;
     let judgement = judge_again(failure, &artifacts.history);
     run.anomalies = judgement.as_ref().map(Judgement::drawings).unwrap_or_default();
-    let lines: String =
-        trace::to_lines(&outcome.trace).iter().map(|it| format!("{it}\n")).collect();
-    files::write(&artifacts.trace, lines.as_bytes())?;
+    run.twin = twin;
+    let mut page = Vec::new();
     run.write_page(&mut page)?;
+    let explanation = run.explain();
     files::write(&artifacts.page, &page)?;
-    for (name, contents) in &outcome.files {
-        files::write(&directory.join(name), contents)?;
-    }
-    let steps = run.explain().steps;
-    if !steps.is_empty() {
+    if !explanation.steps.is_empty() {
         let line =
             |it: &ExplainedStep| json!({ "step": it.step, "time": it.time, "text": it.text });
-        let lines: String = steps.iter().map(|step| format!("{}\n", line(step))).collect();
+        let lines: String =
+            explanation.steps.iter().map(|step| format!("{}\n", line(step))).collect();
         files::write(&directory.join("cause.jsonl"), lines.as_bytes())?;
     }
-    let step = |it: ExplainedStep| Happening { at: WorldTime::from_nanos(it.time), text: it.text };
     let verdict = judgement.zip(failure).map(|(judgement, failure)| {
         let text = match violation_of(&judgement)
             .filter(|_| !failure.is_explained_by(&judgement, history))
@@ -228,7 +276,9 @@ fn write_run<S: Schedule>(
         };
         Happening { at: failure.at, text }
     });
-    Ok(steps.into_iter().map(step).chain(verdict).collect())
+    let parting = explanation.comparison.as_ref().and_then(|it| outcome.trace.get(it.shared));
+    let parted_at = parting.map(|event| WorldTime::from_nanos(event.time));
+    Ok(ReportSteps { explanation, parted_at, chronicle_of_twin: Vec::new(), remark: None, verdict })
 }
 
 /// Explains an invalid history. It reads the history's file, so that the explanation has line

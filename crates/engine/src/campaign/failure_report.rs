@@ -11,11 +11,13 @@ use serde_json::{Value, json};
 use super::{Artifacts, Failure, Program, Schedule};
 use crate::{WorldTime, files};
 
-/// A report lists only this many events of the passing run.
-const MAX_PASSING_EVENTS_LISTED: usize = 6;
+/// A report should fit on one screen, with so many lines.
+pub(super) const MAX_LINES: usize = 40;
+/// If it does not, the checker's explanation of a history is cut to so many.
+const SHORT_VERDICT_LINES: usize = 5;
 /// A report has at most this many lines about the schedule, so that what happened begins on the
 /// first screen even if shrinking could remove little.
-const MAX_SCHEDULE_LINES: usize = 16;
+const MAX_SCHEDULE_LINES: usize = 6;
 
 /// A failing run that has not been shrunk yet.
 #[derive(Clone, Debug)]
@@ -102,6 +104,42 @@ impl Size {
     pub fn of(schedule: impl Into<Size>) -> Size {
         schedule.into()
     }
+
+    fn counts(self) -> [(u64, &'static str); 3] {
+        [
+            (self.faults, "fault"),
+            (self.changes, "operator action"),
+            (self.operations, "client operation"),
+        ]
+        .map(|(number, noun)| (number as u64, noun))
+    }
+
+    /// Such as `11 faults and 1 operator action`.
+    fn in_words(self) -> String {
+        let kinds = self.counts().into_iter().filter(|(number, _)| *number > 0);
+        list_of_entries(kinds.map(|(number, noun)| plural(number, noun)).collect())
+    }
+
+    /// Such as `it still fails with 1 of the 11 faults`.
+    fn left_of(self, before: Size) -> String {
+        let kinds = self.counts().into_iter().zip(before.counts());
+        let left =
+            kinds.filter(|((now, _), _)| *now > 0).map(|((now, noun), (before, _))| {
+                match now < before {
+                    true => format!("{} of the {}", count(now), plural(before, noun)),
+                    false => plural(now, noun),
+                }
+            });
+        format!("it still fails with {}", list_of_entries(left.collect()))
+    }
+}
+
+fn list_of_entries(kinds: Vec<String>) -> String {
+    match &kinds[..] {
+        [] => "no fault".to_owned(),
+        [one] => one.clone(),
+        [earlier @ .., last] => format!("{} and {last}", earlier.join(", ")),
+    }
 }
 
 impl<S: Schedule> From<&S> for Size {
@@ -138,47 +176,61 @@ impl<S: Schedule> FailureReport<S> {
         })
     }
 
-    fn write_schedule(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (before, now) = (self.before, self.schedule.size());
-        let list = |size: Size, word: fn(u64, &str) -> String| {
-            let [faults, changes, operations] =
-                [(size.faults, "fault"), (size.changes, "change"), (size.operations, "operation")]
-                    .map(|(number, noun)| word(number as u64, noun));
-            // A subject whose clients draw their operations during the run has none in its schedule.
-            match (before.changes, before.operations) {
-                (0, 0) => faults,
-                (_, 0) => format!("{faults} and {changes}"),
-                _ => format!("{faults}, {changes} and {operations}"),
-            }
-        };
-        let (had, has) = (list(before, plural), list(now, |number, _| count(number)));
+    fn write_schedule(&self, f: &mut impl fmt::Write) -> fmt::Result {
+        // A single run has only repeated the failure.
         match self.reruns {
-            // The one run only repeated the failure.
-            0 | 1 => writeln!(f, "Not shrunk: {had}:")?,
-            runs => writeln!(f, "Shrunk in {runs} runs from {had} to {has}:")?,
+            0 | 1 => writeln!(f, "Not shrunk: the run has {}.", self.before.in_words())?,
+            runs => writeln!(
+                f,
+                "Shrunk in {runs} runs: {}.",
+                self.schedule.size().left_of(self.before)
+            )?,
         }
         abridged(self.schedule.describe()).iter().try_for_each(|line| writeln!(f, "  {line}"))
     }
 
-    /// The steps that led to the failure, and the entry that makes the difference.
-    fn write_happenings(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// The steps that led to the failure, and those of the run that passes.
+    fn write_happenings(&self, f: &mut impl fmt::Write, is_short: bool) -> fmt::Result {
         if !self.happened.is_empty() {
             writeln!(f, "\nWhat happened:")?;
         }
-        self.happened.iter().try_for_each(|happening| writeln!(f, "  {happening}"))?;
+        for happening in &self.happened {
+            let text = happening.to_string();
+            writeln!(f, "  {}", if is_short { first_lines(&text) } else { text })?;
+        }
         let Some((without, instead)) = &self.without else { return Ok(()) };
-        let instead =
-            instead.iter().filter(|it| it.at <= self.failure.at).take(MAX_PASSING_EVENTS_LISTED);
-        let instead: String = instead.map(|happening| format!("  {happening}\n")).collect();
-        let now = self.schedule.size();
-        if !instead.is_empty() || now.faults + now.changes + now.operations > 1 {
-            writeln!(f, "\nThe run passes without this:\n  {without}")?;
-        }
-        if !instead.is_empty() {
-            write!(f, "It differs by what happens instead, up to that moment:\n{instead}")?;
-        }
-        Ok(())
+        let then = if instead.is_empty() { "." } else { ", and goes on like this:" };
+        writeln!(f, "\nThe run passes without “{without}”{then}")?;
+        instead.iter().try_for_each(|happening| writeln!(f, "  {happening}"))
     }
+
+    fn write(&self, f: &mut impl fmt::Write, is_short: bool) -> fmt::Result {
+        writeln!(f, "{}\n", heading(&self.failure, &*self.schedule))?;
+        match &self.not_shrunk {
+            Some(reason) => writeln!(f, "Not shrunk: {reason}.")?,
+            None => self.write_schedule(f).and_then(|()| self.write_happenings(f, is_short))?,
+        }
+        let Artifacts { directory, history, repro, page, .. } = &self.artifacts;
+        let own = S::NAMED_FILES.iter().map(|(label, name)| (*label, directory.join(name)));
+        // Only a traced run has them.
+        let own = own.filter(|(_, file)| file.exists());
+        let usual = [("page", page), ("history", history), ("repro", repro)].into_iter();
+        let usual = usual.filter(|(_, file)| *file != history || has_operations(history));
+        for (label, file) in usual.map(|(label, file)| (label, file.clone())).chain(own) {
+            write!(f, "\n{label:<8} {}", file.display())?;
+        }
+        write!(f, "\nreplay   {}\ncommit   {}", self.replay_command(), self.program)
+    }
+}
+
+/// The beginning of a step of many lines, which is the checker's explanation of a history.
+fn first_lines(text: &str) -> String {
+    let mut lines = Vec::from_iter(text.lines().filter(|line| !line.is_empty()));
+    if lines.len() > SHORT_VERDICT_LINES {
+        lines.truncate(SHORT_VERDICT_LINES - 1);
+        lines.push("  … `quorate check` on that file tells the rest.");
+    }
+    lines.join("\n")
 }
 
 /// `quorate check` refuses a history without operations, so a report does not point to one.
@@ -222,28 +274,24 @@ impl<S: Schedule> fmt::Display for Found<S> {
 
 impl<S: Schedule> fmt::Display for FailureReport<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}\n", heading(&self.failure, &*self.schedule))?;
-        match &self.not_shrunk {
-            Some(reason) => writeln!(f, "Not shrunk: {reason}.")?,
-            None => self.write_schedule(f).and_then(|()| self.write_happenings(f))?,
-        }
-        let Artifacts { directory, history, repro, repro_full, trace, page } = &self.artifacts;
-        let own = S::NAMED_FILES.iter().map(|(label, name)| (*label, directory.join(name)));
-        // Only a traced run has them.
-        let own = own.filter(|(_, file)| file.exists());
-        let usual = [("page", page), ("history", history), ("trace", trace), ("repro", repro)];
-        let usual = usual.into_iter().chain([("unshrunk", repro_full)]);
-        let usual = usual.filter(|(_, file)| *file != history || has_operations(history));
-        for (label, file) in usual.map(|(label, file)| (label, file.clone())).chain(own) {
-            write!(f, "\n{label:<8} {}", file.display())?;
-        }
-        write!(f, "\n\nreplay   {}\ncommit   {}", self.replay_command(), self.program)
+        let mut whole = String::new();
+        self.write(&mut whole, false)?;
+        if whole.lines().count() <= MAX_LINES { f.write_str(&whole) } else { self.write(f, true) }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_report_names_only_the_kinds_of_entries_that_are_left() {
+        let size = |faults, changes, operations| Size { faults, changes, operations };
+        let left = |now: Size| now.left_of(size(11, 1, 0));
+        assert_eq!(left(size(1, 0, 0)), "it still fails with 1 of the 11 faults");
+        assert_eq!(left(size(11, 1, 0)), "it still fails with 11 faults and 1 operator action");
+        assert_eq!(left(size(0, 0, 0)), "it still fails with no fault");
+    }
 
     #[test]
     fn a_report_counts_equal_entries_and_cuts_a_long_schedule_short() {

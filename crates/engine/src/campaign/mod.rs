@@ -23,6 +23,7 @@ mod merge;
 mod nondeterminism;
 mod outcome;
 mod report;
+mod report_steps;
 pub mod repro;
 mod resume_file;
 mod run_name;
@@ -38,6 +39,7 @@ mod signature_tests;
 mod stale_files;
 mod subject_traits;
 mod task;
+mod twin;
 mod workers;
 
 use std::io::{self, Write as _};

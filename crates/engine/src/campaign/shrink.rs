@@ -11,12 +11,10 @@ use std::time::Duration;
 use quorate_history::Error;
 
 use super::subject_traits::group_of;
-use super::{Failure, Outcome, RunOptions, Schedule, nondeterminism};
+use super::{Failure, Outcome, Schedule, nondeterminism, twin};
 use crate::stopwatch::Stopwatch;
 use crate::{Cancellation, Fault, Nanos, TraceHash, minimize};
 
-/// At most this many schedules that lack one entry are run to find one that passes.
-const MAX_PASSING_CANDIDATES: usize = 4;
 /// After a cancellation, the traced run of the best schedule may still take this long.
 const TRACE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -62,6 +60,8 @@ pub struct Shrunk<S> {
     pub reruns: u32,
     /// An entry in words, and the schedule without it, which passes.
     pub passing: Option<(String, Arc<S>)>,
+    /// The traced run of that schedule.
+    pub(super) passing_outcome: Option<Outcome>,
     /// Whether the traced run was cancelled.
     pub(super) lacks_trace: bool,
     /// The trace hash of the schedule before shrinking, if a run of it has ended.
@@ -92,7 +92,7 @@ pub fn try_shrink<S: Schedule>(
     };
     let repeats = !failure.is_nondeterminism();
     let mut original_hash = None;
-    let mut passing = None;
+    let mut candidates = Vec::new();
     end.scope(|| {
         // The traced run repeats the failure too, so a single attempt would add nothing.
         let may_shrink = repeats && limits.reruns > 1;
@@ -100,7 +100,7 @@ pub fn try_shrink<S: Schedule>(
             original_hash = shrinker.outcome.as_ref().map(|outcome| outcome.trace_hash);
             if !shrinker.is_over() {
                 S::shrink(&mut shrinker);
-                passing = longest_passing(&shrinker.best);
+                candidates = twin::candidates(&shrinker.best);
             }
         }
         S::drop_checkpoints();
@@ -108,8 +108,13 @@ pub fn try_shrink<S: Schedule>(
     let Shrinker { best, mut failure, outcome: untraced, reruns, .. } = shrinker;
     let is_original = best == *schedule;
     let schedule = Arc::new(best);
-    let timeout = delayed(stop, TRACE_TIMEOUT);
-    let traced = timeout.scope(|| schedule.try_run(RunOptions { trace: true }));
+    let timeout = delayed(stop.clone(), TRACE_TIMEOUT);
+    let next = Vec::from_iter(candidates.iter().map(|(_, less)| &**less));
+    let traced = timeout.scope(|| schedule.run_traced(&next));
+    // The twin gets as much time as the search had, which may have used all of its own.
+    let twin = end_of_search(stop, limits.time).scope(|| twin::find(candidates));
+    let (passing, passing_outcome) = twin.unzip();
+    S::drop_checkpoints();
     let lacks_trace = traced.is_err() && timeout.is_due();
     let outcome = if lacks_trace {
         untraced.unwrap_or_else(|| Outcome { failure: Some(failure.clone()), ..Outcome::default() })
@@ -121,7 +126,16 @@ pub fn try_shrink<S: Schedule>(
     if repeats && outcome.failure.as_ref() != Some(&failure) {
         failure = nondeterminism::explain(&schedule, [Some(&failure), outcome.failure.as_ref()]);
     }
-    Ok(Shrunk { schedule, outcome, failure, reruns, passing, lacks_trace, original_hash })
+    Ok(Shrunk {
+        schedule,
+        outcome,
+        failure,
+        reruns,
+        passing,
+        passing_outcome,
+        lacks_trace,
+        original_hash,
+    })
 }
 
 /// Like [`try_shrink`], with the error as a text.
@@ -259,22 +273,6 @@ impl<S: Schedule> Shrinker<S> {
             }
         }
     }
-}
-
-/// Looks for a schedule that passes and lacks only one entry, a fault if there are any. It tries
-/// the last entries first, as they are the nearest to the failure.
-fn longest_passing<S: Schedule>(schedule: &S) -> Option<(String, Arc<S>)> {
-    let without_fault = (0..schedule.faults().len()).rev().map(|at| {
-        let mut less = schedule.clone();
-        let text = less.faults_mut().remove(at).describe(&|node| schedule.node_name(node));
-        #[expect(deprecated, reason = "released schedules implement it")]
-        (less.with_node_names(&text), less)
-    });
-    let candidates = without_fault.chain(schedule.without_one_entry()).take(MAX_PASSING_CANDIDATES);
-    candidates
-        .take_while(|_| !Cancellation::current().is_due())
-        .map(|(without, less)| (without, Arc::new(less)))
-        .find(|(_, less)| less.rerun().is_ok_and(|run| run.failure.is_none()))
 }
 
 /// Divides a fault's duration, down to a millisecond.

@@ -9,7 +9,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::repro::Head;
-use super::{Artifacts, Failure, Schedule};
+use super::{Artifacts, Failure, Schedule, twin};
 use crate::files;
 
 /// Prepares a folder for a run that has this failure, or none.
@@ -27,6 +27,7 @@ pub(super) fn remove<S: Schedule>(folder: &Path, failure: Option<&Failure>) -> i
         remove_file(&repro_full)?;
         remove_repros(&folder.join("others"))?;
     }
+    remove_run::<S>(&folder.join(twin::FOLDER))?;
     let named = S::NAMED_FILES.iter().map(|(_, name)| name);
     for name in named.chain(S::OTHER_FILES).chain(&["failure.json", "cause.jsonl"]) {
         let path = folder.join(name);

@@ -226,6 +226,16 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
         self.run(RunOptions::default())
     }
 
+    /// Runs the schedule with a whole trace. It may leave checkpoints for the schedules that are run
+    /// `next` in this way, and begin at such a one.
+    ///
+    /// # Errors
+    /// Like [`Schedule::run`].
+    #[doc(hidden)]
+    fn run_traced(self: &Arc<Self>, _next: &[&Self]) -> Result<Outcome, Error> {
+        self.try_run(RunOptions { trace: true })
+    }
+
     /// Frees the checkpoints that this thread's runs have left.
     fn drop_checkpoints() {}
 

@@ -45,6 +45,10 @@ pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
             })
         }
         RunMode::FromCheckpoint { .. } => on_own_thread(move || from_start(&plan, false, None)),
+        RunMode::Traced { checkpoint_times } if plan.maelstrom.is_none() => {
+            with_checkpoints(move |checkpoints| traced(&plan, &checkpoint_times, checkpoints))
+        }
+        RunMode::Traced { .. } => on_own_thread(move || from_start(&plan, true, None)),
         RunMode::UntilError => on_own_thread(move || until_error(&plan)),
         RunMode::FromStart { is_traced, until } => {
             on_own_thread(move || from_start(&plan, is_traced, until))
@@ -102,6 +106,32 @@ fn from_start(
     let until = until.as_ref().map(|(time, folder)| (*time, folder.as_path()));
     let turns = SharedTurns::default();
     attempts(&turns, |_| begin(plan, is_traced, &turns)?.run(until, &mut |_, _| {}))
+}
+
+fn traced(
+    plan: &Arc<Plan>,
+    checkpoint_times: &BTreeSet<WorldTime>,
+    checkpoints: &mut Checkpoints,
+) -> Result<Run, Error> {
+    let turns = SharedTurns::default();
+    attempts(&turns, |found| {
+        found.into_iter().for_each(|turn| checkpoints.drop_after(plan, turn.step));
+        // The run that leaves the checkpoints is the one that a replay has to repeat.
+        let latest = checkpoint_times.is_empty().then_some(WorldTime::from_nanos(u64::MAX));
+        let restored = checkpoints.restore(plan, latest);
+        let is_from_checkpoint = restored.is_some();
+        let mut run =
+            restored.map_or_else(|| Simulation::new(plan, true), Ok).map_err(cannot_trace)?;
+        run.supervisor.share_endless_turns(&turns);
+        run.checkpoint_times.clone_from(checkpoint_times);
+        let mut run = run.run(None, &mut |run, wanted| {
+            if let Some(until) = wanted.filter(|time| run.checkpoint_times.remove(time)) {
+                checkpoints.save(run, plan, until);
+            }
+        })?;
+        run.outcome.is_from_checkpoint = is_from_checkpoint;
+        Ok(run)
+    })
 }
 
 fn until_error(plan: &Plan) -> Result<Run, Error> {

@@ -94,6 +94,8 @@ struct Simulation<'a> {
     state: State,
     /// In a run that explores, the features that it need not report, until it begins to collect.
     common: Option<Arc<BTreeSet<u64>>>,
+    /// The times of the plan at which other runs will begin, besides those of its branches.
+    checkpoint_times: BTreeSet<WorldTime>,
 }
 
 /// All of a run but its real processes. A checkpoint has a clone of it.
@@ -129,7 +131,7 @@ impl<'a> Simulation<'a> {
     /// Its supervisor has no processes yet.
     fn with_state(plan: &'a Plan, state: State) -> io::Result<Simulation<'a>> {
         let supervisor = Supervisor::new(plan.machines.spin_limit, plan.machines.memory_bytes)?;
-        Ok(Simulation { plan, supervisor, state, common: None })
+        Ok(Simulation { plan, supervisor, state, common: None, checkpoint_times: BTreeSet::new() })
     }
 
     /// Runs to the end, or to a time at which it leaves the nodes' files in a folder.
@@ -163,7 +165,7 @@ impl<'a> Simulation<'a> {
             if let Some(notice) = self.supervisor.run_until(kernel, limit, steps) {
                 self.dispatcher().handle_notice(notice)?;
             } else if let Some((at, entry)) = timeline.pop_until(kernel.now().min(next_own)) {
-                if entry.is_first_at_fork(self.plan, at) {
+                if entry.is_first_at_fork(self.plan, at) || self.checkpoint_times.contains(&at) {
                     pause(self, Some(at));
                 }
                 if matches!(entry, Planned::Branch(number) if number + 1 == self.plan.branches.len())

@@ -1,0 +1,69 @@
+//! Turns an explanation into the steps of a report, as many as a screen holds.
+
+use quorate_page::{ExplainedStep, Explanation};
+
+use super::failure_report::MAX_LINES;
+use super::{FailureReport, Happening, Schedule};
+use crate::WorldTime;
+
+/// A report keeps so many steps even if its heading is long.
+const MIN_STEPS: usize = 10;
+/// A report shows a step of the twin for so many of the failing run.
+const STEPS_PER_STEP_OF_TWIN: usize = 5;
+const PARTING: &str = "── the passing run parts here; + marks what it lacks ──";
+
+/// All that a report can say of what happened.
+pub(super) struct ReportSteps {
+    pub(super) explanation: Explanation,
+    /// The time of the first event that the twin lacks.
+    pub(super) parted_at: Option<WorldTime>,
+    /// The main events that only the twin has, if the subject knows which those are.
+    pub(super) chronicle_of_twin: Vec<Happening>,
+    /// Why there are no steps, if there is no trace.
+    pub(super) remark: Option<Happening>,
+    /// The explanation that `quorate check` gives for an invalid history.
+    pub(super) verdict: Option<Happening>,
+}
+
+impl ReportSteps {
+    /// Gives the report as many of the most telling steps as fit.
+    pub(super) fn fill<S: Schedule>(&self, report: &mut FailureReport<S>) {
+        let most = self.explanation.steps.len().max(MAX_LINES);
+        for count in (MIN_STEPS..=most).rev() {
+            report.happened = self.happened(count);
+            if let Some((_, instead)) = &mut report.without {
+                *instead = self.instead(count / STEPS_PER_STEP_OF_TWIN);
+            }
+            if report.to_string().lines().count() <= MAX_LINES {
+                return;
+            }
+        }
+    }
+
+    /// The `count` most telling steps of the failing run.
+    pub(super) fn happened(&self, count: usize) -> Vec<Happening> {
+        let steps = Vec::from_iter(self.explanation.steps.iter().filter(|it| it.rank < count));
+        let mut lines = Vec::from_iter(steps.iter().copied().map(happening));
+        if let Some((comparison, at)) = self.explanation.comparison.as_ref().zip(self.parted_at) {
+            for (line, step) in lines.iter_mut().zip(&steps) {
+                let is_only_here = comparison.only_failing.contains(&step.position);
+                line.text.insert_str(0, if is_only_here { "+ " } else { "  " });
+            }
+            let shared = steps.partition_point(|step| step.position < comparison.shared);
+            lines.insert(shared, Happening { at, text: PARTING.to_owned() });
+        }
+        self.remark.iter().cloned().chain(lines).chain(self.verdict.clone()).collect()
+    }
+
+    fn instead(&self, count: usize) -> Vec<Happening> {
+        if !self.chronicle_of_twin.is_empty() {
+            return self.chronicle_of_twin.iter().take(count).cloned().collect();
+        }
+        let steps = self.explanation.comparison.iter().flat_map(|it| &it.instead);
+        steps.filter(|step| step.rank < count).map(happening).collect()
+    }
+}
+
+fn happening(step: &ExplainedStep) -> Happening {
+    Happening { at: WorldTime::from_nanos(step.time), text: step.text.clone() }
+}

@@ -23,6 +23,7 @@ INTERNAL_CRATES = {
     "quorate_hooks",
     "quorate_image",
     "quorate_linux",
+    "quorate_traffic",
 }
 # Programs on stable Rust cannot name these.
 UNSTABLE_TRAITS = {"Freeze", "UnsafeUnpin", "StructuralPartialEq", "TrivialClone"}

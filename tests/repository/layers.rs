@@ -37,7 +37,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("linux", &["engine", "history", "hooks", "image", "vfs"]),
     ("image", &["history"]),
     ("compose", &["engine", "history"]),
-    ("run", &["checker", "compose", "engine", "history", "image", "linux"]),
+    ("traffic", &["page"]),
+    ("run", &["checker", "compose", "engine", "history", "image", "linux", "traffic"]),
     (
         "sim",
         &[

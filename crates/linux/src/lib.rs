@@ -15,6 +15,7 @@
 //! | `bytecode` | inserts calls of hooks into Java's classes |
 //! | `sdk_library` | the library that Antithesis' SDKs load |
 //! | `trace` | collects the events of a run |
+//! | `capture` | keeps the payloads of a traced run's packets |
 //! | `container` | what makes a machine a container |
 //! | `host_files` | the host's files as a run sees them |
 //! | `machine_settings` | file systems, users, scheduling and stalls |
@@ -43,6 +44,7 @@ cfg_if::cfg_if! {
     if #[cfg(all(target_os = "linux", target_arch = "x86_64"))] {
         pub mod binary;
         mod bytecode;
+        mod capture;
         pub mod debugger;
         pub mod kernel;
         mod sdk_library;

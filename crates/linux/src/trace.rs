@@ -1,23 +1,32 @@
 //! Collects the events of a run, if they are wanted.
 
 use std::path::Path;
+use std::sync::Arc;
 
+use quorate_engine::trace::capture::Connection;
 use quorate_engine::trace::{DiskOperation, DiskOutcome, Kind, TraceEvent};
 use quorate_engine::{NodeId, WorldTime};
 
 use crate::DATA_DIRECTORY;
+use crate::capture::Capture;
 
 #[derive(Clone, Debug)]
 pub struct Trace {
     events: Option<Vec<TraceEvent>>,
     steps: u64,
+    pub(crate) capture: Option<Capture>,
     /// If it is set, only about this many events are kept from the beginning and from the end.
     pub max_events_at_each_end: Option<usize>,
 }
 
 impl Trace {
     pub(crate) fn new(is_on: bool) -> Trace {
-        Trace { events: is_on.then(Vec::new), steps: 0, max_events_at_each_end: None }
+        Trace {
+            events: is_on.then(Vec::new),
+            steps: 0,
+            capture: is_on.then(Capture::default),
+            max_events_at_each_end: None,
+        }
     }
 
     pub(crate) fn is_on(&self) -> bool {
@@ -26,6 +35,14 @@ impl Trace {
 
     pub fn take(&mut self) -> Vec<TraceEvent> {
         self.events.take().unwrap_or_default()
+    }
+
+    pub fn take_connections(&mut self) -> Vec<Arc<Connection>> {
+        self.capture.take().unwrap_or_default().connections
+    }
+
+    pub(crate) fn last_step(&self) -> u64 {
+        self.steps.saturating_sub(1)
     }
 
     /// Adds an event that belongs to no node.
@@ -51,6 +68,8 @@ impl Trace {
             let text = "some steps are left out here, since there are too many".to_owned();
             let gap = TraceEvent::of_world(events[kept].time, Kind::Note { text });
             events.splice(kept..events.len() - kept, [gap]);
+            // A stream cannot be decoded without its middle, and keeping that would lift the limit.
+            self.capture = None;
         }
     }
 

@@ -14,6 +14,9 @@
 //! assert_eq!(lines[1]["disk"][1]["action"], "sync");
 //! ```
 
+#[doc(hidden)]
+pub mod capture;
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};

@@ -41,6 +41,7 @@ mod search;
 mod shipped_files;
 mod simulated_linux;
 mod syscall_probes;
+mod traffic;
 mod unfinished_lines;
 mod unsimulated_calls;
 mod writable_layer;
@@ -69,6 +70,8 @@ fn main() {
         ["@queue-client", mistake] => maelstrom_node::queue_client(mistake),
         ["@listener", port, seconds, manner] => ended_servers::listen(port, seconds, manner),
         ["@caller", port, times, manner] => ended_servers::call(port, times, manner),
+        ["@web-server"] => traffic::serve(),
+        ["@web-client", host] => traffic::call(host),
         ["@probe", name] => syscall_probes::run(name),
         #[cfg(unix)]
         _ if std::env::var_os("QUORATE_CACHE").is_none() => {
@@ -96,6 +99,7 @@ fn main() {
                 printed_errors::tests(),
                 killed_writes::tests(),
                 last_reads::tests(),
+                traffic::tests(),
                 unfinished_lines::tests(),
                 unsimulated_calls::tests(),
                 writable_layer::tests(),

@@ -141,6 +141,11 @@ impl Network {
         (socket.remote, socket.stage) = (Some(Address::Internet(to)), ConnectStage::Connecting);
         (socket.error, socket.flow.has_fin, socket.flow.to) = (None, false, node);
         socket.has_connected = true;
+        if !socket.asks_name_server(world)
+            && let Some(capture) = &mut world.trace.capture
+        {
+            socket.flow.captured = Some(capture.open(socket.node, node, to.port()));
+        }
         self.send_open(world, id);
         Err(Errno::EINPROGRESS)
     }

@@ -68,7 +68,9 @@ impl Links {
         if from != to {
             world.reach(from, Moment::Send);
             world.trace.step(world.now, from, Kind::Run, |step| {
-                step.sent.push(Sent::new(to.0, number, trace::SendOutcome::Sent, text()));
+                let mut sent = Sent::new(to.0, number, trace::SendOutcome::Sent, text());
+                sent.is_packet = true;
+                step.sent.push(sent);
             });
         }
         number

@@ -2,6 +2,7 @@
 //! leaves the simulation.
 
 mod address;
+mod capturing;
 mod closing;
 mod connect;
 mod interfaces;

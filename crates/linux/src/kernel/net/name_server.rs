@@ -80,7 +80,7 @@ impl Network {
             let has_space = self[id].queue.bytes < self[id].receive_buffer();
             let reply = self.reply(world, self[id].node, query, u16::MAX.into());
             let Some(reply) = reply.filter(|_| has_space) else {
-                return self.break_connection(id, Errno::ECONNRESET);
+                return self.break_connection(world, id, Errno::ECONNRESET);
             };
             let framed = [&(reply.len() as u16).to_be_bytes()[..], &reply].concat();
             self[id].queue.push(Message::new(framed, Envelope::default()));

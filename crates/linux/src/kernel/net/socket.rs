@@ -10,6 +10,7 @@ use quorate_engine::{Nanos, NodeId, WorldTime};
 
 use super::address::{Address, Family};
 use super::queue::{Queue, Ucred};
+use crate::capture::EndId;
 use crate::kernel::epoll::Events;
 use crate::kernel::ids::FileId;
 
@@ -120,6 +121,8 @@ pub(super) struct Flow {
     pub(super) is_abandoned: bool,
     /// The beginning of a query for the name server, which has no socket to hold it.
     pub(super) partial_query: Vec<u8>,
+    /// This end in the capture of a traced run.
+    pub(super) captured: Option<EndId>,
 }
 
 #[derive(Clone, Debug)]

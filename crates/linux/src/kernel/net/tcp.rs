@@ -7,6 +7,7 @@
 
 use nix::errno::Errno;
 use nix::libc;
+use quorate_engine::trace::capture::Ending;
 use quorate_engine::{Nanos, WorldTime};
 
 use super::Network;
@@ -14,6 +15,7 @@ use super::address::Address;
 use super::links::{describe, gets_through, note_arrival};
 use super::queue::{Envelope, Message};
 use super::socket::{Binding, ConnectStage, Payload, Protocol, Segment, Socket, State};
+use crate::capture::Capture;
 use crate::kernel::ids::FileId;
 use crate::kernel::world::{Event, NetworkEvent, World};
 
@@ -86,6 +88,7 @@ impl Network {
             self[id].flow.bytes += part.len();
             self.send_segment(world, id, Payload::Data(part.to_vec()));
         }
+        self[id].capture(world, Capture::end_write);
     }
 
     pub(super) fn send_segment(&mut self, world: &mut World, id: FileId, payload: Payload) {
@@ -98,6 +101,7 @@ impl Network {
         let delay = self.links.outcome(world, from, to).arrives;
         let (arrives, is_lost) = (world.now + delay.unwrap_or(retry), delay.is_none());
         let number = self.links.note_sent(world, (from, to), || socket.describe(&payload));
+        socket.capture_sent(world, number, &payload);
         socket.flow.segments.push_back(Segment { payload, arrives, number, is_lost });
         if socket.flow.segments.len() == 1 {
             self.transmit_at(world, id, arrives);
@@ -149,7 +153,7 @@ impl Network {
                 (None, false, if is_answered { 0 } else { flow.unacknowledged + 1 });
             let segment = flow.segments.pop_front().expect("it has one");
             note_arrival(world, (from, to), number, true);
-            self.receive_segment(world, id, segment.payload);
+            self.receive_segment(world, id, number, segment.payload);
         }
         self.finish_if_drained(world, id);
     }
@@ -162,7 +166,7 @@ impl Network {
         let (since, wait) = socket.flow.stuck.map_or((now, first), doubled);
         let gives_up = since + socket.retransmit_timeout(payload);
         if now >= gives_up || socket.flow.is_abandoned {
-            self.break_connection(id, Errno::ETIMEDOUT);
+            self.break_connection(world, id, Errno::ETIMEDOUT);
             return self.repeat_unanswered_opens(world);
         }
         socket.flow.stuck = Some((since, wait));
@@ -170,7 +174,7 @@ impl Network {
     }
 
     /// Handles a segment of the socket `id` at the other machine.
-    fn receive_segment(&mut self, world: &mut World, id: FileId, payload: Payload) {
+    fn receive_segment(&mut self, world: &mut World, id: FileId, number: u64, payload: Payload) {
         if let Payload::Data(bytes) = &payload {
             let was_full = self[id].flow.bytes >= self[id].send_buffer();
             self[id].flow.bytes -= bytes.len();
@@ -189,14 +193,16 @@ impl Network {
             (Payload::Data(_), Some(peer))
                 if self[peer].is_read_shut && self[peer].is_write_shut =>
             {
-                self.reset(peer);
+                self.reset(world, peer);
                 self.send_reset(world, to, id, world.now);
             }
             (Payload::Data(bytes), Some(peer)) => {
+                self[id].capture_data_arrival(world, number);
                 self[peer].queue.push(Message::new(bytes, Envelope::default()));
                 self.notify(peer, libc::EPOLLIN);
             }
             (Payload::Close, Some(peer)) => {
+                self[peer].capture_ending(world, Ending::ClosedByPeer);
                 self[peer].flow.has_fin = true;
                 self.shut(peer, true, false);
                 self.finish_if_drained(world, peer);
@@ -220,6 +226,7 @@ impl Network {
     }
 
     fn receive_open(&mut self, world: &mut World, id: FileId) {
+        self[id].capture_open_arrival(world);
         let (node, local, remote) =
             (self[id].node, self[id].local.clone(), self[id].remote.clone());
         if local == remote {
@@ -240,12 +247,14 @@ impl Network {
         socket.binding = Binding { keeps_port: false, ..binding };
         self.hold_port(accepted, self[accepted].endpoint().port());
         self[id].peer = Some(accepted);
+        self[accepted].flow.captured = self[id].capture(world, Capture::accept);
         self.send_segment(world, accepted, Payload::Accept);
         self.start_keep_alive(world, accepted);
     }
 
     pub(super) fn establish(&mut self, world: &mut World, id: FileId) {
         self[id].state = State::Connected;
+        self[id].capture(world, |capture, end| capture.connection(end).is_established = true);
         self.notify(id, libc::EPOLLOUT);
         self.start_keep_alive(world, id);
     }

@@ -1,6 +1,7 @@
 //! How a connection of TCP ends: by a FIN from each side, by a reset, or by a timeout.
 
 use nix::errno::Errno;
+use quorate_engine::trace::capture::Ending;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 
 use super::Network;
@@ -40,6 +41,9 @@ impl Network {
     }
 
     pub(super) fn close_tcp(&mut self, world: &mut World, id: FileId, loses_data: bool) {
+        let ending =
+            if world.has_power(self[id].node) { Ending::Closed } else { Ending::PowerLoss };
+        self[id].capture_ending(world, ending);
         self.drop_queue(id);
         match self[id].state {
             State::Connected if loses_data || self[id].is_aborting() => self.abort(world, id),
@@ -107,10 +111,10 @@ impl Network {
         let is_through = gets_through(world, from, socket.node);
         match socket.state {
             State::Connecting if is_through => {
-                self.break_connection(id, Errno::ECONNREFUSED);
+                self.break_connection(world, id, Errno::ECONNREFUSED);
                 self.forget_source(id);
             }
-            State::Connected if is_through => self.reset(id),
+            State::Connected if is_through => self.reset(world, id),
             // Linux would send again what was not acknowledged, and get the same answer.
             State::Connecting if socket.peer.is_none() => self.send_open(world, id),
             State::Connecting | State::Connected if socket.flow.segments.is_empty() => {
@@ -123,12 +127,17 @@ impl Network {
         }
     }
 
-    pub(super) fn reset(&mut self, id: FileId) {
+    pub(super) fn reset(&mut self, world: &mut World, id: FileId) {
         let is_in_close_wait = self[id].flow.has_fin && !self[id].is_write_shut;
-        self.break_connection(id, if is_in_close_wait { Errno::EPIPE } else { Errno::ECONNRESET });
+        self.break_connection(
+            world,
+            id,
+            if is_in_close_wait { Errno::EPIPE } else { Errno::ECONNRESET },
+        );
     }
 
-    pub(super) fn break_connection(&mut self, id: FileId, errno: Errno) {
+    pub(super) fn break_connection(&mut self, world: &mut World, id: FileId, errno: Errno) {
+        self[id].capture_error(world, errno);
         self.clear_flow(id);
         self[id].error = Some(errno);
         self.shut(id, true, true);
@@ -149,6 +158,7 @@ impl Network {
 
     /// Makes a socket ready for another `connect` or `listen`.
     pub(super) fn disconnect(&mut self, world: &mut World, id: FileId) {
+        self[id].capture_ending(world, Ending::Closed);
         self.drop_backlog(world, id);
         if matches!(self[id].state, State::Connecting | State::Connected) {
             self[id].error = Some(Errno::ECONNRESET);
@@ -173,7 +183,7 @@ impl Network {
                 && socket.node != socket.flow.to
                 && [socket.node, socket.flow.to].contains(&node)
         });
-        ends.iter().for_each(|id| self.break_connection(*id, Errno::ECONNRESET));
+        ends.iter().for_each(|id| self.break_connection(world, *id, Errno::ECONNRESET));
         self.repeat_unanswered_opens(world);
         ends.len().div_ceil(2)
     }

@@ -8,6 +8,7 @@ use quorate_engine::{Count, NodeId};
 
 use super::Network;
 use super::address::Address;
+use super::capturing::step_of_packet;
 use super::interfaces::{ethernets, route};
 use super::links::{describe, gets_through, note_arrival};
 use super::name_server::is_name_server;
@@ -104,6 +105,11 @@ impl Network {
         let number = self.links.note_sent(world, (socket.node, node), text);
         let outcome = self.links.outcome(world, socket.node, node);
         let datagram = Datagram { from: (socket.node, from), to: (node, to), number, message };
+        let step = step_of_packet(world, socket.node, node);
+        if let Some(capture) = &mut world.trace.capture {
+            let sender = capture.datagram_sender(datagram.from, datagram.to);
+            capture.send(sender, number, &datagram.message.bytes, step);
+        }
         world.faults.count(Count::MessageDuplicated, outcome.duplicate.is_some().into());
         world.faults.count(Count::MessageReplayed, outcome.replay.is_some().into());
         for delay in [outcome.arrives, outcome.duplicate, outcome.replay].into_iter().flatten() {
@@ -137,6 +143,11 @@ impl Network {
             self.note_unserved(world, to, &Address::Internet(destination));
         }
         if let Some(id) = receiver.filter(|_| !world.refuses(from, to)) {
+            let step = step_of_packet(world, to, from);
+            if let Some(capture) = &mut world.trace.capture {
+                let sender = capture.datagram_sender((from, source), (to, destination));
+                capture.arrive(sender, number, step);
+            }
             self.enqueue_datagram(id, message);
         } else if let Some(sender) =
             self.receiver(world, (from, Protocol::Udp), destination, source)

@@ -1,0 +1,78 @@
+//! Decodes the packets of a traced run into requests and their answers.
+//!
+//! A connection's first bytes choose its decoder. That reads as far as it understands, and the rest
+//! is shown as text or by its size. So no input is an error. Only `quorate-run` uses this crate, and
+//! its API may change with any release.
+//!
+//! | module | job |
+//! | --- | --- |
+//! | `exchanges` | says what became of a request, given how its connection ended |
+//! | `http` | HTTP/1, HTTP/2, gRPC and WebSocket |
+//! | `sql` | PostgreSQL and MySQL |
+//! | `redis`, `resp` | Redis' commands, and the values that they consist of |
+//! | `unknown` | all other bytes |
+//! | `conversation` | the two streams of a connection, and the calls that were found in them |
+//! | `reader` | takes numbers and strings from bytes |
+//! | `text`, `secrets` | make one short line without passwords |
+#![doc(hidden)]
+
+mod conversation;
+mod exchanges;
+mod http;
+mod reader;
+mod redis;
+mod resp;
+mod secrets;
+mod sql;
+mod text;
+mod unknown;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use quorate_page::trace::TraceEvent;
+use quorate_page::trace::capture::Connection;
+
+use crate::conversation::{Call, Conversation, Payload};
+use crate::http::{http1, http2};
+use crate::sql::{mysql, postgres};
+
+/// Adds each request of these connections to the step that sent its last byte.
+pub fn add_exchanges(connections: &[Arc<Connection>], events: &mut [TraceEvent]) {
+    let mut steps = Vec::from_iter(events.iter_mut().filter(|event| event.step.is_some()));
+    let answered = connections.iter().filter(|it| !it.server.packets.is_empty());
+    let answering_ports = BTreeSet::from_iter(answered.map(|it| it.port));
+    for (number, connection) in (0..).zip(connections) {
+        let calls = calls(connection, answering_ports.contains(&connection.port));
+        for (step, exchange) in exchanges::of_connection(number, connection, calls) {
+            if let Ok(index) = steps.binary_search_by_key(&Some(step), |event| event.step) {
+                steps[index].exchanges.push(exchange);
+            }
+        }
+    }
+}
+
+/// `port_answers` says whether a server at this port has sent anything in the run.
+fn calls(connection: &Connection, port_answers: bool) -> Vec<Call> {
+    if connection.is_udp {
+        return unknown::datagrams(&connection.client);
+    }
+    let client = Payload::of(&connection.client);
+    let server = Payload::of(&connection.server);
+    let mut conversation = Conversation::new(&client, &server);
+    let asked = conversation.client.rest();
+    let answered = conversation.server.rest();
+    if http2::begins(asked) {
+        http2::decode(&mut conversation, None);
+    } else if http1::begins(asked) {
+        http1::decode(&mut conversation);
+    } else if postgres::begins(asked) {
+        postgres::decode(&mut conversation);
+    } else if mysql::begins(answered) {
+        mysql::decode(&mut conversation);
+    } else if redis::begins(asked, answered) {
+        redis::decode(&mut conversation);
+    }
+    unknown::decode_rest(&mut conversation, port_answers);
+    conversation.calls
+}

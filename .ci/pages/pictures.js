@@ -1,9 +1,10 @@
 "use strict";
 // node pictures.js PROGRAM RUN FOLDER: the pictures of README.md and docs/testing/debugging-a-seed.md, of a failing seed's
-// folder.
+// folder, and that of the shop's double charge beside its twin.
 const { execFileSync, spawn } = require("node:child_process");
 const path = require("node:path");
 const { launch, isReady } = require("./browser.js");
+const { findDoubleCharge } = require("./shop.js");
 
 (async () => {
   const [program, run, folder] = process.argv.slice(2).map((name) => path.resolve(name));
@@ -35,5 +36,9 @@ const { launch, isReady } = require("./browser.js");
   await page.waitForTimeout(500);
   await page.screenshot({ path: path.join(folder, "step-by-step.png") });
   server.kill();
+  await page.setViewportSize({ width: 1280, height: 800 });
+  await page.goto("file://" + path.join(findDoubleCharge(program, path.join(run, "shop")), "index.html"));
+  await isReady(page);
+  await page.screenshot({ path: path.join(folder, "two-runs.png") });
   await browser.close();
 })();

@@ -1,11 +1,12 @@
 "use strict";
-// node test.js PROGRAM: pages of several histories and of a run, and a run step by step, as somebody uses them.
+// node test.js PROGRAM: pages of several histories and runs, and a run step by step, as somebody uses them.
 const assert = require("node:assert/strict");
 const { execFileSync, spawn } = require("node:child_process");
 const fs = require("node:fs");
 const os = require("node:os");
 const path = require("node:path");
 const { launch, isReady } = require("./browser.js");
+const { findDoubleCharge } = require("./shop.js");
 
 const program = path.resolve(process.argv[2]);
 const folder = fs.mkdtempSync(path.join(os.tmpdir(), "pages-"));
@@ -14,6 +15,7 @@ const file = (name) => path.join(folder, name);
 
 // Names that would do something if they were taken for more than text.
 const EVIL = "<script>window.evil = 1</script>\"'&\u202e\u0007";
+const LONG_LINE = `${"word ".repeat(2000)}the end of a long line`;
 const lines = [
   { format: "quorate-history", version: 1, model: "register", source: {} },
   { time: 10, client: 1, id: 1, type: "invoke", op: { f: "write", key: EVIL, value: EVIL } },
@@ -56,13 +58,71 @@ function writeProcesses(name) {
   ask(1, { f: "write", key: "x", value: 1 }, {}, [write]);
   idle(25_000);
   step(0, "power_loss", { disk: [{ ...write, fate: "lost" }] });
-  step(0, "boot", { incarnation: 2, output: [{ stderr: `the log is empty ${EVIL}` }] });
+  step(0, "boot", { incarnation: 2, output: [{ stderr: `the log is empty ${EVIL}` }, { stdout: LONG_LINE }] });
   idle(25_000);
   ask(2, { f: "read", key: "x" }, { value: null });
   fs.mkdirSync(file(name));
   for (const [part, all] of [["trace", events], ["history", history]]) {
     fs.writeFileSync(file(`${name}/${part}.jsonl`), all.map((line) => JSON.stringify(line)).join("\n"));
   }
+}
+
+const box = (page, selector) => page.locator(selector).first().boundingBox();
+const texts = (page, selector) => page.locator(selector).allTextContents();
+
+// The page of the shop's double charge.
+async function compareRuns(page) {
+  const [, order] = (await page.textContent("#finding")).match(/order (\d) was charged \d times/);
+  assert.match((await texts(page, "#lanes h2")).join("\n"), /Failing run\n.*Passing run without: \w/, "it opens on both runs");
+  const frame = await box(page, "#scroller");
+  const parting = await box(page, ".parting");
+  assert.ok(parting.y >= frame.y && parting.y < frame.y + frame.height, "where they part");
+
+  await page.click("#views >> text=All differences");
+  const request = `worker → payments: POST /charges {"order": ${order}}`;
+  const extra = await texts(page, ".side-0.only");
+  assert.ok(extra.some((text) => text.startsWith(`+${request} → 201`)), `the second charge is one row, with a sign: ${extra}`);
+  assert.equal(await page.locator(".cell[data-row]:not(.only)").count(), 0, "and what both runs do is left out");
+  assert.ok(await page.locator("#arrows .request + .answer").count(), "a request and its answer have an arrow each");
+
+  await page.click("#views >> text=All events");
+  const times = (await texts(page, "#rows li:not(.banner) time")).map(Number);
+  assert.deepEqual(times, times.toSorted((one, other) => one - other), "both runs follow one clock");
+  assert.equal(await page.locator(".packet-sent").count(), 0, "packets are hidden");
+  await page.check("#packets");
+  assert.ok(await page.locator(".packet-sent").count(), "unless one asks for them");
+  await page.uncheck("#packets");
+  await page.click("#lanes .side-0 >> text=payments");
+  assert.doesNotMatch(await page.textContent("#rows"), /→ orders/, "a lane's name limits the view to its machine");
+  await page.click("#all-lanes");
+
+  for (const width of [800, 1280]) {
+    await page.setViewportSize({ width, height: 800 });
+    await page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));
+    assert.ok(await page.evaluate(() => document.getElementById("diagram").scrollWidth <= innerWidth), `both fit in ${width} px`);
+  }
+  const name = await box(page, "#lanes .side-0 .lane:text-is('payments')");
+  const line = await box(page, ".side-0.output p:has-text('charged order')");
+  assert.ok(Math.abs(line.x - (name.x + name.width / 2)) < 10, "a machine's output begins at its lane");
+}
+
+async function searchBothRuns(page) {
+  await page.keyboard.press("/");
+  await page.keyboard.type("→ ORDERS: post");
+  const [, count] = (await page.textContent("#shown")).match(/^(\d+) found \(.*[1-9]\d* failing, [1-9]\d* passing\)$/);
+  await page.keyboard.press("Enter");
+  assert.match(await page.textContent("#shown"), /^1 of /);
+  assert.equal((await texts(page, "[aria-current] mark")).join(""), "→ orders: POST", "the match is marked");
+  await page.keyboard.press("Shift+Enter");
+  assert.ok((await page.textContent("#shown")).startsWith(`${count} of ${count} `), "before the first comes the last");
+  await page.click(".cell.side-1:has(mark)");
+  const chosen = await page.textContent("#chosen");
+  assert.match(page.url(), /#passing-step-\d+$/, "a step of the passing run has a link");
+  await page.reload();
+  await isReady(page);
+  assert.equal(await page.textContent("#chosen"), chosen, "which leads to it");
+  await page.keyboard.press("ArrowDown");
+  assert.notEqual(await page.textContent("#chosen"), chosen, "the arrow keys choose a row");
 }
 
 (async () => {
@@ -121,14 +181,14 @@ function writeProcesses(name) {
 
   writeProcesses("processes");
   page = await view("processes", "processes.html");
-  const cause = await page.locator("#rows li:not(.gap, .violation)").allTextContents();
+  const cause = await page.locator("#rows .cell").allTextContents();
   assert.ok(cause.length <= 15, "it opens on a few steps");
   assert.match(cause.join("\n"), /writes <b>log \(lost with the power[^]*n0 loses power[^]*the log is empty/, "which tell the cause");
   for (const width of [390, 800, 1440]) {
     await page.setViewportSize({ width, height: 800 });
     await page.waitForFunction(() => document.getElementById("sheet").scrollWidth <= innerWidth);
   }
-  await page.click("#rows li:has-text('loses power')");
+  await page.click("#rows .cell:has-text('loses power')");
   assert.match(page.url(), /#step-75006$/, "each step has a link");
   await page.reload();
   await isReady(page);
@@ -136,11 +196,28 @@ function writeProcesses(name) {
   assert.match(await page.textContent("#rows .stderr"), /the log is empty <script>/, "with the nodes' output beside it");
   assert.ok((await page.locator("#rows li").count()) < 60, "of 200,000 rows only the visible ones are made");
   await page.fill("#words", "round 24999");
-  assert.match(await page.textContent("#shown"), /^2 of 200,0\d\d$/);
+  assert.match(await page.textContent("#shown"), /^2 found$/);
+  await page.check("#only-matches");
+  assert.equal(await page.locator("#rows .cell").count(), 2, "the search can hide the other rows");
+  await page.fill("#words", "the end of a long line");
+  await page.press("#words", "Enter");
+  assert.ok((await page.textContent("#whole")).endsWith(LONG_LINE), "a long line can be read in full");
   await page.fill("#words", "");
   await page.locator("#scroller").evaluate((scroller) => scroller.scrollTo(0, scroller.scrollHeight));
   await page.waitForSelector("#rows li:has-text('for its “read x”')");
   assert.equal(await page.evaluate(() => window.evil), undefined, "no text of a trace becomes markup");
+
+  const failure = findDoubleCharge(program, file("shop"));
+  page = await open("file://" + path.join(failure, "index.html"));
+  await isReady(page);
+  const reported = await texts(page, "#rows .cell");
+  await compareRuns(page);
+  await searchBothRuns(page);
+  page = await view(failure, "shop.html");
+  assert.deepEqual(await texts(page, "#rows .cell"), reported, "`view` finds the twin in the failure's folder");
+  fs.rmSync(path.join(failure, "passing"), { recursive: true });
+  page = await view(failure, "alone.html");
+  assert.ok((await page.isVisible(".failure")) && (await page.isHidden("text=All differences")), "and does without it");
 
   quorate("replay", "crash-loop", "--seed", "1", "--out", "run");
   page = await open("file://" + file("run/index.html"));
@@ -168,7 +245,7 @@ function writeProcesses(name) {
   await browser.close();
   assert.deepEqual(complaints, [], "the browser has nothing to complain about");
   fs.rmSync(folder, { recursive: true });
-  console.log("pages: opened, searched, linked, read on a phone, explained, travelled in time");
+  console.log("pages: opened, searched, linked, read on a phone, explained, compared, travelled in time");
 })().catch((error) => {
   console.error(error);
   process.exit(1);

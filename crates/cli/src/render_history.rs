@@ -16,7 +16,7 @@ use quorate_history::History;
 use quorate_judge::input::{name_of, read};
 use quorate_judge::{Judge, Judgement};
 use quorate_page::trace::TraceEvent;
-use quorate_page::{Finding, TracedRun};
+use quorate_page::{Finding, TracedRun, Twin};
 use serde_json::{Value, json};
 
 use crate::history_args::{self, FormatName};
@@ -59,12 +59,14 @@ pub(crate) fn draw_as(
     let history = match judgement.and_then(Judgement::history) {
         Some(history) => history,
         None if run.trace.is_empty() => &read(file, format.map(Into::into))?,
-        None => &run.history(file)?,
+        None => &read_history(file)?,
     };
     let of_run = judgement.is_none().then(|| Judge::new().history(history).ok()).flatten();
     let finding = judgement.map(Judgement::finding).or_else(|| run.finding(history));
     let title = run.title.unwrap_or_else(|| name_of(file));
     let mut page = TracedRun::new(title, history, &run.trace, finding);
+    // A judgement may find something else than the failure that the twin is free of.
+    page.twin = run.twin.as_ref().filter(|_| judgement.is_none()).map(TwinFiles::as_twin);
     page.anomalies = judgement.or(of_run.as_ref()).map(Judgement::drawings).unwrap_or_default();
     let mut content = Vec::new();
     match kind {
@@ -97,6 +99,7 @@ pub(crate) struct RunFiles {
     pub(crate) title: Option<String>,
     failure: Option<Failure>,
     pub(crate) trace: Vec<TraceEvent>,
+    twin: Option<TwinFiles>,
 }
 
 impl RunFiles {
@@ -104,13 +107,8 @@ impl RunFiles {
         let Some(folder) = history.parent().filter(|_| history.ends_with("history.jsonl")) else {
             return Ok(RunFiles::default());
         };
-        let mut run = RunFiles::default();
-        if let Ok(trace) = files::read(&folder.join("trace.jsonl")) {
-            let lines = trace.lines().map(serde_json::from_str).collect::<Result<_, _>>();
-            run.trace = lines.map_err(|error| {
-                Error::new(format!("{}: {error}", folder.join("trace.jsonl").display()))
-            })?;
-        }
+        let trace = read_trace(folder)?;
+        let mut run = RunFiles { trace, twin: TwinFiles::read(folder)?, ..RunFiles::default() };
         if let Some(Head { schedule, expected, .. }) = Head::read(&folder.join("repro.toml")) {
             run.title = Some(format!("{}, {}", schedule.scenario, schedule.run_name()));
             let text = |field| Some(expected.get(field)?.as_str()?.to_owned());
@@ -118,13 +116,6 @@ impl RunFiles {
             run.failure = violated.map(|(violation, message)| failure(folder, &violation, message));
         }
         Ok(run)
-    }
-
-    fn history(&self, file: &Path) -> Result<History, Error> {
-        let failed =
-            |error: &dyn std::fmt::Display| Error::new(format!("{}: {error}", name_of(file)));
-        let text = files::read(file).map_err(|error| failed(&error))?;
-        History::read(text.as_bytes()).map_err(|error| failed(&error))
     }
 
     /// The run's failure, with the operations that show it if the clients have seen it.
@@ -135,12 +126,54 @@ impl RunFiles {
     }
 }
 
+/// The nearest run that passes, which a failure's folder has in `passing/`.
+struct TwinFiles {
+    without: String,
+    history: History,
+    trace: Vec<TraceEvent>,
+}
+
+impl TwinFiles {
+    fn read(folder: &Path) -> Result<Option<TwinFiles>, Error> {
+        let fields = failure_fields(folder).unwrap_or_default();
+        let Some(without) = fields["passes_without"].as_str() else { return Ok(None) };
+        let passing = folder.join("passing");
+        let trace = read_trace(&passing)?;
+        if trace.is_empty() {
+            return Ok(None);
+        }
+        let history = read_history(&passing.join("history.jsonl"))?;
+        Ok(Some(TwinFiles { without: without.to_owned(), history, trace }))
+    }
+
+    fn as_twin(&self) -> Twin<'_> {
+        Twin { without: &self.without, history: &self.history, events: &self.trace }
+    }
+}
+
+/// No events if the folder has no trace.
+fn read_trace(folder: &Path) -> Result<Vec<TraceEvent>, Error> {
+    let file = folder.join("trace.jsonl");
+    let Ok(trace) = files::read(&file) else { return Ok(Vec::new()) };
+    let events = trace.lines().map(serde_json::from_str).collect::<Result<_, _>>();
+    events.map_err(|error| Error::new(format!("{}: {error}", file.display())))
+}
+
+fn read_history(file: &Path) -> Result<History, Error> {
+    let failed = |error: &dyn std::fmt::Display| Error::new(format!("{}: {error}", name_of(file)));
+    let text = files::read(file).map_err(|error| failed(&error))?;
+    History::read(text.as_bytes()).map_err(|error| failed(&error))
+}
+
+fn failure_fields(folder: &Path) -> Option<Value> {
+    serde_json::from_str(&files::read(&folder.join("failure.json")).ok()?).ok()
+}
+
 /// The failure in a run's `failure.json`. An older folder has only what its repro file names, which
 /// may be a failure of the history.
 fn failure(folder: &Path, violation: &str, message: String) -> Failure {
     let read = || {
-        let fields: Value =
-            serde_json::from_str(&files::read(&folder.join("failure.json")).ok()?).ok()?;
+        let fields = failure_fields(folder)?;
         let kind = serde_json::from_value(fields["kind"].clone()).ok()?;
         let text = |name: &str| fields[name].as_str();
         Some(Failure::new(

@@ -1,4 +1,5 @@
 // @ts-check
+/* global make */
 /* exported showAnomalies */
 "use strict";
 // Anomalies of transactions. Each is a column of boxes with an arrow from one to the next, and one from the last back to
@@ -51,17 +52,5 @@ function showAnomalies(anomalies, reveal) {
     const edge = make("div", `edge ${way}`, make("b", "", kind), make("span", "", sentence));
     edge.dataset.kind = kind;
     return edge;
-  }
-
-  /**
-   * Strings among the children stay text.
-   * @param {string} tag
-   * @param {string} className
-   * @param {(Node | string)[]} children
-   */
-  function make(tag, className, ...children) {
-    const element = Object.assign(document.createElement(tag), { className });
-    element.append(...children);
-    return element;
   }
 }

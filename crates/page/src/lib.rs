@@ -4,7 +4,7 @@
 //!
 //! The page's time line (`timeline.js`) has rows of clients with their operations as bars, faults
 //! as bands, and a lane for each member of a simulated cluster; for an invalid history it opens at
-//! the contradiction. A run also has a space-time diagram (`diagram.js`), which opens on the
+//! the contradiction. A run also has a space-time diagram (`diagram/`), which opens on the
 //! explanation. Both draw no more than can be seen. Anomalies of transactions are drawn as cycles
 //! (`anomalies.js`).
 //!
@@ -172,9 +172,9 @@ impl<'a> TracedRun<'a> {
         let title = self.title.replace('&', "&amp;").replace('<', "&lt;");
         let parts = [
             ("TITLE", &*title),
-            ("STYLE", include_str!("page.css")),
+            ("STYLE", concat!(include_str!("page.css"), include_str!("diagram/diagram.css"))),
             ("DATA", &packed),
-            ("DIAGRAM", include_str!("diagram.js")),
+            ("DIAGRAM", space_time_diagram::SCRIPT),
             ("ANOMALIES", include_str!("anomalies.js")),
             ("SCRIPT", include_str!("timeline.js")),
         ];

@@ -7,8 +7,6 @@ use quorate_history::{EtcdOp, EtcdResponse, EventKind, History, Op, OpResult, Op
 use serde::Serialize;
 
 use crate::describe_operations::key_of as key;
-use crate::explanation::causal_links::CausalLinks;
-use crate::explanation::describe_event;
 use crate::space_time_diagram::{self, Diagram};
 use crate::string_table::StringTable;
 use crate::timeline_lanes::{self, Member, Span};
@@ -94,12 +92,7 @@ struct HistoryOperation<'h> {
 
 /// All data of the page.
 pub(crate) fn with_diagram(run: &TracedRun<'_>) -> PageData {
-    let diagram = (!run.events.is_empty()).then(|| {
-        let links = CausalLinks::new(run.events, run.history);
-        let sentences = describe_event::of_events(&links, Wording::of(run.history));
-        let explanation = run.explain();
-        space_time_diagram::of(&links, &sentences, explanation)
-    });
+    let diagram = (!run.events.is_empty()).then(|| space_time_diagram::of(run));
     PageData { diagram, ..of(run) }
 }
 

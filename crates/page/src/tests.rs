@@ -62,9 +62,13 @@ fn a_page_has_operations_faults_members_and_what_is_wrong() {
     assert_eq!(members[0]["roles"], json!([[0, "follower"], [5, "leader"], [9, "down"]]));
     assert_eq!(members[0]["terms"], json!([[0, 1], [5, 2]]));
     let diagram = &data["diagram"];
-    let lanes = json!([{"name": "n0", "is_server": true}, {"name": "n4", "is_server": true}]);
-    assert_eq!((&diagram["lanes"], &diagram["rows"]["lane"]), (&lanes, &json!([0, 0, 0, 1])));
-    assert!(diagram["cause"].as_array().expect("a list").contains(&json!([2, "n0 crashes"])));
+    assert_eq!(diagram["lanes"], json!(["n0", "n4"]));
+    let run = &diagram["runs"][0];
+    assert_eq!(run["rows"]["lane"], json!([0, 0, 0, 1]));
+    assert!(run["cause"].as_array().expect("a list").contains(&json!([2, "n0 crashes"])));
+    let leads = json!({"kind": "leader", "from": 1, "to": 2, "lanes": [0]});
+    let is_down = json!({"kind": "down", "from": 2, "to": 4, "lanes": [0]});
+    assert_eq!(run["periods"], json!([leads, is_down]));
     let text = String::from_utf8(written).expect("it is text");
     assert!(text.contains("<title>a &lt;b></title>"), "the title is text");
     assert!(!text.contains("http://") && !text.contains("https://"), "it needs no network");
@@ -73,7 +77,8 @@ fn a_page_has_operations_faults_members_and_what_is_wrong() {
 #[test]
 fn a_page_without_its_data_is_small() {
     let own = [
-        include_str!("diagram.js"),
+        space_time_diagram::SCRIPT,
+        include_str!("diagram/diagram.css"),
         include_str!("page.html"),
         include_str!("page.css"),
         include_str!("timeline.js"),
@@ -100,4 +105,31 @@ fn a_page_shows_the_operations_of_logs_without_their_encoding() {
             "send 2 4, no answer"
         ])
     );
+}
+
+#[test]
+fn a_page_has_the_twin_from_where_the_runs_part_until_soon_after_the_failure() {
+    let history = History::read(HISTORY.as_bytes()).expect("it is one");
+    let tick = |step: u64| {
+        let mut event = TraceEvent::of_node(step * 1_000, step, 0, trace::Kind::Run);
+        event.output.push(trace::Output::Stdout(format!("tick {step}")));
+        event
+    };
+    let passing = Vec::from_iter((0..1_000).map(tick));
+    let mut failing = passing[..=120].to_vec();
+    failing[100] = TraceEvent::of_node(100_000, 100, 0, trace::Kind::Crash);
+    let finding = Finding::of_violation("Lost", "something is missing", Some(120_000));
+    let mut run = TracedRun::new("", &history, &failing, Some(finding));
+    run.twin = Some(Twin { without: "the crash", history: &history, events: &passing });
+    let mut written = Vec::new();
+    run.write_page(&mut written).expect("there is space");
+
+    let diagram = &data(&written)["diagram"];
+    assert_eq!(diagram["parting"], json!({"without": "the crash", "is_cut": true}));
+    assert_eq!(diagram["runs"][0]["shared"], 100);
+    assert_eq!(diagram["runs"][0]["only"][0], 100);
+    let rows = diagram["runs"][1]["rows"]["text"].as_array().expect("a list");
+    let text = |index: &Value| diagram["texts"][index.as_u64().expect("a number") as usize].clone();
+    let expected = Vec::from_iter((100..=122).map(|step| format!("tick {step}")));
+    assert_eq!(Vec::from_iter(rows.iter().map(text)), expected);
 }

@@ -1,4 +1,4 @@
-/* global lower, showAnomalies, showDiagram, showView -- of diagram.js and anomalies.js */
+/* global Diagram, lower, showAnomalies, showView */
 "use strict";
 (async () => {
   const $ = (id) => document.getElementById(id);
@@ -453,8 +453,8 @@
   }, { passive: false });
   canvas.addEventListener("dblclick", (event) => zoom(0.25, event.clientX - canvas.getBoundingClientRect().left));
 
-  const diagram = pageData.diagram && showDiagram(pageData.diagram, members, finding && !finding.is_sound ? finding.sentences[0] : null);
-  const open = diagram ? diagram.open : showView;
+  const diagram = pageData.diagram && new Diagram(pageData.diagram, finding?.is_sound ? null : finding);
+  const open = diagram ? (view) => diagram.open(view) : showView;
   for (const button of $("views").children) button.onclick = () => open(button.dataset.view);
   showAnomalies(pageData.anomalies, (id) => { open("timeline"); measure(); choose(positionOf(id), true); });
   // Shows as much time before the violation as its explanation takes.
@@ -517,7 +517,12 @@
     $("finding").classList.toggle("sound", finding.is_sound);
     $("headline").textContent = finding.sentences[0] || "";
     // A failed run has lines, such as the last ones of a node; a history has sentences.
-    $("reasons").textContent = finding.sentences.slice(1).join(finding.at == null ? " " : "\n");
+    // The lines are folded, to leave the room to the diagram.
+    const reasons = finding.sentences.slice(1);
+    const details = finding.at == null ? [] : reasons.splice(1);
+    $("reasons").textContent = reasons.join(" ");
+    $("more").hidden = !details.length;
+    $("more").lastElementChild.textContent = details.join("\n");
     for (const position of [...forcing].sort((one, other) => one - other).slice(0, 12)) {
       const item = document.createElement("li"), button = document.createElement("button");
       button.type = "button";

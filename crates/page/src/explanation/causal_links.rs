@@ -103,6 +103,14 @@ impl<'a> CausalLinks<'a> {
         self.events[position].sent.iter().chain(self.arrival(position)).any(|it| it.is_packet)
     }
 
+    /// Whether the network drops such a packet in this event.
+    pub(crate) fn drops_packet(&self, position: usize) -> bool {
+        let Kind::Dropped { from, to, number, .. } = self.events[position].kind else {
+            return false;
+        };
+        self.messages.get(&(from, to, number)).is_some_and(|(step, _)| self.is_packet(*step))
+    }
+
     fn link_steps(&mut self) {
         let mut ended = BTreeMap::new();
         for (position, event) in self.events.iter().enumerate() {

@@ -15,6 +15,20 @@ const SLOW_NANOS: u64 = 100_000_000;
 
 /// The text of an exchange that began at this time.
 pub(super) fn text(exchange: &Exchange, began: u64, links: &CausalLinks<'_>) -> String {
+    shortened_by(excerpt, exchange, began, links)
+}
+
+/// The same with all of the request and the answer, for the page.
+pub(crate) fn whole_text(exchange: &Exchange, began: u64, links: &CausalLinks<'_>) -> String {
+    shortened_by(|text, _| text.to_owned(), exchange, began, links)
+}
+
+fn shortened_by(
+    excerpt: fn(&str, usize) -> String,
+    exchange: &Exchange,
+    began: u64,
+    links: &CausalLinks<'_>,
+) -> String {
     let late = |step: Option<u64>| {
         let time = links.events[links.position_of(step?)?].time;
         (time.saturating_sub(began) > SLOW_NANOS).then(|| TimeUnit::SECONDS.format(time, 3))

@@ -12,7 +12,7 @@
 
 pub(crate) mod causal_links;
 pub(crate) mod describe_event;
-mod describe_exchange;
+pub(crate) mod describe_exchange;
 mod differences;
 mod extract_facts;
 mod observation;

@@ -25,12 +25,16 @@ pub struct Exchange {
     /// The step in which the whole answer had arrived at a socket that was still open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub completed_in: Option<u64>,
+    /// Whether the run ended just after the request or its answer was sent, which was still on its
+    /// way over TCP.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_in_flight: bool,
 }
 
 impl Exchange {
     /// Whether an answer was sent, and never got to whoever had asked.
     pub(crate) fn is_answer_lost(&self) -> bool {
-        self.answered_in.is_some() && self.completed_in.is_none()
+        self.answered_in.is_some() && self.completed_in.is_none() && !self.is_in_flight
     }
 }
 
@@ -43,7 +47,7 @@ pub enum Answer {
     NotExpected,
     /// A success, such as `200 {"id":7}`.
     Ok(String),
-    /// An error by the protocol, such as `503`, or a refused connection.
+    /// An error by the protocol, such as `503`, or a connection that is refused or breaks.
     Error(String),
     /// The connection ended first, for this reason.
     Missing(String),

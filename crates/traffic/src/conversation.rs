@@ -4,6 +4,8 @@ use quorate_page::trace::capture::{Packet, Peer, Side};
 
 use crate::reader::Reader;
 
+pub(crate) const CANCELLED: &str = "the client cancels the request";
+
 pub(crate) struct Conversation<'a> {
     pub(crate) client: Stream<'a>,
     pub(crate) server: Stream<'a>,
@@ -22,6 +24,14 @@ pub(crate) enum Reply {
     Awaited,
     /// The server has sent only its beginning.
     Partial,
+    /// The head of a response has arrived, and its end has not. A client may have acted on it, or
+    /// have followed a stream for long, so it is not lost. The steps are those of the head.
+    Incomplete {
+        beginning: Message,
+        is_error: bool,
+    },
+    /// The connection has broken while no request was open.
+    Broken,
     /// The client has withdrawn the request, and kept the connection.
     Cancelled,
     Ok(Message),
@@ -96,6 +106,14 @@ impl<'a> Conversation<'a> {
 impl Reply {
     pub(crate) fn new(message: Message, is_error: bool) -> Reply {
         if is_error { Reply::Error(message) } else { Reply::Ok(message) }
+    }
+}
+
+impl Message {
+    /// The remark follows the status, since the end of a long line is not shown.
+    pub(crate) fn marked_incomplete(&self, reason: &str) -> Message {
+        let (status, rest) = self.text.split_once(' ').unwrap_or((&self.text, ""));
+        self.steps.message(format!("{status} (incomplete: {reason}) {rest}"))
     }
 }
 

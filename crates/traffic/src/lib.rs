@@ -39,12 +39,15 @@ use crate::sql::{mysql, postgres};
 
 /// Adds each request of these connections to the step that sent its last byte.
 pub fn add_exchanges(connections: &[Arc<Connection>], events: &mut [TraceEvent]) {
+    let first_recent_step = exchanges::first_recent_step(events);
     let mut steps = Vec::from_iter(events.iter_mut().filter(|event| event.step.is_some()));
     let answered = connections.iter().filter(|it| !it.server.packets.is_empty());
     let answering_ports = BTreeSet::from_iter(answered.map(|it| it.port));
     for (number, connection) in (0..).zip(connections) {
         let calls = calls(connection, answering_ports.contains(&connection.port));
-        for (step, exchange) in exchanges::of_connection(number, connection, calls) {
+        for (step, exchange) in
+            exchanges::of_connection(number, connection, calls, first_recent_step)
+        {
             if let Ok(index) = steps.binary_search_by_key(&Some(step), |event| event.step) {
                 steps[index].exchanges.push(exchange);
             }

@@ -20,8 +20,13 @@ pub(crate) fn begins(asked: &[u8], answered: &[u8]) -> bool {
 }
 
 pub(crate) fn decode(conversation: &mut Conversation<'_>) {
-    let mut session =
-        Session { conversation, is_subscribed: false, unanswered: 0, transaction: None };
+    let mut session = Session {
+        conversation,
+        is_subscribed: false,
+        unanswered: 0,
+        transaction: None,
+        has_unreadable_reply: false,
+    };
     while let Some(words) = next_command(session.conversation, Side::Client) {
         session.handle(&words);
     }
@@ -39,6 +44,8 @@ struct Session<'c, 'a> {
     unanswered: usize,
     /// The index of the call with the last `MULTI`.
     transaction: Option<usize>,
+    /// Such a reply may be large, so it is not parsed again for each further command.
+    has_unreadable_reply: bool,
 }
 
 impl<'a> Session<'_, 'a> {
@@ -81,9 +88,15 @@ impl<'a> Session<'_, 'a> {
 
     /// Reads up to the reply to a command, and adds what the server has pushed before that.
     fn next_reply(&mut self, command: &[u8]) -> Option<Value<'a>> {
+        if self.has_unreadable_reply {
+            return None;
+        }
         loop {
             self.conversation.server.skip_line_breaks();
-            let value = self.conversation.server.read(resp::value)?;
+            let Some(value) = self.conversation.server.read(resp::value) else {
+                self.has_unreadable_reply = true;
+                return None;
+            };
             let kind = value.items().first().and_then(Value::bytes).unwrap_or_default();
             let is_push = matches!(value, Value::Push(_));
             if kind.ends_with(b"subscribe") && (is_push || self.is_subscribed || kind == command) {

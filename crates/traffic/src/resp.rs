@@ -1,6 +1,7 @@
 //! The values of RESP2 and RESP3, the protocol of Redis.
 //!
-//! The format is small enough to parse here, with a limit on nesting and without copies.
+//! The parser of `redis-protocol` 6 recurses without a limit, and no peer's bytes may exhaust the
+//! stack of a report. The format is small, so it is parsed here.
 
 use crate::reader::{Reader, decimal};
 use crate::secrets::{HIDDEN, is_secret_name};

@@ -1,8 +1,6 @@
 //! Shows the bytes that no decoder has understood. A program's writes stand in for its messages,
 //! and are paired if the two sides take turns.
 
-use std::collections::VecDeque;
-
 use quorate_page::trace::capture::{Peer, Side};
 
 use crate::conversation::{Call, Conversation, Message, Reply, Steps, Stream};
@@ -36,11 +34,11 @@ pub(crate) fn decode_rest(conversation: &mut Conversation<'_>, port_answers: boo
     take_cut_off_messages(conversation);
     // A handshake record, and the major version that every TLS puts there.
     let is_tls = conversation.client.rest().starts_with(&[0x16, 3]);
-    let mut answers = VecDeque::from(unread_writes(&conversation.server, Side::Server));
-    answer_decoded_requests(&mut conversation.calls, &mut answers);
+    let answers = unread_writes(&conversation.server, Side::Server);
+    let unpaired = answer_decoded_requests(&mut conversation.calls, answers);
 
     let mut writes = unread_writes(&conversation.client, Side::Client);
-    writes.extend(answers);
+    writes.extend(unpaired);
     writes.sort_by_key(|write| write.steps.sent_in);
     let turns = Vec::from_iter(writes.chunk_by(|one, next| one.from == next.from));
     let is_paired = port_answers && are_taken_in_order(&turns);
@@ -75,7 +73,9 @@ fn take_cut_off_messages(conversation: &mut Conversation<'_>) {
         && let Some(call) = calls.iter_mut().find(|call| lacks_answer(call))
     {
         server.take_up_to(usize::MAX);
-        call.reply = Reply::Partial;
+        if matches!(call.reply, Reply::Awaited) {
+            call.reply = Reply::Partial;
+        }
     }
     if client.is_cut_off() && server.rest().is_empty() {
         let size = text::counted(client.take_up_to(usize::MAX).len(), "byte");
@@ -85,18 +85,21 @@ fn take_cut_off_messages(conversation: &mut Conversation<'_>) {
 }
 
 fn lacks_answer(call: &Call) -> bool {
-    matches!(call.reply, Reply::Awaited | Reply::Partial)
+    matches!(call.reply, Reply::Awaited | Reply::Partial | Reply::Incomplete { .. })
 }
 
-/// A request whose answer was not understood gets the first write after its arrival.
-fn answer_decoded_requests(calls: &mut [Call], answers: &mut VecDeque<Write>) {
-    for call in calls.iter_mut().filter(|call| lacks_answer(call)) {
-        let asked = call.request.steps;
-        let first = answers.partition_point(|it| !asked.has_arrived_before(it.steps.sent_in));
-        if let Some(answer) = answers.remove(first) {
-            call.reply = Reply::Ok(message(&[answer], false));
+/// A request whose answer was not understood gets the first write after its arrival. Returns the
+/// other writes.
+fn answer_decoded_requests(calls: &mut [Call], answers: Vec<Write>) -> Vec<Write> {
+    let mut waiting = calls.iter_mut().filter(|call| lacks_answer(call)).peekable();
+    let mut unpaired = Vec::new();
+    for answer in answers {
+        match waiting.next_if(|call| call.request.steps.has_arrived_before(answer.steps.sent_in)) {
+            Some(call) => call.reply = Reply::Ok(message(&[answer], false)),
+            None => unpaired.push(answer),
         }
     }
+    unpaired
 }
 
 fn unread_writes(stream: &Stream<'_>, from: Side) -> Vec<Write> {
@@ -153,7 +156,9 @@ pub(crate) fn describe(beginning: &[u8], len: usize, steps: Steps) -> Message {
     let text = text::lossy(beginning);
     match text.split_once(' ') {
         // Protocols of lines, such as SMTP and FTP, log in with these.
-        Some((command @ ("AUTH" | "PASS"), _)) => steps.message(format!("{command} {HIDDEN}")),
+        Some((command @ ("AUTH" | "auth" | "PASS" | "pass"), _)) => {
+            steps.message(format!("{command} {HIDDEN}"))
+        }
         _ => steps.message(text),
     }
 }

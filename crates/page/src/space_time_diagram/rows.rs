@@ -98,6 +98,7 @@ impl<'a> Row<'a> {
 
 fn mark_of_exchange(exchange: &Exchange) -> Mark {
     match exchange.answer {
+        _ if exchange.is_in_flight => Mark::Request,
         _ if exchange.is_answer_lost() => Mark::AnswerLost,
         Answer::Ok(_) => Mark::Answered,
         Answer::Error(_) => Mark::AnsweredWithError,

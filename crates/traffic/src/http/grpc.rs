@@ -55,6 +55,10 @@ pub(super) fn call(asked: &HalfStream<'_>, answered: &HalfStream<'_>) -> GrpcCal
     if let (Reply::Ok(status), [only]) = (&mut reply, &responses[..]) {
         status.text = format!("{} {}", status.text, only.text);
         responses.clear();
+    } else if let (Reply::Awaited, [first, ..]) = (&reply, &responses[..])
+        && first.steps.arrived_in.is_some()
+    {
+        reply = Reply::Incomplete { beginning: first.steps.message("stream"), is_error: false };
     }
     let named = |from, it: Message| (from, it.steps.message(format!("{method} {}", it.text)));
     let mut streamed = Vec::from_iter(requests.map(|it| named(Side::Client, it)));

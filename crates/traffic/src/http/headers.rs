@@ -68,8 +68,24 @@ impl Headers {
     }
 
     pub(super) fn response(&self, body: &[u8], steps: Steps) -> Reply {
-        let text = format!("{}{} {}", self.status(), self.shown(), self.body(body));
-        Reply::new(steps.message(text), self.status() >= 400)
+        Reply::new(steps.message(self.response_line(body)), self.is_error())
+    }
+
+    /// A response whose body may not all have arrived. It has no `end` if that was never sent.
+    pub(super) fn response_between(&self, body: &[u8], head: Steps, end: Option<Steps>) -> Reply {
+        if head.arrived_in.is_some() && end.is_none_or(|end| end.arrived_in.is_none()) {
+            let beginning = head.message(self.response_line(body));
+            return Reply::Incomplete { beginning, is_error: self.is_error() };
+        }
+        end.map_or(Reply::Partial, |end| self.response(body, end))
+    }
+
+    fn response_line(&self, body: &[u8]) -> String {
+        format!("{}{} {}", self.status(), self.shown(), self.body(body))
+    }
+
+    fn is_error(&self) -> bool {
+        self.status() >= 400
     }
 
     pub(super) fn shown(&self) -> String {

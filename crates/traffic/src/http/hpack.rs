@@ -1,7 +1,7 @@
 //! Decompresses the headers of HTTP/2 (RFC 7541).
 //!
 //! The tables and the Huffman code are those of `httlib`. Its decoder indexes past the end of a
-//! truncated block, so the fields are read here.
+//! truncated block, so the fields are read here. `h2` keeps its decoder private, and brings tokio.
 
 use httlib_hpack::table::Table;
 use httlib_huffman::DecoderSpeed;

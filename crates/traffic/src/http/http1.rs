@@ -119,10 +119,10 @@ fn response(conversation: &mut Conversation<'_>, asked: &Headers, answered: &Hea
             conversation.add_one_way(Side::Server, unknown::describe(part, part.len(), steps));
         }
         answered.response(b"", head_steps)
-    } else if body.is_cut_off && server.is_whole() {
-        Reply::Partial
     } else {
-        answered.response(&body.bytes(), server.steps())
+        let is_unfinished = body.is_cut_off && server.is_whole();
+        let end = (!is_unfinished).then(|| server.steps());
+        answered.response_between(&body.bytes(), head_steps, end)
     }
 }
 

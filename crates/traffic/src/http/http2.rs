@@ -4,7 +4,7 @@ use quorate_page::trace::capture::Side;
 
 use super::frames::{HalfStream, read_streams};
 use super::grpc;
-use crate::conversation::{Conversation, Message, Reply};
+use crate::conversation::{CANCELLED, Conversation, Message, Reply};
 use crate::reader::decimal;
 use crate::unknown;
 
@@ -54,19 +54,27 @@ fn response(conversation: &mut Conversation<'_>, answered: &HalfStream<'_>) -> R
     let body = answered.body();
     let has_length = headers.get("content-length").and_then(decimal) == Some(body.len());
     let end = data.last().filter(|_| has_length).map(|(_, steps)| *steps).or(*ended);
-    end.map_or(Reply::Partial, |steps| headers.response(&body, steps))
+    headers.response_between(&body, began, end)
 }
 
 /// A client ignores all that arrives on a stream after it has reset that.
 fn after_resets(mut reply: Reply, asked: &HalfStream<'_>, answered: &HalfStream<'_>) -> Reply {
-    if let (Reply::Awaited | Reply::Partial, Some(reset)) = (&reply, &answered.reset) {
+    if let (Reply::Awaited | Reply::Partial | Reply::Incomplete { .. }, Some(reset)) =
+        (&reply, &answered.reset)
+    {
         reply = Reply::Error(reset.clone());
     }
     let Some(cancelled_in) = asked.reset.as_ref().map(|it| it.steps.sent_in) else { return reply };
-    match &mut reply {
-        Reply::Ok(answer) => answer.steps.arrived_in.take_if(|step| *step > cancelled_in),
-        Reply::Error(answer) if answer.steps.has_arrived_before(cancelled_in) => return reply,
-        _ => return Reply::Cancelled,
-    };
-    reply
+    let is_seen = |answer: &Message| answer.steps.has_arrived_before(cancelled_in);
+    match reply {
+        Reply::Ok(mut answer) => {
+            answer.steps.arrived_in.take_if(|step| *step > cancelled_in);
+            Reply::Ok(answer)
+        }
+        Reply::Error(answer) if is_seen(&answer) => Reply::Error(answer),
+        Reply::Incomplete { beginning, is_error } if is_seen(&beginning) => {
+            Reply::new(beginning.marked_incomplete(CANCELLED), is_error)
+        }
+        _ => Reply::Cancelled,
+    }
 }

@@ -1,7 +1,8 @@
 //! The protocols of PostgreSQL and MySQL.
 //!
-//! Their libraries are made for one end of a connection, and bring its cryptography with them. An
-//! observer has to read both ends, but only a few fields, so those are parsed here.
+//! An observer reads both ends of a connection, but only a few fields, so those are parsed here.
+//! `postgres-protocol` 0.6 parses only what a server sends. `pgwire` 0.43 parses both ends, but needs
+//! Rust 1.89. `mysql_common` 0.38 would add its hashes, big numbers and `regex` to every build.
 
 pub(crate) mod mysql;
 mod mysql_results;

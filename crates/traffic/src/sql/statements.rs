@@ -1,6 +1,6 @@
 //! The lines for a statement and for its rows, in any dialect.
 
-use crate::secrets::{HIDDEN, quoted_len};
+use crate::secrets::{HIDDEN, hide_in, is_secret_name, quoted_len};
 use crate::text::{self, MAX_LINE_CHARS};
 
 const MAX_SHOWN_ROWS: usize = 3;
@@ -30,8 +30,12 @@ impl Sql {
     pub(super) fn new(bytes: &[u8]) -> Sql {
         let text = text::collapsed(&String::from_utf8_lossy(bytes));
         let lower = text.to_ascii_lowercase();
-        let mentions_password = lower.contains("passw") || lower.contains(" identified ");
-        let text = if mentions_password { without_strings(&text) } else { text };
+        let bare = without_strings(&text);
+        let mut names = bare.as_bytes().split(|it| !it.is_ascii_alphanumeric() && *it != b'_');
+        let mentions_password =
+            lower.contains("passw") || lower.contains(" identified ") || names.any(is_secret_name);
+        // The name of a secret may be in the middle, so hiding comes before shortening.
+        let text = hide_in(if mentions_password { &bare } else { &text });
         Sql { text: without_middle(&text, MAX_LINE_CHARS), mentions_password }
     }
 

@@ -1,6 +1,7 @@
 //! Decodes connections that are written as text. A line is a write of the client after `> `, or of
 //! the server after `< `, in percent-encoding.
 
+mod endings;
 mod recorded;
 mod unusual_peers;
 
@@ -43,8 +44,12 @@ fn connection(writes: &[Write], packet_bytes: usize) -> Connection {
 }
 
 fn exchanges(connection: Connection) -> Vec<Exchange> {
+    exchanges_with_steps_of(0, connection)
+}
+
+fn exchanges_with_steps_of(nanos: u64, connection: Connection) -> Vec<Exchange> {
     let packets = connection.client.packets.len() + connection.server.packets.len();
-    let step = |step| TraceEvent::of_node(0, step, 0, Kind::Run);
+    let step = |step| TraceEvent::of_node(step * nanos, step, 0, Kind::Run);
     let mut events = Vec::from_iter((0..2 * packets as u64).map(step));
     quorate_traffic::add_exchanges(&[Arc::new(connection)], &mut events);
     events.into_iter().flat_map(|event| event.exchanges).collect()

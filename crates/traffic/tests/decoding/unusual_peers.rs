@@ -97,3 +97,17 @@ fn credentials_are_hidden_in_any_text() {
         &[r#"> {"apiKey": "***", "token": 7}"#, "> db://ann:***@host/a", "> Cookie: *** next"],
     );
 }
+
+#[test]
+fn a_statement_that_names_a_credential_shows_no_strings() {
+    let query = |sql: &str| format!("> Q%00%00%00%{:02X}{sql}%00", sql.len() + 5);
+    check(
+        &[
+            "> %00%00%00%10%00%03%00%00user%00a%00%00",
+            "< Z%00%00%00%05I",
+            &query("INSERT INTO t (api_key) VALUES ('k')"),
+            &query("SELECT 'cookie'"),
+        ],
+        &["> INSERT INTO t (api_key) VALUES ('***') → pending", "> SELECT 'cookie' → pending"],
+    );
+}

@@ -60,6 +60,8 @@ pub const PAGE_BYTES: u64 = 4096;
 /// where Linux maps everything else.
 pub const STACK_BYTES: u64 = 8 << 20;
 pub const MAX_OPEN_FILES: u64 = 16_384;
+/// The shell that runs command lines, on the host and in images.
+pub const SHELL: &str = "/bin/sh";
 /// The data directory, whose files lie on a simulated disk. Each machine has its own.
 pub const DATA_DIRECTORY: &str = "/quorate/data";
 /// Here each machine can read the data directories of all, under their names.

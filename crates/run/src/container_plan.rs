@@ -8,7 +8,6 @@ use quorate_history::user_text::shell_word;
 use quorate_linux::container::{Container, Identity, VolumeSource};
 use serde::{Deserialize, Serialize};
 
-pub(crate) const SHELL: &str = "/bin/sh";
 /// Where clients and the groups of a cluster file see that file's folder, if they are containers.
 pub(crate) const PROJECT_FOLDER: &str = "/quorate/project";
 

@@ -47,13 +47,14 @@ pub use self::hangs::{LivingProcess, NativeStack};
 use self::probe::{Link, Probe};
 use self::time_slices::TimeSlices;
 use self::tracees::Tracees;
+use crate::SHELL;
 use crate::container::ContainerProcess;
 use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice, RequestKind};
 pub use crate::tracee::{Program, adopt_orphans, try_tracing};
-use crate::tracee::{SHELL, Stop, Stuck, core_dump, host_limit, launch, launch_without_program};
+use crate::tracee::{Stop, Stuck, core_dump, host_limit, launch, launch_without_program};
 
 /// It must stay on the thread that made it, and that thread must have no other children.
 #[derive(Debug)]

@@ -25,9 +25,8 @@ use syscalls::Sysno;
 use super::vdso::{SCRATCH_BYTES, auxiliary_entry, auxiliary_value};
 use super::{Stop, Tracee, Tracer};
 use crate::host_files::StandIn;
-use crate::{MAX_OPEN_FILES, STACK_BYTES};
+use crate::{MAX_OPEN_FILES, SHELL, STACK_BYTES};
 
-pub(crate) const SHELL: &str = "/bin/sh";
 /// Calls that concern only the caller's own memory, never wait, and have the same result each time.
 const UNTRACED_CALLS: [Sysno; 7] = [
     Sysno::brk,

@@ -36,7 +36,7 @@ pub(crate) use self::counting::{CodeCache, Counter};
 pub(crate) use self::fork::SavedProcess;
 pub(crate) use self::instructions::{Destination, Replaced};
 pub use self::launch::{Program, try_tracing};
-pub(crate) use self::launch::{SHELL, launch, launch_without_program};
+pub(crate) use self::launch::{launch, launch_without_program};
 pub(crate) use self::limits::host_limit;
 pub(crate) use self::memory::Memory;
 pub(crate) use self::memory_map::Mapping;

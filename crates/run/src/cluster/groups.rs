@@ -10,8 +10,13 @@ use super::fault_tables::FaultTables;
 use crate::container_plan::ServicePlan;
 use crate::plan::NodePlan;
 
+/// The faults that name the nodes whose links they strike.
+pub(crate) const LINK_FAULTS: [&str; 3] = ["partition", "one_way", "slow_link"];
+
 /// These strike between groups too, so they are the cluster's and not a group's.
-pub(super) const NETWORK_FAULTS: [&str; 4] = ["partition", "one_way", "slow_link", "noise"];
+pub(super) fn is_network_fault(kind: &str) -> bool {
+    LINK_FAULTS.contains(&kind) || kind == "noise"
+}
 
 impl Description {
     /// The names that `leave_out` may have.
@@ -26,7 +31,7 @@ impl Description {
             let mut leave_out = self.fault_names();
             leave_out.retain(|kind| {
                 group.leave_out.iter().any(|it| it == kind)
-                    || group.faults.is_some() && !NETWORK_FAULTS.contains(kind)
+                    || group.faults.is_some() && !is_network_fault(kind)
             });
             let mut environment = self.machines.environment.clone();
             environment.extend(group.environment.clone());

@@ -31,6 +31,7 @@ pub(crate) use self::clients::{ClientKind, ClientsSpec, HistorySpec};
 pub(crate) use self::description::{Description, MachinesSpec};
 pub(crate) use self::disruptions::{ActionSpec, TriggeredSpec};
 pub(crate) use self::fault_tables::FaultTables;
+pub(crate) use self::groups::LINK_FAULTS;
 pub(crate) use self::node_specs::{Group, NodeContainer, NodeOverride};
 pub(crate) use self::validate::{Checked, MAX_MACHINES, require, require_known};
 use crate::interleaving::Profile;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_engine::document::{Misfit, misfit};
 
 use super::description::Description;
-use super::groups::NETWORK_FAULTS;
+use super::groups::is_network_fault;
 use super::node_specs::{Group, path_of_group};
 use super::validate::{Checked, MAX_MACHINES, check_pattern, require};
 use crate::command_placeholders::is_host_name;
@@ -97,8 +97,7 @@ impl Description {
         let nemesis = self.nemesis_of_group(&group.faults.clone().unwrap_or_default());
         self.check_kinds(&format!("{table}."), group.faults.as_ref(), &group.leave_out)?;
         let kinds = nemesis.faults.kinds();
-        if let Some(kind) = kinds.iter().map(|it| it.name()).find(|it| NETWORK_FAULTS.contains(it))
-        {
+        if let Some(kind) = kinds.iter().map(|it| it.name()).find(|it| is_network_fault(it)) {
             let remedy = format!("write [faults.{kind}], and spare other groups with `leave_out`");
             misfit::<()>(
                 &format!("{table}.faults.{kind}"),

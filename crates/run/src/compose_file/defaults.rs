@@ -4,14 +4,12 @@
 use quorate_engine::Nanos;
 use quorate_engine::nemesis::Nemesis;
 
-use crate::cluster::{Description, FaultTables, Group};
+use crate::cluster::{Description, FaultTables, Group, LINK_FAULTS};
 
 /// A stock database may stop for good when its disk fails, and few applications promise to bear
 /// wrong clocks. `faults` can still ask for these.
 const HARSH_FAULTS: [&str; 5] =
     ["write_error", "sync_error", "disk_full", "clock_jump", "clock_drift"];
-/// A job is over before the faults, so a report should not name it in these either.
-const FAULTS_OF_LINKS: [&str; 3] = ["partition", "one_way", "slow_link"];
 /// The timeouts of applications are seconds, and a fault has to outlast them.
 const TIME_UNIT: Nanos = Nanos::from_secs(1);
 /// Docker may wait for a minute before it restarts a container.
@@ -41,7 +39,8 @@ pub(super) fn choose_faults(description: &mut Description) {
     description.clocks.get_or_insert(Nemesis::calm(description.length).clocks);
     for group in description.groups.iter_mut().filter(|group| group.is_job()) {
         group.faults = Some(FaultTables::default());
-        group.leave_out.extend(FAULTS_OF_LINKS.map(str::to_owned));
+        // A job is over before the faults, so a report should not name it in these either.
+        group.leave_out.extend(LINK_FAULTS.map(str::to_owned));
     }
 }
 

@@ -4,11 +4,10 @@ use std::time::Duration;
 
 use quorate_compose::{Condition as Written, Problem, Restart};
 use quorate_engine::Nanos;
+use quorate_linux::SHELL;
 
 use super::ContainerSpec;
-use crate::container_plan::{
-    Condition, ContainerPlan, HealthCheck, RestartPolicy, SHELL, ServicePlan,
-};
+use crate::container_plan::{Condition, ContainerPlan, HealthCheck, RestartPolicy, ServicePlan};
 
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const HEALTH_INTERVAL: Duration = Duration::from_secs(30);

@@ -11,10 +11,11 @@ use std::sync::Arc;
 
 use quorate_compose::{Problem, Service};
 use quorate_image::{Config, Image};
+use quorate_linux::SHELL;
 use quorate_linux::container::{Container, Volume, VolumeSource};
 
 pub(crate) use self::files::ContainerFiles;
-use crate::container_plan::{ContainerPlan, PROJECT_FOLDER, SHELL};
+use crate::container_plan::{ContainerPlan, PROJECT_FOLDER};
 use crate::images::ImageRef;
 
 /// A service together with its image.

@@ -7,6 +7,7 @@ use std::path::Path;
 use quorate_engine::NodeId;
 use quorate_engine::trace::{Entity, Kind};
 use quorate_history::user_text::shell_word;
+use quorate_linux::SHELL;
 use quorate_linux::STOP_FAULTS_PROGRAM;
 use quorate_linux::container::{ContainerProcess, ProcessRole};
 use quorate_linux::kernel::JobId;
@@ -17,7 +18,7 @@ use super::context::{Context, RunResult};
 use super::jobs::Role;
 use super::quiet_periods;
 use crate::command_placeholders::Values;
-use crate::container_plan::{ProcessPlan, SHELL, command_line};
+use crate::container_plan::{ProcessPlan, command_line};
 use crate::early_exit::{EarlyExit, quote};
 use crate::plan::Machine;
 

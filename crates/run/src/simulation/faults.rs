@@ -13,7 +13,7 @@ use super::context::{Context, RunResult};
 use super::line_extent::Extent;
 use super::nodes::Nodes;
 use super::operator_actions::Actions;
-use crate::plan::output_pattern;
+use crate::plan::{Plan, output_pattern};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Faults {
@@ -23,6 +23,8 @@ pub(super) struct Faults {
     lasting: BTreeMap<usize, ScheduledFault>,
     /// The nodes whose moments do not count for now.
     spared: Vec<NodeId>,
+    /// Only services are ever spared.
+    has_services: bool,
 }
 
 /// A fault that waits for a moment.
@@ -46,6 +48,10 @@ impl PendingTrigger {
 }
 
 impl Faults {
+    pub(super) fn new(plan: &Plan) -> Faults {
+        Faults { has_services: plan.has_services(), ..Faults::default() }
+    }
+
     pub(super) fn begin_or_wait(
         &mut self,
         cx: &mut Context<'_>,
@@ -78,6 +84,9 @@ impl Faults {
 
     /// Follows each event, since any may begin or end the start of a service.
     pub(super) fn note_spared(&mut self, cx: &mut Context<'_>, nodes: &Nodes) {
+        if !self.has_services {
+            return;
+        }
         let spared = Vec::from_iter(cx.plan.node_ids().filter(|id| nodes.is_spared_now(cx, *id)));
         if spared != self.spared {
             self.spared = spared;

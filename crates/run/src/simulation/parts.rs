@@ -23,7 +23,7 @@ impl Parts {
             clients: Clients::of(plan),
             nodes: Nodes::of(plan),
             actions: Actions::default(),
-            faults: Faults::default(),
+            faults: Faults::new(plan),
         }
     }
 

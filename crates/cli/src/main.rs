@@ -66,7 +66,7 @@ fn main() -> ExitCode {
 fn parse(mut grammar: clap::Command, words: Vec<OsString>, output: &Output) -> Result<Cli, Error> {
     let matches = grammar.try_get_matches_from_mut(&words).or_else(|error| {
         let lacks_path = error.kind() == clap::error::ErrorKind::MissingRequiredArgument;
-        match with_path_before_gdb(words).filter(|_| lacks_path) {
+        match with_path_before_process(words).filter(|_| lacks_path) {
             Some(words) => grammar.try_get_matches_from(words),
             None => Err(error),
         }
@@ -120,10 +120,10 @@ fn with_help_flag(mut line: Vec<OsString>) -> Vec<OsString> {
     line
 }
 
-/// Turns `replay --gdb FOLDER` into `replay FOLDER --gdb`. The option's value may be left out, and
-/// clap takes the next word for it.
-fn with_path_before_gdb(mut line: Vec<OsString>) -> Option<Vec<OsString>> {
-    let option = line.iter().position(|word| word == "--gdb")?;
+/// Turns `replay --gdb FOLDER` into `replay FOLDER --gdb`, and likewise for `--strace`. The option's
+/// value may be left out, and clap takes the next word for it.
+fn with_path_before_process(mut line: Vec<OsString>) -> Option<Vec<OsString>> {
+    let option = line.iter().position(|word| word == "--gdb" || word == "--strace")?;
     let path = Path::new(line.get(option + 1)?);
     // A misspelt name in an existing folder is a path too, and gets the error of a missing file.
     (path.exists() || path.parent().is_some_and(Path::is_dir)).then_some(())?;

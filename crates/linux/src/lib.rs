@@ -9,6 +9,7 @@
 //! | --- | --- |
 //! | `debugger` | serves gdb, and moves a run forward and back |
 //! | `supervisor` | runs one thread at a time, and answers its system calls from the kernel |
+//! | `strace` | reports calls in strace's notation |
 //! | `kernel` | processes, clocks, disks and a network, as plain data |
 //! | `tracee` | holds the real threads, by ptrace and seccomp |
 //! | `binary` | the functions, instructions and symbols of programs and libraries |
@@ -20,8 +21,9 @@
 //! | `host_files` | the host's files as a run sees them |
 //! | `machine_settings` | file systems, users, scheduling and stalls |
 //! | `places` | where threads can stall, and the log of what they do there |
+//! | `strace_line` | what `strace` hands out |
 //!
-//! The last four exist on every platform, so that a stored run can be read anywhere. The others need
+//! The last five exist on every platform, so that a stored run can be read anywhere. The others need
 //! Linux on x86-64.
 #![doc(hidden)]
 #![allow(missing_docs, reason = "its items are public only for `quorate-run`")]
@@ -39,6 +41,7 @@ pub mod container;
 pub mod host_files;
 pub mod machine_settings;
 pub mod places;
+pub mod strace_line;
 
 cfg_if::cfg_if! {
     if #[cfg(all(target_os = "linux", target_arch = "x86_64"))] {
@@ -48,6 +51,7 @@ cfg_if::cfg_if! {
         pub mod debugger;
         pub mod kernel;
         mod sdk_library;
+        pub mod strace;
         pub mod supervisor;
         mod trace;
         mod tracee;

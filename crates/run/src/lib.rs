@@ -54,6 +54,7 @@ mod run_mode;
 mod shrinking;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
 mod simulation;
+mod strace_options;
 #[doc(hidden)]
 pub mod test_command;
 mod test_marks;
@@ -77,8 +78,14 @@ pub use project_folder::way_between;
 #[doc(hidden)]
 pub use quorate_linux::places::{Access, SourceLine, WAKE_UP};
 #[doc(hidden)]
+pub use quorate_linux::strace_line::StraceLine;
+#[doc(hidden)]
 pub use recording::{Change, Recording};
+#[doc(hidden)]
+pub use simulation::try_strace;
 pub use simulation::{try_check_machine, try_debug};
+#[doc(hidden)]
+pub use strace_options::StraceOptions;
 #[doc(hidden)]
 pub use variants::{Nearby, search_variants};
 

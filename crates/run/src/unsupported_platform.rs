@@ -56,6 +56,18 @@ pub(crate) fn coverage_of(_: &Path, _: &dyn Fn(u64) -> bool) -> Option<Coverage>
     None
 }
 
+/// Streams system calls.
+///
+/// # Errors
+/// Always, on this system.
+pub fn try_strace(
+    _: &Plan,
+    _: &crate::strace_options::StraceOptions,
+    _: impl FnMut(quorate_linux::strace_line::StraceLine) -> std::ops::ControlFlow<()>,
+) -> Result<Option<Outcome>, Error> {
+    Err(unsupported())
+}
+
 /// Serves gdb.
 ///
 /// # Errors

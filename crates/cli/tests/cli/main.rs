@@ -34,6 +34,7 @@ mod serve;
 mod serve_deployments;
 mod sim_replay_and_shrink;
 mod slurm_and_kubernetes;
+mod strace;
 mod test_command;
 mod test_runners;
 mod transcript;

@@ -103,7 +103,9 @@ impl Kernel {
             // The end of the main process would end the later jobs with notices.
             jobs.sort_by(|one, other| other.cmp(one));
         }
+        let earlier = self.to_kill.len();
         jobs.iter().for_each(|job| self.kill_job(*job));
+        self.to_kill[earlier..].iter_mut().for_each(|it| it.is_killed_by_fault = true);
         !jobs.is_empty()
     }
 

@@ -7,7 +7,6 @@ use nix::libc;
 use nix::sys::signal::Signal;
 use quorate_engine::NodeId;
 
-use super::Kernel;
 use super::clocks::ClockKind;
 use super::credentials::Credentials;
 use super::descriptors::FileKind;
@@ -19,6 +18,7 @@ use super::output::{Output, UnfinishedLine};
 use super::scheduler::WaitKey;
 use super::signals::{Recipient, SignalInfo};
 use super::world::Boot;
+use super::{EndedProcess, Kernel};
 use crate::container::ProcessRole;
 
 impl Kernel {
@@ -159,7 +159,7 @@ impl Kernel {
         let has_failed = process.has_executed && !status.is_success();
         self.processes[id].status = Some(status);
         threads.iter().for_each(|thread| self.remove_thread(*thread));
-        self.to_kill.push(threads);
+        self.to_kill.push(EndedProcess { threads, status, is_killed_by_fault: false });
         self.signals.forget(Recipient::Process(id));
         self.timers.remove_those_of(id, &[]);
         for file in self.descriptors.take_all(id) {

@@ -87,8 +87,15 @@ pub struct Kernel {
     running: Option<ThreadId>,
     /// Until a test is concurrent: the JVMs, each with the thread that has run the project's code.
     jvms: BTreeMap<AddressSpace, Option<ThreadId>>,
-    /// The threads of each process that has ended here, and still exists in Linux.
-    pub(crate) to_kill: Vec<Vec<ThreadId>>,
+    /// The processes that have ended here, and still exist in Linux.
+    pub(crate) to_kill: Vec<EndedProcess>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct EndedProcess {
+    pub(crate) threads: Vec<ThreadId>,
+    pub(crate) status: ExitStatus,
+    pub(crate) is_killed_by_fault: bool,
 }
 
 impl Kernel {

@@ -27,7 +27,8 @@ fn a_parent_learns_of_its_childs_end_and_the_simulation_of_the_jobs() {
     let status = ExitStatus::of_code(0);
     kernel.end_process(parent, status);
     assert_eq!(kernel.world.notices, [Notice::Ended { job, status }]);
-    assert_eq!(kernel.to_kill, [[child.first_thread()], [parent.first_thread()]]);
+    let ended = Vec::from_iter(kernel.to_kill.iter().map(|it| it.threads.clone()));
+    assert_eq!(ended, [[child.first_thread()], [parent.first_thread()]]);
     assert_eq!((kernel.processes.all().count(), kernel.choose_thread()), (0, None));
 }
 

@@ -3,6 +3,7 @@
 use nix::errno::Errno;
 
 use crate::kernel::scheduler::WaitKey;
+use crate::strace::CallState;
 
 pub(super) type Answer<T = u64> = Result<T, NoResult>;
 
@@ -51,6 +52,21 @@ impl From<Errno> for NoResult {
 impl From<std::io::Error> for NoResult {
     fn from(error: std::io::Error) -> NoResult {
         NoResult::Failed(error.raw_os_error().map_or(Errno::EINVAL, Errno::from_raw))
+    }
+}
+
+pub(super) fn state_after(answer: &Answer) -> CallState {
+    match answer {
+        Ok(result) => CallState::Returned(*result as i64),
+        Err(NoResult::Failed(errno) | NoResult::Unsupported { errno, .. }) => {
+            CallState::Returned(-(*errno as i64))
+        }
+        Err(NoResult::Blocked { on_signal, .. }) => {
+            CallState::Blocked { can_restart: *on_signal == OnSignal::Restart }
+        }
+        Err(NoResult::Passed) => CallState::Passed,
+        Err(NoResult::Handled) => CallState::Left,
+        Err(NoResult::Refused { .. }) => CallState::Refused,
     }
 }
 

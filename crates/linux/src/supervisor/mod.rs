@@ -53,6 +53,7 @@ use crate::kernel::ids::{ProcessId, ThreadId};
 use crate::kernel::processes::Process;
 use crate::kernel::scheduler::STEP_TIME;
 use crate::kernel::{ExitStatus, JobId, Kernel, Notice, RequestKind};
+use crate::strace::Strace;
 pub use crate::tracee::{Program, adopt_orphans, try_tracing};
 use crate::tracee::{Stop, Stuck, core_dump, host_limit, launch, launch_without_program};
 
@@ -94,6 +95,11 @@ impl Supervisor {
         self.probe = Some(Probe::new(link));
     }
 
+    /// Sets what the system calls are reported to, and returns what they were reported to before.
+    pub fn replace_strace(&mut self, strace: Option<Strace>) -> Option<Strace> {
+        std::mem::replace(&mut self.tracees.strace, strace)
+    }
+
     pub fn has_debugger(&self) -> bool {
         self.probe.is_some()
     }
@@ -127,6 +133,7 @@ impl Supervisor {
         self.tracees.tracer.is_cancelled()
             || self.endless_turns.borrow().is_given_up()
             || self.probe.as_ref().is_some_and(|it| it.is_abandoned)
+            || self.tracees.strace.as_ref().is_some_and(Strace::is_reader_gone)
     }
 
     /// Starts a command on a machine with the host's files. Without `has_input` it reads `/dev/null`.
@@ -150,6 +157,10 @@ impl Supervisor {
             self.tracees[process.first_thread()].tracee.replace_stand_in(shell)?;
             let mut call = Call::new(kernel, &mut self.tracees, process.first_thread());
             calls::chdir_in_linux(&mut call, &directory).map_err(|_| io::ErrorKind::NotFound)?;
+        }
+        if let Some(strace) = &mut self.tracees.strace {
+            let arguments = [SHELL, "-c", &program.command];
+            strace.note_start(kernel, process.first_thread(), SHELL.as_bytes(), &arguments);
         }
         Ok(kernel.processes[process].job)
     }
@@ -225,9 +236,13 @@ impl Supervisor {
             let action = "computes without end, and has no room for the code that preempts it";
             return kernel.refuse(process, action.to_owned(), "make its loop yield or sleep");
         }
+        if let Some(strace) = &mut self.tracees.strace {
+            strace.release_before(self.slices.first_uncertain_step(kernel));
+        }
         let (stop, stall) =
             self.tracees.take_turn(kernel, id, |kernel, tracees| match &mut self.probe {
                 Some(probe) => probe.resume(kernel, tracees, id),
+                None if tracees.is_straced(id) => tracees.resume_with_strace(kernel, id),
                 None => tracees.resume(kernel, id),
             });
         let (tracee, tracer) = self.tracees.get(id);
@@ -290,7 +305,14 @@ impl Supervisor {
             && self.tracees.breakpoints.stalls.want_wake_ups();
         let (number, registers) = self.tracees[id].tracee.call();
         let mut call = Call::new(kernel, &mut self.tracees, id);
-        let (answer, process) = (calls::dispatch(&mut call, number, registers), call.process);
+        if let Some(strace) = &mut call.tracees.strace {
+            strace.before_call(id, call.memory, (number, registers));
+        }
+        let answer = calls::dispatch(&mut call, number, registers);
+        if let Some(strace) = &mut call.tracees.strace {
+            strace.after_call(call.kernel, id, answer::state_after(&answer));
+        }
+        let process = call.process;
         match answer {
             Err(NoResult::Blocked { .. }) => call.hold_files(),
             _ if call.is_retry && call.kernel.processes.thread(id).is_some() => call.end_wait(),

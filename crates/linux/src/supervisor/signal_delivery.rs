@@ -48,10 +48,11 @@ pub(super) fn deliver(kernel: &mut Kernel, tracees: &mut Tracees, id: ThreadId) 
     }
     let (tracee, tracer) = tracees.get(id);
     tracee.complete_call(tracer);
+    tracees.report_passed_call(kernel, id);
     // Each handler's frame lies on that of the one before, so the last one runs first.
     while has_pending_signals(kernel, id) {
         let mask = kernel.processes[id].mask;
-        let Some(info) = next_handled_signal(kernel, id, mask) else { return };
+        let Some(info) = next_handled_signal(kernel, tracees, id, mask) else { return };
         deliver_by_carrier(kernel, tracees, id, info, mask);
     }
 }
@@ -69,7 +70,7 @@ pub(super) fn interrupt_call(
     }
     let in_call = kernel.scheduler.call(id).and_then(|call| call.mask);
     let mask = in_call.unwrap_or(kernel.processes[id].mask);
-    let Some(info) = next_handled_signal(kernel, id, mask) else {
+    let Some(info) = next_handled_signal(kernel, tracees, id, mask) else {
         return kernel.processes.thread(id).is_none();
     };
     Call::new(kernel, tracees, id).end_wait();
@@ -84,7 +85,12 @@ pub(super) fn interrupt_call(
 }
 
 /// Takes signals until one has a handler. One of the others may end the process.
-fn next_handled_signal(kernel: &mut Kernel, id: ThreadId, mask: SignalSet) -> Option<SignalInfo> {
+fn next_handled_signal(
+    kernel: &mut Kernel,
+    tracees: &mut Tracees,
+    id: ThreadId,
+    mask: SignalSet,
+) -> Option<SignalInfo> {
     let process = kernel.processes[id].process;
     // Linux prefers a process's first thread, and some programs count on that.
     let first = process.first_thread();
@@ -93,6 +99,7 @@ fn next_handled_signal(kernel: &mut Kernel, id: ThreadId, mask: SignalSet) -> Op
     loop {
         let own = kernel.take_signal(Recipient::Thread(id), !mask);
         let info = own.or_else(|| kernel.take_signal(Recipient::Process(process), shared))?;
+        report(kernel, tracees, id, info);
         match kernel.signals.disposition(process, info.signal) {
             Disposition::Ignore => {}
             Disposition::Handle => return Some(info),
@@ -104,11 +111,21 @@ fn next_handled_signal(kernel: &mut Kernel, id: ThreadId, mask: SignalSet) -> Op
     }
 }
 
+fn report(kernel: &Kernel, tracees: &mut Tracees, id: ThreadId, info: SignalInfo) {
+    if let Some(strace) = &mut tracees.strace {
+        strace.note_signal(kernel, id, info);
+    }
+}
+
 /// Delivers the signal of an instruction, at which the thread has stopped. It cannot wait, so it
 /// ends the process unless a handler can run.
 fn deliver_trap(kernel: &mut Kernel, tracees: &mut Tracees, id: ThreadId, trap: Signal) {
     let Thread { process, mask, .. } = kernel.processes[id];
     let signal = trap as i32;
+    if tracees.is_straced(id) {
+        let info = SignalInfo::new(signal, tracees[id].tracee.signal_code(), 0, 0);
+        report(kernel, tracees, id, info);
+    }
     let is_handled = kernel.signals.disposition(process, signal) == Disposition::Handle;
     if is_handled && mask & bit(signal) == 0 {
         enter_handler(kernel, tracees, id, trap, signal, mask);

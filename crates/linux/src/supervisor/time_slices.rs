@@ -193,6 +193,14 @@ impl TimeSlices {
         }
     }
 
+    /// The first step that another attempt may count, if this turn or a later one is found endless.
+    pub(super) fn first_uncertain_step(&self, kernel: &Kernel) -> u64 {
+        let steps = self.threads.iter().filter_map(|((_, id), thread)| {
+            thread.first_step.filter(|_| kernel.processes.thread(*id).is_some())
+        });
+        steps.fold(kernel.world.steps, u64::min)
+    }
+
     /// Describes the present turn, which has turned out to be endless.
     pub(super) fn endless_turn(
         &self,

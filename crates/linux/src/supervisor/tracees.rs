@@ -20,6 +20,7 @@ use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, IdMap, ProcessId, ThreadId};
 use crate::machine_settings::Stall;
 use crate::places::Place;
+use crate::strace::Strace;
 use crate::tracee::{SharedPages, Stop, Tracee, Tracer};
 
 #[derive(Debug)]
@@ -32,6 +33,7 @@ pub(super) struct Tracees {
     pub(super) pages: Rc<SharedPages>,
     pub(super) breakpoints: Breakpoints,
     pub(super) hooks: Hooks,
+    pub(super) strace: Option<Strace>,
     pub(super) tracer: Tracer,
 }
 
@@ -64,6 +66,7 @@ impl Tracees {
             pages,
             breakpoints,
             hooks: Hooks::default(),
+            strace: None,
             tracer,
         })
     }
@@ -84,6 +87,28 @@ impl Tracees {
     pub(super) fn resume(&mut self, kernel: &mut Kernel, id: ThreadId) -> Stop {
         let choose = &mut |count| kernel.scheduler.chance.below(count);
         self.threads[id].tracee.resume(&mut self.tracer, choose)
+    }
+
+    /// The same, and reports the calls that Linux answers meanwhile.
+    pub(super) fn resume_with_strace(&mut self, kernel: &mut Kernel, id: ThreadId) -> Stop {
+        self.report_passed_call(kernel, id);
+        self.tracer.untraced_calls = Some(Vec::new());
+        let stop = self.resume(kernel, id);
+        if let Some((strace, calls)) = self.strace.as_mut().zip(self.tracer.untraced_calls.take()) {
+            let memory = self.threads[id].tracee.memory();
+            calls.into_iter().for_each(|call| strace.note_untraced_call(kernel, id, memory, call));
+        }
+        stop
+    }
+
+    pub(super) fn report_passed_call(&mut self, kernel: &Kernel, id: ThreadId) {
+        if let Some(strace) = &mut self.strace {
+            strace.complete_passed_call(kernel, id, &mut self.threads[id].tracee, &mut self.tracer);
+        }
+    }
+
+    pub(super) fn is_straced(&self, id: ThreadId) -> bool {
+        self.strace.as_ref().is_some_and(|strace| strace.follows(id))
     }
 
     /// Lets a thread run past the breakpoints at which it does not stall. `resume` is
@@ -130,7 +155,11 @@ impl Tracees {
 
     /// Kills the processes that have ended in the kernel.
     pub(super) fn kill_ended(&mut self, kernel: &mut Kernel) {
-        for threads in std::mem::take(&mut kernel.to_kill) {
+        for process in std::mem::take(&mut kernel.to_kill) {
+            if let Some(strace) = &mut self.strace {
+                strace.note_end(kernel, &process);
+            }
+            let threads = process.threads;
             for id in &threads {
                 release_robust_futexes(kernel, *id, &self[*id].tracee, self[*id].robust_list, None);
             }

@@ -19,6 +19,7 @@ mod shared_memory;
 mod spin_loops;
 mod stepping;
 mod tracer;
+mod untraced_calls;
 mod vdso;
 mod watchdog;
 
@@ -44,6 +45,7 @@ pub(crate) use self::registers::general_register;
 pub(crate) use self::shared_memory::MemoryCopies;
 pub use self::tracer::adopt_orphans;
 pub(crate) use self::tracer::{Stop, Tracer};
+pub(crate) use self::untraced_calls::UntracedCall;
 pub(crate) use self::vdso::{MAX_CLOCK_READS, SCRATCH_BYTES, SharedPages};
 pub(crate) use self::watchdog::Stuck;
 
@@ -125,6 +127,11 @@ impl Tracee {
         self.answer(self.number as i64);
     }
 
+    /// The `si_code` of the signal at which it has stopped.
+    pub(crate) fn signal_code(&self) -> i32 {
+        ptrace::getsiginfo(self.tid).map_or(libc::SI_KERNEL, |info| info.si_code)
+    }
+
     /// Changes registers.
     pub(crate) fn registers_mut(&mut self) -> &mut user_regs_struct {
         self.is_dirty = true;
@@ -147,7 +154,7 @@ impl Tracee {
         let mut was_endless = false;
         loop {
             tracer.watchdog.allow_interruption();
-            let stop = self.run_to_stop(tracer, |tid| ptrace::cont(tid, None));
+            let stop = self.run_past_untraced_calls(tracer);
             // Only the watchdog sends this signal.
             let computed = match (stop, tracer.watchdog.take_interruption()) {
                 (Stop::Signal(libc::SIGSTOP), Some(computed)) => computed,

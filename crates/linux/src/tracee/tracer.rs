@@ -13,8 +13,8 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rustix::process::{WaitOptions, wait, waitpid};
 
-use super::Counter;
 use super::watchdog::{Stuck, Watchdog, state_of};
+use super::{Counter, UntracedCall};
 
 /// Why a thread has stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,6 +77,8 @@ pub(crate) struct Tracer {
     zombies: Vec<Pid>,
     pub(super) watchdog: Watchdog,
     pub(crate) counter: Option<Counter>,
+    /// While there is a list, it gets the calls that the filter lets pass.
+    pub(crate) untraced_calls: Option<Vec<UntracedCall>>,
     /// The processor that it keeps to, and those that its thread had before.
     processor: Option<(usize, CpuSet)>,
 }
@@ -93,6 +95,7 @@ impl Tracer {
             zombies,
             watchdog,
             counter: None,
+            untraced_calls: None,
             processor: keep_to_one_processor(),
         })
     }

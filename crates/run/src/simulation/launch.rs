@@ -27,7 +27,7 @@ use crate::run_mode::RunMode;
 /// A run may have been aborted for printing millions of lines, whose trace would take a gigabyte.
 const ABORTED_EVENTS_AT_EACH_END: usize = 50_000;
 
-type SharedTurns = Rc<RefCell<EndlessTurns>>;
+pub(super) type SharedTurns = Rc<RefCell<EndlessTurns>>;
 
 /// Runs a plan. The error says why it cannot be run.
 pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
@@ -77,7 +77,10 @@ pub(crate) fn trial(plan: Arc<Plan>, goes_on: bool) -> (Option<Run>, Vec<Computi
 
 /// Makes attempts at a run until one finds no further endless turn. Each gets the turn that the one
 /// before has found.
-fn attempts<T>(turns: &SharedTurns, mut attempt: impl FnMut(Option<EndlessTurn>) -> T) -> T {
+pub(super) fn attempts<T>(
+    turns: &SharedTurns,
+    mut attempt: impl FnMut(Option<EndlessTurn>) -> T,
+) -> T {
     let mut found = None;
     loop {
         let result = attempt(found);
@@ -88,7 +91,7 @@ fn attempts<T>(turns: &SharedTurns, mut attempt: impl FnMut(Option<EndlessTurn>)
     }
 }
 
-fn begin<'a>(
+pub(super) fn begin<'a>(
     plan: &'a Plan,
     is_traced: bool,
     turns: &SharedTurns,
@@ -228,7 +231,7 @@ pub fn try_check_machine() -> Result<(), Error> {
         .map_err(cannot_trace)
 }
 
-fn cannot_trace(error: io::Error) -> Error {
+pub(super) fn cannot_trace(error: io::Error) -> Error {
     // An image that cannot be opened has a remedy of its own.
     if let Some(own) = error.get_ref().and_then(|it| it.downcast_ref::<Error>()) {
         return own.clone();

@@ -6,6 +6,7 @@
 //!
 //! | module | job |
 //! | --- | --- |
+//! | `strace` | streams the system calls of a run |
 //! | `launch`, `threads`, `checkpoints` | begin a run at its start or at a checkpoint |
 //! | this one, `outcome` | advance the run from event to event, and conclude it |
 //! | `dispatch` | hands each event to the part that it is for |
@@ -44,6 +45,7 @@ mod phases;
 mod quiet_periods;
 mod set_aside;
 mod speed;
+mod strace;
 mod test_hang;
 mod test_run;
 mod test_verdict;
@@ -72,6 +74,7 @@ pub use self::launch::{try_check_machine, try_debug};
 pub(crate) use self::outcome::Run;
 use self::parts::Parts;
 use self::phases::Phases;
+pub use self::strace::try_strace;
 pub(crate) use self::threads::drop_checkpoints;
 use self::timeline::Planned;
 use crate::early_exit::EarlyExit;
@@ -137,12 +140,16 @@ impl<'a> Simulation<'a> {
     /// Runs to the end, or to a time at which it leaves the nodes' files in a folder.
     fn run(mut self, until: Option<(WorldTime, &Path)>, pause: Pause<'_>) -> Result<Run, Error> {
         let end = until.map_or(WorldTime::from_nanos(u64::MAX), |(time, _)| time);
-        let mut ended = self.go_until(end, pause);
+        let ended = self.go_until(end, pause);
+        self.conclude(ended, until.map(|(_, folder)| folder))
+    }
+
+    fn conclude(mut self, mut ended: RunResult, folder: Option<&Path>) -> Result<Run, Error> {
         if ended.is_err() || self.state.phase == Phase::Over {
             let Dispatcher { mut cx, parts, .. } = self.dispatcher();
             ended = output_lines::finish_output(&mut cx, parts, ended);
         }
-        outcome::conclude(self, ended, until.map(|(_, folder)| folder))
+        outcome::conclude(self, ended, folder)
     }
 
     fn go_until(&mut self, until: WorldTime, pause: Pause<'_>) -> RunResult {

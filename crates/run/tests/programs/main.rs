@@ -40,6 +40,7 @@ mod sdk_library;
 mod search;
 mod shipped_files;
 mod simulated_linux;
+mod strace;
 mod syscall_probes;
 mod traffic;
 mod unfinished_lines;
@@ -104,6 +105,7 @@ fn main() {
                 unsimulated_calls::tests(),
                 writable_layer::tests(),
                 search::tests(),
+                strace::tests(),
                 preemption::tests(),
                 interleavings::tests(),
                 shipped_files::tests(),

@@ -44,6 +44,7 @@ pub(crate) fn tests() -> Vec<Trial> {
     });
     let others = tests![
         computing_that_ends_by_itself_takes_no_time,
+        computing_makes_strace_report_nothing_twice,
         computing_without_end_is_reported_with_its_place,
         computing_is_the_same_from_a_checkpoint_and_at_any_number_of_jobs,
         computing_without_a_lock_is_caught_halfway,
@@ -83,6 +84,17 @@ fn computing_that_ends_by_itself_takes_no_time() {
     let [short, long] = ["finite clock 000000001", "finite clock 100000000"]
         .map(|arguments| run(&checked_by(arguments, PROVEN), 1).unwrap());
     assert_eq!((output(&short), short.lived), (output(&long), long.lived));
+}
+
+fn computing_makes_strace_report_nothing_twice() {
+    for (arguments, limit) in [("alarm memory 1", PROVEN), ("calibrates clock 100000000", UNPROVEN)]
+    {
+        let lines = crate::strace::lines_of(&checked_by(arguments, limit), Some("n0/preemption"));
+        assert!(lines.is_sorted_by_key(|line| line.time));
+        for start in ["execve(", "write(1, ", "exit_group(0)"] {
+            assert_eq!(lines.iter().filter(|it| it.text.starts_with(start)).count(), 1, "{start}");
+        }
+    }
 }
 
 fn computing_without_end_is_reported_with_its_place() {

@@ -27,7 +27,7 @@ pub(super) struct SearchArgs {
     /// If a failure of 'quorate run' does not come back, search near its schedule for this long
     /// [default: 200 runs, or 5 minutes]
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
-    #[arg(conflicts_with_all = ["no_search", "seed", "until", "gdb"])]
+    #[arg(conflicts_with_all = ["no_search", "seed", "until", "gdb", "strace"])]
     search_for: Option<Duration>,
     /// Leave that search out
     #[arg(long)]

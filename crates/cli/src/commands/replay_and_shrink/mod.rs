@@ -6,6 +6,7 @@ mod divergence;
 mod project_args;
 mod serve_gdb;
 mod stop_for_debugger;
+mod strace;
 
 use std::io;
 use std::num::NonZeroU32;
@@ -34,7 +35,7 @@ use quorate_engine::stopwatch::Stopwatch;
 use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 use quorate_run::archive::{Unpacked, is_archive, is_extracted};
-use quorate_run::{Cluster, Plan, Recording};
+use quorate_run::{Cluster, Plan, Recording, StraceOptions};
 #[cfg(feature = "store")]
 use quorate_sim::scenario::Scenario;
 use serde::de::DeserializeOwned;
@@ -47,13 +48,17 @@ use crate::commands::cluster_args::{is_cluster_file, read_cluster};
 use crate::commands::store;
 use crate::commands::test_command::failure_text::{self, Cause};
 
+/// Each string takes a buffer of the limit's size.
+const MAX_STRING_LIMIT: i64 = 1 << 20;
+
 const REPLAY_EXAMPLES: &str = "\
 Examples:
   quorate replay out/swarm-42/repro.toml
   quorate replay swarm --seed 42
   quorate replay swarm --seed 42 --out run     its history, and a line for each step
   quorate replay cluster-42.tar.gz             an archive of 'quorate pack'; it runs its programs
-  quorate replay out/cluster-42 --until 1.5s --gdb n0";
+  quorate replay out/cluster-42 --until 1.5s --gdb n0
+  quorate replay out/cluster-42 --strace n0    its system calls";
 
 #[derive(Debug, Args)]
 #[command(after_help = REPLAY_EXAMPLES)]
@@ -75,10 +80,24 @@ pub(crate) struct ReplayArgs {
     /// process's id [default: the first node]. gdb can go on, and go back
     #[arg(long, value_name = "PROCESS", conflicts_with = "out")]
     pub(crate) gdb: Option<Option<String>>,
+    /// Print the system calls of a NODE, a NODE/PROGRAM or a process's id, with its threads and
+    /// children, up to --until or the end [default: all processes]
+    #[arg(long, value_name = "PROCESS", conflicts_with_all = ["out", "gdb"])]
+    strace: Option<Option<String>>,
+    /// How many bytes of each string --strace shows
+    #[arg(long, value_name = "N", default_value = "32", requires = "strace")]
+    #[arg(value_parser = clap::value_parser!(u32).range(..=MAX_STRING_LIMIT))]
+    string_limit: u32,
     #[command(flatten)]
     project: ProjectArgs,
     #[command(flatten)]
     search: SearchArgs,
+}
+
+impl ReplayArgs {
+    fn observes_processes(&self) -> bool {
+        self.gdb.is_some() || self.strace.is_some()
+    }
 }
 
 const SHRINK_EXAMPLES: &str = "\
@@ -184,6 +203,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     }
     #[cfg(feature = "store")]
     if args.seed.is_none()
+        && args.strace.is_none()
         && let Some(trail) = store::CounterexampleFile::read(&args.what)?
     {
         if let Some(out) = &args.out {
@@ -196,6 +216,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     let is_missing = args.seed.is_none() && !args.what.exists();
     let flags_for_programs = [
         ("--gdb", args.gdb.is_some()),
+        ("--strace", args.strace.is_some()),
         ("--until", args.until.is_some()),
         ("--variant", args.search.variant.is_some()),
     ];
@@ -217,7 +238,7 @@ pub(crate) fn run(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
 fn replay_programs(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
     let nanos = |time: Duration| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
     let time = args.until.map(nanos).map(WorldTime::from_nanos);
-    let stops_for_files = time.filter(|_| args.gdb.is_none());
+    let stops_for_files = time.filter(|_| !args.observes_processes());
     let folder =
         stops_for_files.map(|_| stop_for_debugger::folder(args.out.as_deref())).transpose()?;
     // Core files are of no use without their programs.
@@ -232,6 +253,17 @@ fn replay_programs(args: &ReplayArgs, output: &Output) -> Result<Exit, Error> {
         loaded.expected.iter_mut().for_each(|expected| expected.trace_hash.clear());
     }
     let interrupt = Interrupt::listen()?;
+    if let Some(process) = args.strace.clone() {
+        let options =
+            StraceOptions { process, until: time, string_limit: args.string_limit as usize };
+        return interrupt.cancelling(|| {
+            match strace::run(&loaded.schedule, &options, &interrupt, output)? {
+                None if interrupt.is_raised() => Ok(Exit::Undecided),
+                None => Ok(Exit::Success),
+                outcome => compare::<Cluster>(args, loaded, outcome, Some(&interrupt), output),
+            }
+        });
+    }
     interrupt.cancelling(|| match (&args.gdb, stops_for_files.zip(folder)) {
         (Some(process), _) => {
             match serve_gdb::run(&loaded.schedule, time, process.as_deref(), &interrupt, output)? {
@@ -345,7 +377,7 @@ fn compare<S: Subject>(
     }
     if let Some((plan, divergence)) = stored_plan.as_ref().zip(divergence.as_mut()) {
         warn_of_other_build(plan, &outcome, output);
-        if args.gdb.is_none() {
+        if !args.observes_processes() {
             let interrupt = interrupt.cloned().map_or_else(Interrupt::listen, Ok)?;
             divergence.search(&args.search, &interrupt, output);
             let unfound = if interrupt.is_raised() { Exit::Undecided } else { Exit::Success };

@@ -55,6 +55,11 @@ impl Disk {
         self.failure.is_some_and(|(time, _)| now.since(time) <= MAX_SHUTDOWN_TIME)
     }
 
+    /// Whether a fault has made an operation fail at this very time.
+    pub(crate) fn has_failed_at(&self, now: WorldTime) -> bool {
+        self.failure.is_some_and(|(time, _)| time == now)
+    }
+
     /// A node starts, which has seen none of the errors so far.
     pub fn forget_failure(&mut self) {
         self.failure = None;

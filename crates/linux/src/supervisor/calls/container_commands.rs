@@ -45,7 +45,13 @@ pub(in crate::supervisor) fn execute_command(
         Err(NoResult::Refused { action, remedy }) => {
             Err(io::Error::other(format!("it {action}; {remedy}")))
         }
-        _ => Ok(()),
+        _ => {
+            if let Some(strace) = &mut call.tracees.strace {
+                let path = program.as_os_str().as_bytes();
+                strace.note_start(call.kernel, call.thread, path, &command.arguments);
+            }
+            Ok(())
+        }
     }
 }
 

@@ -25,6 +25,7 @@ pub(super) fn tests() -> Vec<Trial> {
         a_repro_names_its_image_by_digest_and_has_no_path_of_the_cache,
         a_stopped_run_leaves_its_volumes_and_what_it_wrote_to_bound_folders,
         bound_files_have_the_same_inodes_in_each_copy_of_a_project,
+        strace_follows_a_service_from_its_start,
         stalls_stacks_and_coverage_work_in_an_image,
     ]
 }
@@ -70,6 +71,14 @@ fn an_archive_has_what_was_read_of_images_and_bound_folders() {
     // The cache would have had this file.
     plan.try_run_until(WorldTime::from_nanos(u64::MAX), out.path()).unwrap();
     assert_eq!(out.path().join("app/volumes/state/deep").read_dir().unwrap().count(), 0);
+}
+
+fn strace_follows_a_service_from_its_start() {
+    let project = tempfile::tempdir().unwrap();
+    let lines = crate::strace::lines_of_plan(plan_in(project.path()), Some("app"));
+    assert_eq!(lines[0].text, r#"execve("/script", ["/script"], ...) = 0"#);
+    assert!(lines.iter().any(|line| line.text == r#"write(1, "volume\n", 7) = 7"#));
+    assert_eq!(lines.last().unwrap().text, "+++ exited with 0 +++");
 }
 
 fn a_repro_names_its_image_by_digest_and_has_no_path_of_the_cache() {

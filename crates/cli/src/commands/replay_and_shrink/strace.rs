@@ -1,0 +1,33 @@
+//! `quorate replay --strace`: prints the system calls of a run of `quorate run`.
+
+use std::ops::ControlFlow;
+
+use quorate_cli_core::interrupt::Interrupt;
+use quorate_cli_core::output::Output;
+use quorate_engine::campaign::Outcome;
+use quorate_history::Error;
+use quorate_run::{Plan, StraceLine, StraceOptions};
+
+/// Returns the run's outcome, unless `--until`, ^C or a closed pipe has stopped it.
+pub(super) fn run(
+    plan: &Plan,
+    options: &StraceOptions,
+    interrupt: &Interrupt,
+    output: &Output,
+) -> Result<Option<Outcome>, Error> {
+    let result = quorate_run::try_strace(plan, options, |line| {
+        match output.is_json() {
+            true => output.json(&line),
+            false => output.data(format_text(&line)),
+        }
+        if output.reader_gone() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+    if interrupt.is_raised() || output.reader_gone() { Ok(None) } else { result }
+}
+
+/// The time has the form of `output.log`, so that `sort` can merge the two.
+fn format_text(StraceLine { time, process, tid, text, .. }: &StraceLine) -> String {
+    let micros = time.as_nanos() / 1000;
+    let process = process.escape_debug();
+    format!("{:4}.{:06} {process} [pid {tid}] {text}", micros / 1_000_000, micros % 1_000_000)
+}

@@ -66,6 +66,13 @@ pub fn read<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, DocumentEr
     deserialize(text).map_err(|error| locate(file, text, error))
 }
 
+/// Like [`read`], for a text that was converted from another format. Its remedies show no TOML.
+#[doc(hidden)]
+pub fn read_converted<T: DeserializeOwned>(text: &str) -> Result<T, DocumentError> {
+    let text = &normalized(text);
+    deserialize(text).map_err(|error| locate("", text, error.without_toml()))
+}
+
 fn deserialize<T: DeserializeOwned>(normalized_text: &str) -> Result<T, deserializer::Error> {
     deserializer::Value::parse(normalized_text).and_then(T::deserialize)
 }

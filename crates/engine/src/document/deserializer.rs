@@ -24,6 +24,8 @@ pub(super) struct Error(pub(super) Box<Mistake>);
 pub(super) struct Mistake {
     pub(super) what: String,
     pub(super) remedy: String,
+    /// The remedy for any format, if the usual one shows TOML.
+    plain_remedy: Option<String>,
     /// Its offset in the text, once that is known.
     pub(super) offset: Option<usize>,
     /// The name of a field, if the mistake is that it is missing.
@@ -48,10 +50,23 @@ impl Error {
         Error(Box::new(Mistake {
             what: what.into(),
             remedy: remedy.into(),
+            plain_remedy: None,
             offset: None,
             missing_field: None,
             meant_fields: Vec::new(),
         }))
+    }
+
+    fn with_plain_remedy(mut self, remedy: impl Into<String>) -> Error {
+        self.0.plain_remedy = Some(remedy.into());
+        self
+    }
+
+    pub(super) fn without_toml(mut self) -> Error {
+        if let Some(remedy) = self.0.plain_remedy.take() {
+            self.0.remedy = remedy;
+        }
+        self
     }
 
     /// Places the mistake, unless a value further inside has done so.
@@ -71,7 +86,11 @@ impl Error {
             "i32" | "i64" => "a whole number",
             "a boolean" => "true or false, without quotes",
             "a string" => "a text in quotes",
-            "a sequence" => "a list in [brackets], or tables with headers in [[double brackets]]",
+            "a sequence" => {
+                let remedy =
+                    "give a list in [brackets], or tables with headers in [[double brackets]]";
+                return Error::new(what, remedy).with_plain_remedy("give a list");
+            }
             other => other,
         };
         Error::new(what, format!("give {expected}"))
@@ -127,11 +146,14 @@ impl de::Error for Error {
     }
 
     fn missing_field(name: &'static str) -> Error {
-        let remedy = match EXAMPLES.iter().find(|(field, ..)| *field == name) {
-            Some((_, value, meaning)) => format!("add it, as in {name} = {value}: {meaning}"),
-            None => "add it".to_owned(),
+        let what = format!("the field '{name}' is missing");
+        let mut error = match EXAMPLES.iter().find(|(field, ..)| *field == name) {
+            Some((_, value, meaning)) => {
+                Error::new(what, format!("add it, as in {name} = {value}: {meaning}"))
+                    .with_plain_remedy(format!("add it, with a value such as {value}: {meaning}"))
+            }
+            None => Error::new(what, "add it"),
         };
-        let mut error = Error::new(format!("the field '{name}' is missing"), remedy);
         error.0.missing_field = Some(name);
         error
     }
@@ -224,8 +246,11 @@ impl Value {
             (Kind::List(values), _) if values.iter().any(is_table) => Error::new(
                 "this is a list of tables, and there can be only one",
                 "write its header in single brackets",
-            ),
-            (_, []) => self.is_not(&"a table, as in { name = value }"),
+            )
+            .with_plain_remedy("give its fields without a list around them"),
+            (_, []) => self
+                .is_not(&"a table, as in { name = value }")
+                .with_plain_remedy("give names, each with its value"),
             _ => self.is_not(&format!("a table, whose fields are {}", fields.join(", ")).as_str()),
         }
     }

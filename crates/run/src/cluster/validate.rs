@@ -185,7 +185,7 @@ impl Description {
             require(
                 self.has_default_faults() || !of_faults.contains_key(name),
                 &path,
-                format!("[faults.{name}] has this name too"),
+                format!("`faults.{name}` has this name too"),
                 "give the action another name",
             )?;
             require(

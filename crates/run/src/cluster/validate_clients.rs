@@ -39,7 +39,7 @@ impl ClientsSpec {
             ClientKind::Operations { history, .. } if history.model == Some(Model::Etcd) => misfit(
                 "clients.command",
                 "a client of the model etcd has to draw its own operations",
-                "leave the command out for the built-in clients, or add `protocol = \"events\"`",
+                "leave the command out for the built-in clients, or set `protocol` to \"events\"",
             ),
             ClientKind::Operations { history, operations: Some(operations), .. } => {
                 history.check_operations(operations)
@@ -51,8 +51,8 @@ impl ClientsSpec {
                 "leave the protocol out",
             ),
             ClientKind::Maelstrom(spec) => {
-                let what = "[maelstrom] has clients of its own";
-                require(count == 0, "clients", what, "leave [clients] out")?;
+                let what = "`maelstrom` has clients of its own";
+                require(count == 0, "clients", what, "leave `clients` out")?;
                 spec.check()
             }
             _ => Ok(()),
@@ -80,13 +80,13 @@ impl HistorySpec {
                 || self.workload.is_some_and(ClientWorkload::has_transactions),
             "clients.consistency",
             "only a workload of transactions has a level",
-            "add `workload = \"list-append\"` or `\"rw-register\"`",
+            "set `workload` to \"list-append\" or \"rw-register\"",
         )?;
         require(
             self.workload.is_none() || self.model.is_none_or(|model| model == Model::Kv),
             "clients.model",
             "a workload has the model kv",
-            "write `model = \"kv\"`",
+            "set `model` to \"kv\"",
         )
     }
 

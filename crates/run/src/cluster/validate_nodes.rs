@@ -45,8 +45,8 @@ impl Description {
                     false => table.clone(),
                 };
                 let remedy = match node.group.is_none() && self.groups.len() > 1 {
-                    true => format!("give [{table}] a `command`, or move its `count` into a group"),
-                    false => format!("add `command = \"…\"` to [{table}]"),
+                    true => format!("give `{table}` a `command`, or move its `count` into a group"),
+                    false => format!("give `{table}` a `command`"),
                 };
                 let field = if programs.is_empty() { "count" } else { "command" };
                 misfit::<()>(

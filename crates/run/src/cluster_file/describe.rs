@@ -143,8 +143,8 @@ impl ClientsTable {
             maelstrom.is_none()
                 || !has_history && self.command.is_none() && self.templates.is_none(),
             "clients",
-            "[maelstrom] has clients of its own",
-            "leave [clients] out",
+            "`maelstrom` has clients of its own",
+            "leave `clients` out",
         )?;
         require(
             self.service.is_none(),
@@ -197,7 +197,7 @@ impl ClientsTable {
             (None, model, _) => misfit(
                 "clients",
                 format!("clients of the model {model} need a command"),
-                "add `command = \"…\"`; only those of etcd are built in",
+                "add a `command`; only those of etcd are built in",
             )?,
             (Some(_), ..) if self.endpoints.is_some() || self.options.is_some() => misfit(
                 "clients.command",

@@ -123,7 +123,7 @@ impl<'de> Deserialize<'de> for NodeNumber {
         number.map(NodeNumber).ok_or_else(|| {
             quorate_engine::document::refusal(Error::with_remedy(
                 format!("there is no node '{text}'"),
-                "give its number, as in [node.0] for the first, or write [nodes] for all nodes",
+                "give its number, as in `node.0` for the first, or use `nodes` for all nodes",
             ))
         })
     }

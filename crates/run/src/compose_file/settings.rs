@@ -54,7 +54,7 @@ impl Settings {
     }
 
     pub(super) fn read(&self) -> Result<ClusterFile, Problem> {
-        document::read("", &self.text).map_err(|error| self.relocate(error))
+        document::read_converted(&self.text).map_err(|error| self.relocate(error))
     }
 
     pub(super) fn locate(&self, Misfit { path, what, remedy, .. }: Misfit) -> Problem {

@@ -46,7 +46,7 @@ fn a_program_beyond_a_limit_is_named() {
     };
     assert_has(&refusal("yes", "1GiB"), &["n0, `yes`", "2 million lines"]);
     assert_has(&refusal("{quorate} @probe starts-threads", "1GiB"), &["`programs-", "2048"]);
-    assert_has(&refusal("tail /dev/zero", "64MiB"), &["`tail`", "64 MiB", "`memory_size`"]);
+    assert_has(&refusal("tail /dev/zero", "64MiB"), &["`tail`", "64 MiB", "`nodes.memory_size`"]);
     let three = "for n in 1 2 3; do {quorate} @probe takes-30-mib & done; wait";
     assert_has(&refusal(three, "64MiB"), &["`programs-", "64 MiB"]);
 }
@@ -123,11 +123,11 @@ fn mistakes_about_transactions_are_named() {
         "operations = ['get']\nmodel = 'kv'\nworkload = 'list-append'",
     ];
     assert_snapshot!(clients.map(|clients| error_in(&text(clients))).join("\n\n"), @r#"
-    c.toml:5:9: a workload has the model kv; write `model = "kv"`
+    c.toml:5:9: a workload has the model kv; set `model` to "kv"
 
     c.toml:5:12: unknown value 'lists'; choose from list-append, rw-register, broadcast, kafka, g-set, g-counter, pn-counter, unique-ids
 
-    c.toml:5:15: only a workload of transactions has a level; add `workload = "list-append"` or `"rw-register"`
+    c.toml:5:15: only a workload of transactions has a level; set `workload` to "list-append" or "rw-register"
 
     c.toml:5:15: "serialisable" is not a consistency level; did you mean 'serializable'?
 

@@ -29,11 +29,11 @@ pub(super) fn check_shortage(call: &mut Call<'_>) -> Answer<()> {
         None => return Ok(()),
         Some(Shortage::Disk) => (
             "has stored more in a mapped file than its disk can hold",
-            "raise `disk_size` in the table [nodes], which holds for groups too",
+            "raise `nodes.disk_size`, which holds for groups too",
         ),
         Some(Shortage::Memory) => (
             "writes more than fits into memory, where simulated files are kept",
-            "give quorate more memory, or lower `disk_size` in the table [nodes], which holds for \
+            "give quorate more memory, or lower `nodes.disk_size`, which holds for \
              groups too",
         ),
     };

@@ -109,8 +109,9 @@ impl WatchPrefix {
             let missing = watched.expected(all_events, through).next().is_some();
             ensure(!missing, NAME, "position-ahead", &[&member, &position, &watched.next], || {
                 format!(
-                    "n{member} takes watch {} of stream {} to be at revision {position}, but has sent only the events before \
-                     revision {}, and more of them match",
+                    "n{member} skips events of a watch\n  it takes watch {} of stream {} to be at \
+                     revision {position}, but has sent only the events before revision {}, and \
+                     more of them match",
                     watch.0, stream.0, watched.next
                 )
             })?;

@@ -30,6 +30,6 @@ pub(crate) fn check_reason(shadow: &ShadowCluster, member: usize, reason: &HaltR
             .allow(Exception::StopsForDamage, shadow.members[member].damage.is_some()),
     };
     ensure(is_disks, NAME, "halts", &[&member, &reason.to_string()], || {
-        format!("n{member} stops, though its disk neither failed nor is damaged: {reason}")
+        format!("n{member} stops, though its disk neither failed nor is damaged\n  {reason}")
     })
 }

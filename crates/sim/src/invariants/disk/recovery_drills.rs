@@ -81,7 +81,7 @@ impl Drills {
         let mut drill = Drill { shadow, member, config, disk, stream, events: Vec::new() };
         let held = drill.run().map_err(|Breach { invariant, symptom }| {
             let events = drill.events.join(", ");
-            let describe = |text| format!("{text} (in a drill on a copy of its disk: {events})");
+            let describe = |text| format!("{text}\n  in a drill on a copy of its disk: {events}");
             Breach { invariant, symptom: symptom.within("drill", describe).into() }
         });
         shadow.members[member] = replica;

@@ -75,7 +75,10 @@ pub(crate) fn check(original: Original<'_>, chance: u64) -> Checked {
             }
         };
         if let Some(wrong) = wrong {
-            let message = format!("in a copy of {}, {}, and it {wrong}", original.node, rot.text);
+            let message = format!(
+                "a copy of {} does not repair its damaged disk\n  {}, and it {wrong}",
+                original.node, rot.text
+            );
             return Err(Breach::new(NAME, &wrong.case, &[&original.node], message));
         }
     }

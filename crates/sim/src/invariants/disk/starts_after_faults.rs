@@ -61,7 +61,7 @@ pub(crate) fn check(
         NAME,
         "refuses-undamaged",
         &[&member, &reason.to_string()],
-        || format!("n{member} does not start, though nothing has damaged its log: {reason}"),
+        || format!("n{member} does not start, though nothing has damaged its log\n  {reason}"),
     )?;
     let is_alone = !names_another_member(shadow, member, disk);
     ensure(
@@ -71,7 +71,7 @@ pub(crate) fn check(
         &[&member, &reason.to_string()],
         || {
             format!(
-                "n{member} does not start, though its log names a member that can repair it: {reason}"
+                "n{member} does not start, though its log names a member that can repair it\n  {reason}"
             )
         },
     )

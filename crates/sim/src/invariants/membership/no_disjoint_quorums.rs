@@ -69,8 +69,8 @@ fn electable(shadow: &ShadowCluster, member: usize) -> Option<Candidate> {
 
 fn violated(one: &Candidate, other: &Candidate) -> String {
     format!(
-        "n{} could be elected by {} for the group {}, and at the same time n{} by {} for the group \
-         {}",
+        "two members could be elected without a common voter\n  n{} could be elected by {} for the \
+         group {}, and at the same time n{} by {} for the group {}",
         one.member, one.willing, one.group, other.member, other.willing, other.group
     )
 }

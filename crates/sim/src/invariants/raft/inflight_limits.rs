@@ -90,8 +90,8 @@ fn check_append(
         let Inflight { messages, bytes } = inflight;
         let (max, max_bytes) = (limits.inflight_messages, limits.inflight_bytes);
         format!(
-            "n{leader} sends n{to} more entries, though {messages} messages of {bytes} bytes are not answered, \
-             and {max} messages and {max_bytes} bytes are allowed"
+            "n{leader} sends n{to} more entries than its window allows\n  {messages} messages of \
+             {bytes} bytes are not answered, and {max} messages and {max_bytes} bytes are allowed"
         )
     })
 }

@@ -98,8 +98,9 @@ impl ReadsConfirmed {
                         &[&leader, &(*peer as usize), &index, &commit],
                         || {
                             format!(
-                                "n{leader} gives n{peer} the read index {index}; it had committed {commit} when the \
-                             request arrived, and since then only [{confirmed}] have confirmed its leadership"
+                                "n{leader} gives n{peer} the read index {index}, which may be \
+                                 stale\n  it had committed {commit} when the request arrived, and \
+                                 since then only [{confirmed}] have confirmed its leadership"
                             )
                         },
                     )?;

@@ -294,8 +294,9 @@ impl AsDocumented {
         };
         let (answer, request) = (format!("{answer:?}"), format!("{:?}", call.request));
         format!(
-            "gives a wrong answer to {:?} at entry {}: {answer:.MAX_REPORT_CHARS$}; the model has \
-             {expected:.MAX_REPORT_CHARS$}; the request was {request:.MAX_REPORT_CHARS$} with the token {:?}",
+            "gives a wrong answer to {:?} at entry {}\n  it answers {answer:.MAX_REPORT_CHARS$}\n  \
+             the model has {expected:.MAX_REPORT_CHARS$}\n  \
+             the request was {request:.MAX_REPORT_CHARS$} with the token {:?}",
             Kind::of(&call.request),
             by.applied,
             call.credential

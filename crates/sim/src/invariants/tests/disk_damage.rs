@@ -155,7 +155,7 @@ fn only_a_member_whose_log_is_damaged_may_refuse_to_start() {
         starts_after_faults::check(shadow, 0, "the log is corrupt", &MemDisk::new())
     };
     let assert_may_not = |shadow: &ShadowCluster| {
-        let message = "n0 does not start, though nothing has damaged its log: the log is corrupt";
+        let message = "n0 does not start, though nothing has damaged its log\n  the log is corrupt";
         assert_reports(check(shadow), starts_after_faults::NAME, message);
     };
     assert_may_not(&shadow);
@@ -204,7 +204,7 @@ fn stops_for_its_disk_reports_a_member_that_stops_after_a_wrong_request_to_its_d
         |shadow: &ShadowCluster, error| halts_only_on_disk_fault::check_reason(shadow, 0, &error);
     let gone = || HaltReason::Disk(DiskError::NotFound { path: path() });
     let message =
-        "n0 stops, though its disk neither failed nor is damaged: member/store/in.data: no";
+        "n0 stops, though its disk neither failed nor is damaged\n  member/store/in.data: no";
     assert_reports(check(&shadow, gone()), halts_only_on_disk_fault::NAME, message);
     assert_eq!(check(&shadow, HaltReason::Disk(DiskError::NoSpace { path: path() })), Ok(()));
     let damaged = || HaltReason::Snapshot(OpenError::Disk(DiskError::NotFound { path: path() }));

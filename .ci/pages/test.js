@@ -145,7 +145,7 @@ async function searchBothRuns(page) {
   fs.writeFileSync(file("evil.jsonl"), lines.map((line) => JSON.stringify(line)).join("\n"));
   let page = await view("evil.jsonl", "evil.html", { width: 390, height: 800 });
   assert.equal(await page.evaluate(() => window.evil), undefined, "no text becomes markup");
-  assert.match(await page.textContent("#headline"), /read .*but it can only have been/, "it says what is wrong");
+  assert.match(await page.textContent("#headline"), /^A read of .* had been written/, "it says what is wrong");
   assert.ok((await page.locator("#forcing button").count()) >= 2, "with the operations that show it");
   await page.click("#forcing button.wrong");
   assert.match(await page.textContent("#detail"), /^#3 · client 2 · line 7/);

@@ -69,7 +69,9 @@ pub(crate) fn diagnose(
     };
     let wrong = valid_until.as_ref().map(|until| until.operation);
     let explanation = match &verdict {
-        Verdict::Invalid(it) => Some(Explanation::new(history, it, wrong, &suspects, options)),
+        Verdict::Invalid(it) => {
+            Some(Explanation::new(history, it, class, wrong, &suspects, options))
+        }
         _ => None,
     };
     (Diagnosis { verdict, class, valid_until, explanation, guarantees, levels: None }, valid_events)

@@ -2,10 +2,12 @@
 //! reason, and the few operations that show it. The checker chooses the reasons; this module puts
 //! them into words.
 
+mod wrong_answer_headline;
+
 use std::collections::BTreeSet;
 
 use quorate_checker::isolation::Anomaly;
-use quorate_checker::{Cause, Late, Options, Reasons, Violation, reasons};
+use quorate_checker::{AnomalyClass, Cause, Late, Options, Reasons, Violation, reasons};
 use quorate_history::{
     Data, Event, EventKind, History, KvOp, KvResult, Model, Op, OpResult, OperationId, RegisterOp,
     RegisterResult, Step, Value,
@@ -13,6 +15,7 @@ use quorate_history::{
 use quorate_page::{Ending, Wording, format_of};
 use serde::Serialize;
 
+use crate::headline;
 use crate::text::{Paint, plural, sentence, wrapped};
 use crate::text_timeline::{Row, WIDTH, draw, rows};
 
@@ -22,8 +25,10 @@ const MAX_ROWS: usize = 12;
 /// An explanation of one violation.
 #[derive(Debug)]
 pub(crate) struct Explanation {
+    /// What is wrong, in one short sentence.
+    pub(crate) headline: String,
     /// The wrong answer and the reason in one line, if a single answer has been explained.
-    pub(crate) headline: Option<String>,
+    pub(crate) summary: Option<String>,
     /// A few sentences.
     pub(crate) sentences: Vec<String>,
     /// The answers that would have been right.
@@ -45,6 +50,7 @@ impl Explanation {
     pub(crate) fn new(
         history: &History,
         violation: &Violation,
+        class: Option<AnomalyClass>,
         wrong: Option<OperationId>,
         suspects: &[OperationId],
         options: &Options<'_>,
@@ -62,32 +68,34 @@ impl Explanation {
             Some(_) if has_ids && !suspects.is_empty() => suspects.to_vec(),
             wrong => wrong.into_iter().collect(),
         };
-        let mut headline = None;
-        let (sentences, possible) = match found {
+        let mut summary = None;
+        let (headline, sentences, possible) = match found {
             Some((wrong, reasons)) => {
                 let wording = Wording::of(history);
                 let explainer = Explainer { history, rows: &rows, wrong, wording };
+                let headline = explainer.headline(&reasons);
                 let clauses = explainer.explain(&reasons);
                 let sentences = explainer.sentences(&clauses);
                 // The clauses about several answers together name none of them.
                 if !matches!(reasons.cause, Cause::Together(_)) {
-                    headline = Some(clauses[..2].join(": "));
+                    summary = Some(clauses[..2].join(": "));
                 }
                 if history.model() == Model::Kv {
                     // The initial values of registers are no transaction, so they get no row.
                     rows.retain(|row| !row.is_start);
                 }
-                (sentences, [reasons.possible, reasons.possible_late].concat())
+                (headline, sentences, [reasons.possible, reasons.possible_late].concat())
             }
             None => {
                 // The sentence does not mention the initial values.
                 rows.retain(|row| !row.is_start);
-                (vec![sentence("", &violation.message)], Vec::new())
+                let headline = headline::of_violation(history, violation, class);
+                (headline, vec![sentence("", &violation.message)], Vec::new())
             }
         };
         let left_out = rows.len().saturating_sub(MAX_ROWS);
         rows.drain(..left_out);
-        Self { headline, sentences, possible, rows, wrong, left_out, has_ids }
+        Self { headline, summary, sentences, possible, rows, wrong, left_out, has_ids }
     }
 
     /// The sentences and transactions of an anomaly. No single answer is the wrong one.
@@ -97,7 +105,8 @@ impl Explanation {
         let sentences = std::iter::once(summary).chain(edges).collect();
         let rows = rows(history, &anomaly.operations);
         Self {
-            headline: None,
+            headline: headline::of_anomaly(anomaly),
+            summary: None,
             sentences,
             possible: Vec::new(),
             rows,

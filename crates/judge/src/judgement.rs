@@ -14,6 +14,7 @@ use crate::certificate_files::Proof;
 use crate::counterexample_report::Counterexample;
 use crate::explain_violation::Explanation;
 use crate::guarantee_report;
+use crate::headline::with_details;
 use crate::text::{Paint, plural, sentence};
 use crate::unchecked_input_notes::{self, notes, report_lines};
 use crate::verdict_scope::Scope;
@@ -91,14 +92,22 @@ impl Judgement {
         self.diagnosis.class
     }
 
-    /// The violation in one line, which names the same operations as the report does.
+    /// What is wrong, in one short sentence.
     #[doc(hidden)]
     pub fn headline(&self) -> Option<&str> {
         let Verdict::Invalid(violation) = &self.diagnosis.verdict else { return None };
-        let explained = self.diagnosis.explanation.as_ref().and_then(|it| it.headline.as_deref());
+        Some(self.diagnosis.explanation.as_ref().map_or(&violation.message, |it| &it.headline))
+    }
+
+    /// The headline, and a line that names the same operations as the report does.
+    #[doc(hidden)]
+    pub fn failure_message(&self) -> Option<String> {
+        let Verdict::Invalid(violation) = &self.diagnosis.verdict else { return None };
+        let explained = self.diagnosis.explanation.as_ref().and_then(|it| it.summary.as_deref());
         // A report that shows anomalies of transactions leaves the explanation out.
         let is_shown = self.diagnosis.levels.as_ref().is_none_or(Levels::lacks_example);
-        Some(explained.filter(|_| is_shown).unwrap_or(&violation.message))
+        let details = explained.filter(|_| is_shown).unwrap_or(&violation.message);
+        Some(with_details(self.headline()?, details))
     }
 
     /// Whether the verdict is neither invalid nor unknown.
@@ -212,6 +221,11 @@ impl Judgement {
         if self.diagnosis.levels.as_ref().is_some_and(|levels| !levels.lacks_example()) {
             // The drawing has the sentences of the edges.
             finding.sentences.truncate(1);
+        }
+        if let Some(headline) = self.headline().map(|it| sentence("", it))
+            && finding.sentences.first() != Some(&headline)
+        {
+            finding.sentences.insert(0, headline);
         }
         let lines = self.level_lines().chain(report_lines(&self.scope.remarks));
         finding

@@ -28,7 +28,7 @@
 //! | checking | `streaming`, `by_model`, `by_consistency_level` |
 //! | certificates | `find_and_verify_evidence`, `certificate_files`, `verification` |
 //! | result | `judgement`, `json_report`, `verdict_scope`, `unchecked_input_notes` |
-//! | report | `explain_violation`, `anomaly_report`, `guarantee_report`, `counterexample_report`, `text_timeline`, [`text`] |
+//! | report | `headline`, `explain_violation`, `anomaly_report`, `guarantee_report`, `counterexample_report`, `text_timeline`, [`text`] |
 
 mod anomaly_report;
 mod by_consistency_level;
@@ -39,6 +39,7 @@ mod decompress_and_decode;
 mod explain_violation;
 mod find_and_verify_evidence;
 mod guarantee_report;
+mod headline;
 pub mod input;
 mod jepsen_store;
 mod json_report;
@@ -54,6 +55,8 @@ mod verdict_scope;
 mod verification;
 
 pub use certificate_files::Proof;
+#[doc(hidden)]
+pub use headline::failure_message;
 pub use judge::Judge;
 pub use judgement::Judgement;
 pub use quorate_checker::Verdict;

@@ -40,7 +40,7 @@ pub(crate) fn judge(
     if let Verdict::Invalid(violation) = &verdict {
         let named = read_operations(file, violation, valid_until.as_ref())?;
         let wrong = valid_until.as_ref().map(|until| until.operation);
-        explanation = Some(Explanation::new(&named, violation, wrong, &[], options));
+        explanation = Some(Explanation::new(&named, violation, None, wrong, &[], options));
     }
     let guarantees = VerdictPerGuarantee { each, prevented: Vec::new() };
     let diagnosis = Diagnosis { valid_until, explanation, guarantees, ..verdict.into() };

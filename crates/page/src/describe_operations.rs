@@ -138,6 +138,13 @@ impl Wording {
         }
     }
 
+    /// A key as the steps of a run name it: in quotation marks only if it is no plain word.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bare_key(key: &Data) -> String {
+        etcd::data(key)
+    }
+
     /// Describes a request with its key and options: `put k1 = v7 if version(k1) > 2`.
     #[must_use]
     pub fn request(self, op: &Op) -> String {

@@ -7,7 +7,8 @@ use quorate_engine::campaign::{Case, ClassifiedFailure, Failure, FailureKind};
 use quorate_engine::trace::Entity;
 use quorate_history::Error;
 
-use crate::printed_errors::PrintedErrors;
+use crate::headline;
+use crate::printed_errors::{BRIEF_LINES, PrintedErrors};
 pub(crate) use crate::printed_errors::{QUOTED_CHARACTERS, quote};
 
 pub(crate) const TEST_FAILED: &str = "TestFailed";
@@ -16,8 +17,10 @@ const NODE_ENDED: &str = "NodeEnded";
 const ASSERTION_FAILED: &str = "AssertionFailed";
 const COMMAND_FAILED: &str = "CommandFailed";
 const FORBIDDEN_OUTPUT: &str = "ForbiddenOutput";
-/// How much of a program's output a message quotes.
+/// How much of a program's output the error of an aborted run quotes.
 const QUOTED_LINES: usize = 8;
+/// Fewer words, such as `FAIL` or a number, make no headline by themselves.
+const MIN_WORDS_OF_SENTENCE: usize = 3;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum EarlyExit {
@@ -102,7 +105,7 @@ impl EarlyExit {
             EarlyExit::NoRecovery(symptom) => (
                 FailureKind::Liveness,
                 "NoRecovery",
-                "after the faults all clients get answers, and all commands end",
+                "after the faults the system works again, and all commands end",
                 symptom,
             ),
             EarlyExit::CheckFailed(symptom) => {
@@ -186,12 +189,56 @@ impl LastLines {
         self.errors.last_with_cause(separator).or(last)
     }
 
-    /// The rest of a sentence about the program's end, and further lines.
-    pub(crate) fn explanation(&self) -> String {
-        self.reason().map(|line| format!(": {line}")).unwrap_or_default() + &self.quoted()
+    /// The message for a program's end: the sentence `ended` with the reason, and further lines.
+    pub(crate) fn explain(&self, ended: &str) -> String {
+        let Some(reason) = self.reason() else { return ended.to_owned() + &self.brief() };
+        let headline = headline::ending_in(ended, &reason);
+        format!("{headline}{}", self.beside(&headline))
     }
 
-    /// Further lines for a message about the program.
+    /// Like [`LastLines::explain`], but it leads with what the program has said last, if that can
+    /// stand alone.
+    pub(crate) fn explain_in_own_words(&self, ended: &str) -> String {
+        let said = self.reason().map(|line| headline::of_line(&line)).unwrap_or_default();
+        if self.errors.has_outlived_error() || said.split(' ').count() < MIN_WORDS_OF_SENTENCE {
+            return self.explain(ended);
+        }
+        format!("{said}\n  {ended}{}", self.beside(&said))
+    }
+
+    /// The further lines below a headline that has the reason.
+    fn beside(&self, headline: &str) -> String {
+        let last = self.last_few();
+        let error = self.errors.last_fatal().map(|error| error.brief()).unwrap_or_default();
+        if last.iter().all(|line| headline.ends_with(line)) {
+            String::new()
+        } else if error.iter().all(|line| last.iter().any(|it| it == line)) {
+            self.brief()
+        } else if let Some(line) = last.last().filter(|_| self.errors.has_outlived_error()) {
+            paragraph("Its last error, and its last line", error.into_iter().chain([&**line]))
+        } else {
+            paragraph("Its last error", error)
+        }
+    }
+
+    /// The last lines that are neither empty nor repeated.
+    fn last_few(&self) -> Vec<String> {
+        let mut lines = Vec::from_iter(self.lines.iter().map(|line| quote(line)));
+        lines.retain(|line| !line.trim().is_empty());
+        lines.dedup();
+        lines.split_off(lines.len().saturating_sub(BRIEF_LINES))
+    }
+
+    /// Further lines for a failure of the program.
+    pub(crate) fn brief(&self) -> String {
+        if self.is_empty() { self.quoted() } else { self.brief_as("Its last lines") }
+    }
+
+    pub(crate) fn brief_as(&self, title: &str) -> String {
+        paragraph(title, self.last_few())
+    }
+
+    /// Further lines for the error of an aborted run, which has no report to share a screen with.
     pub(crate) fn quoted(&self) -> String {
         match self.lines.is_empty() {
             true => "\n  It has printed nothing.".to_owned(),
@@ -200,9 +247,14 @@ impl LastLines {
     }
 
     pub(crate) fn quoted_as(&self, title: &str) -> String {
-        let lines = self.lines.iter().map(|line| format!("\n  | {}", quote(line)));
-        format!("\n  {title}:{}", String::from_iter(lines))
+        paragraph(title, self.lines.iter().map(|line| quote(line)))
     }
+}
+
+/// Further lines for a message, which quote a program. Empty if there is nothing to quote.
+pub(crate) fn paragraph(title: &str, lines: impl IntoIterator<Item: AsRef<str>>) -> String {
+    let lines = String::from_iter(lines.into_iter().map(|it| format!("\n  | {}", it.as_ref())));
+    if lines.is_empty() { lines } else { format!("\n  {title}:{lines}") }
 }
 
 #[cfg(test)]
@@ -213,6 +265,25 @@ mod tests {
         let mut lines = LastLines::default();
         output.lines().for_each(|line| lines.push(line));
         lines.reason().unwrap()
+    }
+
+    #[test]
+    fn a_command_speaks_for_itself_only_by_a_last_sentence() {
+        for (printed, message) in [
+            ("the sum is off", "the sum is off\n  it ends"),
+            ("FAIL", "it ends: FAIL"),
+            ("", "it ends\n  It has printed nothing."),
+            ("a\na\n\nb is off", "b is off\n  it ends\n  Its last lines:\n  | a\n  | b is off"),
+            (
+                "Error: too early\n1\n2\n3\n4\nb is off",
+                "it ends: Error: too early\n  Its last error, and its last line:\n  \
+                 | Error: too early\n  | b is off",
+            ),
+        ] {
+            let mut lines = LastLines::default();
+            printed.lines().for_each(|line| lines.push(line));
+            assert_eq!(lines.explain_in_own_words("it ends"), message);
+        }
     }
 
     #[test]

@@ -16,8 +16,8 @@ use crate::Plan;
 
 const MAX_RERUNS: u32 = 16;
 pub(crate) const FOLDER: &str = "ext4";
-const CAMPAIGN: &str = "a campaign with `file_system = \"ext4\"` in [nodes]";
-const COMPOSE_CAMPAIGN: &str = "a campaign with `nodes: {file_system: ext4}` under x-quorate";
+const SETTING: &str = "`file_system = \"ext4\"` in [nodes]";
+const COMPOSE_SETTING: &str = "`nodes: {file_system: ext4}` under x-quorate";
 
 /// `None` if the model of the disk has no part in the failure. A failing rerun is written into the
 /// folder `ext4` below `folder`.
@@ -48,13 +48,10 @@ pub(crate) fn report(
         (reruns, steps) = (reruns + 1, steps + rerun.events);
     }
     let is_of_yaml = plan.cluster_file.as_ref().is_some_and(|name| !name.ends_with(".toml"));
-    let campaign = if plan.has_services() && is_of_yaml { COMPOSE_CAMPAIGN } else { CAMPAIGN };
+    let setting = if plan.has_services() && is_of_yaml { COMPOSE_SETTING } else { SETTING };
     let on_ext4 = match reruns {
-        0 => format!("ext4 loses less, and was not tried; for that, run {campaign}."),
-        _ => format!(
-            "On ext4, which loses less, 0 of {reruns} reruns failed like this. That is no proof; \
-             to look further, run {campaign}."
-        ),
+        0 => "ext4 loses less, and was not tried".to_owned(),
+        _ => format!("On ext4, 0 of {reruns} reruns failed like this, which is no proof"),
     };
-    Ok(Some(format!("A loss of power has taken data that POSIX lets a disk lose.\n  {on_ext4}")))
+    Ok(Some(format!("The disk has lost what POSIX lets it lose. {on_ext4}: try {setting}.")))
 }

@@ -41,6 +41,7 @@ mod containers;
 mod deprecated;
 mod early_exit;
 mod ext4_reruns;
+mod headline;
 mod images;
 mod inherited_variables;
 mod interleaving;

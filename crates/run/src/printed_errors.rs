@@ -10,8 +10,18 @@ use regex_lite::Regex;
 pub(crate) const QUOTED_CHARACTERS: usize = 300;
 /// A server that hangs often repeats one error, behind which its cause would be lost.
 const MAX_ERRORS: usize = 4;
-/// These are the innermost frames. Two lines a frame leave room for a runtime's own.
-const MAX_STACK_LINES: usize = 10;
+/// These are the innermost frames. Those of libraries often come before the program's own.
+const MAX_STACK_LINES: usize = 30;
+/// A failure quotes this many lines in one place, so that its whole report fits a screen.
+pub(crate) const BRIEF_LINES: usize = 5;
+/// What the frames of runtimes and installed packages have in them.
+#[rustfmt::skip]
+const LIBRARY_FRAMES: [&str; 9] = [
+    "/lib/python", "-packages/", "at java.", "node:", "node_modules/", "/rustc/", "/go/src/",
+    "runtime/panic.go", "go.uber.org/zap",
+];
+/// How the lines begin that Rust, Node and `go run` print after an error.
+const TRAILERS: [&str; 4] = ["note: ", "}", "Node.js v", "exit status "];
 
 const CAUSE: &str = "Caused by: ";
 const TRACEBACK: &str = "Traceback (most recent call last)";
@@ -34,6 +44,8 @@ pub(crate) struct PrintedErrors {
     cause: Option<String>,
     /// The last line of the level "error".
     logged: Option<PrintedError>,
+    /// Whether the program has printed something else since the last of the fatal ones.
+    has_gone_on: bool,
     awaits: Awaited,
 }
 
@@ -43,6 +55,15 @@ pub(crate) struct PrintedError {
     pub(crate) summary: String,
     /// The error as it was printed, with a part of its stack trace.
     pub(crate) lines: Vec<String>,
+}
+
+/// The kinds of lines in a stack trace, the most telling first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum LineRole {
+    Error,
+    OwnFrame,
+    LibraryFrame,
+    Other,
 }
 
 /// What the next lines are.
@@ -100,7 +121,11 @@ impl PrintedErrors {
                 self.logged = Some(PrintedError { summary: quote(line), lines: vec![quote(line)] });
             }
         }
-        if follows_error && is_of_stack(line) { self.add_frame(line) } else { Awaited::Anything }
+        if follows_error && is_of_stack(line) {
+            return self.add_frame(line);
+        }
+        self.has_gone_on |= !TRAILERS.iter().any(|start| line.starts_with(start));
+        Awaited::Anything
     }
 
     fn add_error(&mut self, mut lines: Vec<String>, line: &str) {
@@ -113,6 +138,7 @@ impl PrintedErrors {
         }
         self.fatal.push(error);
         self.cause = None;
+        self.has_gone_on = false;
     }
 
     fn add_message(&mut self, line: &str) -> Awaited {
@@ -140,6 +166,15 @@ impl PrintedErrors {
     /// Whether the next lines may belong to the last error.
     pub(crate) fn is_within_error(&self) -> bool {
         !matches!(self.awaits, Awaited::Anything)
+    }
+
+    pub(crate) fn last_fatal(&self) -> Option<&PrintedError> {
+        self.fatal.last()
+    }
+
+    /// Whether other output has followed the last fatal error, which the program may have handled.
+    pub(crate) fn has_outlived_error(&self) -> bool {
+        self.has_gone_on && !self.fatal.is_empty()
     }
 
     /// The last fatal error, with this text between it and its cause.
@@ -176,7 +211,39 @@ impl PrintedError {
     }
 
     pub(crate) fn is_quoted_in(&self, message: &str) -> bool {
-        self.lines.iter().all(|line| message.contains(line))
+        self.brief().iter().all(|line| message.contains(line))
+    }
+
+    /// At most [`BRIEF_LINES`] of its lines: the error, and the innermost of the program's own frames.
+    pub(crate) fn brief(&self) -> Vec<&str> {
+        let mut chosen = Vec::from_iter(0..self.lines.len());
+        if self.is_of_python() {
+            chosen.reverse();
+        }
+        chosen.sort_by_key(|at| self.role_of(*at));
+        chosen.truncate(BRIEF_LINES);
+        chosen.sort_unstable();
+        chosen.into_iter().map(|at| self.lines[at].as_str()).collect()
+    }
+
+    /// Python prints the innermost frame last, and a line of source below each frame.
+    fn is_of_python(&self) -> bool {
+        self.lines[0].starts_with(TRACEBACK)
+    }
+
+    fn role_of(&self, at: usize) -> LineRole {
+        let line = &self.lines[at];
+        if self.summary.contains(line) || line.starts_with(CAUSE) {
+            return LineRole::Error;
+        } else if !line.starts_with(' ') || !line.contains(char::is_alphanumeric) {
+            return LineRole::Other;
+        }
+        let is_source = self.is_of_python() && !line.trim_start().starts_with("File ");
+        let place = if is_source { &self.lines[at - 1] } else { line };
+        match LIBRARY_FRAMES.iter().any(|part| place.contains(part)) {
+            true => LineRole::LibraryFrame,
+            false => LineRole::OwnFrame,
+        }
     }
 }
 
@@ -217,6 +284,18 @@ mod tests {
         let java = kept(&format!("a.LogException\n inner\n{frames}Caused by: a.Gone\n{frames}"));
         assert!(java.contains("\n inner\n") && java.contains("a.Gone"), "{java}");
         assert!([python, java].iter().all(|it| it.lines().count() <= MAX_STACK_LINES + 2));
+    }
+
+    #[test]
+    fn in_brief_an_error_has_the_innermost_frames_of_the_program_itself() {
+        let frame = |file| format!("  File {file}\n    call()\n    ^^^^^^\n");
+        let frames = ["a.py", "b.py", "c.py", "/usr/lib/python3/socket.py"].map(frame).concat();
+        let mut errors = PrintedErrors::default();
+        format!("{TRACEBACK}:\n{frames}Torn").lines().for_each(|line| errors.push(line));
+        assert_eq!(
+            errors.last_fatal().unwrap().brief(),
+            ["  File b.py", "    call()", "  File c.py", "    call()", "Torn"]
+        );
     }
 
     #[test]

@@ -57,8 +57,6 @@ fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
     failure 1: n0 has ended with exit code 1: the state is gone
       expected: a node ends by itself only if its disk has failed (NodeEnded)
       in scenario cluster, [RUN], at [TIME], step [N]
-      Its last lines:
-      | the state is gone
       To set it aside: --known-failure 'exit code 1: the state is gone'
 
     Shrunk in [SCHEDULE AND STEPS]

@@ -3,7 +3,7 @@
 
 use quorate_checker::{AnomalyClass, Options, Verdict, Violation, check_and_classify, isolation};
 use quorate_history::{Consistency, History, OperationId};
-use quorate_judge::{Judge, Judgement};
+use quorate_judge::{Judge, Judgement, failure_message};
 use quorate_page::Finding;
 
 use super::{Case, ClassifiedFailure, Failure, FailureKind};
@@ -24,11 +24,14 @@ impl ClassifiedFailure {
         };
         // The checker stops at any violation, and the judge goes back to the first one.
         if let Ok(judgement) = Judge::new().history(history)
-            && let Some((first, headline)) = violation_of(&judgement).zip(judgement.headline())
+            && let Some((first, message)) =
+                violation_of(&judgement).zip(judgement.failure_message())
             && first.guarantee == violation.guarantee
         {
-            violation = Violation { message: headline.to_owned(), ..first.clone() };
+            violation = Violation { message, ..first.clone() };
             class = judgement.class();
+        } else {
+            violation.message = failure_message(history, &violation, class);
         }
         let name = name_of(&violation, history);
         let failure = Failure::new(FailureKind::History, &name, STATEMENT, violation.message);
@@ -148,7 +151,8 @@ mod tests {
     fn headline_steps_and_judge_blame_the_first_wrong_notification() {
         let history = history_of_two_wrong_watches();
         let (failure, _) = Failure::of_history(&history).expect("it is invalid");
-        assert!(failure.headline().starts_with("operation 4 "), "{failure}");
+        assert_eq!(failure.headline(), "a watch of key k went back to an earlier revision");
+        assert!(failure.message.contains("\n  operation 4 "), "{failure}");
         let judgement = Judge::new().history(&history).expect("it has no options").to_string();
         assert!(judgement.contains("✗ 4") && !judgement.contains("peration 3"), "{judgement}");
 

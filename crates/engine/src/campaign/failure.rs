@@ -92,8 +92,8 @@ impl Failure {
 
     pub(super) fn of_hang(limit: Duration) -> Failure {
         let message = format!(
-            "the run has not ended within {} s of real time; run its seed in a debugger to \
-             see the loop",
+            "the run has not ended within {} s of real time\n  To see the loop, run its seed in \
+             a debugger.",
             limit.as_secs()
         );
         Failure::new(FailureKind::Storm, HANG, "each step of a run ends", message)
@@ -116,7 +116,7 @@ impl Failure {
     pub fn headline(&self) -> String {
         let line = self.message.trim().lines().next().unwrap_or_default();
         match self.kind {
-            FailureKind::Undecided => format!("the checker could not decide the history: {line}"),
+            FailureKind::Undecided => "the checker could not decide the history".to_owned(),
             _ if line.is_empty() => format!("the check {} failed", self.violation),
             _ if self.violation == PANIC => format!("the code panicked: {line}"),
             _ => line.to_owned(),
@@ -148,9 +148,10 @@ impl Failure {
         Vec::from_iter(lines.into_iter().chain(self.details())).join("\n  ")
     }
 
-    /// The lines of the message after its first.
+    /// The lines of the message that the headline does not have.
     pub(super) fn details(&self) -> impl Iterator<Item = String> {
-        let lines = self.message.trim().lines().skip(1);
+        let in_headline = usize::from(self.kind != FailureKind::Undecided);
+        let lines = self.message.trim().lines().skip(in_headline);
         lines.map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned())
     }
 }

@@ -48,7 +48,7 @@ pub(super) fn explain<S: Schedule>(schedule: &Arc<S>, ends: [Option<&Failure>; 2
             (event.cloned(), words.unwrap_or("but not in the events that a trace has".to_owned()))
         }
     };
-    let mut message = format!("two runs of the same schedule differ, {difference}");
+    let mut message = format!("two runs of the same schedule differ\n  {difference}");
     if ends != [None; 2] {
         let [one, other] = ends.map(|end| match end {
             Some(failure) => format!("fails with {}: {}", failure.violation, failure.message),

@@ -196,8 +196,9 @@ fn the_headline_names_the_write_that_the_judges_explanation_names() {
     let history = history("k", 1..=9, 1);
     let (failure, _) = Failure::of_history(&history).expect("it is invalid");
     assert_eq!(
-        failure.headline(),
-        "client 2 read 1 from \"k\", but it can only have been 9: client 1 had written 9 before, \
+        failure.message,
+        "a read of key k gave 1, but 9 had been written\n  \
+         client 2 read 1 from \"k\", but it can only have been 9: client 1 had written 9 before, \
          and nobody wrote 1 after that"
     );
     let report = Judge::new().history(&history).expect("it has no options").to_string();

@@ -295,9 +295,10 @@ fn disks_fail_only_for_a_system_that_allows_for_it() {
 fn an_invalid_history_is_explained_as_the_command_explains_its_file() {
     let (report, files) = report_of_seed_1(&reader(Flaw::AnswersWrongly));
     assert_snapshot!(report, @r#"
-    seed 1 fails, with 0 of its 3 faults: client 1 read 7 from "x", but it can only have been null: nobody had begun to write 7 by then
+    seed 1 fails, with 0 of its 3 faults: a read of key x gave 7, which nobody had written
       expected: the clients' history is one that a single, correct store may give (linearizability)
       in scenario fuzz::tests::an_invalid_history_is_explained_as_the_command_explains_its_file, seed 1, at 3.000 s, step 63
+      client 1 read 7 from "x", but it can only have been null: nobody had begun to write 7 by then
 
     Shrunk in 2 runs from 3 faults to 0:
 

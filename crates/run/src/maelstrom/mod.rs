@@ -40,6 +40,7 @@ use self::services::Services;
 pub(crate) use self::settings::{MaelstromPlan, MaelstromSpec};
 pub(crate) use self::workload::{ClientWorkload, Workload};
 use crate::early_exit::quote;
+use crate::headline;
 
 /// Servers may exchange this many messages, and for each pair of them as many more as follows from
 /// the seconds and the operations so far. Flooding takes two a pair for an operation.
@@ -192,7 +193,7 @@ impl Maelstrom {
     }
 
     /// Why a node is not ready.
-    pub(crate) fn missing_setup(&self, node: u32) -> String {
+    pub(crate) fn missing_setup(&self, node: u32) -> (String, String) {
         self.setup.missing(node)
     }
 
@@ -229,5 +230,6 @@ impl Maelstrom {
 }
 
 fn malformed(sender: Address, line: &str, why: &str) -> String {
-    format!("{sender} has printed a malformed message: {why}\n  | {}", quote(line))
+    let what = headline::with_reason(&format!("{sender} has printed a malformed message"), why);
+    format!("{what}\n  | {}", quote(line))
 }

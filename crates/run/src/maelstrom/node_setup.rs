@@ -81,14 +81,15 @@ impl NodeSetup {
         Ok(())
     }
 
-    pub(super) fn missing(&self, node: u32) -> String {
+    pub(super) fn missing(&self, node: u32) -> (String, String) {
         let Progress { open, stray, .. } = &self.nodes[node as usize];
         let (id, kind) = open.unwrap_or((0, "init"));
         let reply = format!("{kind}_ok with \"in_reply_to\": {id}");
-        match stray {
-            Some(line) => format!("n{node} has printed `{line}`, but no {reply}"),
-            None => format!("n{node} has not printed and flushed a line of {reply}"),
-        }
+        let how = match stray {
+            Some(line) => format!("\n  It has printed `{line}`, but no {reply}."),
+            None => format!("\n  It has not printed and flushed a line of {reply}."),
+        };
+        (format!("n{node} has not answered `{kind}`"), how)
     }
 }
 

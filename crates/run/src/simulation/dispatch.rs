@@ -306,8 +306,8 @@ fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunRe
         }
         Role::Prepare => Err(fails(&format!("`prepare` on {name}"))),
         Role::Setup if cx.phase() > Phase::Setup => {
-            let lines = job.last_lines.explanation();
-            let text = format!("`setup` has ended with {status}{lines}");
+            let ended = format!("`setup` has ended with {status}");
+            let text = job.explain_failure(&ended, status, cx.now());
             let mut symptom = Symptom::of_exit(text, "setup", status.signal(), &job.last_lines);
             symptom.about.extend(exit_code_topic(status));
             Err(EarlyExit::CommandFailed(symptom))
@@ -316,7 +316,8 @@ fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunRe
         Role::Check => {
             let about = vec![Entity::topic("check-ends")];
             cx.note_step(job.node, format!("`check` ends with {status}"), about.clone());
-            let text = format!("`check` has ended with {status}{}", job.last_lines.quoted());
+            let ended = format!("`check` has ended with {status}");
+            let text = job.explain_failure(&ended, status, cx.now());
             Err(EarlyExit::CheckFailed(Symptom { about, ..Symptom::new(text) }))
         }
         _ => Ok(()),

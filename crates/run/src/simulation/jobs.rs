@@ -2,11 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_engine::NodeId;
-use quorate_linux::kernel::JobId;
+use quorate_engine::{Nanos, NodeId, WorldTime};
+use quorate_linux::kernel::{ExitStatus, JobId};
 
 use super::machine_output::MachineOutput;
 use crate::early_exit::LastLines;
+
+/// A command exits at once when it has said what is wrong. An older line tells of its progress.
+const MAX_SILENCE: Nanos = Nanos::from_millis(500);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Jobs {
@@ -25,6 +28,7 @@ pub(super) struct Job {
     pub(super) node: NodeId,
     pub(super) role: Role,
     pub(super) last_lines: LastLines,
+    pub(super) last_line_at: WorldTime,
     /// Whether a look at its unfinished lines is scheduled.
     pub(super) is_watched: bool,
     /// Whether its last line on standard output was the greeting of an SDK.
@@ -62,11 +66,34 @@ pub(super) enum Hook {
     PreStop,
 }
 
+impl Job {
+    /// The message for a command that has failed just now. `ended` says which one, and how.
+    pub(super) fn explain_failure(
+        &self,
+        ended: &str,
+        status: ExitStatus,
+        now: WorldTime,
+    ) -> String {
+        let has_said_why = status.code().is_some() && now.since(self.last_line_at) <= MAX_SILENCE;
+        match has_said_why || self.last_lines.errors().last_fatal().is_some() {
+            true => self.last_lines.explain_in_own_words(ended),
+            false => self.last_lines.explain(ended),
+        }
+    }
+}
+
 impl Jobs {
     pub(super) fn add(&mut self, id: JobId, node: NodeId, role: Role) {
         self.used_machines.insert(node);
         let last_lines = LastLines::default();
-        let job = Job { node, role, last_lines, is_watched: false, has_just_greeted: false };
+        let job = Job {
+            node,
+            role,
+            last_lines,
+            last_line_at: WorldTime::ZERO,
+            is_watched: false,
+            has_just_greeted: false,
+        };
         self.running.insert(id, job);
     }
 

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 
 use quorate_engine::{NodeId, WorldTime};
 
-use crate::early_exit::LastLines;
+use crate::early_exit::{LastLines, paragraph};
 use crate::plan::Plan;
 use crate::printed_errors::PrintedError;
 
-/// A message has the errors of at most this many nodes, so that it fits a screen.
-const MAX_QUOTED_NODES: usize = 3;
+/// The errors of a second node are added only if the message stays within this many lines. With the
+/// expectation, the place and the advice, that is a third of a report of 40 lines.
+const MAX_MESSAGE_LINES: usize = 10;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct MachineOutput {
@@ -46,6 +47,12 @@ impl MachineOutput {
         printed.lines.quoted_as(&format!("The last lines of {}", plan.name_of(machine)))
     }
 
+    /// Like [`MachineOutput::last_lines_of`], for a failure.
+    pub(super) fn brief_of(&self, plan: &Plan, machine: NodeId) -> String {
+        let Some(printed) = self.by_machine.get(&machine) else { return String::new() };
+        printed.lines.brief_as(&format!("The last lines of {}", plan.name_of(machine)))
+    }
+
     /// Further lines for a message, with the errors of the nodes that it does not quote yet. Nodes
     /// with a stack trace come first, and an error that several have printed is shown once.
     pub(super) fn errors_beside(&self, plan: &Plan, message: &str) -> String {
@@ -53,7 +60,7 @@ impl MachineOutput {
         let mut nodes = Vec::from_iter(plan.node_ids().filter_map(errors_of));
         nodes.sort_by_key(|(_, errors)| !errors.iter().any(|error| error.has_stack()));
         let mut shown: Vec<&PrintedError> = Vec::new();
-        let mut paragraphs = Vec::new();
+        let mut text = String::new();
         for (node, mut errors) in nodes {
             errors
                 .retain(|it| !it.is_quoted_in(message) && !shown.iter().any(|one| one.is_like(it)));
@@ -61,14 +68,17 @@ impl MachineOutput {
             // Only one stack trace of a node is shown, and the other errors have a line each.
             let with_stack = errors.iter().rfind(|it| it.has_stack()).unwrap_or(last);
             let lines = errors.iter().flat_map(|it| match it == with_stack {
-                true => &it.lines[..],
-                false => std::slice::from_ref(&it.summary),
+                true => it.brief(),
+                false => vec![it.summary.as_str()],
             });
-            let lines = String::from_iter(lines.map(|line| format!("\n  | {line}")));
-            paragraphs.push(format!("\n  The last errors of {}:{lines}", plan.name_of(node)));
-            shown.extend(errors);
+            let more = paragraph(&format!("The last errors of {}", plan.name_of(node)), lines);
+            if text.is_empty()
+                || [message, &text, &more].concat().lines().count() <= MAX_MESSAGE_LINES
+            {
+                text += &more;
+                shown.extend(errors);
+            }
         }
-        paragraphs.truncate(MAX_QUOTED_NODES);
-        paragraphs.concat()
+        text
     }
 }

@@ -17,6 +17,7 @@ use super::jobs::{Job, Role};
 use super::line_extent::Extent;
 use super::parts::Parts;
 use crate::early_exit::{EarlyExit, Symptom, quote};
+use crate::headline;
 
 /// How often the unfinished line of a program that is not ready is looked at. Most lines are
 /// complete before the first look.
@@ -42,13 +43,15 @@ pub(super) fn log_line(
     if cx.plan.test.is_some() {
         cx.jobs.test_output.push(line.to_owned());
     }
-    let last_lines = &mut cx.jobs.running_or_ended(id).expect("the job is known").last_lines;
-    last_lines.push(line);
+    let job = cx.jobs.running_or_ended(id).expect("the job is known");
+    job.last_lines.push(line);
+    job.last_line_at = cx.kernel.now();
     if let Some(line) = cx.checks.fails_on.as_ref().and_then(|it| extent.matching_text(it, line)) {
-        let name = cx.plan.name_of(node);
+        let printed = format!("{} has printed", cx.plan.name_of(node));
+        let message = headline::ending_in(&printed, &line) + &job.last_lines.brief();
         let line = quote(&line);
         let symptom = Symptom {
-            message: format!("{name} has printed: {line}{}", last_lines.quoted()),
+            message,
             case: Case::of_foreign_text(&cx.plan.within_group(node, &line), Source::Output),
             about: vec![Entity::Text(line)],
         };

@@ -337,7 +337,7 @@ fn not_ready(cx: &Context<'_>, parts: &Parts) -> EarlyExit {
         (_, Some((command, lines))) => (format!("{command} has not let the test begin"), lines),
         _ => {
             let setup = cx.jobs.find(|job| job.role == Role::Setup);
-            let lines = setup.map(|job| job.last_lines.quoted()).unwrap_or_default();
+            let lines = setup.map(|job| job.last_lines.brief()).unwrap_or_default();
             ("`setup` has not ended".to_owned(), lines)
         }
     };

@@ -17,6 +17,7 @@ const JAVA_DEADLOCK: &str = "Found one Java-level deadlock:";
 /// With these the stacks fit a screen.
 const MAX_STACKS: usize = 6;
 const MAX_FRAMES: usize = 4;
+const MAX_FRAMES_OF_ALL_STACKS: usize = 12;
 /// How the frames of compiled code begin that belong to a standard library or a test harness.
 #[rustfmt::skip]
 const NATIVE_LIBRARIES: [&str; 10] = [
@@ -104,11 +105,13 @@ fn describe(stacks: &[ThreadStack]) -> Vec<String> {
             None => distinct.push((stack, 0)),
         }
     }
+    let with_frames = distinct.iter().filter(|(stack, _)| !stack.frames.is_empty()).count();
+    let depth = MAX_FRAMES.min(MAX_FRAMES_OF_ALL_STACKS / with_frames.clamp(1, MAX_STACKS));
     let mut lines = Vec::new();
     for (stack, others) in distinct.iter().take(MAX_STACKS) {
         let others = if *others > 0 { format!(" and {others} more") } else { String::new() };
         lines.push(format!("{}{others} [{}]", stack.name, stack.state));
-        lines.extend(stack.frames.iter().take(MAX_FRAMES).map(|frame| format!("    {frame}")));
+        lines.extend(stack.frames.iter().take(depth).map(|frame| format!("    {frame}")));
     }
     if let more @ 1.. = distinct.len().saturating_sub(MAX_STACKS) {
         lines.push(format!("and {more} more, which 'quorate replay --gdb' shows"));

@@ -6,6 +6,7 @@ use quorate_linux::kernel::ExitStatus;
 
 use super::context::{Context, RunResult};
 use crate::early_exit::{EarlyExit, Symptom, quote};
+use crate::headline;
 use crate::known_failures::exit_code_topic;
 use crate::plan::Plan;
 use crate::test_marks::{FAILED_PREFIX, PASSED_PREFIX};
@@ -54,7 +55,7 @@ pub(super) fn judge(cx: &mut Context<'_>, status: ExitStatus) -> RunResult {
 
 /// All failures of one test count as one, whatever their messages.
 fn of_test(plan: &Plan, test: &FailedTest, others: &[FailedTest]) -> Symptom {
-    let mut message = format!("{} fails{}", quote(&test.name), explanation(plan, &test.message));
+    let mut message = explain(plan, format!("{} fails", quote(&test.name)), &test.message);
     if !others.is_empty() {
         let names = others.iter().take(MAX_OTHER_TESTS_LISTED).map(|it| quote(&it.name));
         let more = if others.len() > MAX_OTHER_TESTS_LISTED { ", and more" } else { "" };
@@ -68,16 +69,19 @@ fn of_test(plan: &Plan, test: &FailedTest, others: &[FailedTest]) -> Symptom {
 fn of_command(plan: &Plan, status: ExitStatus, lines: &[String]) -> Symptom {
     let error = lines.first().map(|line| shown(plan, line)).unwrap_or_default();
     Symptom {
-        message: format!("{} ends with {status}{}", plan.scenario, explanation(plan, lines)),
+        message: explain(plan, format!("{} ends with {status}", plan.scenario), lines),
         case: Case::of_exit(&plan.scenario, status.signal(), &error),
         about: [Entity::Text(error)].into_iter().chain(exit_code_topic(status)).collect(),
     }
 }
 
-/// The rest of a headline, and further lines.
-fn explanation(plan: &Plan, lines: &[String]) -> String {
-    let Some((first, rest)) = lines.split_first() else { return String::new() };
-    format!(": {}{}", shown(plan, first), quoted(plan, rest))
+/// A headline that begins with `what`, and the lines that it does not have in full.
+fn explain(plan: &Plan, what: String, lines: &[String]) -> String {
+    let Some((first, rest)) = lines.split_first() else { return what };
+    let first = shown(plan, first);
+    let headline = headline::ending_in(&what, &first);
+    let further = if headline.ends_with(first.trim()) { rest } else { lines };
+    headline + &quoted(plan, further)
 }
 
 fn quoted(plan: &Plan, lines: &[String]) -> String {

@@ -68,7 +68,9 @@ fn a_command_is_judged_by_its_exit_code() {
     assert_eq!((sound.failure, sound.empty), (None, None));
     let failure = run("echo sum is off; exit {id}").failure.unwrap();
     assert_eq!(failure.violation, "CommandFailed");
-    assert!(failure.headline().ends_with(": sum is off"), "{failure}");
+    assert!(failure.message.starts_with("sum is off\n  the command of c"), "{failure}");
+    let silent = run("echo all is well; sleep 1; exit 1").failure.unwrap();
+    assert!(silent.headline().starts_with("the command of c"), "{silent}");
     assert_eq!(run("sleep 999").failure.unwrap().violation, "NoRecovery");
 }
 
@@ -131,7 +133,7 @@ fn each_kind_of_command_can_fail_a_run() {
         let (_folder, cluster) = template(&[failing, beside], failing, "");
         let failure = run(&cluster.unwrap(), 1).unwrap().failure.unwrap();
         assert!(
-            failure.message.starts_with(&format!("`suite/bank/{failing}` on c0 has ended")),
+            failure.message.contains(&format!("`suite/bank/{failing}` on c0 has ended")),
             "{failure}"
         );
     }

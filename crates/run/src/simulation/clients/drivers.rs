@@ -183,7 +183,7 @@ impl Drivers {
                 Role::Template(number) => &cx.plan.clients.template[number],
                 _ => "client",
             };
-            let text = text + &job.last_lines.explanation();
+            let text = job.explain_failure(&text, status, cx.now());
             let mut symptom = Symptom::of_exit(text, command, status.signal(), &job.last_lines);
             symptom.about.extend(exit_code_topic(status));
             let exit = EarlyExit::CommandFailed(symptom.on([job.node]));
@@ -282,7 +282,7 @@ pub(super) fn unfinished(cx: &Context<'_>) -> Option<(String, String)> {
         }
         _ => "",
     };
-    Some((describe(cx.plan, job), job.last_lines.quoted() + hint))
+    Some((describe(cx.plan, job), job.last_lines.brief() + hint))
 }
 
 fn works(job: &Job) -> bool {

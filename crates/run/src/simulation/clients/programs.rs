@@ -440,13 +440,12 @@ impl Programs {
         let client = self.all.iter().find(|it| it.is_waiting()).expect("the run would be over");
         let name = cx.plan.name_of(client.node);
         let printed = client.job.and_then(|job| cx.jobs.get(job)).map(|job| &job.last_lines);
-        let lines =
-            printed.filter(|lines| !lines.is_empty()).unwrap_or(&client.last_lines).quoted();
+        let lines = printed.filter(|lines| !lines.is_empty()).unwrap_or(&client.last_lines);
         if !client.has_printed {
-            let what = format!("the client {name} has never answered{lines}");
+            let what = format!("the client {name} has never answered{}", lines.quoted());
             return Err(EarlyExit::cannot_run(what, "let it flush its output after each line"));
         }
-        Ok((format!("the client {name} had not got its last answers"), lines))
+        Ok((format!("the client {name} had not got its last answers"), lines.brief()))
     }
 
     pub(super) fn judge(

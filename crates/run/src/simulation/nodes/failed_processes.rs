@@ -94,12 +94,11 @@ impl FailedProcess {
 
     fn fail_run(&self, cx: &Context<'_>, node: NodeId) -> EarlyExit {
         let FailedProcess { program, status, at, last_lines, .. } = self;
+        let machine = cx.plan.name_of(node);
+        let ended = format!("the process `{}` of {machine} has ended with {status}", program.name);
         let text = format!(
-            "the process `{}` of {} has ended with {status}{}\n  That was at {at}. The rest of the \
-             node's command went on.",
-            program.name,
-            cx.plan.name_of(node),
-            last_lines.explanation()
+            "{}\n  That was at {at}. The rest of the node's command went on.",
+            last_lines.explain(&ended)
         );
         // The nodes of a group may run copies of one program, such as `server-0` and `server-1`.
         let name = cx.plan.within_group(node, &program.name.replace(char::is_numeric, ""));

@@ -345,11 +345,15 @@ impl Node {
         let id = job.node;
         let program = &self.programs[number];
         let has_reason = !program.has_only_said_it_is_ready(&job.last_lines);
-        let lines = if has_reason { job.last_lines.explanation() } else { job.last_lines.quoted() };
-        let mut text = format!("{who} has ended with {status}{lines}");
+        let ended = format!("{who} has ended with {status}");
+        let mut text = if has_reason {
+            job.last_lines.explain(&ended)
+        } else {
+            ended + &job.last_lines.brief()
+        };
         if cx.kernel.storage.disk(id).was_full {
             text += "\n  Its files have filled its disk or its temporary folders. If it needs more \
-                     space, raise `disk_size` in the table [nodes], which holds for groups too.";
+                     space, raise `nodes.disk_size`, which holds for groups too.";
         }
         if cx.phase() == Phase::Starting {
             let what = if self.service.is_some() { "the service" } else { "the node's command" };

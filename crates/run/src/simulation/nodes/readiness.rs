@@ -146,6 +146,7 @@ impl Nodes {
         }
         let name = cx.plan.name_of(id);
         let job = cx.jobs.find(|job| job.node == id);
+        let mut details = String::new();
         let what = match (self[id].awaited_line().map(Regex::as_str), clients) {
             _ if job.is_some_and(|job| job.role == Role::Prepare) => {
                 format!("`prepare` has not ended on {name}")
@@ -153,7 +154,11 @@ impl Nodes {
             _ if !self[id].is_running() => format!("an action has not let {name} start"),
             (Some(SETUP_COMPLETE), _) => "no node has called `setup_complete`".to_owned(),
             (Some(pattern), _) => format!("{name} has printed no line that matches `{pattern}`"),
-            (None, Clients::Maelstrom(network)) => network.maelstrom.missing_setup(id.0),
+            (None, Clients::Maelstrom(network)) => {
+                let (what, stray) = network.maelstrom.missing_setup(id.0);
+                details = stray;
+                what
+            }
             (None, _) => {
                 format!("{name} has not listened on {} or 0.0.0.0", cx.plan.address_of(id))
             }
@@ -167,6 +172,6 @@ impl Nodes {
             }
         }
         let lines = lines.filter(|lines| !has_messages || !lines.is_empty());
-        (what, lines.map(|lines| lines.quoted()).unwrap_or_default())
+        (what, details + &lines.map(|lines| lines.brief()).unwrap_or_default())
     }
 }

@@ -76,7 +76,7 @@ impl Service {
         self.backoff = doubled.clamp(MIN_BACKOFF, MAX_BACKOFF);
         self.restarts += 1;
         self.last_failure =
-            (!self.has_completed).then(|| format!("{status}{}", job.last_lines.explanation()));
+            (!self.has_completed).then(|| job.last_lines.explain(&status.to_string()));
         let entry = format!("{} ({status})", cx.plan.name_of(job.node));
         cx.checks.marks.insert(MarkList::RESTARTED_SERVICES.mark(&entry), 1);
         self.backoff

@@ -105,7 +105,7 @@ impl Health {
     }
 
     pub(super) fn time_out(&mut self, cx: &mut Context<'_>, id: NodeId, job: JobId) -> RunResult {
-        let Some(lines) = cx.jobs.get(job).map(|job| job.last_lines.quoted()) else {
+        let Some(lines) = cx.jobs.get(job).map(|job| job.last_lines.brief()) else {
             return Ok(());
         };
         cx.kill_job(job);
@@ -144,7 +144,7 @@ impl Nodes {
         let health = &mut self.service(job.node).health;
         if !status.is_success() {
             let how = format!("has ended with {status}");
-            return health.fail(cx, job.node, &how, &job.last_lines.quoted());
+            return health.fail(cx, job.node, &how, &job.last_lines.brief());
         }
         health.passed = Some(cx.now());
         health.has_ever_passed = true;

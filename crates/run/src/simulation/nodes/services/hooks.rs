@@ -50,8 +50,8 @@ impl Nodes {
             return run(cx, job.node, hook, position + 1);
         }
         let name = cx.plan.name_of(job.node);
-        let lines = job.last_lines.explanation();
-        let text = format!("`post_start` of {name} has ended with {status}{lines}");
+        let text =
+            job.last_lines.explain(&format!("`post_start` of {name} has ended with {status}"));
         Err(EarlyExit::NotReady(Symptom::new(text).on([job.node])))
     }
 }

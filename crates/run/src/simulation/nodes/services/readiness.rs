@@ -186,7 +186,7 @@ impl Nodes {
     ) -> Option<(String, String)> {
         let service = self[id].service.as_ref()?;
         let name = cx.plan.name_of(id);
-        let output = cx.jobs.output.last_lines_of(cx.plan, id);
+        let output = cx.jobs.output.brief_of(cx.plan, id);
         Some(match self.obstacle(cx, id)? {
             Obstacle::Dependency => {
                 let other = cx.plan.name_of(self.awaited_dependency(cx, id)?);

@@ -26,6 +26,7 @@ use crate::test_template::success_mark;
 use crate::{Cluster, Plan, ext4_reruns, shrinking};
 
 const OUTPUT_FILE: &str = "output.log";
+const MAX_STEPS_OF_TEST: usize = 7;
 const MAX_LISTED_STALLS: usize = 12;
 
 impl Subject for Cluster {
@@ -222,6 +223,14 @@ impl Schedule for Plan {
             let stall = less.stalls.remove(at);
             (stall.describe(&self.name_of(stall.node)), less)
         }))
+    }
+
+    /// The report of a test shows its threads and its code. Steps add to that only if the test has
+    /// used files or sockets.
+    fn max_reported_steps(&self, trace: &[TraceEvent]) -> Option<usize> {
+        self.test.as_ref()?;
+        let has_io = trace.iter().any(|it| !it.disk.is_empty() || !it.exchanges.is_empty());
+        Some(if has_io { MAX_STEPS_OF_TEST } else { 0 })
     }
 
     fn try_variants(

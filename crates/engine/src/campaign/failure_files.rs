@@ -110,7 +110,8 @@ pub fn investigate<S: Schedule>(
         artifacts,
         program: program.clone(),
     };
-    steps.fill(&mut report);
+    let limit = report.schedule.max_reported_steps(&outcome.trace);
+    steps.fill(&mut report, limit);
     Ok(report)
 }
 
@@ -278,7 +279,14 @@ fn write_explanation<S: Schedule>(
     });
     let parting = explanation.comparison.as_ref().and_then(|it| outcome.trace.get(it.shared));
     let parted_at = parting.map(|event| WorldTime::from_nanos(event.time));
-    Ok(ReportSteps { explanation, parted_at, chronicle_of_twin: Vec::new(), remark: None, verdict })
+    Ok(ReportSteps {
+        explanation,
+        parted_at,
+        chronicle_of_twin: Vec::new(),
+        remark: None,
+        verdict,
+        is_verdict_needed: !run.anomalies.is_empty(),
+    })
 }
 
 /// Explains an invalid history. It reads the history's file, so that the explanation has line

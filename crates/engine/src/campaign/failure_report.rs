@@ -12,9 +12,8 @@ use super::{Artifacts, Failure, Program, Schedule};
 use crate::{WorldTime, files};
 
 /// A report should fit on one screen, with so many lines.
-pub(super) const MAX_LINES: usize = 40;
-/// If it does not, the checker's explanation of a history is cut to so many.
-const SHORT_VERDICT_LINES: usize = 5;
+#[doc(hidden)]
+pub const MAX_REPORT_LINES: usize = 40;
 /// A report has at most this many lines about the schedule, so that what happened begins on the
 /// first screen even if shrinking could remove little.
 const MAX_SCHEDULE_LINES: usize = 6;
@@ -176,7 +175,7 @@ impl<S: Schedule> FailureReport<S> {
         })
     }
 
-    fn write_schedule(&self, f: &mut impl fmt::Write) -> fmt::Result {
+    fn write_schedule(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // A single run has only repeated the failure.
         match self.reruns {
             0 | 1 => writeln!(f, "Not shrunk: the run has {}.", self.before.in_words())?,
@@ -190,26 +189,22 @@ impl<S: Schedule> FailureReport<S> {
     }
 
     /// The steps that led to the failure, and those of the run that passes.
-    fn write_happenings(&self, f: &mut impl fmt::Write, is_short: bool) -> fmt::Result {
+    #[doc(hidden)]
+    pub fn steps_to_text(&self) -> String {
+        let lines =
+            |steps: &[Happening]| String::from_iter(steps.iter().map(|it| format!("\n  {it}")));
+        let mut paragraphs = Vec::new();
         if !self.happened.is_empty() {
-            writeln!(f, "\nWhat happened:")?;
+            paragraphs.push(format!("What happened:{}", lines(&self.happened)));
         }
-        for happening in &self.happened {
-            let text = happening.to_string();
-            writeln!(f, "  {}", if is_short { first_lines(&text) } else { text })?;
+        if let Some((without, instead)) = &self.without {
+            let then = if instead.is_empty() { "." } else { ", and goes on like this:" };
+            paragraphs.push(format!("The run passes without “{without}”{then}{}", lines(instead)));
         }
-        let Some((without, instead)) = &self.without else { return Ok(()) };
-        let then = if instead.is_empty() { "." } else { ", and goes on like this:" };
-        writeln!(f, "\nThe run passes without “{without}”{then}")?;
-        instead.iter().try_for_each(|happening| writeln!(f, "  {happening}"))
+        paragraphs.join("\n\n")
     }
 
-    fn write(&self, f: &mut impl fmt::Write, is_short: bool) -> fmt::Result {
-        writeln!(f, "{}\n", heading(&self.failure, &*self.schedule))?;
-        match &self.not_shrunk {
-            Some(reason) => writeln!(f, "Not shrunk: {reason}.")?,
-            None => self.write_schedule(f).and_then(|()| self.write_happenings(f, is_short))?,
-        }
+    fn write_paths(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Artifacts { directory, history, repro, page, .. } = &self.artifacts;
         let own = S::NAMED_FILES.iter().map(|(label, name)| (*label, directory.join(name)));
         // Only a traced run has them.
@@ -221,16 +216,6 @@ impl<S: Schedule> FailureReport<S> {
         }
         write!(f, "\nreplay   {}\ncommit   {}", self.replay_command(), self.program)
     }
-}
-
-/// The beginning of a step of many lines, which is the checker's explanation of a history.
-fn first_lines(text: &str) -> String {
-    let mut lines = Vec::from_iter(text.lines().filter(|line| !line.is_empty()));
-    if lines.len() > SHORT_VERDICT_LINES {
-        lines.truncate(SHORT_VERDICT_LINES - 1);
-        lines.push("  … `quorate check` on that file tells the rest.");
-    }
-    lines.join("\n")
 }
 
 /// `quorate check` refuses a history without operations, so a report does not point to one.
@@ -274,9 +259,17 @@ impl<S: Schedule> fmt::Display for Found<S> {
 
 impl<S: Schedule> fmt::Display for FailureReport<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut whole = String::new();
-        self.write(&mut whole, false)?;
-        if whole.lines().count() <= MAX_LINES { f.write_str(&whole) } else { self.write(f, true) }
+        writeln!(f, "{}\n", heading(&self.failure, &*self.schedule))?;
+        if let Some(reason) = &self.not_shrunk {
+            writeln!(f, "Not shrunk: {reason}.")?;
+            return self.write_paths(f);
+        }
+        self.write_schedule(f)?;
+        let steps = self.steps_to_text();
+        if !steps.is_empty() {
+            writeln!(f, "\n{steps}")?;
+        }
+        self.write_paths(f)
     }
 }
 

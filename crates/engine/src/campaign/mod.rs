@@ -64,7 +64,7 @@ pub use classified_failure::ClassifiedFailure;
 pub use counted_runs::{KNOWN_FAILURE_PREFIX, MarkList, SDK_ERROR_PREFIX, only_counts_runs};
 pub use failure::{Failure, FailureKind};
 pub use failure_files::{Artifacts, investigate, write, write_repro};
-pub use failure_report::{Failed, FailureReport, Found, Happening, Size};
+pub use failure_report::{Failed, FailureReport, Found, Happening, MAX_REPORT_LINES, Size};
 #[expect(deprecated, reason = "the released name stays")]
 pub use features::Moment;
 pub use features::{BranchPoint, Coverage, Feature, FeatureKind, Fork, MAX_VALUES};

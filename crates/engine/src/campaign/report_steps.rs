@@ -2,14 +2,14 @@
 
 use quorate_page::{ExplainedStep, Explanation};
 
-use super::failure_report::MAX_LINES;
+use super::failure_report::MAX_REPORT_LINES;
 use super::{FailureReport, Happening, Schedule};
 use crate::WorldTime;
 
 /// A report keeps so many steps even if its heading is long.
-const MIN_STEPS: usize = 10;
+const MIN_STEPS: usize = 6;
 /// A report shows a step of the twin for so many of the failing run.
-const STEPS_PER_STEP_OF_TWIN: usize = 5;
+const STEPS_PER_STEP_OF_TWIN: usize = 6;
 const PARTING: &str = "── the passing run parts here; + marks what it lacks ──";
 
 /// All that a report can say of what happened.
@@ -23,20 +23,23 @@ pub(super) struct ReportSteps {
     pub(super) remark: Option<Happening>,
     /// The explanation that `quorate check` gives for an invalid history.
     pub(super) verdict: Option<Happening>,
+    /// Whether that tells more than the steps can, as it does of a cycle of transactions.
+    pub(super) is_verdict_needed: bool,
 }
 
 impl ReportSteps {
-    /// Gives the report as many of the most telling steps as fit.
-    pub(super) fn fill<S: Schedule>(&self, report: &mut FailureReport<S>) {
-        let most = self.explanation.steps.len().max(MAX_LINES);
-        for count in (MIN_STEPS..=most).rev() {
+    /// Gives the report as many of the most telling steps as fit, up to `limit`.
+    pub(super) fn fill<S: Schedule>(mut self, report: &mut FailureReport<S>, limit: Option<usize>) {
+        let most = limit.unwrap_or(MAX_REPORT_LINES);
+        for count in (MIN_STEPS.min(most)..=most).rev() {
             report.happened = self.happened(count);
             if let Some((_, instead)) = &mut report.without {
-                *instead = self.instead(count / STEPS_PER_STEP_OF_TWIN);
+                *instead = self.instead(count.div_ceil(STEPS_PER_STEP_OF_TWIN));
             }
-            if report.to_string().lines().count() <= MAX_LINES {
+            if report.to_string().lines().count() <= MAX_REPORT_LINES {
                 return;
             }
+            self.verdict = self.verdict.filter(|_| self.is_verdict_needed).map(without_empty_lines);
         }
     }
 
@@ -44,7 +47,9 @@ impl ReportSteps {
     pub(super) fn happened(&self, count: usize) -> Vec<Happening> {
         let steps = Vec::from_iter(self.explanation.steps.iter().filter(|it| it.rank < count));
         let mut lines = Vec::from_iter(steps.iter().copied().map(happening));
-        if let Some((comparison, at)) = self.explanation.comparison.as_ref().zip(self.parted_at) {
+        if let Some((comparison, at)) = self.explanation.comparison.as_ref().zip(self.parted_at)
+            && !steps.is_empty()
+        {
             for (line, step) in lines.iter_mut().zip(&steps) {
                 let is_only_here = comparison.only_failing.contains(&step.position);
                 line.text.insert_str(0, if is_only_here { "+ " } else { "  " });
@@ -66,4 +71,8 @@ impl ReportSteps {
 
 fn happening(step: &ExplainedStep) -> Happening {
     Happening { at: WorldTime::from_nanos(step.time), text: step.text.clone() }
+}
+
+fn without_empty_lines(happening: Happening) -> Happening {
+    Happening { text: happening.text.trim_end().replace("\n\n", "\n"), ..happening }
 }

@@ -259,6 +259,12 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
         Vec::new()
     }
 
+    /// The most steps of this trace that a report shows, if it needs its lines for something else.
+    #[doc(hidden)]
+    fn max_reported_steps(&self, _trace: &[TraceEvent]) -> Option<usize> {
+        None
+    }
+
     /// What runs of variants tell about the failure of this shrunk schedule, whose run had
     /// `outcome`. The report adds the text to the failure's message. The runs keep to `limits`, and
     /// may be [written](super::write) below `folder`.

@@ -283,6 +283,12 @@ pub struct DiskOperation {
     /// action, path and byte range.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fate: Option<DiskOutcome>,
+    /// The error of an operation that has failed, such as `ENOSPC`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// The length that was asked for, if a fault has cut the write short.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub requested: Option<u64>,
 }
 
 /// The kinds of disk operations.
@@ -304,6 +310,9 @@ pub enum DiskAction {
     Rename,
     /// Removes a file.
     Remove,
+    /// Reads from a file. Only a read that fails is traced, and one from the beginning of a file that
+    /// the run has made.
+    Read,
 }
 
 /// What a fault did to a disk operation.
@@ -388,7 +397,16 @@ impl DiskOperation {
     #[must_use]
     pub fn new(action: DiskAction, path: impl fmt::Display) -> DiskOperation {
         let path = path.to_string();
-        DiskOperation { action, path, to: None, offset: None, bytes: None, fate: None }
+        DiskOperation {
+            action,
+            path,
+            to: None,
+            offset: None,
+            bytes: None,
+            fate: None,
+            error: None,
+            requested: None,
+        }
     }
 
     /// A write.

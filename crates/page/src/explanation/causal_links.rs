@@ -89,6 +89,11 @@ impl<'a> CausalLinks<'a> {
         Some(&self.events[*step].sent[*index])
     }
 
+    /// Whether the nodes are simulated Linux machines. Only their traces list names.
+    pub(crate) fn has_machines(&self) -> bool {
+        self.events.first().is_some_and(|first| !first.names.is_empty())
+    }
+
     pub(crate) fn position_of(&self, step: u64) -> Option<usize> {
         self.steps.get(&step).copied()
     }

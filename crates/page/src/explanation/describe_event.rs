@@ -7,8 +7,10 @@ use quorate_history::{EtcdOp, Op, OperationId, Step};
 use serde_json::Value;
 
 use super::causal_links::{CausalLinks, nodes_of};
+use super::describe_disk::{self, file_name};
 use super::describe_exchange;
 use super::stack_traces::{self, LineId, StackTrace};
+use super::tokens::list;
 use crate::Wording;
 use crate::trace::{
     DiskAction, DiskOperation, DiskOutcome, Entity, Kind, Sent, TraceEvent, excerpt, log_message,
@@ -394,36 +396,7 @@ impl Writer<'_> {
             let about = files.map(|path| Entity::File(path.to_owned()));
             let about =
                 about.chain(all.iter().map(|it| topic_of(it.action))).chain(fate.map(topic_of));
-            let path = file_name(path);
-            let first = all[0];
-            let join = |word: fn(DiskAction) -> &'static str| {
-                list(&Vec::from_iter(all.iter().map(|it| word(it.action))), " and ")
-            };
-            let to = all.iter().find_map(|it| it.to.as_deref()).map(file_name);
-            let to = to.map_or_else(String::new, |to| format!(" to {to}"));
-            let text = match (fate, first.offset.zip(first.bytes)) {
-                (None, _) => format!("{} {path}{to}", join(verb)),
-                (Some(DiskOutcome::Damaged), Some((offset, 1))) => {
-                    format!("has byte {offset} of {path} changed")
-                }
-                (Some(DiskOutcome::Damaged), Some((offset, bytes))) => {
-                    format!(
-                        "has bytes {offset} to {} of {path} changed",
-                        offset.saturating_add(bytes).saturating_sub(1)
-                    )
-                }
-                (Some(DiskOutcome::Lost), Some((_, bytes))) => {
-                    format!("loses {bytes} unsynced bytes of {path}")
-                }
-                (Some(DiskOutcome::Lost), None) => {
-                    format!("loses the unsynced {} of {path}", join(noun))
-                }
-                (Some(DiskOutcome::Cancelled), _) => {
-                    format!("never finishes the {} of {path}", join(noun))
-                }
-                (Some(_), _) => format!("fails in the {} of {path}", join(noun)),
-            };
-            Clause::new(text, about)
+            Clause::new(describe_disk::text(&all, self.links.has_machines()), about)
         };
         files.into_iter().map(clause).collect()
     }
@@ -576,53 +549,9 @@ fn topic_of(variant: impl std::fmt::Debug) -> Entity {
     Entity::Topic(format!("{variant:?}"))
 }
 
-const fn verb(action: DiskAction) -> &'static str {
-    match action {
-        DiskAction::Create => "creates",
-        DiskAction::Write => "writes",
-        DiskAction::SetLen => "resizes",
-        DiskAction::Sync => "syncs",
-        DiskAction::SyncDir => "syncs the names in",
-        DiskAction::Rename => "renames",
-        DiskAction::Remove => "removes",
-    }
-}
-
-const fn noun(action: DiskAction) -> &'static str {
-    match action {
-        DiskAction::Create => "creation",
-        DiskAction::Write => "write",
-        DiskAction::SetLen => "new length",
-        DiskAction::Sync | DiskAction::SyncDir => "sync",
-        DiskAction::Rename => "renaming",
-        DiskAction::Remove => "removal",
-    }
-}
-
-/// The last part of a path, without the zeros that pad its numbers.
-pub(super) fn file_name(path: &str) -> String {
-    let name = path.rsplit('/').next().filter(|name| !name.is_empty()).unwrap_or("its directory");
-    let parts = name.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric());
-    let unpadded = parts.map(|part| match part.trim_start_matches('0') {
-        rest if part.len() - rest.len() < 4 => part,
-        rest if rest.starts_with(|letter: char| letter.is_ascii_alphanumeric()) => rest,
-        rest => &part[part.len() - rest.len() - 1..],
-    });
-    unpadded.collect()
-}
-
 /// Describes a message.
 pub(crate) fn text_of(sent: &Sent) -> String {
     sent.text.as_deref().map_or_else(|| message_in_words(&sent.message), cut)
-}
-
-/// `a`, `a and b`, `a, b and c`.
-fn list(items: &[impl AsRef<str>], and: &str) -> String {
-    let items: Vec<&str> = items.iter().map(AsRef::as_ref).collect();
-    match &items[..] {
-        [earlier @ .., last] if !earlier.is_empty() => earlier.join(", ") + and + last,
-        one => one.concat(),
-    }
 }
 
 fn quote(text: &str) -> String {

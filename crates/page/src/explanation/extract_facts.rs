@@ -8,7 +8,7 @@
 use serde_json::Value;
 
 use super::causal_links::CausalLinks;
-use super::describe_event::file_name;
+use super::describe_disk::file_name;
 use crate::trace::Entity;
 
 /// A range such as `entries 5 to 9` yields at most this many numbers, the last ones.

@@ -3,7 +3,7 @@
 //! | module | job |
 //! | --- | --- |
 //! | `causal_links` | connects each event with its cause |
-//! | `describe_event`, `describe_exchange`, `stack_traces` | word an event |
+//! | `describe_event`, `describe_disk`, `describe_exchange`, `stack_traces` | word an event |
 //! | `symptom` | finds where the failure shows |
 //! | `observation`, `tokens` | make events comparable |
 //! | `differences` | compares the run with its twin |
@@ -11,6 +11,7 @@
 //! | `relevance`, `relevance_weights`, `extract_facts` | choose the steps of state machines |
 
 pub(crate) mod causal_links;
+mod describe_disk;
 pub(crate) mod describe_event;
 pub(crate) mod describe_exchange;
 mod differences;
@@ -141,11 +142,10 @@ impl<'a> DescribedRun<'a> {
     }
 
     /// Whether the nodes are machines that send packets, and no state machines that tell of their
-    /// messages. Only traces of machines list their names.
+    /// messages.
     fn is_of_programs(&self) -> bool {
-        let events = self.links.events;
-        events.first().is_some_and(|first| !first.names.is_empty())
-            && events.iter().flat_map(|event| &event.sent).all(|sent| sent.is_packet)
+        let mut messages = self.links.events.iter().flat_map(|event| &event.sent);
+        self.links.has_machines() && messages.all(|sent| sent.is_packet)
     }
 
     fn compare(

@@ -177,7 +177,9 @@ fn category(links: &CausalLinks<'_>, position: usize) -> Option<Category> {
         | Kind::PowerLoss
         | Kind::Replaced => Category::Fault,
         _ if event.node.is_none() => return None,
-        _ if event.disk.iter().any(|it| it.fate.is_some()) => Category::Fault,
+        _ if event.disk.iter().any(|it| it.fate.is_some() || it.requested.is_some()) => {
+            Category::Fault
+        }
         Kind::Boot { incarnation: 2.., .. } | Kind::Halt => Category::Lifecycle,
         _ if event.error.is_some() => Category::Lifecycle,
         _ if event.exchanges.iter().any(|it| !it.is_opaque) => Category::Request,
@@ -188,7 +190,9 @@ fn category(links: &CausalLinks<'_>, position: usize) -> Option<Category> {
         }
         _ if event.disk.iter().any(|it| names_a_file(it.action)) => Category::FileName,
         Kind::Run if !event.disk.is_empty() => Category::FileData,
-        _ if event.output.iter().any(|line| !line.text().trim().is_empty()) => Category::Output,
+        _ if event.output.iter().any(|line| line.text().contains(char::is_alphanumeric)) => {
+            Category::Output
+        }
         Kind::Run if event.notes.is_empty() && event.sent.is_empty() && event.marks.is_empty() => {
             return None;
         }

@@ -39,6 +39,15 @@ pub(super) fn shape(text: &str) -> String {
     words.join(" ")
 }
 
+/// `a`, `a and b`, `a, b and c`.
+pub(super) fn list(items: &[impl AsRef<str>], and: &str) -> String {
+    let items: Vec<&str> = items.iter().map(AsRef::as_ref).collect();
+    match &items[..] {
+        [earlier @ .., last] if !earlier.is_empty() => earlier.join(", ") + and + last,
+        one => one.concat(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,0 +1,99 @@
+//! Words the operations on a file: `writes and syncs 1.wal`.
+
+use super::tokens::list;
+use crate::trace::{DiskAction, DiskOperation, DiskOutcome};
+
+/// Describes operations on one file that have one outcome; there has to be at least one. A reader does
+/// not know where a program keeps its files, so those of a machine are named with their folder.
+pub(super) fn text(all: &[&DiskOperation], is_of_machine: bool) -> String {
+    let first = all[0];
+    let name = if is_of_machine { name_with_folder } else { file_name };
+    let path = name(&first.path);
+    let join = |word: fn(DiskAction) -> &'static str| {
+        list(&Vec::from_iter(all.iter().map(|it| word(it.action))), " and ")
+    };
+    let to = all.iter().find_map(|it| it.to.as_deref());
+    let to = to.map_or_else(String::new, |to| format!(" to {}", name(to)));
+    match (first.fate, first.offset.zip(first.bytes)) {
+        (None, _) => {
+            let detailed = with_length(first, &path).filter(|_| is_of_machine);
+            detailed.unwrap_or_else(|| format!("{} {path}{to}", join(verb)))
+        }
+        (Some(DiskOutcome::Damaged), Some((offset, 1))) => {
+            format!("has byte {offset} of {path} changed")
+        }
+        (Some(DiskOutcome::Damaged), Some((offset, bytes))) => {
+            let last = offset.saturating_add(bytes).saturating_sub(1);
+            format!("has bytes {offset} to {last} of {path} changed")
+        }
+        (Some(DiskOutcome::Lost), Some((_, bytes))) => {
+            format!("loses {bytes} unsynced bytes of {path}")
+        }
+        (Some(DiskOutcome::Lost), None) => {
+            format!("loses the unsynced {} of {path}{to}", join(noun))
+        }
+        (Some(DiskOutcome::Cancelled), _) => format!("never finishes the {} of {path}", join(noun)),
+        (Some(_), _) => {
+            let error = first.error.as_ref().map_or_else(String::new, |it| format!(" with {it}"));
+            format!("fails in the {} of {path}{error}", join(noun))
+        }
+    }
+}
+
+/// Describes an operation whose length matters.
+fn with_length(operation: &DiskOperation, path: &str) -> Option<String> {
+    let bytes = operation.bytes?;
+    Some(match operation.action {
+        DiskAction::SetLen => format!("resizes {path} to {bytes} bytes"),
+        DiskAction::Read => format!("reads {bytes} bytes of {path}"),
+        _ => {
+            let (requested, offset) = operation.requested.zip(operation.offset)?;
+            format!("writes only {bytes} of {requested} bytes at offset {offset} of {path}")
+        }
+    })
+}
+
+fn name_with_folder(path: &str) -> String {
+    match path.rsplit('/').nth(1) {
+        Some(folder) => format!("{folder}/{}", file_name(path)),
+        None if path == "." => "the data directory".to_owned(),
+        None => file_name(path),
+    }
+}
+
+const fn verb(action: DiskAction) -> &'static str {
+    match action {
+        DiskAction::Create => "creates",
+        DiskAction::Write => "writes",
+        DiskAction::SetLen => "resizes",
+        DiskAction::Sync => "syncs",
+        DiskAction::SyncDir => "syncs the names in",
+        DiskAction::Rename => "renames",
+        DiskAction::Remove => "removes",
+        DiskAction::Read => "reads",
+    }
+}
+
+const fn noun(action: DiskAction) -> &'static str {
+    match action {
+        DiskAction::Create => "creation",
+        DiskAction::Write => "write",
+        DiskAction::SetLen => "new length",
+        DiskAction::Sync | DiskAction::SyncDir => "sync",
+        DiskAction::Rename => "renaming",
+        DiskAction::Remove => "removal",
+        DiskAction::Read => "read",
+    }
+}
+
+/// The last part of a path, without the zeros that pad its numbers.
+pub(super) fn file_name(path: &str) -> String {
+    let name = path.rsplit('/').next().filter(|name| !name.is_empty()).unwrap_or("its directory");
+    let parts = name.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric());
+    let unpadded = parts.map(|part| match part.trim_start_matches('0') {
+        rest if part.len() - rest.len() < 4 => part,
+        rest if rest.starts_with(|letter: char| letter.is_ascii_alphanumeric()) => rest,
+        rest => &part[part.len() - rest.len() - 1..],
+    });
+    unpadded.collect()
+}

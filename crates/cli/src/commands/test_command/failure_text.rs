@@ -2,24 +2,23 @@
 //! makes it fail.
 
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
-use quorate_engine::campaign::FailureReport;
+use quorate_engine::campaign::{FailureReport, MAX_REPORT_LINES};
 use quorate_engine::trace::excerpt;
 use quorate_engine::{Cancellation, Nanos, files};
 use quorate_history::user_text::{printable, shell_path};
 use quorate_run::test_command::{Rate, Verdict};
 use quorate_run::{Access, Plan, SourceLine, Switch, SwitchSide, WAKE_UP};
 
+use super::source_excerpts::{self, MAX_SOURCE_CHARACTERS, Place, find_source, shown_path};
+
 /// A busy Linux lets a thread wait for a time slice of a few milliseconds at any moment. A failure
 /// that needs more depends on some timer, and not only on the order of two accesses.
 const LONG_STALL: Nanos = Nanos::from_millis(5);
 const MIN_RUNS_OF_SHRINKING: u32 = 4;
 const MAX_SWITCHES_SHOWN: usize = 3;
-const MAX_SOURCE_CHARACTERS: usize = 100;
-/// Java's classes know their files only from one of these folders on.
-const SOURCE_ROOTS: [&str; 4] = ["", "src/main/java", "src/test/java", "src"];
 
 /// What the shrunk schedule says about the cause.
 #[derive(Default)]
@@ -33,7 +32,7 @@ pub(crate) struct Cause {
 impl Cause {
     /// This takes some runs. Without shrinking, nobody knows which of the stalls matter.
     pub(crate) fn of(written: &FailureReport<Plan>) -> Cause {
-        if written.reruns <= 1 || written.not_shrunk.is_some() {
+        if written.reruns == 0 || written.not_shrunk.is_some() {
             return Cause::default();
         }
         let switches = written.schedule.deciding_switches();
@@ -89,8 +88,35 @@ pub(crate) fn format(written: &FailureReport<Plan>, rate: Option<Rate>, cause: &
     let folder = &written.artifacts.directory;
     let replay = format!("quorate replay {}", shell_path(folder));
     let output = shell_path(folder.join("output.log"));
-    paragraphs.push(format!("output   {output}\nreplay   {replay}\ndebug    {replay} --gdb"));
+    let commands = format!("output   {output}\nreplay   {replay}\ndebug    {replay} --gdb");
+    if cause.is_shrunk {
+        // Each paragraph is followed by an empty line.
+        let room = |paragraphs: &[String]| {
+            let used = paragraphs.iter().chain([&commands]).map(|it| it.lines().count() + 1);
+            MAX_REPORT_LINES.saturating_sub(used.sum())
+        };
+        let steps = written.steps_to_text();
+        if !written.happened.is_empty() && steps.lines().count() <= room(&paragraphs) {
+            paragraphs.push(steps);
+        }
+        paragraphs.extend(source_excerpts::quote(&places(written, cause), room(&paragraphs)));
+    }
+    paragraphs.push(commands);
     paragraphs.join("\n\n")
+}
+
+/// The lines at which the threads switch, and then those that the test's message names.
+fn places(written: &FailureReport<Plan>, cause: &Cause) -> Vec<Place> {
+    let folder = written.schedule.directory();
+    let sides =
+        cause.switches.iter().flat_map(|it| [&it.waiting].into_iter().chain(&it.overtaking));
+    let place = |side: &SwitchSide| {
+        Some((find_source(&side.source.path, folder)?, side.source.line? as usize))
+    };
+    sides
+        .filter_map(place)
+        .chain(source_excerpts::named_in(&written.failure.message, folder))
+        .collect()
 }
 
 fn explanation(written: &FailureReport<Plan>, cause: &Cause) -> String {
@@ -151,8 +177,7 @@ fn step(side: &SwitchSide, object: &str, folder: &Path) -> String {
     };
     let SourceLine { function, path, line } = &side.source;
     let file = find_source(path, folder);
-    let here = std::env::current_dir().unwrap_or_default();
-    let shown = file.as_ref().map_or(Path::new(path), |it| it.strip_prefix(&here).unwrap_or(it));
+    let shown = file.as_deref().map_or(Path::new(path), shown_path);
     let mut text = format!("it {action} {}", shown.display());
     text.extend(line.map(|line| format!(":{line}")));
     text.extend(
@@ -161,12 +186,6 @@ fn step(side: &SwitchSide, object: &str, folder: &Path) -> String {
     let code = file.zip(*line).and_then(|(file, line)| line_of(&file, line));
     text.extend(code.map(|code| format!("\n      {code}")));
     printable(&text).into_owned()
-}
-
-/// A relative path may count from the root of a workspace, above the test's folder.
-fn find_source(path: &str, folder: &Path) -> Option<PathBuf> {
-    let roots = folder.ancestors().flat_map(|folder| SOURCE_ROOTS.map(|root| folder.join(root)));
-    roots.map(|root| root.join(path)).find(|file| file.is_file())
 }
 
 fn line_of(file: &Path, number: u32) -> Option<String> {

@@ -4,6 +4,7 @@ mod args;
 pub(super) mod failure_text;
 mod junit;
 mod reporter;
+mod source_excerpts;
 
 use std::cell::Cell;
 use std::path::Path;

@@ -1,0 +1,98 @@
+//! Quotes the user's code around the lines that the report of a test names.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use quorate_engine::files;
+use quorate_engine::trace::excerpt;
+use quorate_history::user_text::printable;
+
+pub(super) const MAX_SOURCE_CHARACTERS: usize = 100;
+/// Java's classes know their files only from one of these folders on.
+const SOURCE_ROOTS: [&str; 4] = ["", "src/main/java", "src/test/java", "src"];
+/// A report quotes at most so many places, and so many lines on each side of one.
+const MAX_PLACES: usize = 4;
+const MAX_CONTEXT_LINES: usize = 8;
+
+/// A file, and the number of a line in it.
+pub(super) type Place = (PathBuf, usize);
+
+/// A relative path may count from the root of a workspace, above the test's folder.
+pub(super) fn find_source(path: &str, folder: &Path) -> Option<PathBuf> {
+    let roots = folder.ancestors().flat_map(|folder| SOURCE_ROOTS.map(|root| folder.join(root)));
+    roots.map(|root| root.join(path)).find(|file| file.is_file())
+}
+
+/// A file's path from the current folder on, if it lies below that.
+pub(super) fn shown_path(file: &Path) -> &Path {
+    file.strip_prefix(std::env::current_dir().unwrap_or_default()).unwrap_or(file)
+}
+
+/// The places that a test's message and its stacks name as `file:line`.
+pub(super) fn named_in(message: &str, folder: &Path) -> Vec<Place> {
+    let words = message.split(|it: char| it.is_whitespace() || "()".contains(it));
+    let place = |word: &str| {
+        let mut parts = word.split(':');
+        let path = parts.next()?;
+        let line = parts.next()?.parse().ok()?;
+        Some((find_source(path, folder)?, line))
+    };
+    // A test may print any path, and a report should not quote files from outside the project.
+    let is_own = |word: &&str| {
+        !word.contains("..") && (!word.starts_with('/') || Path::new(word).starts_with(folder))
+    };
+    let is_near = |(file, _): &Place| file.starts_with(folder) || shown_path(file).is_relative();
+    words.filter(is_own).filter_map(place).filter(is_near).collect()
+}
+
+/// The first places with as many lines around them as fit into `max_lines`.
+pub(super) fn quote(places: &[Place], max_lines: usize) -> Option<String> {
+    let mut seen = BTreeSet::new();
+    let places = Vec::from_iter(places.iter().filter(|it| seen.insert(*it)).take(MAX_PLACES));
+    let paths = BTreeSet::from_iter(places.iter().map(|(file, _)| file));
+    let sources = Vec::from_iter(paths.into_iter().filter_map(|file| {
+        let marked = Vec::from_iter(places.iter().filter(|it| it.0 == *file).map(|it| it.1));
+        Some((file, files::read(file).ok()?, marked))
+    }));
+    let with_context = |context| {
+        let excerpts = sources.iter().flat_map(|(file, text, marked)| {
+            let title = format!("{}:", shown_path(file).display());
+            [title].into_iter().chain(lines_around(text, marked, context))
+        });
+        Vec::from_iter(excerpts)
+    };
+    let lines = (1..=MAX_CONTEXT_LINES).rev().map(with_context).find(|it| it.len() <= max_lines)?;
+    (!lines.is_empty()).then(|| printable(&lines.join("\n")).into_owned())
+}
+
+/// The marked lines and their context, with their numbers. Empty lines are left out.
+fn lines_around(text: &str, marked: &[usize], context: usize) -> Vec<String> {
+    let shown = text.lines().zip(1_usize..).filter(|(line, number)| {
+        !line.trim().is_empty() && marked.iter().any(|it| it.abs_diff(*number) <= context)
+    });
+    let numbered = |(line, number): (&str, usize)| {
+        let mark = if marked.contains(&number) { '>' } else { ' ' };
+        let code = excerpt(&line.trim_end().replace('\t', "    "), MAX_SOURCE_CHARACTERS);
+        format!("{mark} {number:>4}  {code}")
+    };
+    shown.map(numbered).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lines_that_a_message_names_are_quoted_with_as_much_context_as_fits() {
+        let folder = tempfile::tempdir().unwrap();
+        files::write(&folder.path().join("a.go"), b"one\ntwo\n\tthree\nfour\nfive\n").unwrap();
+        let places = named_in("at f (a.go:3:7), b.go:1: /etc/passwd:1 etc/passwd:1", folder.path());
+        assert_eq!(places, [(folder.path().join("a.go"), 3)]);
+        let quoted = quote(&places, 5).unwrap();
+        assert!(
+            quoted.ends_with("a.go:\n     2  two\n>    3      three\n     4  four"),
+            "{quoted}"
+        );
+        assert_eq!(quote(&places, 3), None);
+    }
+}

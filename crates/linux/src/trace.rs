@@ -3,12 +3,18 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use nix::errno::Errno;
 use quorate_engine::trace::capture::Connection;
-use quorate_engine::trace::{DiskOperation, DiskOutcome, Kind, TraceEvent};
+use quorate_engine::trace::{DiskAction, DiskOperation, DiskOutcome, Kind, TraceEvent};
 use quorate_engine::{NodeId, WorldTime};
 
 use crate::DATA_DIRECTORY;
 use crate::capture::Capture;
+
+const SYSTEM_FOLDERS: [&str; 3] = ["/proc/", "/sys/", "/etc/"];
+/// Parts of the paths at which Python, pytest and the JVM keep files for themselves.
+const RUNTIME_CACHES: [&str; 4] =
+    ["__pycache__", ".pytest_cache", "pytest-cache-files", "hsperfdata_"];
 
 #[derive(Clone, Debug)]
 pub struct Trace {
@@ -17,6 +23,8 @@ pub struct Trace {
     pub(crate) capture: Option<Capture>,
     /// If it is set, only about this many events are kept from the beginning and from the end.
     pub max_events_at_each_end: Option<usize>,
+    /// Whether files that lie on no disk, such as those in `/tmp`, are traced too.
+    pub has_all_files: bool,
 }
 
 impl Trace {
@@ -26,11 +34,17 @@ impl Trace {
             steps: 0,
             capture: is_on.then(Capture::default),
             max_events_at_each_end: None,
+            has_all_files: false,
         }
     }
 
     pub(crate) fn is_on(&self) -> bool {
         self.events.is_some()
+    }
+
+    /// Whether the operations on a file are traced.
+    pub(crate) fn has_file(&self, is_on_disk: bool) -> bool {
+        self.is_on() && (is_on_disk || self.has_all_files)
     }
 
     pub fn take(&mut self) -> Vec<TraceEvent> {
@@ -77,13 +91,24 @@ impl Trace {
         &mut self,
         now: WorldTime,
         node: NodeId,
-        operation: DiskOperation,
-        has_failed: bool,
+        mut operation: DiskOperation,
+        failure: Option<Errno>,
     ) {
-        let operation =
-            if has_failed { operation.with_outcome(DiskOutcome::Failed) } else { operation };
+        if let Some(errno) = failure {
+            operation.fate = Some(DiskOutcome::Failed);
+            operation.error = Some(format!("{errno:?}"));
+        } else if is_housekeeping(&operation) {
+            return;
+        }
         self.step(now, node, Kind::Run, |step| step.disk.push(operation));
     }
+}
+
+/// Whether a runtime only looks at the system, or keeps a cache of its own.
+fn is_housekeeping(operation: &DiskOperation) -> bool {
+    let is_of_system = SYSTEM_FOLDERS.iter().any(|folder| operation.path.starts_with(folder));
+    operation.action == DiskAction::Read && is_of_system
+        || RUNTIME_CACHES.iter().any(|name| operation.path.contains(name))
 }
 
 /// A path as the trace has it: from the data directory on.

@@ -12,7 +12,7 @@ use quorate_engine::campaign::{
     Coverage, Expected, Fork, Limits, Outcome, Program, RunName, RunOptions, Schedule,
     ShrinkLimits, Shrinker, Size, Subject, repro,
 };
-use quorate_engine::trace::{Kind, TraceEvent};
+use quorate_engine::trace::{DiskAction, Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
 use quorate_history::Error;
 use quorate_history::user_text::printable;
@@ -226,10 +226,11 @@ impl Schedule for Plan {
     }
 
     /// The report of a test shows its threads and its code. Steps add to that only if the test has
-    /// used files or sockets.
+    /// sent requests, or has read a file of its own making.
     fn max_reported_steps(&self, trace: &[TraceEvent]) -> Option<usize> {
         self.test.as_ref()?;
-        let has_io = trace.iter().any(|it| !it.disk.is_empty() || !it.exchanges.is_empty());
+        let reads = |event: &TraceEvent| event.disk.iter().any(|it| it.action == DiskAction::Read);
+        let has_io = trace.iter().any(|it| reads(it) || !it.exchanges.is_empty());
         Some(if has_io { MAX_STEPS_OF_TEST } else { 0 })
     }
 

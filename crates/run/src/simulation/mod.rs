@@ -117,8 +117,11 @@ struct State {
 
 impl<'a> Simulation<'a> {
     fn new(plan: &'a Plan, is_traced: bool) -> io::Result<Simulation<'a>> {
+        let mut kernel = Kernel::new(kernel_config(plan, is_traced)?);
+        // No disk of a test fails, but its threads may race for any file.
+        kernel.world.trace.has_all_files = plan.test.is_some();
         let state = State {
-            kernel: Kernel::new(kernel_config(plan, is_traced)?),
+            kernel,
             phase: Phase::Starting,
             quiet_until: WorldTime::ZERO,
             agenda: EventQueue::new(),

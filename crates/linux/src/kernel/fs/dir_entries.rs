@@ -79,7 +79,9 @@ impl Storage {
         if is_on_disk {
             world.reach(self.node, moment);
             world.note_name(moment.name(), &entry.path.to_string_lossy());
-            world.trace.disk(world.now, self.node, operation, failure.is_some());
+        }
+        if world.trace.has_file(is_on_disk) {
+            world.trace.disk(world.now, self.node, operation, failure);
         }
         failure.map_or(Ok(()), Err)
     }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use nix::errno::Errno;
 use nix::libc;
-use quorate_engine::trace::DiskOperation;
+use quorate_engine::trace::{DiskAction, DiskOperation};
 use quorate_vfs::SECTOR_BYTES;
 
 use super::Storage;
@@ -43,16 +43,22 @@ impl Storage {
         len: usize,
     ) -> Result<Vec<u8>, Errno> {
         let open = &mut self.open[file];
-        let inode = &self.tree[open.inode];
+        let id = open.inode;
+        let inode = &self.tree[id];
+        let start = offset.unwrap_or(open.offset);
+        let read_of = |path, len: usize| {
+            let mut read = DiskOperation::write(path, start, len as u64);
+            read.action = DiskAction::Read;
+            read
+        };
         if inode.is_on_disk && self.disks[self.node].next_read_fails(world.now) {
             world.faults.count_name("read_error", 1);
+            self.trace_operation(world, id, |path| read_of(path, len), Some(Errno::EIO));
             return Err(Errno::EIO);
         }
         let bytes = match &inode.kind {
-            InodeKind::File(contents) => contents.read(offset.unwrap_or(open.offset), len),
-            InodeKind::HostFile(lower) => {
-                lower.read(offset.unwrap_or(open.offset), len).map_err(errno_of)?
-            }
+            InodeKind::File(contents) => contents.read(start, len),
+            InodeKind::HostFile(lower) => lower.read(start, len).map_err(errno_of)?,
             InodeKind::Device(Device::Null) => Vec::new(),
             InodeKind::Device(Device::Zero | Device::Full) => {
                 vec![0; len.min(MAX_DEVICE_READ_BYTES)]
@@ -65,7 +71,10 @@ impl Storage {
         if offset.is_none() {
             open.offset += bytes.len() as u64;
         }
-        let id = open.inode;
+        // The first read tells that a file is used. Those of programs and libraries are no news.
+        if start == 0 && matches!(inode.kind, InodeKind::File(_)) {
+            self.trace_operation(world, id, |path| read_of(path, bytes.len()), None);
+        }
         if !bytes.is_empty() {
             self.tree.note_read(id, self.date(world));
         }
@@ -101,7 +110,11 @@ impl Storage {
                 world.note_write(&self.tree.last_path_of(id), offset, &bytes[..len as usize]);
             }
         }
-        let operation = |path| DiskOperation::write(path, offset, len);
+        let operation = |path| {
+            let mut write = DiskOperation::write(path, offset, len);
+            write.requested = Some(bytes.len() as u64).filter(|requested| *requested > len);
+            write
+        };
         self.note_operation(world, id, Moment::Write, operation, end.err()).map(|()| len)
     }
 
@@ -265,18 +278,25 @@ impl Storage {
     ) -> Result<(), Errno> {
         if self.tree[id].is_on_disk {
             world.reach(self.node, moment);
-            if world.trace.is_on() {
-                let path =
-                    self.tree.path_on(self.node, id).unwrap_or_else(|| "a removed file".into());
-                world.trace.disk(
-                    world.now,
-                    self.node,
-                    operation(shown_path(&path)),
-                    failure.is_some(),
-                );
-            }
         }
+        self.trace_operation(world, id, operation, failure);
         failure.map_or(Ok(()), Err)
+    }
+
+    fn trace_operation(
+        &self,
+        world: &mut World,
+        id: InodeId,
+        operation: impl FnOnce(String) -> DiskOperation,
+        failure: Option<Errno>,
+    ) {
+        if world.trace.has_file(self.tree[id].is_on_disk) {
+            let path = self.tree.path_on(self.node, id);
+            // A nameless file in memory is a buffer, such as that of a test's captured output.
+            let path = path.or(self.tree[id].is_on_disk.then(|| "a removed file".into()));
+            let Some(path) = path else { return };
+            world.trace.disk(world.now, self.node, operation(shown_path(&path)), failure);
+        }
     }
 
     /// The error with which a fault ends a change that needs blocks for these bytes.

@@ -40,6 +40,11 @@ pub(crate) fn tells_of_trouble(line: &str) -> bool {
     TROUBLE_MARKERS.iter().any(|marker| line.contains(marker))
 }
 
+/// Whether a line has words, and is not of an access log, which only repeats the decoded requests.
+pub(crate) fn is_informative(line: &str) -> bool {
+    line.contains(char::is_alphanumeric) && !line.contains(" HTTP/1.1\" ")
+}
+
 fn of_json(line: &str) -> Option<String> {
     let mut fields: Map<String, Value> = serde_json::from_str(line).ok()?;
     fields.get("msg").or(fields.get("message"))?;

@@ -11,6 +11,9 @@ use serde_json::Value;
 
 use crate::trace::{DiskAction, DiskOperation, DiskOutcome, Kind, SendOutcome, Sent, TraceEvent};
 
+/// The kinds of faults that let an operation of a disk fail.
+const DISK_FAULTS: [&str; 3] = ["write_error", "sync_error", "disk_full"];
+
 /// A trace and its history, with the links between their events.
 pub(crate) struct CausalLinks<'a> {
     pub(crate) events: &'a [TraceEvent],
@@ -42,7 +45,7 @@ pub(crate) struct CausalLinks<'a> {
     messages: BTreeMap<(u32, u32, u64), (usize, usize)>,
     /// Maps the number of a step to its position.
     steps: BTreeMap<u64, usize>,
-    /// The faults that have ended a process or damaged a disk.
+    /// The faults that have ended a process, or have struck a disk.
     shown_by_steps: BTreeSet<usize>,
 }
 
@@ -221,6 +224,9 @@ impl<'a> CausalLinks<'a> {
                 Kind::Crash => latest(&["crash"], &[node]),
                 Kind::PowerLoss => latest(&["power_loss"], &[node]),
                 Kind::Damage { .. } => latest(&["bit_rot", "misdirected_write"], &[node]),
+                Kind::Run if event.disk.iter().any(|it| it.error.is_some()) => {
+                    latest(&DISK_FAULTS, &[node])
+                }
                 Kind::Dropped { why, from, to, number } => {
                     let link = (*from, *to, *number);
                     let fault = (why == "message_blocked").then(|| blocker(*from, *to)).flatten();

@@ -1,7 +1,54 @@
 //! Words the operations on a file: `writes and syncs 1.wal`.
 
+use super::causal_links::CausalLinks;
 use super::tokens::list;
 use crate::trace::{DiskAction, DiskOperation, DiskOutcome};
+
+/// A series of operations is told in at most so many clauses.
+const MAX_CLAUSES: usize = 5;
+
+/// The clauses for the operations of a machine in these events, around those of the `main` event, and
+/// whether later ones are left out.
+pub(super) fn of_series(
+    events: &[usize],
+    main: usize,
+    links: &CausalLinks<'_>,
+) -> (Vec<String>, bool) {
+    let all = Vec::from_iter(
+        events.iter().flat_map(|at| links.events[*at].disk.iter().map(move |it| (*at, it))),
+    );
+    let outcome = |at: usize| links.undone.get(&at).map(|(_, fate)| *fate);
+    let stands_alone =
+        |it: &DiskOperation| matches!(it.action, DiskAction::Read | DiskAction::SetLen);
+    let groups = all.chunk_by(|(at, one), (next_at, next)| {
+        one.path == next.path
+            && outcome(*at) == outcome(*next_at)
+            && one.to.is_none()
+            && !stands_alone(one)
+            && !stands_alone(next)
+    });
+    let groups = Vec::from_iter(groups);
+    let own = groups.iter().position(|group| group.iter().any(|(at, _)| *at == main)).unwrap_or(0);
+    let end = (own + MAX_CLAUSES.div_ceil(2)).max(MAX_CLAUSES).min(groups.len());
+    let clauses = groups[end.saturating_sub(MAX_CLAUSES)..end].iter().map(|group| {
+        let mut operations = Vec::from_iter(group.iter().map(|(_, it)| *it));
+        operations.dedup_by_key(|it| it.action);
+        // A file that is written and synced in a loop needs only the last rounds.
+        let last = &operations[operations.len().saturating_sub(MAX_CLAUSES)..];
+        text(last, true) + outcome(group[0].0).map_or("", later_outcome)
+    });
+    (clauses.collect(), end < groups.len())
+}
+
+/// The remark on an operation that a fault undoes later.
+pub(super) const fn later_outcome(fate: DiskOutcome) -> &'static str {
+    match fate {
+        DiskOutcome::Lost => " (lost with the power, since no sync completes)",
+        DiskOutcome::Cancelled => " (which the disk never finishes)",
+        DiskOutcome::Failed => " (which fails)",
+        DiskOutcome::Damaged => " (which is damaged later)",
+    }
+}
 
 /// Describes operations on one file that have one outcome; there has to be at least one. A reader does
 /// not know where a program keeps its files, so those of a machine are named with their folder.
@@ -16,7 +63,7 @@ pub(super) fn text(all: &[&DiskOperation], is_of_machine: bool) -> String {
     let to = to.map_or_else(String::new, |to| format!(" to {}", name(to)));
     match (first.fate, first.offset.zip(first.bytes)) {
         (None, _) => {
-            let detailed = with_length(first, &path).filter(|_| is_of_machine);
+            let detailed = with_length(first, &path).filter(|_| is_of_machine && all.len() == 1);
             detailed.unwrap_or_else(|| format!("{} {path}{to}", join(verb)))
         }
         (Some(DiskOutcome::Damaged), Some((offset, 1))) => {

@@ -79,16 +79,6 @@ impl Sentence {
         self.join(&clauses, clauses.len() < self.clauses.len())
     }
 
-    /// One sentence for this step and its neighbours on the same node, which are `all` in their order.
-    pub(super) fn joined<'a>(&self, all: impl Iterator<Item = &'a Sentence>) -> String {
-        let clauses = all.flat_map(|it| &it.clauses).map(|it| it.text.as_str());
-        let mut seen = BTreeSet::new();
-        let clauses = Vec::from_iter(clauses.filter(|it| seen.insert(*it)));
-        let own = clauses.iter().position(|it| self.clauses.iter().any(|own| own.text == *it));
-        let end = (own.unwrap_or(0) + MAX_CLAUSES.div_ceil(2)).max(MAX_CLAUSES).min(clauses.len());
-        self.join(&clauses[end.saturating_sub(MAX_CLAUSES)..end], end < clauses.len())
-    }
-
     /// The sentence without the printed lines; `None` if no clause is left.
     pub(crate) fn without_output(&self) -> Option<String> {
         let clauses = self.clauses[..self.clauses.len() - self.printed].iter();
@@ -96,7 +86,7 @@ impl Sentence {
         (!clauses.is_empty()).then(|| self.join(&clauses, false))
     }
 
-    fn join(&self, clauses: &[&str], is_cut: bool) -> String {
+    pub(super) fn join(&self, clauses: &[&str], is_cut: bool) -> String {
         let mut text = if is_cut { clauses.join(", ") + ", …" } else { list(clauses, ", and ") };
         if let Some(marks) = &self.marks {
             text += &format!(" ({})", marks.text);
@@ -116,6 +106,7 @@ pub(crate) fn of_events(links: &CausalLinks<'_>, wording: Wording) -> Vec<Senten
         wording,
         explained: explained.filter_map(|event| event.node).collect(),
         open: BTreeMap::new(),
+        asked: BTreeMap::new(),
         dropped: BTreeMap::new(),
         stack_traces: stack_traces::find(links.events),
     };
@@ -132,6 +123,8 @@ struct Writer<'a> {
     explained: BTreeSet<u32>,
     /// The pending operations, by the client's node and the server's.
     open: BTreeMap<(u32, u32), Vec<OperationId>>,
+    /// The machines that a client's machine has asked during each of its pending operations.
+    asked: BTreeMap<(u32, OperationId), BTreeSet<u32>>,
     /// The messages that each fault dropped.
     dropped: BTreeMap<usize, Vec<(usize, usize)>>,
     stack_traces: BTreeMap<LineId, Option<StackTrace>>,
@@ -144,6 +137,11 @@ impl Writer<'_> {
             return Sentence { clauses: vec![self.of_world(position)], ..Sentence::default() };
         };
         if let Some(clause) = self.of_exchanges(event) {
+            for (_, asked) in
+                self.asked.range_mut((node, OperationId(0))..=(node, OperationId(u64::MAX)))
+            {
+                asked.extend(event.exchanges.iter().map(|it| it.to));
+            }
             let subject = self.links.name(node);
             return Sentence { subject, clauses: vec![clause], ..Sentence::default() };
         }
@@ -163,12 +161,7 @@ impl Writer<'_> {
         if let (Some(last), Some((_, fate))) =
             (submitted.last_mut(), self.links.undone.get(&position))
         {
-            last.text += match fate {
-                DiskOutcome::Lost => " (lost with the power, since no sync completes)",
-                DiskOutcome::Cancelled => " (which the disk never finishes)",
-                DiskOutcome::Failed => " (which fails)",
-                DiskOutcome::Damaged => " (which is damaged later)",
-            };
+            last.text += describe_disk::later_outcome(*fate);
             last.about.push(topic_of(fate));
         }
         clauses.extend(submitted);
@@ -282,10 +275,12 @@ impl Writer<'_> {
         let mut clauses = Vec::new();
         for (id, step) in links.observed.get(&position).into_iter().flatten() {
             let Clause { text: request, about } = self.request(*id);
-            let from = match event.kind {
-                Kind::Message { from, .. } => format!(" from {}", links.name(from)),
-                _ => String::new(),
+            let asked = self.asked.entry((node, *id)).or_default();
+            let server = match event.kind {
+                Kind::Message { from, .. } => Some(from),
+                _ => asked.first().copied().filter(|_| asked.len() == 1),
             };
+            let from = server.map_or_else(String::new, |it| format!(" from {}", links.name(it)));
             let text = match (step, event.sent.last()) {
                 (Step::Invoke(op), Some(sent)) => {
                     if !matches!(op, Op::Etcd(EtcdOp::Watch(_))) {
@@ -319,6 +314,7 @@ impl Writer<'_> {
                 Clause::new(text, about).and(entities_of_step(step)).and(peer.map(Entity::Node)),
             );
             if matches!(step, Step::Ok(_) | Step::Fail(_) | Step::Info(_)) {
+                self.asked.remove(&(node, *id));
                 let submitted = self.open.range_mut((node, 0)..=(node, u32::MAX));
                 submitted.for_each(|(_, open)| open.retain(|open| open != id));
             }

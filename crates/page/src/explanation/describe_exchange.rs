@@ -36,7 +36,7 @@ fn shortened_by(
     let mut text = excerpt(&exchange.request, MAX_REQUEST_CHARS);
     text.extend(late(exchange.received_in).map(|time| format!(" (arrives at {time})")));
     let arrival =
-        if exchange.received_in.is_some() { "arrives, but no answer" } else { "never arrives" };
+        if exchange.received_in.is_some() { "arrives, but no answer" } else { "no answer" };
     match &exchange.answer {
         Answer::NotExpected if exchange.received_in.is_none() => text += " (never arrives)",
         Answer::NotExpected => {}

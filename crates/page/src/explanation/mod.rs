@@ -187,7 +187,11 @@ impl<'a> DescribedRun<'a> {
             let sentence = &self.sentences[*position];
             let mut text = match events.len() {
                 1 => sentence.to_text(in_common),
-                _ => sentence.joined(events.iter().map(|at| &self.sentences[*at])),
+                _ => {
+                    let (clauses, is_cut) =
+                        describe_disk::of_series(events, *position, &self.links);
+                    sentence.join(&Vec::from_iter(clauses.iter().map(String::as_str)), is_cut)
+                }
             };
             text.extend(connections.get(position).map(|it| format!(" [connection {it}]")));
             text.extend(times.map(|times| format!(" [{times} times]")));

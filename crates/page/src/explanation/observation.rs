@@ -8,7 +8,7 @@ use quorate_history::Step;
 use super::causal_links::{CausalLinks, nodes_of};
 use super::describe_event::Sentence;
 use super::tokens;
-use crate::log_line::tells_of_trouble;
+use crate::log_line::{is_informative, tells_of_trouble};
 use crate::trace::{Answer, DiskAction, Entity, Exchange, Kind};
 
 /// An event that a report could show.
@@ -24,6 +24,10 @@ pub(crate) struct Observation {
     pub(super) targets: Vec<u32>,
     /// The connection of a request.
     pub(super) connection: Option<u64>,
+    /// The position of the event in which the answer to a request has arrived.
+    pub(super) ended_at: Option<usize>,
+    /// Whether a request goes to another replica of its sender's service.
+    pub(super) is_between_replicas: bool,
     /// What the node does, with all its values. Of an exchange it is the request.
     pub(super) action: String,
     /// The answer to that request.
@@ -98,6 +102,8 @@ fn observe(links: &CausalLinks<'_>, position: usize, sentence: &Sentence) -> Opt
         node: event.node,
         targets: Vec::new(),
         connection: None,
+        ended_at: None,
+        is_between_replicas: false,
         action: String::new(),
         answer: String::new(),
         shape: event.node.map(|node| service_of(links, node)).unwrap_or_default(),
@@ -142,9 +148,12 @@ impl Observation {
     fn add_exchange(&mut self, exchange: &Exchange, links: &CausalLinks<'_>) {
         if self.connection.replace(exchange.connection).is_none() {
             self.targets.push(exchange.to);
-            self.shape.extend([" ", &service_of(links, exchange.to)]);
+            let service = service_of(links, exchange.to);
+            self.is_between_replicas = self.node != Some(exchange.to) && self.shape == service;
+            self.shape.extend([" ", &service]);
         }
         self.add_text(&exchange.request);
+        self.ended_at = exchange.completed_in.and_then(|step| links.position_of(step));
         let (answer, has_failed) = match &exchange.answer {
             Answer::Ok(answer) => (answer.as_str(), exchange.is_answer_lost()),
             Answer::Error(error) | Answer::Missing(error) => (error.as_str(), true),
@@ -188,11 +197,9 @@ fn category(links: &CausalLinks<'_>, position: usize) -> Option<Category> {
             links.observed[&position].iter().find(|(_, it)| !matches!(it, Step::Invoke(_)))?;
             Category::Operation
         }
-        _ if event.disk.iter().any(|it| names_a_file(it.action)) => Category::FileName,
+        Kind::Run if event.disk.iter().any(|it| names_a_file(it.action)) => Category::FileName,
         Kind::Run if !event.disk.is_empty() => Category::FileData,
-        _ if event.output.iter().any(|line| line.text().contains(char::is_alphanumeric)) => {
-            Category::Output
-        }
+        _ if event.output.iter().any(|line| is_informative(line.text())) => Category::Output,
         Kind::Run if event.notes.is_empty() && event.sent.is_empty() && event.marks.is_empty() => {
             return None;
         }

@@ -7,7 +7,7 @@ use crate::Finding;
 use crate::explanation::causal_links::CausalLinks;
 use crate::explanation::observation::{Category, Observation};
 use crate::explanation::symptom;
-use crate::trace::Entity;
+use crate::trace::{Entity, Kind};
 
 /// The answer to a question, the most telling step first.
 pub(super) type Steps<'a> = Vec<&'a Observation>;
@@ -24,6 +24,10 @@ pub(crate) struct Evidence<'a> {
     /// The nodes at which the failure shows.
     pub(super) witnesses: Vec<u32>,
     pub(super) twin: Option<TwinEvidence<'a>>,
+    /// The nodes whose operations the history has.
+    clients: BTreeSet<u32>,
+    /// What a node does to itself again and again, such as its health check.
+    periodic: BTreeSet<(&'a str, &'a str)>,
 }
 
 #[derive(Clone, Copy)]
@@ -54,7 +58,27 @@ impl<'a> Evidence<'a> {
         if !witnesses.is_empty() {
             keep_possible_causes(&mut steps, &last_influence(links, &witnesses, end));
         }
-        Evidence { links, finding, about, end, steps, witnesses, twin }
+        drop_report_of_failure(&mut steps, about, &witnesses);
+        let operations = all.iter().filter(|it| it.category == Category::Operation);
+        let clients = operations.filter_map(|it| it.node).collect();
+        let mut seen = BTreeSet::new();
+        let is_local = |it: &&Observation| match it.category {
+            Category::Step => it.targets.is_empty(),
+            Category::Request => links.nodes.len() > 1 && it.targets.first() == it.node.as_ref(),
+            _ => false,
+        };
+        let local = all.iter().filter(is_local).map(Observation::identity);
+        let periodic = local.filter(|identity| !seen.insert(*identity)).collect();
+        Evidence { links, finding, about, end, steps, witnesses, twin, clients, periodic }
+    }
+
+    /// Whether this is the request of a client, which the step of its operation tells more clearly.
+    pub(super) fn repeats_an_operation(&self, step: &Observation) -> bool {
+        step.category == Category::Request && step.nodes().any(|it| self.clients.contains(&it))
+    }
+
+    pub(super) fn is_periodic(&self, step: &Observation) -> bool {
+        self.periodic.contains(&step.identity())
     }
 
     pub(super) fn at(&self, position: usize) -> Option<&'a Observation> {
@@ -65,6 +89,13 @@ impl<'a> Evidence<'a> {
     /// The steps before a position, the latest first.
     pub(super) fn before(&self, position: usize) -> impl Iterator<Item = &'a Observation> {
         self.steps[..self.steps.partition_point(|it| it.position < position)].iter().rev().copied()
+    }
+
+    /// Like [`Evidence::before`], but not the start of the cluster, which ends with a run's first note.
+    pub(super) fn work_before(&self, position: usize) -> impl Iterator<Item = &'a Observation> {
+        let ready = self.links.events.iter().position(|it| matches!(it.kind, Kind::Note { .. }));
+        let ready = ready.filter(|ready| *ready < position).unwrap_or(0);
+        self.before(position).filter(move |it| it.ended_at.unwrap_or(it.position) >= ready)
     }
 
     pub(super) fn after(&self, position: usize) -> impl Iterator<Item = &'a Observation> {
@@ -95,6 +126,22 @@ fn keep_possible_causes(steps: &mut Steps<'_>, last_influence: &BTreeMap<u32, us
             || step.is_on_disk()
             || influences.any(|last| step.position <= *last || step.is_trouble)
     });
+}
+
+/// Leaves out the lines in which a program reports the failure, since the heading has them: the
+/// one that it printed before it ended, or all that a test's runner printed last.
+fn drop_report_of_failure(steps: &mut Steps<'_>, about: &[Entity], witnesses: &[u32]) {
+    if about.contains(&Entity::topic("TestFailed")) {
+        let report = steps.iter().rev().take_while(|it| it.category == Category::Output).count();
+        return steps.truncate(steps.len() - report);
+    }
+    let mut own = (0..steps.len()).rev().filter(|at| steps[*at].involves(witnesses));
+    if let Some((end, line)) = own.next().zip(own.next())
+        && steps[end].category == Category::Lifecycle
+        && about.contains(&Entity::text(steps[line].action.trim()))
+    {
+        steps.remove(line);
+    }
 }
 
 /// Only the first `count` steps of each kind.

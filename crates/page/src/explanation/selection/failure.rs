@@ -9,9 +9,12 @@ use quorate_history::Step;
 use super::evidence::{Evidence, Steps, few_of_each_kind, in_turns};
 use crate::explanation::observation::Category;
 use crate::explanation::symptom::{MAX_OPERATIONS, steps_of};
+use crate::trace::Kind;
 
 /// A question about one moment gives at most so many steps.
 const MAX_STEPS: usize = 4;
+/// The end of a workload is taken to be so many steps, which is some rounds of a few clients.
+const MAX_RECENT_STEPS: usize = 40;
 
 /// The answers that contradict each other, or else the last step of a witness. A wrong notification
 /// of a watch comes with the one before it.
@@ -35,13 +38,19 @@ pub(super) fn work_for_operations<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
         let client = evidence.links.events[*operation.end()].node;
         let during =
             evidence.before(*operation.end()).take_while(|it| operation.contains(&it.position));
-        let work = during.filter(|it| match it.category {
-            Category::Request => it.node == client,
-            category => category != Category::Operation,
+        let during = Vec::from_iter(during);
+        let asked = during.iter().filter(|it| it.node == client).flat_map(|it| &it.targets);
+        let asked = Vec::from_iter(asked.copied());
+        let work = during.into_iter().filter(|it| match it.category {
+            Category::Request if evidence.repeats_an_operation(it) => {
+                it.involves(client.as_slice())
+            }
+            Category::Operation => false,
+            _ => asked.is_empty() || it.involves(&asked),
         });
         let mut work = Vec::from_iter(few_of_each_kind(work, 1));
         // The operation's own step says nearly the same as its request.
-        work.sort_by_key(|it| it.category == Category::Request);
+        work.sort_by_key(|it| evidence.repeats_an_operation(it));
         work.truncate(MAX_STEPS);
         work
     }))
@@ -55,7 +64,30 @@ pub(super) fn last_steps<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     let witnesses = &evidence.witnesses;
     let own =
         evidence.before(evidence.end).filter(|it| witnesses.is_empty() || it.involves(witnesses));
-    few_of_each_kind(own, 1).take(MAX_STEPS).collect()
+    let mut steps = Vec::from_iter(few_of_each_kind(own, 1).take(MAX_STEPS));
+    // What a machine did before it started the command that failed is another command's work.
+    let began = steps
+        .iter()
+        .skip(1)
+        .position(|it| it.category == Category::Step && !evidence.is_periodic(it));
+    steps.truncate(began.map_or(MAX_STEPS, |index| index + 1));
+    steps
+}
+
+/// The last work of a run without faults. Shrinking has cut the workload short, so that it ends soon
+/// after the race. A race has two parties, so there are two steps of each kind.
+pub(super) fn end_of_workload<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
+    if evidence.faults().next().is_some() {
+        return Vec::new();
+    }
+    let events = &evidence.links.events[..evidence.end];
+    let end = events.iter().position(|it| matches!(it.kind, Kind::Healed { .. }));
+    let work = evidence.work_before(end.unwrap_or(evidence.end)).filter(|it| {
+        !evidence.is_periodic(it) && !evidence.repeats_an_operation(it) && !it.is_between_replicas
+    });
+    let mut steps = Vec::from_iter(few_of_each_kind(work.take(MAX_RECENT_STEPS), 2));
+    steps.sort_by_key(|it| matches!(it.category, Category::Output | Category::FileData));
+    steps
 }
 
 /// The positions at which the finding's operations begin and end: the wrong one, and then the latest.

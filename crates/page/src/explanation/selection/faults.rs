@@ -1,4 +1,4 @@
-//! The faults, the work that they interrupted, and what the struck nodes did next.
+//! The faults, the work that they interrupted, and what the affected nodes did next.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -10,7 +10,7 @@ use crate::trace::Kind;
 /// A run that was not shrunk has many faults, and only so many get their surroundings shown.
 const MAX_EXAMINED_FAULTS: usize = 2;
 /// A question about one fault gives at most so many steps.
-const MAX_STEPS: usize = 5;
+const MAX_STEPS: usize = 6;
 
 /// The faults: first the one that the twin lacks, then those that strike a node just after it has
 /// dealt with the failure's values, and then the latest.
@@ -34,42 +34,123 @@ pub(super) fn by_relevance<'a>(evidence: &Evidence<'a>, mentions: &[&Observation
     faults
 }
 
-/// Each fault, followed by the next start of a process that it has ended.
+/// The faults, and the next start of each process that the first ones have ended.
 pub(super) fn with_restarts<'a>(evidence: &Evidence<'a>, faults: &[&'a Observation]) -> Steps<'a> {
-    let examined = faults.iter().take(MAX_EXAMINED_FAULTS);
-    let restarts = examined.clone().filter_map(|fault| {
+    let restarts = faults.iter().take(MAX_EXAMINED_FAULTS).filter_map(|fault| {
         let struck = struck_by(evidence, fault);
         let mut later = evidence.after(fault.position).filter(|it| it.involves(&struck));
         later.find(|it| matches!(evidence.links.events[it.position].kind, Kind::Boot { .. }))
     });
-    examined.copied().chain(restarts).chain(faults.iter().copied()).collect()
+    let (first, others) = faults.split_at(faults.len().min(2 * MAX_EXAMINED_FAULTS));
+    first.iter().copied().chain(restarts).chain(others.iter().copied()).collect()
 }
 
-/// The last writes that the faults have undone, and the last steps of the struck nodes.
-pub(super) fn interrupted_work<'a>(evidence: &Evidence<'a>, faults: &[&Observation]) -> Steps<'a> {
-    in_turns(faults.iter().take(MAX_EXAMINED_FAULTS).map(|fault| {
-        let struck = struck_by(evidence, fault);
-        let is_undone = |step: &&Observation| {
+/// The last writes that the faults have undone, and the requests that they have cut off or delayed.
+pub(super) fn losses<'a>(evidence: &Evidence<'a>, faults: &[&Observation]) -> Steps<'a> {
+    for_each_fault(faults, |fault| {
+        let undone = evidence.before(fault.position).filter(|step| {
             evidence.links.undone.get(&step.position).is_some_and(|it| it.0 == fault.position)
-        };
-        let mut undone =
-            Vec::from_iter(few_of_each_kind(evidence.before(fault.position).filter(is_undone), 1));
+        });
+        let mut undone = Vec::from_iter(few_of_each_kind(undone, 1));
         undone.sort_by_key(|it| it.category);
-        let own = evidence.before(fault.position).filter(|it| it.involves(&struck));
-        let mut steps = in_turns([undone, varied(own)]);
-        steps.truncate(MAX_STEPS);
-        steps
-    }))
+        let requests = disturbed_requests(evidence, fault).into_iter();
+        in_turns([undone, requests.filter(|it| !evidence.repeats_an_operation(it)).collect()])
+    })
 }
 
-/// The first steps of the struck nodes after the faults, but for what they print at each start.
+/// The last steps of the affected nodes before the faults.
+pub(super) fn interrupted_work<'a>(evidence: &Evidence<'a>, faults: &[&Observation]) -> Steps<'a> {
+    for_each_fault(faults, |fault| {
+        work_of_affected(evidence, fault, evidence.work_before(fault.position))
+    })
+}
+
+/// The first steps of the affected nodes after the faults, but for what they print at each start.
 pub(super) fn consequences<'a>(evidence: &Evidence<'a>, faults: &[&Observation]) -> Steps<'a> {
-    in_turns(faults.iter().take(MAX_EXAMINED_FAULTS).map(|fault| {
+    for_each_fault(faults, |fault| {
         let struck = struck_by(evidence, fault);
         let known = BTreeSet::from_iter(evidence.before(fault.position).map(Observation::kind));
-        let own = evidence.after(fault.position).filter(|it| it.involves(&struck));
-        varied(own.filter(|it| it.category != Category::Output || !known.contains(&it.kind())))
-    }))
+        let is_news = |it: &&Observation| {
+            it.category != Category::Output
+                || !known.contains(&it.kind())
+                || it.is_trouble && !it.involves(&struck)
+        };
+        let mut steps =
+            work_of_affected(evidence, fault, evidence.after(fault.position).filter(is_news));
+        // The first complaint says how the program has understood the fault.
+        if let Some(index) =
+            steps.iter().position(|it| it.category == Category::Output && it.is_trouble)
+        {
+            steps[..=index].rotate_right(1);
+        }
+        steps
+    })
+}
+
+/// The first kinds of `steps` that a fault's nodes take, and the nodes whose requests it disturbs.
+/// What they ask of others tells most. Their other steps take turns with that, since a database
+/// writes many files for one statement.
+pub(super) fn work_of_affected<'a>(
+    evidence: &Evidence<'_>,
+    fault: &Observation,
+    steps: impl Iterator<Item = &'a Observation>,
+) -> Steps<'a> {
+    let struck = struck_by(evidence, fault);
+    let steps = Vec::from_iter(steps.filter(|it| {
+        it.category != Category::Fault
+            && !evidence.repeats_an_operation(it)
+            && !evidence.is_periodic(it)
+            && !it.is_between_replicas
+    }));
+    let is_at = |nodes: &[u32], step: &Observation| step.node.is_some_and(|it| nodes.contains(&it));
+    let is_outgoing =
+        |step: &Observation| step.category == Category::Request && !is_at(&step.targets, step);
+    // A node that asks nobody is a database or a mock, and the logic lies with those who ask it.
+    let mut affected = struck.clone();
+    if !evidence.steps.iter().any(|it| is_outgoing(it) && is_at(&struck, it)) {
+        let disturbed = disturbed_requests(evidence, fault).into_iter();
+        affected.extend(
+            disturbed.filter(|it| !evidence.repeats_an_operation(it)).flat_map(|it| it.node),
+        );
+    }
+    let is_work = |step: &&Observation| match affected.len() > struck.len() {
+        true => is_at(&affected[struck.len()..], step),
+        false => step.involves(&struck),
+    };
+    let work = few_of_each_kind(steps.into_iter().filter(is_work), 1);
+    let (requests, others): (Steps<'a>, _) =
+        work.partition(|it| is_outgoing(it) && is_at(&affected, it));
+    in_turns([requests.clone(), requests, others])
+}
+
+/// The requests from or to the struck nodes that were under way at a fault, or else the first that
+/// fails after it.
+fn disturbed_requests<'a>(evidence: &Evidence<'a>, fault: &Observation) -> Steps<'a> {
+    let struck = struck_by(evidence, fault);
+    let is_near = |it: &&Observation| {
+        it.category == Category::Request && it.involves(&struck) && !it.is_between_replicas
+    };
+    let is_under_way = |step: &&Observation| match step.ended_at {
+        Some(end) => end > fault.position,
+        None => step.is_trouble,
+    };
+    let recent = evidence.before(fault.position).take_while(|it| it.category != Category::Fault);
+    let under_way = recent.filter(is_near).filter(is_under_way);
+    let failed = evidence.after(fault.position).filter(is_near).find(|it| it.is_trouble);
+    let requests = Vec::from_iter(few_of_each_kind(under_way, 1));
+    if requests.is_empty() { Vec::from_iter(failed) } else { requests }
+}
+
+/// Asks a question of the first faults. The very first has two turns for one of each other.
+fn for_each_fault<'a>(
+    faults: &[&Observation],
+    question: impl Fn(&Observation) -> Steps<'a>,
+) -> Steps<'a> {
+    let mut answers =
+        Vec::from_iter(faults.iter().take(MAX_EXAMINED_FAULTS).map(|it| question(it)));
+    answers.iter_mut().for_each(|steps| steps.truncate(MAX_STEPS));
+    answers.extend(answers.first().cloned());
+    in_turns(answers)
 }
 
 /// The nodes that a fault strikes. One that names none strikes all.
@@ -78,14 +159,4 @@ pub(super) fn struck_by(evidence: &Evidence<'_>, fault: &Observation) -> Vec<u32
         Some(_) => fault.nodes().collect(),
         None => evidence.links.nodes.iter().copied().collect(),
     }
-}
-
-/// The first few kinds of steps. Requests and other steps take turns, since a database writes many
-/// files for one statement.
-pub(super) fn varied<'a>(steps: impl Iterator<Item = &'a Observation>) -> Steps<'a> {
-    let steps = few_of_each_kind(steps.filter(|it| it.category != Category::Fault), 1);
-    let (requests, others) = steps.partition(|it| it.category == Category::Request);
-    let mut steps = in_turns([requests, others]);
-    steps.truncate(MAX_STEPS);
-    steps
 }

@@ -26,11 +26,14 @@ use self::evidence::{Steps, in_turns};
 pub(super) use self::omissions::choose as choose_omissions;
 use super::differences::MAX_OCCASIONAL;
 use super::observation::{Category, Observation};
+use crate::trace::Kind;
 
 /// A page shows at most this many steps, and a terminal as many of them as fit.
 const MAX_STEPS: usize = 26;
 /// The very same step is shown at most so often.
 const MAX_COPIES: usize = 2;
+/// A step that succeeds counts as a loop only after so many rounds.
+const MIN_ROUNDS_OF_LOOP: usize = 10;
 /// At most so many operations of a disk, before and after a chosen one, join its step.
 const MAX_JOINED_OPERATIONS: usize = 40;
 
@@ -50,15 +53,23 @@ pub(super) fn choose(evidence: &Evidence<'_>) -> Vec<Chosen> {
     let repeats = anomalies::repeats(evidence);
     let mentions = values::mentions(evidence, &repeats);
     let faults = faults::by_relevance(evidence, &mentions);
+    let struck = faults::with_restarts(evidence, &faults);
+    // The steps of an invalid history's operations have its values already.
+    let is_of_history = !evidence.finding.operations.is_empty();
+    let second_turn =
+        if is_of_history { failure::work_for_operations(evidence) } else { mentions.clone() };
     let answers = in_turns([
-        faults::with_restarts(evidence, &faults),
-        mentions.clone(),
-        anomalies::novelties(evidence),
+        struck.clone(),
+        faults::losses(evidence, &faults),
         faults::interrupted_work(evidence, &faults),
+        second_turn,
+        anomalies::novelties(evidence),
         faults::consequences(evidence, &faults),
-        failure::work_for_operations(evidence),
-        failure::last_steps(evidence),
         anomalies::with_their_reads(evidence, &repeats, &mentions),
+        struck,
+        mentions.clone(),
+        failure::last_steps(evidence),
+        failure::end_of_workload(evidence),
     ]);
     let context = requests_around(evidence, &mentions);
 
@@ -66,15 +77,20 @@ pub(super) fn choose(evidence: &Evidence<'_>) -> Vec<Chosen> {
     let mut shown: Vec<&Observation> = Vec::new();
     let mut covered = BTreeSet::new();
     for step in failure::symptoms(evidence).into_iter().chain(answers).chain(context) {
+        let times = times(evidence, step);
         let copies = shown.iter().filter(|it| is_copy(it, step)).count();
-        let is_routine = !matches!(step.category, Category::Fault | Category::Lifecycle);
-        if covered.contains(&step.position) || is_routine && copies >= MAX_COPIES {
+        let is_shown_enough = match (times, step.category) {
+            (Some(_), _) => copies > 0,
+            (None, Category::Fault | Category::Lifecycle | Category::FileData) => false,
+            (None, _) => copies >= MAX_COPIES,
+        };
+        if covered.contains(&step.position) || is_shown_enough {
             continue;
         }
         let events = with_adjacent_disk_operations(evidence, step);
         covered.extend(events.iter().copied());
         shown.push(step);
-        chosen.push(Chosen { position: step.position, events, times: times(evidence, step) });
+        chosen.push(Chosen { position: step.position, events, times });
         if chosen.len() == MAX_STEPS {
             break;
         }
@@ -83,16 +99,24 @@ pub(super) fn choose(evidence: &Evidence<'_>) -> Vec<Chosen> {
 }
 
 fn is_copy(one: &Observation, other: &Observation) -> bool {
-    one.node == other.node && one.identity() == other.identity() && one.answer == other.answer
+    one.node == other.node
+        && one.identity() == other.identity()
+        && one.answer == other.answer
+        && one.outcome == other.outcome
 }
 
-/// How often a step occurs between the faults before and after it, if that is often.
+/// How often a step occurs between the faults before and after it, if that is often and may be a
+/// sign of a loop.
 fn times(evidence: &Evidence<'_>, step: &Observation) -> Option<usize> {
     let is_no_fault = |it: &&Observation| it.category != Category::Fault || is_copy(it, step);
     let earlier = evidence.before(step.position).take_while(is_no_fault);
     let later = evidence.after(step.position).take_while(is_no_fault);
     let count = 1 + earlier.chain(later).filter(|it| is_copy(it, step)).count();
-    (count > MAX_OCCASIONAL && !step.is_on_disk()).then_some(count)
+    let is_after_faults =
+        evidence.faults().next_back().is_some_and(|it| it.position <= step.position);
+    let is_loop =
+        step.is_trouble && count > MAX_OCCASIONAL || is_after_faults && count >= MIN_ROUNDS_OF_LOOP;
+    (is_loop && !step.is_on_disk()).then_some(count)
 }
 
 /// The requests before and after these on their connections, such as `BEGIN` and `COMMIT`.
@@ -107,13 +131,17 @@ fn requests_around<'a>(evidence: &Evidence<'a>, steps: &[&'a Observation]) -> St
     neighbours.flatten().collect()
 }
 
-/// A node's operations on its disk belong together until it does anything else.
+/// A node's operations on its disk belong together until it does anything else, or a fault strikes.
 fn with_adjacent_disk_operations(evidence: &Evidence<'_>, step: &Observation) -> Vec<usize> {
     if !step.is_on_disk() {
         return vec![step.position];
     }
     let events = &evidence.links.events[..evidence.end];
-    let is_own = |at: &usize| events[*at].node == step.node;
+    let is_own = |at: &usize| match events[*at].kind {
+        Kind::Fault { .. } => true,
+        Kind::Message { .. } => false,
+        _ => events[*at].node == step.node,
+    };
     let is_on_disk = |at: &usize| evidence.at(*at).is_some_and(Observation::is_on_disk);
     let earlier = (0..step.position).rev().filter(is_own).take_while(is_on_disk);
     let later = (step.position..events.len()).filter(is_own).take_while(is_on_disk);
@@ -122,3 +150,6 @@ fn with_adjacent_disk_operations(evidence: &Evidence<'_>, step: &Observation) ->
     joined.extend(later.take(MAX_JOINED_OPERATIONS));
     joined
 }
+
+#[cfg(test)]
+mod tests;

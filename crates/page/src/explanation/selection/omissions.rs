@@ -1,23 +1,39 @@
 //! What the twin did, and the failing run did not.
 
+use std::collections::BTreeSet;
+
 use super::evidence::{Evidence, Steps, few_of_each_kind, in_turns};
 use super::{faults, values};
+use crate::explanation::observation::{Category, Observation};
 
 const MAX_STEPS: usize = 4;
 
-/// The twin's steps, the most telling first: how the struck nodes go on, what becomes of the
-/// failure's values, and the kinds of steps that the failing run has no more.
+/// The twin's steps, the most telling first: what becomes of the failure's values, how the work goes
+/// on that the fault has interrupted, and the kinds of steps that the failing run has no more.
 pub(crate) fn choose<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     let Some(twin) = evidence.twin else { return Vec::new() };
-    let all = Vec::from_iter(twin.steps);
-    let struck = evidence.deciding_fault().map(|it| faults::struck_by(evidence, it));
-    let struck = struck.unwrap_or_default();
-    let is_own = |position| position >= twin.shared || twin.only_passing.contains(&position);
+    let ours =
+        BTreeSet::from_iter(evidence.steps.iter().map(|it| (it.time, it.identity(), &it.answer)));
+    let is_own = |step: &&Observation| {
+        step.position >= twin.shared
+            && !ours.contains(&(step.time, step.identity(), &step.answer))
+            && !evidence.repeats_an_operation(step)
+            && !evidence.is_periodic(step)
+            && !step.is_between_replicas
+    };
+    let own = || twin.steps.iter().filter(is_own);
 
-    let next = twin.steps.iter().filter(|it| is_own(it.position) && it.involves(&struck));
+    let all = Vec::from_iter(twin.steps);
     let mentions = values::of_failure(evidence).first().map(|value| value.mentions(&all));
-    let mentions = mentions.into_iter().flatten().filter(|it| is_own(it.position));
-    let missing = twin.steps.iter().filter(|it| twin.only_passing.contains(&it.position));
-    let steps = in_turns([faults::varied(next), mentions.collect(), faults::varied(missing)]);
-    few_of_each_kind(steps, 1).take(MAX_STEPS).collect()
+    let mentions = mentions.into_iter().flatten().filter(is_own).take(MAX_STEPS / 2);
+    let work = evidence.deciding_fault().map(|it| faults::work_of_affected(evidence, it, own()));
+    let work = work.unwrap_or_default();
+    let mut missing = Vec::from_iter(own().filter(|it| twin.only_passing.contains(&it.position)));
+    missing.sort_by_key(|it| it.category);
+    let steps = in_turns([mentions.collect(), work.clone(), work, missing]);
+    let mut steps = Vec::from_iter(few_of_each_kind(steps, 1).take(2 * MAX_STEPS));
+    // What others see of a node comes before what it does by itself.
+    steps.sort_by_key(|it| !matches!(it.category, Category::Request | Category::Operation));
+    steps.truncate(MAX_STEPS);
+    steps
 }

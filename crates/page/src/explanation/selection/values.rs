@@ -1,6 +1,6 @@
 //! Follows the values that a failure names, such as the 17 of "order 17 was charged 2 times".
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::evidence::{Evidence, Steps, few_of_each_kind, in_turns};
 use crate::explanation::differences::MAX_OCCASIONAL;
@@ -11,6 +11,10 @@ use crate::trace::Entity;
 
 /// A failure is followed by at most so many of its values.
 const MAX_VALUES: usize = 3;
+/// They are chosen among so many, since each takes a search of the whole run.
+const MAX_CANDIDATES: usize = 16;
+/// A shorter word is no name.
+const MIN_NAME_LETTERS: usize = 3;
 /// A number with fewer digits could mean anything.
 const MIN_DIGITS_OF_ID: usize = 3;
 /// A value gives at most so many steps.
@@ -26,14 +30,18 @@ pub(super) struct NamedValue {
 /// things went wrong: a repeated request, the deciding fault, or else the failure.
 pub(super) fn mentions<'a>(evidence: &Evidence<'a>, repeats: &[Steps<'a>]) -> Steps<'a> {
     in_turns(of_failure(evidence).iter().map(|value| {
-        let steps = value.mentions(&evidence.steps);
+        let mut steps = value.mentions(&evidence.steps);
+        steps.retain(|it| !evidence.repeats_an_operation(it) && !evidence.is_periodic(it));
         let is_mention = |step: &&&Observation| steps.iter().any(|it| it.position == step.position);
         let repeat = repeats.iter().filter_map(|group| group.last()).find(is_mention).copied();
         let centre = repeat.or(evidence.deciding_fault()).map_or(evidence.end, |it| it.position);
         let (earlier, later) = steps.split_at(steps.partition_point(|it| it.position <= centre));
         let earlier = few_of_each_kind(earlier.iter().rev().copied(), 2);
         let later = few_of_each_kind(later.iter().copied(), 2);
-        let mut steps = in_turns([earlier.collect(), later.collect()]);
+        // The last write of a value may lie far from there, but it decides what the check reads.
+        let last = few_of_each_kind(steps.iter().rev().copied(), 1);
+        let near = in_turns([earlier.collect(), later.collect()]);
+        let mut steps = in_turns([near.clone(), near, last.collect()]);
         steps.truncate(MAX_STEPS);
         // A line of a log mostly repeats a request.
         steps.sort_by_key(|it| it.category == Category::Output);
@@ -41,25 +49,34 @@ pub(super) fn mentions<'a>(evidence: &Evidence<'a>, repeats: &[Steps<'a>]) -> St
     }))
 }
 
-/// The values that identify something in this run. If none does for sure, the first that occurs.
+/// The values that identify something in this run. If none does for sure, the rarest word of the
+/// failure that requests have, which may be a name.
 pub(super) fn of_failure(evidence: &Evidence<'_>) -> Vec<NamedValue> {
-    let mut sure = Vec::new();
-    let mut doubtful = None;
-    for value in named_by(evidence.about) {
-        let steps = value.mentions(&evidence.steps);
-        if steps.is_empty() || sure.iter().any(|it: &NamedValue| it.value == value.value) {
-            continue;
-        }
-        if !value.is_short_number() || steps.iter().any(|it| value.has_noun_in(it)) {
-            sure.push(value);
-        } else {
-            doubtful.get_or_insert(value);
-        }
-        if sure.len() == MAX_VALUES {
-            break;
-        }
+    let mut seen = BTreeSet::new();
+    let named = named_by(evidence.about).into_iter().filter(|it| seen.insert(it.value.clone()));
+    let (values, words): (Vec<_>, Vec<_>) = named.partition(|it| tokens::is_value(&it.value));
+    let with_mentions = |all: Vec<NamedValue>| {
+        let all = all.into_iter().take(MAX_CANDIDATES).map(|it| (it.mentions(&evidence.steps), it));
+        Vec::from_iter(all.filter(|(steps, _)| steps.len() > 1))
+    };
+    let (mut sure, doubtful): (Vec<_>, Vec<_>) =
+        with_mentions(values).into_iter().partition(|(steps, value)| {
+            !value.is_number_below(MIN_DIGITS_OF_ID) || steps.iter().any(|it| value.has_noun_in(it))
+        });
+    // A sentence names its subject first, but an operation lists keys that most others have too.
+    if !evidence.finding.operations.is_empty() {
+        sure.sort_by_key(|(steps, _)| steps.len());
     }
-    if sure.is_empty() { Vec::from_iter(doubtful) } else { sure }
+    if sure.is_empty() {
+        let in_requests =
+            |steps: &Steps<'_>| steps.iter().filter(|it| it.category == Category::Request).count();
+        let words = with_mentions(words)
+            .into_iter()
+            .filter(|(steps, _)| in_requests(steps) > MAX_OCCASIONAL);
+        sure.extend(words.min_by_key(|(steps, _)| steps.len()));
+        sure.extend(doubtful.into_iter().next());
+    }
+    sure.into_iter().take(MAX_VALUES).map(|(_, value)| value).collect()
 }
 
 fn named_by(about: &[Entity]) -> Vec<NamedValue> {
@@ -75,7 +92,9 @@ fn named_by(about: &[Entity]) -> Vec<NamedValue> {
             Entity::Topic(_) | Entity::Node(_) => continue,
         };
         let nouns = std::iter::once("").chain(tokens::of(&text));
-        let named = nouns.zip(tokens::of(&text)).filter(|(_, it)| tokens::is_value(it));
+        let named = nouns
+            .zip(tokens::of(&text))
+            .filter(|(_, it)| tokens::is_value(it) || it.len() >= MIN_NAME_LETTERS);
         values.extend(named.map(|(noun, value)| NamedValue {
             noun: noun.trim_end_matches('s').to_lowercase(),
             value: value.to_owned(),
@@ -89,16 +108,20 @@ impl NamedValue {
     /// and is not about order 1.
     pub(super) fn mentions<'a>(&self, steps: &[&'a Observation]) -> Steps<'a> {
         let mut kinds: BTreeMap<_, Vec<(usize, &Observation)>> = BTreeMap::new();
-        for step in steps {
+        let with_value = steps.iter().filter(|it| self.count_in(it) > 0);
+        let wanted = BTreeSet::from_iter(with_value.map(|it| it.kind()));
+        for step in steps.iter().filter(|it| wanted.contains(&it.kind())) {
             kinds.entry(step.kind()).or_default().push((self.count_in(step), step));
         }
         let mut mentions = Vec::new();
         for alike in kinds.into_values() {
             let fewest = alike.iter().map(|(count, _)| *count).min().unwrap_or(0);
-            let is_about = |(count, step): &(usize, &Observation)| match self.is_short_number() {
-                false => *count > 0,
+            let is_about = |(count, step): &(usize, &Observation)| match self
+                .is_number_below(MIN_DIGITS_OF_ID)
+            {
+                false => *count > 0 && (tokens::is_value(&self.value) || !step.is_on_disk()),
                 true if *count > fewest => {
-                    step.category == Category::Request || self.has_noun_in(step)
+                    step.category != Category::Output || self.has_noun_in(step)
                 }
                 true => *count > 0 && alike.len() <= MAX_OCCASIONAL && self.has_noun_in(step),
             };
@@ -113,8 +136,8 @@ impl NamedValue {
         if may_have { step.tokens().filter(|it| *it == self.value).count() } else { 0 }
     }
 
-    fn is_short_number(&self) -> bool {
-        self.value.len() < MIN_DIGITS_OF_ID && self.value.bytes().all(|it| it.is_ascii_digit())
+    fn is_number_below(&self, digits: usize) -> bool {
+        self.value.len() < digits && self.value.bytes().all(|it| it.is_ascii_digit())
     }
 
     /// A value of a client's operation has no noun, and belongs to operations.

@@ -11,9 +11,9 @@
 //! | module | owns |
 //! | --- | --- |
 //! | [`trace`] | the typed events of a run |
-//! | `explanation` | the search for the steps that led to a failure, and their sentences |
+//! | `explanation` | the search for the steps that led to a failure, their sentences, and the comparison with its twin |
 //! | `describe_operations` | descriptions of operations and values |
-//! | `excerpt` | the part of a long line that a report quotes |
+//! | `excerpt`, `log_line` | the part of a line that a report quotes |
 //! | `page_data` | the scripts' data, with parts from `timeline_lanes`, `space_time_diagram` and `transaction_anomalies` |
 //! | `perfetto_and_mermaid` | exports for other tools |
 
@@ -165,7 +165,17 @@ impl<'a> TracedRun<'a> {
     /// # Errors
     /// If `out` cannot be written.
     pub fn write_page(&self, out: &mut impl Write) -> io::Result<()> {
-        let data = serde_json::to_vec(&page_data::with_diagram(self))?;
+        self.write_page_and_explain(out).map(drop)
+    }
+
+    /// Writes the page, and returns its explanation, which takes as long to make as the rest.
+    ///
+    /// # Errors
+    /// If `out` cannot be written.
+    #[doc(hidden)]
+    pub fn write_page_and_explain(&self, out: &mut impl Write) -> io::Result<Explanation> {
+        let (data, explanation) = page_data::with_diagram(self);
+        let data = serde_json::to_vec(&data)?;
         let mut packed = GzEncoder::new(Vec::new(), Compression::fast());
         packed.write_all(&data)?;
         let packed = STANDARD.encode(packed.finish()?);
@@ -187,7 +197,8 @@ impl<'a> TracedRun<'a> {
             out.write_all(part.as_bytes())?;
             rest = behind;
         }
-        out.write_all(rest.as_bytes())
+        out.write_all(rest.as_bytes())?;
+        Ok(explanation)
     }
 }
 

@@ -7,6 +7,7 @@ use quorate_history::{EtcdOp, EtcdResponse, EventKind, History, Op, OpResult, Op
 use serde::Serialize;
 
 use crate::describe_operations::key_of as key;
+use crate::explanation::Explanation;
 use crate::space_time_diagram::{self, Diagram};
 use crate::string_table::StringTable;
 use crate::timeline_lanes::{self, Member, Span};
@@ -90,10 +91,11 @@ struct HistoryOperation<'h> {
     end: Option<(u64, &'h Step)>,
 }
 
-/// All data of the page.
-pub(crate) fn with_diagram(run: &TracedRun<'_>) -> PageData {
-    let diagram = (!run.events.is_empty()).then(|| space_time_diagram::of(run));
-    PageData { diagram, ..of(run) }
+/// All data of the page, and the explanation that it opens on.
+pub(crate) fn with_diagram(run: &TracedRun<'_>) -> (PageData, Explanation) {
+    let (diagram, explanation) =
+        (!run.events.is_empty()).then(|| space_time_diagram::of(run)).unzip();
+    (PageData { diagram, ..of(run) }, explanation.unwrap_or_default())
 }
 
 /// The data of the time line.

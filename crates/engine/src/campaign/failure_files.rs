@@ -255,8 +255,7 @@ fn write_explanation<S: Schedule>(
     run.anomalies = judgement.as_ref().map(Judgement::drawings).unwrap_or_default();
     run.twin = twin;
     let mut page = Vec::new();
-    run.write_page(&mut page)?;
-    let explanation = run.explain();
+    let explanation = run.write_page_and_explain(&mut page)?;
     files::write(&artifacts.page, &page)?;
     if !explanation.steps.is_empty() {
         let line =

@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use self::periods::Period;
 use self::rows::Columns;
-use crate::explanation::DescribedRun;
+use crate::explanation::{DescribedRun, Explanation};
 use crate::string_table::StringTable;
 use crate::{Comparison, ExplainedStep, TracedRun, Twin};
 
@@ -84,7 +84,8 @@ struct Side<'a> {
     end: usize,
 }
 
-pub(crate) fn of(run: &TracedRun<'_>) -> Diagram {
+/// The diagram of a run, and the explanation that it opens on.
+pub(crate) fn of(run: &TracedRun<'_>) -> (Diagram, Explanation) {
     let described = DescribedRun::new(run.events, run.history);
     let described_twin = run.twin.map(|twin| DescribedRun::new(twin.events, twin.history));
     let explanation = described.explain(run.finding.as_ref(), described_twin.as_ref());
@@ -95,7 +96,9 @@ pub(crate) fn of(run: &TracedRun<'_>) -> Diagram {
         first: 0,
         end: run.events.len(),
     };
-    let Some(comparison) = &explanation.comparison else { return of_sides(&[failing], 0) };
+    let Some(comparison) = &explanation.comparison else {
+        return (of_sides(&[failing], 0), explanation);
+    };
     let (twin, described_twin) = run.twin.zip(described_twin).expect("a comparison is with a twin");
     failing.only = &comparison.only_failing;
     let end = end_of_twin(run, &twin, comparison);
@@ -107,7 +110,8 @@ pub(crate) fn of(run: &TracedRun<'_>) -> Diagram {
         end,
     };
     let parting = Parting { without: twin.without.to_owned(), is_cut: end < twin.events.len() };
-    Diagram { parting: Some(parting), ..of_sides(&[failing, passing], comparison.shared) }
+    let diagram = of_sides(&[failing, passing], comparison.shared);
+    (Diagram { parting: Some(parting), ..diagram }, explanation)
 }
 
 /// How many of the twin's events the page has.

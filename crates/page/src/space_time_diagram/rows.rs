@@ -116,7 +116,7 @@ fn mark_of(event: &TraceEvent) -> Mark {
         Kind::Fault { .. } | Kind::Damage { .. } => Mark::Fault,
         _ if event.error.is_some() || event.disk.iter().any(|it| it.fate.is_some()) => Mark::Fault,
         _ if does(&[DiskAction::Sync, DiskAction::SyncDir]) => Mark::Sync,
-        _ if !event.disk.is_empty() => Mark::Write,
+        _ if event.disk.iter().any(|it| it.action != DiskAction::Read) => Mark::Write,
         _ => Mark::Step,
     }
 }

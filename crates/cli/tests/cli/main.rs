@@ -39,6 +39,7 @@ mod test_command;
 mod test_runners;
 mod transcript;
 mod tutorial;
+mod twin;
 mod usage;
 mod validate_trace;
 mod wal;

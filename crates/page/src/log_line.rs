@@ -20,8 +20,9 @@ const ORIGIN_FIELDS: [&str; 11] = [
 const LEADING_FIELDS: [&str; 4] = ["level", "severity", "msg", "message"];
 /// A time of day is a time stamp if it is among so many first words. Redis has it as the fifth.
 const MAX_WORDS_OF_STAMP: usize = 5;
-/// The names of days and months have so many letters in time stamps.
-const ABBREVIATION_LETTERS: usize = 3;
+/// The words within time stamps, besides single letters.
+const WORDS_OF_STAMPS: &str =
+    "Mon Tue Wed Thu Fri Sat Sun Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec time ts";
 /// How loggers and runtimes mark trouble, in lower case.
 const TROUBLE_MARKERS: [&str; 7] =
     ["error", "warn", "fatal", "panic", "exception", "fail", "cannot"];
@@ -63,14 +64,14 @@ fn without_time_stamp(line: &str) -> &str {
     let mut rest = line;
     for _ in 0..MAX_WORDS_OF_STAMP {
         let Some((word, after)) = rest.split_once(char::is_whitespace) else { break };
+        let is_of_stamp =
+            |name: &str| name.len() <= 1 || WORDS_OF_STAMPS.split(' ').any(|it| it == name);
+        if !word.split(|it: char| !it.is_alphabetic()).all(is_of_stamp) {
+            break;
+        }
         rest = after.trim_start();
         if has_time_of_day(word) {
             return rest.strip_prefix("UTC ").unwrap_or(rest);
-        }
-        let is_abbreviation =
-            word.len() == ABBREVIATION_LETTERS && word.starts_with(char::is_uppercase);
-        if !is_abbreviation && !word.contains(|it: char| it.is_ascii_digit()) {
-            break;
         }
     }
     line
@@ -93,6 +94,7 @@ mod tests {
             ("2030-01-01 00:00:07.123 UTC [41] LOG:  redo done", "[41] LOG:  redo done"),
             ("7:M 01 Jan 2030 00:00:07.123 * Ready", "* Ready"),
             ("2030-01-01T00:00:07Z\tWARN slow", "WARN slow"),
+            ("[ERROR][00:00:07] slow", "[ERROR][00:00:07] slow"),
             ("the lease ends at 00:00:07 today", "the lease ends at 00:00:07 today"),
             (r#"{"ts":7,"level":"warn","msg":"slow","took":"2s"}"#, "warn: slow took=2s"),
             (r#"{"order":7}"#, r#"{"order":7}"#),

@@ -208,7 +208,9 @@ impl Schedule for Plan {
     }
 
     fn run_traced(self: &Arc<Self>, next: &[&Plan]) -> Result<Outcome, Error> {
-        let checkpoint_times = next.iter().map(|twin| self.parts_from(twin)).collect();
+        // Each checkpoint has a copy of the trace. So the likeliest twin gets one, and the others share one.
+        let times = next.iter().map(|twin| self.parts_from(twin));
+        let checkpoint_times = times.clone().take(1).chain(times.min()).collect();
         Ok(self.simulate(RunMode::Traced { checkpoint_times })?.outcome)
     }
 
@@ -262,10 +264,7 @@ impl Plan {
         let mut run = simulation::simulate(&plan, mode)?;
         let output = self.merged_output(&run.outcome.trace);
         run.outcome.files.push((OUTPUT_FILE.to_owned(), output.into_bytes()));
-        // A run from a checkpoint does not know which files its past has read.
-        if !run.outcome.is_from_checkpoint {
-            run.outcome.recorded = Recording::of(&plan, &run.outcome).to_table();
-        }
+        run.outcome.recorded = Recording::of(&plan, &run.outcome).to_table();
         Ok(run)
     }
 

@@ -10,7 +10,9 @@ use crate::WorldTime;
 const MIN_STEPS: usize = 6;
 /// A report shows a step of the twin for so many of the failing run.
 const STEPS_PER_STEP_OF_TWIN: usize = 6;
-const PARTING: &str = "── the passing run parts here; + marks what it lacks ──";
+/// So many lines hold a cycle of three transactions.
+const MAX_VERDICT_LINES: usize = 13;
+const PARTING: &str = "── the passing run parts here; + marks what differs from it ──";
 
 /// All that a report can say of what happened.
 pub(super) struct ReportSteps {
@@ -30,16 +32,20 @@ pub(super) struct ReportSteps {
 impl ReportSteps {
     /// Gives the report as many of the most telling steps as fit, up to `limit`.
     pub(super) fn fill<S: Schedule>(mut self, report: &mut FailureReport<S>, limit: Option<usize>) {
+        let lines = |text: &str| text.lines().count();
+        let around = lines(&report.to_string()) - lines(&report.steps_to_text());
+        // An empty line goes before the steps.
+        let room = MAX_REPORT_LINES.saturating_sub(around + usize::from(report.without.is_none()));
         let most = limit.unwrap_or(MAX_REPORT_LINES);
         for count in (MIN_STEPS.min(most)..=most).rev() {
             report.happened = self.happened(count);
             if let Some((_, instead)) = &mut report.without {
                 *instead = self.instead(count.div_ceil(STEPS_PER_STEP_OF_TWIN));
             }
-            if report.to_string().lines().count() <= MAX_REPORT_LINES {
+            if lines(&report.steps_to_text()) <= room {
                 return;
             }
-            self.verdict = self.verdict.filter(|_| self.is_verdict_needed).map(without_empty_lines);
+            self.verdict = self.verdict.filter(|_| self.is_verdict_needed).map(shortened);
         }
     }
 
@@ -73,6 +79,11 @@ fn happening(step: &ExplainedStep) -> Happening {
     Happening { at: WorldTime::from_nanos(step.time), text: step.text.clone() }
 }
 
-fn without_empty_lines(happening: Happening) -> Happening {
-    Happening { text: happening.text.trim_end().replace("\n\n", "\n"), ..happening }
+fn shortened(verdict: Happening) -> Happening {
+    let mut lines = Vec::from_iter(verdict.text.lines().filter(|line| !line.is_empty()));
+    if lines.len() > MAX_VERDICT_LINES {
+        lines.truncate(MAX_VERDICT_LINES - 1);
+        lines.push("  … the page has the rest");
+    }
+    Happening { at: verdict.at, text: lines.join("\n") }
 }

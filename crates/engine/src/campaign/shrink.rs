@@ -111,6 +111,9 @@ pub fn try_shrink<S: Schedule>(
     let timeout = delayed(stop.clone(), TRACE_TIMEOUT);
     let next = Vec::from_iter(candidates.iter().map(|(_, less)| &**less));
     let traced = timeout.scope(|| schedule.run_traced(&next));
+    if !traced.as_ref().is_ok_and(|it| it.failure.as_ref() == Some(&failure)) {
+        candidates.clear();
+    }
     // The twin gets as much time as the search had, which may have used all of its own.
     let twin = end_of_search(stop, limits.time).scope(|| twin::find(candidates));
     let (passing, passing_outcome) = twin.unzip();

@@ -27,7 +27,10 @@ pub(super) fn remove<S: Schedule>(folder: &Path, failure: Option<&Failure>) -> i
         remove_file(&repro_full)?;
         remove_repros(&folder.join("others"))?;
     }
-    remove_run::<S>(&folder.join(twin::FOLDER))?;
+    // A twin belongs to one shrunk schedule. Without one, a folder of its name is the user's.
+    if recorded["passes_without"].is_string() {
+        remove_run::<S>(&folder.join(twin::FOLDER))?;
+    }
     let named = S::NAMED_FILES.iter().map(|(_, name)| name);
     for name in named.chain(S::OTHER_FILES).chain(&["failure.json", "cause.jsonl"]) {
         let path = folder.join(name);

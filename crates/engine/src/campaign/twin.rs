@@ -31,7 +31,9 @@ pub(super) fn candidates<S: Schedule>(schedule: &S) -> Vec<Candidate<S>> {
 pub(super) fn find<S: Schedule>(candidates: Vec<Candidate<S>>) -> Option<(Candidate<S>, Outcome)> {
     let mut in_time = candidates.into_iter().take_while(|_| !Cancellation::current().is_due());
     in_time.find_map(|candidate| {
-        let outcome = candidate.1.run_traced(&[]).ok()?;
+        let mut outcome = candidate.1.run_traced(&[]).ok()?;
+        // A run from a checkpoint does not know which files its past has read.
+        outcome.recorded.clear();
         outcome.failure.is_none().then_some((candidate, outcome))
     })
 }

@@ -11,9 +11,6 @@ use serde_json::Value;
 
 use crate::trace::{DiskAction, DiskOperation, DiskOutcome, Kind, SendOutcome, Sent, TraceEvent};
 
-/// The kinds of faults that let an operation of a disk fail.
-const DISK_FAULTS: [&str; 3] = ["write_error", "sync_error", "disk_full"];
-
 /// A trace and its history, with the links between their events.
 pub(crate) struct CausalLinks<'a> {
     pub(crate) events: &'a [TraceEvent],
@@ -224,9 +221,11 @@ impl<'a> CausalLinks<'a> {
                 Kind::Crash => latest(&["crash"], &[node]),
                 Kind::PowerLoss => latest(&["power_loss"], &[node]),
                 Kind::Damage { .. } => latest(&["bit_rot", "misdirected_write"], &[node]),
-                Kind::Run if event.disk.iter().any(|it| it.error.is_some()) => {
-                    latest(&DISK_FAULTS, &[node])
-                }
+                Kind::Run => event
+                    .disk
+                    .iter()
+                    .find_map(kind_of_fault)
+                    .and_then(|kind| latest(&[kind], &[node])),
                 Kind::Dropped { why, from, to, number } => {
                     let link = (*from, *to, *number);
                     let fault = (why == "message_blocked").then(|| blocker(*from, *to)).flatten();
@@ -304,6 +303,16 @@ impl<'a> CausalLinks<'a> {
                 self.observed.entry(*position).or_default().push((id, step));
             }
         }
+    }
+}
+
+/// The kind of fault that has made a machine's operation fail.
+fn kind_of_fault(operation: &DiskOperation) -> Option<&'static str> {
+    match (operation.action, operation.error.as_deref()?) {
+        (DiskAction::Read, _) => None,
+        (_, "ENOSPC") => Some("disk_full"),
+        (DiskAction::Sync | DiskAction::SyncDir, _) => Some("sync_error"),
+        _ => Some("write_error"),
     }
 }
 

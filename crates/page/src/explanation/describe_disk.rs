@@ -37,7 +37,8 @@ pub(super) fn of_series(
         let last = &operations[operations.len().saturating_sub(MAX_CLAUSES)..];
         text(last, true) + outcome(group[0].0).map_or("", later_outcome)
     });
-    (clauses.collect(), end < groups.len())
+    let ellipsis = (end > MAX_CLAUSES).then(|| "…".to_owned());
+    (ellipsis.into_iter().chain(clauses).collect(), end < groups.len())
 }
 
 /// The remark on an operation that a fault undoes later.

@@ -119,21 +119,16 @@ fn traced(
     let turns = SharedTurns::default();
     attempts(&turns, |found| {
         found.into_iter().for_each(|turn| checkpoints.drop_after(plan, turn.step));
-        // The run that leaves the checkpoints is the one that a replay has to repeat.
-        let latest = checkpoint_times.is_empty().then_some(WorldTime::from_nanos(u64::MAX));
-        let restored = checkpoints.restore(plan, latest);
-        let is_from_checkpoint = restored.is_some();
+        let restored = checkpoints.restore(plan, Some(WorldTime::from_nanos(u64::MAX)));
         let mut run =
             restored.map_or_else(|| Simulation::new(plan, true), Ok).map_err(cannot_trace)?;
         run.supervisor.share_endless_turns(&turns);
         run.checkpoint_times.clone_from(checkpoint_times);
-        let mut run = run.run(None, &mut |run, wanted| {
+        run.run(None, &mut |run, wanted| {
             if let Some(until) = wanted.filter(|time| run.checkpoint_times.remove(time)) {
                 checkpoints.save(run, plan, until);
             }
-        })?;
-        run.outcome.is_from_checkpoint = is_from_checkpoint;
-        Ok(run)
+        })
     })
 }
 

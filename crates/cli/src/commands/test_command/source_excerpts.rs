@@ -1,7 +1,7 @@
 //! Quotes the user's code around the lines that the report of a test names.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use quorate_engine::files;
 use quorate_engine::trace::excerpt;
@@ -38,17 +38,21 @@ pub(super) fn named_in(message: &str, folder: &Path) -> Vec<Place> {
         Some((find_source(path, folder)?, line))
     };
     // A test may print any path, and a report should not quote files from outside the project.
-    let is_own = |word: &&str| {
-        !word.contains("..") && (!word.starts_with('/') || Path::new(word).starts_with(folder))
-    };
-    let is_near = |(file, _): &Place| file.starts_with(folder) || shown_path(file).is_relative();
-    words.filter(is_own).filter_map(place).filter(is_near).collect()
+    let is_plain = |file: &Path| !file.components().any(|part| part == Component::ParentDir);
+    let here = std::env::current_dir().ok().filter(|here| here.parent().is_some());
+    let is_own =
+        |file: &Path| here.as_deref().into_iter().chain([folder]).any(|it| file.starts_with(it));
+    words.filter_map(place).filter(|(file, _)| is_plain(file) && is_own(file)).collect()
 }
 
 /// The first places with as many lines around them as fit into `max_lines`.
 pub(super) fn quote(places: &[Place], max_lines: usize) -> Option<String> {
     let mut seen = BTreeSet::new();
     let places = Vec::from_iter(places.iter().filter(|it| seen.insert(*it)).take(MAX_PLACES));
+    (1..=places.len()).rev().find_map(|count| quote_all(&places[..count], max_lines))
+}
+
+fn quote_all(places: &[&Place], max_lines: usize) -> Option<String> {
     let paths = BTreeSet::from_iter(places.iter().map(|(file, _)| file));
     let sources = Vec::from_iter(paths.into_iter().filter_map(|file| {
         let marked = Vec::from_iter(places.iter().filter(|it| it.0 == *file).map(|it| it.1));
@@ -57,7 +61,8 @@ pub(super) fn quote(places: &[Place], max_lines: usize) -> Option<String> {
     let with_context = |context| {
         let excerpts = sources.iter().flat_map(|(file, text, marked)| {
             let title = format!("{}:", shown_path(file).display());
-            [title].into_iter().chain(lines_around(text, marked, context))
+            let lines = lines_around(text, marked, context);
+            (!lines.is_empty()).then_some(title).into_iter().chain(lines)
         });
         Vec::from_iter(excerpts)
     };

@@ -115,7 +115,7 @@ impl<'a> Evidence<'a> {
 
 /// Leaves out what a node did after its last influence on the failure. But silence is a cause too,
 /// so a node that had any influence keeps its troubles, and one that was struck keeps everything.
-/// Files stay as well: another machine may share them, and reads are not traced.
+/// Files stay as well: another machine may share them.
 fn keep_possible_causes(steps: &mut Steps<'_>, last_influence: &BTreeMap<u32, usize>) {
     let faults = steps.iter().filter(|it| it.category == Category::Fault);
     let struck = Vec::from_iter(BTreeSet::from_iter(faults.flat_map(|it| it.nodes())));

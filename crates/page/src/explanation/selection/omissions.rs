@@ -29,8 +29,17 @@ pub(crate) fn choose<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     let work = evidence.deciding_fault().map(|it| faults::work_of_affected(evidence, it, own()));
     let work = work.unwrap_or_default();
     let mut missing = Vec::from_iter(own().filter(|it| twin.only_passing.contains(&it.position)));
+    // The answer that the twin got to a request which the fault has cut off.
+    let earlier = twin
+        .steps
+        .iter()
+        .rev()
+        .filter(|it| it.position < twin.shared && !evidence.repeats_an_operation(it));
+    let answered = earlier
+        .filter(|it| twin.only_passing.contains(&it.position) && !it.is_between_replicas)
+        .take(1);
     missing.sort_by_key(|it| it.category);
-    let steps = in_turns([mentions.collect(), work.clone(), work, missing]);
+    let steps = in_turns([mentions.collect(), work.clone(), work, missing, answered.collect()]);
     let mut steps = Vec::from_iter(few_of_each_kind(steps, 1).take(2 * MAX_STEPS));
     // What others see of a node comes before what it does by itself.
     steps.sort_by_key(|it| !matches!(it.category, Category::Request | Category::Operation));

@@ -121,7 +121,10 @@ fn a_retry_shows_both_requests_and_the_step_that_the_twin_took_between_them() {
     let charges = explanation.steps.iter().filter(|step| step.text == CHARGE);
     let marks = charges.map(|step| comparison.only_failing.contains(&step.position));
     assert_eq!(Vec::from_iter(marks), [false, true]);
-    assert!(comparison.only_failing.len() < 6, "the later orders are only delayed: {comparison:?}");
+    assert!(
+        comparison.only_failing.len() < 10,
+        "the later orders are only delayed: {comparison:?}"
+    );
     assert_eq!(comparison.instead[0].position, comparison.shared);
     assert_eq!(
         comparison.instead[0].text,

@@ -32,7 +32,9 @@ pub(super) fn mentions<'a>(evidence: &Evidence<'a>, repeats: &[Steps<'a>]) -> St
     in_turns(of_failure(evidence).iter().map(|value| {
         let mut steps = value.mentions(&evidence.steps);
         steps.retain(|it| !evidence.repeats_an_operation(it) && !evidence.is_periodic(it));
-        let is_mention = |step: &&&Observation| steps.iter().any(|it| it.position == step.position);
+        let is_mention = |step: &&&Observation| {
+            steps.binary_search_by_key(&step.position, |it| it.position).is_ok()
+        };
         let repeat = repeats.iter().filter_map(|group| group.last()).find(is_mention).copied();
         let centre = repeat.or(evidence.deciding_fault()).map_or(evidence.end, |it| it.position);
         let (earlier, later) = steps.split_at(steps.partition_point(|it| it.position <= centre));

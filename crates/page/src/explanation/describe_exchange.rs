@@ -38,7 +38,9 @@ fn shortened_by(
     let arrival =
         if exchange.received_in.is_some() { "arrives, but no answer" } else { "no answer" };
     match &exchange.answer {
-        Answer::NotExpected if exchange.received_in.is_none() => text += " (never arrives)",
+        Answer::NotExpected if exchange.received_in.is_none() && !exchange.is_in_flight => {
+            text += " (has not arrived when the run ends)"
+        }
         Answer::NotExpected => {}
         Answer::Ok(answer) | Answer::Error(answer) => {
             text += &format!(" → {}", excerpt(answer, MAX_ANSWER_CHARS));
@@ -48,6 +50,7 @@ fn shortened_by(
         Answer::Missing(reason) => text += &format!(" → {arrival}: {reason}"),
         Answer::Pending => text += &format!(" → {arrival} before the run ends"),
     }
+    text.extend(exchange.is_in_flight.then_some(" (on its way when the run ends)"));
     text
 }
 

@@ -53,7 +53,7 @@ impl Machines {
             received_in: Some(first + 1),
             answered_in: Some(first + 2),
             completed_in: Some(first + 3),
-            is_opaque: false,
+            ..Exchange::default()
         });
         &mut exchanges[0]
     }

@@ -187,7 +187,8 @@ fn judge(cx: &mut Context<'_>, node: NodeId, assertion: Assertion, fields: &Valu
             format!("{headline}\n  on {}{}", cx.plan.name_of(node), place(&fields["location"]));
         let details = Some(&fields["details"]).filter(|it| !it.is_null() && **it != json!({}));
         text.extend(details.map(|it| format!("\n  details: {}", quote(&it.to_string()))));
-        let about = vec![Entity::text(&message)];
+        let mut about = vec![Entity::text(&message)];
+        about.extend(details.map(|it| Entity::Text(quote(&it.to_string()))));
         let symptom = Symptom { message: text, case: Case::Assertion(message.clone()), about };
         if let Err(exit) = cx.fail_unless_known(EarlyExit::AssertionFailed(symptom.on([node]))) {
             cx.trace_step(node, Kind::Run, |step| {

@@ -314,8 +314,9 @@ fn require_success(cx: &mut Context<'_>, job: &Job, status: ExitStatus) -> RunRe
         }
         Role::Setup => Err(fails("`setup`")),
         Role::Check => {
-            let about = vec![Entity::topic("check-ends")];
+            let mut about = vec![Entity::topic("check-ends")];
             cx.note_step(job.node, format!("`check` ends with {status}"), about.clone());
+            about.extend(job.last_lines.reason().map(Entity::Text));
             let ended = format!("`check` has ended with {status}");
             let text = job.explain_failure(&ended, status, cx.now());
             Err(EarlyExit::CheckFailed(Symptom { about, ..Symptom::new(text) }))

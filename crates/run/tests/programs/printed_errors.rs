@@ -86,7 +86,7 @@ fn an_aborted_run_shows_the_last_lines_of_the_machine_that_it_blames() {
 }
 
 fn machines_have_their_names_before_their_programs_start() {
-    let text = "[group.cache]\ncommand = 'sleep 1; exit 1'\n\
+    let text = "fails_on = 'no key'\n[group.cache]\ncommand = 'sleep 9'\n\
                 [group.store]\nprepare = 'echo ERROR: no key; sleep 9'\ncommand = 'true'";
     let plan = Arc::new(cluster(text).schedule(Seed(1)));
     let outcome = plan.run(RunOptions { trace: true }).unwrap();

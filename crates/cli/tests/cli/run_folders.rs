@@ -98,7 +98,7 @@ fn a_report_counts_and_names_no_operations_that_its_schedule_lacks() {
     let Some(folder) = folder_with(PARROT) else { return };
     folder.write("word", "BUG\n");
     let said = folder.run(ONE_SEED).expect_code(1).stdout;
-    assert!(said.contains("Not shrunk: 0 faults and 1 change:"), "{said}");
+    assert!(said.contains("Not shrunk: the run has 1 operator action."), "{said}");
     assert!(!said.contains("history.jsonl"), "{said}");
 }
 

@@ -63,11 +63,8 @@ fn a_failure_is_shrunk_and_has_a_folder_that_replays_and_stops() {
 
     page     out/[RUN]/index.html
     history  out/[RUN]/history.jsonl
-    trace    out/[RUN]/trace.jsonl
     repro    out/[RUN]/repro.toml
-    unshrunk out/[RUN]/repro-full.toml
     output   out/[RUN]/output.log
-
     replay   quorate replay out/[RUN]/repro.toml
     commit   [COMMIT] (quorate [VERSION])
     ");

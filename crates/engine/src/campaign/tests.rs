@@ -156,18 +156,17 @@ fn a_failure_of_the_subjects_own_kind_is_shrunk_and_leaves_its_files() {
       expected: no node ends (NodeExited)
       in scenario toy, seed 3, at 0.000 s, step 0
 
-    Shrunk in 8 runs from 5 faults to 1:
+    Shrunk in 8 runs: it still fails with 1 of the 5 faults.
       at 0.000 s: crash n2 for 1 ms
 
     What happened:
         0.000000 s  n0 runs
 
-    page     out/toy-3/index.html
-    trace    out/toy-3/trace.jsonl
-    repro    out/toy-3/repro.toml
-    unshrunk out/toy-3/repro-full.toml
-    output   out/toy-3/nodes/output.log
+    The run passes without “at 0.000 s: crash n2 for 1 ms”.
 
+    page     out/toy-3/index.html
+    repro    out/toy-3/repro.toml
+    output   out/toy-3/nodes/output.log
     replay   [COMMAND]
     commit   [COMMIT]
     ");

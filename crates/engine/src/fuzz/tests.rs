@@ -127,7 +127,7 @@ fn the_report_of_a_broken_invariant_has_the_steps_that_led_to_it() {
       expected: the system's invariants hold after every step (Invariant)
       in scenario fuzz::tests::the_report_of_a_broken_invariant_has_the_steps_that_led_to_it, seed 1, at 0.010026996 s, step 2
 
-    Shrunk in 2 runs from 3 faults to 0:
+    Shrunk in 2 runs: it still fails with no fault.
 
     What happened:
         0.000000 s  n0 starts, and creates count
@@ -300,7 +300,7 @@ fn an_invalid_history_is_explained_as_the_command_explains_its_file() {
       in scenario fuzz::tests::an_invalid_history_is_explained_as_the_command_explains_its_file, seed 1, at 3.000 s, step 63
       client 1 read 7 from "x", but it can only have been null: nobody had begun to write 7 by then
 
-    Shrunk in 2 runs from 3 faults to 0:
+    Shrunk in 2 runs: it still fails with no fault.
 
     What happened:
         0.000000 s  client 1 gets “7” for its “read x”
@@ -341,7 +341,7 @@ fn a_seed_is_judged_and_explained_at_the_chosen_level() {
       expected: the clients' history is one that a single, correct store may give (serializable)
       in scenario fuzz::tests::a_seed_is_judged_and_explained_at_the_chosen_level, seed 1, at 3.000 s, step 63
 
-    Shrunk in 2 runs from 3 faults to 0:
+    Shrunk in 2 runs: it still fails with no fault.
 
     What happened:
         3.000000 s  n1 wakes on timer 0

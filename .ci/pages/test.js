@@ -73,7 +73,7 @@ const texts = (page, selector) => page.locator(selector).allTextContents();
 // The page of the shop's double charge.
 async function compareRuns(page) {
   const [, order] = (await page.textContent("#finding")).match(/order (\d) was charged \d times/);
-  assert.match((await texts(page, "#lanes h2")).join("\n"), /Failing run\n.*Passing run without: \w/, "it opens on both runs");
+  assert.match((await texts(page, "#lanes h2")).join("\n"), /Failing run\n.*Passing run without “\w/, "it opens on both runs");
   const frame = await box(page, "#scroller");
   const parting = await box(page, ".parting");
   assert.ok(parting.y >= frame.y && parting.y < frame.y + frame.height, "where they part");

@@ -3,6 +3,7 @@
 import json
 import sys
 import time
+from contextlib import suppress
 from http.client import HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.request import urlopen
@@ -29,8 +30,9 @@ def serve(verb: str, seconds: float) -> None:
         def answer(self, status: int, body: bytes) -> None:
             self.send_response_only(status)
             self.send_header("Content-Length", str(len(body)))
-            self.end_headers()
-            self.wfile.write(body)
+            with suppress(ConnectionError):
+                self.end_headers()
+                self.wfile.write(body)
 
     ThreadingHTTPServer(("", 8000), Handler).serve_forever()
 

@@ -11,6 +11,7 @@
  * @property {number} left
  * @property {number} top
  * @property {number} bottom
+ * @property {number} firstRow Periods up to this row have begun before the runs parted.
  * @property {Map<number, number>} x Of each lane.
  * @property {Map<number, number>} y Of each row that has an element, in ascending order.
  * @property {(row: number) => number} yByTime For a row that has none.
@@ -33,7 +34,12 @@ const SHAPES = {
  */
 function drawRun(run, frame) {
   const group = svg("g", { transform: `translate(${frame.left})` });
-  for (const [lane, x] of frame.x) group.append(path("lifeline", `M${x} ${frame.top}V${frame.bottom}`, lane));
+  // The twin has a row before the parting for a request whose answer differs. That needs a piece of the lanes too.
+  const early = [...frame.y.values()].filter((y) => y < frame.top);
+  for (const [lane, x] of frame.x) {
+    const pieces = early.map((y) => `M${x} ${y - 13}v26`).join("");
+    group.append(path("lifeline", `${pieces}M${x} ${frame.top}V${frame.bottom}`, lane));
+  }
   group.append(...drawPeriods(run, frame));
   const messages = new Set([...frame.y.keys()].flatMap((row) => run.messages.get(row) ?? []));
   for (const message of messages) group.append(drawMessage(message, frame));
@@ -69,7 +75,7 @@ function yOf(row, frame) {
  */
 function drawPeriods(run, frame) {
   return run.periods.flatMap(({ kind, from, to, lanes }) => {
-    const top = yOf(from, frame);
+    const top = from <= frame.firstRow ? frame.top : yOf(from, frame);
     const bottom = yOf(to, frame);
     if (top >= bottom) return [];
     const struck = [...frame.x].filter(([lane]) => !lanes.length || lanes.includes(lane));
@@ -107,7 +113,7 @@ function drawTraffic(mark, own, peer, y) {
 }
 
 /**
- * What is lost ends in a cross, two thirds along its way.
+ * What is lost ends in a cross, just before the lane that it does not reach.
  * @param {string} kind
  * @param {Point} from
  * @param {Point} to
@@ -120,7 +126,7 @@ function drawArrow(kind, [x, y], [toX, toY], isLost = false) {
     return arrow;
   }
   const length = Math.hypot(toX - x, toY - y);
-  const end = isLost ? (length * 2) / 3 : length - (kind === "message" ? 4 : 1);
+  const end = isLost ? length - 9 : length - (kind === "message" ? 4 : 1);
   arrow.setAttribute("transform", `translate(${x} ${y}) rotate(${(Math.atan2(toY - y, toX - x) * 180) / Math.PI})`);
   arrow.append(path("shaft", `M0 0H${end - 4}`));
   arrow.append(isLost ? path("cross", `M${end - 3.5} -3.5l7 7m0 -7l-7 7`) : path("tip", `M${end} 0l-9 -4v8z`));
@@ -151,6 +157,7 @@ function drawKey(runs) {
     ["message", "message", [drawArrow("message", [0, 9], [30, 9])]],
     ["answered", "request and answer", drawTraffic("answered", 0, 28, 9)],
     ["answer-lost", "no answer", drawTraffic("answer-lost", 0, 28, 9)],
+    ["request-lost", "never arrives", drawTraffic("request-lost", 0, 32, 9)],
     ["write", "writes"],
     ["sync", "syncs"],
     ["end", "goes down"],

@@ -25,7 +25,7 @@
 const MARKS = [
   "step", "write", "sync", "start", "end", "fault", "stdout", "stderr",
   "request", "request-lost", "answered", "answered-with-error", "answer-lost",
-  "packet-sent", "packet-lost", "packet-received",
+  "packet-sent", "packet-lost", "packet-received", "bare",
 ];
 const FIRST_TRAFFIC_MARK = MARKS.indexOf("request");
 const FIRST_PACKET_MARK = MARKS.indexOf("packet-sent");
@@ -71,7 +71,7 @@ class Run {
 
   /** Whether the row is a request or a packet. @param {number} row */
   isTraffic(row) {
-    return this.rows.mark[row] >= FIRST_TRAFFIC_MARK;
+    return this.rows.mark[row] >= FIRST_TRAFFIC_MARK && this.mark(row) !== "bare";
   }
 
   /** @param {number} row */

@@ -11,13 +11,14 @@ class Search {
    * @param {string} query
    * @param {Run[]} runs
    * @param {(run: Run, row: number) => boolean} isWanted Whether the reader's filters leave the row.
+   * @param {boolean} isReport Whether the view has the report's words, so that these count too.
    */
-  constructor(query, runs, isWanted) {
+  constructor(query, runs, isWanted, isReport) {
     const pattern = query.trim() ? new RegExp(query.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"), "gi") : null;
     const has = (/** @type {string} */ text) => pattern !== null && text.search(pattern) >= 0;
-    const found = runs.map((run) =>
-      pattern ? run.all.filter((row) => isWanted(run, row) && (has(run.text(row)) || run.cause.get(row)?.some(has))) : [],
-    );
+    /** @type {(run: Run, row: number) => boolean | undefined} */
+    const matches = (run, row) => has(run.text(row)) || (isReport && run.cause.get(row)?.some(has));
+    const found = runs.map((run) => (pattern ? run.all.filter((row) => isWanted(run, row) && matches(run, row)) : []));
     this.runs = runs;
     this.pattern = pattern;
     this.rows = found.map((rows) => new Set(rows));

@@ -22,6 +22,8 @@ const LANES_SHARE = 0.38;
 const MARK_OFFSET = 13;
 // A longer text takes long to lay out. The footer has all of the chosen row.
 const MAX_ROW_CHARS = 2000;
+// These would turn round the words that follow a name or a quotation.
+const DIRECTION_CONTROLS = /[\u202a-\u202e\u2066-\u2069]/g;
 
 class Table {
   /**
@@ -33,7 +35,7 @@ class Table {
     this.runs = runs;
     this.without = without;
     this.banners = {
-      parting: "The two runs are one until here, and then part",
+      parting: "The two runs part here",
       failure: `✗ ${headline}`,
       cut: "✓ This run goes on, and passes",
     };
@@ -73,7 +75,8 @@ class Table {
   makeLine({ time, rows, isShared, banner }) {
     const clock = make("time", "", banner === "cut" ? "" : seconds(time));
     if (banner) return make("li", `banner ${banner}`, clock, make("p", "", this.banners[banner]));
-    if (isShared && rows[1] < 0) return make("li", "shared", clock, this.makeCell(0, rows[0]));
+    const isInBoth = isShared && rows[1] < 0 && !this.runs[0].only.has(rows[0]);
+    if (isInBoth) return make("li", "shared", clock, this.makeCell(0, rows[0]));
     return make("li", "", clock, ...rows.map((row, side) => this.makeCell(side, row)));
   }
 
@@ -110,11 +113,13 @@ class Table {
     const groups = this.runs.map((run, side) => {
       const own = shown.filter(({ rows }) => rows[side] >= 0);
       const parted = shown.find(({ isShared }) => !isShared)?.top ?? bottom;
-      const cut = shown.find(({ banner }) => banner === "cut")?.top ?? (shown[0]?.time > (run.times.at(-1) ?? 0) ? 0 : bottom);
+      const top = side ? parted : 0;
+      const ended = shown.find(({ time, banner }) => !banner && time > (run.times.at(-1) ?? 0))?.top ?? bottom;
       return drawRun(run, {
         left: /** @type {HTMLElement} */ (byId("lanes").children[side + 1]).offsetLeft,
-        top: side ? parted : 0,
-        bottom: side ? cut : bottom,
+        top,
+        bottom: Math.max(ended, top),
+        firstRow: side ? run.shared : -1,
         x: this.lanes.x,
         y: new Map(own.map(({ rows, top }) => [rows[side], top + MARK_OFFSET])),
         yByTime: (row) => shown[lower(shown.length, (at) => shown[at].time >= run.times[row])]?.top ?? bottom,
@@ -146,7 +151,7 @@ class Table {
 function styled(run, row, text) {
   /** @type {(Node | string)[]} */
   const parts = [];
-  let rest = text;
+  let rest = text.replace(DIRECTION_CONTROLS, "\ufffd");
   /** @type {(before: string, lane: number) => void} */
   const takeName = (before, lane) => {
     if (lane < 0 || !rest.startsWith(before + run.names[lane])) return;

@@ -55,7 +55,7 @@ class Diagram {
     const parting = content.lines.findIndex(({ banner }) => banner === "parting");
     if (line >= 0) list.reveal(line);
     // A few lines after the parting have to be visible too.
-    else if (!list.isVisible(Math.min(parting + 5, list.length - 1))) list.scrollTo(Math.max(parting - 2, 0));
+    else if (!list.isVisible(Math.min(parting + 8, list.length - 1))) list.scrollTo(Math.max(parting - 3, 0));
   }
 
   /** @param {string} view */
@@ -76,10 +76,19 @@ class Diagram {
   }
 
   find() {
-    return new Search(this.words.value, this.runs, (run, row) => this.isWanted(run, row));
+    return new Search(this.words.value, this.runs, (run, row) => this.isWanted(run, row), this.view === "cause");
+  }
+
+  /** Unless the search hides rows, the lines stay, which keeps typing quick in a long run. */
+  showMatches() {
+    if (this.onlyMatches.checked) return this.refresh();
+    this.search = this.find();
+    this.describeChosen();
+    this.table.show({ ...this.table.content, search: this.search });
   }
 
   showRows() {
+    this.search = this.find();
     const { runs, search, onlyLane, view } = this;
     const hidesOthers = this.onlyMatches.checked && search.pattern;
     const listed = runs.map((run, side) =>
@@ -110,7 +119,6 @@ class Diagram {
     const length = list.length;
     const time = this.table.content.lines[Math.floor(list.top())]?.time ?? 0;
     const wasVisible = list.isVisible(this.table.lineOf(chosen));
-    this.search = this.find();
     this.showRows();
     const { lines } = this.table.content;
     if (lines.length !== length) list.scrollTo(lower(lines.length - 1, (at) => lines[at].time >= time));
@@ -136,7 +144,6 @@ class Diagram {
     this.onlyLane = -1;
     this.onlyMatches.checked = false;
     this.packets.checked ||= this.runs[place.side].isPacket(place.row);
-    this.search = this.find();
     this.table.choose(place);
     this.open("events");
     this.choose(place);
@@ -176,6 +183,7 @@ class Diagram {
     byId("facts").textContent = facts.join(" · ");
     byId("whole").textContent = run.text(row);
     this.search.highlight(byId("whole"));
+    byId("whole").querySelector("mark")?.scrollIntoView({ block: "nearest" });
   }
 
   /** @param {1 | -1} by */
@@ -210,7 +218,7 @@ class Diagram {
   }
 
   listenToControls() {
-    this.words.oninput = () => this.refresh();
+    this.words.oninput = () => this.showMatches();
     for (const filter of [this.packets, this.onlyMatches]) {
       filter.onchange = () => {
         if (filter.checked && this.view !== "events") this.open("events");

@@ -40,11 +40,14 @@ pub(super) enum Mark {
     PacketSent,
     PacketLost,
     PacketReceived,
+    /// A step with nothing to show, such as that of a packet within one machine.
+    Bare,
 }
 
 impl Mark {
+    /// Whether the page hides the row until the reader asks for packets.
     pub(super) const fn is_packet(self) -> bool {
-        matches!(self, Mark::PacketSent | Mark::PacketLost | Mark::PacketReceived)
+        matches!(self, Mark::PacketSent | Mark::PacketLost | Mark::PacketReceived | Mark::Bare)
     }
 }
 
@@ -65,10 +68,9 @@ pub(super) fn of_event<'a>(
     let is_only_traffic = !event.exchanges.is_empty()
         || links.is_packet(position) && !links.observed.contains_key(&position);
     if !is_only_traffic && let Some(text) = sentence.without_output() {
-        let mark = if links.drops_packet(position) { Mark::PacketLost } else { mark_of(event) };
         let peer = from.filter(|_| packet.is_none());
         let sent_in = peer.and(links.causes[position]);
-        rows.push(Row { sent_in, ..Row::new(mark, text, peer) });
+        rows.push(Row { sent_in, ..Row::new(mark_of(links, position), text, peer) });
     }
     rows.extend(packet.map(|sent| Row::new(Mark::PacketReceived, text_of(sent), from)));
     rows.extend(event.output.iter().map(|line| match line {
@@ -85,7 +87,7 @@ pub(super) fn of_event<'a>(
         rows.push(Row::new(mark, text_of(sent), Some(sent.to)));
     }
     if rows.is_empty() {
-        rows.push(Row::new(Mark::Step, format!("{} runs", sentence.subject), None));
+        rows.push(Row::new(Mark::Bare, format!("{} runs", sentence.subject), None));
     }
     rows
 }
@@ -108,17 +110,28 @@ fn mark_of_exchange(exchange: &Exchange) -> Mark {
     }
 }
 
-fn mark_of(event: &TraceEvent) -> Mark {
+fn mark_of(links: &CausalLinks<'_>, position: usize) -> Mark {
+    let event = &links.events[position];
     let does = |actions: &[DiskAction]| event.disk.iter().any(|it| actions.contains(&it.action));
     match &event.kind {
         kind if kind.ends_process() => Mark::End,
         Kind::Boot { .. } if event.error.is_none() => Mark::Start,
         Kind::Fault { .. } | Kind::Damage { .. } => Mark::Fault,
         _ if event.error.is_some() || event.disk.iter().any(|it| it.fate.is_some()) => Mark::Fault,
+        _ if links.drops_packet(position) => Mark::PacketLost,
+        Kind::Run if is_bare(event) && !links.observed.contains_key(&position) => Mark::Bare,
         _ if does(&[DiskAction::Sync, DiskAction::SyncDir]) => Mark::Sync,
         _ if event.disk.iter().any(|it| it.action != DiskAction::Read) => Mark::Write,
         _ => Mark::Step,
     }
+}
+
+fn is_bare(event: &TraceEvent) -> bool {
+    event.sent.is_empty()
+        && event.disk.is_empty()
+        && event.notes.is_empty()
+        && event.marks.is_empty()
+        && event.state.is_none()
 }
 
 /// One entry for each row.

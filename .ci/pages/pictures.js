@@ -9,7 +9,7 @@ const { findDoubleCharge } = require("./shop.js");
 (async () => {
   const [program, run, folder] = process.argv.slice(2).map((name) => path.resolve(name));
   const browser = await launch();
-  const page = await browser.newPage({ viewport: { width: 1200, height: 840 } });
+  const page = await browser.newPage({ viewport: { width: 1200, height: 880 } });
   await page.goto("file://" + path.join(run, "index.html"));
   await isReady(page);
   await page.screenshot({ path: path.join(folder, "a-failing-seed.png") });
@@ -36,7 +36,7 @@ const { findDoubleCharge } = require("./shop.js");
   await page.waitForTimeout(500);
   await page.screenshot({ path: path.join(folder, "step-by-step.png") });
   server.kill();
-  await page.setViewportSize({ width: 1280, height: 800 });
+  await page.setViewportSize({ width: 1280, height: 1000 });
   await page.goto("file://" + path.join(findDoubleCharge(program, path.join(run, "shop")), "index.html"));
   await isReady(page);
   await page.screenshot({ path: path.join(folder, "two-runs.png") });

@@ -5,9 +5,14 @@
 // The space-time diagram of a run, beside that of its twin. Time goes down, and each node has a lane. This file owns
 // what the reader chooses: the view, the filters, the search and a row.
 
-/** @type {Record<string, (run: Run) => number[]>} The rows of each view, in ascending order. */
+/** @type {Record<string, (run: Run, failing: Run) => number[]>} The rows of each view, in ascending order. */
 const VIEWS = {
-  cause: (run) => [...run.cause.keys()].sort((one, other) => one - other),
+  cause: (run, failing) => {
+    // Both runs have sent a request from before the parting, so the other answer stands beside it.
+    const told = new Set([...failing.cause.keys()].map((row) => failing.steps[row]));
+    const beside = run === failing ? [] : [...run.only].filter((row) => row < run.shared && told.has(run.steps[row]));
+    return [...new Set([...run.cause.keys(), ...beside])].sort((one, other) => one - other);
+  },
   differences: (run) => [...run.only],
   events: (run) => run.all,
 };
@@ -29,7 +34,7 @@ class Diagram {
     this.onlyLane = -1;
     this.search = this.find();
     /** @type {number | undefined} The time of the report's first step. */
-    this.firstCause = this.runs[0].times[VIEWS.cause(this.runs[0])[0]];
+    this.firstCause = this.runs[0].times[Math.min(...this.runs[0].cause.keys())];
     this.showControls();
     this.listenToControls();
     this.listenToRows();
@@ -60,7 +65,7 @@ class Diagram {
 
   /** @param {string} view */
   has(view) {
-    return this.runs.some((run) => VIEWS[view](run).length);
+    return this.runs.some((run) => VIEWS[view](run, this.runs[0]).length);
   }
 
   /**
@@ -92,7 +97,7 @@ class Diagram {
     const { runs, search, onlyLane, view } = this;
     const hidesOthers = this.onlyMatches.checked && search.pattern;
     const listed = runs.map((run, side) =>
-      VIEWS[view](run).filter((row) => (hidesOthers ? search.rows[side].has(row) : this.isWanted(run, row))),
+      VIEWS[view](run, runs[0]).filter((row) => (hidesOthers ? search.rows[side].has(row) : this.isWanted(run, row))),
     );
     const involved = new Set(onlyLane < 0 ? [] : [onlyLane]);
     listed.forEach((rows, side) => {

@@ -185,8 +185,11 @@ impl LastLines {
 
     /// The same, with this text between an error and its cause.
     fn reason_with(&self, separator: &str) -> Option<String> {
-        let last = self.lines.iter().map(|line| quote(line)).rfind(|line| !line.trim().is_empty());
-        self.errors.last_with_cause(separator).or(last)
+        self.errors.last_with_cause(separator).or_else(|| self.last_line())
+    }
+
+    fn last_line(&self) -> Option<String> {
+        self.lines.iter().map(|line| quote(line)).rfind(|line| !line.trim().is_empty())
     }
 
     /// The message for a program's end: the sentence `ended` with the reason, and further lines.
@@ -199,8 +202,12 @@ impl LastLines {
     /// Like [`LastLines::explain`], but it leads with what the program has said last, if that can
     /// stand alone.
     pub(crate) fn explain_in_own_words(&self, ended: &str) -> String {
-        let said = self.reason().map(|line| headline::of_line(&line)).unwrap_or_default();
-        if self.errors.has_outlived_error() || said.split(' ').count() < MIN_WORDS_OF_SENTENCE {
+        // An error of one line after which the program went on was probably handled.
+        let has_gone_on = self.errors.has_outlived_error();
+        let is_handled = has_gone_on && self.errors.last_fatal().is_some_and(|it| !it.has_stack());
+        let said = if is_handled { self.last_line() } else { self.reason() };
+        let said = said.map(|line| headline::of_line(&line)).unwrap_or_default();
+        if has_gone_on && !is_handled || said.split(' ').count() < MIN_WORDS_OF_SENTENCE {
             return self.explain(ended);
         }
         format!("{said}\n  {ended}{}", self.beside(&said))

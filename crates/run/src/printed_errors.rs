@@ -220,7 +220,9 @@ impl PrintedError {
         if self.is_of_python() {
             chosen.reverse();
         }
-        chosen.sort_by_key(|at| self.role_of(*at));
+        // The frames of the first error in a chain tell more than those of its wrappers.
+        let cause = self.lines.iter().rposition(|line| line.starts_with(CAUSE)).unwrap_or(0);
+        chosen.sort_by_key(|at| (self.role_of(*at), *at < cause));
         chosen.truncate(BRIEF_LINES);
         chosen.sort_unstable();
         chosen.into_iter().map(|at| self.lines[at].as_str()).collect()

@@ -6,9 +6,8 @@ use quorate_history::{Consistency, History, OperationId};
 use quorate_judge::{Judge, Judgement, failure_message};
 use quorate_page::Finding;
 
+use super::failure::VALID_HISTORY;
 use super::{Case, ClassifiedFailure, Failure, FailureKind};
-
-const STATEMENT: &str = "the clients' history is one that a single, correct store may give";
 
 impl ClassifiedFailure {
     /// Like [`Failure::of_history`].
@@ -18,7 +17,7 @@ impl ClassifiedFailure {
             (Verdict::Invalid(violation), class) => (violation, class),
             (Verdict::Unknown { reason }, _) => {
                 let failure =
-                    Failure::new(FailureKind::Undecided, "UndecidedHistory", STATEMENT, reason);
+                    Failure::new(FailureKind::Undecided, "UndecidedHistory", VALID_HISTORY, reason);
                 return Some((failure.in_case(Case::Any), Vec::new()));
             }
         };
@@ -34,7 +33,7 @@ impl ClassifiedFailure {
             violation.message = failure_message(history, &violation, class);
         }
         let name = name_of(&violation, history);
-        let failure = Failure::new(FailureKind::History, &name, STATEMENT, violation.message);
+        let failure = Failure::new(FailureKind::History, &name, VALID_HISTORY, violation.message);
         Some((failure.in_case(class.map_or(Case::Any, Case::Anomaly)), violation.operations))
     }
 }

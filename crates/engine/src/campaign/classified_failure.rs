@@ -3,7 +3,7 @@
 //! Programs construct and destructure a [`Failure`], so it cannot get another field. Its case
 //! travels beside it: in a [`ClassifiedFailure`], and then in the run's [`Outcome`](super::Outcome).
 
-use super::failure::{Failure, FailureKind, PANIC};
+use super::failure::{Failure, FailureKind, PANIC, VALID_HISTORY};
 use super::foreign_text::Source;
 use super::signature::{Case, Signature};
 use crate::panics::{self, Panic};
@@ -125,6 +125,11 @@ fn case_of_users(failure: &Failure) -> Case {
             return Case::of_foreign_text(line, Source::Output);
         }
         _ if failure.violation == Failure::INVARIANT => Source::UnnamedInvariant,
+        // A subject has called `Failure::of_history`. Only the details set its keys apart by quotes.
+        FailureKind::History if failure.statement == VALID_HISTORY => {
+            let line = failure.details().next().unwrap_or_else(|| failure.headline());
+            return Case::of_foreign_text(&line, Source::Judge);
+        }
         FailureKind::History => Source::Judge,
         FailureKind::Invariant | FailureKind::Liveness => Source::NamedInvariant,
     };

@@ -8,6 +8,9 @@ use serde::{Deserialize, Serialize};
 use super::RunName;
 use crate::{Seed, WorldTime};
 
+/// The statement of a failure that our own checker has found.
+pub(super) const VALID_HISTORY: &str =
+    "the clients' history is one that a single, correct store may give";
 const HANG: &str = "Hang";
 pub(super) const PANIC: &str = "Panic";
 pub(super) const NONDETERMINISM: &str = "Nondeterminism";

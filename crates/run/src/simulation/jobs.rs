@@ -74,8 +74,9 @@ impl Job {
         status: ExitStatus,
         now: WorldTime,
     ) -> String {
-        let has_said_why = status.code().is_some() && now.since(self.last_line_at) <= MAX_SILENCE;
-        match has_said_why || self.last_lines.errors().last_fatal().is_some() {
+        let has_ended_itself =
+            status.code().is_some() || self.last_lines.errors().last_fatal().is_some();
+        match has_ended_itself && now.since(self.last_line_at) <= MAX_SILENCE {
             true => self.last_lines.explain_in_own_words(ended),
             false => self.last_lines.explain(ended),
         }

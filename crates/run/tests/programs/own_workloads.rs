@@ -69,6 +69,8 @@ fn a_command_is_judged_by_its_exit_code() {
     let failure = run("echo sum is off; exit {id}").failure.unwrap();
     assert_eq!(failure.violation, "CommandFailed");
     assert!(failure.message.starts_with("sum is off\n  the command of c"), "{failure}");
+    let retried = run("echo Error: try again; echo sum is off; exit 1").failure.unwrap();
+    assert_eq!(retried.headline(), "sum is off");
     let silent = run("echo all is well; sleep 1; exit 1").failure.unwrap();
     assert!(silent.headline().starts_with("the command of c"), "{silent}");
     assert_eq!(run("sleep 999").failure.unwrap().violation, "NoRecovery");

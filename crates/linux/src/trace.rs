@@ -104,10 +104,11 @@ impl Trace {
     }
 }
 
-/// Whether a runtime only looks at the system, or keeps a cache of its own.
+/// Whether a runtime only looks at the system, loads a library, or keeps a cache of its own.
 fn is_housekeeping(operation: &DiskOperation) -> bool {
     let is_of_system = SYSTEM_FOLDERS.iter().any(|folder| operation.path.starts_with(folder));
-    operation.action == DiskAction::Read && is_of_system
+    let is_library = Path::new(&operation.path).extension().is_some_and(|it| it == "so");
+    operation.action == DiskAction::Read && (is_of_system || is_library)
         || RUNTIME_CACHES.iter().any(|name| operation.path.contains(name))
 }
 

@@ -66,7 +66,9 @@ fn without_time_stamp(line: &str) -> &str {
         let Some((word, after)) = rest.split_once(char::is_whitespace) else { break };
         let is_of_stamp =
             |name: &str| name.len() <= 1 || WORDS_OF_STAMPS.split(' ').any(|it| it == name);
-        if !word.split(|it: char| !it.is_alphabetic()).all(is_of_stamp) {
+        if !word.contains(char::is_alphanumeric)
+            || !word.split(|it: char| !it.is_alphabetic()).all(is_of_stamp)
+        {
             break;
         }
         rest = after.trim_start();

@@ -48,6 +48,7 @@ fn shortened_by(
             text.extend(exchange.is_answer_lost().then_some(" (this answer never arrives)"));
         }
         Answer::Missing(reason) => text += &format!(" → {arrival}: {reason}"),
+        Answer::Pending if exchange.is_in_flight => {}
         Answer::Pending => text += &format!(" → {arrival} before the run ends"),
     }
     text.extend(exchange.is_in_flight.then_some(" (on its way when the run ends)"));

@@ -51,8 +51,14 @@ pub(super) fn novelties<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
         *count += 1;
         *count <= MAX_NOVELTIES_OF_NODE
     });
-    let (troubles, others) = steps.into_iter().partition(|it| it.is_trouble);
-    in_turns([troubles, others])
+    let (troubles, others): (_, Steps<'a>) = steps.into_iter().partition(|it| it.is_trouble);
+    // A request that gets a new answer comes with the last time that it got the old one.
+    let with_contrast = others.into_iter().flat_map(|step| {
+        let is_contrast =
+            |it: &&Observation| it.identity() == step.identity() && it.outcome != step.outcome;
+        [Some(step), evidence.work_before(step.position).find(is_contrast)]
+    });
+    in_turns([troubles, with_contrast.flatten().collect()])
 }
 
 fn words_of_failure(evidence: &Evidence<'_>) -> BTreeSet<String> {

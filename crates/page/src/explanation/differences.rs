@@ -32,6 +32,10 @@ pub(super) fn unmatched(
     let later_kinds = BTreeSet::from_iter(later.map(Observation::kind));
     let mut counterparts: BTreeMap<_, Vec<&Observation>> = BTreeMap::new();
     theirs.iter().for_each(|it| counterparts.entry(it.identity()).or_default().push(it));
+    let constant =
+        counterparts.iter().filter(|(_, all)| all.iter().all(|it| it.answer == all[0].answer));
+    let constant_answers =
+        BTreeMap::from_iter(constant.map(|(identity, all)| (*identity, &all[0].answer)));
 
     let mut counts = BTreeMap::new();
     let mut unmatched = BTreeSet::new();
@@ -43,7 +47,13 @@ pub(super) fn unmatched(
         let is_unmatched = match own.position < shared {
             true => differs && own.category == Category::Request,
             false if (1..=MAX_OCCASIONAL).contains(&same.len()) => differs,
-            false => !later_kinds.contains(&own.kind()),
+            false => {
+                !later_kinds.contains(&own.kind())
+                    || constant_answers.get(&own.identity()).is_some_and(|it| **it != own.answer)
+                    || same
+                        .binary_search_by_key(&own.time, |it| it.time)
+                        .is_ok_and(|at| same[at].outcome != own.outcome)
+            }
         };
         unmatched.extend(is_unmatched.then_some(own.position));
     }

@@ -162,9 +162,14 @@ impl<'a> DescribedRun<'a> {
             let end = one.partition_point(|it| it.time <= failed_at);
             differences::unmatched(&one[..end], other, shared)
         };
+        // The twin may give the same answer elsewhere, but there it is right.
+        let wrong =
+            symptom::steps_of(&self.links, finding).filter(|it| finding.wrong == Some(it.1));
+        let mut only_failing = unmatched(ours, theirs);
+        only_failing.extend(wrong.last().map(|it| it.0).filter(|position| *position >= shared));
         Comparison {
             shared,
-            only_failing: unmatched(ours, theirs),
+            only_failing,
             only_passing: unmatched(theirs, ours),
             instead: Vec::new(),
         }

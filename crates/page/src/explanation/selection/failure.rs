@@ -32,28 +32,33 @@ pub(super) fn symptoms<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     steps
 }
 
-/// The requests of those operations, and what the servers did before they answered.
+/// What the servers did for those operations, their requests, and the requests of other clients that
+/// overlap the wrong one.
 pub(super) fn work_for_operations<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
-    in_turns(operations(evidence).into_iter().map(|operation| {
-        let client = evidence.links.events[*operation.end()].node;
-        let during =
-            evidence.before(*operation.end()).take_while(|it| operation.contains(&it.position));
-        let during = Vec::from_iter(during);
-        let asked = during.iter().filter(|it| it.node == client).flat_map(|it| &it.targets);
-        let asked = Vec::from_iter(asked.copied());
-        let work = during.into_iter().filter(|it| match it.category {
-            Category::Request if evidence.repeats_an_operation(it) => {
-                it.involves(client.as_slice())
-            }
-            Category::Operation => false,
-            _ => asked.is_empty() || it.involves(&asked),
-        });
-        let mut work = Vec::from_iter(few_of_each_kind(work, 1));
-        // The operation's own step says nearly the same as its request.
-        work.sort_by_key(|it| evidence.repeats_an_operation(it));
-        work.truncate(MAX_STEPS);
-        work
-    }))
+    let operations = operations(evidence);
+    let mut steps = in_turns(operations.iter().map(|it| work_for(evidence, it)));
+    if let Some(wrong) = operations.first() {
+        let requests = evidence.before(*wrong.end()).filter(|it| evidence.repeats_an_operation(it));
+        steps.extend(requests.filter(|it| it.ended_at > Some(*wrong.start())).take(MAX_STEPS));
+    }
+    steps
+}
+
+fn work_for<'a>(evidence: &Evidence<'a>, operation: &RangeInclusive<usize>) -> Steps<'a> {
+    let client = evidence.links.events[*operation.end()].node;
+    let during =
+        evidence.before(*operation.end()).take_while(|it| operation.contains(&it.position));
+    let (mut requests, others): (Steps<'a>, _) =
+        during.partition(|it| evidence.repeats_an_operation(it));
+    requests.retain(|it| it.involves(client.as_slice()));
+    let asked = Vec::from_iter(requests.iter().flat_map(|it| it.nodes()));
+    let work = others.into_iter().filter(|it| {
+        it.category != Category::Operation && (asked.is_empty() || it.involves(&asked))
+    });
+    let mut work = Vec::from_iter(few_of_each_kind(work, 1));
+    work.sort_by_key(|it| it.is_between_replicas);
+    // The operation's own step says nearly the same as its requests, so they come last.
+    work.into_iter().chain(requests).take(MAX_STEPS).collect()
 }
 
 /// What the witnesses did last, if no wrong answer shows the failure.
@@ -74,10 +79,11 @@ pub(super) fn last_steps<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     steps
 }
 
-/// The last work of a run without faults. Shrinking has cut the workload short, so that it ends soon
-/// after the race. A race has two parties, so there are two steps of each kind.
+/// The last work if neither a fault nor an operation shows where to look. Shrinking has cut the
+/// workload short, so that it ends soon after the race. A race has two parties, so
+/// there are two steps of each kind.
 pub(super) fn end_of_workload<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
-    if evidence.faults().next().is_some() {
+    if evidence.faults().next().is_some() || !evidence.finding.operations.is_empty() {
         return Vec::new();
     }
     let events = &evidence.links.events[..evidence.end];

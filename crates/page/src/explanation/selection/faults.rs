@@ -31,7 +31,7 @@ pub(super) fn by_relevance<'a>(evidence: &Evidence<'a>, mentions: &[&Observation
     faults.sort_by_cached_key(|it| {
         (Some(it.position) != deciding, distance(it), Reverse(it.position))
     });
-    faults
+    few_of_each_kind(faults, MAX_EXAMINED_FAULTS).collect()
 }
 
 /// The faults, and the next start of each process that the first ones have ended.
@@ -61,7 +61,10 @@ pub(super) fn losses<'a>(evidence: &Evidence<'a>, faults: &[&Observation]) -> St
 /// The last steps of the affected nodes before the faults.
 pub(super) fn interrupted_work<'a>(evidence: &Evidence<'a>, faults: &[&Observation]) -> Steps<'a> {
     for_each_fault(faults, |fault| {
-        work_of_affected(evidence, fault, evidence.work_before(fault.position))
+        // A service may begin its work while others still start.
+        let requests =
+            evidence.before(fault.position).filter(|it| it.category == Category::Request);
+        work_of_affected(evidence, fault, evidence.work_before(fault.position).chain(requests))
     })
 }
 
@@ -127,17 +130,21 @@ pub(super) fn work_of_affected<'a>(
 /// fails after it.
 fn disturbed_requests<'a>(evidence: &Evidence<'a>, fault: &Observation) -> Steps<'a> {
     let struck = struck_by(evidence, fault);
-    let is_near = |it: &&Observation| {
-        it.category == Category::Request && it.involves(&struck) && !it.is_between_replicas
-    };
+    let is_near = |it: &&Observation| it.category == Category::Request && it.involves(&struck);
     let is_under_way = |step: &&Observation| match step.ended_at {
         Some(end) => end > fault.position,
         None => step.is_trouble,
     };
     let recent = evidence.before(fault.position).take_while(|it| it.category != Category::Fault);
     let under_way = recent.filter(is_near).filter(is_under_way);
-    let failed = evidence.after(fault.position).filter(is_near).find(|it| it.is_trouble);
-    let requests = Vec::from_iter(few_of_each_kind(under_way, 1));
+    let failed = evidence
+        .after(fault.position)
+        .filter(is_near)
+        .find(|it| it.is_trouble && !it.is_between_replicas);
+    // Replicas keep many streams open, and the last request tells enough of them.
+    let (of_replicas, mut requests): (Steps<'a>, _) =
+        few_of_each_kind(under_way, 1).partition(|it| it.is_between_replicas);
+    requests.extend(of_replicas.first());
     if requests.is_empty() { Vec::from_iter(failed) } else { requests }
 }
 

@@ -1,7 +1,8 @@
 //! Chooses the steps that explain a failure of programs, of which quorate knows nothing.
 //!
 //! It asks the questions that an engineer would ask of the logs. Each gives a list of steps, the
-//! most telling first. The lists then take turns, so that no question needs a weight.
+//! most telling first. The lists then take turns, so that no question needs a weight. The faults
+//! and the subject of the failure have two turns in each round.
 //!
 //! | module | questions |
 //! | --- | --- |
@@ -54,20 +55,18 @@ pub(super) fn choose(evidence: &Evidence<'_>) -> Vec<Chosen> {
     let mentions = values::mentions(evidence, &repeats);
     let faults = faults::by_relevance(evidence, &mentions);
     let struck = faults::with_restarts(evidence, &faults);
-    // The steps of an invalid history's operations have its values already.
-    let is_of_history = !evidence.finding.operations.is_empty();
-    let second_turn =
-        if is_of_history { failure::work_for_operations(evidence) } else { mentions.clone() };
+    // The operations of an invalid history tell more than other steps with their keys.
+    let subject = [failure::work_for_operations(evidence), mentions.clone()].concat();
     let answers = in_turns([
         struck.clone(),
         faults::losses(evidence, &faults),
         faults::interrupted_work(evidence, &faults),
-        second_turn,
+        subject.clone(),
         anomalies::novelties(evidence),
         faults::consequences(evidence, &faults),
         anomalies::with_their_reads(evidence, &repeats, &mentions),
         struck,
-        mentions.clone(),
+        subject,
         failure::last_steps(evidence),
         failure::end_of_workload(evidence),
     ]);

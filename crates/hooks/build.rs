@@ -1,6 +1,6 @@
-//! Compiles this crate a second time, as the shared library that it embeds.
+//! Compiles this crate again, as the two shared libraries that it embeds.
 //!
-//! The library is a part of each run that loads it. So its flags are fixed: a failure that a debug
+//! A library is a part of each run that loads it. So its flags are fixed: a failure that a debug
 //! build has found has to replay in a release build.
 #![expect(clippy::disallowed_methods, reason = "cargo talks to a build script by variables")]
 
@@ -20,12 +20,21 @@ const CODEGEN_OPTIONS: [&str; 7] = [
 
 fn main() {
     println!("cargo::rerun-if-changed=src");
-    let variable = |name: &str| env::var(name).expect("cargo sets it");
     if variable("CARGO_CFG_TARGET_OS") != "linux" || variable("CARGO_CFG_TARGET_ARCH") != "x86_64" {
         return;
     }
+    build(&["--crate-name=quorate_hooks", "--cfg=without_coverage"]);
+    build(&["--crate-name=quorate_coverage"]);
+}
+
+fn variable(name: &str) -> String {
+    env::var(name).expect("cargo sets it")
+}
+
+fn build(options: &[&str]) {
     let status = Command::new(variable("RUSTC"))
-        .args(["src/lib.rs", "--crate-name=quorate_hooks", "--crate-type=cdylib"])
+        .args(["src/lib.rs", "--crate-type=cdylib"])
+        .args(options)
         .args(["--edition=2024", "--cfg=injected"])
         .args(["--target", &variable("TARGET"), "--out-dir", &variable("OUT_DIR")])
         .args(CODEGEN_OPTIONS.map(|option| format!("-C{option}")))

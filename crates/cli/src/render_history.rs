@@ -29,6 +29,8 @@ pub(crate) enum OutputKind {
     Perfetto,
     /// The end of a simulated run as a sequence diagram, for an issue
     Mermaid,
+    /// The lines and functions that a campaign has reached, for genhtml
+    Lcov,
 }
 
 /// Writes the page of a history, with the checker's finding and the trace in the same directory.
@@ -72,6 +74,13 @@ pub(crate) fn draw_as(
     match kind {
         OutputKind::Page => page.write_page(&mut content).expect("writing to a Vec cannot fail"),
         OutputKind::Perfetto => content = page.to_perfetto().to_string().into_bytes(),
+        OutputKind::Lcov => {
+            let what = format!("{}: only a campaign has coverage", name_of(file));
+            return Err(Error::with_remedy(
+                what,
+                "name the --out folder of 'quorate run' or 'quorate test'",
+            ));
+        }
         OutputKind::Mermaid if run.trace.is_empty() => {
             let what = format!("{}: a sequence diagram needs a simulated run", name_of(file));
             let remedy = "name a run's folder that has a trace.jsonl";

@@ -4,8 +4,9 @@
 //! could switch threads. The hook counts these events, and reports some to the supervisor, which
 //! may let the thread stall.
 //!
-//! The build script compiles these sources with `--cfg injected`, and the result is [`LIBRARY`].
-//! quorate itself uses only that and the [`protocol`].
+//! The build script compiles these sources with `--cfg injected`, and the results are [`LIBRARY`]
+//! and [`COVERAGE_LIBRARY`]. quorate itself uses only those and the [`protocol`]. Stored runs depend
+//! on the addresses within the first, so it leaves out all that serves coverage.
 #![cfg_attr(not(test), no_std)]
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 #![doc(hidden)]
@@ -20,6 +21,11 @@ mod python;
 /// The contents of the shared library's file.
 #[cfg(not(injected))]
 pub static LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/libquorate_hooks.so"));
+
+/// The same with the code that reports which lines run.
+#[cfg(not(injected))]
+pub static COVERAGE_LIBRARY: &[u8] =
+    include_bytes!(concat!(env!("OUT_DIR"), "/libquorate_coverage.so"));
 
 #[cfg(injected)]
 #[panic_handler]

@@ -17,6 +17,33 @@ pub const PASS_TIME: u64 = 0x5104;
 /// The last two are null for a collection of the JDK. The answer is the length of the instrumented
 /// file in the buffer, or 0.
 pub const LOAD_CLASS: u64 = 0x5105;
+/// The answer is 1 if threads are to stall at hooks, and 0 if the library only measures coverage.
+pub const HAS_HOOKS: u64 = 0x5106;
+/// The answer is the number of the file of Python whose name is the argument. It is 0 if the file is
+/// not measured, and at most [`MAX_PYTHON_FILES`].
+pub const PYTHON_FILE: u64 = 0x5107;
+/// These lines have code. The arguments are a file's number, and the address and length of a list of
+/// `u32`.
+pub const PYTHON_LINES: u64 = 0x5108;
+/// There is a function. The arguments are a file's number, its first line and its name.
+pub const PYTHON_FUNCTION: u64 = 0x5109;
+/// The arguments are a file's number, a line, and 1 if the function of that first line has begun, or
+/// 0 if the line itself has.
+pub const PYTHON_REACHED: u64 = 0x510a;
+/// The program traces itself, so that lines run without being reported.
+pub const PYTHON_UNTRACED: u64 = 0x510b;
+/// A JVM has reached the probe whose number is the argument.
+pub const JAVA_REACHED: u64 = 0x510c;
+
+/// A file's number has to fit into 16 bits.
+pub const MAX_PYTHON_FILES: usize = u16::MAX as usize;
+/// The class, name and descriptor of the method that a probe calls. It takes the probe's number in
+/// two parts, of which the second has [`PROBE_LOW_BITS`].
+pub const PROBE_METHOD: [&str; 3] = ["java/lang/QuorateLines", "reach", "(II)V"];
+/// `sipush` has this many bits for a positive number.
+pub const PROBE_LOW_BITS: u32 = 15;
+/// Each takes a byte of each JVM's heap.
+pub const MAX_PROBES: usize = 1 << 18;
 
 /// The class that instrumented code calls. All loaders and modules can see this package.
 pub const HOOK_CLASS: &CStr = c"java/lang/QuorateHooks";

@@ -14,6 +14,7 @@
 //! | `tracee` | holds the real threads, by ptrace and seccomp |
 //! | `binary` | the functions, instructions and symbols of programs and libraries |
 //! | `bytecode` | inserts calls of hooks into Java's classes |
+//! | `project_files` | finds the tested project's source files |
 //! | `sdk_library` | the library that Antithesis' SDKs load |
 //! | `trace` | collects the events of a run |
 //! | `capture` | keeps the payloads of a traced run's packets |
@@ -50,6 +51,7 @@ cfg_if::cfg_if! {
         mod capture;
         pub mod debugger;
         pub mod kernel;
+        mod project_files;
         mod sdk_library;
         pub mod strace;
         pub mod supervisor;
@@ -72,6 +74,8 @@ pub const DATA_DIRECTORY: &str = "/quorate/data";
 const MACHINES_DIRECTORY: &str = "/quorate/machines";
 /// Where machines have the library of the crate `quorate-hooks`.
 const HOOK_LIBRARY: &str = "/quorate/hooks.so";
+/// The same for its form that measures coverage too.
+const COVERAGE_LIBRARY: &str = "/quorate/coverage.so";
 /// Where machines have the script of `kernel::SdkFiles`.
 pub const STOP_FAULTS_PROGRAM: &str = "/usr/bin/antithesis-stop-faults";
 /// Each machine has these to itself, and they are empty after a loss of power.

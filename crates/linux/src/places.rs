@@ -114,8 +114,12 @@ impl SourceLine {
 
     /// Whether the line lies in a standard library or in a dependency.
     pub fn is_of_library(&self) -> bool {
-        self.is_of_standard_library() || DEPENDENCY_FOLDERS.iter().any(|it| self.path.contains(it))
+        is_library_path(&self.path)
     }
+}
+
+pub(crate) fn is_library_path(path: &str) -> bool {
+    STANDARD_FOLDERS.iter().chain(&DEPENDENCY_FOLDERS).any(|it| path.contains(it))
 }
 
 /// `function (file:line)`. The file's folders are those of the machine that has built it.

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_engine::campaign::{
-    Coverage, Expected, Fork, Limits, Outcome, Program, RunName, RunOptions, Schedule,
-    ShrinkLimits, Shrinker, Size, Subject, repro,
+    Coverage, Expected, Fork, Limits, LineHits, Outcome, Program, RunName, RunOptions, Schedule,
+    ShrinkLimits, Shrinker, Size, SourceCoverage, Subject, repro,
 };
 use quorate_engine::trace::{DiskAction, Kind, TraceEvent};
 use quorate_engine::{DigestHasher, Nanos, NodeId, ScheduledFault, Seed, WorldTime};
@@ -85,6 +85,10 @@ impl Subject for Cluster {
 
     fn shares_any_start(&self) -> bool {
         self.description.test.is_some()
+    }
+
+    fn source_coverage(&self, hits: &LineHits) -> SourceCoverage {
+        simulation::source_coverage(&self.directory, hits)
     }
 
     fn coverage(&self, program: &str, is_reached: &dyn Fn(u64) -> bool) -> Option<Coverage> {

@@ -207,6 +207,9 @@ pub(crate) struct Machines {
     /// Whether the threads of Java and Python can stall in their own code.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) hooks: bool,
+    /// Whether the project's lines are measured. Java and Python load a library for that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) coverage: bool,
     /// Whether many readings of any clock let time pass, and polling uses processor time. In 0.4.0
     /// they did not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use quorate_engine::campaign::{Coverage, Outcome};
+use quorate_engine::campaign::{Coverage, LineHits, Outcome, SourceCoverage};
 use quorate_engine::{Nanos, WorldTime};
 use quorate_history::Error;
 use quorate_linux::machine_settings::{ComputingThreads, Stall};
@@ -66,6 +66,10 @@ pub fn try_strace(
     _: impl FnMut(quorate_linux::strace_line::StraceLine) -> std::ops::ControlFlow<()>,
 ) -> Result<Option<Outcome>, Error> {
     Err(unsupported())
+}
+
+pub(crate) fn source_coverage(_: &Path, _: &LineHits) -> SourceCoverage {
+    SourceCoverage::default()
 }
 
 /// Serves gdb.

@@ -1,19 +1,25 @@
 //! `--merge`: reads several campaigns, lets the engine merge them, and prints the result.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use quorate_engine::campaign::{Ended, MergeError, Merged, Overlap, Record, merge, uneven_shards};
 use quorate_history::user_text::shell_path;
 
-use super::searches;
+use super::coverage::Covered;
 use super::summary::{self, Detail};
+use super::{lcov, searches};
 use crate::exit_codes::Exit;
 use crate::output::Output;
 use quorate_history::Error;
 
 /// Merges the campaigns at these paths.
-pub(crate) fn run(paths: &[PathBuf], detail: Detail, output: &Output) -> Result<Exit, Error> {
+pub(crate) fn run(
+    paths: &[PathBuf],
+    detail: Detail,
+    lcov_file: Option<&Path>,
+    output: &Output,
+) -> Result<Exit, Error> {
     let (mut files, mut records) = (Vec::new(), Vec::new());
     for path in paths {
         let file = Record::find(path)?;
@@ -62,6 +68,9 @@ pub(crate) fn run(paths: &[PathBuf], detail: Detail, output: &Output) -> Result<
     records.iter().for_each(|record| searches::add(&mut learnt, &record.searches));
     summary::failed_runs(&report, &learnt, output);
     summary::show(&report, &learnt, None, detail, output);
+    if let Some(path) = lcov_file {
+        lcov::write(path, &Covered::of(learnt.values()), output)?;
+    }
     Ok(Exit::of_campaign(&report))
 }
 

@@ -2,6 +2,8 @@
 //! judges the runs.
 
 mod counted_runs;
+pub mod coverage;
+pub mod lcov;
 mod live_reporting;
 mod merge;
 mod reporter;
@@ -26,6 +28,7 @@ use quorate_engine::campaign::{
 };
 
 pub use self::counted_runs::list_lines;
+use self::coverage::Covered;
 use self::live_reporting::{Campaign, Observer};
 pub use self::live_reporting::{format_failure, shrink_further};
 #[doc(hidden)]
@@ -130,11 +133,19 @@ pub struct Extras<'a> {
     /// The search begins with what the campaigns at these paths have learnt.
     pub pool: &'a [PathBuf],
     pub pairs: Pairs,
+    /// The coverage is written to this file.
+    pub lcov_file: Option<&'a Path>,
 }
 
 impl Default for Extras<'_> {
     fn default() -> Self {
-        Extras { repeated: "", show: &|_| Ok(()), pool: &[], pairs: |_| Vec::new() }
+        Extras {
+            repeated: "",
+            show: &|_| Ok(()),
+            pool: &[],
+            pairs: |_| Vec::new(),
+            lcov_file: None,
+        }
     }
 }
 
@@ -158,13 +169,13 @@ pub fn run_with<S: Subject + 'static>(
     default_seeds: u64,
     find: Finder<'_, S>,
     args: &CampaignArgs,
-    Extras { repeated, show, pool, pairs }: Extras<'_>,
+    Extras { repeated, show, pool, pairs, lcov_file }: Extras<'_>,
     reporter: Option<&dyn Reporter<S>>,
     output: &Output,
 ) -> Result<Exit, Error> {
     let detail = Detail { is_verbose: args.verbose, pairs };
     if !args.merge.is_empty() {
-        return merge::run(&args.merge, detail, output);
+        return merge::run(&args.merge, detail, lcov_file, output);
     }
     let mut campaign = match &args.resume {
         Some(path) => resume(path, find, args)?,
@@ -179,6 +190,7 @@ pub fn run_with<S: Subject + 'static>(
         let what = format!("{}: cannot write to this directory: {error}", campaign.out.display());
         Error::with_remedy(what, "name another directory with --out")
     })?;
+    lcov_file.map(lcov::clear).transpose()?;
     let interrupt = Interrupt::listen()?;
     if let Some(file) = &campaign.file {
         let done = plural(campaign.report.total().seeds, "schedule");
@@ -218,8 +230,12 @@ pub fn run_with<S: Subject + 'static>(
     }
     ran?;
     show(&report)?;
+    let covered = searches.read(|all| Covered::of(all.values()));
+    if let Some(path) = lcov_file {
+        lcov::write(path, &covered, output)?;
+    }
     match reporter.filter(|_| !output.is_json() && !args.verbose) {
-        Some(reporter) => output.data(reporter.summary(&report, resume.as_deref())),
+        Some(reporter) => output.data(reporter.summary(&report, &covered, resume.as_deref())),
         None => searches.read(|all| summary::show(&report, all, resume.as_deref(), detail, output)),
     }
     Ok(Exit::of_campaign(&report).and(written))

@@ -3,6 +3,8 @@
 use quorate_engine::campaign::{FailureReport, Finding, Report, Subject};
 use serde_json::Value;
 
+use super::coverage::Covered;
+
 /// Replaces the usual texts, which speak of clusters and their faults.
 pub trait Reporter<S: Subject> {
     /// The subcommand that resumes the campaign.
@@ -16,5 +18,5 @@ pub trait Reporter<S: Subject> {
     fn add_to_json(&self, report: &Report, finding: &Finding, line: &mut Value);
 
     /// The text at the end. `resume` is the command that continues the campaign.
-    fn summary(&self, report: &Report, resume: Option<&str>) -> String;
+    fn summary(&self, report: &Report, covered: &Covered, resume: Option<&str>) -> String;
 }

@@ -9,14 +9,12 @@ use quorate_engine::campaign::{
 };
 use serde_json::{Value, json};
 
-use crate::flag_value_parsers::{count, plural};
+use super::coverage::Covered;
+use crate::flag_value_parsers::plural;
 use quorate_history::Error;
 
 /// The searches by the names of their scenarios.
 pub(super) type ByScenario = BTreeMap<String, Search>;
-
-/// A summary names this many programs, those with the most functions reached.
-const MAX_PROGRAMS: usize = 2;
 
 /// Adds the corpora of the campaigns at some paths to those of the report's scenarios. A corpus
 /// holds only seeds and branch points, which mean other runs in another scenario. So the digests
@@ -88,18 +86,6 @@ pub(super) fn discoveries(searches: &ByScenario) -> Option<String> {
     Some(format!("{}{last}", plural(features, "feature")))
 }
 
-/// The share of the functions that runs have entered.
-pub(super) fn coverage(searches: &ByScenario) -> Option<String> {
-    let mut programs =
-        Vec::from_iter(searches.values().flat_map(Search::coverage).filter(|it| it.reached() > 0));
-    programs.sort_by_key(|it| std::cmp::Reverse(it.reached()));
-    let text = |it: &&Coverage| {
-        format!("{} of {} of {}", count(it.reached()), plural(it.functions, "function"), it.program)
-    };
-    let texts = Vec::from_iter(programs.iter().take(MAX_PROGRAMS).map(text));
-    (!texts.is_empty()).then(|| texts.join(", "))
-}
-
 pub(super) fn to_json(report: &Report, searches: &ByScenario) -> Value {
     let program = |it: &Coverage| json!({ "program": it.program, "functions": it.functions, "reached": it.reached() });
     let of_search = |name: &str, search: &Search| {
@@ -109,6 +95,7 @@ pub(super) fn to_json(report: &Report, searches: &ByScenario) -> Value {
             "features": search.features(),
             "runs_since_discovery": search.runs_since_discovery(),
             "coverage": Vec::from_iter(search.coverage().iter().map(program)),
+            "files": Covered::of([search]).files_to_json(),
         })
     };
     searches.iter().map(|(name, search)| (name.clone(), of_search(name, search))).collect()

@@ -12,6 +12,7 @@ use quorate_history::user_text::{printable, shell_path};
 use quorate_judge::text::wrapped;
 
 use super::counted_runs;
+use super::coverage::Covered;
 use super::searches::{self, ByScenario};
 use super::tables::{self, Pairs};
 use crate::exit_codes::shortcomings;
@@ -148,9 +149,15 @@ impl Summary<'_> {
                 count(all)
             )
         });
-        let texts = [searches::coverage(searches), searches::discoveries(searches), met];
-        let lines = texts.iter().flatten().flat_map(|text| self.abridged(&printable(text), 1));
-        self.add("covered", Paint::bold, lines.filter(|_| self.total.seeds > 1).collect());
+        let covered = Covered::of(searches.values());
+        let mut texts = covered.own_lines(self.is_verbose);
+        if self.total.seeds > 1 {
+            texts.extend(
+                [covered.other_code(), searches::discoveries(searches), met].into_iter().flatten(),
+            );
+        }
+        let lines = texts.iter().flat_map(|text| self.abridged(&printable(text), 1));
+        self.add("covered", Paint::bold, lines.collect());
         if let Some(runs) = self.total.runs_with.get(CHECKPOINT_DIFFERED) {
             let text = format!(
                 "{} went otherwise from a checkpoint, and counted as from the start",

@@ -9,7 +9,7 @@ use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::output::Output;
 use quorate_engine::campaign::Report;
 use quorate_history::Error;
-use quorate_history::user_text::shell_word;
+use quorate_history::user_text::{shell_path, shell_word};
 use quorate_run::Cluster;
 use quorate_run::test_command::NODE_WAS_A_TEST;
 
@@ -64,6 +64,9 @@ pub(crate) struct RunArgs {
     /// given several times
     #[arg(long, value_name = "DIR", conflicts_with_all = ["merge", "seed"])]
     pool: Vec<PathBuf>,
+    /// Write which of the project's lines and functions were reached to this file, as LCOV
+    #[arg(long, value_name = "FILE")]
+    lcov: Option<PathBuf>,
     #[command(flatten)]
     known_failures: KnownFailureArgs,
     #[command(flatten)]
@@ -100,13 +103,18 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
             cluster.set(name, value);
         }
         args.known_failures.apply(&mut cluster, &args.campaign)?;
+        if let Some(file) = &args.lcov {
+            cluster = cluster.without_listing_file(file);
+        }
         Ok(cluster.without_listing(out))
     };
     let words = args.set.iter().map(|(name, value)| shell_word(format!("{name}={value}")));
-    let repeated = words
+    let mut repeated = words
         .fold(args.reading.repeated() + &args.known_failures.repeated(), |text, word| {
             text + " --set " + &word
         });
+    repeated.extend(args.lcov.iter().map(|it| format!(" --lcov {}", shell_path(it))));
+    let lcov_file = args.lcov.as_deref();
     let RunArgs { campaign, pool, .. } = args;
     let show = &|report: &Report| {
         scopes.borrow().iter().for_each(|scope| output.message(scope));
@@ -118,6 +126,7 @@ pub(crate) fn run(args: &RunArgs, output: &Output) -> Result<Exit, Error> {
         }
         Ok(())
     };
-    let extras = campaign::Extras { repeated: &repeated, show, pool, ..Default::default() };
+    let extras =
+        campaign::Extras { repeated: &repeated, show, pool, lcov_file, ..Default::default() };
     campaign::run(names.clone(), DEFAULT_SEEDS, &find, campaign, extras, output)
 }

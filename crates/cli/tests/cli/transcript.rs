@@ -39,6 +39,8 @@ const COURSE_OF_A_RUN: &Filters = &[
     (r"(?m)^( +)\d.* simulated in", "$1[TIME] simulated in"),
     (r"\b\d[\d.]*\.\.\d[\d.]*", "[RANGE]"),
     (r"(?m)^ +\S+ starts? of the cluster; .*\n", ""),
+    // `quorate test` has these lines only if the program has debug information.
+    (r"(?m)^covered  \S.*\n( {9}.*\n)*", ""),
     (r"(?m)^covered .*(\n {13}.*)*", "covered      [COVERAGE]"),
     (r"(?m)^(trace +(the same|another one): )\w+", "$1[HASH]"),
 ];

@@ -85,7 +85,12 @@ fn the_store_fails_as_the_tutorial_shows_and_passes_with_its_fix() {
     run(&shell, "test -s out/store-*/index.html", 0);
     run(&shell, replay, 1);
     write(shell.folder(), "store.py", &apply(fix, store));
-    assert_shows(&run(&shell, confirm, 0), pass);
+    let passed = run(&shell, confirm, 0);
+    assert_shows(&passed, pass);
+    assert!(passed.contains("covered      store.py: "), "{passed}");
+    run(&shell, "quorate view out --as lcov && grep -x FNDA:1,recover lcov.info", 0);
+    run(&shell, "quorate run --merge out --lcov merged.info && cmp merged.info lcov.info", 0);
+    run(&shell, "quorate view out && grep -q '<b>store.py</b>' page.html", 0);
 }
 
 #[test]

@@ -36,6 +36,7 @@ mod shrink;
 mod signature;
 #[cfg(test)]
 mod signature_tests;
+mod source_coverage;
 mod stale_files;
 mod subject_traits;
 mod task;
@@ -89,6 +90,8 @@ pub use shrink::shrink;
 pub use shrink::{ShrinkLimits, Shrinker, Shrunk, try_shrink};
 #[doc(hidden)]
 pub use signature::{Case, Signature};
+#[doc(hidden)]
+pub use source_coverage::{FileCoverage, LineHits, SourceCoverage, SourceFile};
 pub use subject_traits::{Limits, Schedule, Subject};
 use task::{Counted, run_task, schedule_of};
 use workers::{Spawn, Workers};

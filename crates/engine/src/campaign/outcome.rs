@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_history::{EventKind, History, OperationId, Step};
 
-use super::{ClassifiedFailure, Failure, FailureKind, Feature, Signature};
+use super::{ClassifiedFailure, Failure, FailureKind, Feature, LineHits, Signature};
 use crate::trace::TraceEvent;
 use crate::{Nanos, System, TraceHash, World, WorldTime};
 
@@ -73,6 +73,9 @@ pub struct Outcome {
     pub features: Vec<Feature>,
     /// The programs whose code is among the features, for [`Subject::coverage`](super::Subject).
     pub programs: Vec<String>,
+    /// The project's own lines that the run has executed.
+    #[doc(hidden)]
+    pub line_hits: LineHits,
     /// Whether the run began at a checkpoint.
     pub is_from_checkpoint: bool,
     /// What a traced run has noted of its surroundings, for the table `[recorded]` of its repro file.

@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use super::budget::{self, Budgets, PendingRun, RUN_OVERHEAD_STEPS};
 use super::corpus::{Corpus, Lineage};
 use super::features::{BranchPoint, Coverage, Feature, FeatureKind, Fork};
+use super::source_coverage::{LineHits, SourceCoverage};
 use super::{Failure, NO_CHECK, Outcome, RunName, Subject};
 use crate::{Nanos, NoiseSeed, Seed, Stream};
 
@@ -69,6 +70,10 @@ pub struct Search {
     discovered: Vec<(u64, u64)>,
     programs: BTreeSet<String>,
     coverage: Vec<Coverage>,
+    #[serde(default)]
+    line_hits: LineHits,
+    #[serde(default)]
+    sources: SourceCoverage,
     /// The names of the runs that have failed, by their own seeds.
     #[serde(default)]
     names: BTreeMap<Seed, RunName>,
@@ -106,6 +111,7 @@ impl PlannedRun {
 pub(super) struct Observed {
     features: Vec<Feature>,
     programs: Vec<String>,
+    line_hits: LineHits,
     steps: u64,
 }
 
@@ -120,6 +126,7 @@ impl Observed {
         Observed {
             features,
             programs: std::mem::take(&mut outcome.programs),
+            line_hits: std::mem::take(&mut outcome.line_hits),
             steps: outcome.events,
         }
     }
@@ -151,6 +158,13 @@ impl Search {
         &self.coverage
     }
 
+    /// What had run of the project's own files when the campaign last ended.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sources(&self) -> &SourceCoverage {
+        &self.sources
+    }
+
     /// The name of a run that has failed, which a [report](super::Finding) lists by this seed.
     #[must_use]
     pub fn name_of_failed(&self, seed: Seed) -> Option<RunName> {
@@ -161,6 +175,9 @@ impl Search {
     pub fn pool(&mut self, other: &Search) {
         self.corpus.pool(&other.corpus, self.runs);
         self.programs.extend(other.programs.iter().cloned());
+        // The ids hold only for one build. Scripts may have changed, so their lines are left out.
+        self.line_hits.ids.extend(&other.line_hits.ids);
+        self.sources.add(&other.sources);
         for (seed, name) in &other.names {
             self.names.entry(*seed).or_insert(*name);
         }
@@ -200,21 +217,22 @@ impl Search {
         self.planned.get(ahead as usize).map(|run| &run.lineage)
     }
 
-    /// The ids of the features that runs need not report any more.
-    pub(super) fn common_features(&self) -> &BTreeSet<u64> {
-        self.corpus.common()
+    /// The ids of the features and lines that runs need not report any more.
+    pub(super) fn common_features(&self) -> BTreeSet<u64> {
+        self.corpus.common() | &self.line_hits.ids
     }
 
     /// Asks the subject which functions the features of all runs cover.
     pub(super) fn update_coverage(&mut self, subject: &impl Subject) {
         let of_program = |program: &String| subject.coverage(program, &|id| self.corpus.has(id));
         self.coverage = self.programs.iter().filter_map(of_program).collect();
+        self.sources = subject.source_coverage(&self.line_hits);
     }
 
     /// Learns from the first of the planned runs, which has ended. Returns its lineage.
     pub(super) fn count(&mut self, observed: Observed) -> Option<Lineage> {
         let run = self.planned.pop_front()?;
-        let Observed { mut features, programs, steps } = observed;
+        let Observed { mut features, programs, line_hits, steps } = observed;
         if run.lineage.is_new_start() {
             let start = features.iter().find(|feature| feature.kind == FeatureKind::Start);
             if let Some(point) = start.and_then(|feature| feature.moment) {
@@ -230,6 +248,7 @@ impl Search {
         let cost = budget::cost_of_run(steps, self.inherited_steps(&run.lineage));
         self.budgets.spend(run.kind(), cost, run.penalty);
         self.programs.extend(programs);
+        self.line_hits.add(line_hits);
         self.runs += 1;
         if self.corpus.learn(self.runs, &run.lineage, &features) {
             self.note_discovery();

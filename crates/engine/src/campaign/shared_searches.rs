@@ -75,7 +75,7 @@ impl Searches {
             let search = all.get(name)?;
             let ahead = task.index.checked_sub(search.runs())?;
             if let Some(lineage) = search.planned(ahead) {
-                let common_features = search.common_features().clone();
+                let common_features = search.common_features();
                 return Some(Assignment { lineage: lineage.clone(), common_features });
             }
             let woken = self.0.has_planned.wait_timeout(all, POLL_INTERVAL);

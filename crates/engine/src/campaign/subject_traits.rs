@@ -12,8 +12,8 @@ use quorate_history::Error;
 use quorate_history::user_text::shell_path;
 
 use super::{
-    Coverage, Expected, Failure, Fork, Happening, Outcome, Program, RunName, RunOptions,
-    ShrinkLimits, Shrinker, Size,
+    Coverage, Expected, Failure, Fork, Happening, LineHits, Outcome, Program, RunName, RunOptions,
+    ShrinkLimits, Shrinker, Size, SourceCoverage,
 };
 use crate::trace::TraceEvent;
 use crate::{NodeId, ScheduledFault, Seed};
@@ -66,6 +66,12 @@ pub trait Subject: Send + Sync {
     #[doc(hidden)]
     fn shares_any_start(&self) -> bool {
         false
+    }
+
+    /// Finds the source files for the lines that all runs have executed.
+    #[doc(hidden)]
+    fn source_coverage(&self, _hits: &LineHits) -> SourceCoverage {
+        SourceCoverage::default()
     }
 
     /// The coverage of one of [`Outcome::programs`], by the ids of the features that runs had.

@@ -5,6 +5,8 @@
 //! arrays, monitors or calls. A thread that stalls in a native method holds up no safepoint.
 
 mod api;
+#[cfg(not(without_coverage))]
+mod probes;
 
 use core::ffi::{CStr, c_char, c_void};
 use core::ptr;
@@ -86,6 +88,10 @@ extern "C" fn on_init(jvmti: Jvmti, jni: Jni, _thread: Object) {
     let Some(class) = jni.define_class(HOOK_CLASS_FILE) else { return };
     let link = |hook: JavaHook| jni.call(class, hook.signature()[0]).is_some();
     if !link(JavaHook::CollectionWrite) || !link(JavaHook::LeaveCollection) {
+        return;
+    }
+    #[cfg(not(without_coverage))]
+    if probes::install(jni).is_none() {
         return;
     }
     // SAFETY: The function has the signature of `jvmtiEventClassFileLoadHook`.

@@ -249,3 +249,7 @@ pub(super) fn set_trace(tracer: Tracer) {
 pub(super) fn set_profile(tracer: Tracer) {
     call!(PyEval_SetProfile(tracer => Tracer, ptr::null() => *const c_void) -> ());
 }
+
+// It stands here so that it can use the macros above.
+#[cfg(not(without_coverage))]
+pub(super) mod coverage;

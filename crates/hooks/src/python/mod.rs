@@ -9,6 +9,10 @@
 //! program without threads pays nothing.
 
 mod api;
+#[cfg(not(without_coverage))]
+mod line_events;
+#[cfg(not(without_coverage))]
+mod line_reports;
 mod monitoring;
 mod switch_points;
 mod tracing;
@@ -32,15 +36,22 @@ unsafe extern "C" fn pthread_create(
     let version = api::minor_version();
     // An extension may start its own threads at a moment at which Python must not be called.
     if version >= 8 && api::is_in_interpreter(start) && api::holds_gil() {
-        if version >= 12 {
-            monitoring::install();
-        } else {
-            tracing::install();
-        }
+        #[cfg(without_coverage)]
+        install_hooks(version);
+        #[cfg(not(without_coverage))]
+        line_events::before_new_thread(|| install_hooks(version));
     }
     // SAFETY: This is the C library's function of the same name, with the caller's arguments.
     unsafe {
         let next = api::dlsym(RTLD_NEXT, c"pthread_create".as_ptr()).expect("the caller needs it");
         core::mem::transmute::<Pointer, CreateThread>(next)(thread, attributes, start, argument)
+    }
+}
+
+fn install_hooks(version: u8) {
+    if version >= 12 {
+        monitoring::install();
+    } else {
+        tracing::install();
     }
 }

@@ -75,7 +75,7 @@ extern "C" fn ignore(_: *const c_void, _: *const Pointer, _: usize) -> Option<Ob
 }
 
 /// The result after which an instruction has no more events.
-fn disable() -> Option<Object> {
+pub(super) fn disable() -> Option<Object> {
     static DISABLE: Name = Name::new(c"DISABLE");
     Object::of_sys(c"monitoring").and_then(|it| it.get(&DISABLE)).or_else(Object::none)
 }

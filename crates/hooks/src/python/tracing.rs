@@ -75,6 +75,8 @@ extern "C" fn profile(_: *const c_void, frame: Pointer, event: i32, _: *const c_
 extern "C" fn trace(_: *const c_void, frame: Pointer, event: i32, _: *const c_void) -> i32 {
     // SAFETY: The frame is running.
     let frame = unsafe { Object::borrowed(frame) };
+    #[cfg(not(without_coverage))]
+    super::line_events::note_event(&frame, event);
     let position = |frame: &Object| Some((frame.address(), offset_of(frame)?));
     let previous = PREVIOUS.get().filter(|it| it.0 == frame.address()).map(|it| it.1);
     match event {

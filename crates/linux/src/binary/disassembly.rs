@@ -49,6 +49,12 @@ pub(super) fn can_take_breakpoint(code: &[u8]) -> bool {
     is_free(&Decoder::new(64, code, DecoderOptions::NONE).decode())
 }
 
+/// The offsets of all instructions that can take a breakpoint.
+pub(super) fn instructions(code: &[u8], start: u32) -> Vec<u32> {
+    let (all, _) = decode(code, start).unwrap_or_default();
+    all.iter().filter(|it| is_free(it)).map(|it| it.ip() as u32).collect()
+}
+
 pub(super) fn blocks(code: &[u8], start: u32) -> Vec<u32> {
     let (all, mut targets) = decode(code, start).unwrap_or_default();
     targets.sort_unstable();

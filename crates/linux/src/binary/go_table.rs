@@ -1,5 +1,7 @@
 //! Reads the table in which a Go program has its functions and lines, even if it is stripped.
 
+use std::ops::Range;
+
 use object::read::elf::ElfFile64;
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _};
 
@@ -109,9 +111,14 @@ impl GoTable {
 
     /// The value in one of a function's tables, for the code so many bytes `within` it.
     fn value(&self, bytes: &[u8], index: usize, field: usize, within: u64) -> Option<u32> {
+        let (_, value) = values(self.table(bytes, index, field)?).find(|it| within < it.0.end)?;
+        value.try_into().ok()
+    }
+
+    fn table<'a>(&self, bytes: &'a [u8], index: usize, field: usize) -> Option<&'a [u8]> {
         let [_, _, tables] = self.lines?;
         let table = self.field(bytes, index, field).filter(|at| *at != 0)?;
-        value_at(bytes.get(tables + table..)?, within)
+        bytes.get(tables + table..)
     }
 
     fn file<'a>(&self, bytes: &'a [u8], index: usize, within: u64) -> Option<&'a str> {
@@ -131,13 +138,24 @@ impl GoTable {
     /// nor made up by the tools.
     pub(super) fn is_of_module(&self, bytes: &[u8], address: u64, standard_folder: &str) -> bool {
         let file = self.index_of(bytes, address).and_then(|index| self.file(bytes, index, 0));
-        let Some(file) = file else { return false };
-        let package = file.strip_prefix(standard_folder).and_then(|it| it.split('/').next());
-        let is_standard = match standard_folder {
-            "" => STANDARD_FOLDERS.split(' ').any(|it| package == Some(it)),
-            _ => package.is_some(),
+        file.is_some_and(|file| is_file_of_module(file, standard_folder))
+    }
+
+    /// Each address at which a line begins in the function at an address, with its file and number.
+    pub(super) fn rows<'a>(
+        &self,
+        bytes: &'a [u8],
+        address: u64,
+    ) -> Option<Vec<(u64, &'a str, u32)>> {
+        let index = self.index_of(bytes, address)?;
+        let row = |(within, line): (Range<u64>, i64)| {
+            Some((
+                address + within.start,
+                self.file(bytes, index, within.start)?,
+                line.try_into().ok()?,
+            ))
         };
-        !is_standard && file.ends_with(".go") && !file.starts_with('_')
+        Some(values(self.table(bytes, index, LINES)?).filter_map(row).collect())
     }
 
     /// The file and the line of an address. For code that is inlined from another package, it is the
@@ -152,20 +170,31 @@ impl GoTable {
     }
 }
 
+pub(super) fn is_file_of_module(file: &str, standard_folder: &str) -> bool {
+    let package = file.strip_prefix(standard_folder).and_then(|it| it.split('/').next());
+    let is_standard = match standard_folder {
+        "" => STANDARD_FOLDERS.split(' ').any(|it| package == Some(it)),
+        _ => package.is_some(),
+    };
+    !is_standard && file.ends_with(".go") && !file.starts_with('_')
+}
+
 /// A table has pairs of variable numbers: by how much the value changes, and for how many bytes of
 /// code that holds.
-fn value_at(mut table: &[u8], within: u64) -> Option<u32> {
-    let mut next = || {
+fn values(mut table: &[u8]) -> impl Iterator<Item = (Range<u64>, i64)> {
+    let mut next = move || {
         let (digits, rest) =
             table.split_at(table.iter().take(5).position(|byte| *byte < 0x80)? + 1);
         table = rest;
         Some(digits.iter().rfold(0, |number, byte| number << 7 | u64::from(byte & 0x7f)))
     };
-    let (mut value, mut end) = (-1_i64, 0);
-    while end <= within {
+    let mut value = -1_i64;
+    let mut end = 0;
+    std::iter::from_fn(move || {
         let change = next().filter(|change| *change != 0 || end == 0)? as i64;
         value += (change >> 1) ^ -(change & 1);
+        let start = end;
         end += next()?;
-    }
-    value.try_into().ok()
+        Some((start..end, value))
+    })
 }

@@ -4,6 +4,8 @@
 
 mod disassembly;
 mod go_table;
+mod line_tables;
+mod own_lines;
 mod project_code;
 mod symbols;
 
@@ -21,6 +23,7 @@ use quorate_engine::DigestHasher;
 
 pub(crate) use self::disassembly::Access;
 use self::go_table::GoTable;
+pub(crate) use self::own_lines::OwnLines;
 pub(crate) use self::symbols::Frame;
 
 /// How the names begin of files that run a program, and are not its subject.
@@ -59,6 +62,8 @@ pub struct Binary {
     blocks: OnceLock<Vec<u32>>,
     project_places: OnceLock<Vec<u32>>,
     debug_info: OnceLock<Mutex<symbols::DebugInfo>>,
+    /// By the project's folder.
+    own_lines: Mutex<BTreeMap<PathBuf, Arc<OwnLines>>>,
 }
 
 #[derive(Default)]
@@ -109,6 +114,7 @@ impl Binary {
             blocks: OnceLock::new(),
             project_places: OnceLock::new(),
             debug_info: OnceLock::new(),
+            own_lines: Mutex::default(),
         };
         let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
         Some(Arc::clone(known.entry((path.to_owned(), version)).or_insert_with(|| new().into())))
@@ -209,6 +215,10 @@ impl Binary {
     pub(crate) fn blocks_of(&self, function: &Function) -> &[u32] {
         let position = |offset| self.blocks().partition_point(|it| *it < offset);
         &self.blocks()[position(function.offset)..position(function.offset + function.len)]
+    }
+
+    pub(crate) fn byte_at(&self, offset: u32) -> Option<u8> {
+        self.contents().bytes.get(offset as usize).copied()
     }
 
     /// The byte that a breakpoint at this place hides, if the place can have one of ours.

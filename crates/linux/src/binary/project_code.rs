@@ -53,7 +53,7 @@ impl Binary {
         self.name == "node" || INTERPRETERS.iter().any(|start| self.name.starts_with(start))
     }
 
-    fn may_be_of_project(&self) -> bool {
+    pub(super) fn may_be_of_project(&self) -> bool {
         !self.is_runtime()
             && !INSTALLED.iter().any(|folder| self.path.starts_with(folder))
             && !self.path.iter().any(|part| TOOL_FOLDERS.iter().any(|name| part == *name))

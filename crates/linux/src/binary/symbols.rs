@@ -52,7 +52,7 @@ impl CodeFile for Binary {
 }
 
 impl Binary {
-    fn elf(&self) -> Option<ElfFile64<'_>> {
+    pub(super) fn elf(&self) -> Option<ElfFile64<'_>> {
         ElfFile64::parse(&self.contents().bytes[..]).ok()
     }
 

@@ -21,6 +21,7 @@ pub(super) const PUTFIELD: u8 = 181;
 pub(super) const INVOKEVIRTUAL: u8 = 182;
 pub(super) const INVOKESTATIC: u8 = 184;
 pub(super) const INVOKEINTERFACE: u8 = 185;
+pub(super) const NEW: u8 = 187;
 pub(super) const MONITORENTER: u8 = 194;
 const WIDE: u8 = 196;
 pub(super) const IFNULL: u8 = 198;

@@ -8,12 +8,16 @@ mod class_file;
 mod instructions;
 mod relocation;
 
-use quorate_hooks::protocol::{HOOK_CLASS, JavaHook};
+use quorate_hooks::protocol::{HOOK_CLASS, JavaHook, MAX_PROBES, PROBE_LOW_BITS, PROBE_METHOD};
 
 use self::class_file::{ClassFile, Code, Reader, Reference};
-use self::instructions::{INVOKESTATIC, Instruction, SIPUSH};
+use self::instructions::{INVOKESTATIC, Instruction, NEW, SIPUSH};
 use self::relocation::Patch;
 use crate::places::Access;
+
+const STATIC_INITIALISER: &str = "<clinit>";
+/// The flag of a method that the compiler has made up.
+const ACC_SYNTHETIC: u16 = 0x1000;
 
 #[derive(Debug)]
 pub(crate) struct Class {
@@ -30,6 +34,14 @@ pub(crate) struct Site {
     pub(crate) access: Access,
     /// It is equal for sites that may reach the same memory.
     pub(crate) target: u64,
+}
+
+/// A call that shows that a line has run.
+#[derive(Debug)]
+pub(crate) struct Probe {
+    pub(crate) line: u32,
+    /// The method that begins here, unless it has no name in the source.
+    pub(crate) function: Option<String>,
 }
 
 impl Class {
@@ -94,6 +106,40 @@ impl Class {
         });
     }
 
+    /// Puts a probe at the beginning of each line. Their numbers count from `first`.
+    pub(crate) fn probe_lines(&mut self, first: usize) -> Option<Vec<Probe>> {
+        let [class, name, descriptor] = PROBE_METHOD;
+        let callee = self.file.constants.add_method(Reference { class, name, descriptor })?;
+        let mut probes = Vec::new();
+        for position in 0..self.file.methods.len() {
+            probes.extend(
+                self.probe_method(position, callee, first + probes.len()).unwrap_or_default(),
+            );
+        }
+        (first + probes.len() <= MAX_PROBES).then_some(probes)
+    }
+
+    fn probe_method(&mut self, position: usize, callee: u16, first: usize) -> Option<Vec<Probe>> {
+        let is_synthetic = self.file.methods[position].flags & ACC_SYNTHETIC != 0;
+        let mut probes = Vec::<Probe>::new();
+        self.patch_method(position, |class, method, line, patch| {
+            let is_written = !is_synthetic || method.contains("lambda");
+            let is_new = |line: &u32| probes.last().is_none_or(|last| last.line != *line);
+            let Some(line) = line.filter(|line| is_written && is_new(line)) else { return };
+            let number = first + probes.len();
+            let [high, low] = [number >> PROBE_LOW_BITS, number % (1 << PROBE_LOW_BITS)]
+                .map(|part| encode(SIPUSH, part as u16));
+            // Stack map frames know an object by the offset of its `new`, so nothing may precede that.
+            let side =
+                if patch.instruction.opcode == NEW { &mut patch.after } else { &mut patch.before };
+            *side = [high, low, encode(INVOKESTATIC, callee)].concat();
+            let is_entry = probes.is_empty() && !is_synthetic && method != STATIC_INITIALISER;
+            let owner = class.name().rsplit('/').next().filter(|_| is_entry);
+            probes.push(Probe { line, function: owner.map(|it| format!("{it}.{method}")) });
+        })?;
+        Some(probes)
+    }
+
     fn call(&self, hook: JavaHook) -> [u8; 3] {
         encode(INVOKESTATIC, self.hooks[hook as usize])
     }
@@ -101,7 +147,12 @@ impl Class {
     /// `fill` gets the name of the method and the line of each instruction.
     fn patch_methods(&mut self, mut fill: impl FnMut(&Class, &str, Option<u32>, &mut Patch<'_>)) {
         for position in 0..self.file.methods.len() {
-            self.patch_method(position, &mut fill);
+            // Other threads wait for a class that is being initialised.
+            if self.file.constants.text(self.file.methods[position].name)
+                != Some(STATIC_INITIALISER)
+            {
+                self.patch_method(position, &mut fill);
+            }
         }
     }
 
@@ -112,8 +163,7 @@ impl Class {
     ) -> Option<()> {
         let constants = &self.file.constants;
         let method = &self.file.methods[position];
-        // Other threads wait for a class that is being initialised.
-        let name = constants.text(method.name).filter(|name| *name != "<clinit>")?;
+        let name = constants.text(method.name)?;
         let attribute = constants.find(&method.attributes, "Code")?;
         let code = Code::parse(&method.attributes[attribute])?;
         let table = constants.find(&code.attributes, "LineNumberTable");

@@ -20,7 +20,7 @@ use gdbstub::target::ext::host_io::{
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::remote_target::{RemoteTarget, copy_part};
-use crate::{HOOK_LIBRARY, sdk_library};
+use crate::{COVERAGE_LIBRARY, HOOK_LIBRARY, sdk_library};
 
 /// A file in memory.
 fn file_with(contents: &[u8]) -> io::Result<File> {
@@ -95,6 +95,8 @@ impl HostIoOpen for RemoteTarget {
             file_with(&sdk_library::IMAGE)?
         } else if path == Path::new(HOOK_LIBRARY) {
             file_with(quorate_hooks::LIBRARY)?
+        } else if path == Path::new(COVERAGE_LIBRARY) {
+            file_with(quorate_hooks::COVERAGE_LIBRARY)?
         } else {
             File::open(self.real(path))?
         };

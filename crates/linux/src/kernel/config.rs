@@ -39,6 +39,8 @@ pub struct Config {
     pub sdk_files: Option<SdkFiles>,
     /// Whether JVMs and CPython load the library of hooks.
     pub has_hooks: bool,
+    /// On the machines below this one they load the library that reports their lines.
+    pub covered_machines: NodeId,
     pub view: HostView,
     pub host: HostFiles,
     pub is_traced: bool,
@@ -117,6 +119,7 @@ impl Config {
             start_date: 1_700_000_000,
             sdk_files: None,
             has_hooks: false,
+            covered_machines: NodeId(0),
             view: HostView::default(),
             host: HostFiles::Own,
             is_traced: false,

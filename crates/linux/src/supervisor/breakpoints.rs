@@ -1,8 +1,8 @@
 //! Keeps the breakpoints of the processes up to date, and handles their hits.
 //!
-//! One kind lets a thread stall, or logs it. The other shows that a basic block was reached, and goes at its
-//! first hit. Neither is ever looked for: a process gets the wanted ones before its next turn, and
-//! loses one that is no longer wanted when a thread hits it.
+//! One kind lets a thread stall, or logs it. The other shows that a basic block or a line was reached,
+//! and goes at its first hit. Neither is ever looked for: a process gets the wanted ones before its
+//! next turn, and loses one that is no longer wanted when a thread hits it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -14,6 +14,7 @@ use syscalls::Sysno;
 
 use super::code_map::{Code, CodeMap, actor};
 use super::coverage::{CodeWatch, block_name};
+use super::line_coverage::LineWatch;
 use super::stalls::{Site, Stalls, Verdict};
 use crate::kernel::Kernel;
 use crate::kernel::ids::{AddressSpace, ThreadId};
@@ -34,6 +35,7 @@ pub struct Breakpoints {
     /// The stalls so far, with their places.
     pub stalled: Vec<(Stall, Place)>,
     pub coverage: Option<CodeWatch>,
+    pub(super) lines: Option<LineWatch>,
     /// The names of the programs that have listened.
     servers: BTreeSet<String>,
     spaces: BTreeMap<AddressSpace, Space>,
@@ -92,6 +94,15 @@ impl Breakpoints {
             .for_each(|it| it.is_watched = false);
     }
 
+    /// The same for the project's own lines.
+    pub fn watch_lines(&mut self, lines: Option<LineWatch>) {
+        self.lines = lines;
+        self.spaces
+            .values_mut()
+            .flat_map(|space| &mut space.map.code)
+            .for_each(|it| it.lines = None);
+    }
+
     pub fn note_server(&mut self, name: &str) {
         self.stalls.generation += u64::from(self.servers.insert(name.to_owned()));
     }
@@ -125,7 +136,8 @@ impl Breakpoints {
         let log_round = log.round();
         let may_stall = self.stalls.are_possible(process.node);
         let coverage = self.coverage.as_mut().filter(|it| process.node < it.machines);
-        if !may_stall && coverage.is_none() && log_round.is_none() {
+        let mut lines = self.lines.as_mut().filter(|it| process.node < it.machines);
+        if !may_stall && coverage.is_none() && lines.is_none() && log_round.is_none() {
             return;
         } else if self.spaces.len() > MAX_SPACES {
             let alive = BTreeSet::from_iter(kernel.processes.all().map(|(_, it)| it.address_space));
@@ -162,6 +174,9 @@ impl Breakpoints {
                 coverage.programs.insert(code.binary.path.display().to_string());
                 offsets.extend(coverage.unknown_blocks(&code.binary, kernel));
             }
+            if let Some(lines) = lines.as_mut().filter(|_| code.lines.is_none()) {
+                offsets.extend(lines.watch(code, tracee));
+            }
             offsets.sort_unstable();
             tracee.set_breakpoints(&Vec::from_iter(
                 offsets.into_iter().filter_map(|it| code.address_of(it)),
@@ -182,13 +197,16 @@ impl Breakpoints {
             let (code, offset) = space.map.find(address)?;
             Some((space, code, offset, code.binary.hidden_byte(offset)?))
         });
-        let Some((space, Code { binary, is_watched, .. }, offset, hidden)) =
+        let Some((space, Code { binary, is_watched, lines, .. }, offset, hidden)) =
             found.filter(|_| tracee.is_after_int3())
         else {
             return Trap::Other(Stop::Signal(nix::libc::SIGTRAP));
         };
         if *is_watched && binary.blocks().binary_search(&offset).is_ok() {
             kernel.world.note_feature(FeatureKind::Code, block_name(binary, offset), 0);
+        }
+        if let Some((watch, lines)) = self.lines.as_mut().zip(lines.as_ref()) {
+            watch.hits.ids.extend(lines.ids_at(offset));
         }
         let stalls = &mut self.stalls;
         let verdict = if self.resumed_before.take_if(|it| *it == address).is_some() {

@@ -84,6 +84,7 @@ impl Supervisor {
             copies.bytes() + processes.iter().map(|(process, _)| process.bytes).sum::<u64>();
         let mut breakpoints = tracees.breakpoints.clone();
         breakpoints.watch(None);
+        breakpoints.watch_lines(None);
         Ok(SavedSupervisor {
             processes,
             segments,

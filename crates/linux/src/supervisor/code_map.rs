@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::binary::{Binary, Frame};
+use crate::binary::{Binary, Frame, OwnLines};
 use crate::kernel::Kernel;
 use crate::kernel::features::name_of;
 use crate::kernel::ids::ThreadId;
@@ -42,6 +42,10 @@ pub(super) struct Code {
     /// Whether it has the breakpoints for coverage, and for which round of the log it has those.
     pub(super) is_watched: bool,
     pub(super) log_round: Option<u32>,
+    /// The project's lines in it, once this run watches them.
+    pub(super) lines: Option<Arc<OwnLines>>,
+    /// The offsets that have got breakpoints for those, perhaps before a checkpoint.
+    pub(super) line_breakpoints: Arc<[u32]>,
 }
 
 impl Code {
@@ -83,6 +87,8 @@ impl CodeMap {
                         is_program,
                         is_watched: false,
                         log_round: None,
+                        lines: None,
+                        line_breakpoints: Arc::default(),
                     },
                 );
             }

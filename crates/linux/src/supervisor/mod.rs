@@ -21,6 +21,7 @@ mod futex_words;
 mod hangs;
 mod hit_log;
 mod hooks;
+mod line_coverage;
 pub(crate) mod probe;
 mod processor;
 mod signal_delivery;
@@ -34,6 +35,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
+use quorate_engine::campaign::LineHits;
 use quorate_engine::{Nanos, NodeId, WorldTime};
 
 use self::answer::{NoResult, OnSignal};
@@ -44,6 +46,7 @@ use self::clock_readings::Reading;
 pub use self::coverage::{CodeWatch, coverage_of};
 pub use self::endless_turns::{EndlessTurn, EndlessTurns};
 pub use self::hangs::{LivingProcess, NativeStack};
+pub use self::line_coverage::{LineWatch, source_coverage};
 use self::probe::{Link, Probe};
 use self::time_slices::TimeSlices;
 use self::tracees::Tracees;
@@ -107,6 +110,15 @@ impl Supervisor {
     /// Whether a JVM with hooks has loaded any of the project's code.
     pub fn has_run_java(&self) -> bool {
         !self.tracees.hooks.java_classes.is_empty()
+    }
+
+    /// The project's lines that have run. Those of compiled programs need a [`LineWatch`].
+    pub fn line_hits(&self) -> LineHits {
+        let Tracees { breakpoints, hooks, .. } = &self.tracees;
+        let mut hits = breakpoints.lines.as_ref().map(|it| it.hits.clone()).unwrap_or_default();
+        hooks.python_lines.add_to(&mut hits);
+        hits.classes = hooks.java_lines.coverage();
+        hits
     }
 
     pub fn breakpoints(&mut self) -> &mut Breakpoints {

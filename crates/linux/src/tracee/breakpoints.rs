@@ -32,19 +32,23 @@ impl Tracee {
 
     /// The addresses are in order.
     pub(crate) fn set_breakpoints(&self, addresses: &[u64]) {
-        let memory = (!addresses.is_empty()).then(|| self.memory_file().ok()).flatten();
-        for near in addresses.chunk_by(|one, next| next - one < PAGE_BYTES) {
+        self.write_code_bytes(&Vec::from_iter(addresses.iter().map(|address| (*address, INT3))));
+    }
+
+    /// Each byte comes after its address, and these are in order.
+    pub(crate) fn write_code_bytes(&self, bytes: &[(u64, u8)]) {
+        let memory = (!bytes.is_empty()).then(|| self.memory_file().ok()).flatten();
+        for near in bytes.chunk_by(|one, next| next.0 - one.0 < PAGE_BYTES) {
+            let first = near[0].0;
+            let last = near[near.len() - 1].0;
             let at_once = || {
-                let mut code = self
-                    .memory()
-                    .read(near[0], (near[near.len() - 1] - near[0]) as usize + 1)
-                    .ok()?;
-                near.iter().for_each(|address| code[(address - near[0]) as usize] = INT3);
-                memory.as_ref()?.write_all_at(&code, near[0]).ok()
+                let mut code = self.memory().read(first, (last - first) as usize + 1).ok()?;
+                near.iter().for_each(|(address, byte)| code[(address - first) as usize] = *byte);
+                memory.as_ref()?.write_all_at(&code, first).ok()
             };
             // Some machines forbid such writes to the file.
             if at_once().is_none() {
-                near.iter().for_each(|address| self.write_code(*address, INT3));
+                near.iter().for_each(|(address, byte)| self.write_code(*address, *byte));
             }
         }
     }

@@ -69,6 +69,7 @@ pub(crate) struct MachinesSpec {
     pub(crate) memory_bytes: u64,
     pub(crate) strict_disks: bool,
     pub(crate) hooks: bool,
+    pub(crate) coverage: bool,
     pub(crate) user: User,
     /// The clocks start at the beginning of this year.
     pub(crate) year: u32,
@@ -127,6 +128,7 @@ impl Default for MachinesSpec {
             memory_bytes: default_memory_bytes(),
             strict_disks: false,
             hooks: false,
+            coverage: true,
             user: User::default(),
             year: 2030,
             environment: BTreeMap::new(),

@@ -101,6 +101,9 @@ impl Cluster {
                 user: description.machines.user,
                 sdk_files: true,
                 hooks: description.machines.hooks,
+                // Maelstrom's campaigns have no search, which would keep the result.
+                coverage: description.machines.coverage
+                    && description.clients.kind.maelstrom().is_none(),
                 polling_takes_time: true,
                 like_containers: true,
                 start_date: start_of_year(description.machines.year),

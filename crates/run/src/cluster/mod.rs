@@ -46,7 +46,7 @@ pub struct Cluster {
     file_name: String,
     pub(crate) text: String,
     unlisted: Vec<PathBuf>,
-    directory: PathBuf,
+    pub(crate) directory: PathBuf,
     /// Where the commands look for programs.
     path: Option<String>,
     pub(crate) description: Description,
@@ -150,6 +150,16 @@ impl Cluster {
         });
         self.unlisted.extend(first.map(PathBuf::from));
         self.unlisted.dedup();
+        self
+    }
+
+    /// The same for one file, whose folder stays in the listings.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_listing_file(mut self, file: &Path) -> Cluster {
+        let file = resolved_above(&std::path::absolute(file).unwrap_or_else(|_| file.to_owned()));
+        let within = file.strip_prefix(&self.directory);
+        self.unlisted.extend(within.map(|it| PathBuf::from(it.display().to_string())));
         self
     }
 }

@@ -61,6 +61,7 @@ impl ClusterFile {
                 memory_bytes: nodes.memory_size.map_or(usual.machines.memory_bytes, |size| size.0),
                 strict_disks: nodes.strict_disks,
                 hooks: nodes.hooks,
+                coverage: nodes.coverage.unwrap_or(true),
                 user: self.user,
                 year: self.year.unwrap_or(usual.machines.year),
                 environment: nodes.environment,

@@ -102,6 +102,7 @@ pub(super) struct NodesTable {
     pub(super) strict_disks: bool,
     #[serde(default)]
     pub(super) hooks: bool,
+    pub(super) coverage: Option<bool>,
     pub(super) image: Option<String>,
 }
 

@@ -7,7 +7,7 @@ use quorate_engine::campaign::{BranchPoint, Feature, FeatureKind};
 use quorate_engine::{Nanos, NodeId, WorldTime};
 use quorate_linux::kernel::Kernel;
 use quorate_linux::kernel::features::{magnitude, name_of};
-use quorate_linux::supervisor::CodeWatch;
+use quorate_linux::supervisor::{CodeWatch, LineWatch};
 
 use super::agenda::Phase;
 use super::context::Context;
@@ -19,12 +19,16 @@ const JVM_START_STEPS: u64 = 8_000;
 /// Collects features from now on, except for the `common` ones.
 pub(super) fn collect(cx: &mut Context<'_>, common: Arc<BTreeSet<u64>>) {
     cx.kernel.world.features.is_on = true;
+    let machines = NodeId(cx.plan.tested_machines());
+    if cx.plan.machines.coverage {
+        let lines = LineWatch::new(&cx.plan.directory, Arc::clone(&common), machines);
+        cx.supervisor.breakpoints().watch_lines(Some(lines));
+    }
     // Setting a breakpoint in each block of a large binary takes longer than most tests. Their
     // features are the orders of their accesses.
     if cx.plan.test.is_some() {
         return;
     }
-    let machines = NodeId(cx.plan.tested_machines());
     let watch = CodeWatch { common, machines, programs: Default::default() };
     cx.supervisor.breakpoints().watch(Some(watch));
 }

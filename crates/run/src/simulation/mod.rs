@@ -62,7 +62,7 @@ use quorate_engine::{EventQueue, Nanos, NodeConfig, NodeId, NoiseSeed, WorldTime
 use quorate_history::Error;
 use quorate_linux::kernel::{Config, Kernel, MachineConfig};
 use quorate_linux::supervisor::Supervisor;
-pub(crate) use quorate_linux::supervisor::coverage_of;
+pub(crate) use quorate_linux::supervisor::{coverage_of, source_coverage};
 
 use self::agenda::{Phase, ScheduledEvent};
 use self::context::{Checks, Context, RunResult};
@@ -257,6 +257,8 @@ fn kernel_config(plan: &Plan, is_traced: bool) -> io::Result<Config> {
             image: image.transpose().map_err(io::Error::other)?,
         })
     };
+    // A test without hooks is to run at its full speed.
+    let reports_lines = plan.machines.coverage && (plan.test.is_none() || plan.machines.hooks);
     Ok(Config {
         seed: NoiseSeed(plan.world.noise_seed.0),
         machines: plan
@@ -284,6 +286,7 @@ fn kernel_config(plan: &Plan, is_traced: bool) -> io::Result<Config> {
         processors: plan.machines.processors,
         start_date: plan.machines.start_date,
         has_hooks: plan.machines.hooks,
+        covered_machines: NodeId(if reports_lines { plan.tested_machines() } else { 0 }),
         sdk_files: plan.machines.sdk_files.then_some(quiet_periods::SDK_FILES),
         view: plan.host_view()?,
         host: plan.host.clone(),

@@ -121,6 +121,7 @@ pub(super) fn conclude(
     })?;
     outcome.files.extend(history.into_file().filter(|_| kernel.world.config.is_traced));
 
+    outcome.line_hits = supervisor.line_hits();
     let breakpoints = supervisor.breakpoints();
     outcome.programs.extend(breakpoints.coverage.iter().flat_map(|it| it.programs.clone()));
     let hits = breakpoints.stalls.log.take(kernel.now());

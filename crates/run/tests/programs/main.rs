@@ -14,6 +14,7 @@ mod bad_input;
 mod callers_view;
 #[cfg(unix)]
 mod containers;
+mod coverage;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod differential;
 mod ended_servers;
@@ -112,6 +113,7 @@ fn main() {
                 assertions::tests(),
                 sdk_library::tests(),
                 hooks::tests(),
+                coverage::tests(),
                 quiet_periods::tests(),
                 known_failures::tests(),
                 #[cfg(unix)]

@@ -70,6 +70,9 @@ pub(crate) struct TestArgs {
     /// Write the results to this file too, as JUnit's XML
     #[arg(long, value_name = "FILE", conflicts_with = "merge")]
     pub(super) junit: Option<PathBuf>,
+    /// Write which of the project's lines and functions were reached to this file, as LCOV
+    #[arg(long, value_name = "FILE")]
+    pub(super) lcov: Option<PathBuf>,
     /// Store this variable in repro files, with this value or its present one; may be given several times
     ///
     /// The test gets your other variables too, but a repro file has only their names.
@@ -126,6 +129,7 @@ impl TestArgs {
         let mut text = self.known_failures.repeated();
         text.extend(self.env.iter().map(|it| format!(" --env {}", shell_word(it))));
         text.extend(self.junit.iter().map(|it| format!(" --junit {}", shell_path(it))));
+        text.extend(self.lcov.iter().map(|it| format!(" --lcov {}", shell_path(it))));
         if parse_timeout(DEFAULT_TIMEOUT) != Ok(self.timeout) {
             text += &format!(" --timeout {}ms", self.timeout.as_millis());
         }

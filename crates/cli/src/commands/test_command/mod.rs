@@ -63,7 +63,12 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     };
     let names = clusters.iter().map(|it| it.name().to_owned()).collect();
     let repeated = args.repeated();
-    let extras = Extras { repeated: &repeated, show: &conclude, ..Default::default() };
+    let extras = Extras {
+        repeated: &repeated,
+        show: &conclude,
+        lcov_file: args.lcov.as_deref(),
+        ..Default::default()
+    };
     let exit =
         campaign::run_with(names, DEFAULT_RUNS, &find, &options, extras, Some(&reporter), output)?;
     Ok(exit.and(own_exit.get()))
@@ -83,7 +88,7 @@ fn clusters(
     for target in prepare(&args.command, &settings.environment, out, &|text| output.message(text))?
     {
         let mut cluster = Cluster::of_test(&target, &settings).without_listing(out);
-        if let Some(file) = &args.junit {
+        for file in args.junit.iter().chain(&args.lcov) {
             cluster = cluster.without_listing(file);
         }
         args.known_failures.apply(&mut cluster, options)?;

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::{Reporter, list_lines};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
@@ -97,12 +98,19 @@ impl Reporter<Cluster> for TestReporter {
         }
     }
 
-    fn summary(&self, report: &Report, resume: Option<&str>) -> String {
+    fn summary(&self, report: &Report, covered: &Covered, resume: Option<&str>) -> String {
         let total = report.total();
         let mut rows = vec![("ran", work(report, &total))];
         if let runs @ 1.. = self.examined.borrow().values().map(|it| it.sample.runs).sum() {
             rows.push(("", format!("and {} more to measure the rate", count(runs))));
         }
+        // After a failure, what the runs have left out matters little.
+        let coverage = if report.failures.is_empty() {
+            covered.own_lines(false)
+        } else {
+            Vec::from_iter(covered.total())
+        };
+        rows.extend(["covered"].into_iter().chain(std::iter::repeat("")).zip(coverage));
         for (name, runs) in total.runs_by_name(KNOWN_FAILURE_PREFIX) {
             rows.push(("known", format!("{} failed in {}", printable(name), plural(runs, "run"))));
         }

@@ -1,13 +1,17 @@
-//! The page of a campaign: its failures and how often they happened, the marks that were reached or
-//! never reached, and the faults that took effect.
+//! The page of a campaign: its failures and how often they happened, the code and the marks that
+//! were reached or never reached, and the faults that took effect.
 
 use std::fmt::Write as _;
 use std::path::Path;
 
+use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_engine::campaign::Search;
 use quorate_engine::campaign::{Finding, Record, Tally};
 use quorate_history::user_text::shell_path;
+
+use super::html::escaped;
+use super::{coverage_section, line_chart};
 
 const STYLE: &str = ":root{color-scheme:light dark}body{font:14px/1.5 system-ui,sans-serif;max-width:70rem;margin:1rem auto;\
     padding:0 1rem}table{border-collapse:collapse;margin:.3rem 0 1rem}td,th{padding:.1rem .8rem .1rem 0;text-align:left}\
@@ -24,8 +28,9 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
         text,
         "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"utf-8\"><link rel=\"icon\" href=\"data:,\">\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
-         <title>quorate: a campaign</title><style>{STYLE}</style></head><body>\
+         <title>quorate: a campaign</title><style>{STYLE}{}</style></head><body>\
          <h1>{} in {}</h1><p>From seed {} on, at commit {}: {} simulated in {}, {} of processor time.</p>",
+        coverage_section::STYLE,
         plural(report.failures.len() as u64, "failure"),
         plural(total.seeds, "schedule"),
         report.from,
@@ -35,6 +40,7 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
         RoundedNanos(total.cpu_ns),
     );
     report.failures.iter().for_each(|finding| failure(&mut text, finding, from));
+    coverage_section::write(&mut text, &Covered::of(record.searches.values()));
 
     text += "<h2>Scenarios</h2><table><tr><th>scenario<th>schedules<th>operations<th>events<th>schedules a second of processor time</tr>";
     for scenario in &report.scenarios {
@@ -49,17 +55,20 @@ pub(super) fn page(record: &Record, from: &Path) -> String {
             count(runs.events)
         );
     }
-    text += "</table><h2>Never reached</h2>";
+    text += "</table><h2>Required situations</h2>";
     let mut all_reached = true;
     for scenario in report.scenarios.iter().filter(|scenario| !scenario.unreached.is_empty()) {
         all_reached = false;
         let marks = escaped(&scenario.unreached.join(", "));
-        let _ = write!(text, "<p class=never>{}: {marks}</p>", escaped(&scenario.name));
+        let _ = write!(
+            text,
+            "<p class=never>Never reached in {}: {marks}</p>",
+            escaped(&scenario.name)
+        );
     }
     if all_reached {
         text += "<p>Every situation that the scenarios ask for was reached.</p>";
     }
-    record.searches.values().for_each(|search| unreached_functions(&mut text, search));
     for scenario in &report.scenarios {
         if let Some(search) = record.searches.get(&scenario.name) {
             discoveries(&mut text, &scenario.name, scenario.runs.seeds, search);
@@ -136,38 +145,6 @@ fn faults(text: &mut String, total: &Tally, failed: u64) {
     *text += "</table>";
 }
 
-/// Lists the functions that no run has entered, by the package or module that their names begin with.
-fn unreached_functions(text: &mut String, search: &Search) {
-    for coverage in search.coverage().iter().filter(|it| !it.unreached.is_empty()) {
-        let (missed, all) =
-            (count(coverage.unreached.len() as u64), plural(coverage.functions, "function"));
-        let _ = write!(
-            text,
-            "<details><summary>{}: {missed} of {all} never entered</summary>",
-            escaped(&coverage.program)
-        );
-        for names in coverage.unreached.chunk_by(|one, next| module_of(one) == module_of(next)) {
-            let list = escaped(&names.join("\n"));
-            let _ = match module_of(&names[0]) {
-                "" => write!(text, "<pre>{list}</pre>"),
-                module => write!(
-                    text,
-                    "<details><summary>{} ({})</summary><pre>{list}</pre></details>",
-                    escaped(module),
-                    names.len()
-                ),
-            };
-        }
-        *text += "</details>";
-    }
-}
-
-fn module_of(function: &str) -> &str {
-    let package = function.split(['(', '[', '<', ' ']).next().unwrap_or_default();
-    let last_folder = package.rfind('/').unwrap_or(0);
-    package[last_folder..].find(['.', ':']).map_or("", |end| &package[..last_folder + end])
-}
-
 /// Draws the number of known features over the runs.
 fn discoveries(text: &mut String, scenario: &str, runs: u64, search: &Search) {
     let samples =
@@ -175,7 +152,7 @@ fn discoveries(text: &mut String, scenario: &str, runs: u64, search: &Search) {
     let Some((_, last)) = samples.clone().next_back() else { return };
     let _ = write!(
         text,
-        "<h2>Coverage of {}</h2><p>{} (code, lines of output, states of files and assertions) over {}. \
+        "<h2>Progress of the search in {}</h2><p>{} (code, lines of output, states of files and assertions) over {}. \
          The last new one came in run {}. While the line rises, more runs will test more. \
          It falls where numbers have turned out to be counters.</p>",
         escaped(scenario),
@@ -184,24 +161,7 @@ fn discoveries(text: &mut String, scenario: &str, runs: u64, search: &Search) {
         count(runs.saturating_sub(search.runs_since_discovery())),
     );
     let points = [(0.0, 0.0)].into_iter().chain(samples).chain([(runs as f64, last)]);
-    line_chart(text, "Features over runs", &Vec::from_iter(points));
-}
-
-/// Draws a line, with zero at the lower left.
-fn line_chart(text: &mut String, label: &str, points: &[(f64, f64)]) {
-    let largest =
-        |of: fn(&(f64, f64)) -> f64| points.iter().map(of).fold(f64::MIN_POSITIVE, f64::max);
-    let (width, height) = (largest(|point| point.0), largest(|point| point.1));
-    let _ = write!(
-        text,
-        "<svg viewBox=\"0 0 600 80\" width=\"100%\" height=\"80\" preserveAspectRatio=\"none\" role=img \
-         aria-label=\"{label}\"><polyline fill=none stroke=#0072b2 stroke-width=2 \
-         vector-effect=non-scaling-stroke points=\""
-    );
-    for (x, y) in points {
-        let _ = write!(text, "{:.1},{:.1} ", 600.0 * x / width, 78.0 - 76.0 * y / height);
-    }
-    *text += "\"/></svg>";
+    line_chart::write(text, "runs", "features", &Vec::from_iter(points));
 }
 
 /// Draws the schedules per second over the campaign's time.
@@ -226,7 +186,7 @@ fn pace(text: &mut String, pace: &[(u64, u64)]) {
         RoundedNanos((ends * 1e9) as u64),
         fastest.1,
     );
-    line_chart(text, "Schedules a second", &speeds);
+    line_chart::write(text, "seconds of real time", "schedules a second", &speeds);
 }
 
 /// Draws a bar chart, largest count first. The scale is logarithmic, since small counts matter as
@@ -246,8 +206,4 @@ fn bars(text: &mut String, counts: &std::collections::BTreeMap<String, u64>) {
         );
     }
     *text += "</table>";
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
 }

@@ -2,11 +2,16 @@
 //! run to step through.
 
 mod campaign_page;
+mod coverage_section;
+mod html;
+mod line_chart;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_cli_core::campaign::coverage::Covered;
+use quorate_cli_core::campaign::lcov;
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::parse_address;
 use quorate_cli_core::interrupt::Interrupt;
@@ -48,7 +53,7 @@ pub(crate) struct ViewArgs {
     /// The kind of output
     #[arg(long = "as", value_enum, value_name = "KIND", default_value = "page")]
     kind: OutputKind,
-    /// The file to write to [default: page.html, trace.json or sequence.mmd]
+    /// The file to write to [default: page.html, trace.json, sequence.mmd or lcov.info]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Step through a simulated run in a browser, with the state of each member after every step,
@@ -85,6 +90,15 @@ fn nothing_to_show(folder: &Path) -> Error {
     Error::with_remedy(what, remedy)
 }
 
+fn lcov_of(record: &Record, file: &Path) -> Result<String, Error> {
+    let covered = Covered::of(record.searches.values());
+    if covered.files.is_empty() {
+        let what = format!("{}: this campaign has measured no source file", file.display());
+        return Err(Error::with_remedy(what, "docs/testing/coverage.md says what that needs"));
+    }
+    Ok(lcov::format(&covered))
+}
+
 pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
     let run = folder_of(&args.run);
     if let Some(address) = args.serve {
@@ -94,6 +108,7 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
         OutputKind::Page => "page.html",
         OutputKind::Perfetto => "trace.json",
         OutputKind::Mermaid => "sequence.mmd",
+        OutputKind::Lcov => "lcov.info",
     };
     let out = args.out.as_deref().unwrap_or(Path::new(usual));
     let history = run.join("history.jsonl");
@@ -103,7 +118,11 @@ pub(crate) fn run(args: &ViewArgs, output: &Output) -> Result<Exit, Error> {
     {
         let record = Record::read(&file)?;
         let from = out.parent().unwrap_or(Path::new(""));
-        write(&file, out, campaign_page::page(&record, from).as_bytes(), output)?;
+        let text = match args.kind {
+            OutputKind::Lcov => lcov_of(&record, &file)?,
+            _ => campaign_page::page(&record, from),
+        };
+        write(&file, out, text.as_bytes(), output)?;
         return Ok(Exit::Success);
     }
     let is_bare = run.is_dir() && !history.is_file() && !input::is_report(run);

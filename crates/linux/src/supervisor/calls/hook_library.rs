@@ -5,33 +5,53 @@
 
 use std::path::Path;
 
-use quorate_engine::Nanos;
+use quorate_engine::{Nanos, NodeId};
 use quorate_hooks::protocol::Reply;
 
-use crate::HOOK_LIBRARY;
 use crate::bytecode::Class;
+use crate::kernel::Config;
 use crate::kernel::fs::{Contents, InodeKind};
 use crate::supervisor::answer::Answer;
 use crate::supervisor::call::Call;
+use crate::tracee::Tracee;
+use crate::{COVERAGE_LIBRARY, HOOK_LIBRARY};
 
 /// glibc's dynamic linker first loads the libraries that this file names.
 const PRELOAD_LIST: &str = "/etc/ld.so.preload";
-pub(super) const PATHS: [&str; 2] = [HOOK_LIBRARY, PRELOAD_LIST];
+pub(super) const PATHS: [&str; 3] = [HOOK_LIBRARY, COVERAGE_LIBRARY, PRELOAD_LIST];
 const MAX_CLASS_BYTES: u64 = 16 << 20;
+
+/// Whether a thread finds a file of this module at a path, in the place of the host's.
+pub(super) fn hides_host(config: &Config, node: NodeId, tracee: &Tracee, path: &Path) -> bool {
+    let is_at = |own: &str| path.as_os_str() == own;
+    config.has_hooks && (is_at(HOOK_LIBRARY) || is_at(PRELOAD_LIST))
+        || node < config.covered_machines
+            && (is_at(COVERAGE_LIBRARY) || is_at(PRELOAD_LIST) && is_python(tracee))
+}
+
+/// The path of the library that the caller's machine uses.
+fn library_of(call: &Call<'_>) -> Option<&'static str> {
+    let config = &call.kernel.world.config;
+    let of_hooks = config.has_hooks.then_some(HOOK_LIBRARY);
+    (call.node < config.covered_machines).then_some(COVERAGE_LIBRARY).or(of_hooks)
+}
 
 /// The library, and for CPython the list that names it.
 pub(super) fn find(call: &Call<'_>, path: &Path) -> Option<InodeKind> {
     let bytes = match path.to_str()? {
         HOOK_LIBRARY => quorate_hooks::LIBRARY,
-        PRELOAD_LIST if is_python(call) => HOOK_LIBRARY.as_bytes(),
+        COVERAGE_LIBRARY => quorate_hooks::COVERAGE_LIBRARY,
+        PRELOAD_LIST if is_python(&call.tracees[call.thread].tracee) => {
+            library_of(call)?.as_bytes()
+        }
         _ => return None,
     };
     Some(InodeKind::File(Contents::of(bytes)))
 }
 
 /// The program behind a script or a virtual environment's link has a name like `python3.12`.
-fn is_python(call: &Call<'_>) -> bool {
-    let program = call.tracees[call.thread].tracee.program().unwrap_or_default();
+fn is_python(tracee: &Tracee) -> bool {
+    let program = tracee.program().unwrap_or_default();
     let name = program.file_name().unwrap_or_default().to_string_lossy();
     name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.') == "python"
 }
@@ -39,21 +59,22 @@ fn is_python(call: &Call<'_>) -> bool {
 /// What takes the place of the first argument of a program that is no script, if it is Java's
 /// launcher. `list` is the address of its arguments.
 pub(super) fn java_arguments(call: &Call<'_>, name: &str, list: u64) -> Option<Vec<Vec<u8>>> {
-    if name != "java" || !call.kernel.world.config.has_hooks {
-        return None;
-    }
+    let library = library_of(call).filter(|_| name == "java")?;
     let [first] = call.memory.read_words(list).ok()?;
-    Some(vec![call.memory.read_c_string(first).ok()?, agent_option()])
+    Some(vec![call.memory.read_c_string(first).ok()?, agent_option(library)])
 }
 
-fn agent_option() -> Vec<u8> {
-    format!("-agentpath:{HOOK_LIBRARY}").into()
+fn agent_option(library: &str) -> Vec<u8> {
+    format!("-agentpath:{library}").into()
 }
 
 /// The caller has loaded another program.
 pub(super) fn note_program(call: &mut Call<'_>) {
+    let Some(library) = library_of(call).filter(|_| call.kernel.world.config.has_hooks) else {
+        return;
+    };
     let option = call.caller().execution.arguments.split(|byte| *byte == 0).nth(1);
-    if option == Some(&agent_option()) {
+    if option == Some(&agent_option(library)) {
         call.kernel.note_jvm(call.process);
     }
 }
@@ -87,8 +108,21 @@ fn instrument(
         collection.hook_writes();
         collection.to_bytes()
     } else {
-        call.tracees.hooks.java_classes.instrument(&file, &text(loader)?, &text(origin)?)?
+        instrument_own(call, &file, &text(loader)?, &text(origin)?)?
     };
     let len = Some(hooked.len() as u64).filter(|len| *len <= room)?;
     memory.write(buffer, &hooked).ok().map(|()| len)
+}
+
+/// The probes of coverage come second, so that they get no hooks.
+fn instrument_own(call: &mut Call<'_>, file: &[u8], loader: &str, origin: &str) -> Option<Vec<u8>> {
+    let config = &call.kernel.world.config;
+    let hooks = &mut call.tracees.hooks;
+    let hooked =
+        config.has_hooks.then(|| hooks.java_classes.instrument(file, loader, origin)).flatten();
+    if call.node >= config.covered_machines {
+        return hooked;
+    }
+    let image = call.kernel.mounts[call.node].image.as_ref().map_or(0, |_| 1 + call.node.index());
+    hooks.java_lines.instrument(hooked.as_deref().unwrap_or(file), loader, origin, image).or(hooked)
 }

@@ -8,6 +8,7 @@ use nix::errno::Errno;
 use nix::fcntl::AtFlags;
 use syscalls::Sysno;
 
+use super::hook_library;
 use super::pseudo_files;
 use super::target::{PseudoLookup, Target};
 use crate::kernel::fs::{
@@ -123,8 +124,11 @@ fn walk(call: &mut Call<'_>, start: &Directory, path: &Path, mut lookup: Lookup)
     let tree = &mut call.kernel.storage[call.node.index()].tree;
     let has_image = call.kernel.mounts[call.node].image.is_some();
     let is_of_image = |path: &Path| has_image && FILES_OF_IMAGE.map(Path::new).contains(&path);
+    let config = &call.kernel.world.config;
+    let tracee = &call.tracees[call.thread].tracee;
     let is_pseudo = |path: &Path| {
-        pseudo_files::hides_host(&call.kernel.world.config, path) && !is_of_image(path)
+        pseudo_files::hides_host(config, path) && !is_of_image(path)
+            || hook_library::hides_host(config, call.node, tracee, path)
     };
     let (plain, ending) =
         match tree.follow(&call.kernel.mounts[call.node], &is_pseudo, start, path, &mut lookup)? {

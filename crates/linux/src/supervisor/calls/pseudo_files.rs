@@ -45,7 +45,6 @@ const PATHS: [&str; 13] = [
 pub(super) fn hides_host(config: &Config, path: &Path) -> bool {
     let is_at = |own: &str| path.as_os_str() == own;
     PATHS.into_iter().any(is_at)
-        || config.has_hooks && hook_library::PATHS.into_iter().any(is_at)
         || config.sdk_files.is_some() && (sdk_library::is_at(path) || is_at(STOP_FAULTS_PROGRAM))
 }
 

@@ -112,7 +112,7 @@ impl CodeFile for HookedClass {
 }
 
 /// A folder has what was just compiled, even if the project is one of the tools.
-fn is_of_project(class: &str, loader: &str, origin: &str) -> bool {
+pub(super) fn is_of_project(class: &str, loader: &str, origin: &str) -> bool {
     if TOOL_LOADERS.iter().any(|it| loader.starts_with(it)) {
         false
     } else if origin.contains(".jar") {

@@ -4,14 +4,20 @@
 //! no time passes.
 
 mod java_classes;
+mod java_lines;
+mod python_lines;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use quorate_engine::campaign::FeatureKind;
-use quorate_hooks::protocol::{BEGIN_STALL, JAVA_EVENT, PYTHON_EVENT, Reply};
+use quorate_hooks::protocol::{
+    BEGIN_STALL, HAS_HOOKS, JAVA_EVENT, JAVA_REACHED, PYTHON_EVENT, Reply,
+};
 
 use self::java_classes::JavaClasses;
+use self::java_lines::JavaLines;
+use self::python_lines::PythonLines;
 use super::breakpoints::{Breakpoints, Trap};
 use crate::kernel::Kernel;
 use crate::kernel::features::name_of;
@@ -30,6 +36,8 @@ const PYTHON_OFFSET_BITS: u32 = 12;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Hooks {
     pub(super) java_classes: JavaClasses,
+    pub(super) java_lines: JavaLines,
+    pub(super) python_lines: PythonLines,
     /// The stalls of the threads that are releasing the GIL for them.
     announced: BTreeMap<ThreadId, (Stall, Place)>,
     period: Period,
@@ -76,10 +84,28 @@ impl Hooks {
                 None
             }
             BEGIN_STALL => self.announced.remove(&thread),
-            _ => return None,
+            _ => return self.handle_coverage(kernel, thread, tracee),
         };
         tracee.answer(Reply { period: self.period(kernel), must_stall }.encode() as i64);
         Some(stall.map_or(Trap::Passed, |(stall, place)| Trap::Stalls(stall, place)))
+    }
+
+    fn handle_coverage(
+        &mut self,
+        kernel: &Kernel,
+        thread: ThreadId,
+        tracee: &mut Tracee,
+    ) -> Option<Trap> {
+        let answer = match tracee.call() {
+            (HAS_HOOKS, _) => kernel.world.config.has_hooks.into(),
+            (JAVA_REACHED, [probe, ..]) => {
+                self.java_lines.reach(probe);
+                0
+            }
+            _ => self.python_lines.answer(kernel, thread, tracee)?,
+        };
+        tracee.answer(answer);
+        Some(Trap::Passed)
     }
 
     /// The number of the present period.

@@ -143,4 +143,8 @@ x-quorate: {{length: 500ms, time_unit: 50ms, settle: 0s, faults: {{}}}}"
     let [coverage] = searches.values().next().unwrap().coverage() else { panic!("{searches:?}") };
     let is_unreached = |name: &str| coverage.unreached.iter().any(|it| it == name);
     assert!(is_unreached("sell") && !is_unreached("transfer"));
+    let [file] = &searches.values().next().unwrap().sources().files[..] else {
+        panic!("{searches:?}")
+    };
+    assert!(file.coverage.functions.values().any(|it| *it == ("transfer".to_owned(), true)));
 }

@@ -588,9 +588,15 @@ impl ScheduledAction {
     /// The action in words. `node` is the name of its node.
     pub(crate) fn describe(&self, node: &str) -> String {
         match &self.steps[..] {
-            [step] if step.on == StepNodes::One => format!("{} of {node}: {step}", self.name),
-            _ => format!("{} of {node}: a procedure", self.name),
+            [step] if step.on == StepNodes::One => format!("{}: {step}", self.title(node)),
+            _ => format!("{}: a procedure", self.title(node)),
         }
+    }
+
+    /// Such as `reset of db`. A group's own action is named after it, as a single node is too.
+    pub(crate) fn title(&self, node: &str) -> String {
+        let name = self.name.strip_suffix(&format!(" in {node}")).unwrap_or(&self.name);
+        format!("{name} of {node}")
     }
 }
 

@@ -224,7 +224,7 @@ fn step(plan: &Plan, id: StepId) -> &ActionStep {
 }
 
 fn record(cx: &mut Context<'_>, id: StepId, at: NodeId, begins: bool) {
-    let name = &cx.plan.actions[id.action].name;
-    let text = format!("{name} of {}: {}", cx.plan.name_of(at), step(cx.plan, id));
-    cx.record_fault(serde_json::json!({ "kind": name, "node": at }), text, begins);
+    let action = &cx.plan.actions[id.action];
+    let text = format!("{}: {}", action.title(&cx.plan.name_of(at)), step(cx.plan, id));
+    cx.record_fault(serde_json::json!({ "kind": action.name, "node": at }), text, begins);
 }

@@ -8,6 +8,8 @@ use crate::WorldTime;
 
 /// A report keeps so many steps even if its heading is long.
 const MIN_STEPS: usize = 6;
+/// The checker's explanation gives way if it leaves room for fewer steps than this.
+const MIN_STEPS_WITH_VERDICT: usize = 10;
 /// A report shows a step of the twin for so many of the failing run.
 const STEPS_PER_STEP_OF_TWIN: usize = 6;
 /// So many lines hold a cycle of three transactions.
@@ -37,15 +39,20 @@ impl ReportSteps {
         // An empty line goes before the steps.
         let room = MAX_REPORT_LINES.saturating_sub(around + usize::from(report.without.is_none()));
         let most = limit.unwrap_or(MAX_REPORT_LINES);
-        for count in (MIN_STEPS.min(most)..=most).rev() {
-            report.happened = self.happened(count);
-            if let Some((_, instead)) = &mut report.without {
-                *instead = self.instead(count.div_ceil(STEPS_PER_STEP_OF_TWIN));
+        let whole = self.verdict.take();
+        let short = whole.clone().filter(|_| self.is_verdict_needed).map(shortened);
+        for (verdict, fewest) in [(whole, most), (short, MIN_STEPS_WITH_VERDICT), (None, MIN_STEPS)]
+        {
+            self.verdict = verdict;
+            for count in (fewest.min(most)..=most).rev() {
+                report.happened = self.happened(count);
+                if let Some((_, instead)) = &mut report.without {
+                    *instead = self.instead(count.div_ceil(STEPS_PER_STEP_OF_TWIN));
+                }
+                if lines(&report.steps_to_text()) <= room {
+                    return;
+                }
             }
-            if lines(&report.steps_to_text()) <= room {
-                return;
-            }
-            self.verdict = self.verdict.filter(|_| self.is_verdict_needed).map(shortened);
         }
     }
 

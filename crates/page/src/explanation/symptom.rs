@@ -26,8 +26,9 @@ pub(super) fn steps_of<'a>(
     let until = finding.valid_until.or(finding.at).unwrap_or(u64::MAX);
     let all =
         links.observed.iter().flat_map(|(at, all)| all.iter().map(|(id, step)| (*at, *id, *step)));
-    all.filter(move |(at, id, _)| {
-        finding.operations.contains(id) && links.events[*at].time <= until
+    all.filter(move |(at, id, step)| {
+        let is_late = matches!(step, Step::Watch(_)) && links.events[*at].time > until;
+        finding.operations.contains(id) && !is_late
     })
 }
 

@@ -3,6 +3,8 @@
 //! An explanation connects a failure with the steps that are about the same things. The code that
 //! words an event or a failure names them here, so that its words can change freely.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -11,6 +13,8 @@ use crate::excerpt::excerpt;
 /// A request or an answer names at most this many entities, the first ones. A read of many keys
 /// would otherwise be connected with every write.
 const MAX_ENTITIES_OF_DATA: usize = 16;
+/// A range of entries stands for at most so many, the last ones.
+const MAX_ENTRIES_OF_RANGE: usize = 16;
 /// Longer keys and values are shortened, as in the sentences that quote them.
 const MAX_TEXT_CHARS: usize = 160;
 
@@ -63,6 +67,22 @@ impl Entity {
     #[must_use]
     pub fn text(text: impl Into<String>) -> Entity {
         Entity::Text(text.into())
+    }
+
+    /// Its words and values, as a program would print them.
+    pub(crate) fn to_text(&self) -> Cow<'_, str> {
+        match self {
+            Entity::Topic(text) | Entity::File(text) | Entity::Text(text) => text.into(),
+            Entity::Node(node) => format!("n{node}").into(),
+            Entity::Entries(first, last) => {
+                let entries = (*first..=*last).rev().take(MAX_ENTRIES_OF_RANGE);
+                entries.map(|entry| format!("entry {entry} ")).collect()
+            }
+            Entity::Term(term) => format!("term {term}").into(),
+            Entity::Revision(revision) => format!("revision {revision}").into(),
+            Entity::Lease(lease) => format!("lease {lease}").into(),
+            Entity::Number(number) => number.to_string().into(),
+        }
     }
 
     /// The entities of a request or an answer of a history, by the fields of that format.

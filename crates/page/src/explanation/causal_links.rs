@@ -103,6 +103,16 @@ impl<'a> CausalLinks<'a> {
         self.shown_by_steps.contains(&position)
     }
 
+    /// Whether a step has no effect other than sending messages to servers.
+    pub(crate) fn only_sends(&self, position: usize) -> bool {
+        let event = &self.events[position];
+        self.changes[position].is_empty()
+            && event.sent.iter().all(|sent| self.is_server(sent.to))
+            && event.disk.is_empty()
+            && event.output.is_empty()
+            && event.notes.is_empty()
+    }
+
     /// Whether this step sends or receives a packet of TCP or UDP.
     pub(crate) fn is_packet(&self, position: usize) -> bool {
         self.events[position].sent.iter().chain(self.arrival(position)).any(|it| it.is_packet)

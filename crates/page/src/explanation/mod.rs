@@ -7,18 +7,14 @@
 //! | `symptom` | finds where the failure shows |
 //! | `observation`, `tokens` | make events comparable |
 //! | `differences` | compares the run with its twin |
-//! | `selection` | chooses the steps of programs |
-//! | `relevance`, `relevance_weights`, `extract_facts` | choose the steps of state machines |
+//! | `selection` | chooses the steps |
 
 pub(crate) mod causal_links;
 mod describe_disk;
 pub(crate) mod describe_event;
 pub(crate) mod describe_exchange;
 mod differences;
-mod extract_facts;
 mod observation;
-mod relevance;
-mod relevance_weights;
 mod selection;
 mod stack_traces;
 mod symptom;
@@ -125,27 +121,18 @@ impl<'a> DescribedRun<'a> {
             only_passing: &it.only_passing,
         });
         let evidence = Evidence::new(&self.links, &ours, finding, &about, of_twin);
-        let alone = |(position, times)| Chosen { position, events: vec![position], times };
-        let chosen = if self.is_of_programs() {
-            selection::choose(&evidence)
-        } else {
-            let ranked = relevance::choose(&self.links, &self.sentences, finding, &about);
-            ranked.into_iter().map(alone).collect()
-        };
+        let chosen = selection::choose(&evidence);
         let omissions = selection::choose_omissions(&evidence);
-        let omissions = Vec::from_iter(omissions.iter().map(|it| alone((it.position, None))));
+        let omissions = Vec::from_iter(omissions.iter().map(|it| Chosen {
+            position: it.position,
+            events: vec![it.position],
+            times: None,
+        }));
         let comparison = comparison.zip(twin).map(|(comparison, twin)| Comparison {
             instead: twin.steps(&omissions, &about),
             ..comparison
         });
         Explanation { steps: self.steps(&chosen, &about), comparison }
-    }
-
-    /// Whether the nodes are machines that send packets, and no state machines that tell of their
-    /// messages.
-    fn is_of_programs(&self) -> bool {
-        let mut messages = self.links.events.iter().flat_map(|event| &event.sent);
-        self.links.has_machines() && messages.all(|sent| sent.is_packet)
     }
 
     fn compare(
@@ -178,12 +165,13 @@ impl<'a> DescribedRun<'a> {
     /// Words the chosen steps, and puts them in the order of time. A long sentence keeps the clauses
     /// that have most in common with the failure.
     fn steps(&self, chosen: &[Chosen], about: &[Entity]) -> Vec<ExplainedStep> {
-        let named = extract_facts::of_entities(about, &self.links);
+        let named = String::from_iter(about.iter().map(|it| format!("{} ", it.to_text())));
+        let named = BTreeSet::from_iter(tokens::of(&named));
         let in_common = |clause: &[Entity]| {
-            extract_facts::of_entities(clause, &self.links)
-                .iter()
-                .filter(|it| named.contains(it))
-                .count()
+            let count = |it: &Entity| {
+                tokens::of(&it.to_text()).filter(|token| named.contains(token)).count()
+            };
+            clause.iter().map(count).sum()
         };
         let positions = BTreeSet::from_iter(chosen.iter().map(|it| it.position));
         let connections = describe_exchange::number_connections(&positions, &self.links);

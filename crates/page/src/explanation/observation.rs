@@ -1,8 +1,6 @@
 //! The events of a run that mean something to a reader, in a form in which they can be compared
 //! within the run and with those of another.
 
-use std::fmt::Write as _;
-
 use quorate_history::Step;
 
 use super::causal_links::{CausalLinks, nodes_of};
@@ -53,6 +51,8 @@ pub(super) enum Category {
     Output,
     /// A client learns the outcome of an operation.
     Operation,
+    /// A step of a state machine, which tells of its input and of all that it does about it.
+    Transition,
     /// Any other step.
     Step,
     /// A file is written or synced.
@@ -62,6 +62,10 @@ pub(super) enum Category {
 impl Observation {
     pub(super) fn involves(&self, nodes: &[u32]) -> bool {
         self.nodes().any(|node| nodes.contains(&node))
+    }
+
+    pub(super) fn is_at(&self, nodes: &[u32]) -> bool {
+        self.node.is_some_and(|node| nodes.contains(&node))
     }
 
     pub(super) fn nodes(&self) -> impl Iterator<Item = u32> {
@@ -114,7 +118,8 @@ fn observe(links: &CausalLinks<'_>, position: usize, sentence: &Sentence) -> Opt
         observation.targets = nodes_of(fault);
     }
     if event.exchanges.is_empty() {
-        let entities = sentence.clauses.iter().flat_map(|clause| &clause.about);
+        let entities =
+            sentence.clauses.iter().chain(&sentence.marks).flat_map(|clause| &clause.about);
         entities.for_each(|entity| observation.add_entity(entity));
         observation.is_trouble |= !event.output.is_empty() && tells_of_trouble(&observation.action);
     }
@@ -124,16 +129,12 @@ fn observe(links: &CausalLinks<'_>, position: usize, sentence: &Sentence) -> Opt
 
 impl Observation {
     fn add_entity(&mut self, entity: &Entity) {
-        let _ = match entity {
-            Entity::Topic(topic) => write!(self.shape, " {topic}"),
-            Entity::Node(node) => return self.targets.push(*node),
-            Entity::Text(text) | Entity::File(text) => return self.add_text(text),
-            Entity::Entries(first, last) => write!(self.action, " entry {first} entry {last}"),
-            Entity::Term(term) => write!(self.action, " term {term}"),
-            Entity::Revision(revision) => write!(self.action, " revision {revision}"),
-            Entity::Lease(lease) => write!(self.action, " lease {lease}"),
-            Entity::Number(number) => write!(self.action, " {number}"),
-        };
+        match entity {
+            Entity::Topic(topic) => self.shape.extend([" ", topic]),
+            Entity::Node(node) => self.targets.push(*node),
+            Entity::Text(text) | Entity::File(text) => self.add_text(text),
+            number => self.action.extend([" ", &number.to_text()]),
+        }
     }
 
     fn add_text(&mut self, text: &str) {
@@ -197,12 +198,22 @@ fn category(links: &CausalLinks<'_>, position: usize) -> Option<Category> {
             links.observed[&position].iter().find(|(_, it)| !matches!(it, Step::Invoke(_)))?;
             Category::Operation
         }
-        Kind::Run if event.disk.iter().any(|it| names_a_file(it.action)) => Category::FileName,
-        Kind::Run if !event.disk.is_empty() => Category::FileData,
+        _ if links.has_machines() && event.disk.iter().any(|it| names_a_file(it.action)) => {
+            Category::FileName
+        }
+        _ if links.has_machines() && !event.disk.is_empty() => Category::FileData,
         _ if event.output.iter().any(|line| is_informative(line.text())) => Category::Output,
-        Kind::Run if event.notes.is_empty() && event.sent.is_empty() && event.marks.is_empty() => {
+        Kind::Run
+            if links.has_machines()
+                && event.notes.is_empty()
+                && event.sent.is_empty()
+                && event.marks.is_empty() =>
+        {
             return None;
         }
-        _ => Category::Step,
+        Kind::Run | Kind::Boot { .. } if links.has_machines() && event.sent.is_empty() => {
+            Category::Step
+        }
+        _ => Category::Transition,
     })
 }

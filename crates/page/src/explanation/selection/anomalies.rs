@@ -33,7 +33,9 @@ pub(super) fn novelties<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     let is_new =
         |it: &&Observation| !is_in_twin(it) && (it.is_trouble || !at_start.contains(&it.kind()));
     let later = evidence.after(first_fault.position).filter(|it| match it.category {
-        Category::Request => !evidence.repeats_an_operation(it) && !it.is_between_replicas,
+        Category::Request | Category::Transition => {
+            !evidence.repeats_an_operation(it) && !it.is_between_replicas
+        }
         Category::Lifecycle | Category::FileName | Category::Output => true,
         Category::Fault | Category::Operation | Category::Step | Category::FileData => false,
     });
@@ -68,6 +70,20 @@ fn words_of_failure(evidence: &Evidence<'_>) -> BTreeSet<String> {
     });
     let words = texts.chain(evidence.faults().map(|it| &it.action)).flat_map(|it| tokens::of(it));
     words.filter(|it| it.len() >= MIN_WORD_LETTERS).map(str::to_lowercase).collect()
+}
+
+/// The last steps of a rare kind at the state machines that the failure names: an election, a
+/// snapshot, a change of the group.
+pub(super) fn rare_transitions<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
+    let transitions =
+        || evidence.before(evidence.end).filter(|it| it.category == Category::Transition);
+    let mut counts = BTreeMap::new();
+    transitions().for_each(|it| *counts.entry(it.kind()).or_insert(0) += 1);
+    let witnesses = &evidence.witnesses;
+    let own = transitions().filter(|it| witnesses.is_empty() || it.is_at(witnesses));
+    let rare =
+        own.filter(|it| counts[&it.kind()] <= MAX_OCCASIONAL && !evidence.repeats_an_operation(it));
+    few_of_each_kind(rare, 1).take(2 * MAX_NOVELTIES_OF_NODE).collect()
 }
 
 /// Groups of equal requests, of a kind whose requests mostly differ: a charge that is retried, or two

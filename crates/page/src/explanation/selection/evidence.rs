@@ -6,7 +6,7 @@ use super::causal_past::last_influence;
 use crate::Finding;
 use crate::explanation::causal_links::CausalLinks;
 use crate::explanation::observation::{Category, Observation};
-use crate::explanation::symptom;
+use crate::explanation::{symptom, tokens};
 use crate::trace::{Entity, Kind};
 
 /// The answer to a question, the most telling step first.
@@ -26,7 +26,7 @@ pub(crate) struct Evidence<'a> {
     pub(super) twin: Option<TwinEvidence<'a>>,
     /// The nodes whose operations the history has.
     clients: BTreeSet<u32>,
-    /// What a node does to itself again and again, such as its health check.
+    /// What a node does again and again without an effect, such as its health check or a heartbeat.
     periodic: BTreeSet<(&'a str, &'a str)>,
 }
 
@@ -53,28 +53,44 @@ impl<'a> Evidence<'a> {
             Entity::Node(node) => Some(*node),
             _ => None,
         });
-        let witnesses = Vec::from_iter(named.chain(clients));
+        let mut witnesses = Vec::from_iter(named.chain(clients));
+        if witnesses.is_empty() && !links.has_machines() {
+            // A user's invariant has only words.
+            let is_named = |name: String| {
+                about.iter().any(|it| tokens::of(&it.to_text()).any(|it| it == name))
+            };
+            witnesses.extend(links.nodes.iter().filter(|node| is_named(links.name(**node))));
+        }
         let mut steps = Vec::from_iter(all.iter().take_while(|it| it.position < end));
-        if !witnesses.is_empty() {
+        // An invariant of state machines looks at all nodes at once, and needs no message.
+        if !witnesses.is_empty() && (links.has_machines() || !finding.operations.is_empty()) {
             keep_possible_causes(&mut steps, &last_influence(links, &witnesses, end));
         }
         drop_report_of_failure(&mut steps, about, &witnesses);
         let operations = all.iter().filter(|it| it.category == Category::Operation);
         let clients = operations.filter_map(|it| it.node).collect();
         let mut seen = BTreeSet::new();
-        let is_local = |it: &&Observation| match it.category {
+        let has_no_effect = |it: &&Observation| match it.category {
             Category::Step => it.targets.is_empty(),
+            Category::Transition => links.only_sends(it.position),
             Category::Request => links.nodes.len() > 1 && it.targets.first() == it.node.as_ref(),
             _ => false,
         };
-        let local = all.iter().filter(is_local).map(Observation::identity);
-        let periodic = local.filter(|identity| !seen.insert(*identity)).collect();
+        let idle = all.iter().filter(has_no_effect).map(Observation::identity);
+        let periodic = idle.filter(|identity| !seen.insert(*identity)).collect();
         Evidence { links, finding, about, end, steps, witnesses, twin, clients, periodic }
     }
 
-    /// Whether this is the request of a client, which the step of its operation tells more clearly.
+    /// Whether another step tells more clearly what a client does here: of programs that of the
+    /// operation, and of state machines that of the server.
     pub(super) fn repeats_an_operation(&self, step: &Observation) -> bool {
-        step.category == Category::Request && step.nodes().any(|it| self.clients.contains(&it))
+        match step.category {
+            Category::Request => step.nodes().any(|it| self.clients.contains(&it)),
+            Category::Transition | Category::Operation => {
+                !self.links.has_machines() && step.node.is_some_and(|it| !self.links.is_server(it))
+            }
+            _ => false,
+        }
     }
 
     pub(super) fn is_periodic(&self, step: &Observation) -> bool {

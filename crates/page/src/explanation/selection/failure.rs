@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use quorate_history::Step;
 
 use super::evidence::{Evidence, Steps, few_of_each_kind, in_turns};
-use crate::explanation::observation::Category;
+use crate::explanation::observation::{Category, Observation};
 use crate::explanation::symptom::{MAX_OPERATIONS, steps_of};
 use crate::trace::Kind;
 
@@ -26,6 +26,11 @@ pub(super) fn symptoms<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     });
     let notifications = Vec::from_iter(notifications.filter_map(|it| evidence.at(it.0)));
     steps.extend(notifications.into_iter().nth_back(1));
+    // An invariant is checked after each step, so the one at its time has broken it.
+    let last = evidence.steps.last().filter(|it| Some(it.time) == evidence.finding.at);
+    if steps.is_empty() && !evidence.links.has_machines() {
+        steps.extend(last);
+    }
     if steps.is_empty() {
         steps.extend(last_steps(evidence).first());
     }
@@ -61,6 +66,22 @@ fn work_for<'a>(evidence: &Evidence<'a>, operation: &RangeInclusive<usize>) -> S
     work.into_iter().chain(requests).take(MAX_STEPS).collect()
 }
 
+/// The chains of messages and disk operations by which state machines came to these steps. Most timers
+/// are armed again and again by steps that have nothing to do with them, so a chain ends at one.
+pub(super) fn causes<'a>(evidence: &Evidence<'a>, steps: &[&Observation]) -> Steps<'a> {
+    let links = evidence.links;
+    let cause = |at: &usize| {
+        links.causes[*at].filter(|_| !matches!(links.events[*at].kind, Kind::Timer { .. }))
+    };
+    in_turns(steps.iter().map(|step| {
+        let chain = std::iter::successors(cause(&step.position), cause).take(MAX_STEPS);
+        chain
+            .filter_map(|at| evidence.at(at))
+            .filter(|it| !evidence.repeats_an_operation(it))
+            .collect()
+    }))
+}
+
 /// What the witnesses did last, if no wrong answer shows the failure.
 pub(super) fn last_steps<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     if !operations(evidence).is_empty() {
@@ -84,6 +105,9 @@ pub(super) fn last_steps<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
 /// there are two steps of each kind.
 pub(super) fn end_of_workload<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     if evidence.faults().next().is_some() || !evidence.finding.operations.is_empty() {
+        return Vec::new();
+    }
+    if !evidence.links.has_machines() {
         return Vec::new();
     }
     let events = &evidence.links.events[..evidence.end];

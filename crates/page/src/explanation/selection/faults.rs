@@ -105,24 +105,24 @@ pub(super) fn work_of_affected<'a>(
             && !evidence.is_periodic(it)
             && !it.is_between_replicas
     }));
-    let is_at = |nodes: &[u32], step: &Observation| step.node.is_some_and(|it| nodes.contains(&it));
     let is_outgoing =
-        |step: &Observation| step.category == Category::Request && !is_at(&step.targets, step);
+        |step: &Observation| step.category == Category::Request && !step.is_at(&step.targets);
     // A node that asks nobody is a database or a mock, and the logic lies with those who ask it.
     let mut affected = struck.clone();
-    if !evidence.steps.iter().any(|it| is_outgoing(it) && is_at(&struck, it)) {
+    if !evidence.steps.iter().any(|it| is_outgoing(it) && it.is_at(&struck)) {
         let disturbed = disturbed_requests(evidence, fault).into_iter();
         affected.extend(
             disturbed.filter(|it| !evidence.repeats_an_operation(it)).flat_map(|it| it.node),
         );
     }
     let is_work = |step: &&Observation| match affected.len() > struck.len() {
-        true => is_at(&affected[struck.len()..], step),
+        true => step.is_at(&affected[struck.len()..]),
+        false if step.category == Category::Transition => step.is_at(&struck),
         false => step.involves(&struck),
     };
     let work = few_of_each_kind(steps.into_iter().filter(is_work), 1);
     let (requests, others): (Steps<'a>, _) =
-        work.partition(|it| is_outgoing(it) && is_at(&affected, it));
+        work.partition(|it| is_outgoing(it) && it.is_at(&affected));
     in_turns([requests.clone(), requests, others])
 }
 

@@ -1,4 +1,4 @@
-//! Chooses the steps that explain a failure of programs, of which quorate knows nothing.
+//! Chooses the steps that explain a failure, without any knowledge of the system.
 //!
 //! It asks the questions that an engineer would ask of the logs. Each gives a list of steps, the
 //! most telling first. The lists then take turns, so that no question needs a weight. The faults
@@ -6,10 +6,10 @@
 //!
 //! | module | questions |
 //! | --- | --- |
-//! | `failure` | Where does it show? What did the servers do for those operations, and last of all? |
+//! | `failure` | Where does it show, and which messages led there? What did the servers do last? |
 //! | `faults` | Which faults struck? What did they interrupt, and what followed? |
 //! | `values` | What happened to the order, key or file that the failure names? |
-//! | `anomalies` | What happened neither in the twin nor before the faults? What happened twice? |
+//! | `anomalies` | What happened neither in the twin nor before the faults? What twice, or rarely? |
 //! | `omissions` | What did only the twin do? |
 
 mod anomalies;
@@ -57,7 +57,9 @@ pub(super) fn choose(evidence: &Evidence<'_>) -> Vec<Chosen> {
     let struck = faults::with_restarts(evidence, &faults);
     // The operations of an invalid history tell more than other steps with their keys.
     let subject = [failure::work_for_operations(evidence), mentions.clone()].concat();
+    let symptoms = failure::symptoms(evidence);
     let answers = in_turns([
+        failure::causes(evidence, &symptoms),
         struck.clone(),
         faults::losses(evidence, &faults),
         faults::interrupted_work(evidence, &faults),
@@ -67,6 +69,8 @@ pub(super) fn choose(evidence: &Evidence<'_>) -> Vec<Chosen> {
         anomalies::with_their_reads(evidence, &repeats, &mentions),
         struck,
         subject,
+        values::origins(evidence),
+        anomalies::rare_transitions(evidence),
         failure::last_steps(evidence),
         failure::end_of_workload(evidence),
     ]);
@@ -75,7 +79,7 @@ pub(super) fn choose(evidence: &Evidence<'_>) -> Vec<Chosen> {
     let mut chosen = Vec::new();
     let mut shown: Vec<&Observation> = Vec::new();
     let mut covered = BTreeSet::new();
-    for step in failure::symptoms(evidence).into_iter().chain(answers).chain(context) {
+    for step in symptoms.into_iter().chain(answers).chain(context) {
         let times = times(evidence, step);
         let copies = shown.iter().filter(|it| is_copy(it, step)).count();
         let is_shown_enough = match (times, step.category) {
@@ -111,8 +115,10 @@ fn times(evidence: &Evidence<'_>, step: &Observation) -> Option<usize> {
     let earlier = evidence.before(step.position).take_while(is_no_fault);
     let later = evidence.after(step.position).take_while(is_no_fault);
     let count = 1 + earlier.chain(later).filter(|it| is_copy(it, step)).count();
-    let is_after_faults =
-        evidence.faults().next_back().is_some_and(|it| it.position <= step.position);
+    let is_after_faults = evidence
+        .faults()
+        .next_back()
+        .map_or(step.category == Category::Transition, |it| it.position <= step.position);
     let is_loop =
         step.is_trouble && count > MAX_OCCASIONAL || is_after_faults && count >= MIN_ROUNDS_OF_LOOP;
     (is_loop && !step.is_on_disk()).then_some(count)

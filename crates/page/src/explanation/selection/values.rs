@@ -51,6 +51,24 @@ pub(super) fn mentions<'a>(evidence: &Evidence<'a>, repeats: &[Steps<'a>]) -> St
     }))
 }
 
+/// The first step of each state machine with one of the failure's values, which has brought it there.
+pub(super) fn origins<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
+    let transitions = Vec::from_iter(
+        evidence.steps.iter().copied().filter(|it| it.category == Category::Transition),
+    );
+    if transitions.is_empty() {
+        return transitions;
+    }
+    in_turns(of_failure(evidence).iter().map(|value| {
+        let mut nodes = BTreeSet::new();
+        let mut steps = value.mentions(&transitions);
+        steps.retain(|it| nodes.insert(it.node));
+        steps.sort_by_key(|it| !it.is_at(&evidence.witnesses));
+        steps.truncate(MAX_OCCASIONAL);
+        steps
+    }))
+}
+
 /// The values that identify something in this run. If none does for sure, the rarest word of the
 /// failure that requests have, which may be a name.
 pub(super) fn of_failure(evidence: &Evidence<'_>) -> Vec<NamedValue> {
@@ -59,14 +77,16 @@ pub(super) fn of_failure(evidence: &Evidence<'_>) -> Vec<NamedValue> {
     let (values, words): (Vec<_>, Vec<_>) = named.partition(|it| tokens::is_value(&it.value));
     let with_mentions = |all: Vec<NamedValue>| {
         let all = all.into_iter().take(MAX_CANDIDATES).map(|it| (it.mentions(&evidence.steps), it));
-        Vec::from_iter(all.filter(|(steps, _)| steps.len() > 1))
+        Vec::from_iter(all.filter(|(steps, _)| {
+            steps.len() > 1 || steps.iter().any(|it| it.category == Category::Transition)
+        }))
     };
     let (mut sure, doubtful): (Vec<_>, Vec<_>) =
         with_mentions(values).into_iter().partition(|(steps, value)| {
             !value.is_number_below(MIN_DIGITS_OF_ID) || steps.iter().any(|it| value.has_noun_in(it))
         });
-    // A sentence names its subject first, but an operation lists keys that most others have too.
-    if !evidence.finding.operations.is_empty() {
+    // A sentence names its subject first, but operations and invariants list common keys and terms too.
+    if !evidence.finding.operations.is_empty() || !evidence.links.has_machines() {
         sure.sort_by_key(|(steps, _)| steps.len());
     }
     if sure.is_empty() {
@@ -83,16 +103,8 @@ pub(super) fn of_failure(evidence: &Evidence<'_>) -> Vec<NamedValue> {
 
 fn named_by(about: &[Entity]) -> Vec<NamedValue> {
     let mut values = Vec::new();
-    for entity in about {
-        let text = match entity {
-            Entity::Text(text) | Entity::File(text) => log_message(text),
-            Entity::Entries(_, last) => format!("entry {last}"),
-            Entity::Revision(revision) => format!("revision {revision}"),
-            Entity::Lease(lease) => format!("lease {lease}"),
-            Entity::Term(term) => format!("term {term}"),
-            Entity::Number(number) => number.to_string(),
-            Entity::Topic(_) | Entity::Node(_) => continue,
-        };
+    for entity in about.iter().filter(|it| !matches!(it, Entity::Topic(_) | Entity::Node(_))) {
+        let text = log_message(&entity.to_text());
         let nouns = std::iter::once("").chain(tokens::of(&text));
         let named = nouns
             .zip(tokens::of(&text))
@@ -122,6 +134,10 @@ impl NamedValue {
                 .is_number_below(MIN_DIGITS_OF_ID)
             {
                 false => *count > 0 && (tokens::is_value(&self.value) || !step.is_on_disk()),
+                // A state machine counts entries, terms and revisions, all from 1.
+                true if step.category == Category::Transition && !self.noun.is_empty() => {
+                    self.follows_noun_in(step)
+                }
                 true if *count > fewest => {
                     step.category != Category::Output || self.has_noun_in(step)
                 }
@@ -140,6 +156,13 @@ impl NamedValue {
 
     fn is_number_below(&self, digits: usize) -> bool {
         self.value.len() < digits && self.value.bytes().all(|it| it.is_ascii_digit())
+    }
+
+    fn follows_noun_in(&self, step: &Observation) -> bool {
+        let mut pairs = step.tokens().zip(step.tokens().skip(1));
+        pairs.any(|(noun, value)| {
+            value == self.value && noun.trim_end_matches('s').eq_ignore_ascii_case(&self.noun)
+        })
     }
 
     /// A value of a client's operation has no noun, and belongs to operations.

@@ -94,5 +94,5 @@ fn a_twin_from_a_checkpoint_is_the_run_that_its_repro_file_gives_from_the_start(
     }
 
     assert_same_run(folder.run(&format!("replay {failure} --out {failure}")));
-    assert!(!folder.join(&format!("{failure}/passing")).exists(), "a replay has no twin");
+    assert!(!folder.join(format!("{failure}/passing")).exists(), "a replay has no twin");
 }

@@ -203,7 +203,7 @@ fn category(links: &CausalLinks<'_>, position: usize) -> Option<Category> {
         }
         _ if links.has_machines() && !event.disk.is_empty() => Category::FileData,
         _ if event.output.iter().any(|line| is_informative(line.text())) => Category::Output,
-        Kind::Run
+        Kind::Run | Kind::Operation { .. }
             if links.has_machines()
                 && event.notes.is_empty()
                 && event.sent.is_empty()

@@ -171,7 +171,7 @@ fn of_side(side: &Side<'_>, shared: usize, nodes: &[u32], texts: &mut StringTabl
         }
     }
     let row_of = |position: usize| rows_of.get(position).map_or(run.rows.len(), |rows| rows.start);
-    run.shared = row_of(shared);
     run.periods = periods::of(links, row_of, lane);
+    run.shared = row_of(shared);
     run
 }

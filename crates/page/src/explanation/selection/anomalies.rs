@@ -79,8 +79,8 @@ pub(super) fn rare_transitions<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
         || evidence.before(evidence.end).filter(|it| it.category == Category::Transition);
     let mut counts = BTreeMap::new();
     transitions().for_each(|it| *counts.entry(it.kind()).or_insert(0) += 1);
-    let witnesses = &evidence.witnesses;
-    let own = transitions().filter(|it| witnesses.is_empty() || it.is_at(witnesses));
+    let failing_nodes = &evidence.failing_nodes;
+    let own = transitions().filter(|it| failing_nodes.is_empty() || it.is_at(failing_nodes));
     let rare =
         own.filter(|it| counts[&it.kind()] <= MAX_OCCASIONAL && !evidence.repeats_an_operation(it));
     few_of_each_kind(rare, 1).take(2 * MAX_NOVELTIES_OF_NODE).collect()

@@ -22,7 +22,7 @@ pub(crate) struct Evidence<'a> {
     /// The observations that can have led to the failure.
     pub(super) steps: Steps<'a>,
     /// The nodes at which the failure shows.
-    pub(super) witnesses: Vec<u32>,
+    pub(super) failing_nodes: Vec<u32>,
     pub(super) twin: Option<TwinEvidence<'a>>,
     /// The nodes whose operations the history has.
     clients: BTreeSet<u32>,
@@ -48,37 +48,17 @@ impl<'a> Evidence<'a> {
         twin: Option<TwinEvidence<'a>>,
     ) -> Evidence<'a> {
         let end = symptom::end(links, finding);
-        let clients = symptom::steps_of(links, finding).filter_map(|it| links.events[it.0].node);
-        let named = about.iter().filter_map(|entity| match entity {
-            Entity::Node(node) => Some(*node),
-            _ => None,
-        });
-        let mut witnesses = Vec::from_iter(named.chain(clients));
-        if witnesses.is_empty() && !links.has_machines() {
-            // A user's invariant has only words.
-            let is_named = |name: String| {
-                about.iter().any(|it| tokens::of(&it.to_text()).any(|it| it == name))
-            };
-            witnesses.extend(links.nodes.iter().filter(|node| is_named(links.name(**node))));
-        }
+        let failing_nodes = failing_nodes(links, finding, about);
         let mut steps = Vec::from_iter(all.iter().take_while(|it| it.position < end));
         // An invariant of state machines looks at all nodes at once, and needs no message.
-        if !witnesses.is_empty() && (links.has_machines() || !finding.operations.is_empty()) {
-            keep_possible_causes(&mut steps, &last_influence(links, &witnesses, end));
+        if !failing_nodes.is_empty() && (links.has_machines() || !finding.operations.is_empty()) {
+            keep_possible_causes(&mut steps, &last_influence(links, &failing_nodes, end));
         }
-        drop_report_of_failure(&mut steps, about, &witnesses);
+        drop_report_of_failure(&mut steps, about, &failing_nodes);
         let operations = all.iter().filter(|it| it.category == Category::Operation);
         let clients = operations.filter_map(|it| it.node).collect();
-        let mut seen = BTreeSet::new();
-        let has_no_effect = |it: &&Observation| match it.category {
-            Category::Step => it.targets.is_empty(),
-            Category::Transition => links.only_sends(it.position),
-            Category::Request => links.nodes.len() > 1 && it.targets.first() == it.node.as_ref(),
-            _ => false,
-        };
-        let idle = all.iter().filter(has_no_effect).map(Observation::identity);
-        let periodic = idle.filter(|identity| !seen.insert(*identity)).collect();
-        Evidence { links, finding, about, end, steps, witnesses, twin, clients, periodic }
+        let periodic = periodic_identities(links, all);
+        Evidence { links, finding, about, end, steps, failing_nodes, twin, clients, periodic }
     }
 
     /// Whether another step tells more clearly what a client does here: of programs that of the
@@ -129,6 +109,38 @@ impl<'a> Evidence<'a> {
     }
 }
 
+/// The nodes that a failure names, and the clients of its operations.
+fn failing_nodes(links: &CausalLinks<'_>, finding: &Finding, about: &[Entity]) -> Vec<u32> {
+    let clients = symptom::steps_of(links, finding).filter_map(|it| links.events[it.0].node);
+    let named = about.iter().filter_map(|entity| match entity {
+        Entity::Node(node) => Some(*node),
+        _ => None,
+    });
+    let mut nodes = Vec::from_iter(named.chain(clients));
+    if nodes.is_empty() && !links.has_machines() {
+        // A user's invariant has only words.
+        let is_named =
+            |name: String| about.iter().any(|it| tokens::of(&it.to_text()).any(|it| it == name));
+        nodes.extend(links.nodes.iter().filter(|node| is_named(links.name(**node))));
+    }
+    nodes
+}
+
+fn periodic_identities<'a>(
+    links: &CausalLinks<'_>,
+    all: &'a [Observation],
+) -> BTreeSet<(&'a str, &'a str)> {
+    let mut seen = BTreeSet::new();
+    let has_no_effect = |it: &&Observation| match it.category {
+        Category::Step => it.targets.is_empty(),
+        Category::Transition => links.only_sends(it.position),
+        Category::Request => links.nodes.len() > 1 && it.targets.first() == it.node.as_ref(),
+        _ => false,
+    };
+    let idle = all.iter().filter(has_no_effect).map(Observation::identity);
+    idle.filter(|identity| !seen.insert(*identity)).collect()
+}
+
 /// Leaves out what a node did after its last influence on the failure. But silence is a cause too,
 /// so a node that had any influence keeps its troubles, and one that was struck keeps everything.
 /// Files stay as well: another machine may share them.
@@ -146,12 +158,12 @@ fn keep_possible_causes(steps: &mut Steps<'_>, last_influence: &BTreeMap<u32, us
 
 /// Leaves out the lines in which a program reports the failure, since the heading has them: the
 /// one that it printed before it ended, or all that a test's runner printed last.
-fn drop_report_of_failure(steps: &mut Steps<'_>, about: &[Entity], witnesses: &[u32]) {
+fn drop_report_of_failure(steps: &mut Steps<'_>, about: &[Entity], failing_nodes: &[u32]) {
     if about.contains(&Entity::topic("TestFailed")) {
         let report = steps.iter().rev().take_while(|it| it.category == Category::Output).count();
         return steps.truncate(steps.len() - report);
     }
-    let mut own = (0..steps.len()).rev().filter(|at| steps[*at].involves(witnesses));
+    let mut own = (0..steps.len()).rev().filter(|at| steps[*at].involves(failing_nodes));
     if let Some((end, line)) = own.next().zip(own.next())
         && steps[end].category == Category::Lifecycle
         && about.contains(&Entity::text(steps[line].action.trim()))

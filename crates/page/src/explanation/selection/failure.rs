@@ -16,7 +16,7 @@ const MAX_STEPS: usize = 4;
 /// The end of a workload is taken to be so many steps, which is some rounds of a few clients.
 const MAX_RECENT_STEPS: usize = 40;
 
-/// The answers that contradict each other, or else the last step of a witness. A wrong notification
+/// The answers that contradict each other, or else the last step of a failing node. A wrong notification
 /// of a watch comes with the one before it.
 pub(super) fn symptoms<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     let operations = operations(evidence);
@@ -82,14 +82,15 @@ pub(super) fn causes<'a>(evidence: &Evidence<'a>, steps: &[&Observation]) -> Ste
     }))
 }
 
-/// What the witnesses did last, if no wrong answer shows the failure.
+/// What the failing nodes did last, if no wrong answer shows the failure.
 pub(super) fn last_steps<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     if !operations(evidence).is_empty() {
         return Vec::new();
     }
-    let witnesses = &evidence.witnesses;
-    let own =
-        evidence.before(evidence.end).filter(|it| witnesses.is_empty() || it.involves(witnesses));
+    let failing_nodes = &evidence.failing_nodes;
+    let own = evidence
+        .before(evidence.end)
+        .filter(|it| failing_nodes.is_empty() || it.involves(failing_nodes));
     let mut steps = Vec::from_iter(few_of_each_kind(own, 1).take(MAX_STEPS));
     // What a machine did before it started the command that failed is another command's work.
     let began = steps
@@ -100,14 +101,12 @@ pub(super) fn last_steps<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
     steps
 }
 
-/// The last work if neither a fault nor an operation shows where to look. Shrinking has cut the
+/// The last work of programs, if neither a fault nor an operation shows where to look. Shrinking has cut the
 /// workload short, so that it ends soon after the race. A race has two parties, so
 /// there are two steps of each kind.
 pub(super) fn end_of_workload<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
-    if evidence.faults().next().is_some() || !evidence.finding.operations.is_empty() {
-        return Vec::new();
-    }
-    if !evidence.links.has_machines() {
+    let has_lead = evidence.faults().next().is_some() || !evidence.finding.operations.is_empty();
+    if has_lead || !evidence.links.has_machines() {
         return Vec::new();
     }
     let events = &evidence.links.events[..evidence.end];

@@ -102,7 +102,7 @@ pub(super) fn choose(evidence: &Evidence<'_>) -> Vec<Chosen> {
 }
 
 fn is_copy(one: &Observation, other: &Observation) -> bool {
-    one.node == other.node
+    one.nodes().eq(other.nodes())
         && one.identity() == other.identity()
         && one.answer == other.answer
         && one.outcome == other.outcome

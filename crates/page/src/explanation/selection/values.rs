@@ -63,7 +63,7 @@ pub(super) fn origins<'a>(evidence: &Evidence<'a>) -> Steps<'a> {
         let mut nodes = BTreeSet::new();
         let mut steps = value.mentions(&transitions);
         steps.retain(|it| nodes.insert(it.node));
-        steps.sort_by_key(|it| !it.is_at(&evidence.witnesses));
+        steps.sort_by_key(|it| !it.is_at(&evidence.failing_nodes));
         steps.truncate(MAX_OCCASIONAL);
         steps
     }))

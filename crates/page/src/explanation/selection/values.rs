@@ -105,14 +105,20 @@ fn named_by(about: &[Entity]) -> Vec<NamedValue> {
     let mut values = Vec::new();
     for entity in about.iter().filter(|it| !matches!(it, Entity::Topic(_) | Entity::Node(_))) {
         let text = log_message(&entity.to_text());
-        let nouns = std::iter::once("").chain(tokens::of(&text));
-        let named = nouns
-            .zip(tokens::of(&text))
-            .filter(|(_, it)| tokens::is_value(it) || it.len() >= MIN_NAME_LETTERS);
-        values.extend(named.map(|(noun, value)| NamedValue {
-            noun: noun.trim_end_matches('s').to_lowercase(),
-            value: value.to_owned(),
-        }));
+        let words = Vec::from_iter(tokens::of(&text));
+        for (index, word) in words.iter().enumerate() {
+            let noun = words[..index].last().unwrap_or(&"").trim_end_matches('s').to_lowercase();
+            let named = NamedValue { noun, value: (*word).to_owned() };
+            // After the subject, a small number before a plural is a count, as in "2 times".
+            let is_count = named.is_number_below(MIN_DIGITS_OF_ID)
+                && words[..index].iter().any(|it| tokens::is_value(it))
+                && words
+                    .get(index + 1)
+                    .is_some_and(|it| it.len() > MIN_NAME_LETTERS && it.ends_with('s'));
+            if !is_count && (tokens::is_value(word) || word.len() >= MIN_NAME_LETTERS) {
+                values.push(named);
+            }
+        }
     }
     values
 }

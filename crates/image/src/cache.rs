@@ -20,7 +20,7 @@ use crate::index::{Index, share};
 use crate::tree::Tree;
 
 /// A change of what is stored needs another name here.
-const VERSION: &str = "images-1";
+pub const VERSION: &str = "images-1";
 const LAYERS: &str = "layers";
 const IMAGES: &str = "images";
 const MEMOS: &str = "memos";

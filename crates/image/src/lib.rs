@@ -36,6 +36,7 @@ pub mod testing;
 mod tree;
 mod user;
 
+pub use self::cache::VERSION as CACHE_FOLDER;
 pub use self::config::{Config, HealthCheck};
 pub use self::engine::Build;
 pub use self::finder::{Finder, Found, Request, Settings};

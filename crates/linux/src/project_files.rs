@@ -10,12 +10,13 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use quorate_engine::campaign::{FileCoverage, SourceFile};
+use quorate_image::CACHE_FOLDER;
 
 use crate::places::is_library_path;
 
-/// Folders of dependencies and of built files. Hidden ones are skipped too.
-const SKIPPED_FOLDERS: [&str; 5] =
-    ["node_modules", "site-packages", "target", "third_party", "vendor"];
+/// Folders of dependencies, of built files and of unpacked images. Hidden ones are skipped too.
+const SKIPPED_FOLDERS: [&str; 6] =
+    ["node_modules", "site-packages", "target", "third_party", "vendor", CACHE_FOLDER];
 /// Compilers and installed libraries have their headers and sources here.
 const SYSTEM_FOLDERS: [&str; 4] =
     ["/usr/lib", "/usr/local/include", "/usr/local/lib", "/usr/share"];
@@ -102,7 +103,7 @@ impl ProjectFiles {
         coverage.lines.retain(|line, _| has_code(*line));
         coverage.functions.retain(|line, _| has_code(*line));
         let name = path.strip_prefix(&self.directory).or(path.strip_prefix(&self.root));
-        let name = name.unwrap_or(path).display().to_string();
+        let name = within_image(path).or(name.ok()).unwrap_or(path).display().to_string();
         (!coverage.lines.is_empty())
             .then(|| SourceFile::new(name, path.display().to_string(), &text, coverage))
     }
@@ -153,6 +154,14 @@ fn is_installed(script: &Path) -> bool {
     })
 }
 
+/// The path of a file in its image, if it lies in the cache of those.
+fn within_image(path: &Path) -> Option<&Path> {
+    let mut parts = path.iter();
+    parts.find(|part| *part == CACHE_FOLDER)?;
+    parts.find(|part| *part == "root")?;
+    Some(parts.as_path())
+}
+
 fn is_skipped(name: &OsStr) -> bool {
     name.as_encoded_bytes().starts_with(b".") || SKIPPED_FOLDERS.iter().any(|it| name == *it)
 }
@@ -198,6 +207,7 @@ mod tests {
         for (path, text) in [
             ("project/api/app.py", "serve()"),
             ("project/worker/app.py", "work()"),
+            ("project/images-1/root/app.py", "serve()"),
             ("image/app.py", "serve()"),
             ("image/only_here.py", "pass"),
             ("image/web/app.py", "route()"),
@@ -208,6 +218,7 @@ mod tests {
         let original = |path| ProjectFiles::at(&at("project")).original_of(&at(path));
         assert_eq!(original("image/app.py"), Some(at("project/api/app.py")));
         assert_eq!(original("image/only_here.py"), Some(at("image/only_here.py")));
+        assert_eq!(original("project/images-1/root/app.py"), Some(at("project/api/app.py")));
         assert_eq!(original("image/web/app.py"), None);
     }
 

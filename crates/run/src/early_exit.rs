@@ -228,11 +228,10 @@ impl LastLines {
         }
     }
 
-    /// The last lines that are neither empty nor repeated.
+    /// The last lines that are not empty.
     fn last_few(&self) -> Vec<String> {
         let mut lines = Vec::from_iter(self.lines.iter().map(|line| quote(line)));
         lines.retain(|line| !line.trim().is_empty());
-        lines.dedup();
         lines.split_off(lines.len().saturating_sub(BRIEF_LINES))
     }
 
@@ -280,10 +279,13 @@ mod tests {
             ("the sum is off", "the sum is off\n  it ends"),
             ("FAIL", "it ends: FAIL"),
             ("", "it ends\n  It has printed nothing."),
-            ("a\na\n\nb is off", "b is off\n  it ends\n  Its last lines:\n  | a\n  | b is off"),
+            (
+                "a\na\n\nb is off",
+                "b is off\n  it ends\n  Its last lines:\n  | a\n  | a\n  | b is off",
+            ),
             (
                 "Error: too early\n1\n2\n3\n4\nb is off",
-                "it ends: Error: too early\n  Its last error, and its last line:\n  \
+                "b is off\n  it ends\n  Its last error, and its last line:\n  \
                  | Error: too early\n  | b is off",
             ),
         ] {

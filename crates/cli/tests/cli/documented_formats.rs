@@ -317,7 +317,7 @@ fn runs_that_are_written_down_have_the_fields_of_the_page() {
     hold("Repro files", 1, &repros);
     hold("Traces", 0, &trace);
     let states = trace.iter().map(|line| &line["state"]);
-    hold("Traces", 1, states.filter(|state| state["role"].is_string()));
+    hold("Traces", 2, states.filter(|state| state["role"].is_string()));
     let words: BTreeSet<String> = names(&section("Traces")).collect();
     for line in &trace {
         let sent = line["sent"].as_array().into_iter().flatten().map(|sent| &sent["fate"]);

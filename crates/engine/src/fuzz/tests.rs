@@ -304,7 +304,6 @@ fn an_invalid_history_is_explained_as_the_command_explains_its_file() {
 
     What happened:
         0.000000 s  client 1 gets “7” for its “read x”
-        0.000000 s  client 1 begins “read x”
         3.000000 s  history.jsonl is invalid:
 
       Line 3: client 1 read 7 from "x", but it can only have been null.
@@ -337,14 +336,16 @@ fn a_seed_is_judged_and_explained_at_the_chosen_level() {
     assert!(at(Consistency::SNAPSHOT_ISOLATION).find(1, 1).is_none());
     let (report, _) = report_of_seed_1(&at(Consistency::SERIALIZABLE));
     assert_snapshot!(report, @"
-    seed 1 fails, with 0 of its 3 faults: G2-item: Each of T1 and T2 has to come before the other
+    seed 1 fails, with 0 of its 3 faults: two transactions each missed a write of the other (G2-item)
       expected: the clients' history is one that a single, correct store may give (serializable)
       in scenario fuzz::tests::a_seed_is_judged_and_explained_at_the_chosen_level, seed 1, at 3.000 s, step 63
+      G2-item: Each of T1 and T2 has to come before the other
 
     Shrunk in 2 runs: it still fails with no fault.
 
     What happened:
-        3.000000 s  n1 wakes on timer 0
+        0.000000 s  n1 starts
+        3.000000 s  n1 wakes on timer 0 [61 times]
         3.000000 s  history.jsonl is invalid:
 
       G2-item: Each of T1 and T2 has to come before the other.

@@ -176,7 +176,7 @@ fn restarts_resets_and_kills_have_tables_in_a_cluster_and_in_a_group() {
         Vec::from_iter(plan.actions.iter().map(|it| it.describe(&plan.name_of(it.node))));
     actions.sort();
     insta::assert_snapshot!(actions.join("\n"), @"
-    kill main in b of b: its program 'main' is killed and stays down for 2 s
+    kill main of b: its program 'main' is killed and stays down for 2 s
     look of a: a command runs on its machine
     reset of a: its connections are reset
     restart of a: it is told to stop and stays down for 1 s

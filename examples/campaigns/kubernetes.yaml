@@ -4,11 +4,18 @@
 #     kubectl apply -f kubernetes.yaml
 #     kubectl logs --follow job/quorate-merge
 #
-# Set the image (the Dockerfile beside this file makes one) and the arguments of 'quorate sim'. Shards whose
-# pods are lost go on where they were. To go on with a campaign whose Jobs have ended, delete these, and not
-# the volume, and apply the file again:
+# Set the image (the Dockerfile beside this file makes one), COMMAND and its args. For 'run' and 'test',
+# change the shards' seccompProfile too. Shards whose pods are lost go on where they were. To go on with a
+# campaign whose Jobs have ended, delete these, and not the volume, and apply the file again:
 #
 #     kubectl delete job quorate quorate-merge
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: quorate
+data:
+  COMMAND: sim # or run, or test
+---
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -50,6 +57,7 @@ spec:
         runAsUser: 1000
         fsGroup: 1000
         seccompProfile:
+          # 'run' and 'test' need Unconfined: they trace programs, and turn off random addresses.
           type: RuntimeDefault
       containers:
         - name: quorate
@@ -58,33 +66,42 @@ spec:
             - sh
             - -euc
             - |
-              shard=$((JOB_COMPLETION_INDEX + 1))
-              out=/results/campaign/$shard
-              if [ -e "$out/campaign.json" ]; then
-                  set -- --resume "$out"
-              else
-                  set -- "$@" --shard "$shard/$SHARDS" --out "$out"
-              fi
-              exec quorate sim "$@"
+              shard=$((JOB_COMPLETION_INDEX + 1))/$SHARDS
+              exec quorate "${COMMAND:-sim}" --shard "$shard" --shared /results/campaign "$@"
             - sh
+          # Of run:  [compose.yaml, --images, saved, --from, "1", --for, 8h]
+          # Of test: [--from, "1", --for, 1h, --, go, test, ./...]
           args: [swarm, power-loss, --from, "1", --seeds, "1000000"]
+          envFrom:
+            - configMapRef:
+                name: quorate
           env:
             - name: SHARDS
               value: "16"
+            - name: HOME # for unpacked images, and the caches of builds
+              value: /scratch
           resources: # as many seeds run at the same time as the limit has processors
             requests: &resources
               cpu: "4"
-              memory: 2Gi
+              memory: 2Gi # 'run' and 'test' need that of four clusters, and of their checkpoints
             limits: *resources
           securityContext:
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
+            readOnlyRootFilesystem: true # false for a 'test' that builds in the project's folder
             capabilities:
               drop: [ALL]
           volumeMounts:
             - name: results
               mountPath: /results
+            - name: scratch
+              mountPath: /scratch
+            - name: tmp
+              mountPath: /tmp
       volumes:
+        - name: scratch
+          emptyDir: {}
+        - name: tmp
+          emptyDir: {}
         - name: results
           persistentVolumeClaim:
             claimName: quorate
@@ -117,20 +134,10 @@ spec:
             - sh
             - -uc
             - |
-              ended='"ended":"(complete|time-limit|too-many-failures)"'
-              # A running shard saves its progress every ten seconds. One that has failed for good
-              # may have saved nothing, and then the merge says what is missing.
-              saved= idle=0
-              until quorate sim --merge /results/campaign/*/ --format json 2>/dev/null | grep -qE "$ended"; do
-                  before=$saved saved=$(cat /results/campaign/*/campaign.json 2>/dev/null | cksum)
-                  if [ "$saved" = "$before" ]; then idle=$((idle + 10)); else idle=0; fi
-                  if [ "$idle" -ge "$MAX_IDLE_SECONDS" ]; then
-                      echo "no shard has run for $idle seconds: see 'kubectl describe job quorate'" >&2
-                      break
-                  fi
-                  sleep 10
-              done
-              exec quorate sim --merge /results/campaign/*/
+              exec quorate "${COMMAND:-sim}" --merge /results/campaign --wait "${MAX_IDLE_SECONDS}s"
+          envFrom:
+            - configMapRef:
+                name: quorate
           env:
             - name: MAX_IDLE_SECONDS # longer than a shard's pod may wait for a node
               value: "1800"

@@ -5,32 +5,40 @@
 #
 # Runs a campaign on a Slurm cluster: an array of jobs, each of them a shard, and one that merges them.
 #
-#     ./slurm.sbatch DIR SHARDS ARGUMENT...
-#     ./slurm.sbatch nightly 16 swarm power-loss --from 1 --seeds 1000000
+#     ./slurm.sbatch DIR SHARDS [sim|run|test] ARGUMENT...
+#     ./slurm.sbatch nightly 16 sim swarm power-loss --from 1 --seeds 1000000
+#     ./slurm.sbatch shop 16 run compose.yaml --images saved --from 1 --for 8h
+#     ./slurm.sbatch flaky 16 test --from 1 --for 1h -- go test ./...
 #
-# The arguments are those of 'quorate sim'. The same command goes on with a campaign that was ended by
-# its time, scancel or a failure. DIR has to be one that all nodes see; the result is DIR/summary.txt.
+# The arguments are those of that command of quorate, which is 'sim' by default. The same line goes on
+# with a campaign that was ended by Slurm's time limit, scancel or a lost node. All nodes have to see DIR
+# and the working directory. The result is DIR/summary.txt, and the exit code of the job merge-DIR.
 # The lines above are sbatch's options for each job: add your partition and account.
 set -eu
 
-if [ $# -eq 0 ] || [ $# -eq 2 ]; then
-    echo "usage: $0 DIR SHARDS ARGUMENT..., as in: $0 nightly 16 swarm --from 1 --seeds 1000000" >&2
-    exit 2
-elif [ $# -eq 1 ]; then
-    exec quorate sim --merge "$1"/*/
-fi
+# The job that merges gets only DIR and the command.
+case $#:${2-} in
+    1: | 2:sim | 2:run | 2:test) exec quorate "${2-sim}" --merge "$1" ;;
+    0: | 2:* | *:*[!0-9]*)
+        echo "usage: $0 DIR SHARDS [sim|run|test] ARGUMENT..." >&2
+        echo "as in: $0 nightly 16 run cluster.toml --from 1 --for 8h" >&2
+        exit 2
+        ;;
+esac
 
-dir=$1 shards=$2
+dir=$1 shards=$2 command=sim
+shift 2
+case $1 in
+    sim | run | test)
+        command=$1
+        shift
+        ;;
+esac
+
 if [ -n "${SLURM_ARRAY_TASK_ID-}" ]; then
-    shift 2
-    out=$dir/$SLURM_ARRAY_TASK_ID
-    if [ -e "$out/campaign.json" ]; then
-        set -- --resume "$out"
-    else
-        set -- "$@" --shard "$SLURM_ARRAY_TASK_ID/$shards" --out "$out"
-    fi
     # In the place of the shell, so that Slurm's signal reaches it.
-    exec quorate sim "$@" --jobs "$SLURM_CPUS_PER_TASK"
+    exec quorate "$command" --shard "$SLURM_ARRAY_TASK_ID/$shards" --shared "$dir" \
+        --jobs "$SLURM_CPUS_PER_TASK" "$@"
 fi
 
 mkdir -p "$dir"
@@ -39,7 +47,8 @@ mkdir -p "$dir"
 queued=$(squeue --user="$(id -un)" --noheader --name="quorate-$dir" --format=%F)
 earlier=$(sort -u <<<"$queued" | paste -sd : -)
 array=$(sbatch --parsable --job-name="quorate-$dir" ${earlier:+"--dependency=afterany:$earlier"} \
-    --array="1-$shards" --output="$dir/%a.log" --open-mode=append "$0" "$@")
+    --array="1-$shards" --output="$dir/%a.log" --open-mode=append \
+    "$0" "$dir" "$shards" "$command" "$@")
 sbatch --job-name="merge-$dir" --dependency="afterany:${array%%;*}" --cpus-per-task=1 \
-    --output="$dir/summary.txt" "$0" "$dir"
+    --output="$dir/summary.txt" "$0" "$dir" "$command"
 echo "The result will be in $dir/summary.txt."

@@ -1,7 +1,7 @@
 //! Observes a running campaign: reports each failure as soon as it is found, and saves the progress
 //! periodically.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io;
 use std::mem;
@@ -16,8 +16,10 @@ use quorate_engine::campaign::{
 use quorate_engine::stopwatch::{Stopwatch, process_time};
 use quorate_history::user_text::shell_path;
 
+use super::pooling::{Counted, Pooling};
 use super::reporter::Reporter;
 use super::searches;
+use super::shared_directory::{Ending, ShardFolder};
 use crate::build_info;
 use crate::exit_codes::Exit;
 use crate::flag_value_parsers::{count, plural};
@@ -46,6 +48,16 @@ pub(crate) struct Campaign<S> {
     pub(crate) saves_at_start: bool,
     /// The time for shrinking each failure, which replaces the subject's limits.
     pub(crate) shrink_time: Option<Duration>,
+    /// See [`Reporter::diagnosis`].
+    pub(crate) diagnoses: BTreeMap<String, serde_json::Value>,
+    pub(crate) sharing: Option<Sharing>,
+}
+
+/// How a shard works with the others.
+pub(crate) struct Sharing {
+    pub(crate) directory: PathBuf,
+    /// How long it waits for one that is behind.
+    pub(crate) max_wait: Duration,
 }
 
 /// Prints and saves the progress of a running campaign.
@@ -55,6 +67,7 @@ pub(crate) struct Observer<'a, S: Subject> {
     reporter: Option<&'a dyn Reporter<S>>,
     output: &'a Output,
     progress: Progress,
+    pooling: Option<Pooling>,
     /// The number of scenarios that were reported as done.
     done: usize,
     /// The scenarios whose extra seeds have been announced.
@@ -83,6 +96,10 @@ impl<'a, S: Subject> Observer<'a, S> {
             reporter,
             output,
             progress: Progress::new(campaign.options.planned()),
+            pooling: campaign
+                .sharing
+                .as_ref()
+                .map(|it| Pooling::new(&it.directory, it.max_wait, &campaign.report)),
             done: 0,
             announced: BTreeSet::new(),
             file: campaign.file.clone(),
@@ -96,6 +113,16 @@ impl<'a, S: Subject> Observer<'a, S> {
     /// Runs before the first seed. A shard saves its file at once, so that it can be resumed and
     /// merged even if it is killed.
     pub(crate) fn begin(&mut self, report: &Report) {
+        for (signature, diagnosis) in &self.campaign.diagnoses {
+            self.reporter.inspect(|reporter| reporter.restore(signature, diagnosis));
+        }
+        if let Some(folder) = self.shard_folder() {
+            // Claiming a name would leave an empty file if the shard were killed just then.
+            self.file = Some(folder.record());
+            if let Err(error) = folder.remove_ending().and_then(|()| self.write(report)) {
+                self.report_write_error(&error);
+            }
+        }
         if self.file.is_none()
             && self.campaign.saves_at_start
             && let Err(error) = self.write(report)
@@ -125,12 +152,45 @@ impl<'a, S: Subject> Observer<'a, S> {
         self.show_progress(report, "");
         self.print_finished_scenarios(report);
         self.announce_further_runs(report);
+        // This comes before the save, or a shard that is restarted would skip the round.
+        if let Err(error) = self.pool(report) {
+            self.report_write_error(&error);
+        }
         if report.wall_ns.saturating_sub(self.saved_at_ns) >= SAVE_INTERVAL_NS
             && self.has_results(report)
             && let Err(error) = self.write(report)
         {
             self.report_write_error(&error);
         }
+    }
+
+    fn pool(&mut self, report: &Report) -> io::Result<()> {
+        let Some(pooling) = &mut self.pooling else { return Ok(()) };
+        let Campaign { plan, options, searches, .. } = self.campaign;
+        let left_ns = plan.time_limit_ns.map(|limit| limit.saturating_sub(report.wall_ns));
+        let counted = Counted {
+            report,
+            searches,
+            time_left: left_ns.map(Duration::from_nanos),
+            interrupt: self.interrupt,
+            warn: &|text| self.progress.suspend(|| self.output.warning(text)),
+        };
+        pooling.on_run(options, &counted)
+    }
+
+    fn shard_folder(&self) -> Option<ShardFolder> {
+        let Campaign { sharing, options, .. } = self.campaign;
+        Some(ShardFolder::new(&sharing.as_ref()?.directory, options.shard.number()))
+    }
+
+    /// Tells the other shards and the merge that they need not wait for this one.
+    fn write_ending(&self, error: Option<&Error>) -> io::Result<()> {
+        let Some(folder) = self.shard_folder().filter(|_| !self.interrupt.is_raised()) else {
+            return Ok(());
+        };
+        let unsaved = (self.exit == Exit::Error).then(|| "some results were not saved".to_owned());
+        let error = error.map(|error| error.what.clone()).or(unsaved);
+        folder.write_ending(&Ending { shard: self.campaign.options.shard, error })
     }
 
     fn to_json(&self, finding: &Finding, scenario: &str, seed: Seed) -> serde_json::Value {
@@ -298,6 +358,8 @@ impl<'a, S: Subject> Observer<'a, S> {
         let mut record = Record::new(build_info::current(), plan.clone(), report.clone());
         record.report.set_processor_time(self.processor_time());
         record.searches = self.campaign.searches.read(Clone::clone);
+        let diagnosis = |it: &Finding| Some((it.signature.clone(), self.reporter?.diagnosis(it)?));
+        record.diagnoses = report.failures.iter().filter_map(diagnosis).collect();
         let record = record.of_subject(S::Schedule::SUBJECT);
         match &self.file {
             Some(file) => record.write(file)?,
@@ -314,15 +376,32 @@ impl<'a, S: Subject> Observer<'a, S> {
 
     /// Completes the results and saves them. Returns [`Exit::Error`] if files were not written, and
     /// the command that resumes the campaign if it is not complete, with the `repeated` options.
-    pub(crate) fn finish(mut self, report: &mut Report, repeated: &str) -> (Exit, Option<String>) {
+    /// `error` is what has aborted the campaign.
+    pub(crate) fn finish(
+        mut self,
+        report: &mut Report,
+        error: Option<&Error>,
+        repeated: &str,
+    ) -> (Exit, Option<String>) {
         report.set_processor_time(self.processor_time());
+        let could_not_begin = error.is_some() && report.total().seeds == 0;
         if self.has_results(report)
+            && !could_not_begin
             && let Err(error) = self.write(report)
         {
             self.exit = Exit::Error;
             self.report_write_error(&error);
         }
+        if let Err(error) = self.write_ending(error) {
+            self.report_write_error(&error);
+        }
         drop(self.progress);
+        if could_not_begin {
+            return (self.exit, None);
+        }
+        if self.campaign.sharing.is_some() {
+            return (self.exit, how_to_continue_shard(report.ended).map(str::to_owned));
+        }
         let more = match report.ended {
             Ended::Complete => None,
             Ended::TimeLimit => Some(" --for 1h".to_owned()),
@@ -340,6 +419,16 @@ impl<'a, S: Subject> Observer<'a, S> {
             }
         });
         (self.exit, resume)
+    }
+}
+
+/// `--resume` would continue a shard without the others.
+fn how_to_continue_shard(ended: Ended) -> Option<&'static str> {
+    match ended {
+        Ended::Complete => None,
+        Ended::TimeLimit => Some("the same command with a longer --for"),
+        Ended::TooManyFailures => Some("the same command with a larger --max-failures"),
+        Ended::InPart | Ended::Stopped => Some("the same command"),
     }
 }
 

@@ -3,29 +3,83 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use quorate_engine::campaign::{Ended, MergeError, Merged, Overlap, Record, merge, uneven_shards};
+use quorate_engine::campaign::{
+    Ended, MergeError, Merged, Overlap, Record, Report, Subject, merge, uneven_shards,
+};
 use quorate_history::user_text::shell_path;
 
 use super::coverage::Covered;
+use super::reporter::Reporter;
+use super::shared_directory::{Ending, ShardFolder};
 use super::summary::{self, Detail};
-use super::{lcov, searches};
+use super::{finished_shards, lcov, searches};
 use crate::exit_codes::Exit;
 use crate::output::Output;
 use quorate_history::Error;
 
-/// Merges the campaigns at these paths.
-pub(crate) fn run(
+/// Merges the campaigns at these paths. A shared directory stands for its shards.
+pub(crate) fn run<S: Subject>(
     paths: &[PathBuf],
     detail: Detail,
+    show: &dyn Fn(&Report) -> Result<(), Error>,
     lcov_file: Option<&Path>,
+    reporter: Option<&dyn Reporter<S>>,
     output: &Output,
 ) -> Result<Exit, Error> {
-    let (mut files, mut records) = (Vec::new(), Vec::new());
-    for path in paths {
-        let file = Record::find(path)?;
-        records.push(Record::read(&file)?);
-        files.push(file.display().to_string());
+    let inputs = Inputs::read(paths)?;
+    let report = add_up(&inputs, reporter.map(|it| it.command()), output)?;
+    let aborted = report_aborted_shards(&inputs.shards, output);
+    let mut learnt = searches::ByScenario::new();
+    inputs.records.iter().for_each(|record| searches::add(&mut learnt, &record.searches));
+    if let Some(reporter) = reporter {
+        restore_diagnoses(reporter, &report, &inputs.records);
     }
+    show(&report)?;
+    summary::failed_runs(&report, &learnt, output);
+    let covered = Covered::of(learnt.values());
+    match reporter.filter(|_| !output.is_json() && !detail.is_verbose) {
+        Some(reporter) => output.data(reporter.summary(&report, &covered, None)),
+        None => summary::show(&report, &learnt, None, detail, output),
+    }
+    if let Some(path) = lcov_file {
+        lcov::write(path, &covered, output)?;
+    }
+    Ok(Exit::of_campaign(&report).and(aborted))
+}
+
+/// The campaigns to merge. The first three lists have an item for each.
+#[derive(Default)]
+struct Inputs {
+    paths: Vec<PathBuf>,
+    files: Vec<String>,
+    records: Vec<Record>,
+    /// Those that were found in shared directories.
+    shards: Vec<ShardFolder>,
+}
+
+impl Inputs {
+    fn read(given: &[PathBuf]) -> Result<Inputs, Error> {
+        let mut inputs = Inputs::default();
+        for path in given {
+            let shards = finished_shards::below(path);
+            if shards.is_empty() {
+                inputs.paths.push(path.clone());
+            }
+            inputs.paths.extend(shards.iter().map(|shard| shard.path().to_owned()));
+            inputs.shards.extend(shards);
+        }
+        for path in &inputs.paths {
+            let file = Record::find(path)?;
+            inputs.records.push(Record::read(&file)?);
+            inputs.files.push(file.display().to_string());
+        }
+        Ok(inputs)
+    }
+}
+
+/// Returns the sum, and says what it lacks. `command` resumes a campaign, if its subject does not.
+fn add_up(inputs: &Inputs, command: Option<&str>, output: &Output) -> Result<Report, Error> {
+    let Inputs { paths, files, records, shards } = inputs;
     let different = |MergeError { scenario, campaigns: [one, other] }| {
         let what = format!("{scenario} is not the same scenario in {}", files[one]);
         Error::with_remedy(
@@ -35,10 +89,10 @@ pub(crate) fn run(
     };
     let reports: Vec<_> = records.iter().map(|record| record.report.clone()).collect();
     let Merged { mut report, overlaps, missing, stopped } = merge(&reports).map_err(different)?;
-    if let Some(programs) = differences(&records, |record| record.program.to_string()) {
+    if let Some(programs) = differences(records, |record| record.program.to_string()) {
         output.message(format_args!("the campaigns come from different builds: {programs}"));
     }
-    if let Some([one, other]) = uneven_shards(&records, &overlaps) {
+    if let Some([one, other]) = uneven_shards(records, &overlaps) {
         output.message(format_args!(
             "seeds are missing: {} and {} are shards with different --seeds",
             files[one], files[other]
@@ -53,25 +107,46 @@ pub(crate) fn run(
              same seeds, like {seed}"
         ));
     }
-    for (file, command) in stopped.into_iter().map(|at| (&files[at], records[at].subject())) {
-        output.message(format_args!(
-            "{file} has not ended; to go on: quorate {command} --resume {}",
-            shell_path(file)
-        ));
+    for at in stopped {
+        let file = &files[at];
+        let remedy = if shards.iter().any(|shard| shard.path() == paths[at]) {
+            "start its shard again".to_owned()
+        } else {
+            let command = command.unwrap_or(records[at].subject());
+            format!("quorate {command} --resume {}", shell_path(file))
+        };
+        output.message(format_args!("{file} has not ended; to go on: {remedy}"));
     }
     if !missing.is_empty() {
         let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();
         output.message(format_args!("shards are missing, like {}", missing.join(", ")));
-        explain_missing_shards(paths, &files, &records, output);
+        explain_missing_shards(paths, files, records, output);
     }
-    let mut learnt = searches::ByScenario::new();
-    records.iter().for_each(|record| searches::add(&mut learnt, &record.searches));
-    summary::failed_runs(&report, &learnt, output);
-    summary::show(&report, &learnt, None, detail, output);
-    if let Some(path) = lcov_file {
-        lcov::write(path, &Covered::of(learnt.values()), output)?;
+    Ok(report)
+}
+
+/// Prints the errors with which shards have ended, each text once.
+fn report_aborted_shards(shards: &[ShardFolder], output: &Output) -> Exit {
+    let mut printed = BTreeSet::new();
+    for Ending { shard, error } in shards.iter().filter_map(ShardFolder::ending) {
+        if let Some(error) = error.filter(|error| printed.insert(error.clone())) {
+            let what = format!("shard {shard}: {error}");
+            output.error(&Error::with_remedy(what, "see its log, and start it again"));
+        }
     }
-    Ok(Exit::of_campaign(&report))
+    if printed.is_empty() { Exit::Success } else { Exit::Error }
+}
+
+/// Takes each failure's diagnosis from the campaign whose files the sum names.
+fn restore_diagnoses<S: Subject>(reporter: &dyn Reporter<S>, sum: &Report, records: &[Record]) {
+    for finding in &sum.failures {
+        let has_its_files =
+            |record: &&Record| record.report.failures.iter().any(|it| it.repro == finding.repro);
+        let mut owners = records.iter().filter(has_its_files);
+        if let Some(diagnosis) = owners.find_map(|it| it.diagnoses.get(&finding.signature)) {
+            reporter.restore(&finding.signature, diagnosis);
+        }
+    }
 }
 
 /// Lists the campaigns' distinct values, if there is more than one.

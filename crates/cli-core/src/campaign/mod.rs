@@ -3,15 +3,18 @@
 
 mod counted_runs;
 pub mod coverage;
+mod finished_shards;
 pub mod lcov;
 mod live_reporting;
 mod merge;
+mod pooling;
 mod reporter;
 mod searches;
+mod shared_directory;
 mod summary;
 mod tables;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, IsTerminal as _};
 use std::num::{NonZeroU64, NonZeroUsize};
@@ -20,7 +23,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use quorate_engine::Seed;
 use quorate_engine::campaign::{
     self, Batch, CampaignOptions, Ended, Plan, Record, Report, Schedule, Searches, Shard,
@@ -29,10 +32,11 @@ use quorate_engine::campaign::{
 
 pub use self::counted_runs::list_lines;
 use self::coverage::Covered;
-use self::live_reporting::{Campaign, Observer};
+use self::live_reporting::{Campaign, Observer, Sharing};
 pub use self::live_reporting::{format_failure, shrink_further};
 #[doc(hidden)]
 pub use self::reporter::Reporter;
+use self::shared_directory::ShardFolder;
 use self::summary::Detail;
 pub use self::tables::Pairs;
 use crate::build_info;
@@ -44,10 +48,14 @@ use quorate_history::Error;
 
 /// A campaign ends after this many different failures if no number is given.
 const DEFAULT_MAX_FAILURES: NonZeroUsize = NonZeroUsize::new(10).expect("it is not zero");
+/// A shard waits this long for another: enough for machines that were started together, and little
+/// if a scheduler starts them one after the other.
+const DEFAULT_WAIT: Duration = Duration::from_secs(30);
 
 /// The options of a campaign. The command names its subjects by an argument with the id
 /// `scenarios`.
 #[derive(Clone, Debug, Args)]
+#[command(group(ArgGroup::new("with_shards").args(["shared", "merge"])))]
 pub struct CampaignArgs {
     /// How many seeds of each scenario to run [default: 200; with --for, no limit]
     ///
@@ -77,6 +85,17 @@ pub struct CampaignArgs {
     /// All parts need the same --from.
     #[arg(long, value_name = "K/N", value_parser = parse_shard, requires = "from")]
     pub shard: Option<Shard>,
+    /// A directory that all shards see, through which their searches pool what they learn
+    ///
+    /// Shard K writes to DIR/K, and continues there if it is started again. '--merge DIR' sums up
+    /// all of them.
+    #[arg(long, value_name = "DIR", requires = "shard", conflicts_with_all = ["out", "resume", "seed"])]
+    pub shared: Option<PathBuf>,
+    /// How long to wait for a shard that is behind [default: 30s; with --merge, not at all]
+    ///
+    /// --merge then waits until all shards have ended, or none has made progress for this long.
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration, requires = "with_shards")]
+    pub wait: Option<Duration>,
     /// Stop after this many different failures [default: 10]
     #[arg(long, value_name = "N", value_parser = parse_count::<NonZeroUsize>)]
     pub max_failures: Option<NonZeroUsize>,
@@ -118,6 +137,17 @@ pub struct CampaignArgs {
         ]
     )]
     pub merge: Vec<PathBuf>,
+}
+
+impl CampaignArgs {
+    /// Where a campaign that begins writes its results.
+    pub fn out_directory(&self) -> PathBuf {
+        self.shard_folder().map_or_else(|| self.out.clone(), |folder| folder.path().to_owned())
+    }
+
+    fn shard_folder(&self) -> Option<ShardFolder> {
+        Some(ShardFolder::new(self.shared.as_ref()?, self.shard?.number()))
+    }
 }
 
 /// Turns a name on the command line into a subject. It also gets the campaign's output directory.
@@ -175,7 +205,10 @@ pub fn run_with<S: Subject + 'static>(
 ) -> Result<Exit, Error> {
     let detail = Detail { is_verbose: args.verbose, pairs };
     if !args.merge.is_empty() {
-        return merge::run(&args.merge, detail, lcov_file, output);
+        if let Some(max_idle) = args.wait {
+            finished_shards::wait(&args.merge, max_idle, output)?;
+        }
+        return merge::run(&args.merge, detail, show, lcov_file, reporter, output);
     }
     let mut campaign = match &args.resume {
         Some(path) => resume(path, find, args)?,
@@ -188,7 +221,8 @@ pub fn run_with<S: Subject + 'static>(
     }
     Record::try_directory(&campaign.out).map_err(|error| {
         let what = format!("{}: cannot write to this directory: {error}", campaign.out.display());
-        Error::with_remedy(what, "name another directory with --out")
+        let flag = if args.shared.is_some() { "--shared" } else { "--out" };
+        Error::with_remedy(what, format!("name another directory with {flag}"))
     })?;
     lcov_file.map(lcov::clear).transpose()?;
     let interrupt = Interrupt::listen()?;
@@ -218,10 +252,7 @@ pub fn run_with<S: Subject + 'static>(
         interrupt
             .cancelling(|| campaign::save_aborted(error, &report, searches, options, out, &program))
     });
-    if let (Err(error), 0) = (&ran, report.total().seeds) {
-        return Err(error.clone());
-    }
-    let (written, resume) = observer.finish(&mut report, repeated);
+    let (written, resume) = observer.finish(&mut report, ran.as_ref().err(), repeated);
     // On a terminal, the summary's last lines say the same.
     let is_repeated =
         ran.is_ok() && !output.is_json() && (reporter.is_some() || io::stdout().is_terminal());
@@ -247,6 +278,11 @@ fn begin<S: Subject>(
     find: Finder<'_, S>,
     args: &CampaignArgs,
 ) -> Result<Campaign<S>, Error> {
+    // `--merge` would take that campaign, and not the shards beside it.
+    if let Some(file) = args.shared.as_ref().and_then(|shared| Record::find(shared).ok()) {
+        let what = format!("{}: this file is in the way of the shards", file.display());
+        return Err(Error::with_remedy(what, "name a new directory with --shared"));
+    }
     let seeds = match (args.seed, args.seeds, args.time_limit) {
         (Some(_), ..) => Some(1),
         (None, Some(seeds), _) => Some(seeds.get()),
@@ -261,19 +297,71 @@ fn begin<S: Subject>(
         shrink: !args.no_shrink,
     };
     let from = args.seed.or(args.from).unwrap_or_else(fresh_seed);
-    let options =
-        options(&plan, find, from, args.shard.unwrap_or(Shard::WHOLE), args.jobs, &args.out)?;
-    Ok(Campaign {
+    let shard = args.shard.unwrap_or(Shard::WHOLE);
+    let out = args.out_directory();
+    let options = options(&plan, find, from, shard, args.jobs, &out)?;
+    let max_wait = args.wait.unwrap_or(DEFAULT_WAIT);
+    let fresh = Campaign {
         report: Report::new(&options),
         searches: Searches::default(),
         plan,
         options,
-        out: args.out.clone(),
+        out,
         file: None,
         // `--merge` needs a file from every shard.
         saves_at_start: args.shard.is_some(),
         shrink_time: args.shrink_for,
-    })
+        diagnoses: BTreeMap::new(),
+        sharing: args.shared.clone().map(|directory| Sharing { directory, max_wait }),
+    };
+    match args.shard_folder().map(|folder| folder.record()).filter(|file| file.exists()) {
+        Some(file) => continue_shard(fresh, file),
+        None => Ok(fresh),
+    }
+}
+
+/// Lets a shard go on from its record. Its limits are those of the command line, for all its starts
+/// together, so a scheduler can repeat the command at any time.
+fn continue_shard<S: Subject>(mut fresh: Campaign<S>, file: PathBuf) -> Result<Campaign<S>, Error> {
+    let Record { plan, mut report, searches, diagnoses, .. } = read_own_record::<S>(&file)?;
+    let identity = |report: &Report| {
+        let scenarios = report.scenarios.iter().map(|it| (it.name.clone(), it.digest.clone()));
+        (report.from, report.shard, Vec::from_iter(scenarios))
+    };
+    if identity(&report) != identity(&fresh.report) {
+        let what = format!("{}: this shard began with other files or arguments", file.display());
+        return Err(Error::with_remedy(
+            what,
+            "restore them, or name a new directory with --shared",
+        ));
+    }
+    if plan.seeds != fresh.plan.seeds || report.ended != Ended::Complete {
+        report.ended = Ended::Stopped;
+    }
+    let used = Duration::from_nanos(report.wall_ns);
+    fresh.options.time_limit = fresh.options.time_limit.map(|limit| limit.saturating_sub(used));
+    Ok(Campaign { report, searches: searches.into(), diagnoses, file: Some(file), ..fresh })
+}
+
+/// Reads a record that this program and this command can continue.
+fn read_own_record<S: Subject>(file: &Path) -> Result<Record, Error> {
+    let record = Record::read(file)?;
+    let name = file.display();
+    if record.subject() != S::Schedule::SUBJECT {
+        let what = format!("{name}: the campaign was started by 'quorate {}'", record.subject());
+        return Err(Error::with_remedy(what, "resume it with that command"));
+    }
+    let theirs = &record.program;
+    if *theirs != build_info::current() {
+        let what = format!(
+            "{name}: the campaign was started by quorate at commit {theirs}, this is {}",
+            build_info::current()
+        );
+        let remedy = "go on with that program, or begin anew: runs of two programs prove nothing \
+                      together";
+        return Err(Error::with_remedy(what, remedy));
+    }
+    Ok(record)
 }
 
 /// Resumes a campaign where it ended.
@@ -283,21 +371,8 @@ fn resume<S: Subject>(
     args: &CampaignArgs,
 ) -> Result<Campaign<S>, Error> {
     let file = Record::find(path)?;
-    let (record, name) = (Record::read(&file)?, file.display());
-    if record.subject() != S::Schedule::SUBJECT {
-        let what = format!("{name}: the campaign was started by 'quorate {}'", record.subject());
-        return Err(Error::with_remedy(what, "resume it with that command"));
-    }
-    let Record { program: theirs, mut plan, report, searches, .. } = record;
-    if theirs != build_info::current() {
-        let what = format!(
-            "{name}: the campaign was started by quorate at commit {theirs}, this is {}",
-            build_info::current()
-        );
-        let remedy = "go on with that program, or begin anew: runs of two programs prove nothing \
-                      together";
-        return Err(Error::with_remedy(what, remedy));
-    }
+    let name = file.display();
+    let Record { mut plan, report, searches, diagnoses, .. } = read_own_record::<S>(&file)?;
     if let Some(more) = args.time_limit {
         plan.time_limit_ns = Some(report.wall_ns.saturating_add(nanos(more)));
     }
@@ -313,8 +388,18 @@ fn resume<S: Subject>(
         let what = format!("{scenario}: the scenario has changed since {name} was written");
         return Err(Error::with_remedy(what, "restore the file, or begin a new campaign"));
     }
-    let (shrink_time, searches, file) = (args.shrink_for, searches.into(), Some(file));
-    Ok(Campaign { plan, options, report, searches, out, file, saves_at_start: true, shrink_time })
+    Ok(Campaign {
+        plan,
+        options,
+        report,
+        searches: searches.into(),
+        out,
+        file: Some(file),
+        saves_at_start: true,
+        shrink_time: args.shrink_for,
+        diagnoses,
+        sharing: None,
+    })
 }
 
 fn options<S: Subject>(

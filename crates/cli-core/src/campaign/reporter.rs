@@ -17,6 +17,12 @@ pub trait Reporter<S: Subject> {
     /// Adds fields to the line of a failure's first run.
     fn add_to_json(&self, report: &Report, finding: &Finding, line: &mut Value);
 
+    /// What it has found out about a failure, for the campaign's record.
+    fn diagnosis(&self, finding: &Finding) -> Option<Value>;
+
+    /// Takes over the [diagnosis](Reporter::diagnosis) of a failure that another process has found.
+    fn restore(&self, signature: &str, diagnosis: &Value);
+
     /// The text at the end. `resume` is the command that continues the campaign.
     fn summary(&self, report: &Report, covered: &Covered, resume: Option<&str>) -> String;
 }

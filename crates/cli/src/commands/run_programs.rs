@@ -65,7 +65,7 @@ pub(crate) struct RunArgs {
     #[arg(long, value_name = "DIR", conflicts_with_all = ["merge", "seed"])]
     pool: Vec<PathBuf>,
     /// Write which of the project's lines and functions were reached to this file, as LCOV
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "shared")]
     lcov: Option<PathBuf>,
     #[command(flatten)]
     known_failures: KnownFailureArgs,

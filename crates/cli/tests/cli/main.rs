@@ -32,6 +32,7 @@ mod run_programs;
 mod run_user_files;
 mod serve;
 mod serve_deployments;
+mod shared_shards;
 mod sim_replay_and_shrink;
 mod slurm_and_kubernetes;
 mod strace;

@@ -6,6 +6,8 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::common::{Run, Workdir, finish, read};
+use crate::prerequisites::may_trace;
+use crate::shared_shards::NAMED_STARTS;
 use crate::sim_replay_and_shrink::storm;
 
 const CAMPAIGN: [&str; 7] = ["smoke", "storm.toml", "--from", "1", "--seeds", "7", "--no-shrink"];
@@ -85,10 +87,9 @@ fn the_pods_of_a_kubernetes_job_run_their_shards_once_and_another_merges_them() 
         let kubernetes = [("JOB_COMPLETION_INDEX", index), ("SHARDS", "2")];
         run(&workdir, "sh", &args, &kubernetes).expect_code(1)
     };
-    // The merge gives up on shards that save nothing. Its pauses take no time here.
-    let merge = &format!("sleep() {{ :; }}\n{merge}");
-    let merge = || run(&workdir, "sh", &["-uc", merge], &[("MAX_IDLE_SECONDS", "30")]);
-    assert!(merge().expect_code(2).stderr.starts_with("no shard has run for 30 seconds"));
+    // The merge gives up on shards that save nothing.
+    let merge = || run(&workdir, "sh", &["-uc", merge], &[("MAX_IDLE_SECONDS", "1")]);
+    assert!(merge().expect_code(2).stderr.starts_with("no shard has made progress"));
     shard("0");
     assert!(merge().expect_code(1).stderr.contains("shards are missing, like 2/2\n"));
     assert!(!shard("1").stderr.contains("is complete"));
@@ -96,4 +97,38 @@ fn the_pods_of_a_kubernetes_job_run_their_shards_once_and_another_merges_them() 
     let merged = merge().expect_code(1);
     assert_eq!(merged.stderr, "");
     assert!(merged.stdout.contains("in 14 schedules from seed 1 on\n"), "{merged:?}");
+}
+
+#[test]
+fn both_examples_take_run_and_test() {
+    if !may_trace() {
+        return;
+    }
+    let script = example("slurm.sbatch");
+    let manifest = read(Path::new(&example("kubernetes.yaml"))).replace("/results/", "results/");
+    let [pod, merging_pod] = &scripts(&manifest)[..] else { panic!("two Jobs in {manifest}") };
+    for (command, args, verdict) in [
+        ("run", "cluster.toml --from 1 --seeds 4", "no violation in 4 schedules from seed 1 on\n"),
+        ("test", "--from 1 --seeds 4 -- test a = a", "passed: no failure in 4 runs\n"),
+    ] {
+        let workdir = Workdir::with("cluster.toml", NAMED_STARTS);
+        let args = Vec::from_iter(args.split(' '));
+        for (index, number) in [("0", "1"), ("1", "2")] {
+            let slurm = [("SLURM_ARRAY_TASK_ID", number), ("SLURM_CPUS_PER_TASK", "2")];
+            let job = [&[&script[..], "all", "2", command], &args[..]].concat();
+            run(&workdir, "bash", &job, &slurm).expect_code(0);
+            let kubernetes =
+                [("JOB_COMPLETION_INDEX", index), ("SHARDS", "2"), ("COMMAND", command)];
+            let job = [&["-euc", pod, "sh"], &args[..]].concat();
+            run(&workdir, "sh", &job, &kubernetes).expect_code(0);
+        }
+        let kubernetes = [("MAX_IDLE_SECONDS", "1800"), ("COMMAND", command)];
+        for merged in [
+            run(&workdir, "bash", &[&script, "all", command], &[]),
+            run(&workdir, "sh", &["-uc", merging_pod], &kubernetes),
+        ] {
+            let merged = merged.expect_code(0);
+            assert!(merged.stdout.ends_with(verdict), "{merged}");
+        }
+    }
 }

@@ -92,6 +92,11 @@ pub(super) struct PendingRun {
 }
 
 impl Budgets {
+    /// Gives a budget to each kind that has one in another search.
+    pub(super) fn open_kinds_of(&mut self, other: &Budgets) {
+        other.0.keys().for_each(|kind| self.open(*kind));
+    }
+
     /// Gives a kind a budget, unless it has one. A kind that no run has had gets no steps.
     pub(super) fn open(&mut self, kind: FeatureKind) {
         self.0.entry(kind).or_default();

@@ -108,6 +108,10 @@ pub(super) struct Corpus {
     noisy: BTreeSet<u64>,
     #[serde(rename = "kept")]
     entries: Vec<Entry>,
+    /// Shards try the same branch points. Each counts its [attempts](Fork::attempt) from another
+    /// number, or all would place their faults at the same times.
+    #[serde(default)]
+    pub(super) attempt_offset: u64,
 }
 
 /// The rare features by their ids.
@@ -259,7 +263,8 @@ impl Corpus {
         let (parent, chosen) = chosen?;
         chosen.forks = chosen.forks.saturating_add(1);
         let hits = chosen.hits(&self.rare);
-        Some(Choice { parent, point: chosen.point, attempt: chosen.forks, hits })
+        let attempt = chosen.forks.wrapping_add(self.attempt_offset);
+        Some(Choice { parent, point: chosen.point, attempt, hits })
     }
 
     /// Takes in the features of the run with this number. Returns whether any is new.
@@ -358,7 +363,10 @@ impl Corpus {
         self.noisy.extend(&other.noisy);
         let mut adopted = BTreeSet::new();
         for (id, theirs) in &other.rare {
+            // Their hits are those of all runs since their discovery. As hits of a new feature, they
+            // would make it common.
             let own = self.rare.entry(*id).or_insert(Rarity::new(number));
+            own.first_run = own.first_run.min(theirs.first_run);
             // A sum would count the same runs again when two campaigns are pooled repeatedly.
             if (theirs.hits, theirs.guided_hits) > (own.hits, own.guided_hits) {
                 own.hits = theirs.hits;

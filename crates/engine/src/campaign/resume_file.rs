@@ -36,6 +36,10 @@ pub struct Record {
     /// What the searches of its guided scenarios have learnt, by their names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub searches: BTreeMap<String, Search>,
+    /// What the command has found out about failures beyond the report, by their signatures.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub diagnoses: BTreeMap<String, serde_json::Value>,
 }
 
 /// The plan of a campaign, besides the settings that its report holds.
@@ -138,6 +142,7 @@ impl Record {
             plan,
             report,
             searches: BTreeMap::new(),
+            diagnoses: BTreeMap::new(),
         }
     }
 

@@ -171,6 +171,30 @@ impl Search {
         self.names.get(&seed).copied()
     }
 
+    /// The part that other shards need, to pool it while the campaign goes on.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_other_shards(&self) -> Search {
+        let LineHits { programs, ids, .. } = self.line_hits.clone();
+        Search {
+            corpus: self.corpus.clone(),
+            budgets: self.budgets.clone(),
+            programs: self.programs.clone(),
+            line_hits: LineHits { programs, ids, ..LineHits::default() },
+            ..Search::default()
+        }
+    }
+
+    /// Like [`Search::pool`], in the running search of the shard with this number.
+    pub(super) fn pool_in_shard(&mut self, number: u64, other: &Search) {
+        self.pool(other);
+        // A run that is under way may or may not report what has just become common. So all that
+        // would follow from such a report is taken over too.
+        self.budgets.open_kinds_of(&other.budgets);
+        self.line_hits.programs.extend(other.line_hits.programs.iter().cloned());
+        self.corpus.attempt_offset = Stream::new(NoiseSeed(number), "attempts", 0, 0).next_u64();
+    }
+
     /// Adds what another search of the same scenario has learnt.
     pub fn pool(&mut self, other: &Search) {
         self.corpus.pool(&other.corpus, self.runs);

@@ -55,12 +55,14 @@ impl Shard {
     pub const WHOLE: Shard = Shard { of: 1, number: 1 };
 
     /// Which part it is, counted from 1.
-    pub(super) fn number(self) -> u64 {
+    #[doc(hidden)]
+    pub fn number(self) -> u64 {
         self.number
     }
 
     /// The number of shards in the whole campaign.
-    pub(super) fn count(self) -> u64 {
+    #[doc(hidden)]
+    pub fn count(self) -> u64 {
         self.of
     }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::corpus::Lineage;
 use super::search::{Observed, Search};
 use super::seed_queue::Task;
-use super::{Failure, Found, RunName, Schedule as _, Subject};
+use super::{Failure, Found, RunName, Schedule as _, Shard, Subject};
 use crate::{Cancellation, Seed};
 
 /// A waiting worker looks this often whether it has been cancelled.
@@ -47,6 +47,15 @@ impl Searches {
     /// Looks at the searches. The campaign's threads wait meanwhile.
     pub fn read<T>(&self, look: impl FnOnce(&BTreeMap<String, Search>) -> T) -> T {
         look(&self.lock())
+    }
+
+    /// Adds what another shard has learnt of a scenario to the search of the shard `own`. It guides
+    /// the runs that are planned from now on, so only the campaign's observer may call this.
+    #[doc(hidden)]
+    pub fn pool_in_shard(&self, scenario: &str, own: Shard, other: &Search) {
+        if let Some(search) = self.lock().get_mut(scenario) {
+            search.pool_in_shard(own.number(), other);
+        }
     }
 
     /// Takes the last run of a subject that has failed. Its seed alone may not repeat it.

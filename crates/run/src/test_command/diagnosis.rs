@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use quorate_engine::campaign::{Case, Finding, NO_CHECK, Schedule as _, Signature, Tally};
 use quorate_engine::{Nanos, NoiseSeed, Seed, Stream};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::early_exit::{TEST_FAILED, TEST_HANGS};
 use crate::test_marks::{FAILED_PREFIX, WANTED_NETWORK, WANTED_UNSIMULATED_CALL};
@@ -38,7 +38,7 @@ pub enum Verdict {
 }
 
 /// How often a test has failed.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Rate {
     /// All runs of its program.
     pub runs: u64,

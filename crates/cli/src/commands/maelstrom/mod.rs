@@ -82,7 +82,7 @@ fn test(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
     let mut names = Vec::new();
     if let Some(bin) = &args.flags.bin {
         args.flags.ignored().iter().for_each(|text| output.warning(text));
-        let out = &args.campaign.out;
+        let out = &args.campaign.out_directory();
         let file = out.join(format!("maelstrom-{}.toml", args.flags.workload));
         let text = args.flags.cluster_file(bin, out)?;
         files::write(&file, text.as_bytes()).map_err(|error| {

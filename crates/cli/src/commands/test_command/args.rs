@@ -68,11 +68,14 @@ pub(crate) struct TestArgs {
     )]
     pub(super) command: Vec<String>,
     /// Write the results to this file too, as JUnit's XML
-    #[arg(long, value_name = "FILE", conflicts_with = "merge")]
+    #[arg(long, value_name = "FILE", conflicts_with = "shared")]
     pub(super) junit: Option<PathBuf>,
     /// Write which of the project's lines and functions were reached to this file, as LCOV
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "shared")]
     pub(super) lcov: Option<PathBuf>,
+    /// Let the search begin with what the campaign in DIR has learnt; may be given several times
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["merge", "seed"])]
+    pub(super) pool: Vec<PathBuf>,
     /// Store this variable in repro files, with this value or its present one; may be given several times
     ///
     /// The test gets your other variables too, but a repro file has only their names.

@@ -26,7 +26,7 @@ pub(crate) struct Cause {
     pub(super) switches: Vec<Switch>,
     /// For how long threads have to stall in all, if that is long.
     pub(super) long_stall: Option<Nanos>,
-    is_shrunk: bool,
+    pub(super) is_shrunk: bool,
 }
 
 impl Cause {

@@ -13,7 +13,7 @@ use quorate_cli_core::campaign::{self, CampaignArgs, Extras};
 use quorate_cli_core::exit_codes::Exit;
 use quorate_cli_core::flag_value_parsers::plural;
 use quorate_cli_core::output::Output;
-use quorate_engine::campaign::{Record, Report, Subject as _};
+use quorate_engine::campaign::{Ended, Record, Report, Subject as _};
 use quorate_history::Error;
 use quorate_run::Cluster;
 use quorate_run::test_command::{Verdict, no_tests, prepare};
@@ -59,13 +59,18 @@ fn run_campaign(args: &TestArgs, output: &Output) -> Result<Exit, Error> {
             own_exit.set(Exit::Undecided);
         }
         let suites = report.scenarios.iter().map(|it| Suite::of(it, report, &reporter));
-        write_junit(args, &Vec::from_iter(suites))
+        let lacks_shards =
+            !options.merge.is_empty() && matches!(report.ended, Ended::InPart | Ended::Stopped);
+        let missing = lacks_shards
+            .then(|| Suite::of_error("shards", "some shards have not ended".to_owned()));
+        write_junit(args, &Vec::from_iter(suites.chain(missing)))
     };
     let names = clusters.iter().map(|it| it.name().to_owned()).collect();
     let repeated = args.repeated();
     let extras = Extras {
         repeated: &repeated,
         show: &conclude,
+        pool: &args.pool,
         lcov_file: args.lcov.as_deref(),
         ..Default::default()
     };
@@ -84,6 +89,8 @@ fn clusters(
     let settings = args.settings()?;
     let record = options.resume.as_deref().map(Record::find).transpose()?;
     let out = record.as_deref().and_then(Path::parent).unwrap_or(&options.out);
+    // Shards continue each other's runs, so their programs need the same paths.
+    let out = options.shared.as_deref().unwrap_or(out);
     let mut clusters = Vec::new();
     for target in prepare(&args.command, &settings.environment, out, &|text| output.message(text))?
     {

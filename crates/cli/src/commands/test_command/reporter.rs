@@ -7,10 +7,11 @@ use quorate_cli_core::campaign::coverage::Covered;
 use quorate_cli_core::campaign::{Reporter, list_lines};
 use quorate_cli_core::flag_value_parsers::{RoundedNanos, count, plural};
 use quorate_cli_core::output::Paint;
+use quorate_engine::Nanos;
 use quorate_engine::campaign::{
     Ended, FailureReport, Finding, KNOWN_FAILURE_PREFIX, MarkList, NO_CHECK, Report, Tally,
 };
-use quorate_history::user_text::{printable, shell_word};
+use quorate_history::user_text::{printable, shell_path, shell_word};
 use quorate_run::test_command::{Rate, Verdict, test_of};
 use quorate_run::{Cluster, Plan, Switch, SwitchSide};
 use serde_json::{Value, json};
@@ -21,7 +22,7 @@ pub(super) struct TestReporter {
     paint: Paint,
     /// Whether the user wants no more runs than a verdict takes.
     is_quick: bool,
-    /// By their signatures. Those of a campaign's earlier parts are missing after `--resume`.
+    /// By their signatures.
     examined: RefCell<BTreeMap<String, Examined>>,
 }
 
@@ -30,6 +31,8 @@ struct Examined {
     sample: Rate,
     cause: Cause,
     text: String,
+    /// Whether another process has found it, and printed the text.
+    is_restored: bool,
 }
 
 impl TestReporter {
@@ -53,6 +56,14 @@ impl TestReporter {
             .get(&finding.signature)
             .map_or(&finding.message, |it| &it.text)
             .clone()
+    }
+
+    /// The command that replays a failure, unless this process has printed it with the report.
+    fn unprinted_replay(&self, finding: &Finding) -> Option<String> {
+        let is_unprinted =
+            self.examined.borrow().get(&finding.signature).is_none_or(|it| it.is_restored);
+        let repro = finding.repro.as_ref().filter(|_| is_unprinted)?;
+        Some(format!("quorate replay {}", shell_path(repro)))
     }
 
     fn line_of_failure(&self, report: &Report, finding: &Finding) -> String {
@@ -81,7 +92,7 @@ impl Reporter<Cluster> for TestReporter {
         let cause =
             if rate.verdict() == Verdict::Flaky { Cause::of(written) } else { Cause::default() };
         let text = failure_text::format(written, Some(rate), &cause);
-        let examined = Examined { sample, cause, text: text.clone() };
+        let examined = Examined { sample, cause, text: text.clone(), is_restored: false };
         self.examined.borrow_mut().insert(finding.signature.clone(), examined);
         text
     }
@@ -96,6 +107,24 @@ impl Reporter<Cluster> for TestReporter {
             line["long_stall_ns"] = json!(cause.long_stall.map(|it| it.as_nanos()));
             line["switches"] = cause.switches.iter().map(switch_to_json).collect();
         }
+    }
+
+    fn diagnosis(&self, finding: &Finding) -> Option<Value> {
+        let examined = self.examined.borrow();
+        let Examined { sample, cause, text, .. } = examined.get(&finding.signature)?;
+        let long_stall_ns = cause.long_stall.map(|it| it.as_nanos());
+        Some(json!({ "sample": sample, "long_stall_ns": long_stall_ns, "text": text }))
+    }
+
+    fn restore(&self, signature: &str, diagnosis: &Value) {
+        let long_stall = diagnosis["long_stall_ns"].as_u64().map(Nanos::from_nanos);
+        let examined = Examined {
+            sample: serde_json::from_value(diagnosis["sample"].clone()).unwrap_or_default(),
+            cause: Cause { long_stall, ..Cause::default() },
+            text: diagnosis["text"].as_str().unwrap_or_default().to_owned(),
+            is_restored: true,
+        };
+        self.examined.borrow_mut().insert(signature.to_owned(), examined);
     }
 
     fn summary(&self, report: &Report, covered: &Covered, resume: Option<&str>) -> String {
@@ -120,6 +149,8 @@ impl Reporter<Cluster> for TestReporter {
         }
         let gap = gap(report);
         rows.extend(gap.clone().map(|text| ("warning", text)));
+        let replays = report.failures.iter().filter_map(|it| self.unprinted_replay(it));
+        rows.extend(replays.map(|command| ("replay", command)));
         match report.failures.iter().find_map(test_of) {
             Some(name) => {
                 let flag = format!("--known-failure={}", shell_word(name));
@@ -132,7 +163,8 @@ impl Reporter<Cluster> for TestReporter {
         lines.extend(report.failures.iter().map(|finding| self.line_of_failure(report, finding)));
         if report.failures.is_empty() {
             let runs = plural(total.seeds, "run");
-            lines.push(match gap.is_some() || report.ended == Ended::Stopped {
+            let is_unfinished = matches!(report.ended, Ended::Stopped | Ended::InPart);
+            lines.push(match gap.is_some() || is_unfinished {
                 true => format!("{}: no failure in {runs} so far", self.paint.yellow("undecided")),
                 false => format!("{}: no failure in {runs}", self.paint.bold_green("passed")),
             });

@@ -1,0 +1,68 @@
+//! The directory that all shards of a campaign see: `--shared`.
+//!
+//! Shard K writes only below `DIR/K`, and replaces each file atomically. So shards need no locks,
+//! and one that is killed leaves nothing half written for the others.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use quorate_engine::campaign::Shard;
+use quorate_engine::files;
+use serde::{Deserialize, Serialize};
+
+const ENDING_FILE: &str = "ended.json";
+
+/// The output directory of one shard.
+pub(super) struct ShardFolder(PathBuf);
+
+/// Says that nobody should wait for a shard any more. One that was interrupted leaves none, since
+/// its scheduler may start it again.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Ending {
+    pub(super) shard: Shard,
+    /// Why it could not go on.
+    pub(super) error: Option<String>,
+}
+
+impl ShardFolder {
+    pub(super) fn new(shared: &Path, number: u64) -> ShardFolder {
+        ShardFolder(shared.join(number.to_string()))
+    }
+
+    /// Those of the shards that have begun, in the order of their numbers.
+    pub(super) fn all(shared: &Path) -> Vec<ShardFolder> {
+        let names = files::names(shared).unwrap_or_default();
+        let mut numbers = Vec::from_iter(names.iter().filter_map(|name| name.parse().ok()));
+        numbers.sort_unstable();
+        let folders = numbers.into_iter().map(|number| ShardFolder::new(shared, number));
+        folders.filter(|folder| folder.record().exists()).collect()
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.0
+    }
+
+    pub(super) fn record(&self) -> PathBuf {
+        self.0.join("campaign.json")
+    }
+
+    /// The file of what the shard knew of the scenario with this index, after so many runs.
+    pub(super) fn round(&self, scenario: usize, runs: u64) -> PathBuf {
+        self.0.join(format!("rounds/{scenario}-{runs}.json"))
+    }
+
+    pub(super) fn ending(&self) -> Option<Ending> {
+        serde_json::from_str(&files::read(&self.0.join(ENDING_FILE)).ok()?).ok()
+    }
+
+    pub(super) fn write_ending(&self, ending: &Ending) -> io::Result<()> {
+        files::replace(&self.0.join(ENDING_FILE), &serde_json::to_vec(ending)?)
+    }
+
+    pub(super) fn remove_ending(&self) -> io::Result<()> {
+        match files::remove(&self.0.join(ENDING_FILE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            removed => removed,
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! Shards with a `--shared` directory: what they learn from each other, and their merge.
+
+use std::collections::BTreeSet;
+use std::process::Stdio;
+
+use serde_json::Value;
+
+use crate::common::{Run, Workdir};
+use crate::prerequisites::may_trace;
+
+/// Each start draws a name, and its runs satisfy the assertion of that name. So a shard can reach a
+/// name of another only by going on from one of that shard's runs.
+pub(crate) const NAMED_STARTS: &str = r#"
+length = "400ms"
+time_unit = "10ms"
+settle = "0s"
+fails_on = "never"
+[faults]
+[nodes]
+ready = "up"
+command = '''
+echo up
+sleep 0.2
+exec >>$ANTITHESIS_SDK_LOCAL_OUTPUT
+echo '{"antithesis_assert":{"assert_type":"sometimes","message":"start {seed}","condition":true}}'
+exec sleep 9999999'''
+"#;
+
+fn folder() -> Option<Workdir> {
+    may_trace().then(|| Workdir::with("cluster.toml", NAMED_STARTS))
+}
+
+/// Runs the command of one of two shards.
+fn shard(folder: &Workdir, number: u32, args: &str) -> Run {
+    folder.run(&shard_command(number, args)).expect_code(0)
+}
+
+fn shard_command(number: u32, args: &str) -> String {
+    format!("run cluster.toml --from 1 --format json --shard {number}/2 {args}")
+}
+
+fn summary(run: &Run) -> Value {
+    run.json_lines().pop().expect("a summary")
+}
+
+fn names_of_starts(run: &Run) -> BTreeSet<String> {
+    let summary = summary(run);
+    let marks = summary["reached"].as_object().expect("marks").keys();
+    marks.filter(|mark| mark.starts_with("start ")).cloned().collect()
+}
+
+#[test]
+fn a_shard_goes_on_from_what_another_has_found() {
+    let Some(folder) = folder() else { return };
+    let first = shard(&folder, 1, "--seeds 90 --shared all --wait 1ms");
+    assert_eq!(first.stderr.matches("going on without late shards (2)").count(), 1, "{first}");
+    let found = names_of_starts(&first);
+    assert!(found.is_disjoint(&names_of_starts(&shard(&folder, 2, "--seeds 90 --out alone"))));
+    assert!(!found.is_disjoint(&names_of_starts(&shard(&folder, 2, "--seeds 90 --shared all"))));
+    let merged = folder.run("run --merge all --wait 1h --format json").expect_code(0);
+    assert_eq!(summary(&merged)["seeds"], 90);
+}
+
+#[test]
+fn shards_in_step_learn_the_same_at_any_number_of_jobs_and_after_a_restart() {
+    let Some(folder) = folder() else { return };
+    let together = |args: &str| {
+        let args = format!("{args} --wait 5m");
+        let mut other = folder.command(&shard_command(2, &args));
+        let mut other = other.stdout(Stdio::null()).spawn().expect("it starts");
+        shard(&folder, 1, &args);
+        assert!(other.wait().expect("it ends").success());
+    };
+    let corpus = |shared: &str| {
+        let record = folder.read(&format!("{shared}/1/campaign.json"));
+        serde_json::from_str::<Value>(&record).expect("JSON")["searches"]["cluster"]["corpus"]
+            .take()
+    };
+    together("--seeds 54 --shared all/a --jobs 1");
+    together("--seeds 54 --shared all/b --jobs 3");
+    assert!(corpus("all/a").is_object());
+    assert_eq!(corpus("all/a"), corpus("all/b"));
+
+    // A shard that is killed goes back to its last save, and pools the later rounds again.
+    together("--seeds 10 --shared all/c");
+    folder.write("all/b/1/campaign.json", &folder.read("all/c/1/campaign.json"));
+    assert!(shard(&folder, 1, "--seeds 54 --shared all/b").stderr.contains("after 5 schedules"));
+    assert_eq!(corpus("all/a"), corpus("all/b"));
+}
+
+#[test]
+fn the_rounds_of_a_damaged_or_foreign_shard_are_left_out() {
+    let Some(folder) = folder() else { return };
+    shard(&folder, 2, "--seeds 16 --shared damaged");
+    folder.write("damaged/2/rounds/0-8.json", "{");
+    let run = shard(&folder, 1, "--seeds 50 --shared damaged --wait 1h");
+    assert_eq!(run.stderr.matches("is not pooled: it is damaged").count(), 1, "{run}");
+
+    shard(&folder, 2, "--seeds 16 --shared foreign");
+    folder.write("cluster.toml", &NAMED_STARTS.replace("400ms", "500ms"));
+    let run = shard(&folder, 1, "--seeds 34 --shared foreign");
+    assert!(run.stderr.contains("is not pooled: its shard has other files"), "{run}");
+    let run = folder.run(&shard_command(2, "--seeds 16 --shared foreign")).expect_refusal();
+    assert!(run.stderr.contains("this shard began with other files or arguments"), "{run}");
+}
+
+#[test]
+fn a_restart_gives_a_shard_no_more_time() {
+    let Some(folder) = folder() else { return };
+    let start = || folder.run(&shard_command(1, "--for 200ms --shared all --wait 1h"));
+    let first = start();
+    let second = start();
+    assert!(second.stderr.contains("has used up its time"), "{second}");
+    assert_eq!(summary(&first)["seeds"], summary(&second)["seeds"]);
+}
+
+#[test]
+fn a_merge_of_tests_is_undecided_until_all_shards_have_passed() {
+    let Some(folder) = folder() else { return };
+    let test = |number| format!("test --from 1 --seeds 4 --shard {number}/2 --shared all -- true");
+    let merge = || folder.run("test --merge all --wait 1ms --junit all.xml");
+    folder.run(&test(1)).expect_code(0);
+    assert!(merge().expect_code(3).stdout.ends_with("undecided: no failure in 2 runs so far\n"));
+    assert!(folder.read("all.xml").contains("some shards have not ended"));
+    folder.run(&test(2)).expect_code(0);
+    assert!(merge().expect_code(0).stdout.ends_with("passed: no failure in 4 runs\n"));
+    assert!(!folder.read("all.xml").contains("<error"));
+}
+
+#[test]
+fn a_merge_has_the_verdict_of_a_failing_test() {
+    let Some(folder) = folder() else { return };
+    let found = folder.run("test --from 1 --no-shrink --shard 1/1 --shared all -- false");
+    let merged = folder.run("test --merge all").expect_code(1);
+    assert_eq!(merged.stdout.lines().last(), found.stdout.lines().last());
+    assert!(merged.stdout.contains("quorate replay all/1/false-1/repro.toml"), "{merged}");
+}
+
+#[test]
+fn a_merge_has_the_error_of_a_shard_that_could_not_run() {
+    let Some(folder) = folder() else { return };
+    folder.write("cluster.toml", "[nodes]\ncommand = './missing'\nready = 'up'\n");
+    folder.run("run cluster.toml --from 1 --shard 1/1 --shared all").expect_code(2);
+    let merged = folder.run("run --merge all --wait 1h").expect_code(2);
+    assert!(merged.stderr.contains("error: shard 1/1: "), "{merged}");
+}

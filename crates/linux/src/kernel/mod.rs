@@ -28,6 +28,7 @@ pub(crate) mod net;
 mod notices;
 mod open_files;
 pub(crate) mod output;
+pub(crate) mod placeholders;
 pub(crate) mod processes;
 pub(crate) mod processor_time;
 pub(crate) mod scheduler;

@@ -17,6 +17,7 @@ use super::fs::{Directory, InodeId};
 use super::ids::{AddressSpace, FileId, IdMap, JobId, ProcessId, ThreadId, TimerId};
 use super::limits::Limits;
 use super::notices::{Execution, ExitStatus, Service};
+use super::placeholders::Placeholders;
 use super::signals::SignalSet;
 use crate::container::ProcessRole;
 
@@ -65,6 +66,9 @@ pub struct Process {
     /// The last part of its program's path.
     pub name: String,
     pub(crate) execution: Arc<Execution>,
+    /// The stack pointer with which its program has begun.
+    pub(crate) start_of_stack: u64,
+    pub(crate) placeholders: Placeholders,
     pub(crate) parent: Option<ProcessId>,
     /// Only the first process of a container's command has one.
     pub(crate) role: Option<ProcessRole>,
@@ -167,6 +171,8 @@ impl Processes {
             suspends_parent: false,
             interval_timers: [None; 3],
             timers_created: 0,
+            start_of_stack: 0,
+            placeholders: Placeholders::default(),
             parent_death_signal: 0,
             nice: 0,
             start_time: 0,

@@ -29,6 +29,9 @@ use crate::kernel::signals::{Recipient, SignalInfo};
 use crate::kernel::world::World;
 use crate::tracee::Memory;
 
+/// No process has a descriptor of this number.
+const NO_DESCRIPTOR: u32 = u32::MAX;
+
 #[derive(Debug)]
 pub(super) struct Call<'a> {
     pub(super) kernel: &'a mut Kernel,
@@ -162,6 +165,7 @@ impl Call<'_> {
 /// Calls that Linux carries out.
 impl Call<'_> {
     pub(super) fn execute(&mut self, call: Sysno, arguments: &[u64]) -> Answer {
+        self.hide_spares_from(call, arguments);
         let (tracee, tracer) = self.tracees.get(self.thread);
         linux_answer(tracee.execute(tracer, call, arguments))
     }
@@ -283,9 +287,10 @@ impl Call<'_> {
         self.kernel.reserved_descriptors(self.process).any(|number| number == fd.0)
     }
 
-    /// Where Linux shows one of the caller's descriptors.
+    /// Where Linux shows one of the caller's descriptors. For a closed one the path leads nowhere.
     pub(super) fn host_link(&self, fd: Fd) -> PathBuf {
-        self.host_proc().join(format!("fd/{}", fd.0))
+        let number = if self.is_spare(self.process, fd.0) { NO_DESCRIPTOR } else { fd.0 };
+        self.host_proc().join(format!("fd/{number}"))
     }
 
     /// Whether Linux knows this descriptor.
@@ -302,6 +307,11 @@ impl Call<'_> {
     /// call has any effect.
     pub(super) fn require_free_descriptors(&self, count: usize) -> Answer<()> {
         let limit = self.limit(limits::NOFILE) as u32;
+        if count == 1
+            && self.kernel.processes[self.process].placeholders.next_spare(limit).is_some()
+        {
+            return Ok(());
+        }
         let is_free = |number: &u32| {
             self.kernel.descriptors.get(self.process, *number).is_none()
                 && self.host_link(Fd(*number)).symlink_metadata().is_err()
@@ -310,36 +320,116 @@ impl Call<'_> {
         require((0..limit).rev().filter(is_free).take(count).count() == count, Errno::EMFILE)
     }
 
-    /// Sets the lowest free number aside for the next [`Call::add_descriptor`].
-    pub(super) fn reserve_descriptor(&mut self) -> Answer<u32> {
+    /// Sets the lowest free number aside for the next [`Call::add_descriptor`], which has these flags.
+    pub(super) fn reserve_descriptor(&mut self, flags: OFlag) -> Answer<u32> {
         if let Some(number) = self.progress().reserved {
             return Ok(number);
         }
-        let number = self.execute(Sysno::eventfd2, &[0, libc::O_CLOEXEC as u64])?;
-        Ok(*self.progress().reserved.insert(number as u32))
+        let number = self.add_placeholder(flags)?;
+        Ok(*self.progress().reserved.insert(number))
     }
 
     /// Hands a reference to a file over to a new descriptor. `flags` may ask for close-on-exec and
     /// no blocking.
     pub(super) fn add_descriptor(&mut self, file: FileId, flags: OFlag) -> Answer {
         self.kernel.descriptors[file].flags |= flags & OFlag::O_NONBLOCK;
-        let on_exec = flags & OFlag::O_CLOEXEC;
-        let fd = match self.progress().reserved.take().map(u64::from) {
-            None => self.execute(Sysno::eventfd2, &[0, on_exec.bits() as u64]),
-            Some(fd) if on_exec.is_empty() => {
-                self.execute(Sysno::fcntl, &[fd, libc::F_SETFD as u64, 0]).map(|_| fd)
-            }
-            Some(fd) => Ok(fd),
-        };
+        let fd = self.progress().reserved.take().map_or_else(|| self.add_placeholder(flags), Ok);
         match fd {
-            Ok(fd) => self.kernel.set_descriptor(self.process, fd as u32, Some(file)),
+            Ok(fd) => self.kernel.set_descriptor(self.process, fd, Some(file)),
             Err(_) => self.kernel.release_file(file),
         }
-        fd
+        fd.map(u64::from)
     }
 
     pub(super) fn open(&mut self, kind: FileKind, flags: OFlag) -> Answer {
         let file = self.kernel.open(self.node, kind, flags);
         self.add_descriptor(file, flags)
+    }
+}
+
+/// Placeholders, and [their spares](crate::kernel::placeholders).
+impl Call<'_> {
+    fn add_placeholder(&mut self, flags: OFlag) -> Answer<u32> {
+        let closes_on_exec = flags.contains(OFlag::O_CLOEXEC);
+        let limit = self.limit(limits::NOFILE) as u32;
+        let number = match self.caller().placeholders.take_spare(limit) {
+            Some(spare)
+                if self.caller().placeholders.closes_on_exec(spare) == Some(closes_on_exec) =>
+            {
+                return Ok(spare);
+            }
+            Some(spare) => {
+                self.execute(
+                    Sysno::fcntl,
+                    &[spare.into(), libc::F_SETFD as u64, closes_on_exec.into()],
+                )?;
+                spare
+            }
+            None => {
+                let flags = (flags & OFlag::O_CLOEXEC).bits() as u64;
+                self.execute(Sysno::eventfd2, &[0, flags])? as u32
+            }
+        };
+        if !self.has_passed_call_pending() {
+            self.caller().placeholders.note_created(number);
+            self.caller().placeholders.note_flag(number, Some(closes_on_exec));
+        }
+        Ok(number)
+    }
+
+    pub(super) fn close_placeholder(&mut self, fd: Fd) -> Answer {
+        if !self.has_passed_call_pending() && self.caller().placeholders.keep(fd.0) {
+            return Ok(0);
+        }
+        // If the call passed, the placeholder would stay while other threads run.
+        self.execute(Sysno::close, &[fd.into()])
+    }
+
+    pub(super) fn is_spare(&self, process: ProcessId, number: u32) -> bool {
+        self.kernel.processes[process].placeholders.spares().contains(&number)
+    }
+
+    /// Comes before Linux carries out a call. Closes the spares if the call could notice them.
+    pub(super) fn hide_spares_from(&mut self, call: Sysno, arguments: &[u64]) {
+        let [fd, command] =
+            [0, 1].map(|at| arguments.get(at).map_or(NO_DESCRIPTOR, |it| *it as u32));
+        let placeholders = &mut self.caller().placeholders;
+        let spares = placeholders.spares();
+        let could_notice = match call {
+            Sysno::open
+            | Sysno::openat
+            | Sysno::dup
+            | Sysno::dup2
+            | Sysno::dup3
+            | Sysno::close_range => true,
+            Sysno::fcntl if matches!(command as i32, libc::F_DUPFD | libc::F_DUPFD_CLOEXEC) => true,
+            Sysno::eventfd2 => !spares.is_empty(),
+            // These are frequent, and have small numbers among their arguments.
+            Sysno::mprotect | Sysno::rt_sigreturn => false,
+            _ => arguments.iter().any(|argument| spares.contains(&(*argument as u32))),
+        };
+        match call {
+            _ if could_notice => self.close_spares(),
+            Sysno::close => placeholders.note_closed(fd),
+            Sysno::fcntl | Sysno::ioctl => placeholders.note_flag(fd, None),
+            _ => {}
+        }
+    }
+
+    /// It also forgets all that is known of the caller's other placeholders.
+    pub(super) fn close_spares(&mut self) {
+        let placeholders = std::mem::take(&mut self.caller().placeholders);
+        let (tracee, tracer) = self.tracees.get(self.thread);
+        for number in placeholders.spares() {
+            tracee.execute_before_own_call(tracer, Sysno::close, &[(*number).into()]);
+        }
+    }
+
+    /// Whether a thread's call was left to Linux, and may change the descriptors when that one goes on.
+    fn has_passed_call_pending(&self) -> bool {
+        self.kernel.processes[self.process].threads.iter().any(|thread| {
+            self.kernel.scheduler.progress(*thread).is_none()
+                && self.tracees[*thread].tracee.has_unanswered_call()
+        })
     }
 }

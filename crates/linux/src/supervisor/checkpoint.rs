@@ -64,7 +64,10 @@ impl Supervisor {
             );
             let mut threads =
                 Vec::from_iter(process.threads.iter().map(|it| tracees[*it].tracee.clone()));
-            let is_of_host = |descriptor| kernel.descriptors.get(id, descriptor).is_none();
+            let is_of_host = |descriptor| {
+                kernel.descriptors.get(id, descriptor).is_none()
+                    && !process.placeholders.spares().contains(&descriptor)
+            };
             let saved = SavedProcess::of(
                 &mut threads,
                 &mut tracees.tracer,

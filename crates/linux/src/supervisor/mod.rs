@@ -321,6 +321,11 @@ impl Supervisor {
             strace.before_call(id, call.memory, (number, registers));
         }
         let answer = calls::dispatch(&mut call, number, registers);
+        if let Err(NoResult::Passed) = answer
+            && let Some(name) = syscalls::Sysno::new(number as usize)
+        {
+            call.hide_spares_from(name, &registers);
+        }
         if let Some(strace) = &mut call.tracees.strace {
             strace.after_call(call.kernel, id, answer::state_after(&answer));
         }

@@ -1,6 +1,9 @@
 //! Carries out the instructions that would tell of the real processor. Programs see an AMD one of
 //! the level x86-64-v3 with AES, less what the host lacks.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
 use nix::libc::{self, user_regs_struct};
 use quorate_engine::NodeId;
 use raw_cpuid::native_cpuid::cpuid_count;
@@ -112,10 +115,7 @@ pub(super) fn flags() -> String {
 
 /// `eax`, `ebx`, `ecx` and `edx`.
 fn cpuid(leaf: u32, subleaf: u32, processors: u32) -> [u32; 4] {
-    let real = || {
-        let answer = cpuid_count(leaf, subleaf);
-        [answer.eax, answer.ebx, answer.ecx, answer.edx]
-    };
+    let real = || real_cpuid(leaf, subleaf);
     let features = |wanted: [u32; 4]| {
         let real = real();
         std::array::from_fn(|register| real[register] & wanted[register])
@@ -144,4 +144,18 @@ fn cpuid(leaf: u32, subleaf: u32, processors: u32) -> [u32; 4] {
         (LAST_EXTENDED_LEAF, _) => [0x3030, 0, processors - 1, 0],
         _ => [0; 4],
     }
+}
+
+/// In a virtual machine the instruction traps to the hypervisor, and each program's start asks again.
+fn real_cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
+    thread_local! {
+        static KNOWN: RefCell<BTreeMap<[u32; 2], [u32; 4]>> = RefCell::default();
+    }
+    // For the other leaves, programs leave any value in `ecx`.
+    let subleaf = if leaf == XSAVE_LEAF { subleaf } else { 0 };
+    let ask = || {
+        let answer = cpuid_count(leaf, subleaf);
+        [answer.eax, answer.ebx, answer.ecx, answer.edx]
+    };
+    KNOWN.with_borrow_mut(|known| *known.entry([leaf, subleaf]).or_insert_with(ask))
 }

@@ -119,12 +119,8 @@ impl Tracees {
         id: ThreadId,
         mut resume: impl FnMut(&mut Kernel, &mut Tracees) -> Stop,
     ) -> (Stop, Option<(Stall, Place)>) {
-        let process = kernel.processes[id].process;
         let tracee = &mut self.threads[id].tracee;
         self.breakpoints.prepare(kernel, id, tracee);
-        // Linux finds one thread at once, and looks at all parked processes otherwise.
-        tracee.is_leader =
-            id == process.first_thread() && kernel.processes[process].threads.len() > 1;
         loop {
             let stop = resume(kernel, self);
             let tracee = &mut self.threads[id].tracee;
@@ -196,6 +192,7 @@ impl Tracees {
         process.address_space = AddressSpace(kernel.world.new_id());
         let random = kernel.world.random(process.node).next_u128().to_le_bytes();
         thread.scratch = self.pages.install(&mut thread.tracee, &mut self.tracer, random)?;
+        process.start_of_stack = thread.tracee.registers.rsp;
         thread.tracee.replace_loaded_instructions();
         let (user, group) = (process.credentials.user, process.credentials.group);
         thread.tracee.replace_ids([user.real, user.effective, group.real, group.effective])

@@ -148,7 +148,7 @@ impl Tracee {
             return Err(io::ErrorKind::OutOfMemory.into());
         };
         self.finish(tracer);
-        Ok(self.child(tracer, tid, flags & libc::CLONE_THREAD == 0)?)
+        Ok(self.child(tracer, tid)?)
     }
 
     fn advise(

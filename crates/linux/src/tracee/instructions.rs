@@ -67,10 +67,13 @@ impl Tracee {
 
     /// Sets the breakpoints in a private mapping of a file that begins at `offset`.
     pub(crate) fn replace_instructions(&self, file: &Path, offset: u64, addresses: Range<u64>) {
+        let mut changes = Vec::new();
         for (at, bytes) in breakpoints(file).iter().filter(|(at, _)| *at >= offset) {
             let start = addresses.start.saturating_add(at - offset);
-            (start..addresses.end).zip(bytes).for_each(|(at, byte)| self.write_code(at, *byte));
+            changes.extend((start..addresses.end).zip(bytes.iter().copied()));
         }
+        changes.sort_unstable();
+        self.write_code_bytes(&changes);
     }
 
     /// The instruction whose breakpoint the thread has just hit, if any. The thread goes on after it.

@@ -84,20 +84,23 @@ pub(crate) fn launch_without_program(tracer: &mut Tracer) -> io::Result<(Tracee,
 }
 
 fn start_shell(tracer: &mut Tracer, directory: &Path) -> io::Result<Tracee> {
-    let waiting = Command::new(SHELL)
-        .args(["-c", "read -r line"])
+    let mut waiting = Command::new(SHELL)
+        .args(["-c", "exec >/dev/null; read -r line"])
         .env_clear()
         .current_dir(directory)
         // ^C at the terminal is for the campaign alone.
         .process_group(0)
         .stdin(Stdio::piped())
-        .stdout(Stdio::null())
+        .stdout(Stdio::piped())
         .stderr(Stdio::null())
         .spawn()?;
     let tid = Pid::from_raw(waiting.id() as i32);
     tracer.adopt(tid);
+    // The shell closes its output once it is loaded. Tracing it until then would take some 70 stops.
+    io::copy(waiting.stdout.as_mut().expect("it is a pipe"), &mut io::sink())?;
     let mut tracee = attach(tracer, tid)?;
     prepare(&mut tracee, tracer)?;
+    tracee.is_filtered = true;
     Ok(tracee)
 }
 
@@ -202,6 +205,7 @@ fn attach(tracer: &mut Tracer, tid: Pid) -> nix::Result<Tracee> {
         let begins = tracee.registers.rax as i64 == -i64::from(libc::ENOSYS);
         if stop == Stop::CallBoundary && begins && (number, file) == (Sysno::read.id() as u64, 0) {
             tracee.is_before_call = true;
+            tracee.is_filtered = false;
             tracee.syscall_at = tracee.registers.rip - super::SYSCALL_BYTES;
             return Ok(tracee);
         }
@@ -211,22 +215,14 @@ fn attach(tracer: &mut Tracer, tid: Pid) -> nix::Result<Tracee> {
 
 /// Removes sources of nondeterminism, and installs the filter.
 fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
+    tracee.set_limit(libc::RLIMIT_STACK, STACK_BYTES).ok_or(Errno::EPERM)?;
+    tracee.set_limit(libc::RLIMIT_NOFILE, MAX_OPEN_FILES).ok_or(Errno::EPERM)?;
+    tracee.forbid_core_files().ok_or(Errno::EPERM)?;
     let (memory, scratch) = (tracee.memory(), tracee.registers.rsp - SCRATCH_BELOW_STACK);
     let mut execute = |call, arguments: &[u64]| match tracee.execute(tracer, call, arguments) {
         failed @ ..0 => Err(Errno::from_raw(-failed as i32)),
         _ => Ok(()),
     };
-    let limits = [
-        (libc::RLIMIT_STACK, STACK_BYTES),
-        (libc::RLIMIT_NOFILE, MAX_OPEN_FILES),
-        (libc::RLIMIT_CORE, 0),
-    ];
-    for (resource, wanted) in limits {
-        execute(Sysno::getrlimit, &[resource.into(), scratch])?;
-        let [_, hard] = memory.read_words(scratch)?;
-        memory.write_words(scratch, [wanted.min(hard), hard])?;
-        execute(Sysno::setrlimit, &[resource.into(), scratch])?;
-    }
     // Linux would change the action of a blocked signal to report a breakpoint.
     memory.write_words(scratch, [0])?;
     execute(Sysno::rt_sigprocmask, &[libc::SIG_SETMASK as u64, scratch, 0, 8])?;
@@ -238,6 +234,11 @@ fn prepare(tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<()> {
     memory.write_words(scratch, [filter.len() as u64 / 8, scratch + 16])?;
     memory.write(scratch + 16, &filter)?;
     execute(Sysno::prctl, &[libc::PR_SET_SECCOMP as u64, libc::SECCOMP_MODE_FILTER.into(), scratch])
+}
+
+/// Whether the filter stops a thread at this call, whatever the arguments.
+pub(super) fn is_always_traced(call: Sysno) -> bool {
+    !UNTRACED_CALLS.contains(&call) && !matches!(call, Sysno::mmap | Sysno::mprotect)
 }
 
 /// The filter's instructions. They stop a thread at every call but the untraced ones, anonymous

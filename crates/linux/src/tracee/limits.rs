@@ -27,6 +27,11 @@ impl Tracee {
         Some(old.ok()?.current.unwrap_or(u64::MAX))
     }
 
+    pub(super) fn forbid_core_files(&self) -> Option<()> {
+        let none = Rlimit { current: Some(0), ..getrlimit(Resource::Core) };
+        prlimit(Pid::from_raw(self.tid.as_raw()), Resource::Core, none).ok().map(drop)
+    }
+
     /// Opens the file whose path is at this address, even if the program has used up its
     /// descriptors. The result is that of `open`.
     pub(crate) fn open_beyond_limit(&mut self, tracer: &mut Tracer, path: u64, flags: i32) -> i64 {

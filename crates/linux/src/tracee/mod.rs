@@ -71,8 +71,8 @@ pub(crate) struct Tracee {
     number: u64,
     /// The address of an instruction `syscall` in its memory.
     syscall_at: u64,
-    /// Whether it is its process's first thread, and others may end with it.
-    pub(crate) is_leader: bool,
+    /// Whether it has the seccomp filter yet.
+    is_filtered: bool,
 }
 
 impl Tracee {
@@ -87,7 +87,7 @@ impl Tracee {
             is_before_call: false,
             number,
             syscall_at,
-            is_leader: true,
+            is_filtered: true,
         })
     }
 
@@ -101,12 +101,16 @@ impl Tracee {
         (self.number, [rdi, rsi, rdx, r10, r8, r9])
     }
 
+    /// Whether Linux would carry out a system call if the thread went on.
+    pub(crate) fn has_unanswered_call(&self) -> bool {
+        self.is_before_call && self.registers.orig_rax != NO_CALL
+    }
+
     /// Has Linux carry out the thread's own system call, if it stands before one that is not
     /// answered.
     pub(crate) fn complete_call(&mut self, tracer: &mut Tracer) {
         let (number, arguments) = self.call();
-        let is_unanswered = self.is_before_call && self.registers.orig_rax != NO_CALL;
-        if let Some(call) = Sysno::new(number as usize).filter(|_| is_unanswered) {
+        if let Some(call) = Sysno::new(number as usize).filter(|_| self.has_unanswered_call()) {
             let result = self.execute(tracer, call, &arguments);
             match (call, ptrace::getregs(self.tid)) {
                 (Sysno::rt_sigreturn, Ok(restored)) => self.registers = restored,
@@ -175,9 +179,7 @@ impl Tracee {
     /// The watchdog's signal has come too late, and would cut the thread's call short. So the thread
     /// leaves the call, which lets the signal arrive, and enters it again.
     fn discard_interruption(&mut self, tracer: &mut Tracer) -> Stop {
-        let before = self.clone();
-        self.execute(tracer, Sysno::getpid, &[]);
-        self.become_like(&before, tracer);
+        self.execute_before_own_call(tracer, Sysno::getpid, &[]);
         Stop::Call
     }
 
@@ -193,8 +195,7 @@ impl Tracee {
             let _ = ptrace::setregs(self.tid, self.registers);
         }
         let _ = how(self.tid);
-        let stop =
-            if self.is_leader { tracer.wait_for(self.tid) } else { tracer.wait_only_for(self.tid) };
+        let stop = tracer.wait_only_for(self.tid);
         self.registers = ptrace::getregs(self.tid).unwrap_or(self.registers);
         self.is_before_call = stop == Stop::Call;
         if self.is_before_call {
@@ -209,6 +210,18 @@ impl Tracee {
     pub(crate) fn execute(&mut self, tracer: &mut Tracer, call: Sysno, arguments: &[u64]) -> i64 {
         let stop = self.begin(tracer, call, arguments);
         self.result(stop)
+    }
+
+    /// Like [`Tracee::execute`], but the thread's own call can still be left to Linux afterwards.
+    pub(crate) fn execute_before_own_call(
+        &mut self,
+        tracer: &mut Tracer,
+        call: Sysno,
+        arguments: &[u64],
+    ) {
+        let before = self.clone();
+        self.execute(tracer, call, arguments);
+        self.become_like(&before, tracer);
     }
 
     /// Like [`Tracee::execute`], but returns early if the call creates a thread or replaces the
@@ -228,10 +241,14 @@ impl Tracee {
         (self.is_before_call, self.is_dirty) = (false, true);
         let _ = ptrace::setregs(self.tid, changed);
         tracer.watchdog.restart();
-        if !was_before_call && let gone @ Stop::Gone(_) = self.next_boundary(tracer) {
+        if !was_before_call && let gone @ Stop::Gone(_) = self.enter_call(tracer, call) {
             return gone;
         }
-        let stop = self.next_boundary(tracer);
+        let wait = match call {
+            Sysno::execve | Sysno::execveat => Tracer::wait_for,
+            _ => Tracer::wait_only_for,
+        };
+        let stop = self.next_boundary(tracer, wait);
         let spawns = matches!(call, Sysno::clone | Sysno::clone3 | Sysno::fork | Sysno::vfork);
         // A late signal of the watchdog may be pending, which was meant for another thread.
         if spawns && stop == Stop::CallBoundary && self.result(stop) == -ERESTARTNOINTR {
@@ -240,9 +257,22 @@ impl Tracee {
         stop
     }
 
+    /// Runs to the beginning of a call. If the filter stops the thread there, no other stop is needed.
+    fn enter_call(&mut self, tracer: &mut Tracer, call: Sysno) -> Stop {
+        if !self.is_filtered || !launch::is_always_traced(call) {
+            return self.next_boundary(tracer, Tracer::wait_only_for);
+        }
+        loop {
+            let _ = ptrace::cont(self.tid, None);
+            if let stop @ (Stop::Call | Stop::Gone(_)) = tracer.wait_only_for(self.tid) {
+                return stop;
+            }
+        }
+    }
+
     /// Waits for the end of a call that [`Tracee::begin`] has left under way.
     pub(crate) fn finish(&mut self, tracer: &mut Tracer) -> i64 {
-        let stop = self.next_boundary(tracer);
+        let stop = self.next_boundary(tracer, Tracer::wait_only_for);
         self.result(stop)
     }
 
@@ -253,14 +283,14 @@ impl Tracee {
     }
 
     /// Runs to the beginning or the end of a system call, or to an event within it.
-    fn next_boundary(&mut self, tracer: &mut Tracer) -> Stop {
+    fn next_boundary(&mut self, tracer: &mut Tracer, wait: fn(&mut Tracer, Pid) -> Stop) -> Stop {
         loop {
             let _ = ptrace::syscall(self.tid, None);
-            match tracer.wait_for(self.tid) {
+            match wait(tracer, self.tid) {
                 // No signal of the simulation is under way now.
                 Stop::Call | Stop::Signal(_) | Stop::Interrupted => {}
                 Stop::Exec(leader) => {
-                    (self.tid, self.is_leader) = (leader, true);
+                    self.tid = leader;
                     return Stop::Exec(leader);
                 }
                 stop => return stop,
@@ -269,18 +299,12 @@ impl Tracee {
     }
 
     /// The thread that this one has just made. It returns from the call with this one's registers.
-    pub(crate) fn child(
-        &self,
-        tracer: &mut Tracer,
-        tid: Pid,
-        is_leader: bool,
-    ) -> nix::Result<Tracee> {
-        tracer.wait_for(tid);
+    pub(crate) fn child(&self, tracer: &mut Tracer, tid: Pid) -> nix::Result<Tracee> {
+        tracer.wait_only_for(tid);
         let mut child = Tracee::stopped(tid, self.syscall_at)?;
         let user_regs_struct { rsp, fs_base, .. } = child.registers;
         child.registers = user_regs_struct { rsp, fs_base, ..self.registers };
         child.answer(0);
-        child.is_leader = is_leader;
         Ok(child)
     }
 }

@@ -13,7 +13,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use rustix::process::{WaitOptions, wait, waitpid};
 
-use super::watchdog::{Stuck, Watchdog, state_of};
+use super::watchdog::{Stuck, Watchdog, is_first_of_its_process, state_of};
 use super::{Counter, UntracedCall};
 
 /// Why a thread has stopped.
@@ -170,9 +170,13 @@ impl Tracer {
         stop
     }
 
-    /// Waits for the next stop of a thread that is not its process's first, and does not replace
-    /// the program. Linux then need not look at all the others.
+    /// Waits for the next stop of a thread that does not replace its program. Linux then need not
+    /// look at all the others, of which checkpoints have hundreds. If the thread's process is killed
+    /// meanwhile, the watchdog reaps the rest of it.
     pub(super) fn wait_only_for(&mut self, tid: Pid) -> Stop {
+        if let Some(stop) = self.unseen.remove(&tid) {
+            return stop;
+        }
         self.watchdog.waits_for(Some(tid));
         let stop = self.alive.contains(&tid).then(|| self.next_stop(Some(tid))).flatten();
         self.watchdog.waits_for(None);
@@ -188,6 +192,9 @@ impl Tracer {
         let (tid, status) = (Pid::from_raw(tid.as_raw_nonzero().get()), status.as_raw());
         if !libc::WIFSTOPPED(status) {
             self.alive.remove(&tid);
+            for reaped in self.watchdog.take_reaped() {
+                self.alive.remove(&reaped);
+            }
             PARKED.with_borrow_mut(|parked| parked.remove(&tid));
             self.zombies.extend(kill(tid, None).is_ok().then_some(tid));
             return Some((tid, Stop::Gone(status)));
@@ -253,12 +260,6 @@ pub fn adopt_orphans() {
 /// Campaigns report the processor time of the programs as well.
 fn charge_process_of(thread: Pid) {
     state_of(thread).into_iter().for_each(|state| quorate_engine::stopwatch::charge(state.used));
-}
-
-/// A process has the id of its first thread.
-fn is_first_of_its_process(thread: Pid) -> bool {
-    std::fs::read_to_string(format!("/proc/{thread}/status"))
-        .is_ok_and(|status| status.contains(&format!("\nTgid:\t{thread}\n")))
 }
 
 /// Keeps the calling thread and its children on one processor. They take turns anyway, and a turn

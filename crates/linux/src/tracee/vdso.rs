@@ -16,14 +16,18 @@ use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::FileExt as _;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::ptrace;
 use rustix::fs::{MemfdFlags, memfd_create};
 use syscalls::Sysno;
+use vm_memory::{FileOffset, MmapRegion, VolatileMemory as _};
 
 use super::{Mapping, Memory, Tracee, Tracer};
+use crate::PAGE_BYTES;
 
 /// The maximum number of readings between two stops.
 pub(crate) const MAX_CLOCK_READS: u64 = 400;
@@ -114,14 +118,20 @@ const CODE: [u8; 0xe0] = [
 
 /// The pages that the tracer shares with all processes of a run.
 #[derive(Debug)]
-pub(crate) struct SharedPages(File);
+pub(crate) struct SharedPages {
+    file: Arc<File>,
+    /// The tracer maps the clock's page too, which saves two system calls in each turn.
+    clock: MmapRegion,
+}
 
 impl SharedPages {
     pub(crate) fn new() -> io::Result<SharedPages> {
-        let file = File::from(memfd_create(NAME, MemfdFlags::CLOEXEC)?);
+        let file = Arc::new(File::from(memfd_create(NAME, MemfdFlags::CLOEXEC)?));
         file.set_len(SIZE)?;
         file.write_all_at(&CODE, 0)?;
-        Ok(SharedPages(file))
+        let start = FileOffset::from_arc(Arc::clone(&file), CLOCK_OFFSET);
+        let clock = MmapRegion::from_file(start, PAGE_BYTES as usize).map_err(io::Error::other)?;
+        Ok(SharedPages { file, clock })
     }
 
     pub(crate) fn is_mapped_by(mapping: &Mapping) -> bool {
@@ -136,17 +146,20 @@ impl SharedPages {
 
     /// What the monotonic clock has shown last.
     pub(crate) fn last_reading(&self) -> u64 {
-        let mut bytes = [0; 8];
-        self.0.read_exact_at(&mut bytes, CLOCK_OFFSET).expect("the pages are in memory");
-        u64::from_le_bytes(bytes)
+        self.clock_word(0).load(Relaxed)
     }
 
     /// Sets the clocks for the thread that runs next, after how many readings it stops, and how many
     /// nanoseconds each takes.
     pub(crate) fn set_clocks(&self, monotonic: u64, real_time: u64, readings: u64, step: u64) {
-        let words =
-            [monotonic, real_time.wrapping_sub(monotonic), readings, step].map(u64::to_le_bytes);
-        self.0.write_all_at(words.as_flattened(), CLOCK_OFFSET).expect("the pages are in memory");
+        let words = [monotonic, real_time.wrapping_sub(monotonic), readings, step];
+        for (index, word) in words.into_iter().enumerate() {
+            self.clock_word(index).store(word, Relaxed);
+        }
+    }
+
+    fn clock_word(&self, index: usize) -> &AtomicU64 {
+        self.clock.get_atomic_ref(index * size_of::<u64>()).expect("the word is in the page")
     }
 
     /// Prepares a thread whose `execve` has just loaded a program: its vDSO, its time stamp
@@ -180,7 +193,7 @@ impl SharedPages {
     }
 
     fn map(&self, tracee: &mut Tracee, tracer: &mut Tracer) -> nix::Result<u64> {
-        let (memory, mut path) = (tracee.memory(), SharedPages::path_of(&self.0));
+        let (memory, mut path) = (tracee.memory(), SharedPages::path_of(&self.file));
         let on_stack = tracee.registers.rsp - 256;
         memory.write(on_stack, &path)?;
         let checked = |result: i64| match result {
@@ -213,18 +226,20 @@ pub(super) fn auxiliary_value(memory: Memory, stack: u64, kind: u64) -> nix::Res
 /// and the environment.
 pub(super) fn auxiliary_entry(memory: Memory, stack: u64, kind: u64) -> nix::Result<u64> {
     let [arguments] = memory.read_words(stack)?;
-    let mut at = stack + 8 * (arguments + 2);
-    while memory.read_words(at)? != [0] {
-        at += 8;
-    }
-    for pair in (at + 8..).step_by(16) {
-        match memory.read_words(pair)? {
-            [libc::AT_NULL, _] => break,
-            [found, _] if found == kind => return Ok(pair),
-            _ => {}
-        }
-    }
-    Err(Errno::ENOEXEC)
+    let environment = words_from(memory, stack + 8 * (arguments + 2));
+    let vector = environment.skip_while(|(_, word)| *word != 0).skip(1);
+    let mut kinds = vector.step_by(2).take_while(|(_, found)| *found != libc::AT_NULL);
+    kinds.find(|(_, found)| *found == kind).map(|(address, _)| address).ok_or(Errno::ENOEXEC)
+}
+
+/// The addresses and values of the words up to the end of a mapping. It reads many at once.
+fn words_from(memory: Memory, start: u64) -> impl Iterator<Item = (u64, u64)> {
+    /// Enough for the auxiliary vector and 80 variables.
+    const CHUNK_BYTES: usize = 1024;
+    let read = move |address| memory.read_mapped(&[(address, CHUNK_BYTES)]).ok();
+    let chunks = (start..).step_by(CHUNK_BYTES).map_while(read);
+    let words = chunks.flat_map(|bytes| bytes.as_chunks().0.to_vec()).map(u64::from_le_bytes);
+    (start..).step_by(8).zip(words)
 }
 
 /// The offset of a function in the image of the vDSO, by the ELF file's dynamic section.

@@ -7,9 +7,11 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
+use nix::libc;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use quorate_engine::Cancellation;
+use rustix::process::{WaitOptions, waitpid};
 
 use super::Tracee;
 use crate::PAGE_BYTES;
@@ -55,6 +57,8 @@ struct Shared {
     /// Whether there has been a check since the tracer has asked.
     has_ticked: AtomicBool,
     stuck: OnceLock<Stuck>,
+    /// The threads that the watchdog has reaped, until the tracer learns of them.
+    reaped: Mutex<Vec<Pid>>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -67,6 +71,10 @@ enum Interruption {
 }
 
 impl Shared {
+    fn reaped(&self) -> MutexGuard<'_, Vec<Pid>> {
+        self.reaped.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn interruption(&self) -> MutexGuard<'_, Interruption> {
         self.interruption.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -96,6 +104,25 @@ impl Watched {
             self.interrupted_at = used;
             *state = Interruption::Sent(if used < spin_limit { used } else { Duration::MAX });
             let _ = kill(self.thread(), Signal::SIGSTOP);
+        }
+    }
+
+    /// Linux reports the end of a process's first thread only after the others are reaped, and the
+    /// tracer may wait for that one alone. It ends only with its process, so they are ending too.
+    fn reap_siblings_if_killed(&self, shared: &Shared) {
+        let first = self.thread();
+        let mut reaped = shared.reaped();
+        let is_killed = shared.wait.load(Relaxed) == self.wait
+            && state_of(first).is_some_and(|state| state.is_zombie)
+            && is_first_of_its_process(first);
+        if !is_killed {
+            return;
+        }
+        let options = WaitOptions::from_bits_retain((libc::__WALL | libc::WNOHANG) as u32);
+        for thread in threads_of(first).into_iter().filter(|thread| *thread != first) {
+            if let Ok(Some(_)) = waitpid(rustix::process::Pid::from_raw(thread.as_raw()), options) {
+                reaped.push(thread);
+            }
         }
     }
 
@@ -141,6 +168,7 @@ impl Watchdog {
                     let was_cancelled = own.is_cancelled.swap(cancellation.is_due(), Relaxed);
                     own.has_ticked.store(true, Relaxed);
                     watched.kill_if_stuck(&own, memory_bytes, was_cancelled);
+                    watched.reap_siblings_if_killed(&own);
                 }
             }
         };
@@ -171,6 +199,10 @@ impl Watchdog {
         self.shared.wait.store(u64::from(self.waits) << 32 | thread, Relaxed);
     }
 
+    pub(super) fn take_reaped(&self) -> Vec<Pid> {
+        std::mem::take(&mut self.shared.reaped())
+    }
+
     pub(super) fn is_cancelled(&self) -> bool {
         self.shared.is_cancelled.load(Relaxed)
     }
@@ -187,6 +219,7 @@ impl Watchdog {
 /// Of a thread, and of its process.
 pub(super) struct State {
     is_asleep: bool,
+    is_zombie: bool,
     /// Processor time.
     pub(super) used: Duration,
     resident_bytes: u64,
@@ -216,6 +249,19 @@ fn time_used_by(thread: Pid) -> Option<Duration> {
     }
 }
 
+/// A process has the id of its first thread.
+pub(super) fn is_first_of_its_process(thread: Pid) -> bool {
+    let status = std::fs::read(format!("/proc/{thread}/status")).unwrap_or_default();
+    String::from_utf8_lossy(&status).contains(&format!("\nTgid:\t{thread}\n"))
+}
+
+fn threads_of(process: Pid) -> Vec<Pid> {
+    let entries =
+        std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
+    let ids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    ids.map(Pid::from_raw).collect()
+}
+
 pub(super) fn state_of(thread: Pid) -> Option<State> {
     let stat = std::fs::read(format!("/proc/{thread}/stat")).ok()?;
     let stat = String::from_utf8_lossy(&stat);
@@ -223,6 +269,7 @@ pub(super) fn state_of(thread: Pid) -> Option<State> {
     let number = |field: usize| fields.get(field)?.parse::<u32>().ok();
     Some(State {
         is_asleep: fields.first() == Some(&"S"),
+        is_zombie: fields.first() == Some(&"Z"),
         used: TICK * (number(11)? + number(12)?),
         resident_bytes: u64::from(number(21)?) * PAGE_BYTES,
     })

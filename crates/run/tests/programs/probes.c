@@ -2,13 +2,16 @@
 #define _GNU_SOURCE
 #include <cpuid.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/futex.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -224,6 +227,39 @@ static void processor_limit(void) {
     printf("killed by: %d\n", WTERMSIG(status));
 }
 
+// Creates or closes a descriptor, and now and then does something else with one.
+static int use_descriptor(int fd, unsigned choice) {
+    char path[32];
+    int status = 0;
+    snprintf(path, sizeof path, "/proc/self/%s/%d", choice % 2 ? "fd" : "fdinfo", fd);
+    switch (choice % 100) {
+    case 0: return open("/bin/sh", O_RDONLY);
+    case 1: return dup(fd);
+    case 2: return dup2(1, fd);
+    case 3: return fcntl(fd, F_SETFD, FD_CLOEXEC);
+    case 4 ... 9: return fcntl(fd, F_GETFD);
+    case 10 ... 15: return access(path, F_OK);
+    case 16 ... 19: return poll(&(struct pollfd){.fd = fd}, 1, 0);
+    case 20:
+        if (fork() == 0) _exit(dup(1));
+        wait(&status);
+        return status;
+    case 21 ... 49: return eventfd(0, choice % 2 ? EFD_CLOEXEC : 0);
+    default: return access(path, F_OK) == 0 ? close(fd) : -1;
+    }
+}
+
+// A closed descriptor is gone for every call, and a new one gets the lowest free number.
+static void descriptor_numbers(void) {
+    unsigned seed = 1;
+    for (int fd = 3; fd < 16; fd++) close(fd);
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){16, 16});
+    for (int turn = 1; turn <= 2000; turn++) {
+        int fd = 3 + rand_r(&seed) % 13;
+        printf("%d%c", use_descriptor(fd, (unsigned)rand_r(&seed)), turn % 20 ? ' ' : '\n');
+    }
+}
+
 // A file is read and written up to the first bad address.
 static void half_mapped_buffer(void) {
     char *buffer = mmap(NULL, 8192, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
@@ -233,6 +269,20 @@ static void half_mapped_buffer(void) {
     printf("read: %zd\n", read(file, buffer, 8192));
 }
 
+static void *wait_for_ever(void *unused) {
+    pause();
+    return unused;
+}
+
+// The first thread takes a gibibyte without a call, while another one lives.
+static void growing_threads(void) {
+    pthread_t thread;
+    pthread_create(&thread, NULL, wait_for_ever, NULL);
+    int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE;
+    for (int turn = 0; turn < 1024; turn++) mmap(NULL, 1 << 20, PROT_WRITE, flags, -1, 0);
+    while (1) sched_yield();
+}
+
 int main(int count, char **arguments) {
     const char *name = count == 2 ? arguments[1] : "";
     if (strcmp(name, "dying-owner") == 0) dying_owner();
@@ -240,11 +290,13 @@ int main(int count, char **arguments) {
     if (strcmp(name, "changes-of-children") == 0) changes_of_children();
     if (strcmp(name, "processor") == 0) processor();
     if (strcmp(name, "endless-threads") == 0) endless_threads();
+    if (strcmp(name, "growing-threads") == 0) growing_threads();
     if (strcmp(name, "thread-names") == 0) thread_names();
     if (strcmp(name, "stopped-wait") == 0) stopped_wait();
     if (strcmp(name, "ignored-timer") == 0) ignored_timer();
     if (strcmp(name, "processor-timers") == 0) processor_timers();
     if (strcmp(name, "processor-limit") == 0) processor_limit();
+    if (strcmp(name, "descriptor-numbers") == 0) descriptor_numbers();
     if (strcmp(name, "half-mapped-buffer") == 0) half_mapped_buffer();
     return 0;
 }

@@ -8,12 +8,13 @@ use libtest_mimic::Trial;
 use tempfile::TempDir;
 
 use crate::simulated_linux::{printed, script};
-use crate::{run, tests};
+use crate::{cluster, run, tests};
 
 pub(crate) fn tests() -> Vec<Trial> {
     tests![
         processes_wait_for_each_other_as_in_linux,
         the_processor_follows_the_seed,
+        a_first_thread_that_is_killed_in_its_turn_ends_the_run,
         endless_threads_are_refused
     ]
 }
@@ -51,6 +52,7 @@ fn processes_wait_for_each_other_as_in_linux() {
         "processor-timers",
         "processor-limit",
         "half-mapped-buffer",
+        "descriptor-numbers",
     ];
     for name in names {
         let real =
@@ -79,4 +81,11 @@ fn endless_threads_are_refused() {
     let (_folder, program) = build_probes();
     let refusal = run(&script(&format!("{program} endless-threads")), 1).unwrap_err();
     assert!(refusal.contains("`probes` starts another thread"), "{refusal}");
+}
+
+fn a_first_thread_that_is_killed_in_its_turn_ends_the_run() {
+    let (_folder, program) = build_probes();
+    let nodes = format!("[nodes]\ncommand = '{program} growing-threads'\nmemory_size = '64MiB'");
+    let refusal = run(&cluster(&format!("{nodes}\n[faults]")), 1).unwrap_err();
+    assert!(refusal.contains("64 MiB"), "{refusal}");
 }

@@ -14,8 +14,7 @@ use crate::supervisor::call::Call;
 pub(super) fn close(call: &mut Call<'_>, fd: Fd) -> Answer {
     call.file_or_place(fd)?;
     call.kernel.set_descriptor(call.process, fd.0, None);
-    // If the call passed, the placeholder would stay while other threads run.
-    call.execute(Sysno::close, &[fd.into()])
+    call.close_placeholder(fd)
 }
 
 pub(super) fn close_range(call: &mut Call<'_>, first: Fd, last: Fd, flags: u32) -> Answer {

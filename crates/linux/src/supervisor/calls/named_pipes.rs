@@ -20,7 +20,7 @@ pub(super) fn open(call: &mut Call<'_>, inode: InodeId, pipe: u32, flags: OFlag)
         return call.add_descriptor(end, flags);
     }
     // An end that waits counts already.
-    let number = call.reserve_descriptor().inspect_err(|_| call.kernel.release_file(end))?;
+    let number = call.reserve_descriptor(flags).inspect_err(|_| call.kernel.release_file(end))?;
     call.progress().held.insert(number, end);
     block([WaitKey::File(end)], OnSignal::Restart)
 }

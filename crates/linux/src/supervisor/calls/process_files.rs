@@ -184,7 +184,8 @@ fn descriptors(call: &Call<'_>, task: Task) -> Vec<u32> {
     }
     let open =
         call.host_proc_of(task.process).join("fd").read_dir().into_iter().flatten().flatten();
-    open.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
+    let numbers = open.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    numbers.filter(|number| !call.is_spare(task.process, *number)).collect()
 }
 
 fn text_of_link(call: &mut Call<'_>, target: Target) -> PathBuf {
@@ -207,6 +208,9 @@ fn text_of_link(call: &mut Call<'_>, target: Target) -> PathBuf {
 
 /// The position and the flags of a descriptor.
 fn descriptor_info(call: &mut Call<'_>, id: ProcessId, number: u32) -> Option<String> {
+    if call.is_spare(id, number) {
+        return None;
+    }
     let real =
         std::fs::read_to_string(call.host_proc_of(id).join(format!("fdinfo/{number}"))).ok()?;
     let Some(file) = call.kernel.descriptors.get(id, number) else {

@@ -214,7 +214,7 @@ pub(super) fn accept(
         require(!is_shut || call.kernel.descriptors[id].is_nonblocking(), Errno::EINVAL)?;
         let answer = wait(call, id, libc::SO_RCVTIMEO, true);
         if let Err(NoResult::Blocked { .. }) = answer {
-            call.reserve_descriptor()?;
+            call.reserve_descriptor(flags)?;
         }
         return answer;
     };

@@ -79,6 +79,9 @@ pub(super) fn clone(
         call.require_free_descriptors(1)?;
         call.store(parent_word, call.load(parent_word)?)?;
     }
+    if !is_thread {
+        call.close_spares();
+    }
     // Each process becomes a child of the tracer, so that Linux sends no program a signal.
     let real_flags = (flags.bits() & !SIMULATED_FLAGS | libc::CLONE_PARENT) as u32;
     let (parent, tracer) = call.tracees.get(call.thread);
@@ -87,7 +90,7 @@ pub(super) fn clone(
         stop => return linux_answer(parent.result(stop)),
     };
     parent.finish(tracer);
-    let mut tracee = parent.child(tracer, tid, !is_thread)?;
+    let mut tracee = parent.child(tracer, tid)?;
     let child = if is_thread {
         call.kernel.add_thread(call.process)
     } else {
@@ -101,7 +104,6 @@ pub(super) fn clone(
         }
         process.first_thread()
     };
-    call.tracees[call.process.first_thread()].tracee.is_leader = true;
     let (child_memory, scratch) = (tracee.memory(), call.tracees[call.thread].scratch);
     call.tracees.add(child, tracee, scratch);
     call.kernel.processes[child].mask = call.kernel.processes[call.thread].mask;
@@ -141,6 +143,7 @@ fn wait_in_vfork(call: &mut Call<'_>) -> Answer {
 
 /// Linux alone reads the lists at the two addresses.
 pub(super) fn execve(call: &mut Call<'_>, at: At, arguments: u64, environment: u64) -> Answer {
+    call.close_spares();
     let Executable { program, stand_in, arguments, name, ids } =
         executables::find(call, at, arguments)?;
     if let Some(stand_in) = &stand_in {
@@ -234,6 +237,7 @@ fn load_program(call: &mut Call<'_>, how: Sysno, arguments: &[u64], name: String
     if !matches!(stop, Stop::Exec(_)) {
         return linux_answer(tracee.result(stop)).and(fail(Errno::ENOEXEC));
     }
+    let reserved = Vec::from_iter(call.kernel.reserved_descriptors(call.process));
     go_on_as_first_thread(call, name);
     call.kernel.set_program(call.process, None);
     if call.tracees.prepare_program(call.kernel, call.process).is_err() {
@@ -242,6 +246,10 @@ fn load_program(call: &mut Call<'_>, how: Sysno, arguments: &[u64], name: String
             action: "uses a program that is not made for 64-bit x86".to_owned(),
             remedy: "build it for x86-64",
         });
+    }
+    // The calls that have set these numbers aside have ended with their threads.
+    for number in reserved {
+        let _ = call.execute(Sysno::close, &[number.into()]);
     }
     hook_library::note_program(call);
     descriptors::forget_closed(call);

@@ -71,6 +71,9 @@ impl Target {
     pub(super) fn of_descriptor(call: &Call<'_>, process: ProcessId, fd: Fd) -> Answer<Target> {
         let storage = &call.kernel.storage[call.node.index()];
         let Some(file) = call.kernel.descriptors.get(process, fd.0) else {
+            if call.is_spare(process, fd.0) {
+                return fail(Errno::EBADF);
+            }
             let link = call.host_proc_of(process).join(format!("fd/{}", fd.0));
             let real = link.read_link().map_err(|_| Errno::EBADF)?;
             let original = call.mounts().host.original(&real);

@@ -165,11 +165,9 @@ impl Task {
         ]
     }
 
-    /// Of the fields of Linux's own `stat` only this one is needed, and it is the same each time.
-    pub(super) fn start_of_stack(self, call: &Call<'_>) -> String {
-        let real = self.data(call).is_alive().then(|| call.host_proc_of(self.process).join("stat"));
-        let real = real.and_then(|path| std::fs::read_to_string(path).ok()).unwrap_or_default();
-        real.rsplit(' ').nth(24).unwrap_or("0").to_owned()
+    pub(super) fn start_of_stack(self, call: &Call<'_>) -> u64 {
+        let process = self.data(call);
+        if process.is_alive() { process.start_of_stack } else { 0 }
     }
 }
 

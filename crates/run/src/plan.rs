@@ -210,6 +210,9 @@ pub(crate) struct Machines {
     /// Whether the project's lines are measured. Java and Python load a library for that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) coverage: bool,
+    /// Whether most branches start their programs without that library, and it skips vendored code.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) samples_coverage: bool,
     /// Whether many readings of any clock let time pass, and polling uses processor time. In 0.4.0
     /// they did not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -41,6 +41,8 @@ pub struct Config {
     pub has_hooks: bool,
     /// On the machines below this one they load the library that reports their lines.
     pub covered_machines: NodeId,
+    /// Whether most branches start their programs without that library, and it skips vendored code.
+    pub samples_coverage: bool,
     pub view: HostView,
     pub host: HostFiles,
     pub is_traced: bool,
@@ -120,6 +122,7 @@ impl Config {
             sdk_files: None,
             has_hooks: false,
             covered_machines: NodeId(0),
+            samples_coverage: true,
             view: HostView::default(),
             host: HostFiles::Own,
             is_traced: false,

@@ -65,6 +65,10 @@ use self::timers::{Effect, Timers};
 use self::world::{Event, World};
 use crate::machine_settings::{FileSystem, Scheduling, Stall};
 
+/// One branch in this many measures the lines of the JVMs and interpreters that start in it. That
+/// makes a start up to twice as slow, and most restarts reach the lines of the first start again.
+const COVERED_BRANCH_ONE_IN: u64 = 8;
+
 /// All machines of a run.
 #[derive(Clone, Debug)]
 pub struct Kernel {
@@ -88,6 +92,8 @@ pub struct Kernel {
     running: Option<ThreadId>,
     /// Until a test is concurrent: the JVMs, each with the thread that has run the project's code.
     jvms: BTreeMap<AddressSpace, Option<ThreadId>>,
+    /// Whether programs that start now do without the library of coverage.
+    pub(crate) skips_coverage: bool,
     /// The processes that have ended here, and still exist in Linux.
     pub(crate) to_kill: Vec<EndedProcess>,
 }
@@ -116,6 +122,7 @@ impl Kernel {
             running: None,
             jvms: BTreeMap::new(),
             ipc: vec![Ipc::default(); config.machines.len()],
+            skips_coverage: false,
             to_kill: Vec::new(),
             world: World::new(config),
         };
@@ -221,6 +228,8 @@ impl Kernel {
     pub fn branch(&mut self, seed: NoiseSeed, change: impl FnOnce(&mut Config)) {
         change(Arc::make_mut(&mut self.world.config));
         self.scheduler.chance = Stream::new(seed, "scheduler", 0, 0);
+        self.skips_coverage = self.world.config.samples_coverage
+            && Stream::new(seed, "coverage", 0, 0).below(COVERED_BRANCH_ONE_IN) != 0;
         for node in 0..self.world.machines.len() {
             *self.world.random(NodeId(node as u32)) = Stream::new(seed, "random", node as u64, 0);
             self.storage[node].disk().chance = Stream::new(seed, "disk", node as u64, 0);

@@ -101,6 +101,7 @@ impl Cluster {
                 user: description.machines.user,
                 sdk_files: true,
                 hooks: description.machines.hooks,
+                samples_coverage: true,
                 // Maelstrom's campaigns have no search, which would keep the result.
                 coverage: description.machines.coverage
                     && description.clients.kind.maelstrom().is_none(),

@@ -287,6 +287,7 @@ fn kernel_config(plan: &Plan, is_traced: bool) -> io::Result<Config> {
         start_date: plan.machines.start_date,
         has_hooks: plan.machines.hooks,
         covered_machines: NodeId(if reports_lines { plan.tested_machines() } else { 0 }),
+        samples_coverage: plan.machines.samples_coverage,
         sdk_files: plan.machines.sdk_files.then_some(quiet_periods::SDK_FILES),
         view: plan.host_view()?,
         host: plan.host.clone(),

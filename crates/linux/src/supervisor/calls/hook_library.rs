@@ -33,7 +33,9 @@ pub(super) fn hides_host(config: &Config, node: NodeId, tracee: &Tracee, path: &
 fn library_of(call: &Call<'_>) -> Option<&'static str> {
     let config = &call.kernel.world.config;
     let of_hooks = config.has_hooks.then_some(HOOK_LIBRARY);
-    (call.node < config.covered_machines).then_some(COVERAGE_LIBRARY).or(of_hooks)
+    // With hooks the program is slowed down anyway.
+    let is_skipped = call.kernel.skips_coverage && !config.has_hooks;
+    (call.node < config.covered_machines && !is_skipped).then_some(COVERAGE_LIBRARY).or(of_hooks)
 }
 
 /// The library, and for CPython the list that names it.

@@ -1,7 +1,7 @@
 //! Keeps what CPython reports of the project's files: their lines and functions, and which have run.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use quorate_engine::NodeId;
@@ -14,6 +14,8 @@ use crate::PAGE_BYTES;
 use crate::kernel::Kernel;
 use crate::kernel::ids::ThreadId;
 use crate::tracee::{Memory, Tracee};
+
+const VENDOR_FOLDERS: [&str; 2] = ["third_party", "vendor"];
 
 /// Those of all interpreters of a run.
 #[derive(Clone, Debug, Default)]
@@ -56,7 +58,12 @@ impl PythonLines {
         let process = &kernel.processes[kernel.processes[thread].process];
         let mounts = &kernel.mounts[process.node];
         let tree = &kernel.storage[process.node.index()].tree;
-        let key = (process.node, tree.path_of_directory(mounts, &process.directory).join(name));
+        let directory = tree.path_of_directory(mounts, &process.directory);
+        let path = directory.join(name);
+        if kernel.world.config.samples_coverage && is_vendored(&path, &directory) {
+            return 0;
+        }
+        let key = (process.node, path);
         if !self.numbers.contains_key(&key) && self.files.len() < MAX_PYTHON_FILES {
             self.files.push(Arc::default());
             self.numbers.insert(key.clone(), (self.files.len(), mounts.real_of_loaded(&key.1)));
@@ -100,6 +107,26 @@ impl PythonLines {
     }
 }
 
+/// Each line of a dependency would cost a stop. The project itself may lie in a folder of such a name,
+/// so only those below the working directory count.
+fn is_vendored(path: &Path, directory: &Path) -> bool {
+    let mut folders =
+        path.parent().and_then(|it| it.strip_prefix(directory).ok()).into_iter().flatten();
+    folders.any(|folder| VENDOR_FOLDERS.iter().any(|name| folder == *name))
+}
+
 fn text_at(memory: Memory, address: u64) -> Option<String> {
     String::from_utf8(memory.read_c_string(address).ok()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_folder_below_the_working_directory_has_vendored_code() {
+        assert!(is_vendored("/app/vendor/flask/app.py".as_ref(), "/app".as_ref()));
+        assert!(!is_vendored("/vendor/app/api.py".as_ref(), "/vendor/app".as_ref()));
+        assert!(!is_vendored("/app/vendor".as_ref(), "/app".as_ref()));
+    }
 }

@@ -5,8 +5,8 @@
 //! waits goes through the same states for ever, and it does not matter how often it has. The tracer
 //! stops it in a state that the seed chooses. A loop that also counts has gone too far already.
 
-use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use nix::libc::user_regs_struct;
@@ -20,10 +20,47 @@ const MAX_LOOP_LENGTH: usize = 4096;
 /// finite computation down by about a tenth at first, and by less later.
 const TIME_PER_STEP: Duration = Duration::from_millis(1);
 
-/// The longest round that any run has recognised. Later runs look that far at once.
-static LONGEST_LOOP: AtomicUsize = AtomicUsize::new(16);
+/// Most loops that wait are shorter, so every thread is followed this far.
+const SHORT_LOOP_LENGTH: usize = 16;
+/// A thread at an instruction of a known loop earns its steps this many times as fast.
+const KNOWN_PLACE_FACTOR: usize = 64;
+/// Generated code may have a known loop at another address. But most threads at other addresses
+/// do finite work, which the larger factor would slow down several times.
+const OTHER_PLACE_FACTOR: usize = 4;
+
+static KNOWN_LOOPS: Mutex<KnownLoops> = Mutex::new(KnownLoops::new());
 
 type LoopState = [u64; 17];
+
+/// The loops that any run has recognised. They decide only how soon a loop is recognised again.
+struct KnownLoops {
+    addresses: BTreeSet<u64>,
+    longest: usize,
+}
+
+impl KnownLoops {
+    const fn new() -> KnownLoops {
+        KnownLoops { addresses: BTreeSet::new(), longest: 0 }
+    }
+
+    fn shared() -> MutexGuard<'static, KnownLoops> {
+        KNOWN_LOOPS.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn add(&mut self, round: &[LoopState]) {
+        self.addresses.extend(round.iter().map(|[rip, ..]| *rip));
+        self.longest = self.longest.max(round.len());
+    }
+
+    /// For how many instructions to follow a thread that was interrupted at an address.
+    fn steps_to_follow(&self, address: u64, computed: Duration) -> usize {
+        let earned = computed.div_duration_f32(TIME_PER_STEP) as usize;
+        let is_known = self.addresses.contains(&address);
+        let factor = if is_known { KNOWN_PLACE_FACTOR } else { OTHER_PLACE_FACTOR };
+        let for_known_loops = self.longest.min(earned.saturating_mul(factor));
+        earned.max(for_known_loops).clamp(SHORT_LOOP_LENGTH, MAX_LOOP_LENGTH)
+    }
+}
 
 impl Tracee {
     /// Returns whether the thread is in an endless loop that changes something. The error is its
@@ -34,14 +71,13 @@ impl Tracee {
         computed: Duration,
         choose: &mut dyn FnMut(u64) -> u64,
     ) -> Result<bool, Stop> {
-        let earned = computed.div_duration_f32(TIME_PER_STEP) as usize;
-        let known = LONGEST_LOOP.load(Relaxed).min(earned.saturating_mul(64));
+        let steps = KnownLoops::shared().steps_to_follow(self.registers.rip, computed);
         let first = self.registers;
         let memory = self.memory();
         let mut states = Vec::new();
         let mut round = Vec::new();
         let mut stored = BTreeMap::new();
-        while round.len() < earned.max(known).min(MAX_LOOP_LENGTH) {
+        while round.len() < steps {
             let Some(effect) = Effect::of(&self.next_instruction(), self.registers) else { break };
             let Ok(old) = memory.read_parts(&effect.stores) else { break };
             states.push(state(&self.registers));
@@ -65,7 +101,8 @@ impl Tracee {
             changed.extend(stored.keys().copied().map(Location::Memory));
             let only_waits = changed.is_empty() && data_flow::vectors_settle(&round);
             if data_flow::is_endless(&round, changed) {
-                LONGEST_LOOP.fetch_max(round.len(), Relaxed);
+                KnownLoops::shared().add(&states);
+                tracer.watchdog.note_loop();
                 if !only_waits {
                     return Ok(true);
                 }
@@ -92,4 +129,20 @@ fn state(registers: &user_regs_struct) -> LoopState {
     let user_regs_struct { rip, rsp, rbp, rax, rbx, rcx, rdx, rsi, rdi, .. } = *registers;
     let user_regs_struct { r8, r9, r10, r11, r12, r13, r14, r15, .. } = *registers;
     [rip, rsp, rbp, rax, rbx, rcx, rdx, rsi, rdi, r8, r9, r10, r11, r12, r13, r14, r15]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_loop_is_looked_for_sooner_where_it_was_found() {
+        let mut loops = KnownLoops::new();
+        let computed = Duration::from_millis(8);
+        assert_eq!(loops.steps_to_follow(100, computed), SHORT_LOOP_LENGTH);
+        loops.add(&Vec::from_iter((0..300).map(|address| [address; 17])));
+        assert_eq!(loops.steps_to_follow(100, computed), 300);
+        assert_eq!(loops.steps_to_follow(900, computed), 32);
+        assert_eq!(loops.steps_to_follow(900, computed * 16), 300);
+    }
 }

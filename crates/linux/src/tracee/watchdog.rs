@@ -16,10 +16,14 @@ use rustix::process::{WaitOptions, waitpid};
 use super::Tracee;
 use crate::PAGE_BYTES;
 
-/// A look at a run that has moved on costs only the wake-up.
-const LOOK_INTERVAL: Duration = Duration::from_millis(2);
+/// The time between two looks while threads spin. Each wake-up costs about as much as a step.
+const MIN_LOOK_INTERVAL: Duration = Duration::from_millis(2);
+const MAX_LOOK_INTERVAL: Duration = Duration::from_millis(20);
+/// Between those limits it is one part in this many of the time since a loop was last found. So
+/// finding the next one late adds only about 3 % to that time.
+const LOOK_INTERVAL_DIVISOR: u32 = 128;
 /// Memory, sleep and cancellation are checked about ten times in a second.
-const LOOKS_PER_CHECK: u64 = 50;
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// A thread is interrupted after it has computed for this long, and again whenever that time has
 /// doubled.
 const FIRST_INTERRUPTION: Duration = Duration::from_millis(1);
@@ -56,6 +60,8 @@ struct Shared {
     is_cancelled: AtomicBool,
     /// Whether there has been a check since the tracer has asked.
     has_ticked: AtomicBool,
+    /// Whether the tracer has recognised a loop since the last look.
+    has_found_loop: AtomicBool,
     stuck: OnceLock<Stuck>,
     /// The threads that the watchdog has reaped, until the tracer learns of them.
     reaped: Mutex<Vec<Pid>>,
@@ -155,16 +161,25 @@ impl Watchdog {
         let cancellation = Cancellation::current();
         let watch = move || {
             let mut watched = Watched::default();
-            let goes_on =
-                |_: &u64| ended.recv_timeout(LOOK_INTERVAL) == Err(RecvTimeoutError::Timeout);
-            for look in (1..).take_while(goes_on) {
+            let mut interval = MIN_LOOK_INTERVAL;
+            let mut since_loop = Duration::ZERO;
+            let mut since_check = Duration::ZERO;
+            while ended.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+                since_check += interval;
+                since_loop += interval;
+                if own.has_found_loop.swap(false, Relaxed) {
+                    since_loop = Duration::ZERO;
+                }
+                interval = (since_loop / LOOK_INTERVAL_DIVISOR)
+                    .clamp(MIN_LOOK_INTERVAL, MAX_LOOK_INTERVAL);
                 let wait = own.wait.load(Relaxed);
                 if wait == watched.wait {
                     watched.interrupt_if_due(&own, spin_limit);
                 } else if wait as u32 != 0 {
                     watched = Watched { wait, ..Watched::default() };
                 }
-                if look.is_multiple_of(LOOKS_PER_CHECK) {
+                if since_check >= CHECK_INTERVAL {
+                    since_check = Duration::ZERO;
                     let was_cancelled = own.is_cancelled.swap(cancellation.is_due(), Relaxed);
                     own.has_ticked.store(true, Relaxed);
                     watched.kill_if_stuck(&own, memory_bytes, was_cancelled);
@@ -179,6 +194,11 @@ impl Watchdog {
     /// Counts the processor time from zero again.
     pub(super) fn restart(&mut self) {
         self.waits = self.waits.wrapping_add(1);
+    }
+
+    /// Makes the looks frequent again, since a thread that has spun is likely to spin again soon.
+    pub(super) fn note_loop(&self) {
+        self.shared.has_found_loop.store(true, Relaxed);
     }
 
     pub(super) fn allow_interruption(&self) {

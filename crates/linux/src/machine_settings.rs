@@ -88,6 +88,9 @@ pub struct Scheduling {
     /// else to do.
     #[serde(rename = "slack_ns")]
     pub slack: Nanos,
+    /// Whether timeouts end later still for a thread that keeps waking up just to wait again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub delays_idle_threads: bool,
     /// Each sleep and each timeout ends late by up to this, and by no more than its own length.
     #[serde(rename = "lateness_ns", skip_serializing_if = "Option::is_none")]
     pub lateness: Option<Nanos>,

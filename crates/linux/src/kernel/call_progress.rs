@@ -20,6 +20,7 @@ pub(crate) struct Progress {
     pub(crate) deadline: Option<Deadline>,
     /// Whether the call may end late.
     pub(crate) has_slack: bool,
+    pub(crate) wait: Option<WaitKind>,
     /// The signals that are blocked during the call, if they differ from the thread's.
     pub(crate) mask: Option<SignalSet>,
     /// How many bytes the call has sent or received.
@@ -33,6 +34,16 @@ pub(crate) struct Progress {
     /// The thread that the call has created.
     pub(crate) child: Option<ThreadId>,
     pub(crate) sync: Option<(SyncStage, SyncScope)>,
+}
+
+/// The waits that tell whether a thread is idle, besides short sleeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WaitKind {
+    /// A poll that has found nothing ready at first.
+    Poll,
+    /// One that has found nothing until its deadline.
+    ExpiredPoll,
+    TimedFutex,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

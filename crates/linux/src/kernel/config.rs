@@ -109,6 +109,7 @@ impl Config {
                 stall_ppm: 0,
                 longest_stall: zero,
                 slack: zero,
+                delays_idle_threads: false,
                 lateness: None,
                 preempt_ppm: 0,
                 has_priorities: false,

@@ -19,6 +19,7 @@ mod faults;
 pub mod features;
 pub(crate) mod fs;
 pub(crate) mod futexes;
+mod idleness;
 pub mod ids;
 mod inode_uses;
 pub(crate) mod ipc;

@@ -9,9 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_engine::{Nanos, NodeId, NoiseSeed, Stream, WorldTime};
 
-use super::call_progress::Progress;
+use super::call_progress::{Progress, WaitKind};
+use super::idleness::Idleness;
 use super::ids::{AddressSpace, FileId, IdMap, ProcessId, ThreadId};
 use super::world::{Event, World};
+use crate::machine_settings::Scheduling;
 
 /// The simulated time from one stop of a thread to the next, however much it computes.
 pub(crate) const STEP_TIME: Nanos = Nanos::from_micros(2);
@@ -85,6 +87,7 @@ struct Task {
     /// How many of its calls in a row have changed nothing, and whether the present one is such.
     idle_calls: u32,
     is_idle: bool,
+    idleness: Idleness,
     /// How many of its turns in a row have ended in a loop that only waits.
     spins: u32,
     /// Whether its last turn has ended in a loop of any kind.
@@ -122,7 +125,7 @@ impl Scheduler {
 
     /// Lets a thread that has replaced its program go on under another id.
     pub(super) fn exec(&mut self, old: ThreadId, new: ThreadId) {
-        let task = Task { call: None, ..self.tasks[old].clone() };
+        let task = Task { call: None, idleness: Idleness::default(), ..self.tasks[old].clone() };
         self.remove(old);
         self.tasks.insert(new, task);
         self.runnable.push(new);
@@ -346,8 +349,9 @@ impl Scheduler {
     /// Ends a call that has its answer.
     pub(crate) fn end_call(&mut self, world: &mut World, id: ThreadId) {
         let task = &mut self.tasks[id];
-        task.call = None;
+        let call = task.call.take().unwrap_or_default();
         if !std::mem::take(&mut task.is_idle) {
+            task.idleness.note_call(&call);
             task.idle_calls = 0;
         } else if let Some(excess) = task.idle_calls.checked_sub(MAX_IDLE_CALLS) {
             let pause = STEP_TIME * (1 << (excess / 4).min(16));
@@ -371,18 +375,39 @@ impl Scheduler {
         siblings: &[ThreadId],
     ) {
         keys.iter().for_each(|key| self.waiters.entry(*key).or_default().push(id));
+        let slack = self.slack_of_call(world, id, siblings);
         let task = &mut self.tasks[id];
         let call = task.call.as_mut().expect("it is in a call");
         (call.is_retry, task.keys, task.idle_calls, task.is_idle) = (true, keys, 0, false);
-        let mut until = call.deadline.map(|deadline| world.clocks(task.node).world_time(deadline));
-        if call.has_slack && !siblings.iter().any(|other| self.tasks[*other].is_busy) {
-            until = until.map(|until| until + world.config.scheduling.slack);
-        }
+        let clocks = world.clocks(task.node);
+        let mut until = call.deadline.map(|it| clocks.world_time(it).saturating_add(slack));
         if let (Some(until), Some(lateness)) = (&mut until, world.config.scheduling.lateness) {
             let most = lateness.min(until.since(world.now));
             *until = until.saturating_add(self.chance.between(Nanos::ZERO, most));
         }
         self.sleep(world, id, until);
+    }
+
+    /// How long after its deadline a thread is woken that begins to wait.
+    fn slack_of_call(&mut self, world: &World, id: ThreadId, siblings: &[ThreadId]) -> Nanos {
+        let Scheduling { slack, delays_idle_threads, .. } = world.config.scheduling;
+        let task = &self.tasks[id];
+        let Some(Progress { deadline: Some(deadline), has_slack, wait, .. }) = task.call else {
+            return Nanos::ZERO;
+        };
+        if has_slack {
+            let has_busy_sibling = siblings.iter().any(|other| self.tasks[*other].is_busy);
+            match (delays_idle_threads, has_busy_sibling) {
+                (true, _) => task.idleness.lateness_of_sleep(slack, has_busy_sibling),
+                (false, true) => Nanos::ZERO,
+                (false, false) => slack,
+            }
+        } else if delays_idle_threads && wait == Some(WaitKind::Poll) {
+            let timeout = world.clocks(task.node).left_until(deadline, world.now);
+            self.tasks[id].idleness.begin_poll(Nanos::from_nanos(timeout)).min(slack)
+        } else {
+            Nanos::ZERO
+        }
     }
 
     /// Ends the slack of the process's other threads. Runtimes poll in short sleeps for a thread
@@ -391,6 +416,7 @@ impl Scheduler {
     pub(super) fn set_busy(&mut self, id: ThreadId, siblings: &[ThreadId]) {
         self.tasks[id].is_busy = true;
         for other in siblings.iter().filter(|other| **other != id) {
+            self.tasks[*other].idleness.note_busy_sibling();
             if self.call(*other).is_some_and(|call| call.has_slack) {
                 self.wake(*other);
             }

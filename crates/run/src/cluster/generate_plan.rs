@@ -166,6 +166,8 @@ fn scheduling(description: &Description, stream: &mut Stream) -> Scheduling {
         lateness: None,
         preempt_ppm: *stream.pick(&[0, 10_000, 100_000]),
         has_priorities: description.clients.kind.maelstrom().is_none() && stream.below(3) == 0,
+        // Some races need a thread that polls on time, and so do Maelstrom's figures.
+        delays_idle_threads: description.clients.kind.maelstrom().is_none() && stream.below(8) != 0,
     }
 }
 

@@ -98,6 +98,7 @@ pub(super) fn draw_scheduling(chance: &mut Stream) -> Scheduling {
         longest_stall: Nanos::ZERO,
         // The first is Linux's own. The second saves the steps of runtimes that poll.
         slack: Nanos::from_micros(*chance.pick(&[50, 1_000, 1_000])),
+        delays_idle_threads: false,
         lateness: chance.pick(&[None, None, Some(100), Some(2_000)]).map(Nanos::from_micros),
         preempt_ppm: *chance.pick(&[0, 10_000, 100_000]),
         has_priorities: chance.below(3) == 0,

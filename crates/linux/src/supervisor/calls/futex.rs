@@ -3,6 +3,7 @@
 use nix::errno::Errno;
 use nix::libc;
 
+use crate::kernel::call_progress::WaitKind;
 use crate::kernel::clocks::{ClockKind, Deadline};
 use crate::kernel::futexes::{ANY_BITS, changed_word};
 use crate::kernel::scheduler::WaitKey;
@@ -84,6 +85,8 @@ pub(super) fn set_robust_list(call: &mut Call<'_>, head: u64, len: usize) -> Ans
 }
 
 fn wait(call: &mut Call<'_>, key: WaitKey, word: Ptr<u32>, value: u32, bits: u32) -> Answer {
+    let progress = call.progress();
+    progress.wait = progress.deadline.map(|_| WaitKind::TimedFutex);
     if call.is_retry && call.kernel.futexes.is_woken(call.thread) {
         return Ok(0);
     }

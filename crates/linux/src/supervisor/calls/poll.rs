@@ -5,6 +5,7 @@ use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc::{self, EPOLLERR, EPOLLIN, EPOLLOUT, EPOLLPRI};
 
+use crate::kernel::call_progress::WaitKind;
 use crate::kernel::epoll::{ALWAYS_REPORTED_EVENTS, Events};
 use crate::kernel::limits;
 use crate::kernel::scheduler::WaitKey;
@@ -57,8 +58,10 @@ fn events_of(call: &Call<'_>, fd: Fd, keys: &mut Vec<WaitKey>) -> Option<Events>
 /// Ends a call that has found nothing ready.
 pub(super) fn block_or_time_out(call: &mut Call<'_>, keys: Vec<WaitKey>) -> Answer<()> {
     if !call.is_timed_out() {
+        call.progress().wait = Some(WaitKind::Poll);
         return block(keys, OnSignal::Fail);
     }
+    call.progress().wait = Some(WaitKind::ExpiredPoll);
     if !call.is_retry {
         call.note_idle();
     }

@@ -43,6 +43,8 @@ use serde_json::Value as Json;
 #[doc(hidden)]
 pub use describe_operations::{Ending, Phrase};
 pub use describe_operations::{NO_ANSWER, Wording, format_of};
+#[doc(hidden)]
+pub use explanation::tokens::list;
 pub use explanation::{Comparison, ExplainedStep, Explanation, message_in_words};
 use trace::TraceEvent;
 pub use transaction_anomalies::Anomaly;

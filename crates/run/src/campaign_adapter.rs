@@ -100,6 +100,7 @@ impl Schedule for Plan {
     const SUBJECT: &'static str = "run";
     const NAMED_FILES: &'static [(&'static str, &'static str)] = &[("output", OUTPUT_FILE)];
     const OTHER_FILES: &'static [&'static str] = &[HISTORY_FILE, ext4_reruns::FOLDER];
+    const SHRINK_RUNS_ORIGINAL: bool = true;
     const NONDETERMINISM: &'static str = "a file of the host that has changed between the runs; \
         code that is generated at run time and asks the real processor (cpuid, rdrand); the \
         processor's number (rdpid); a signal from outside";
@@ -218,6 +219,13 @@ impl Schedule for Plan {
         Ok(self.simulate(RunMode::Traced { checkpoint_times })?.outcome)
     }
 
+    /// It has no recording: a run from a checkpoint does not know which files its past has read.
+    fn run_twin(self: &Arc<Self>) -> Result<Outcome, Error> {
+        self.check()?;
+        let mode = RunMode::Traced { checkpoint_times: BTreeSet::new() };
+        Ok(self.simulate_with_output(mode)?.outcome)
+    }
+
     fn without_one_entry(&self) -> impl Iterator<Item = (String, Plan)> {
         let without_action = (0..self.actions.len()).rev().map(|at| {
             let mut less = self.clone();
@@ -265,10 +273,15 @@ impl Plan {
             return simulation::simulate(self, mode);
         }
         let plan = Arc::new(self.noting_files());
-        let mut run = simulation::simulate(&plan, mode)?;
+        let mut run = plan.simulate_with_output(mode)?;
+        run.outcome.recorded = Recording::of(&plan, &run.outcome).to_table();
+        Ok(run)
+    }
+
+    fn simulate_with_output(self: &Arc<Self>, mode: RunMode) -> Result<Run, Error> {
+        let mut run = simulation::simulate(self, mode)?;
         let output = self.merged_output(&run.outcome.trace);
         run.outcome.files.push((OUTPUT_FILE.to_owned(), output.into_bytes()));
-        run.outcome.recorded = Recording::of(&plan, &run.outcome).to_table();
         Ok(run)
     }
 

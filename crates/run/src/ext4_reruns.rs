@@ -9,10 +9,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use quorate_engine::Count;
-use quorate_engine::campaign::{self, Outcome, Program, RunOptions, Schedule as _, ShrinkLimits};
+use quorate_engine::campaign::{
+    self, Outcome, Program, RunOptions, Schedule as _, ShrinkLimits, Signature,
+};
 use quorate_linux::machine_settings::FileSystem;
 
 use crate::Plan;
+use crate::run_mode::{RunMode, Stage};
+use crate::simulation::{drop_checkpoints, simulate};
 
 const MAX_RERUNS: u32 = 16;
 pub(crate) const FOLDER: &str = "ext4";
@@ -34,19 +38,23 @@ pub(crate) fn report(
     let Some(signature) = outcome.signature().filter(|_| is_in_doubt) else { return Ok(None) };
     // The first run that the limits allow only repeats the failure.
     let allowed = MAX_RERUNS.min(limits.reruns.saturating_sub(1));
-    let (mut reruns, mut steps) = (0, 0);
+    let mut reruns = 0;
+    let mut steps = 0;
     while reruns < allowed && steps < limits.steps {
         let mut variant = plan.clone();
-        (variant.machines.file_system, variant.machines.loss_seed) = (FileSystem::Ext4, reruns);
+        variant.machines.file_system = FileSystem::Ext4;
+        variant.machines.loss_seed = reruns;
         let variant = Arc::new(variant);
-        let Ok(rerun) = variant.run(RunOptions { trace: true }) else { break };
+        let Some(rerun) = run_variant(&variant, &signature) else { break };
         if rerun.signature().as_ref() == Some(&signature) {
             campaign::write(&folder.join(FOLDER), &*variant, &rerun, program)?;
             let text = "It fails on ext4 too: the folder `ext4` beside the repro has such a run.";
             return Ok(Some(text.to_owned()));
         }
-        (reruns, steps) = (reruns + 1, steps + rerun.events);
+        reruns += 1;
+        steps += rerun.events;
     }
+    drop_checkpoints();
     let is_of_yaml = plan.cluster_file.as_ref().is_some_and(|name| !name.ends_with(".toml"));
     let setting = if plan.has_services() && is_of_yaml { COMPOSE_SETTING } else { SETTING };
     let on_ext4 = match reruns {
@@ -54,4 +62,19 @@ pub(crate) fn report(
         _ => format!("On ext4, 0 of {reruns} reruns failed like this, which is no proof"),
     };
     Ok(Some(format!("The disk has lost what POSIX lets it lose. {on_ext4}: try {setting}.")))
+}
+
+/// A run that fails with this signature is traced, and leaves no checkpoints.
+fn run_variant(variant: &Arc<Plan>, signature: &Signature) -> Option<Outcome> {
+    // The first has the draws of the failure, and often fails too. The others share their run until
+    // the loss of power.
+    if variant.machines.loss_seed > 0 {
+        let mode = RunMode::Candidate { best: Arc::clone(variant), last_stage: Stage::Checks };
+        let outcome = simulate(variant, mode).ok()?.outcome;
+        if outcome.signature().as_ref() != Some(signature) {
+            return Some(outcome);
+        }
+        drop_checkpoints();
+    }
+    variant.try_run(RunOptions { trace: true }).ok()
 }

@@ -15,6 +15,7 @@
 //! | `images` | how a plan names the images of its containers |
 //! | `recording`, `variants` | why a replay takes another course, and where to look for its failure then |
 //! | `interleaving` | searches the orders of a test's threads, and explains the one that fails |
+//! | `shrinking`, `shrink_attempts` | choose smaller plans for a failure, and run them |
 //! | `test_template` | reads Antithesis' test templates, and draws a run's commands |
 //! | `maelstrom` | the clients, services and workloads of Maelstrom's protocol, as plain data |
 //! | `simulation` | starts nodes and clients, strikes them with faults, and records the history |
@@ -52,6 +53,7 @@ mod printed_errors;
 mod project_folder;
 mod recording;
 mod run_mode;
+mod shrink_attempts;
 mod shrinking;
 #[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), path = "unsupported_platform.rs")]
 mod simulation;

@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 use quorate_engine::campaign::RunName;
 use quorate_engine::nemesis::WorldPlan;
-use quorate_engine::{DiskConfig, Nanos, NetworkConfig, NodeId, Seed, WorldTime};
+use quorate_engine::{
+    DiskConfig, Fault, Nanos, NetworkConfig, NodeId, ScheduledFault, Seed, WorldTime,
+};
 use quorate_history::{Consistency, Error, Model};
 use quorate_image::Image;
 use quorate_linux::host_files::HostFiles;
@@ -457,8 +459,18 @@ impl Plan {
 
     /// Whether threads stall at instructions, which another build of a program has elsewhere.
     pub fn has_stalls(&self) -> bool {
-        let is_drawn = self.branches.iter().any(|it| it.preemption.is_some());
-        is_drawn || self.preemption.is_some() || !self.stalls.is_empty()
+        self.draws_stalls() || !self.stalls.is_empty()
+    }
+
+    /// Gives it these stalls, and lets it draw no others.
+    pub(crate) fn set_stalls(&mut self, stalls: Vec<Stall>) {
+        self.stalls = stalls;
+        self.preemption = None;
+        self.branches.iter_mut().for_each(|it| it.preemption = None);
+    }
+
+    pub(crate) fn draws_stalls(&self) -> bool {
+        self.preemption.is_some() || self.branches.iter().any(|it| it.preemption.is_some())
     }
 
     /// Leaves out all that comes from a time on.
@@ -480,6 +492,7 @@ impl Plan {
         start.name = None;
         // A trial has a lower limit, but ends when a turn reaches it.
         start.machines.spin_limit = Nanos::ZERO;
+        start.machines.loss_seed = 0;
         start.settle = Nanos::ZERO;
         start.clients.floor = 0;
         start
@@ -492,7 +505,11 @@ impl Plan {
                 lists.map(|list| list.iter().enumerate().filter(|it| is_before(it.1)));
             one.eq(other)
         }
+        let cuts_power =
+            |it: &ScheduledFault| it.at < end && matches!(it.fault, Fault::PowerLoss { .. });
         WorldTime::ZERO + self.world.fault_time.min(other.world.fault_time) >= end
+            && (self.machines.loss_seed == other.machines.loss_seed
+                || !self.world.faults.iter().any(cuts_power))
             && (self.preemption == other.preemption || end == WorldTime::ZERO)
             && agree([&self.branches, &other.branches], |it| it.at < end)
             && agree([&self.world.faults, &other.world.faults], |it| it.at < end)
@@ -500,12 +517,17 @@ impl Plan {
             && agree([&self.stalls, &other.stalls], |it| it.from < end)
     }
 
+    /// The times of its faults, actions and stalls.
+    pub(crate) fn times(&self) -> BTreeSet<WorldTime> {
+        (self.world.faults.iter().map(|it| it.at))
+            .chain(self.actions.iter().map(|it| it.at))
+            .chain(self.stalls.iter().map(|it| it.from))
+            .collect()
+    }
+
     /// The time of the first entry that the other plan lacks.
     pub(crate) fn parts_from(&self, other: &Plan) -> WorldTime {
-        let times = (self.world.faults.iter().map(|it| it.at))
-            .chain(self.actions.iter().map(|it| it.at))
-            .chain(self.stalls.iter().map(|it| it.from));
-        let times = Vec::from_iter(std::collections::BTreeSet::from_iter(times));
+        let times = Vec::from_iter(self.times());
         let agreeing = times.partition_point(|time| self.agrees_until(other, *time));
         times[..agreeing].last().copied().unwrap_or(WorldTime::ZERO)
     }

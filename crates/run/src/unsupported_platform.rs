@@ -10,11 +10,13 @@ use quorate_linux::machine_settings::{ComputingThreads, Stall};
 use quorate_linux::places::LoggedHit;
 
 use crate::Plan;
-use crate::run_mode::RunMode;
+use crate::run_mode::{RunMode, Stage};
 
 pub(crate) struct Run {
     pub(crate) outcome: Outcome,
     pub(crate) core_files: Vec<(PathBuf, PathBuf)>,
+    pub(crate) stage: Stage,
+    pub(crate) faults_began: WorldTime,
     pub(crate) fault_time: Nanos,
     pub(crate) hits: Vec<LoggedHit>,
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use quorate_history::units::TimeUnit;
 use quorate_judge::text::{count, plural};
+use quorate_page::list;
 use serde_json::{Value, json};
 
 use super::{Artifacts, Failure, Program, Schedule};
@@ -134,11 +135,7 @@ impl Size {
 }
 
 fn list_of_entries(kinds: Vec<String>) -> String {
-    match &kinds[..] {
-        [] => "no fault".to_owned(),
-        [one] => one.clone(),
-        [earlier @ .., last] => format!("{} and {last}", earlier.join(", ")),
-    }
+    if kinds.is_empty() { "no fault".to_owned() } else { list(&kinds, " and ") }
 }
 
 impl<S: Schedule> From<&S> for Size {

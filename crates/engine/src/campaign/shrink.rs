@@ -85,27 +85,23 @@ pub fn try_shrink<S: Schedule>(
         failure: failure.clone(),
         group: None,
         outcome: None,
+        original_hash: None,
         limits,
         reruns: 0,
         steps: 0,
         end: end.clone(),
     };
     let repeats = !failure.is_nondeterminism();
-    let mut original_hash = None;
     let mut candidates = Vec::new();
     end.scope(|| {
         // The traced run repeats the failure too, so a single attempt would add nothing.
         let may_shrink = repeats && limits.reruns > 1;
-        if may_shrink && shrinker.attempt_by(schedule.clone(), |it, _| it.rerun()) {
-            original_hash = shrinker.outcome.as_ref().map(|outcome| outcome.trace_hash);
-            if !shrinker.is_over() {
-                S::shrink(&mut shrinker);
-                candidates = twin::candidates(&shrinker.best);
-            }
+        if may_shrink && shrinker.search() {
+            candidates = twin::candidates(&shrinker.best);
         }
         S::drop_checkpoints();
     });
-    let Shrinker { best, mut failure, outcome: untraced, reruns, .. } = shrinker;
+    let Shrinker { best, mut failure, outcome: untraced, mut original_hash, reruns, .. } = shrinker;
     let is_original = best == *schedule;
     let schedule = Arc::new(best);
     let timeout = delayed(stop.clone(), TRACE_TIMEOUT);
@@ -180,6 +176,7 @@ pub struct Shrinker<S> {
     group: Option<String>,
     /// The outcome of `best`, once it has run.
     outcome: Option<Outcome>,
+    original_hash: Option<TraceHash>,
     limits: ShrinkLimits,
     reruns: u32,
     steps: u64,
@@ -192,6 +189,22 @@ impl<S: UnwindSafe> UnwindSafe for Shrinker<S> {}
 impl<S: RefUnwindSafe> RefUnwindSafe for Shrinker<S> {}
 
 impl<S: Schedule> Shrinker<S> {
+    /// Returns whether the original schedule has failed again, and has left room for other runs.
+    fn search(&mut self) -> bool {
+        if S::SHRINK_RUNS_ORIGINAL
+            || self.attempt_by(self.best.clone(), |it, _| it.rerun().ok()) && !self.is_over()
+        {
+            S::shrink(self);
+        }
+        self.outcome.is_some() && (self.reruns > 1 || !self.is_over())
+    }
+
+    /// The outcome of the best schedule, once it has run.
+    #[doc(hidden)]
+    pub fn outcome(&self) -> Option<&Outcome> {
+        self.outcome.as_ref()
+    }
+
     /// Whether a limit is reached. No attempt succeeds from then on.
     pub fn is_over(&self) -> bool {
         self.reruns >= self.limits.reruns || self.steps >= self.limits.steps || self.end.is_due()
@@ -199,13 +212,15 @@ impl<S: Schedule> Shrinker<S> {
 
     /// Runs a candidate, and takes it if it fails in the same way.
     pub fn attempt(&mut self, candidate: S) -> bool {
-        self.attempt_by(candidate, S::run_candidate)
+        self.attempt_by(candidate, |it, failure| it.run_candidate(failure).ok())
     }
 
-    fn attempt_by(
+    /// Like [`Shrinker::attempt`], with another way to run the candidate.
+    #[doc(hidden)]
+    pub fn attempt_by(
         &mut self,
         candidate: S,
-        run: fn(&Arc<S>, &Failure) -> Result<Outcome, String>,
+        run: impl FnOnce(&Arc<S>, &Failure) -> Option<Outcome>,
     ) -> bool {
         if self.is_over() {
             return false;
@@ -213,7 +228,7 @@ impl<S: Schedule> Shrinker<S> {
         self.reruns += 1;
         let candidate = Arc::new(candidate);
         // A schedule that cannot be run does not fail, so it is no candidate.
-        let Ok(outcome) = run(&candidate, &self.failure) else { return false };
+        let Some(outcome) = run(&candidate, &self.failure) else { return false };
         self.steps += outcome.events;
         let group = group_of::<S>(&outcome);
         // The first run is that of the original schedule, and tells the group.
@@ -223,6 +238,7 @@ impl<S: Schedule> Shrinker<S> {
         };
         let Some(failure) = outcome.failure.clone().filter(is_the_same) else { return false };
         self.group = group;
+        self.original_hash.get_or_insert(outcome.trace_hash);
         self.failure = failure;
         self.outcome = Some(outcome);
         self.best = Arc::unwrap_or_clone(candidate);

@@ -116,6 +116,10 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
     /// [variants](Schedule::try_variants). They are removed before another run is written there.
     #[doc(hidden)]
     const OTHER_FILES: &'static [&'static str] = &[];
+    /// Whether the first attempt of [`Schedule::shrink`] is the unchanged schedule, since it needs more
+    /// of that run than its outcome.
+    #[doc(hidden)]
+    const SHRINK_RUNS_ORIGINAL: bool = false;
     /// The usual reasons why two runs of one schedule differ.
     const NONDETERMINISM: &'static str = "the order of a HashMap or HashSet; a real clock; random \
         numbers that do not come from the seed; threads; real files or sockets; state that \
@@ -232,14 +236,23 @@ pub trait Schedule: Clone + PartialEq + Send + Sync {
         self.run(RunOptions::default())
     }
 
-    /// Runs the schedule with a whole trace. It may leave checkpoints for the schedules that are run
-    /// `next` in this way, and begin at such a one.
+    /// Runs the schedule with a whole trace. It may leave checkpoints for the twins that are run
+    /// `next`.
     ///
     /// # Errors
     /// Like [`Schedule::run`].
     #[doc(hidden)]
     fn run_traced(self: &Arc<Self>, _next: &[&Self]) -> Result<Outcome, Error> {
         self.try_run(RunOptions { trace: true })
+    }
+
+    /// Runs one of those twins with a whole trace.
+    ///
+    /// # Errors
+    /// Like [`Schedule::run`].
+    #[doc(hidden)]
+    fn run_twin(self: &Arc<Self>) -> Result<Outcome, Error> {
+        self.run_traced(&[])
     }
 
     /// Frees the checkpoints that this thread's runs have left.

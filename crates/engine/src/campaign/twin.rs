@@ -31,9 +31,7 @@ pub(super) fn candidates<S: Schedule>(schedule: &S) -> Vec<Candidate<S>> {
 pub(super) fn find<S: Schedule>(candidates: Vec<Candidate<S>>) -> Option<(Candidate<S>, Outcome)> {
     let mut in_time = candidates.into_iter().take_while(|_| !Cancellation::current().is_due());
     in_time.find_map(|candidate| {
-        let mut outcome = candidate.1.run_traced(&[]).ok()?;
-        // A run from a checkpoint does not know which files its past has read.
-        outcome.recorded.clear();
+        let outcome = candidate.1.run_twin().ok()?;
         outcome.failure.is_none().then_some((candidate, outcome))
     })
 }

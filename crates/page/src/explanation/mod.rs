@@ -18,7 +18,7 @@ mod observation;
 mod selection;
 mod stack_traces;
 mod symptom;
-mod tokens;
+pub(crate) mod tokens;
 
 use std::collections::BTreeSet;
 use std::fmt;

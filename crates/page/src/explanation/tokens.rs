@@ -40,7 +40,7 @@ pub(super) fn shape(text: &str) -> String {
 }
 
 /// `a`, `a and b`, `a, b and c`.
-pub(super) fn list(items: &[impl AsRef<str>], and: &str) -> String {
+pub fn list(items: &[impl AsRef<str>], and: &str) -> String {
     let items: Vec<&str> = items.iter().map(AsRef::as_ref).collect();
     match &items[..] {
         [earlier @ .., last] if !earlier.is_empty() => earlier.join(", ") + and + last,

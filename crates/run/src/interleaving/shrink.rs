@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use quorate_engine::campaign::Shrinker;
 use quorate_engine::{Nanos, Seed, minimize};
 use quorate_linux::machine_settings::Stall;
 
 use crate::plan::Plan;
+use crate::shrink_attempts::Attempts;
 
 /// Each search for fewer stalls ends after so many runs, which leaves some for their lengths.
 const MAX_ATTEMPTS: u32 = 32;
@@ -19,48 +19,45 @@ const OTHER_SEEDS: u64 = 3;
 const BRIEF: Nanos = Nanos::from_millis(2);
 
 /// The most telling steps come first, since a slow test uses the limits up early.
-pub(crate) fn shrink(shrinker: &mut Shrinker<Plan>) {
-    if !list_stalls(shrinker) {
+pub(crate) fn shrink(attempts: &mut Attempts<'_>) {
+    attempts.attempt_with(|plan| plan.set_stalls(Vec::new()));
+    if !list_stalls(attempts) {
         return;
     }
-    shrinker.attempt_with(|plan| plan.stalls.clear());
-    shrinker.attempt_with(make_brief);
-    remove_by(shrinker, |stall| (stall.program.clone(), stall.offset));
-    remove_by(shrinker, |stall| (stall.program.clone(), stall.offset, stall.from, stall.skips));
-    attempt_with_seeds(shrinker, make_brief);
-    if shrinker.best.stalls.len() <= 2 * FEW_STALLS {
-        for position in (0..shrinker.best.stalls.len()).rev() {
+    remove_by(attempts, |stall| (stall.program.clone(), stall.offset));
+    remove_by(attempts, |stall| (stall.program.clone(), stall.offset, stall.from, stall.skips));
+    attempt_with_seeds(attempts, make_brief);
+    if attempts.best().stalls.len() <= 2 * FEW_STALLS {
+        for position in (0..attempts.best().stalls.len()).rev() {
             // The last stall stays: it says more than a lucky seed.
-            if shrinker.best.stalls.len() > 1 {
-                attempt_with_seeds(shrinker, |plan| drop(plan.stalls.remove(position)));
+            if attempts.best().stalls.len() > 1 {
+                attempt_with_seeds(attempts, |plan| drop(plan.stalls.remove(position)));
             }
         }
     }
-    shrinker.attempt_with(|plan| plan.stalls.iter_mut().for_each(|it| it.hands_over = false));
-    shrinker.attempt_with(|plan| {
+    attempts.attempt_with(|plan| plan.stalls.iter_mut().for_each(|it| it.hands_over = false));
+    attempts.attempt_with(|plan| {
         let later = plan.branches.iter_mut().map(|it| &mut it.scheduling);
         later.chain([&mut plan.scheduling]).for_each(|it| it.lateness = None);
     });
-    match shrinker.best.stalls.len() {
+    match attempts.best().stalls.len() {
         count @ ..=FEW_STALLS => {
-            (0..count).for_each(|position| shorten(shrinker, position..position + 1))
+            (0..count).for_each(|position| shorten(attempts, position..position + 1))
         }
-        count => shorten(shrinker, 0..count),
+        count => shorten(attempts, 0..count),
     }
 }
 
-/// Replaces the rules by the stalls that they have drawn. Returns whether the plan has only a list.
-fn list_stalls(shrinker: &mut Shrinker<Plan>) -> bool {
-    let plan = &shrinker.best;
-    if plan.preemption.is_none() && plan.branches.iter().all(|it| it.preemption.is_none()) {
-        return true;
+/// Replaces the rules by the stalls that they have drawn, made brief if the failure allows. Returns
+/// whether the plan has only a list.
+fn list_stalls(attempts: &mut Attempts<'_>) -> bool {
+    let mut listed = attempts.best().clone();
+    if listed.draws_stalls() {
+        listed.set_stalls(attempts.stalls());
     }
-    let Some(run) = plan.clone().run_quickly() else { return false };
-    shrinker.attempt_with(|plan| {
-        plan.preemption = None;
-        plan.branches.iter_mut().for_each(|it| it.preemption = None);
-        plan.stalls = run.stalls();
-    })
+    let mut brief = listed.clone();
+    make_brief(&mut brief);
+    attempts.attempt(brief) || attempts.attempt(listed) || !attempts.best().draws_stalls()
 }
 
 /// Scales all stalls alike, which keeps the order of their ends.
@@ -82,26 +79,27 @@ fn scale_down(stalls: &mut [Stall], limit: Nanos) {
 }
 
 /// Removes as many stalls as it can, those with the same key together.
-fn remove_by<K: Clone + Ord>(shrinker: &mut Shrinker<Plan>, key: impl Fn(&Stall) -> K) {
+fn remove_by<K: Clone + Ord>(attempts: &mut Attempts<'_>, key: impl Fn(&Stall) -> K) {
     let mut seen = BTreeSet::new();
-    let keys =
-        Vec::from_iter(shrinker.best.stalls.iter().map(&key).filter(|it| seen.insert(it.clone())));
-    let mut attempts = 0..MAX_ATTEMPTS;
+    let keys = Vec::from_iter(
+        attempts.best().stalls.iter().map(&key).filter(|it| seen.insert(it.clone())),
+    );
+    let mut left = 0..MAX_ATTEMPTS;
     minimize(&keys, |kept| {
         !kept.is_empty()
-            && attempts.next().is_some()
-            && shrinker.attempt_with(|plan| plan.stalls.retain(|it| kept.contains(&key(it))))
+            && left.next().is_some()
+            && attempts.attempt_with(|plan| plan.stalls.retain(|it| kept.contains(&key(it))))
     });
 }
 
-fn attempt_with_seeds(shrinker: &mut Shrinker<Plan>, change: impl FnOnce(&mut Plan)) {
-    let mut candidate = shrinker.best.clone();
+fn attempt_with_seeds(attempts: &mut Attempts<'_>, change: impl FnOnce(&mut Plan)) {
+    let mut candidate = attempts.best().clone();
     change(&mut candidate);
-    if candidate == shrinker.best {
+    if candidate == *attempts.best() {
         return;
     }
     for seed in (0..=OTHER_SEEDS).map(Seed) {
-        if shrinker.attempt(candidate.clone()) {
+        if attempts.attempt(candidate.clone()) {
             return;
         }
         candidate.reseed(seed);
@@ -109,18 +107,18 @@ fn attempt_with_seeds(shrinker: &mut Shrinker<Plan>, change: impl FnOnce(&mut Pl
 }
 
 /// Bisects the logarithm of a length: to a factor of two if it is brief, and else to a sixteenth.
-fn shorten(shrinker: &mut Shrinker<Plan>, positions: std::ops::Range<usize>) {
+fn shorten(attempts: &mut Attempts<'_>, positions: std::ops::Range<usize>) {
     let mut too_short = 1_u64;
     loop {
-        let longest = longest_of(&shrinker.best.stalls[positions.clone()]);
+        let longest = longest_of(&attempts.best().stalls[positions.clone()]);
         let enough = longest.as_nanos() / 1000;
         let tolerance = if longest <= BRIEF { too_short + 1 } else { too_short / 16 };
-        if enough <= too_short + tolerance || shrinker.is_over() {
+        if enough <= too_short + tolerance || attempts.is_over() {
             return;
         }
         let middle = (u128::from(too_short) * u128::from(enough)).isqrt() as u64;
         let limit = Nanos::from_micros(middle);
-        if !shrinker.attempt_with(|plan| scale_down(&mut plan.stalls[positions.clone()], limit)) {
+        if !attempts.attempt_with(|plan| scale_down(&mut plan.stalls[positions.clone()], limit)) {
             too_short = middle;
         }
     }

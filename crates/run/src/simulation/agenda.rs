@@ -4,6 +4,7 @@ use quorate_engine::NodeId;
 use quorate_linux::kernel::JobId;
 
 use crate::maelstrom::{Message, Timer};
+use crate::run_mode::Stage;
 
 /// A run passes through these in their order, and may leave some out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +25,17 @@ pub(super) enum Phase {
     /// Each service shows once more that it works.
     HealthChecks,
     Over,
+}
+
+impl Phase {
+    pub(super) fn stage(self) -> Stage {
+        match self {
+            Phase::Starting | Phase::Setup | Phase::WarmUp | Phase::Faults => Stage::Faults,
+            Phase::Healed | Phase::Recovery => Stage::Recovery,
+            Phase::Settling | Phase::LastReads => Stage::LastReads,
+            Phase::Check | Phase::HealthChecks | Phase::Over => Stage::Checks,
+        }
+    }
 }
 
 #[derive(Clone, Debug)]

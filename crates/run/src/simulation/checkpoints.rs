@@ -19,6 +19,8 @@ const MEMORY_SHARE: u64 = 4;
 const MAX_PROCESSES: usize = 200;
 /// Beside those that it is asked for, a run takes one after this many times the last one's cost.
 const INTERVAL_FACTOR: u32 = 40;
+/// The same at the entries of a shrinker's plan, where the next runs are likely to begin.
+const ENTRY_INTERVAL_FACTOR: u32 = 8;
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
 static MEMORY_BYTES: LazyLock<u64> = LazyLock::new(|| {
@@ -86,6 +88,7 @@ impl Checkpoints {
         let until = self.all[position].until;
         let mut run = self.resume(position, plan)?;
         run.state.phases.timeline.plan_from(plan, until);
+        Arc::make_mut(&mut run.state.kernel.world.config).loss_seed = plan.machines.loss_seed;
         Some(run)
     }
 
@@ -104,6 +107,15 @@ impl Checkpoints {
     pub(super) fn last_step_up_to(&self, step: u64) -> u64 {
         let steps = self.all.iter().map(|it| it.state.kernel.world.steps);
         steps.filter(|it| *it <= step).max().unwrap_or(0)
+    }
+
+    /// Drops those from which neither plan's run can go on.
+    pub(super) fn keep_only_for(&mut self, plans: [&Plan; 2]) {
+        let plans = plans.map(|plan| (plan, plan.start()));
+        self.all.retain(|it| {
+            let own = it.plan.start();
+            plans.iter().any(|(plan, start)| it.plan.agrees_until(plan, it.until) && own == *start)
+        });
     }
 
     /// Drops those from which a plan's run could go on after a step.
@@ -135,6 +147,10 @@ impl Checkpoints {
 
     pub(super) fn is_due(&self) -> bool {
         self.last.0.elapsed() > MIN_INTERVAL.max(self.last.1 * INTERVAL_FACTOR)
+    }
+
+    pub(super) fn is_due_at_entry(&self) -> bool {
+        self.last.0.elapsed() > self.last.1 * ENTRY_INTERVAL_FACTOR
     }
 
     /// Saves a run if that is due, or if it is about to be needed.

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use quorate_engine::campaign::Outcome;
+use quorate_engine::campaign::{Failure, Outcome};
 use quorate_engine::{Nanos, WorldTime};
 use quorate_history::Error;
 use quorate_linux::debugger::{self, Link};
@@ -22,10 +22,11 @@ use super::outcome::conclude_aborted;
 use super::threads::{on_own_thread, with_checkpoints};
 use super::{PAUSE_STEPS, Run, Simulation};
 use crate::plan::Plan;
-use crate::run_mode::RunMode;
+use crate::run_mode::{RunMode, Stage};
 
 /// A run may have been aborted for printing millions of lines, whose trace would take a gigabyte.
 const ABORTED_EVENTS_AT_EACH_END: usize = 50_000;
+const NEVER: WorldTime = WorldTime::from_nanos(u64::MAX);
 
 pub(super) type SharedTurns = Rc<RefCell<EndlessTurns>>;
 
@@ -36,15 +37,23 @@ pub(crate) fn simulate(plan: &Arc<Plan>, mode: RunMode) -> Result<Run, Error> {
         // Maelstrom's figures are those of whole runs, so its runs have no past in common.
         RunMode::FromCheckpoint { common } if plan.maelstrom.is_none() => {
             with_checkpoints(move |checkpoints| {
-                let turns = SharedTurns::default();
                 let common = common.map(Arc::new);
-                attempts(&turns, |found| {
-                    found.into_iter().for_each(|turn| checkpoints.drop_after(&plan, turn.step));
-                    from_checkpoint(&plan, common.clone(), checkpoints, &turns)
+                attempts_with(checkpoints, &plan, |checkpoints, turns| {
+                    from_checkpoint(&plan, common.clone(), checkpoints, turns)
                 })
             })
         }
-        RunMode::FromCheckpoint { .. } => on_own_thread(move || from_start(&plan, false, None)),
+        RunMode::Candidate { best, last_stage } if plan.maelstrom.is_none() => {
+            with_checkpoints(move |checkpoints| {
+                checkpoints.keep_only_for([&best, &plan]);
+                attempts_with(checkpoints, &plan, |checkpoints, turns| {
+                    candidate(&plan, last_stage, checkpoints, turns)
+                })
+            })
+        }
+        RunMode::FromCheckpoint { .. } | RunMode::Candidate { .. } => {
+            on_own_thread(move || from_start(&plan, false, None))
+        }
         RunMode::Traced { checkpoint_times } if plan.maelstrom.is_none() => {
             with_checkpoints(move |checkpoints| traced(&plan, &checkpoint_times, checkpoints))
         }
@@ -91,12 +100,35 @@ pub(super) fn attempts<T>(
     }
 }
 
+/// Like [`attempts`]. A checkpoint after an endless turn is of a run that did not know it yet.
+fn attempts_with<T>(
+    checkpoints: &mut Checkpoints,
+    plan: &Plan,
+    mut attempt: impl FnMut(&mut Checkpoints, &SharedTurns) -> T,
+) -> T {
+    let turns = SharedTurns::default();
+    attempts(&turns, |found| {
+        found.into_iter().for_each(|turn| checkpoints.drop_after(plan, turn.step));
+        attempt(checkpoints, &turns)
+    })
+}
+
 pub(super) fn begin<'a>(
     plan: &'a Plan,
     is_traced: bool,
     turns: &SharedTurns,
 ) -> Result<Simulation<'a>, Error> {
-    let mut run = Simulation::new(plan, is_traced).map_err(cannot_trace)?;
+    resume_or_begin(None, plan, is_traced, turns)
+}
+
+fn resume_or_begin<'a>(
+    restored: Option<Simulation<'a>>,
+    plan: &'a Plan,
+    is_traced: bool,
+    turns: &SharedTurns,
+) -> Result<Simulation<'a>, Error> {
+    let mut run =
+        restored.map_or_else(|| Simulation::new(plan, is_traced), Ok).map_err(cannot_trace)?;
     run.supervisor.share_endless_turns(turns);
     Ok(run)
 }
@@ -116,13 +148,8 @@ fn traced(
     checkpoint_times: &BTreeSet<WorldTime>,
     checkpoints: &mut Checkpoints,
 ) -> Result<Run, Error> {
-    let turns = SharedTurns::default();
-    attempts(&turns, |found| {
-        found.into_iter().for_each(|turn| checkpoints.drop_after(plan, turn.step));
-        let restored = checkpoints.restore(plan, Some(WorldTime::from_nanos(u64::MAX)));
-        let mut run =
-            restored.map_or_else(|| Simulation::new(plan, true), Ok).map_err(cannot_trace)?;
-        run.supervisor.share_endless_turns(&turns);
+    attempts_with(checkpoints, plan, |checkpoints, turns| {
+        let mut run = resume_or_begin(checkpoints.restore(plan, Some(NEVER)), plan, true, turns)?;
         run.checkpoint_times.clone_from(checkpoint_times);
         run.run(None, &mut |run, wanted| {
             if let Some(until) = wanted.filter(|time| run.checkpoint_times.remove(time)) {
@@ -137,7 +164,7 @@ fn until_error(plan: &Plan) -> Result<Run, Error> {
     attempts(&turns, |_| {
         let mut run = begin(plan, true, &turns)?;
         run.state.kernel.world.trace.max_events_at_each_end = Some(ABORTED_EVENTS_AT_EACH_END);
-        let ended = run.go_until(WorldTime::from_nanos(u64::MAX), &mut |_, _| {});
+        let ended = run.go_until(NEVER, &mut |_, _| {});
         Ok(conclude_aborted(run, ended))
     })
 }
@@ -150,23 +177,58 @@ fn from_checkpoint(
 ) -> Result<Run, Error> {
     // A run that explores has to pass through all of its last branch.
     let latest = match (&common, plan.branches.last()) {
-        (None, _) => Some(WorldTime::from_nanos(u64::MAX)),
+        (None, _) => Some(NEVER),
         (Some(_), last) => last.map(|branch| branch.at),
     };
     let restored = checkpoints.restore(plan, latest);
     let is_from_checkpoint = restored.is_some();
-    let mut run =
-        restored.map_or_else(|| Simulation::new(plan, false), Ok).map_err(cannot_trace)?;
-    run.supervisor.share_endless_turns(turns);
+    let mut run = resume_or_begin(restored, plan, false, turns)?;
     run.common = common;
-    let mut run = run.run(None, &mut |run, wanted| {
-        if wanted.is_some() || run.state.phase == Phase::Faults && checkpoints.is_due() {
-            let until = wanted.unwrap_or(run.state.plan_time() + Nanos::from_nanos(1));
-            checkpoints.save(run, plan, until);
-        }
-    })?;
+    let mut run = run.run(None, &mut |run, wanted| save_if_due(run, wanted, plan, checkpoints))?;
     run.outcome.is_from_checkpoint = is_from_checkpoint;
     Ok(run)
+}
+
+fn save_if_due(
+    run: &mut Simulation<'_>,
+    wanted: Option<WorldTime>,
+    plan: &Arc<Plan>,
+    checkpoints: &mut Checkpoints,
+) {
+    if wanted.is_some() || run.state.phase == Phase::Faults && checkpoints.is_due() {
+        let until = wanted.unwrap_or(run.state.plan_time() + Nanos::from_nanos(1));
+        checkpoints.save(run, plan, until);
+    }
+}
+
+fn candidate(
+    plan: &Arc<Plan>,
+    last_stage: Stage,
+    checkpoints: &mut Checkpoints,
+    turns: &SharedTurns,
+) -> Result<Run, Error> {
+    let mut run = resume_or_begin(checkpoints.restore(plan, Some(NEVER)), plan, false, turns)?;
+    run.last_stage = last_stage;
+    run.checkpoint_times = plan.times();
+    run.checkpoint_times.insert(WorldTime::ZERO + plan.world.fault_time);
+    let mut ended = run.go_until(NEVER, &mut |run, wanted| {
+        // Only the first entry of a time can have a checkpoint before it.
+        let is_entry = wanted.is_some_and(|time| run.checkpoint_times.remove(&time));
+        if !is_entry || wanted == Some(WorldTime::ZERO) || checkpoints.is_due_at_entry() {
+            save_if_due(run, wanted, plan, checkpoints);
+        }
+    });
+    // A failure counts only as the whole run has it.
+    if ended.is_ok() && run.state.phase != Phase::Over && has_invalid_history(&run) {
+        run.last_stage = Stage::Checks;
+        ended = run.go_until(NEVER, &mut |_, _| {});
+    }
+    run.conclude(ended, None)
+}
+
+fn has_invalid_history(run: &Simulation<'_>) -> bool {
+    run.state.parts.clients.are_recorded()
+        && run.state.history.read(&mut []).is_ok_and(|it| Failure::of_history(&it).is_some())
 }
 
 /// Stops a run at `time` or at its end, and serves gdb for a process: `NODE`, `NODE/PROGRAM` or its
@@ -198,9 +260,7 @@ fn simulate_for_debugger(plan: &Arc<Plan>, link: Link) {
     let _ = attempts(&turns, |_| begin(plan, false, &turns)?.run(None, &mut |_, _| {}));
     loop {
         let restored = checkpoints.restore_at_step(plan, wanted);
-        let run = restored.map_or_else(|| Simulation::new(plan, false), Ok).map_err(cannot_trace);
-        let result = run.and_then(|mut run| {
-            run.supervisor.share_endless_turns(&turns);
+        let result = resume_or_begin(restored, plan, false, &turns).and_then(|mut run| {
             run.supervisor.attach(Rc::clone(&link));
             run.run(None, &mut |run, _| {
                 // Whoever goes back to a step is likely to go back a little further.

@@ -79,6 +79,7 @@ pub(crate) use self::threads::drop_checkpoints;
 use self::timeline::Planned;
 use crate::early_exit::EarlyExit;
 use crate::plan::Plan;
+use crate::run_mode::Stage;
 
 /// A run may have this many steps, and as many more for each second in which faults strike.
 const STEP_BUDGET: u64 = 5_000_000;
@@ -99,6 +100,8 @@ struct Simulation<'a> {
     common: Option<Arc<BTreeSet<u64>>>,
     /// The times of the plan at which other runs will begin, besides those of its branches.
     checkpoint_times: BTreeSet<WorldTime>,
+    /// The run stops when it has left this stage.
+    last_stage: Stage,
 }
 
 /// All of a run but its real processes. A checkpoint has a clone of it.
@@ -137,7 +140,14 @@ impl<'a> Simulation<'a> {
     /// Its supervisor has no processes yet.
     fn with_state(plan: &'a Plan, state: State) -> io::Result<Simulation<'a>> {
         let supervisor = Supervisor::new(plan.machines.spin_limit, plan.machines.memory_bytes)?;
-        Ok(Simulation { plan, supervisor, state, common: None, checkpoint_times: BTreeSet::new() })
+        Ok(Simulation {
+            plan,
+            supervisor,
+            state,
+            common: None,
+            checkpoint_times: BTreeSet::new(),
+            last_stage: Stage::Checks,
+        })
     }
 
     /// Runs to the end, or to a time at which it leaves the nodes' files in a folder.
@@ -165,6 +175,7 @@ impl<'a> Simulation<'a> {
         }
         let mut next_pause = 0;
         while self.state.phase != Phase::Over
+            && self.state.phase.stage() <= self.last_stage
             && self.state.kernel.now() < until
             && !self.supervisor.is_cancelled()
         {

@@ -20,6 +20,7 @@ use super::{Simulation, State, features, set_aside, test_hang, unmet_requests};
 use crate::early_exit::{EarlyExit, Symptom};
 use crate::known_failures::FailureNames;
 use crate::plan::Plan;
+use crate::run_mode::Stage;
 use crate::test_marks::FAILED_PREFIX;
 
 /// What a program gets for the rest of a stack trace. Python reads a file for each of its frames.
@@ -31,6 +32,9 @@ pub(crate) struct Run {
     pub(crate) outcome: Outcome,
     /// Each program with its core file.
     pub(crate) core_files: Vec<(PathBuf, PathBuf)>,
+    /// The stage in which it has ended.
+    pub(crate) stage: Stage,
+    pub(crate) faults_began: WorldTime,
     /// How long the faults have lasted.
     pub(crate) fault_time: Nanos,
     stalled: Vec<(Stall, Place)>,
@@ -151,11 +155,10 @@ pub(super) fn conclude(
         set_aside::excuse_early_end(plan, phase, &mut outcome);
     }
     set_aside::conclude(plan, names, &mut outcome);
-    Ok(Run { outcome, core_files, fault_time, stalled, hits }.with_errors(
-        &unmet,
-        plan,
-        &jobs.output,
-    ))
+    let stage = phase.stage();
+    let faults_began = phases.timeline.began;
+    let run = Run { outcome, core_files, stage, faults_began, fault_time, stalled, hits };
+    Ok(run.with_errors(&unmet, plan, &jobs.output))
 }
 
 /// Concludes a traced run that was expected to be aborted. It is not judged.
@@ -171,6 +174,8 @@ pub(super) fn conclude_aborted(mut simulation: Simulation<'_>, ended: RunResult)
     Run {
         outcome,
         core_files: Vec::new(),
+        stage: Stage::Faults,
+        faults_began: WorldTime::ZERO,
         fault_time: Nanos::ZERO,
         stalled: Vec::new(),
         hits: Vec::new(),

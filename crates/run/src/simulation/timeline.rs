@@ -11,7 +11,7 @@ use crate::plan::{Branch, Plan};
 pub(super) struct Timeline {
     entries: EventQueue<Planned>,
     /// When the faults have begun. The plan's times count from here.
-    began: WorldTime,
+    pub(super) began: WorldTime,
     /// The step at which the faults end early.
     last_step: u64,
 }

@@ -1,5 +1,6 @@
 //! The report of a failure says whether ext4 would show it too.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use quorate_engine::Seed;
 use quorate_engine::campaign::{
     Found, Program, RunOptions, Schedule as _, ShrinkLimits, Subject as _, investigate, repro,
 };
-use quorate_run::Plan;
+use quorate_run::{Cluster, Plan};
 
 use crate::{cluster, run, tests};
 
@@ -24,17 +25,22 @@ pub(crate) fn tests() -> Vec<Trial> {
         a_rename_that_ext4_loses_too_comes_with_such_a_run,
         a_loss_that_ext4_prevents_is_said_to_be_unconfirmed,
         a_failure_without_a_loss_says_nothing_of_ext4,
+        plans_with_other_losses_share_a_checkpoint_and_keep_their_own_runs,
     ]
 }
 
-/// The message of a node that loses power after `change`, and finds neither its old nor its new data.
-fn message(change: &str, reruns: u32, out: &Path) -> String {
-    let cluster = cluster(&format!(
+/// A node that loses power after `change`, and has to find its old or its new data.
+fn losing_power_after(change: &str) -> Cluster {
+    cluster(&format!(
         "length = '2s'\n[nodes]\nready = 'up'\nprepare = 'echo 1 old > {{data}}/db'\n\
          command = \"cd {{data}}; grep -qx -e '1 old' -e '2 new' db || exit 1; echo up; sleep 0.5; \
          if [ {{start}} = 0 ]; then {change}; echo changed; fi; exec sleep 1000\"\n\
          [[triggered]]\nfault = 'power_loss'\non = 'output:changed'\nlasts = '100ms'"
-    ));
+    ))
+}
+
+fn message(change: &str, reruns: u32, out: &Path) -> String {
+    let cluster = losing_power_after(change);
     let failing = |seed| Some((Seed(seed), run(&cluster, seed).unwrap().failure?));
     let (seed, failure) = (0..50).find_map(failing).expect("a seed fails");
     let found = Found::new(Arc::new(cluster.schedule(seed)), failure);
@@ -61,6 +67,25 @@ fn a_loss_that_ext4_prevents_is_said_to_be_unconfirmed() {
         let message = message(REPLACES_WITHOUT_SYNC, reruns, out.path());
         assert!(message.contains(expected), "{message}");
     }
+}
+
+fn plans_with_other_losses_share_a_checkpoint_and_keep_their_own_runs() {
+    let cluster = losing_power_after(REPLACES_WITHOUT_SYNC);
+    let fails = |seed: &u64| run(&cluster, *seed).unwrap().failure.is_some();
+    let seed = (0..50).find(fails).expect("a seed fails");
+    let expected = repro::Expected::new(None, Default::default(), &Program::default());
+    let text = cluster.schedule(Seed(seed)).to_text(&expected);
+    let mut hashes = BTreeSet::new();
+    for number in 0..12 {
+        let text = text.replace("file_system =", &format!("loss_seed = {number}\nfile_system ="));
+        let plan = Arc::new(repro::parse::<Plan>("repro.toml", &text).unwrap().0);
+        let rerun = plan.rerun().unwrap();
+        assert!(rerun.is_from_checkpoint || number == 0);
+        assert_eq!(rerun.trace_hash, plan.run(RunOptions::default()).unwrap().trace_hash);
+        hashes.insert(rerun.trace_hash.to_string());
+    }
+    Plan::drop_checkpoints();
+    assert!(hashes.len() > 1, "all seeds have lost the same");
 }
 
 fn a_failure_without_a_loss_says_nothing_of_ext4() {

@@ -1,0 +1,101 @@
+//! The smaller plans that the shrinker tries. `docs/internals/shrinking.md` explains their order.
+
+mod stalls;
+mod times;
+
+use quorate_engine::campaign::{Schedule as _, Shrinker};
+use quorate_engine::{NodeConfig, WorldTime, minimize};
+
+use crate::Plan;
+use crate::maelstrom::UNAVAILABLE;
+use crate::shrink_attempts::Attempts;
+use crate::test_template::leave_out;
+
+/// Any change alters all that happens after it, and costs a run from there on. So the plan first
+/// gets short, then loses its entries, and only then changes in what needs a new start.
+pub(crate) fn shrink(shrinker: &mut Shrinker<Plan>) {
+    let Some(attempts) = &mut Attempts::begin(shrinker) else { return };
+    if attempts.best().test.is_some() {
+        return crate::interleaving::shrink(attempts);
+    }
+    // A correct system would be unavailable too, in a run that is short enough.
+    if attempts.failure().violation == UNAVAILABLE {
+        return remove_faults(attempts);
+    }
+    times::cut_end(attempts);
+    let after_first_cut = attempts.best().clone();
+    times::keep_last_entries(attempts);
+    stalls::reduce(attempts);
+    remove_entries(attempts);
+    stalls::remove_singly(attempts);
+    // A single branch at the beginning is only the run's seed.
+    if attempts.best().branches.iter().any(|it| it.at > WorldTime::ZERO) {
+        attempts.remove_from(|plan| &mut plan.branches);
+    }
+    times::cut_lead(attempts);
+    if *attempts.best() != after_first_cut {
+        times::cut_end_again(attempts);
+    }
+    simplify_start(attempts);
+    // The run has changed, and may no longer need an entry that only shifted the others.
+    if attempts.best().world.faults.len() + attempts.best().actions.len() > 1 {
+        remove_entries(attempts);
+    }
+    stalls::remove_singly(attempts);
+    times::shorten_faults(attempts);
+}
+
+fn remove_entries(attempts: &mut Attempts<'_>) {
+    remove_faults(attempts);
+    attempts.remove_from(|plan| &mut plan.actions);
+}
+
+fn remove_faults(attempts: &mut Attempts<'_>) {
+    // Each candidate lacks the faults without an effect, so they seldom need a run of their own.
+    minimize(&attempts.with_effective_faults().world.faults, |kept| {
+        attempts.attempt_with(|plan| plan.world.faults = kept.to_vec())
+    });
+    let effective = attempts.with_effective_faults();
+    if effective != *attempts.best() && !attempts.attempt(effective) {
+        attempts.remove_from(Plan::faults_mut);
+    }
+}
+
+/// Each of these attempts boots the cluster, so they make several changes at once.
+fn simplify_start(attempts: &mut Attempts<'_>) {
+    for path in attempts.best().clients.template.clone() {
+        attempts.attempt_with(|plan| leave_out(&mut plan.clients.template, &path));
+    }
+    // Commands of the user's own may count on each other.
+    if attempts.best().clients.has_history() {
+        attempts.attempt_with(|plan| {
+            plan.clients.running.truncate(1);
+            simplify_workload(plan);
+            remove_noise(plan);
+        });
+        let _ = (1..attempts.best().clients.running.len())
+            .any(|count| attempts.attempt_with(|plan| plan.clients.running.truncate(count)));
+    }
+    attempts.attempt_with(simplify_workload);
+    attempts.attempt_with(remove_noise);
+}
+
+fn simplify_workload(plan: &mut Plan) {
+    let later = plan.branches.iter_mut().flat_map(|it| &mut it.parallel);
+    later.chain([&mut plan.clients.parallel]).for_each(|count| *count = 1.min(*count));
+    plan.clients.keys = 1;
+}
+
+/// Makes the clocks, the scheduler and the network perfect.
+fn remove_noise(plan: &mut Plan) {
+    for node in &mut plan.world.nodes {
+        *node = NodeConfig { has_disk: node.has_disk, ..NodeConfig::default() };
+    }
+    let later = plan.branches.iter_mut().map(|it| (&mut it.scheduling, &mut it.network));
+    for (scheduling, network) in later.chain([(&mut plan.scheduling, &mut plan.world.network)]) {
+        scheduling.stall_ppm = 0;
+        network.loss_ppm = 0;
+        network.tail_ppm = 0;
+        network.reorder_ppm = 0;
+    }
+}
